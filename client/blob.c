@@ -1,4 +1,4 @@
-/* Blobs: bytes that several writes may share, counted by references (client_impl.h). A client runs on one loop, so the count needs no lock. */
+/* Blobs: bytes that several writes may share, counted by references (delegated.h). A client runs on one loop, so the count needs no lock. */
 #include <stdlib.h>
 
 #include "client/client_impl.h"
@@ -7,6 +7,14 @@ struct blob *blob_new(void *data, size_t len)
 {
     struct blob *b = xmalloc(sizeof *b);
     *b = (struct blob){.refs = 1, .len = len, .data = data};
+    return b;
+}
+
+struct blob *blob_ref(struct blob *b)
+{
+    if (b != NULL) {
+        b->refs++;
+    }
     return b;
 }
 

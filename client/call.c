@@ -46,6 +46,18 @@ uint8_t *message_pack(const ProtobufCMessage *m, size_t *n)
     return packed;
 }
 
+size_t request_encode(const struct request *r, uint8_t *out)
+{
+    size_t prefix_len = r->prefix != NULL ? r->prefix->len : 0;
+    if (out != NULL && prefix_len > 0) {
+        memcpy(out, r->prefix->data, prefix_len);
+    }
+    if (out != NULL && r->packed_len > 0) {
+        memcpy(out + prefix_len, r->packed, r->packed_len);
+    }
+    return prefix_len + r->packed_len;
+}
+
 ProtobufCMessage *answer_unpack(const ProtobufCMessageDescriptor *d, const struct frame *f)
 {
     return protobuf_c_message_unpack(d, NULL, f->message_len, f->message);
@@ -68,6 +80,7 @@ static void call_free(struct call *k)
         protobuf_c_message_free_unpacked(k->message, NULL);
     }
     blob_release(k->request.payload);
+    blob_release(k->request.prefix);
     free(k->packed);
     free(k);
 }
@@ -267,6 +280,13 @@ static ProtobufCMessage *message_copy(struct sluice_client *c, const ProtobufCMe
 int sluice_call(struct sluice_client *c, enum frame_kind kind, const ProtobufCMessage *message, const struct sluice_call_options *o,
                 sluice_call_cb cb, void *user)
 {
+    return client_call_for(c, NULL, kind, message, o, cb, user);
+}
+
+int client_call_for(struct sluice_client *c, struct blob *prefix, enum frame_kind kind,
+                    const ProtobufCMessage *message, const struct sluice_call_options *o,
+                    sluice_call_cb cb, void *user)
+{
     static const struct sluice_call_options defaults;
     o = o != NULL ? o : &defaults;
     const struct request_info *info = request_info((uint8_t)kind);
@@ -283,6 +303,7 @@ int sluice_call(struct sluice_client *c, enum frame_kind kind, const ProtobufCMe
     }
     k->request.kind = (uint8_t)kind;
     k->request.done = call_answered;
+    k->request.prefix = blob_ref(prefix);
     if (o->payload_len > 0) {
         void *payload = xmalloc(o->payload_len);
         memcpy(payload, o->payload, o->payload_len);

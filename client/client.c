@@ -138,6 +138,16 @@ int sluice_client_open(struct env *env, const struct sluice_client_options *opti
     return 0;
 }
 
+int client_open_front(struct env *env, const struct sluice_client_options *options,
+                      struct sluice_client **out)
+{
+    int code = sluice_client_open(env, options, out);
+    if (code == 0) {
+        (*out)->front = true;
+    }
+    return code;
+}
+
 static void close_task(struct env_task *t)
 {
     struct sluice_client *c = container_of(t, struct sluice_client, close_task);

@@ -6,21 +6,11 @@
 #ifndef SLUICE_CLIENT_IMPL_H
 #define SLUICE_CLIENT_IMPL_H
 
+#include "client/delegated.h"
 #include "client/sluice.h"
 #include "proto/base.h"
 #include "proto/list.h"
 #include "storage/env.h"
-
-/* ---- bytes that several writes may share ---- */
-
-/* A batch that is re-sent may still lie in the queue of a connection that is going away. */
-struct blob {
-    unsigned refs;
-    size_t len;
-    uint8_t *data; /* malloc'ed */
-};
-struct blob *blob_new(void *data, size_t len); /* takes data */
-void blob_release(struct blob *b);
 
 /* ---- requests ---- */
 
@@ -46,6 +36,7 @@ struct request {
     uint8_t kind;
     const uint8_t *packed; /* the packed message */
     size_t packed_len;
+    struct blob *prefix;   /* may be NULL; sent before the message (delegated.h) */
     struct blob *payload;  /* may be NULL; a reference is held while it is being written */
     uint32_t timeout_ms;   /* for this attempt */
     bool long_poll;        /* the node may be silent on it */
@@ -60,6 +51,10 @@ struct request {
     bool written;          /* handed to the connection: it may be carried out. Stays after done */
     uint64_t correlation, started_ns, sent_ns;
 };
+
+/* Returns the length of the request's message with its prefix, and copies both to `out` unless
+ * that is NULL. */
+size_t request_encode(const struct request *r, uint8_t *out);
 
 struct request_list { struct request *head, *tail; unsigned n; };
 
@@ -246,6 +241,7 @@ struct call;
 struct sluice_client {
     struct env *env;
     struct sluice_client_options options; /* strings owned; tls: a reference, also if ca was given; NULL: plain text */
+    bool front;        /* see client_open_front() */
     bool nodes_only;   /* the other sides must have nodes' certificates, whatever their addresses */
     uint8_t files[32]; /* digest of ca, cert and key as they are used */
     uint64_t files_ns; /* when they were looked at last */

@@ -97,6 +97,7 @@ void sluice_fetch_cancel(struct sluice_fetch *f)
     stream_watch_remove(&f->watch);
     stream_put(f->stream);
     LIST_REMOVE(f, others);
+    blob_release(f->request.prefix);
     free(f->packed);
     free(f);
 }
@@ -300,6 +301,14 @@ static void fetch_map_changed(struct stream_watch *w, int code, const char *mess
 int sluice_fetch(struct sluice_client *c, const char *stream, uint32_t shard, const struct sluice_fetch_options *o,
                  void (*cb)(struct sluice_fetched *f, void *user), void *user, struct sluice_fetch **out)
 {
+    return client_fetch_for(c, NULL, stream, shard, o, cb, user, out);
+}
+
+int client_fetch_for(struct sluice_client *c, struct blob *prefix, const char *stream,
+                     uint32_t shard, const struct sluice_fetch_options *o,
+                     void (*cb)(struct sluice_fetched *f, void *user), void *user,
+                     struct sluice_fetch **out)
+{
     if (stream == NULL || stream[0] == '\0' || cb == NULL || c->closing) {
         return SLUICE_E_INVALID;
     }
@@ -311,6 +320,7 @@ int sluice_fetch(struct sluice_client *c, const char *stream, uint32_t shard, co
     f->options.wait_ms = (uint32_t)min_u64(o->wait_ms, WAIT_MS_MAX);
     f->timeout_ms = (o->timeout_ms != 0 ? o->timeout_ms : c->options.call_timeout_ms) + f->options.wait_ms;
     f->request = (struct request){.kind = FRAME_FETCH, .long_poll = f->options.wait_ms > 0, .done = fetch_answered};
+    f->request.prefix = blob_ref(prefix);
     f->target.turn = shard;
     LIST_INSERT_HEAD(&c->fetches, f, others);
     f->stream = stream_get(c, stream);

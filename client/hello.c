@@ -25,6 +25,7 @@ uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, 
         hello_proof(o->access_key, o->secret_key, hello.time_ms, binding, proof);
         hello.proof = (ProtobufCBinaryData){.len = sizeof proof, .data = proof};
     }
+    hello.front = c->front;
     if (o->job != NULL) {
         hello.job = (char *)(uintptr_t)o->job;
         hello.job_account = o->job_account != NULL ? (char *)(uintptr_t)o->job_account : hello.job_account;

@@ -113,9 +113,12 @@ static void count_unanswered_from(struct wire *w, uint64_t now)
     w->unanswering = 0;
 }
 
-static void wire_write(struct wire *w, uint8_t kind, uint64_t correlation, const uint8_t *packed, size_t packed_len, struct blob *payload)
+static void wire_write(struct wire *w, const struct request *r)
 {
-    struct out *o = xmalloc(sizeof *o + FRAME_HEADER_SIZE + packed_len);
+    struct blob *payload = r->payload;
+    size_t len = request_encode(r, NULL);
+    struct out *o = xmalloc(sizeof *o + FRAME_HEADER_SIZE + len);
+    uint8_t *message = o->head + FRAME_HEADER_SIZE;
     o->payload = payload;
     uint32_t payload_len = 0;
     if (payload != NULL) {
@@ -123,11 +126,9 @@ static void wire_write(struct wire *w, uint8_t kind, uint64_t correlation, const
         payload_len = (uint32_t)payload->len;
         o->iov[1] = (struct iovec){.iov_base = payload->data, .iov_len = payload->len};
     }
-    if (packed_len > 0) {
-        memcpy(o->head + FRAME_HEADER_SIZE, packed, packed_len);
-    }
-    frame_header_encode(o->head, kind, correlation, o->head + FRAME_HEADER_SIZE, (uint32_t)packed_len, payload_len);
-    o->iov[0] = (struct iovec){.iov_base = o->head, .iov_len = FRAME_HEADER_SIZE + packed_len};
+    request_encode(r, message);
+    frame_header_encode(o->head, r->kind, r->correlation, message, (uint32_t)len, payload_len);
+    o->iov[0] = (struct iovec){.iov_base = o->head, .iov_len = FRAME_HEADER_SIZE + len};
     o->write.iov = o->iov;
     o->write.n_iov = payload_len > 0 ? 2 : 1;
     w->client->stats.bytes_sent += o->iov[0].iov_len + payload_len;
@@ -151,15 +152,16 @@ static void wire_send(struct wire *w, struct request *r)
     }
     list_append(&w->sent, r);
     w->client->stats.requests++;
-    wire_write(w, r->kind, r->correlation, r->packed, r->packed_len, r->payload);
+    wire_write(w, r);
 }
 
 void request_note(struct request *r, uint8_t kind, const ProtobufCMessage *message)
 {
     if (r->wire != NULL) {
-        size_t n;
-        uint8_t *packed = message_pack(message, &n);
-        wire_write(r->wire, kind, r->correlation, packed, n, NULL);
+        struct request note = {.kind = kind, .correlation = r->correlation};
+        uint8_t *packed = message_pack(message, &note.packed_len);
+        note.packed = packed;
+        wire_write(r->wire, &note);
         free(packed);
     }
 }

@@ -23,11 +23,18 @@ static void producer_tick(struct env_timer *t);
 
 int sluice_producer_open(struct sluice_client *c, const char *stream, const struct sluice_producer_options *o, struct sluice_producer **out)
 {
+    return client_producer_open_for(c, NULL, stream, o, out);
+}
+
+int client_producer_open_for(struct sluice_client *c, struct blob *prefix, const char *stream,
+                             const struct sluice_producer_options *o, struct sluice_producer **out)
+{
     if (stream == NULL || stream[0] == '\0' || c->closing) {
         return SLUICE_E_INVALID;
     }
     struct sluice_producer *p = xcalloc(1, sizeof *p);
     p->client = c;
+    p->prefix = blob_ref(prefix);
     if (o != NULL) {
         p->options = *o;
     }
@@ -83,6 +90,7 @@ static void free_task(struct env_task *t)
     free(p->queues);
     free(p->first);
     free(p->first_high);
+    blob_release(p->prefix);
     free(p);
 }
 

@@ -119,7 +119,7 @@ static void resolve_ask(struct queue *q)
     m.epoch = q->epoch;
     m.sequence = q->head->sequence;
     const struct sluice_call_options o = {.timeout_ms = RESOLVE_TIMEOUT_MS, .stream = p->stream->name, .shard = q->shard};
-    int code = sluice_call(p->client, FRAME_RESOLVE, &m.base, &o, resolve_done, asked);
+    int code = client_call_for(p->client, p->prefix, FRAME_RESOLVE, &m.base, &o, resolve_done, asked);
     sluice_assert(code == 0);
     p->resolving++;
 }

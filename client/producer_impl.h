@@ -95,6 +95,7 @@ struct flush_wait { STAILQ_ENTRY(flush_wait) next; uint64_t gen, batches; void (
 
 struct sluice_producer {
     struct sluice_client *client;
+    struct blob *prefix; /* of its requests (delegated.h); may be NULL */
     struct sluice_producer_options options;
     uint32_t batch_bytes_waiting; /* bound of a batch while the window is closed, on a quick line */
     struct stream *stream;

@@ -176,6 +176,7 @@ static bool batch_send(struct queue *q, struct out_batch *b)
     b->request = (struct request){.kind = FRAME_PUT,
                                   .packed = q->put_packed,
                                   .packed_len = q->put_packed_len,
+                                  .prefix = p->prefix,
                                   .payload = b->blob,
                                   .timeout_ms = p->client->options.request_timeout_ms,
                                   .done = batch_answered};

@@ -21,6 +21,7 @@ enum subscription_state { SUBSCRIPTION_MAP, SUBSCRIPTION_CONSUMER, SUBSCRIPTION_
 
 struct sluice_subscription {
     struct sluice_client *client;
+    struct blob *prefix; /* of its requests (delegated.h); may be NULL */
     struct sluice_subscription_options options;
     char *consumer, *sequence;
     uint64_t consumer_id, map_version;
@@ -93,6 +94,7 @@ static void run_task(struct env_task *t)
         free(s->consumer);
         free(s->sequence);
         free(s->packed);
+        blob_release(s->prefix);
         free(s);
     }
 }
@@ -399,7 +401,8 @@ static void ask_consumers(struct sluice_subscription *s)
     if (s->client->options.account != NULL) {
         m.account = (char *)(uintptr_t)s->client->options.account;
     }
-    s->asking = sluice_call(s->client, FRAME_CONSUMER_LIST, &m.base, NULL, consumers_told, s) == 0;
+    s->asking = client_call_for(s->client, s->prefix, FRAME_CONSUMER_LIST, &m.base, NULL,
+                                consumers_told, s) == 0;
     if (!s->asking) {
         end(s, SLUICE_E_MEMORY, "no memory to ask for the consumer", NULL);
     }
@@ -412,6 +415,7 @@ static void pack(struct sluice_subscription *s)
     free(s->packed);
     ProtobufCBinaryData id = {.len = sizeof s->stream_id, .data = s->stream_id};
     s->request = (struct request){.done = answered, .timeout_ms = s->client->options.request_timeout_ms};
+    s->request.prefix = s->prefix;
     if (s->state == SUBSCRIPTION_POSITION) {
         Sluice__Position m = SLUICE__POSITION__INIT;
         m.stream_id = id;
@@ -527,6 +531,14 @@ static void map_changed(struct stream_watch *w, int code, const char *message)
 int sluice_subscription_open(struct sluice_client *c, const char *stream, uint32_t shard, const struct sluice_position *position,
                              const struct sluice_subscription_options *o, struct sluice_subscription **out)
 {
+    return client_subscription_open_for(c, NULL, stream, shard, position, o, out);
+}
+
+int client_subscription_open_for(struct sluice_client *c, struct blob *prefix, const char *stream,
+                                 uint32_t shard, const struct sluice_position *position,
+                                 const struct sluice_subscription_options *o,
+                                 struct sluice_subscription **out)
+{
     bool by_sequence = position->kind == SLUICE_AT_SEQUENCE || position->kind == SLUICE_AFTER_SEQUENCE;
     struct seqno seqno;
     if (stream == NULL || stream[0] == '\0' || o->pushed == NULL || o->ended == NULL || c->closing || (unsigned)position->kind > SLUICE_AT_OFFSET ||
@@ -536,6 +548,7 @@ int sluice_subscription_open(struct sluice_client *c, const char *stream, uint32
     }
     struct sluice_subscription *s = xcalloc(1, sizeof *s);
     *s = (struct sluice_subscription){.client = c, .options = *o, .shard = shard, .position = *position, .consumer_id = o->consumer_id, .map_version = o->map_version};
+    s->prefix = blob_ref(prefix);
     s->consumer = o->consumer != NULL ? xstrdup(o->consumer) : NULL;
     s->sequence = by_sequence ? xstrdup(position->sequence) : NULL;
     s->options.credit = o->credit != 0 ? o->credit : CREDIT_DEFAULT;

@@ -336,3 +336,9 @@ bool delivery_ok(const Sluice__Delivery *d, char why[JOB_WHY_MAX])
     }
     return true;
 }
+
+bool delivery_sends_staging_key(const Sluice__Delivery *d)
+{
+    return d->to == SLUICE__CONNECTION__KIND__REDSHIFT &&
+           (d->table == NULL || strcasestr(d->table->copy_options, "IAM_ROLE") == NULL);
+}

@@ -12,7 +12,6 @@ enum {
     TIMEOUT_MS_MOST = 900000,
     MEMORY_MIB_LEAST = 128,
     MEMORY_MIB_MOST = 10240,
-    PROCESSES_MOST = 1000,
     ENVIRONMENT_MAX = 4096,
     HANDLER_MAX = 128,
     RUNTIME_MAX = 64,
@@ -100,7 +99,8 @@ bool function_ok(const Sluice__Function *f, char why[JOB_WHY_MAX])
            job_range_ok("the timeout", f->timeout_ms, 1, TIMEOUT_MS_MOST, "ms", why) &&
            job_range_ok("the memory", f->memory_mib, MEMORY_MIB_LEAST, MEMORY_MIB_MOST, "MiB",
                         why) &&
-           job_range_ok("the number of processes", f->processes, 1, PROCESSES_MOST, "", why) &&
+           job_range_ok("the number of processes", f->processes, 1, FUNCTION_PROCESSES_MAX, "",
+                        why) &&
            environment_ok(f->environment, f->n_environment, why) &&
            (f->code == NULL || function_code_ok(f->code, why));
 }

@@ -17,6 +17,7 @@
 
 enum {
     FUNCTION_HASH = 32,
+    FUNCTION_PROCESSES_MAX = 1000,     /* of a function, on one worker */
     FUNCTION_ARCHIVE_MAX = 50 << 20,   /* of a zip archive, as AWS has it */
     FUNCTION_UNPACKED_MAX = 250 << 20, /* and of its files */
     FUNCTION_PART_BYTES = 512 << 10,

@@ -42,6 +42,9 @@ bool query_ok(const Sluice__Query *q, char why[JOB_WHY_MAX]);
 /* Of a query's inputs and tables, and what a stream was declared to have: names, types, and how much all of it is. */
 enum { QUERY_COLUMNS_MAX = 1000, QUERY_COLUMNS_BYTES = 64 << 10, QUERY_TABLES_MAX = 16 };
 bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char why[JOB_WHY_MAX]);
+/* Returns true if the delivery's COPY statements carry the staging connection's keys to Redshift.
+ * They do not if its options of COPY name an IAM_ROLE. */
+bool delivery_sends_staging_key(const Sluice__Delivery *d);
 /* The SQL type of a Parquet column: "BIGINT" for "bigint". NULL: there is no such type. */
 const char *delivery_column_type(const char *type);
 /* Can ICU write times by this pattern p of Java's DateTimeFormatter, of len bytes? */

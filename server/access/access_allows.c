@@ -209,6 +209,27 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
     return code;
 }
 
+int access_denies(const struct access *a, const struct access_question *q, char why[512])
+{
+    const struct caller *c = q->caller;
+    const struct access_unit *user =
+        c->kind == CALLER_USER && a != NULL ? access_unit_find(a, ACCESS_USER, c->account, c->user)
+                                            : NULL;
+    if (user == NULL || user->info == NULL || user->info->disabled) {
+        return access_allows(a, q, NULL, why);
+    }
+    const struct access_unit *e =
+        c->endpoint[0] != '\0' ? access_unit_find(a, ACCESS_ENDPOINT, a->account, c->endpoint) : NULL;
+    struct question x;
+    bool lasting;
+    ask(&x, a, q, a->account);
+    bool own = judge_attached(a, c->account, user->info, &x.r, &lasting) == POLICY_DENIES;
+    bool endpoint = e != NULL && e->info != NULL &&
+                    judge_attached(a, a->account, e->info, &x.r, &lasting) == POLICY_DENIES;
+    free(x.names);
+    return own || endpoint ? refuse(a, q, own ? OF_IDENTITY : OF_ENDPOINT, true, why) : SLUICE_E_OK;
+}
+
 static bool administers(const struct access *a, const char *name, const Sluice__UserInfo *user)
 {
     static const char *const actions[] = {"iam:CreateUser", "iam:UpdateUser", "iam:CreateAccessKey", "iam:CreatePolicy", "iam:AttachUserPolicy", "sluice:ChangeNode"};

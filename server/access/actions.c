@@ -177,7 +177,8 @@ static void usage(struct actions *a)
 
 static void metrics(struct actions *a)
 {
-    static const struct action_choice data = {{ALL("cloudwatch:GetMetricData")}}, list = {{ALL("cloudwatch:ListMetrics")}};
+    static const struct action_choice data = {{ALL("cloudwatch:GetMetricData"), ALL("cloudwatch:GetMetricStatistics")}},
+                                      list = {{ALL("cloudwatch:ListMetrics")}};
     const Sluice__Metrics *m = (const Sluice__Metrics *)a->message;
     a->subject.account = m->account;
     need(a, m->n_queries > 0 ? &data : &list);

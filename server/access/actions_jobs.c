@@ -15,7 +15,23 @@
 /* clang-format on */
 
 /* The first ones are the changes of JobChange. */
-enum { CREATE, UPDATE, PAUSE, RESUME, DELETE, TAG, CODE, UNTAG, LIST, DESCRIBE, ACTIONS };
+enum {
+    CREATE,
+    UPDATE,
+    PAUSE,
+    RESUME,
+    DELETE,
+    TAG,
+    CODE,
+    CONCURRENCY,
+    ENCRYPTION,
+    NO_CONCURRENCY,
+    NO_ENCRYPTION,
+    UNTAG,
+    LIST,
+    DESCRIBE,
+    ACTIONS
+};
 
 static const struct action_choice of_kinds[][ACTIONS] = {
     [SLUICE__JOB_KIND__DELIVERY] =
@@ -26,6 +42,8 @@ static const struct action_choice of_kinds[][ACTIONS] = {
             [RESUME] = JOB("firehose:UpdateDestination"),
             [DELETE] = JOB("firehose:DeleteDeliveryStream"),
             [TAG] = JOB("firehose:TagDeliveryStream"),
+            [ENCRYPTION] = JOB("firehose:StartDeliveryStreamEncryption"),
+            [NO_ENCRYPTION] = JOB("firehose:StopDeliveryStreamEncryption"),
             [UNTAG] = JOB("firehose:UntagDeliveryStream"),
             [LIST] = ALL("firehose:ListDeliveryStreams"),
             [DESCRIBE] = JOB("firehose:DescribeDeliveryStream"),
@@ -60,6 +78,8 @@ static const struct action_choice of_kinds[][ACTIONS] = {
             [UPDATE] = JOB("lambda:UpdateFunctionConfiguration"),
             [PAUSE] = JOB("lambda:PutFunctionConcurrency"),
             [RESUME] = JOB("lambda:DeleteFunctionConcurrency"),
+            [CONCURRENCY] = JOB("lambda:PutFunctionConcurrency"),
+            [NO_CONCURRENCY] = JOB("lambda:DeleteFunctionConcurrency"),
             [DELETE] = JOB("lambda:DeleteFunction"),
             [TAG] = JOB("lambda:TagResource"),
             [UNTAG] = JOB("lambda:UntagResource"),
@@ -78,9 +98,24 @@ static bool known(int kind)
     return kind > SLUICE__JOB_KIND__JOB_NONE && (unsigned)kind < ARRAY_LEN(of_kinds);
 }
 
-const char *action_describes_job(int kind)
+const struct action_choice *actions_describe_job(int kind)
 {
-    return of_kinds[known(kind) ? kind : SLUICE__JOB_KIND__DELIVERY][DESCRIBE].any[0].name;
+    return &of_kinds[known(kind) ? kind : SLUICE__JOB_KIND__DELIVERY][DESCRIBE];
+}
+
+/* Returns the column of of_kinds for a change. AWS has other actions for removing a setting. */
+static unsigned action_of_change(const Sluice__JobChange *m)
+{
+    const Sluice__JobInfo *job = m->job;
+    if (m->change == SLUICE__JOB_CHANGE__CHANGE__CONCURRENCY) {
+        bool limited = job->paused || (job->function != NULL && job->function->processes > 0);
+        return limited ? CONCURRENCY : NO_CONCURRENCY;
+    }
+    if (m->change == SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION) {
+        return job->encryption == SLUICE__JOB_INFO__ENCRYPTION__ENABLED ? ENCRYPTION
+                                                                        : NO_ENCRYPTION;
+    }
+    return m->change;
 }
 
 unsigned actions_job_change(struct actions *a, const struct action_choice **all)
@@ -92,7 +127,7 @@ unsigned actions_job_change(struct actions *a, const struct action_choice **all)
     a->subject.job_kind = kind;
     a->subject.job = m->job != NULL ? m->job->name : "";
     a->tags = (struct action_tags){.drop = m->untag, .n_drop = m->n_untag};
-    if (!known(kind) || (unsigned)m->change > SLUICE__JOB_CHANGE__CHANGE__CODE ||
+    if (!known(kind) || (unsigned)m->change > SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION ||
         of_kinds[kind][m->change].any[0].name == NULL) {
         all[n++] = &run_jobs; /* malformed: it comes to nothing, but is no gap */
         return n;
@@ -102,7 +137,7 @@ unsigned actions_job_change(struct actions *a, const struct action_choice **all)
     a->tags.set = m->job->tags;
     a->tags.n_set = m->job->n_tags;
     if (!tags) {
-        all[n++] = &of_kinds[kind][m->change];
+        all[n++] = &of_kinds[kind][action_of_change(m)];
     }
     if (sets || (tags && m->n_untag == 0)) {
         all[n++] = &of_kinds[kind][TAG];

@@ -14,7 +14,7 @@ unsigned actions_invoke(struct actions *a, const struct action_choice **all);
 unsigned actions_work(const struct action_choice **all); /* what workers ask for */
 unsigned actions_statement(struct actions *a, const struct action_choice **all);
 
-/* What AWS calls it to look at one job of that kind, with all that it was told. */
-const char *action_describes_job(int kind);
+/* Returns the actions, any of which permits reading a job of that kind with all its settings. */
+const struct action_choice *actions_describe_job(int kind);
 
 #endif

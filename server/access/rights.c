@@ -184,6 +184,10 @@ static const char *direct(const struct rights *r, const struct action_subject *m
     static const struct { Sluice__JobKind kind; const char *plain, *name; } names[] = {
         {SLUICE__JOB_KIND__DELIVERY, "kinesis:PutRecords", "firehose:PutRecordBatch"},
         {SLUICE__JOB_KIND__DELIVERY, "kinesis:PutRecord", "firehose:PutRecord"},
+        {SLUICE__JOB_KIND__DELIVERY, "kinesis:StartStreamEncryption",
+         "firehose:StartDeliveryStreamEncryption"},
+        {SLUICE__JOB_KIND__DELIVERY, "kinesis:StopStreamEncryption",
+         "firehose:StopDeliveryStreamEncryption"},
         {SLUICE__JOB_KIND__FUNCTION, "kinesis:PutRecords", "lambda:UpdateFunctionCode"},
         {SLUICE__JOB_KIND__FUNCTION, "kinesis:PutRecord", "lambda:CreateFunction"}, /* who creates a function gives it its code */
         {SLUICE__JOB_KIND__FUNCTION, "kinesis:GetRecords", "lambda:GetFunction"},
@@ -217,7 +221,7 @@ static bool may_describe_job(const struct rights *r, const struct caller *caller
     const struct map_stream *s = stream_of(r, m);
     const char *stream = s != NULL ? s->name : m->stream, *job;
     Sluice__JobKind kind = stream[0] == APPLICATION_MARK ? job_split(stream + 1, &job) : SLUICE__JOB_KIND__JOB_NONE;
-    return kind != SLUICE__JOB_KIND__JOB_NONE && rights_on_job(r, caller, action_describes_job(kind), s != NULL ? s->account : m->account, kind, job, NULL) == 0;
+    return kind != SLUICE__JOB_KIND__JOB_NONE && rights_may_describe_job(r, caller, s != NULL ? s->account : m->account, kind, job);
 }
 
 /* One of the choice suffices. The reason, and what is told of it, are the first one's. */
@@ -298,7 +302,34 @@ int rights_shard(const struct rights *r, const struct caller *caller, uint8_t ki
     const struct action_subject m = {.account = s->account, .stream = s->name, .stream_id = s->id, .consumer = "", .consumer_id = consumer, .job = "", .connection = ""};
     int code = choose(r, caller, c, &m, lasting, asked, why);
     bool uses_key = kind == FRAME_PUT || kind == FRAME_FETCH || kind == FRAME_SUBSCRIBE;
-    return code == 0 && uses_key ? rights_stream_key(r, caller, kind == FRAME_PUT, s, lasting, asked, why) : code;
+    bool key_lasting = true;
+    if (code == 0 && uses_key) {
+        code = rights_stream_key(r, caller, kind == FRAME_PUT, s, &key_lasting, asked, why);
+    }
+    if (lasting != NULL) {
+        *lasting = *lasting && key_lasting;
+    }
+    return code;
+}
+
+int rights_shard_by_name(const struct rights *r, const struct caller *caller, uint8_t kind,
+                         const char *account, const char *stream, struct rights_asked *asked,
+                         char why[RIGHTS_WHY_MAX])
+{
+    why[0] = '\0';
+    if (caller_may_all(caller)) {
+        return 0;
+    }
+    if (r->access == NULL || r->map == NULL) {
+        return not_ready(why);
+    }
+    const struct map_stream *s = cluster_map_stream(r->map, account, stream);
+    if (s != NULL) {
+        return rights_shard(r, caller, kind, s, 0, NULL, asked, why);
+    }
+    const struct action_subject m = {
+        .account = account, .stream = stream, .consumer = "", .job = "", .connection = ""};
+    return choose(r, caller, actions_of_shard(kind), &m, NULL, asked, why);
 }
 
 /* Tags of the message, for conditions. */
@@ -377,6 +408,26 @@ int rights_on_connection(const struct rights *r, const struct caller *caller, co
     struct thing t = {.arn = "*", .account = account};
     arn(r, &t, "sluice", account, "connection/", name);
     return caller_may_all(caller) ? 0 : ask(r, caller, action, &t, NULL, why);
+}
+
+int rights_deny_connection(const struct rights *r, const struct caller *caller, const char *action,
+                           const char *account, const char *name, char why[RIGHTS_WHY_MAX])
+{
+    struct thing t = {.arn = "*"};
+    arn(r, &t, "sluice", account, "connection/", name);
+    const struct access_question q = {
+        .caller = caller, .action = action, .resource = t.arn, .now_ms = r->now_ms};
+    return access_denies(r->access, &q, why);
+}
+
+bool rights_may_describe_job(const struct rights *r, const struct caller *caller,
+                             const char *account, int kind, const char *name)
+{
+    bool allowed = false;
+    for (const struct action *a = actions_describe_job(kind)->any; a->name != NULL; a++) {
+        allowed = allowed || rights_on_job(r, caller, a->name, account, kind, name, NULL) == 0;
+    }
+    return allowed;
 }
 
 bool rights_on_key(const struct rights *r, const struct caller *caller, const char *action, const struct cluster_key *k)

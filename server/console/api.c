@@ -1,5 +1,5 @@
-/* Requests of the native protocol, by their names. What the controller takes goes there in the caller's name; for the
- * rest this node decides, and asks by a client of its own. */
+/* Requests of the native protocol, by their names. Each is sent on behalf of the caller: to the
+ * controller, to a shard, or to a worker. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +25,7 @@ struct api_call {
     struct console_call *call;
     uint8_t kind;
     ProtobufCMessage *message;
+    bool changes_shard;           /* the audit log records it */
     struct lane_control *control; /* under way; */
     struct work_call *work;       /* so is this */
 };
@@ -143,6 +144,13 @@ static void called(const struct sluice_result *r, void *user)
 {
     struct api_call *a = user;
     struct console_call *k = a->call;
+    if (a->changes_shard && k->caller.kind == CALLER_USER && r->code != SLUICE_E_DENIED) {
+        lane_audit(k->console->lane, /* a denial is recorded by the node that refused */
+                   &(struct audit_event){.action = request_info(a->kind)->label,
+                                         .caller = &k->caller,
+                                         .outcome = r->code == 0 ? AUDIT_DONE : AUDIT_FAILED,
+                                         .reason = r->message});
+    }
     if (r->code != 0) {
         console_fail(k, r->code, r->message, r->hint);
     } else {
@@ -170,28 +178,6 @@ static int decide(const struct console_call *k, uint8_t kind, const ProtobufCMes
     return code;
 }
 
-/* The same, and the audit log hears of it. */
-static int allowed(struct api_call *a, const struct map_stream *s, char why[RIGHTS_WHY_MAX])
-{
-    struct console_call *k = a->call;
-    struct lane *l = k->console->lane;
-    struct rights_asked asked = {0};
-    if (k->caller.kind != CALLER_USER) {
-        return 0;
-    }
-    int code = decide(k, a->kind, a->message, s, &asked, why);
-    if (code == SLUICE_E_DENIED || request_info(a->kind)->effect == REQUEST_CHANGES) {
-        lane_audit(l, &(struct audit_event){.action = asked.action[0] != '\0'
-                                                          ? asked.action
-                                                          : request_info(a->kind)->label,
-                                            .resource = asked.resource,
-                                            .caller = &k->caller,
-                                            .outcome = code == 0 ? AUDIT_DONE : AUDIT_DENIED,
-                                            .reason = code == 0 ? NULL : why});
-    }
-    return code;
-}
-
 /* ---- by a worker ---- */
 
 static void worked(void *arg, struct work_result *r)
@@ -210,12 +196,6 @@ static void worked(void *arg, struct work_result *r)
 static void work(struct api_call *a, const char *payload)
 {
     struct console_call *k = a->call;
-    char why[RIGHTS_WHY_MAX] = "";
-    int code = allowed(a, NULL, why);
-    if (code != 0) {
-        console_fail(k, code, why, NULL);
-        return;
-    }
     struct work_wanted w = {.caller = &k->caller, .len = strlen(payload)};
     if (a->kind == FRAME_STATEMENT) {
         w.statement = (const Sluice__Statement *)a->message;
@@ -226,28 +206,45 @@ static void work(struct api_call *a, const char *payload)
     a->work = work_wants(k->console->lane, &w, worked, a);
 }
 
+/* Returns false if the message has a stream_id that is not the stream's. */
+static bool stream_id_matches(const ProtobufCMessage *m, const struct map_stream *s)
+{
+    const ProtobufCFieldDescriptor *f =
+        protobuf_c_message_descriptor_get_field_by_name(m->descriptor, "stream_id");
+    const ProtobufCBinaryData *id = (const void *)((const char *)m + f->offset);
+    return id->len == 0 || (id->len == sizeof s->id && memcmp(id->data, s->id, id->len) == 0);
+}
+
+/* Authorizes a request for a shard by the stream's name. Returns false if the call has failed. */
+static bool shard_request_allowed(struct api_call *a, const char *stream)
+{
+    struct console_call *k = a->call;
+    if (stream[0] == '\0') {
+        console_fail(k, SLUICE_E_INVALID, "'stream' must name a stream, or an application as @NAME",
+                     NULL);
+        return false;
+    }
+    bool reads_items = a->kind == FRAME_ITEMS && ((Sluice__Items *)a->message)->n_writes == 0;
+    const struct map_stream *s =
+        console_stream(k, stream, reads_items ? FRAME_APPLICATION : a->kind);
+    if (s != NULL && !stream_id_matches(a->message, s)) {
+        console_fail(k, SLUICE_E_NOT_FOUND, "'stream_id' is not the id of the stream in 'stream'",
+                     "leave 'stream_id' out, or read it again with stream_describe");
+        return false;
+    }
+    a->changes_shard = !reads_items && request_info(a->kind)->effect == REQUEST_CHANGES;
+    return s != NULL;
+}
+
 static void call(struct api_call *a, const char *stream, uint32_t shard, const char *payload)
 {
     struct console_call *k = a->call;
-    struct lane *l = k->console->lane;
-    const char *account =
-        k->caller.account[0] != '\0' ? k->caller.account : l->node->settings.account;
-    const struct map_stream *s =
-        stream[0] != '\0' && l->map != NULL ? cluster_map_stream(l->map, account, stream) : NULL;
-    char why[RIGHTS_WHY_MAX] = "";
-    if (request_info(a->kind)->right == REQUEST_RIGHT_SHARD && s == NULL) {
-        console_fail(k, stream[0] == '\0' ? SLUICE_E_INVALID : SLUICE_E_NOT_FOUND,
-                     stream[0] == '\0' ? "'stream' must name a stream, or an application as @NAME"
-                                       : "there is no stream of that name",
-                     NULL);
+    if (request_info(a->kind)->right != REQUEST_RIGHT_SHARD) {
+        stream = ""; /* a ping; looking a stream up would reveal that it exists */
+    } else if (!shard_request_allowed(a, stream)) {
         return;
     }
-    int code = allowed(a, s, why);
-    if (code != 0) {
-        console_fail(k, code, why, NULL);
-        return;
-    }
-    struct sluice_client *client = console_client(k, account);
+    struct front_client *client = console_client(k);
     if (client == NULL) {
         return;
     }
@@ -257,7 +254,7 @@ static void call(struct api_call *a, const char *stream, uint32_t shard, const c
                                           .payload = payload,
                                           .payload_len = strlen(payload)};
     console_hold(k);
-    code = sluice_call(client, a->kind, a->message, &o, called, a);
+    int code = front_call(client, a->kind, a->message, &o, called, a);
     if (code != 0) {
         console_fail(k, code, NULL, NULL);
         console_release(k);

@@ -11,7 +11,6 @@
 #include "server/access/rights.h"
 #include "server/console/console_impl.h"
 #include "server/console/message_json.h"
-#include "server/lane/own_client.h"
 #include "server/native/connection.h"
 #include "server/state/cluster_map.h"
 
@@ -71,7 +70,7 @@ static void answer_json(struct http_request *r, int status, json_t *j, const cha
 
 static void console_end(struct console *c)
 {
-    if (c->closing == 0 || c->n_calls > 0 || c->n_clients > 0) {
+    if (c->closing == 0 || c->n_calls > 0 || c->clients != NULL) {
         return;
     }
     void (*done)(void *arg) = c->done;
@@ -94,6 +93,7 @@ void console_release(struct console_call *k)
     if (k->end != NULL) {
         k->end(k->work);
     }
+    front_client_close(k->client);
     json_decref(k->input);
     free(k);
     c->n_calls--;
@@ -277,61 +277,6 @@ const char *console_account(const struct console_call *k)
                                         : k->console->lane->node->settings.account;
 }
 
-const struct map_stream *console_stream(struct console_call *k, const char *name, uint8_t kind)
-{
-    struct lane *l = k->console->lane;
-    const struct map_stream *s =
-        l->map != NULL ? cluster_map_stream(l->map, console_account(k), name) : NULL;
-    if (s == NULL) {
-        console_fail(k, l->map != NULL ? SLUICE_E_NOT_FOUND : SLUICE_E_NOT_READY,
-                     l->map == NULL   ? NULL
-                     : name[0] == '@' ? "there is no such application or job"
-                                      : "there is no stream of that name",
-                     NULL);
-        return NULL;
-    }
-    char why[RIGHTS_WHY_MAX] = "";
-    struct rights_asked asked = {0};
-    const struct rights rights = lane_rights(l);
-    int code = k->caller.kind == CALLER_USER
-                   ? rights_shard(&rights, &k->caller, kind, s, 0, NULL, &asked, why)
-                   : 0;
-    if (code != 0) {
-        lane_audit(l, &(struct audit_event){.action = asked.action,
-                                            .resource = asked.resource,
-                                            .caller = &k->caller,
-                                            .outcome = AUDIT_DENIED,
-                                            .reason = why});
-        console_fail(k, code, why, NULL);
-        return NULL;
-    }
-    return s;
-}
-
-struct sluice_client *console_client(struct console_call *k, const char *account)
-{
-    struct console *c = k->console;
-    unsigned i = 0;
-    while (i < c->n_clients && strcmp(c->clients[i].account, account) != 0) {
-        i++;
-    }
-    if (i < c->n_clients) {
-        return c->clients[i].client;
-    }
-    struct console_client *one = &c->clients[i];
-    int code =
-        i < CONSOLE_CLIENTS_MAX && c->closing == 0
-            ? own_client_open(c->lane, "sluice-console/" SLUICE_VERSION, account, &one->client)
-            : SLUICE_E_BUSY;
-    if (code != 0) {
-        console_fail(k, code, "the node cannot ask itself now", NULL);
-        return NULL;
-    }
-    snprintf(one->account, sizeof one->account, "%s", account);
-    c->n_clients++;
-    return one->client;
-}
-
 /* ---- requests ---- */
 
 static void serve_file(struct http_request *r)
@@ -447,6 +392,7 @@ struct console *console_open(struct lane *zero, bool read_only)
     struct console *c = xcalloc(1, sizeof *c);
     c->lane = zero;
     c->read_only = read_only;
+    c->clients = front_pool_open(zero, "sluice-console/" SLUICE_VERSION);
     LIST_INIT(&c->sessions);
     return c;
 }
@@ -454,7 +400,7 @@ struct console *console_open(struct lane *zero, bool read_only)
 static void client_closed(void *user)
 {
     struct console *c = user;
-    c->n_clients--;
+    c->clients = NULL;
     console_end(c);
 }
 
@@ -463,10 +409,6 @@ void console_close(struct console *c, void (*done)(void *arg), void *arg)
     c->done = done;
     c->done_arg = arg;
     sessions_close(c);
-    c->n_clients++; /* this function's own */
     c->closing = 1;
-    for (unsigned i = 0, n = c->n_clients - 1; i < n; i++) {
-        sluice_client_close(c->clients[i].client, client_closed, c);
-    }
-    client_closed(c);
+    front_pool_close(c->clients, client_closed, c);
 }

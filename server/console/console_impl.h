@@ -1,6 +1,7 @@
 /* console_impl.h: what the files of the console share.
  *
- *   console.c         which request is it; answers and their headers; the node's own clients
+ *   console.c         which request is it; answers and their headers
+ *   shards.c          the caller's access to shards
  *   session.c         who asks
  *   api.c             requests of the native protocol
  *   records.c         records, and putting one
@@ -18,22 +19,20 @@
 #include "server/access/caller.h"
 #include "server/console/console.h"
 #include "server/http/http.h"
+#include "server/lane/front_client.h"
 #include "server/lane/lane.h"
 
-enum { CONSOLE_CLIENTS_MAX = 64, CONSOLE_CALLS_MAX = 256 };
+enum { CONSOLE_CALLS_MAX = 256 };
 
 struct console_session;
 struct console {
     struct lane *lane;
     bool read_only;
     LIST_HEAD(, console_session) sessions;
-    unsigned n_sessions, n_clients, n_calls, closing;
-    uint64_t refused_ms; /* when somebody failed to sign in last */
-    unsigned refused;    /* how often lately */
-    struct console_client {
-        char account[16];
-        struct sluice_client *client;
-    } clients[CONSOLE_CLIENTS_MAX];
+    unsigned n_sessions, n_calls, closing;
+    uint64_t refused_ms;        /* when somebody failed to sign in last */
+    unsigned refused;           /* how often lately */
+    struct front_pool *clients; /* NULL once closed */
     void (*done)(void *arg);
     void *done_arg;
 };
@@ -45,10 +44,11 @@ struct console_call {
     struct console *console;
     struct http_request *http; /* NULL: answered, or the peer is gone */
     struct caller caller;
-    json_t *input;           /* NULL: none */
-    unsigned holds;          /* callbacks that are still to come */
-    void *work;              /* the request's own, */
-    void (*end)(void *work); /* freed by this with the call */
+    struct front_client *client; /* see console_client(); NULL until it is needed */
+    json_t *input;               /* NULL: none */
+    unsigned holds;              /* callbacks that are still to come */
+    void *work;                  /* the request's own, */
+    void (*end)(void *work);     /* freed by this with the call */
 };
 
 /* ---- console.c ---- */
@@ -58,12 +58,8 @@ void console_reply(struct console_call *k, json_t *answer); /* takes the referen
 void console_reply_cookie(struct console_call *k, json_t *answer, const char *cookie);
 /* {"error": "NOT_FOUND", "message": ..., "hint": ...}; code: SLUICE_E_... */
 void console_fail(struct console_call *k, int code, const char *message, const char *hint);
-/* A client that speaks as this node, for an account: whoever uses it has decided about rights. NULL: answered. */
-struct sluice_client *console_client(struct console_call *k, const char *account);
 /* The account that it is about. */
 const char *console_account(const struct console_call *k);
-/* The caller's stream, if he may do to its shards what requests of that kind do. NULL: answered. */
-const struct map_stream *console_stream(struct console_call *k, const char *name, uint8_t kind);
 /* Of the input. What a request does not know, or what is no such value, is refused as in messages: somebody may have misspelt
  * it. Texts are taken for numbers, too, and null for what is left out. False: answered. */
 enum console_type { CONSOLE_TEXT, CONSOLE_NUMBER, CONSOLE_BOOL, CONSOLE_LIST, CONSOLE_ANY };
@@ -79,6 +75,14 @@ bool console_fits(const json_t *object, const struct console_member *members, si
 const char *console_text(const struct console_call *k, const char *name); /* "": it is not there */
 uint64_t console_number(const struct console_call *k, const char *name, uint64_t otherwise);
 uint64_t console_number_of(const json_t *value, uint64_t otherwise);
+
+/* ---- shards.c ---- */
+/* Returns the stream with this name in the caller's account, if the caller may send requests of
+ * this kind to its shards. Returns NULL if the call has failed. */
+const struct map_stream *console_stream(struct console_call *k, const char *name, uint8_t kind);
+/* Returns the call's client, which sends requests on behalf of the caller and lives as long as the
+ * call. Returns NULL if the call has failed. */
+struct front_client *console_client(struct console_call *k);
 
 /* ---- session.c ---- */
 /* Who sends this request: by the session's cookie, by HTTP's Basic scheme, or anyone if nobody is asked. False: nobody. */

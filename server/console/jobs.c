@@ -17,7 +17,7 @@ enum { ITEMS_MAX = 1000, LINES_USUAL = 200, LINES_MAX = 500, TIMEOUT_MS = 10000 
 
 struct look {
     struct console_call *call;
-    struct sluice_client *client;
+    struct front_client *client;
     char stream[NAME_MAX_LEN + 1];
     json_t *states, *lines;
     const char *prefix;
@@ -105,7 +105,7 @@ static void ask(struct look *l)
     m.after = (ProtobufCBinaryData){l->after_n, l->after};
     m.limit = ITEMS_MAX;
     console_hold(l->call);
-    if (sluice_call(l->client, FRAME_ITEMS, &m.base, &o, answered, l) != 0) {
+    if (front_call(l->client, FRAME_ITEMS, &m.base, &o, answered, l) != 0) {
         console_fail(l->call, SLUICE_E_INTERNAL, NULL, NULL);
         console_release(l->call);
     }
@@ -137,9 +137,9 @@ void job_request(struct console_call *k)
                      NULL);
         return;
     }
-    snprintf(stream, sizeof stream, "@%s:%.64s", noun, console_text(k, "name"));
+    snprintf(stream, sizeof stream, "@%s:%s", noun, console_text(k, "name"));
     const struct map_stream *s = console_stream(k, stream, FRAME_APPLICATION);
-    struct sluice_client *client = s != NULL ? console_client(k, s->account) : NULL;
+    struct front_client *client = s != NULL ? console_client(k) : NULL;
     if (client == NULL) {
         return;
     }

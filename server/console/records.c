@@ -45,7 +45,7 @@ struct one {
 };
 struct look {
     struct console_call *call;
-    struct sluice_client *client;
+    struct front_client *client;
     char *stream;
     const char *text, *key;
     size_t limit, per_shard;
@@ -267,7 +267,7 @@ static void fetch_all(struct look *l, uint64_t wait_ms)
             .wait_ms = (uint32_t)wait_ms,
             .timeout_ms = TIMEOUT_MS};
         l->under_way++;
-        if (sluice_fetch(l->client, l->stream, s->shard, &o, fetched, s, &s->fetch) != 0) {
+        if (front_fetch(l->client, l->stream, s->shard, &o, fetched, s, &s->fetch) != 0) {
             l->under_way--;
         }
     }
@@ -346,7 +346,7 @@ static void find_places(struct look *l)
         m.shard = s->shard;
         l->under_way++;
         console_hold(k);
-        if (sluice_call(l->client, FRAME_POSITION, &m.base, &o, positioned, s) != 0) {
+        if (front_call(l->client, FRAME_POSITION, &m.base, &o, positioned, s) != 0) {
             l->under_way--;
             console_release(k);
         }
@@ -387,7 +387,7 @@ static void check_places(struct look *l)
         m.shard = s->shard;
         console_hold(l->call);
         if (s->offset == 0 ||
-            sluice_call(l->client, FRAME_POSITION, &m.base, &o, end_told, s) != 0) {
+            front_call(l->client, FRAME_POSITION, &m.base, &o, end_told, s) != 0) {
             console_release(l->call);
         }
     }
@@ -484,7 +484,7 @@ void records_request(struct console_call *k)
         return;
     }
     const struct map_stream *s = console_stream(k, console_text(k, "stream"), FRAME_FETCH);
-    struct sluice_client *client = s != NULL ? console_client(k, s->account) : NULL;
+    struct front_client *client = s != NULL ? console_client(k) : NULL;
     if (client == NULL) {
         return;
     }
@@ -583,7 +583,7 @@ void put_request(struct console_call *k)
         return;
     }
     const struct map_stream *s = console_stream(k, console_text(k, "stream"), FRAME_PUT);
-    struct sluice_client *client = s != NULL ? console_client(k, s->account) : NULL;
+    struct front_client *client = s != NULL ? console_client(k) : NULL;
     if (client == NULL) {
         return;
     }
@@ -593,7 +593,7 @@ void put_request(struct console_call *k)
     k->end = putting_free;
     const struct sluice_producer_options o = {
         .delivery_timeout_ms = TIMEOUT_MS, .writable = put_now, .user = p};
-    int code = sluice_producer_open(client, s->name, &o, &p->producer);
+    int code = front_producer_open(client, s->name, &o, &p->producer);
     if (code != 0) {
         console_fail(k, code, NULL, NULL);
     } else {

@@ -3,6 +3,7 @@
  * The normal course of a write on another node: NEW -> (normalized: request id, account) -> FORWARDED -> the leader: NEW -> CONFIRMING -> PROPOSED -> WAIT_ACTIVE -> answer in
  * FORWARD_REPLY -> answer. Retries: no leader known, connection lost, leader not heard any more (links.h), leadership lost, outcome unknown: every write carries a
  * request id, so asking again is safe, until the deadline. The leader itself never retries what was forwarded: it answers at once why not, and the node that has the client tries again. */
+#include "server/access/delegation.h"
 #include "server/audit/audit.h"
 #include "server/control/controller_impl.h"
 #include "proto/unpack.h"
@@ -461,7 +462,7 @@ static void take_forward(struct controller *c, uint64_t correlation, const void 
 {
     Sluice__Forward *m = sluice__forward__unpack(unpack_memory(), len, message);
     struct caller caller = *as->caller;
-    bool ok = m != NULL && m->kind <= UINT8_MAX && (m->caller != NULL ? caller_told(m->caller, &caller) : !as->names_callers);
+    bool ok = m != NULL && m->kind <= UINT8_MAX && (m->caller != NULL ? caller_from_message(m->caller, &caller) : !as->names_callers);
     if (ok && caller.kind == CALLER_ANYONE && settings_auth(&c->o.node->settings)) {
         caller.kind = CALLER_NOBODY; /* a node with auth = off opens nothing but itself */
     }

@@ -308,10 +308,24 @@ static bool treats_application_as_stream(const struct call *call, ProtobufCMessa
     return stream != NULL && stream_name_hidden(*stream) && call->kind != FRAME_STREAM_DESCRIBE && (of_job || !made);
 }
 
+/* The key is the only setting of a delivery's hidden stream that users can change. */
+static bool changes_key_of_direct_puts(const struct call *call, const void *message)
+{
+    const Sluice__StreamUpdate *m = message;
+    const char *job;
+    return call->kind == FRAME_STREAM_UPDATE && m->name[0] == DIRECT_MARK && m->encryption != 0 &&
+           m->columns == NULL && job_of_records(m->name, &job) == SLUICE__JOB_KIND__DELIVERY;
+}
+
 /* What a message says; the check may complete it, too. */
 static int check(struct call *call, void *message, const char **why)
 {
     const char *hidden;
+    if (changes_key_of_direct_puts(call, message)) {
+        int code = check_update(call, message, why);
+        call->level = FEATURE_LEVEL_DELEGATION;
+        return code;
+    }
     if (treats_application_as_stream(call, message, &hidden)) {
         *why = hidden;
         return SLUICE_E_NOT_FOUND;

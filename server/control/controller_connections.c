@@ -138,6 +138,7 @@ void read_connections(struct call *call)
 
 struct change {
     struct controller *c;
+    const struct caller *caller;
     const Sluice__ConnectionChange *m;
     const struct access_object *before;
     struct controller_entry e;
@@ -156,23 +157,36 @@ static int refuse(struct change *x, int code, const char *format, ...)
     return code;
 }
 
-/* By name, or as the default. */
-struct need {
-    const struct cluster_map *map;
-    const struct access_object *connection;
-};
-
-static bool needs_it(const void *what, Sluice__JobInfo *job)
+bool connection_is_used_by(const struct cluster_map *map, const struct access_object *connection,
+                           Sluice__JobInfo *job)
 {
-    const struct need *x = what;
     struct job_need needs[JOB_NEEDS_MAX];
     size_t n = job_needs(job, needs);
     bool uses = false;
     for (size_t i = 0; i < n && !uses; i++) {
-        uses = connection_find(x->map, x->connection->account, *needs[i].name, needs[i].kind) ==
-               x->connection;
+        uses =
+            connection_find(map, connection->account, *needs[i].name, needs[i].kind) == connection;
     }
     return uses;
+}
+
+struct user_search {
+    const struct cluster_map *map;
+    const struct access_object *connection, *except;
+};
+
+static bool is_user(const void *arg, const struct access_object *o, Sluice__JobInfo *job)
+{
+    const struct user_search *s = arg;
+    return o != s->except && connection_is_used_by(s->map, s->connection, job);
+}
+
+const struct access_object *connection_first_user(const struct cluster_map *map,
+                                                  const struct access_object *connection,
+                                                  const struct access_object *except)
+{
+    const struct user_search search = {.map = map, .connection = connection, .except = except};
+    return job_first(map, connection->account, is_user, &search);
 }
 
 static int seal(struct change *x, const char *secret, uint8_t *sealed)
@@ -227,6 +241,14 @@ static int put(struct change *x, const Sluice__Connection *old)
         next.sealed = (ProtobufCBinaryData){strlen(next.secret) + KEYRING_BLOB, sealed};
     }
     next.name = next.account = next.secret = TEXT(no_text);
+    Sluice__Caller author = SLUICE__CALLER__INIT;
+    author.kind = (uint32_t)x->caller->kind;
+    author.account = TEXT(x->caller->account);
+    author.user = TEXT(x->caller->user);
+    bool authored = old == NULL || x->m->connection->secret[0] != '\0' ||
+                    strcmp(next.address, old->address) != 0 || strcmp(next.ca, old->ca) != 0 ||
+                    next.kind != old->kind;
+    next.author = !authored ? old->author : x->caller->kind == CALLER_USER ? &author : NULL;
     int code = other_default(x, &next);
     size_t n = sluice__connection__get_packed_size(&next);
     sluice_assert(n <= ACCESS_BODY_MAX); /* check_connection() saw to that */
@@ -242,27 +264,62 @@ static unsigned count(const struct access_state *s)
     return access_state_position(s, ACCESS_JOB, "", "");
 }
 
-static int make_entry(struct change *x)
+static void begin_entry(struct change *x)
 {
-    const char *name = x->m->connection->name;
     struct access_entry *e = &x->e.access;
     e->type = ACCESS_CONNECTION;
     snprintf(e->account, sizeof e->account, "%s", x->m->account);
-    snprintf(e->name, sizeof e->name, "%s", name);
+    snprintf(e->name, sizeof e->name, "%s", x->m->connection->name);
     x->before = access_state_find(x->c->map->jobs, ACCESS_CONNECTION, e->account, e->name);
     e->known = x->before != NULL ? x->before->index : 0;
+}
+
+static int put_new(struct change *x)
+{
+    return x->before == NULL && count(x->c->map->jobs) >= CONNECTIONS_MAX
+               ? refuse(x, SLUICE_E_LIMIT, "the cluster has %d connections, which is the most",
+                        CONNECTIONS_MAX)
+               : put(x, NULL);
+}
+
+int connection_prepare_entry(struct call *call, const char *account, Sluice__Connection *wanted,
+                             bool update, struct controller_entry *e, uint8_t **body,
+                             char err[JOB_REFUSED_MAX])
+{
+    Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
+    Sluice__Connection next = *wanted;
+    m.account = TEXT(account);
+    m.connection = &next;
+    struct change x = {.c = call->c, .caller = &call->caller, .m = &m, .e.kind = CONTROLLER_JOB};
+    begin_entry(&x);
+    Sluice__Connection *old = update ? read_connection(x.before) : NULL;
+    if (old != NULL && strcmp(old->address, next.address) == 0) {
+        next.ca = old->ca;
+    }
+    const char *closed = NULL;
+    int code = controller_keys_missing(x.c, &closed);
+    if (code == SLUICE_E_OK) {
+        code = old != NULL ? put(&x, old) : put_new(&x);
+    }
+    snprintf(err, JOB_REFUSED_MAX, "%s", closed != NULL && x.why[0] == '\0' ? closed : x.why);
+    sluice__connection__free_unpacked(old, NULL);
+    *e = x.e;
+    *body = x.body;
+    return code;
+}
+
+static int make_entry(struct change *x)
+{
+    const char *name = x->m->connection->name;
+    begin_entry(x);
     if (x->m->change == CHANGE(CREATE)) {
         return x->before != NULL ? refuse(x, SLUICE_E_EXISTS, "there is a connection %s", name)
-               : count(x->c->map->jobs) >= CONNECTIONS_MAX
-                   ? refuse(x, SLUICE_E_LIMIT, "the cluster has %d connections, which is the most",
-                            CONNECTIONS_MAX)
-                   : put(x, NULL);
+                                 : put_new(x);
     }
     if (x->before == NULL) {
         return refuse(x, SLUICE_E_NOT_FOUND, "there is no connection %s", name);
     }
-    const struct need need = {x->c->map, x->before};
-    const struct access_object *job = job_first(x->c->map, x->m->account, needs_it, &need);
+    const struct access_object *job = connection_first_user(x->c->map, x->before, NULL);
     if (x->m->change == CHANGE(DELETE)) {
         return job == NULL
                    ? SLUICE_E_OK
@@ -276,6 +333,15 @@ static int make_entry(struct change *x)
                    : put(x, old);
     sluice__connection__free_unpacked(old, NULL);
     return code;
+}
+
+/* A repeated request id gets a reply about whatever is stored now, so the permission to make the
+ * change does not cover the reply. */
+static bool may_describe(const struct call *call, const struct access_object *o)
+{
+    const struct rights r = call_rights(call);
+    return rights_on_connection(&r, &call->caller, "sluice:DescribeConnection", o->account, o->name,
+                                NULL) == SLUICE_E_OK;
 }
 
 static void applied(struct call *call, const struct controller_result *r)
@@ -293,7 +359,8 @@ static void applied(struct call *call, const struct controller_result *r)
         int code;
         Sluice__ConnectionReply reply = SLUICE__CONNECTION_REPLY__INIT;
         Sluice__Connection gone = SLUICE__CONNECTION__INIT;
-        Sluice__Connection *there = o != NULL ? connection_shown(o, NULL, &code) : NULL;
+        Sluice__Connection *there =
+            o != NULL && may_describe(call, o) ? connection_shown(o, NULL, &code) : NULL;
         gone.name = m->connection->name;
         gone.account = m->account;
         reply.connection = there != NULL ? there : &gone;
@@ -315,7 +382,7 @@ void lead_connection(struct call *call)
     controller_fresh_map(c);
     Sluice__ConnectionChange *m =
         sluice__connection_change__unpack(unpack_memory(), call->len, call->message);
-    struct change x = {.c = c, .m = m, .e = {.kind = CONTROLLER_JOB}};
+    struct change x = {.c = c, .caller = &call->caller, .m = m, .e = {.kind = CONTROLLER_JOB}};
     struct controller_result known = {0};
     const char *closed = NULL;
     int code = SLUICE_E_OK;

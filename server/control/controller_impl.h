@@ -285,9 +285,8 @@ struct map_resource call_may_read_key(const struct call *call, const struct clus
 bool call_may_describe_key(const struct call *call, const struct cluster_key *k);
 bool call_may_describe_job(const struct call *call, const char *account, int kind, const char *name);
 int call_may_on_job(const struct call *call, const char *action, const char *account, int kind, const char *name, char why[RIGHTS_WHY_MAX]); /* 0, or DENIED */
-int call_may_use_connection(const struct call *call, const char *account, const char *name, char why[RIGHTS_WHY_MAX]); /* 0, or DENIED */
+struct rights call_rights(const struct call *call); /* the current policies and map */
 void call_tell_caller(const struct call *call, Sluice__Forward *m, Sluice__Caller who[2]); /* points into the call */
-bool caller_told(const Sluice__Caller *m, struct caller *c);                            /* false: malformed */
 
 /* controller_features.c */
 unsigned controller_features(const struct controller *c); /* what this node's program can do */
@@ -299,7 +298,8 @@ void controller_features_step(struct controller *c);
 void call_lead(struct call *call);
 bool call_conflicts(const struct call *call); /* CONFLICT means: made from what is no longer so, and made anew within the call */
 /* Proposes; `applied` goes on with what came of it, unless the call is retried or over. */
-void call_propose(struct call *call, struct controller_entry *e, void (*applied)(struct call *call, const struct controller_result *r));
+/* Returns false if nothing was proposed; the call is then retried or has failed. */
+bool call_propose(struct call *call, struct controller_entry *e, void (*applied)(struct call *call, const struct controller_result *r));
 /* controller_meta.c: consumers, tags, policies, accounts */
 void lead_meta(struct call *call);
 void read_meta(struct call *call);
@@ -334,8 +334,14 @@ Sluice__JobInfo *job_read(const struct cluster_map *map, const struct access_obj
 void job_free(Sluice__JobInfo *job);
 /* Makes it an answer: what is sealed comes out in the open (secrets), or not at all. 0, or why it cannot be opened. */
 int job_show(const struct call *call, const struct access_object *o, Sluice__JobInfo *job, bool secrets);
+/* Like job_show(), but removes the settings and tags unless the caller may describe the job. */
+void job_show_permitted(const struct call *call, const struct access_object *o,
+                        Sluice__JobInfo *job, bool secrets);
 /* The first job of the account that `is`, and is not being deleted. NULL: there is none. */
-const struct access_object *job_first(const struct cluster_map *map, const char *account, bool (*is)(const void *what, Sluice__JobInfo *job), const void *what);
+const struct access_object *job_first(const struct cluster_map *map, const char *account,
+                                      bool (*is)(const void *what, const struct access_object *o,
+                                                 Sluice__JobInfo *job),
+                                      const void *what);
 /* The function that the job calls is there, and the caller may call it: 0, or NOT_FOUND or DENIED with the reason. */
 int job_may_call(const struct call *call, const char *account, const Sluice__JobInfo *job, char why[RIGHTS_WHY_MAX]);
 /* controller_columns.c: of streams: declared by STREAM_UPDATE. */
@@ -344,7 +350,9 @@ void lead_columns(struct call *call, const Sluice__StreamUpdate *m, const struct
 Sluice__StreamColumns *stream_columns_read(const struct map_stream *s); /* to be freed; NULL: none were declared */
 /* controller_jobs_needs.c: connections, streams, functions and the like are there, and the caller may use them: 0, or a code and the reason. */
 enum { JOB_REFUSED_MAX = 400 };
-int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *job, char why[JOB_REFUSED_MAX]);
+/* pending: a connection that is stored together with the job; may be NULL. */
+int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *job,
+                const struct access_object *pending, char why[JOB_REFUSED_MAX]);
 /* controller_connections.c */
 void lead_connection(struct call *call);
 void read_connections(struct call *call);
@@ -357,6 +365,19 @@ enum { CONNECTION_CONTEXT_MAX = 12 + 1 + ACCESS_NAME_MAX + 1 };
 struct crypt_bytes connection_context(const char *account, const char *name, char out[CONNECTION_CONTEXT_MAX]);
 /* As others may see it; with its secret opened if `ring` is not NULL: 0 or a code then. sluice__connection__free_unpacked(); the secret is to be wiped first. */
 Sluice__Connection *connection_shown(const struct access_object *o, struct keyring *ring, int *code);
+/* Returns true if the job uses the connection, by its name or as the default. */
+bool connection_is_used_by(const struct cluster_map *map, const struct access_object *connection,
+                           Sluice__JobInfo *job);
+/* Returns the first job other than `except` that uses the connection, or NULL. */
+const struct access_object *connection_first_user(const struct cluster_map *map,
+                                                  const struct access_object *connection,
+                                                  const struct access_object *except);
+/* Fills in the entry that stores `wanted`, and *body, which the caller frees. With `update`, the
+ * stored secret and CA certificates are kept if the address is the same. Otherwise nothing of a
+ * stored connection is kept. Returns 0, or an error with a reason in `err`. */
+int connection_prepare_entry(struct call *call, const char *account, Sluice__Connection *wanted,
+                             bool update, struct controller_entry *e, uint8_t **body,
+                             char err[JOB_REFUSED_MAX]);
 /* reconciler_jobs.c */
 void reconcile_jobs(struct controller *c, const struct cluster_map *map);
 /* The hidden streams of a job: "@delivery:logs", and ">logs" if it has records (job_has_records()). */

@@ -11,7 +11,9 @@
 #include <string.h>
 
 #include "client/worker/functions/filter.h"
+#include "proto/function.h"
 #include "proto/unpack.h"
+#include "server/control/own_connection.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/state/map_resource.h"
@@ -30,6 +32,7 @@ struct change {
     const struct access_object *before;
     struct controller_entry e;
     uint8_t *body;
+    struct own_connection own;  /* if the change brings a connection */
     ProtobufCBinaryData sealed; /* a function's environment */
     bool same;                  /* it is so already: nothing is to be written */
     char why[JOB_REFUSED_MAX];
@@ -91,9 +94,19 @@ static int seal_environment(struct change *x, Sluice__Function *f)
                         why != NULL ? ": " : "", why != NULL ? why : "");
 }
 
-/* The caller answers for what the job does from now on. */
-static int put_owned(struct change *x, Sluice__JobInfo next)
+/* The caller becomes the job's owner. `before` is the job that is updated, or NULL. */
+static int put_owned(struct change *x, const Sluice__JobInfo *before, Sluice__JobInfo next)
 {
+    Sluice__Delivery delivery;
+    if (x->m->connection != NULL) {
+        int code = own_connection_prepare(x->call, x->m, before, &x->own, x->why);
+        if (code != SLUICE_E_OK) {
+            return code;
+        }
+        delivery = *next.delivery;
+        delivery.connection = x->own.name;
+        next.delivery = &delivery;
+    }
     Sluice__Function function;
     if (next.function != NULL) {
         function = *next.function;
@@ -109,7 +122,9 @@ static int put_owned(struct change *x, Sluice__JobInfo next)
     owner.account = TEXT(by->account);
     owner.user = TEXT(by->user);
     next.owner = &owner;
-    int code = job_can_run(x->call, x->m->account, &next, x->why);
+    next.strict_connections = true;
+    const struct access_object *pending = x->own.changed ? &x->own.object : NULL;
+    int code = job_can_run(x->call, x->m->account, &next, pending, x->why);
     return code == SLUICE_E_OK ? put(x, next) : code;
 }
 
@@ -135,7 +150,7 @@ static int create(struct change *x)
     next.created_ms = controller_time(x->call->c);
     next.version = 0;
     next.deleting = false;
-    return put_owned(x, next);
+    return put_owned(x, NULL, next);
 }
 
 static int tag(struct change *x, Sluice__JobInfo *job)
@@ -189,13 +204,13 @@ static int update(struct change *x, const Sluice__JobInfo *job)
         next.query = &query;
     }
     if (job->function == NULL) {
-        return put_owned(x, next);
+        return put_owned(x, job, next);
     }
     Sluice__Function function = *m->function;
     function.code = job->function->code; /* changes by itself */
     next.function = &function;
     return job_has_records(&next) == job_has_records(job)
-               ? put_owned(x, next)
+               ? put_owned(x, job, next)
                : refuse(x, SLUICE_E_INVALID,
                         "%s is %s. That cannot change: it needs another function", x->before->name,
                         job_has_records(job) ? "code that workers run" : "called over HTTP");
@@ -221,8 +236,20 @@ static int set_code(struct change *x, const Sluice__JobInfo *job)
     return put(x, next);
 }
 
-static bool calls(const void *function, Sluice__JobInfo *job)
+/* Sets how many processes may run the function, and whether it is paused. The owner stays. */
+static int set_concurrency(struct change *x, const Sluice__JobInfo *job)
 {
+    Sluice__JobInfo next = *job;
+    Sluice__Function function = *job->function;
+    function.processes = x->m->job->function->processes;
+    next.function = &function;
+    next.paused = x->m->job->paused;
+    return put(x, next);
+}
+
+static bool calls(const void *function, const struct access_object *o, Sluice__JobInfo *job)
+{
+    (void)o;
     return strcmp(job_function(job), function) == 0;
 }
 
@@ -278,6 +305,11 @@ static int change(struct change *x, Sluice__JobInfo *job)
         return update(x, job);
     case CHANGE(CODE):
         return set_code(x, job);
+    case CHANGE(CONCURRENCY):
+        return set_concurrency(x, job);
+    case CHANGE(ENCRYPTION):
+        next.encryption = m->job->encryption;
+        return put(x, next);
     case CHANGE(PAUSE):
         next.paused = true;
         x->same = job->paused;
@@ -314,28 +346,53 @@ static int make_entry(struct change *x)
     return code;
 }
 
+/* Wipes the secrets in the message, then frees it. */
+static void change_free(Sluice__JobChange *m)
+{
+    if (m->job->function != NULL) {
+        environment_wipe(m->job->function);
+    }
+    if (m->connection != NULL) {
+        explicit_bzero(m->connection->secret, strlen(m->connection->secret));
+    }
+    sluice__job_change__free_unpacked(m, NULL);
+}
+
+static const char state_is_full[] = "the cluster keeps at most 6 MiB of jobs and connections";
+
 static void applied(struct call *call, const struct controller_result *r)
 {
     Sluice__JobChange *m = sluice__job_change__unpack(unpack_memory(), call->len, call->message);
     const struct cluster_map *map = call->c->map;
     const struct access_object *o = job_find(map, m->account, m->job->kind, m->job->name);
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code,
-                   r->code == SLUICE_E_LIMIT
-                       ? "the cluster keeps at most 6 MiB of jobs and connections"
-                       : NULL);
+        call_error(call, r->code, r->code == SLUICE_E_LIMIT ? state_is_full : NULL);
     } else {
         Sluice__JobReply reply = SLUICE__JOB_REPLY__INIT;
         Sluice__JobInfo *job = o != NULL ? job_read(map, o) : NULL;
         if (job != NULL) {
-            job_show(call, o, job, true); /* it was sealed a moment ago */
+            job_show_permitted(call, o, job, true);
         }
         reply.job = job != NULL ? job : m->job; /* deleted, and gone already */
         reply.map_version = map->version;
         call_answer(call, FRAME_JOB_CHANGE_REPLY, &reply);
         job_free(job);
     }
-    sluice__job_change__free_unpacked(m, NULL);
+    change_free(m);
+}
+
+/* Proposes the job's entry, together with the change of its own connection. */
+static void propose(struct change *x)
+{
+    struct controller *c = x->call->c;
+    int code = x->own.changed ? own_connection_propose(c, &x->own, &x->e) : SLUICE_E_OK;
+    if (code == SLUICE_E_LIMIT) {
+        call_error(x->call, code, state_is_full);
+    } else if (code != SLUICE_E_OK) {
+        call_retry(x->call, code);
+    } else if (call_propose(x->call, &x->e, applied)) {
+        own_connection_release(c, &x->e);
+    }
 }
 
 void lead_job(struct call *call)
@@ -360,14 +417,12 @@ void lead_job(struct call *call)
     } else if (x.same) {
         applied(call, &known);
     } else {
-        call_propose(call, &x.e, applied);
+        propose(&x);
     }
     free(x.body);
+    free(x.own.body);
     free(x.sealed.data);
-    if (m->job->function != NULL) {
-        environment_wipe(m->job->function);
-    }
-    sluice__job_change__free_unpacked(m, NULL);
+    change_free(m);
 }
 
 /* ---- checks on the node that has the client ---- */
@@ -379,6 +434,28 @@ static bool filters_ok(const Sluice__Mapping *m, char why[FILTER_WHY_MAX])
     return f != NULL || m->n_filters == 0;
 }
 
+/* Permissions are derived from the settings that are present, and workers go by the job's kind. */
+static int count_settings(const Sluice__JobInfo *job)
+{
+    return (job->delivery != NULL) + (job->function != NULL) + (job->mapping != NULL) +
+           (job->query != NULL);
+}
+
+/* Validates the connection that a change brings with it. */
+static int check_own_connection(struct call *call, const Sluice__JobChange *m, const char **why)
+{
+    bool whole = m->change == CHANGE(CREATE) || m->change == CHANGE(UPDATE);
+    const Sluice__Delivery *d = m->job->delivery;
+    if (!whole || m->job->kind != SLUICE__JOB_KIND__DELIVERY || d->to != m->connection->kind) {
+        *why = "only a delivery that is created or updated brings a connection, to its destination";
+    } else if (strlen(m->connection->secret) > KEYRING_PLAIN_MAX) {
+        *why = "a secret has at most 4096 bytes";
+    } else if (connection_ok(m->connection, call->reason)) {
+        return SLUICE_E_OK;
+    }
+    return SLUICE_E_INVALID;
+}
+
 int check_job(struct call *call, const Sluice__JobChange *m, const char **why)
 {
     const Sluice__JobInfo *job = m->job;
@@ -386,8 +463,11 @@ int check_job(struct call *call, const Sluice__JobChange *m, const char **why)
     const Sluice__Function *f = job != NULL ? job->function : NULL;
     call->level = job != NULL && job->kind == SLUICE__JOB_KIND__QUERY ? FEATURE_LEVEL_QUERIES
                                                                       : FEATURE_LEVEL_JOBS;
+    if (m->connection != NULL || m->change > CHANGE(CODE)) {
+        call->level = FEATURE_LEVEL_DELEGATION;
+    }
     *why = call->reason;
-    if (job == NULL || job_noun(job->kind)[0] == '\0' || (unsigned)m->change > CHANGE(CODE)) {
+    if (job == NULL || job_noun(job->kind)[0] == '\0' || (unsigned)m->change > CHANGE(ENCRYPTION)) {
         *why = "a job has a kind (delivery, mapping, query, function), and is created, updated, "
                "paused, "
                "resumed, deleted, tagged, or given code";
@@ -402,7 +482,22 @@ int check_job(struct call *call, const Sluice__JobChange *m, const char **why)
         *why = "only functions have code, and a change of it says which";
     } else if (m->change == CHANGE(CODE) && !function_code_ok(f->code, call->reason)) {
         return SLUICE_E_INVALID;
+    } else if (m->change == CHANGE(CONCURRENCY) &&
+               (job->kind != SLUICE__JOB_KIND__FUNCTION || f == NULL ||
+                f->processes > FUNCTION_PROCESSES_MAX)) {
+        snprintf(call->reason, sizeof call->reason,
+                 "only functions have a concurrency, of at most %d processes",
+                 FUNCTION_PROCESSES_MAX);
+    } else if (m->change == CHANGE(ENCRYPTION) &&
+               (job->kind != SLUICE__JOB_KIND__DELIVERY ||
+                (job->encryption != SLUICE__JOB_INFO__ENCRYPTION__ENABLED &&
+                 job->encryption != SLUICE__JOB_INFO__ENCRYPTION__DISABLED))) {
+        *why = "only deliveries have this encryption, which is ENABLED or DISABLED";
     } else if (whole && !job_ok(job, call->reason)) {
+        return SLUICE_E_INVALID;
+    } else if (whole && count_settings(job) > 1) {
+        *why = "a job has only the settings of its own kind";
+    } else if (m->connection != NULL && check_own_connection(call, m, why) != SLUICE_E_OK) {
         return SLUICE_E_INVALID;
     } else if (whole && job->mapping != NULL && !filters_ok(job->mapping, call->reason)) {
         return SLUICE_E_INVALID;

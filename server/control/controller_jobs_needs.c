@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "server/control/controller_impl.h"
+#include "server/control/job_connections.h"
 
 struct judge {
     const struct call *call;
@@ -82,38 +82,15 @@ static int check_query(const struct judge *x, const Sluice__Query *q)
     return code;
 }
 
-static int check_connections(const struct judge *x, Sluice__JobInfo *job)
-{
-    struct job_need needs[JOB_NEEDS_MAX];
-    size_t n = job_needs(job, needs);
-    for (size_t i = 0; i < n; i++) {
-        const char *name = *needs[i].name, *noun = connection_noun(needs[i].kind);
-        const struct access_object *o =
-            connection_find(x->call->c->map, x->account, name, needs[i].kind);
-        if (o == NULL && name[0] == '\0') {
-            return refuse(x, SLUICE_E_NOT_FOUND,
-                          "no connection is named, and none of kind %s is the default: 'sluice "
-                          "connection create NAME --kind %s --default'",
-                          noun, noun);
-        }
-        if (o == NULL) {
-            return refuse(x, SLUICE_E_NOT_FOUND, "there is no connection %.*s of kind %s",
-                          ACCESS_NAME_MAX, name, noun);
-        }
-        char why[RIGHTS_WHY_MAX];
-        if (name[0] != '\0' && call_may_use_connection(x->call, x->account, name, why) != 0) {
-            return refuse(x, SLUICE_E_DENIED, "%.*s", JOB_REFUSED_MAX - 1, why);
-        }
-    }
-    return SLUICE_E_OK;
-}
-
 int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *job,
-                char why[JOB_REFUSED_MAX])
+                const struct access_object *pending, char why[JOB_REFUSED_MAX])
 {
     const struct judge x = {.call = call, .account = account, .why = why};
+    const struct job_connections_options options = {.account = account, .pending = pending};
+    struct job_connections connections;
     char not_allowed[RIGHTS_WHY_MAX] = "";
-    int code = check_connections(&x, job);
+    int code = job_connections_open(call, job, &options, &connections, why);
+    job_connections_free(&connections);
     if (code == SLUICE_E_OK && job->stream[0] != '\0') {
         code = check_stream(&x, job->stream, "");
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/unpack.h"
+#include "server/control/job_connections.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
@@ -24,7 +25,8 @@ const struct access_object *job_find(const struct cluster_map *map, const char *
 {
     char full[JOB_FULL_NAME_MAX + 1];
     job_full_name(kind, name, full);
-    return map != NULL ? access_state_find(map->jobs, ACCESS_JOB, account, full) : NULL;
+    bool fits = strlen(name) <= JOB_NAME_MAX; /* a cut name would be another job's */
+    return map != NULL && fits ? access_state_find(map->jobs, ACCESS_JOB, account, full) : NULL;
 }
 
 unsigned job_streams(const char *full_name, bool records, char out[JOB_STREAMS][NAME_MAX_LEN + 1])
@@ -82,7 +84,8 @@ Sluice__JobInfo *job_read(const struct cluster_map *map, const struct access_obj
 }
 
 const struct access_object *job_first(const struct cluster_map *map, const char *account,
-                                      bool (*is)(const void *what, Sluice__JobInfo *job),
+                                      bool (*is)(const void *what, const struct access_object *o,
+                                                 Sluice__JobInfo *job),
                                       const void *what)
 {
     const struct access_state *s = map->jobs;
@@ -90,7 +93,7 @@ const struct access_object *job_first(const struct cluster_map *map, const char 
          s != NULL && i < s->n && strcmp(s->objects[i].account, account) == 0; i++) {
         const struct access_object *o = &s->objects[i];
         Sluice__JobInfo *job = sluice__job_info__unpack(unpack_memory(), o->n, o->body);
-        bool found = job != NULL && !job->deleting && is(what, job);
+        bool found = job != NULL && !job->deleting && is(what, o, job);
         sluice__job_info__free_unpacked(job, NULL);
         if (found) {
             return o;
@@ -182,6 +185,15 @@ static void hide_settings(Sluice__JobInfo *job)
     job->n_tags = 0;
 }
 
+void job_show_permitted(const struct call *call, const struct access_object *o,
+                        Sluice__JobInfo *job, bool secrets)
+{
+    if (!call_may_describe_job(call, o->account, (int)job->kind, job->name)) {
+        hide_settings(job);
+    }
+    job_show(call, o, job, secrets);
+}
+
 /* Jobs in order of the state: by account, kind and name. "ACCOUNT/KIND:NAME" is a place in it. */
 static void answer_list(struct call *call, const Sluice__JobList *m)
 {
@@ -210,10 +222,11 @@ static void answer_list(struct call *call, const Sluice__JobList *m)
         if (job == NULL) {
             continue;
         }
-        if (!m->all_accounts && !call_may_describe_job(call, o->account, (int)kind, name)) {
-            hide_settings(job);
+        if (m->all_accounts) {
+            job_show(call, o, job, false);
+        } else {
+            job_show_permitted(call, o, job, false);
         }
-        job_show(call, o, job, false);
         memcpy(next, at, sizeof next);
         bytes += o->n;
         list[reply.n_jobs++] = job;
@@ -272,6 +285,10 @@ int job_may_call(const struct call *call, const char *account, const Sluice__Job
     if (function[0] == '\0') {
         return SLUICE_E_OK;
     }
+    int code = call_may_on_job(call, "lambda:InvokeFunction", account, (int)kind, function, why);
+    if (code != SLUICE_E_OK) {
+        return code;
+    }
     const struct access_object *o = job_find(call->c->map, account, kind, function);
     Sluice__JobInfo *found = o != NULL ? job_read(call->c->map, o) : NULL;
     bool there = found != NULL && !found->deleting;
@@ -280,7 +297,7 @@ int job_may_call(const struct call *call, const char *account, const Sluice__Job
         snprintf(why, RIGHTS_WHY_MAX, "there is no function %.*s", JOB_NAME_MAX, function);
         return SLUICE_E_NOT_FOUND;
     }
-    return call_may_on_job(call, "lambda:InvokeFunction", account, (int)kind, function, why);
+    return SLUICE_E_OK;
 }
 
 /* Secrets of the connections go out here, and nowhere else. */
@@ -288,7 +305,7 @@ static void answer_task(struct call *call, const struct access_object *o, Sluice
 {
     const struct cluster_map *map = call->c->map;
     Sluice__JobTaskReply reply = SLUICE__JOB_TASK_REPLY__INIT;
-    Sluice__Connection *list[JOB_NEEDS_MAX] = {NULL};
+    struct job_connections connections = {.n = 0};
     struct job_need needs[JOB_NEEDS_MAX];
     struct keyring *ring = keys_keyring(call->c->o.keys);
     size_t n = job_needs(job, needs);
@@ -296,23 +313,17 @@ static void answer_task(struct call *call, const struct access_object *o, Sluice
     int code = ring != NULL || n == 0 ? SLUICE_E_OK : SLUICE_E_KEY_UNAVAILABLE;
     code = code == SLUICE_E_OK ? job_show(call, o, job, true) : code;
     code = code == SLUICE_E_OK ? job_may_call(call, o->account, job, why) : code;
-    reply.connections = list;
-    for (size_t i = 0; i < n && code == SLUICE_E_OK; i++) {
-        const struct access_object *x =
-            connection_find(map, o->account, *needs[i].name, needs[i].kind);
-        if (x == NULL) {
-            code = SLUICE_E_NOT_FOUND;
-            snprintf(why, sizeof why, "%s: there is no connection%s%.*s of kind %s", o->name,
-                     (*needs[i].name)[0] != '\0' ? " " : "", ACCESS_NAME_MAX, *needs[i].name,
-                     connection_noun(needs[i].kind));
-            break;
-        }
-        if ((*needs[i].name)[0] == '\0') {
-            *needs[i].name = xstrdup(x->name); /* the empty text is nobody's memory */
-        }
-        list[i] = connection_shown(x, ring, &code);
-        reply.n_connections += list[i] != NULL;
+    if (code == SLUICE_E_OK) {
+        const struct job_connections_options options = {.account = o->account, .keyring = ring};
+        code = job_connections_open(call, job, &options, &connections, why);
     }
+    for (size_t i = 0; i < n && code == SLUICE_E_OK; i++) {
+        if ((*needs[i].name)[0] == '\0') { /* an empty string is not allocated */
+            *needs[i].name = xstrdup(connections.v[i]->name);
+        }
+    }
+    reply.connections = connections.v;
+    reply.n_connections = connections.n;
     if (code != SLUICE_E_OK) {
         call_error(call, code, why[0] != '\0' ? why : NULL);
     } else {
@@ -321,12 +332,7 @@ static void answer_task(struct call *call, const struct access_object *o, Sluice
         reply.region = (char *)(uintptr_t)call->c->settings->region;
         call_answer(call, FRAME_JOB_TASK_REPLY, &reply);
     }
-    for (size_t i = 0; i < JOB_NEEDS_MAX; i++) {
-        if (list[i] != NULL) {
-            explicit_bzero(list[i]->secret, strlen(list[i]->secret));
-            sluice__connection__free_unpacked(list[i], NULL);
-        }
-    }
+    job_connections_free(&connections);
 }
 
 static void read_task(struct call *call)

@@ -29,7 +29,7 @@ static void lead_done(void *arg, int code, const struct controller_result *r)
     applied(call, r);
 }
 
-void call_propose(struct call *call, struct controller_entry *e, void (*applied)(struct call *call, const struct controller_result *r))
+bool call_propose(struct call *call, struct controller_entry *e, void (*applied)(struct call *call, const struct controller_result *r))
 {
     struct lead *l = xmalloc(sizeof *l);
     *l = (struct lead){.call = call, .applied = applied};
@@ -41,6 +41,7 @@ void call_propose(struct call *call, struct controller_entry *e, void (*applied)
         call->pending--;
         call_retry(call, code);
     }
+    return code == SLUICE_E_OK;
 }
 
 unsigned controller_placement(struct controller *c, struct placement_node *out, bool up_only)

@@ -1,9 +1,11 @@
 /* controller_rights.c: whose control request it is, and may he? Decided on the node that has the client, and once more on the controller's leader by what it knows, which is the newest.
  *
  * Who passes a request on tells the caller with it, so that it is never judged by the rights of a node. */
+#include "proto/unpack.h"
 #include "server/access/acting.h"
 #include "server/control/controller_impl.h"
-#include "server/access/actions_jobs.h"
+#include "server/access/delegation.h"
+#include "server/access/front_actions.h"
 #include "server/lane/lane.h"
 
 #include <stdio.h>
@@ -20,12 +22,38 @@ static struct rights rights_now(const struct controller *c)
     return (struct rights){.access = c->o.access(c->o.arg), .map = c->map, .region = c->settings->region, .account = c->settings->account, .now_ms = env_wall_ms(c->o.env)};
 }
 
+struct rights call_rights(const struct call *call) { return rights_now(call->c); }
+
+/* Returns true if the request creates an application, and the front's action permits that. */
+static bool front_may_create(const struct call *call, const struct rights *r)
+{
+    if (!call->told || call->kind != FRAME_STREAM_CREATE) {
+        return false;
+    }
+    Sluice__StreamCreate *m =
+        sluice__stream_create__unpack(unpack_memory(), call->len, call->message);
+    const struct front_request q = {.caller = &call->caller,
+                                    .action = call->asked.action,
+                                    .resource = call->asked.resource,
+                                    .use = FRONT_USE_CREATE,
+                                    .account = m->account,
+                                    .stream = m->name};
+    bool allowed = front_action_allows(r, &q);
+    sluice__stream_create__free_unpacked(m, NULL);
+    return allowed;
+}
+
 /* By the message, whatever an endpoint calls it: a change may need more than one right. */
 static int judge(struct call *call, char why[RIGHTS_WHY_MAX])
 {
     struct rights_asked found = {0};
     const struct rights r = rights_now(call->c);
     int code = rights_message(&r, &call->caller, call->kind, call->message, call->len, &found, why);
+    if (code == SLUICE_E_DENIED && front_may_create(call, &r)) {
+        code = SLUICE_E_OK;
+        why[0] = '\0';
+        call->level = FEATURE_LEVEL_DELEGATION; /* an older leader would refuse it */
+    }
     if (code == SLUICE_E_OK && !acting_still(&r, &call->caller, why)) {
         code = SLUICE_E_DENIED;
     } else if (code == SLUICE_E_OK && !access_still(r.access, &call->caller)) { /* the node that let him in may be behind */
@@ -88,19 +116,13 @@ struct map_resource call_may_read(const struct call *call, const struct map_stre
 bool call_may_describe_job(const struct call *call, const char *account, int kind, const char *name)
 {
     const struct rights r = rights_now(call->c);
-    return rights_on_job(&r, &call->caller, action_describes_job(kind), account, kind, name, NULL) == 0;
+    return rights_may_describe_job(&r, &call->caller, account, kind, name);
 }
 
 int call_may_on_job(const struct call *call, const char *action, const char *account, int kind, const char *name, char why[RIGHTS_WHY_MAX])
 {
     const struct rights r = rights_now(call->c);
     return rights_on_job(&r, &call->caller, action, account, kind, name, why);
-}
-
-int call_may_use_connection(const struct call *call, const char *account, const char *name, char why[RIGHTS_WHY_MAX])
-{
-    const struct rights r = rights_now(call->c);
-    return rights_on_connection(&r, &call->caller, "sluice:UseConnection", account, name, why);
 }
 
 bool call_may_describe_key(const struct call *call, const struct cluster_key *k)
@@ -122,44 +144,10 @@ struct map_resource call_may_read_key(const struct call *call, const struct clus
 
 void call_tell_caller(const struct call *call, Sluice__Forward *m, Sluice__Caller who[2])
 {
-    const struct caller *c = &call->caller;
-    if (c->job[0] != '\0') {
-        sluice__caller__init(&who[1]);
-        who[1].account = (char *)(uintptr_t)c->worker.account;
-        who[1].user = (char *)(uintptr_t)c->worker.user;
-        who[1].access_key = (char *)(uintptr_t)c->worker.access_key;
-    }
-    sluice__caller__init(who);
-    who->kind = (uint32_t)c->kind;
-    who->account = (char *)(uintptr_t)c->account;
-    who->user = (char *)(uintptr_t)c->user;
-    who->access_key = (char *)(uintptr_t)c->access_key;
-    who->source = (char *)(uintptr_t)c->source;
-    who->endpoint = (char *)(uintptr_t)c->endpoint;
-    who->secure = c->secure;
-    who->node = c->node;
-    who->job = (char *)(uintptr_t)c->job;
-    who->worker = c->job[0] != '\0' ? &who[1] : NULL;
+    caller_to_message(&call->caller, who);
     m->caller = who;
     if (call->told) { /* else the leader finds out by the message, too */
         m->action = (char *)(uintptr_t)call->asked.action;
         m->resource = (char *)(uintptr_t)call->asked.resource;
     }
-}
-
-static bool take(char *to, size_t size, const char *text) { return (size_t)snprintf(to, size, "%s", text) < size; }
-
-bool caller_told(const Sluice__Caller *m, struct caller *c)
-{
-    const Sluice__Caller *w = m->worker;
-    *c = (struct caller){.kind = (enum caller_kind)m->kind, .secure = m->secure, .node = m->node};
-    if (!take(c->job, sizeof c->job, m->job) || (m->job[0] != '\0') != (w != NULL)) {
-        return false;
-    }
-    if (w != NULL && !(take(c->worker.account, sizeof c->worker.account, w->account) && take(c->worker.user, sizeof c->worker.user, w->user) &&
-                       take(c->worker.access_key, sizeof c->worker.access_key, w->access_key))) {
-        return false;
-    }
-    return m->kind <= CALLER_NODE && take(c->account, sizeof c->account, m->account) && take(c->user, sizeof c->user, m->user) &&
-        take(c->access_key, sizeof c->access_key, m->access_key) && take(c->source, sizeof c->source, m->source) && take(c->endpoint, sizeof c->endpoint, m->endpoint);
 }

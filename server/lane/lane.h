@@ -6,6 +6,7 @@
 
 #include "proto/list.h"
 #include "raft/group.h"
+#include "server/access/rights.h"
 #include "server/audit/audit.h"
 #include "server/id_table.h"
 #include "server/lane/fetch_room.h"
@@ -121,6 +122,11 @@ bool lane_clock_steady(const struct lane *l);
 /* Writes the event to the node's audit log, from any lane: it is copied. What changed nothing is bounded: beyond 50 in a second it is counted. */
 void lane_audit(struct lane *l, const struct audit_event *e);
 void lane_audit_tick(struct lane *l); /* every second, and at the end: what was only counted is told */
+/* Returns the lane's current policies and map, valid in this turn. */
+struct rights lane_rights(const struct lane *l);
+/* Like rights_message(), and records a denial in the audit log. */
+int lane_authorize_message(struct lane *l, const struct caller *caller, uint8_t kind,
+                           const ProtobufCMessage *m, char err[RIGHTS_WHY_MAX]);
 /* Runs fn(l, arg) on the lane. */
 void lane_run(struct lane *l, void (*fn)(struct lane *l, void *arg), void *arg);
 

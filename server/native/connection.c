@@ -571,7 +571,7 @@ void connections_access(struct lane *l)
     const struct rights rights = lane_rights(l);
     struct connection *c, *next;
     LIST_FOREACH_SAFE (c, &l->connections, others, next) {
-        if (c->state != CONNECTION_CLIENT || c->caller.kind != CALLER_USER) {
+        if (c->state != CONNECTION_CLIENT || (c->caller.kind != CALLER_USER && !c->front)) {
             continue;
         }
         char why[RIGHTS_WHY_MAX];

@@ -64,6 +64,7 @@ struct connection {
     unsigned messages_out;        /* hellos being checked on another lane, ERROR frames being sent */
     bool formed;                  /* a peer that named our cluster */
     struct caller caller;         /* known from the HELLO on; does not change after it */
+    bool front;                   /* a node's front: each request names its own caller */
     struct rights_memo *rights;   /* request_rights.c: of a user, what he may do for certain. NULL: nothing was asked yet */
     /* peers */
     bool names_callers;           /* says whose requests it passes on */
@@ -84,8 +85,6 @@ void connections_close_all(struct lane *l);
 /* The lane has a new `access`, or the map changed: connections of users and access keys that may not be used any more end, and so do subscriptions that are no longer allowed. Called by whoever hands out
  * a new access; for changes of the map (policies and tags of streams) connections_tick() sees to it. */
 void connections_access(struct lane *l);
-/* What the lane decides by now. */
-struct rights lane_rights(const struct lane *l);
 /* The answer of a request is ready (on home). */
 void connection_send(struct request *r);
 /* A request of it came to its end: its memory and its place are free again (on home; r is not touched). subscribed: it was answered before, as a subscription. */

@@ -307,6 +307,11 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
         snprintf(why, sizeof why, "who reads streams for a statement acts for no job");
         code = SLUICE_E_DENIED;
     }
+    if (code == 0 && m->front && (!caller_may_all(&c->caller) || m->job[0] != '\0')) {
+        snprintf(why, sizeof why, "only a node may send requests on behalf of other users");
+        code = SLUICE_E_DENIED;
+    }
+    c->front = m->front;
     code = code == 0 && m->job[0] != '\0' ? act(c, m, why) : code;
     if (code != 0) {
         connection_refuse(c, code, correlation, why);

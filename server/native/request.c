@@ -55,6 +55,9 @@ void request_dispatch(struct connection *c, struct frame *f)
         r->payload_len = f->payload_len; /* not held: it may wait for minutes, and puts must not. work.h has the bounds */
         r->payload = frame_take_payload(&c->reader, f);
     }
+    if (c->front && !request_take_delegation(r, f)) {
+        return;
+    }
     bool peers_only = f->kind >= FRAME_LINK && !request_of_clients(f->kind);
     if (peers_only && !r->from_peer) {
         request_error(r, SLUICE_E_REFUSED, "requests of this kind are taken from nodes of the cluster only", 0, 0);
@@ -255,6 +258,7 @@ static void free_memory(struct request *r)
     free(r->message);
     free(r->head);
     free(r->iov);
+    free(r->delegation);
     free(r);
 }
 

@@ -31,6 +31,9 @@ void request_application(struct request *r, const struct frame *f)
         request_error(r, SLUICE_E_PROTOCOL, "malformed message", 0, 0);
         return;
     }
+    r->front_use = r->kind == FRAME_APPLICATION         ? FRONT_USE_POLL
+                   : r->kind == FRAME_APPLICATION_RESET ? FRONT_USE_RESET
+                                                        : FRONT_USE_NONE;
     if (request_keep_message(r, f)) {
         request_to_shard(r, application_request);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/access/delegation.h"
 #include "server/control/controller.h"
 #include "server/lane/lane.h"
 #include "server/shard/request.h"
@@ -22,17 +23,27 @@ static void answered(void *arg, void *frame, size_t len)
     request_answer_frame(r, code, frame, len);
 }
 
+static void pass_to_controller(struct request *r, const void *message, size_t len)
+{
+    struct control_as as = {.caller = r->caller, .names_callers = r->names_callers};
+    if (r->delegation != NULL) {
+        as.action = r->delegation->action;
+        as.resource = r->delegation->resource;
+    }
+    node_control(r->at->node, r->kind, r->correlation, message, len, r->from_peer, &as, answered, r);
+}
+
 static void on_lane_zero(struct env_msg *m)
 {
     struct request *r = container_of(m, struct request, msg);
-    node_control(r->at->node, r->kind, r->correlation, r->message, r->message_len, r->from_peer, &(struct control_as){.caller = r->caller, .names_callers = r->names_callers}, answered, r);
+    pass_to_controller(r, r->message, r->message_len);
 }
 
 void request_control(struct request *r, const struct frame *f)
 {
     struct lane *zero = r->home->node->lanes[0];
     if (r->home == zero) {
-        node_control(zero->node, r->kind, r->correlation, f->message, f->message_len, r->from_peer, &(struct control_as){.caller = r->caller, .names_callers = r->names_callers}, answered, r);
+        pass_to_controller(r, f->message, f->message_len);
         return;
     }
     r->message = malloc(f->message_len + 1);

@@ -5,6 +5,27 @@
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
+static bool is_table_key(ProtobufCBinaryData key)
+{
+    size_t n = strlen(FRONT_TABLE_KEYS);
+    return key.len >= n && memcmp(key.data, FRONT_TABLE_KEYS, n) == 0;
+}
+
+/* A DynamoDB action reaches the items of tables, but not leases, checkpoints or logs. */
+static enum front_use front_use_of(const Sluice__Items *m)
+{
+    bool tables = m->limit == 0 || is_table_key(m->prefix);
+    for (size_t i = 0; i < m->n_get; i++) {
+        tables = tables && is_table_key(m->get[i]);
+    }
+    for (size_t i = 0; i < m->n_writes; i++) {
+        tables = tables && is_table_key(m->writes[i]->key);
+    }
+    return !tables           ? FRONT_USE_NONE
+           : m->n_writes > 0 ? FRONT_USE_TABLE_WRITE
+                             : FRONT_USE_TABLE_READ;
+}
+
 void request_items(struct request *r, const struct frame *f)
 {
     Sluice__Items *m = sluice__items__unpack(unpack_memory(), f->message_len, f->message);
@@ -17,6 +38,7 @@ void request_items(struct request *r, const struct frame *f)
     }
     memcpy(r->stream_id, m->stream_id.data, 16);
     r->shard = m->shard;
+    r->front_use = front_use_of(m);
     r->right = m->n_writes == 0 ? FRAME_APPLICATION
                                 : 0; /* who may look at an application may read its items */
     sluice__items__free_unpacked(m, NULL);

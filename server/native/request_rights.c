@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "server/access/rights.h"
+#include "server/access/delegation.h"
 #include "server/audit/audit.h"
 #include "server/native/connection.h"
 #include "server/shard/shard.h"
@@ -18,12 +18,6 @@ struct rights_memo {
     uint64_t access, map; /* versions that it holds for */
     struct { uint8_t stream_id[16]; uint8_t kind; } allowed[MEMO];
 };
-
-struct rights lane_rights(const struct lane *l)
-{
-    const struct settings *s = &l->node->settings;
-    return (struct rights){.access = l->access, .map = l->map, .region = s->region, .account = s->account, .now_ms = env_wall_ms(l->env)};
-}
 
 static void denied(struct request *r, int code, const struct rights_asked *asked, const char *why)
 {
@@ -49,6 +43,65 @@ static struct rights_memo *memo_of(struct connection *c)
 
 static uint8_t right_of(const struct request *r) { return r->right != 0 ? r->right : r->kind; }
 
+bool request_take_delegation(struct request *r, struct frame *f)
+{
+    size_t len = delegation_length(f->message, f->message_len);
+    if (len == 0 && (f->kind == FRAME_PING || f->kind == FRAME_STREAM_DESCRIBE)) {
+        return true; /* the front's own work: it needs the shard maps to route requests */
+    }
+    struct delegation d;
+    if (len == 0 || !delegation_decode(&d, f->message, len)) {
+        request_error(r, SLUICE_E_DENIED, "a front's request must name its user", 0, 0);
+        return false;
+    }
+    f->message += len;
+    f->message_len -= len;
+    if (r->caller->kind == CALLER_NODE) { /* otherwise this node has auth = off */
+        r->delegation = xmalloc(sizeof d);
+        *r->delegation = d;
+        r->caller = &r->delegation->caller;
+    }
+    return true;
+}
+
+/* Returns true if this node may lack a change that the request's front has already seen. */
+static bool front_is_ahead(const struct request *r, const struct rights *rights)
+{
+    return r->delegation != NULL && delegation_is_ahead(r->delegation, rights);
+}
+
+/* Like rights_shard(), and also applies the rules for delegated requests. */
+static int authorize_shard(const struct request *r, const struct map_stream *s, uint64_t consumer,
+                           bool *lasting, struct rights_asked *asked, char why[RIGHTS_WHY_MAX])
+{
+    const struct rights rights = lane_rights(r->home);
+    const struct delegation *d = r->delegation;
+    int code = rights_shard(&rights, r->caller, right_of(r), s, consumer, lasting, asked, why);
+    if (d == NULL) {
+        return code;
+    }
+    const struct front_request q = {.caller = r->caller,
+                                    .action = d->action,
+                                    .resource = d->resource,
+                                    .use = (enum front_use)r->front_use,
+                                    .account = s->account,
+                                    .stream = s->name};
+    if (code == SLUICE_E_DENIED && front_action_allows(&rights, &q)) {
+        code = 0;
+    }
+    /* A revoked key closes a user's own connections, but not those of a front. */
+    if (code == 0 && !access_still(rights.access, r->caller)) {
+        *asked = (struct rights_asked){.action = "sluice:Connect", .resource = "*"};
+        snprintf(why, RIGHTS_WHY_MAX, "the access key was disabled or deleted");
+        code = SLUICE_E_DENIED;
+    }
+    if (code == SLUICE_E_DENIED && front_is_ahead(r, &rights)) {
+        snprintf(why, RIGHTS_WHY_MAX, "this node has not received the current policies yet");
+        code = SLUICE_E_NOT_READY;
+    }
+    return code;
+}
+
 bool request_allowed(struct request *r)
 {
     struct lane *l = r->home;
@@ -63,13 +116,16 @@ bool request_allowed(struct request *r)
     r->access_version = memo->access;
     r->map_version = memo->map;
     unsigned at = (r->stream_id[0] + kind / 2u) % MEMO;
-    if (memo->allowed[at].kind == kind && memcmp(memo->allowed[at].stream_id, r->stream_id, 16) == 0) {
+    bool memoized = r->delegation == NULL; /* a front's connection has many callers */
+    if (memoized && memo->allowed[at].kind == kind && memcmp(memo->allowed[at].stream_id, r->stream_id, 16) == 0) {
         return true;
     }
     /* What the map does not have has no name to judge by: it is another lane's newer one that may know it. */
     const struct map_stream *s = cluster_map_stream_by_id(l->map, r->stream_id);
     if (s == NULL) {
-        request_error(r, SLUICE_E_NOT_FOUND, NULL, 0, 0);
+        const struct rights rights = lane_rights(l);
+        bool behind = front_is_ahead(r, &rights);
+        request_error(r, behind ? SLUICE_E_NOT_READY : SLUICE_E_NOT_FOUND, NULL, 0, 50 * behind);
         return false;
     }
     if (consumer != 0 && cluster_map_consumer_by_id(s, consumer) == NULL) {
@@ -77,16 +133,15 @@ bool request_allowed(struct request *r)
         request_error(r, old ? SLUICE_E_NOT_READY : SLUICE_E_NOT_FOUND, old ? "this node does not know the consumer yet" : "no such consumer", 0, old ? 50 : 0);
         return false;
     }
-    struct rights rights = lane_rights(l);
     struct rights_asked asked;
     char why[RIGHTS_WHY_MAX];
     bool lasting = true;
-    int code = rights_shard(&rights, r->caller, kind, s, consumer, &lasting, &asked, why);
+    int code = authorize_shard(r, s, consumer, &lasting, &asked, why);
     if (code != 0) {
         denied(r, code, &asked, why);
         return false;
     }
-    if (lasting && consumer == 0) {
+    if (memoized && lasting && consumer == 0) {
         memcpy(memo->allowed[at].stream_id, r->stream_id, 16);
         memo->allowed[at].kind = kind;
     }
@@ -95,19 +150,10 @@ bool request_allowed(struct request *r)
 
 bool request_message_allowed(struct request *r, const ProtobufCMessage *m)
 {
-    if (caller_may_all(r->caller)) {
-        return true;
-    }
-    struct rights rights = lane_rights(r->home);
-    struct rights_asked asked = {0};
     char why[RIGHTS_WHY_MAX];
-    size_t n = protobuf_c_message_get_packed_size(m);
-    uint8_t *packed = xmalloc(n + 1);
-    protobuf_c_message_pack(m, packed);
-    int code = rights_message(&rights, r->caller, r->kind, packed, n, &asked, why);
-    free(packed);
+    int code = lane_authorize_message(r->home, r->caller, r->kind, m, why);
     if (code != 0) {
-        denied(r, code, &asked, why);
+        request_error(r, code, why[0] != '\0' ? why : NULL, 0, code == SLUICE_E_NOT_READY ? 100 : 0);
     }
     return code == 0;
 }
@@ -130,11 +176,10 @@ static bool allowed_now(const struct request *r)
     if (s == NULL || (consumer != 0 && cluster_map_consumer_by_id(s, consumer) == NULL)) {
         return true; /* gone: the shard sees to that */
     }
-    struct rights rights = lane_rights(l);
     struct rights_asked asked;
     char why[RIGHTS_WHY_MAX];
     bool lasting = true;
-    int code = rights_shard(&rights, r->caller, right_of(r), s, consumer, &lasting, &asked, why);
+    int code = authorize_shard(r, s, consumer, &lasting, &asked, why);
     if (code == SLUICE_E_DENIED) {
         lane_audit(l, &(struct audit_event){.action = asked.action, .resource = asked.resource, .caller = r->caller, .outcome = AUDIT_DENIED, .reason = why});
     }

@@ -3,10 +3,8 @@
 #include <string.h>
 
 #include "proto/base.h"
-#include "proto/job.h"
 #include "proto/unpack.h"
 #include "server/native/connection.h"
-#include "server/state/controller_machine.h"
 #include "server/work/work.h"
 #include "sluice.pb-c.h"
 
@@ -43,21 +41,16 @@ void request_invoke(struct request *r, const struct frame *f)
         request_error(r, SLUICE_E_PROTOCOL, "malformed Invoke", 0, 0);
         return;
     }
-    if (!stream_name_ok(m->function) || strlen(m->function) > JOB_NAME_MAX) {
-        sluice__invoke__free_unpacked(m, NULL);
-        request_error(r, SLUICE_E_INVALID,
-                      "a function's name has 1 to 64 characters of a-z A-Z 0-9 _ . -", 0, 0);
-        return;
-    }
     name_account(r, &m->account);
-    if (request_message_allowed(r, &m->base)) {
-        const struct work_wanted w = {
-            .invoke = m, .payload = r->payload, .len = r->payload_len, .owner = r->conn_id};
-        r->payload = NULL;
-        r->payload_len = 0;
-        r->conn->works = true;
-        work_wants(r->home, &w, came_back, r);
-    }
+    const struct work_wanted w = {.invoke = m,
+                                  .caller = r->caller,
+                                  .payload = r->payload,
+                                  .len = r->payload_len,
+                                  .owner = r->conn_id};
+    r->payload = NULL;
+    r->payload_len = 0;
+    r->conn->works = true;
+    work_wants(r->home, &w, came_back, r);
     sluice__invoke__free_unpacked(m, NULL);
 }
 
@@ -69,12 +62,10 @@ void request_statement(struct request *r, const struct frame *f)
         return;
     }
     name_account(r, &m->account);
-    if (request_message_allowed(r, &m->base)) {
-        r->conn->works = true;
-        work_wants(r->home,
-                   &(struct work_wanted){.statement = m, .caller = r->caller, .owner = r->conn_id},
-                   came_back, r);
-    }
+    r->conn->works = true;
+    work_wants(r->home,
+               &(struct work_wanted){.statement = m, .caller = r->caller, .owner = r->conn_id},
+               came_back, r);
     sluice__statement__free_unpacked(m, NULL);
 }
 

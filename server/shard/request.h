@@ -15,13 +15,14 @@
 #include "proto/frame.h"
 #include "proto/list.h"
 #include "raft/group.h"
-#include "server/access/caller.h"
+#include "server/access/front_actions.h"
 #include "server/shard/dedupe.h"
 #include "server/shard/shard_batches.h"
 #include "server/shard/shard_items.h"
 #include "server/work/work.h"
 #include "storage/env.h"
 
+struct delegation;
 struct lane;
 struct shard;
 struct connection;
@@ -87,7 +88,9 @@ struct request {
     uint8_t right;                /* the kind of request whose right it needs; 0: its own */
     bool from_peer;
     bool names_callers;           /* from_peer: it says whose requests it passes on (feature level 4) */
-    const struct caller *caller;  /* its connection's, which outlives it: never changes after the HELLO, so any lane may read it */
+    uint8_t front_use;            /* enum front_use: which action of a front may permit it */
+    const struct caller *caller;  /* its connection's or its delegation's; any lane may read it */
+    struct delegation *delegation; /* owned; NULL unless a front sent the request for a user */
     uint64_t access_version, map_version; /* home's: that it was allowed by; 0: nobody was asked */
     uint64_t correlation;
     uint64_t arrived_ns;
@@ -136,6 +139,9 @@ void request_to_shard(struct request *r, void (*run)(struct shard *s, struct req
 /* Keeps the frame's message as r->message, for a lane that reads it there; it counts as held. False: no memory, and answered. */
 bool request_keep_message(struct request *r, const struct frame *f);
 
+/* Removes the delegation from the message of a front's request and makes its user the caller.
+ * Returns false, with the request refused, if it needs a delegation and has none. */
+bool request_take_delegation(struct request *r, struct frame *f);
 /* request_rights.c: on home. May the caller do this? Otherwise it was answered. */
 bool request_allowed(struct request *r);
 /* The same for a request that is about no shard, by its message, whose account is set. */

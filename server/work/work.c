@@ -251,7 +251,7 @@ static void arrived(struct lane *zero, void *arg)
     k->m->id = ++w->made;
     TAILQ_INSERT_TAIL(&w->waiting, k, others);
     w->n++;
-    int code = work_judge_new(k, k->why);
+    int code = k->code != 0 ? k->code : work_judge_new(k, k->why);
     if (w->closed) {
         end_with(w, k, SLUICE_E_SHUTTING_DOWN, "the node is stopping");
     } else if (w->n > WORK_CALLS_MAX) {
@@ -300,6 +300,7 @@ struct work_call *work_wants(struct lane *l, const struct work_wanted *w,
     if (w->caller != NULL) {
         k->caller = *w->caller;
     }
+    k->code = work_authorize(l, k, k->why);
     lane_run(l->node->lanes[0], arrived, k);
     return k;
 }

@@ -46,10 +46,9 @@ enum {
 
 /* One of the three. Everything is copied, but for the payload. */
 struct work_wanted {
-    const Sluice__Invoke
-        *invoke; /* account and function are set. Rights were looked at by the caller */
-    const Sluice__Statement *statement; /* account is set. The right to run one was looked at */
-    const struct caller *caller;        /* statement: with whose rights it reads */
+    const Sluice__Invoke *invoke;       /* account and function are set */
+    const Sluice__Statement *statement; /* account is set */
+    const struct caller *caller;        /* is authorized for the invocation or statement */
     bool
         check; /* payload is a Query, packed. The answer's payload is what `sluice-query plan` says */
     void *payload; /* invoke: the event. malloc'ed: taken over, also if nothing comes of it */

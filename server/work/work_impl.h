@@ -49,4 +49,8 @@ bool work_answered(const struct work_call *k, const Sluice__WorkDone *m);
 /* Why nobody takes it. */
 const char *work_nobody(const struct work_call *k);
 
+/* Authorizes the caller of an invocation or statement, on the caller's lane. Returns 0, or an error
+ * with a reason in `err`. */
+int work_authorize(struct lane *l, const struct work_call *k, char err[WORK_WHY]);
+
 #endif

@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/frame.h"
 #include "proto/function.h"
 #include "proto/job.h"
 #include "proto/unpack.h"
@@ -12,9 +13,11 @@
 #include "server/keys/seal.h"
 #include "server/lane/lane.h"
 #include "server/state/access_state.h"
+#include "server/state/controller_machine.h"
 #include "server/work/work_impl.h"
 
 enum { MARGIN_MS = 10000 };
+_Static_assert((int)WORK_WHY >= (int)RIGHTS_WHY_MAX, "a denial fits");
 
 static int say(int code, char why[WORK_WHY], const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -25,6 +28,21 @@ static int say(int code, char why[WORK_WHY], const char *format, ...)
     vsnprintf(why, WORK_WHY, format, args);
     va_end(args);
     return code;
+}
+
+int work_authorize(struct lane *l, const struct work_call *k, char err[WORK_WHY])
+{
+    if (k->kind == WORK_CHECK) {
+        return 0; /* it only parses the query's text */
+    }
+    bool invokes = k->kind == WORK_INVOKE;
+    const char *function = invokes ? k->m->invoke->function : NULL;
+    if (invokes && (!stream_name_ok(function) || strlen(function) > JOB_NAME_MAX)) {
+        return say(SLUICE_E_INVALID, err,
+                   "a function's name has 1 to 64 characters of a-z A-Z 0-9 _ . -");
+    }
+    return lane_authorize_message(l, &k->caller, invokes ? FRAME_INVOKE : FRAME_STATEMENT,
+                                  invokes ? &k->m->invoke->base : &k->m->statement->base, err);
 }
 
 /* ---- bounds ---- */

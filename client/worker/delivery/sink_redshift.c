@@ -18,6 +18,7 @@
 #include "client/worker/delivery/pack.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/job.h"
 
 #define OPTIONS "FORMAT AS JSON 'auto ignorecase'"
 
@@ -30,7 +31,8 @@ struct redshift {
     char *table, *marks; /* in quotes as SQL needs them */
     char *columns;       /* ' ("a", "b")', or "" */
     char *options;       /* what stands behind the object in COPY, without its credentials */
-    char *bucket, *key_id, *secret, *region;
+    char *bucket, *region;
+    char *key_id, *secret; /* NULL if COPY uses an IAM role */
     Sluice__DeliveryObjects__Compression compression;
     char job_id[33];
 };
@@ -177,8 +179,10 @@ static void *redshift_open(const struct sink_options *o, char why[256])
     r->columns = name_columns(d->table);
     r->options = write_options(d->table->copy_options, d->objects->compression);
     r->bucket = xstrdup(d->objects->bucket);
-    r->key_id = xstrdup(staging->user);
-    r->secret = xstrdup(staging->secret);
+    if (delivery_sends_staging_key(d)) {
+        r->key_id = xstrdup(staging->user);
+        r->secret = xstrdup(staging->secret);
+    }
     r->region = xstrdup(staging->region);
     r->compression = d->objects->compression;
     *hex_write(r->job_id, o->job_id != NULL ? o->job_id : none, 16) = '\0';
@@ -262,34 +266,58 @@ static bool marks_run(struct database_use *u, const struct redshift *r, const ch
     return result != NULL;
 }
 
+/* Writes the keyword and the value as an SQL literal. Returns false if that cannot be quoted. */
+static bool write_clause(FILE *sql, PGconn *c, const char *keyword, const char *value)
+{
+    char *literal = PQescapeLiteral(c, value, strlen(value));
+    if (literal != NULL) {
+        fprintf(sql, " %s %s", keyword, literal);
+        explicit_bzero(literal, strlen(literal));
+    }
+    PQfreemem(literal);
+    return literal != NULL;
+}
+
+/* A server's error may quote the statement, and is shown to users who may not read the secret. The
+ * message may be cut in the middle of the secret, so its first characters are searched for. */
+static void redact_secret(char *message, const char *secret)
+{
+    enum { MATCH = 4 };
+    size_t n = strnlen(secret, MATCH);
+    char *at = n > 0 ? memmem(message, strlen(message), secret, n) : NULL;
+    if (at != NULL) {
+        memset(at, '*', n);
+        explicit_bzero(at + n, strlen(at + n));
+    }
+}
+
 /* One statement by the extended protocol: options of users cannot begin another one. */
 static bool copy(struct redshift *r, struct database_use *u, const char *key)
 {
-    char *path = NULL, *sql = NULL;
+    char *path = NULL;
     sluice_assert(asprintf(&path, "s3://%s/%s", r->bucket, key) > 0);
-    char *from = PQescapeLiteral(u->c, path, strlen(path)),
-         *id = PQescapeLiteral(u->c, r->key_id, strlen(r->key_id)),
-         *secret = PQescapeLiteral(u->c, r->secret, strlen(r->secret)),
-         *region = PQescapeLiteral(u->c, r->region, strlen(r->region));
-    bool ok = from != NULL && id != NULL && secret != NULL && region != NULL;
-    if (ok) {
-        int n =
-            asprintf(&sql, "COPY %s%s FROM %s ACCESS_KEY_ID %s SECRET_ACCESS_KEY %s%s%s %s",
-                     r->table, r->columns, from, id, secret, r->region[0] != '\0' ? " REGION " : "",
-                     r->region[0] != '\0' ? region : "", r->options);
-        sluice_assert(n > 0);
-        ok = database_run(u, sql);
-        explicit_bzero(sql, strlen(sql));
+    /* A fixed buffer leaves no copy of the secret behind. Quoting at most doubles a value. */
+    size_t size = 128 + strlen(r->table) + strlen(r->columns) + strlen(r->options) +
+                  2 * (strlen(path) + strlen(r->region)) +
+                  (r->secret != NULL ? 2 * (strlen(r->key_id) + strlen(r->secret)) : 0);
+    char *sql = xcalloc(1, size);
+    FILE *out = fmemopen(sql, size, "w");
+    sluice_assert(out != NULL);
+    setbuf(out, NULL);
+    fprintf(out, "COPY %s%s", r->table, r->columns);
+    bool ok = write_clause(out, u->c, "FROM", path) &&
+              (r->secret == NULL || (write_clause(out, u->c, "ACCESS_KEY_ID", r->key_id) &&
+                                     write_clause(out, u->c, "SECRET_ACCESS_KEY", r->secret))) &&
+              (r->region[0] == '\0' || write_clause(out, u->c, "REGION", r->region));
+    fprintf(out, " %s", r->options);
+    fclose(out);
+    ok = ok && database_run(u, sql);
+    if (!ok && r->secret != NULL) {
+        redact_secret(u->trouble, r->secret);
     }
-    if (secret != NULL) {
-        explicit_bzero(secret, strlen(secret));
-    }
-    PQfreemem(from);
-    PQfreemem(id);
-    PQfreemem(secret);
-    PQfreemem(region);
-    free(path);
+    explicit_bzero(sql, size);
     free(sql);
+    free(path);
     return ok;
 }
 

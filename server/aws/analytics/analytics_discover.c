@@ -24,7 +24,7 @@ enum {
 /* In the call's arena, as are the records. */
 struct discover {
     struct call *call;
-    struct sluice_client *client;
+    struct front_client *client;
     const char *stream;
     uint32_t shards[SHARDS_MAX];
     unsigned n_shards, at;
@@ -164,7 +164,7 @@ static void fetch(struct discover *d, uint64_t from)
                                            .max_bytes = FETCH_BYTES,
                                            .timeout_ms = CALL_NATIVE_MS};
     call_hold(d->call);
-    int code = sluice_fetch(d->client, d->stream, d->shards[d->at++], &o, fetched, d, NULL);
+    int code = front_fetch(d->client, d->stream, d->shards[d->at++], &o, fetched, d, NULL);
     if (code != 0) {
         failed(d, code, NULL);
         call_release(d->call);
@@ -201,7 +201,7 @@ static void next_shard(struct discover *d)
     const struct sluice_call_options o = {
         .timeout_ms = CALL_NATIVE_MS, .stream = d->stream, .shard = m.shard};
     call_hold(d->call);
-    int code = sluice_call(d->client, FRAME_POSITION, &m.base, &o, positioned, d);
+    int code = front_call(d->client, FRAME_POSITION, &m.base, &o, positioned, d);
     if (code != 0) {
         d->at++;
         failed(d, code, NULL);
@@ -210,22 +210,6 @@ static void next_shard(struct discover *d)
 }
 
 /* ---- the request ---- */
-
-/* What the role may read at AWS, the caller himself must be allowed to read. False: answered. */
-static bool may_read(struct call *c, const struct map_stream *s)
-{
-    struct rights_asked asked;
-    char arn[AWS_ARN_SIZE], why[RIGHTS_WHY_MAX];
-    call_stream_arn(c, s, arn);
-    if (!call_may(c, "kinesis:GetRecords", arn)) {
-        return false;
-    }
-    if (c->caller.kind != CALLER_ANYONE && !kinesis_key_allowed(c, false, s, &asked, why)) {
-        call_fail_text(c, AWS_E_AccessDeniedException, why);
-        return false;
-    }
-    return true;
-}
 
 /* NULL: answered, or the operation runs once more. */
 static const struct map_stream *stream_of(struct call *c)
@@ -243,7 +227,8 @@ static const struct map_stream *stream_of(struct call *c)
             c, "Name a stream by its ResourceARN: schemas are not found from objects in S3.");
         return NULL;
     }
-    if (!analytics_source(c, arn, &name)) {
+    /* AWS reads with a role. Here the caller needs permission to read the stream. */
+    if (!analytics_source(c, arn, &name) || !call_may_use_stream(c, FRAME_FETCH, name)) {
         return NULL;
     }
     const struct map_stream *s = cluster_map_stream(c->k->lane->map, c->account, name);
@@ -256,7 +241,7 @@ static const struct map_stream *stream_of(struct call *c)
 void analytics_DiscoverInputSchema(struct call *c)
 {
     const struct map_stream *s = stream_of(c);
-    struct discover *d = s != NULL && may_read(c, s) ? call_room(c, sizeof *d) : NULL;
+    struct discover *d = s != NULL ? call_room(c, sizeof *d) : NULL;
     if (d == NULL) {
         return;
     }

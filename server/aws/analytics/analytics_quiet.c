@@ -52,11 +52,11 @@ static void looked(const struct sluice_result *r, void *user)
 
 static void look(struct quiet *q)
 {
-    struct sluice_client *client = call_client(q->call); /* it was there before */
+    struct front_client *client = call_client(q->call); /* it was there before */
     Sluice__Application m = SLUICE__APPLICATION__INIT;
     const struct sluice_call_options o = {.timeout_ms = CALL_NATIVE_MS, .stream = q->group};
     call_hold(q->call);
-    if (client == NULL || sluice_call(client, FRAME_APPLICATION, &m.base, &o, looked, q) != 0) {
+    if (client == NULL || front_call(client, FRAME_APPLICATION, &m.base, &o, looked, q) != 0) {
         struct call *c = q->call;
         if (client != NULL) {
             end(q, false);

@@ -48,7 +48,7 @@ static void reset(struct call *c, bool quiet)
                   s->job.name);
         return;
     }
-    struct sluice_client *client = call_client(c);
+    struct front_client *client = call_client(c);
     if (client == NULL) {
         return;
     }
@@ -56,7 +56,7 @@ static void reset(struct call *c, bool quiet)
     const struct sluice_call_options o = {.timeout_ms = CALL_NATIVE_MS, .stream = s->group};
     m.start = &s->at;
     call_hold(c);
-    int code = sluice_call(client, FRAME_APPLICATION_RESET, &m.base, &o, reset_done, c);
+    int code = front_call(client, FRAME_APPLICATION_RESET, &m.base, &o, reset_done, c);
     if (code != 0) {
         analytics_error(c, &(struct sluice_result){.code = code});
         call_release(c);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/access/front_actions.h"
 #include "server/audit/audit.h"
 #include "proto/aws_partition.h"
 #include "server/aws/aws_signature.h"
@@ -83,6 +84,8 @@ void work_error(struct work *w, const struct sluice_result *r)
     char why[400];
     if (r->code == SLUICE_E_NOT_FOUND) {
         work_fail(w, "ResourceNotFoundException", "Requested resource not found", NULL);
+    } else if (r->code == SLUICE_E_DENIED) {
+        work_fail(w, "AccessDeniedException", r->message, NULL);
     } else if (r->code == SLUICE_E_LIMIT) {
         work_fail(w, "LimitExceededException",
                   r->message[0] != '\0' ? r->message : sluice_error_text(r->code), NULL);
@@ -103,20 +106,6 @@ const char *work_text(const struct work *w, const char *member)
     return text != NULL ? text : "";
 }
 
-/* KCL 3.1 has two more tables: they lie with the application's first one. */
-static size_t application_length(const char *table)
-{
-    static const char *const more[] = {"-CoordinatorState", "-WorkerMetricStats"};
-    size_t n = strlen(table);
-    for (size_t i = 0; i < ARRAY_LEN(more); i++) {
-        size_t end = strlen(more[i]);
-        if (n > end && strcmp(table + n - end, more[i]) == 0) {
-            return n - end;
-        }
-    }
-    return n;
-}
-
 bool work_table(struct work *w, const json_t *input, struct table_name *out)
 {
     const char *name = json_string_value(json_object_get(input, "TableName"));
@@ -124,14 +113,13 @@ bool work_table(struct work *w, const json_t *input, struct table_name *out)
     const char *plain = strncmp(name, "arn:", 4) == 0 && strstr(name, ":table/") != NULL
                             ? strstr(name, ":table/") + 7
                             : name;
-    if (strlen(plain) > NAME_MAX_LEN || application_length(plain) >= NAME_MAX_LEN ||
-        !stream_name_ok(plain)) {
+    size_t application = front_table_application(plain, strlen(plain));
+    if (strlen(plain) > NAME_MAX_LEN || application >= NAME_MAX_LEN || !stream_name_ok(plain)) {
         work_invalid(w, "TableName has 1 to 127 characters of a-z A-Z 0-9 _ . -");
         return false;
     }
     snprintf(out->table, sizeof out->table, "%s", plain);
-    snprintf(out->stream, sizeof out->stream, "%c%.*s", APPLICATION_MARK,
-             (int)application_length(plain), plain);
+    snprintf(out->stream, sizeof out->stream, "%c%.*s", APPLICATION_MARK, (int)application, plain);
     return true;
 }
 
@@ -164,7 +152,8 @@ ProtobufCBinaryData table_key(const char *table, const char *key)
 {
     size_t size = strlen(table) + (key != NULL ? strlen(key) : 0) + 4;
     char *text = xmalloc(size);
-    int n = snprintf(text, size, "t/%s%s%s", table, key != NULL ? "/" : "", key != NULL ? key : "");
+    int n = snprintf(text, size, FRONT_TABLE_KEYS "%s%s%s", table, key != NULL ? "/" : "",
+                     key != NULL ? key : "");
     return (ProtobufCBinaryData){(size_t)n, (uint8_t *)text};
 }
 
@@ -197,14 +186,15 @@ void work_call(struct work *w, enum frame_kind kind, const ProtobufCMessage *m,
                const struct sluice_call_options *o,
                void (*then)(struct work *w, const struct sluice_result *r))
 {
-    struct sluice_client *client = call_client(w->c);
+    struct front_client *client = call_client_open(w->c, &w->c->caller, w->action, w->resource);
     if (client == NULL) { /* answered */
         work_free(w);
         return;
     }
     w->then = then;
     call_hold(w->c);
-    int code = sluice_call(client, kind, m, o, told, w);
+    int code = front_call(client, kind, m, o, told, w);
+    front_client_close(client);
     if (code != 0) {
         struct call *c = w->c;
         work_error(w, &(struct sluice_result){.code = code, .message = ""});

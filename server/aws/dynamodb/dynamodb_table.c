@@ -5,6 +5,7 @@
 #include "proto/base.h"
 #include "proto/aws_partition.h"
 #include "server/aws/dynamodb/dynamodb_impl.h"
+#include "server/shard/items.h"
 
 static const char *text_in(const json_t *o, const char *member)
 {
@@ -210,12 +211,9 @@ static void created(struct work *w, const struct sluice_result *r)
     }
 }
 
-static void application_there(struct work *w, const struct sluice_result *r)
+/* Returns the description to store for a CreateTable. */
+static json_t *new_description(const struct work *w)
 {
-    if (r->code != 0 && r->code != SLUICE_E_EXISTS) {
-        work_error(w, r);
-        return;
-    }
     json_t *kept = json_object();
     keep(kept, w->input, "KeySchema");
     keep(kept, w->input, "AttributeDefinitions");
@@ -224,6 +222,16 @@ static void application_there(struct work *w, const struct sluice_result *r)
     keep_billing(kept, w->input);
     json_object_set_new(kept, "CreationDateTime",
                         json_integer((json_int_t)(env_wall_ms(w->c->k->env) / 1000)));
+    return kept;
+}
+
+static void application_there(struct work *w, const struct sluice_result *r)
+{
+    if (r->code != 0 && r->code != SLUICE_E_EXISTS) {
+        work_error(w, r);
+        return;
+    }
+    json_t *kept = new_description(w);
     write_description(w, kept, 0, created);
     json_decref(kept);
 }
@@ -235,6 +243,13 @@ void table_create(struct work *w)
     }
     if (!key_ok(w->input)) {
         work_invalid(w, "A table has one key here, whose attribute is a string (S)");
+        return;
+    }
+    json_t *description = new_description(w);
+    size_t size = json_dumpb(description, NULL, 0, JSON_COMPACT);
+    json_decref(description);
+    if (size > ITEM_VALUE_MAX) { /* checked before the application is created */
+        work_invalid(w, "The table's definition is larger than 400 KiB");
         return;
     }
     Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;

@@ -101,7 +101,10 @@ void firehose_DescribeDeliveryStream(struct call *c)
     aws_member_write_text(w, "DeliveryStreamStatus", status_of(c, job));
     aws_member_write_text(w, "DeliveryStreamType",
                           is_direct(job) ? "DirectPut" : "KinesisStreamAsSource");
-    write_encryption(c, w, job, d.encrypted);
+    bool as_created = job->encryption == SLUICE__JOB_INFO__ENCRYPTION__AS_CREATED;
+    write_encryption(c, w, job,
+                     as_created ? d.encrypted
+                                : job->encryption == SLUICE__JOB_INFO__ENCRYPTION__ENABLED);
     snprintf(text, sizeof text, "%llu", (unsigned long long)job->version);
     aws_member_write_text(w, "VersionId", text);
     aws_member_write_time(w, "CreateTimestamp", (int64_t)job->created_ms);

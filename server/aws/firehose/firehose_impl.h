@@ -50,11 +50,10 @@ const struct aws_value *destination_unpack(struct call *c, const Sluice__JobInfo
 /* A delivery, and the address with its secret that came with it, if one did. Lies in the arena. */
 struct firehose_settings {
     Sluice__Delivery delivery;
-    Sluice__Connection connection; /* name "": none came */
+    Sluice__Connection connection; /* kind ANY: none came */
 };
-/* From a destination; name: the delivery's. NULL: answered. */
-struct firehose_settings *firehose_settings(struct call *c, const char *name,
-                                            const struct destination *d);
+/* From a destination. NULL: answered. */
+struct firehose_settings *firehose_settings(struct call *c, const struct destination *d);
 /* The other way, for deliveries that were made natively: the input of a CreateDeliveryStream as JSON. */
 void firehose_write_native(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job);
 

@@ -37,7 +37,6 @@ static struct aws_text behind(struct aws_text t, char mark)
 
 struct building {
     struct call *call;
-    const char *name;
     struct firehose_settings *out;
     bool failed; /* and answered */
     _Alignas(
@@ -264,16 +263,12 @@ static void to_s3(struct building *b, const struct aws_value *v)
 static void connection(struct building *b, Sluice__Connection__Kind kind, const struct aws_value *v,
                        enum aws_member_id user, enum aws_member_id secret, struct aws_text address)
 {
-    char name[JOB_NAME_MAX + 16];
-    Sluice__Connection *x = &b->out->connection;
-    snprintf(name, sizeof name, "firehose.%.*s", JOB_NAME_MAX - 9, b->name);
-    x->name = text(b, (struct aws_text){name, strlen(name)});
+    Sluice__Connection *x = &b->out->connection; /* the controller chooses its name */
     x->kind = kind;
     x->address = text(b, address);
     x->user =
         text(b, user != AWS_MEMBER_COUNT ? aws_member_text(v, user) : (struct aws_text){NULL, 0});
     x->secret = text(b, aws_member_text(v, secret));
-    b->out->delivery.connection = x->name;
 }
 
 static void to_http(struct building *b, const struct aws_value *v)
@@ -348,10 +343,9 @@ static void to_redshift(struct building *b, const struct aws_value *v)
                without_scheme(aws_member_text(v, AWS_M_ClusterJDBCURL)));
 }
 
-struct firehose_settings *firehose_settings(struct call *c, const char *name,
-                                            const struct destination *d)
+struct firehose_settings *firehose_settings(struct call *c, const struct destination *d)
 {
-    struct building b = {.call = c, .name = name, .out = call_room(c, sizeof *b.out)};
+    struct building b = {.call = c, .out = call_room(c, sizeof *b.out)};
     if (b.out == NULL) {
         return NULL;
     }

@@ -16,8 +16,6 @@ static char *name_given(struct call *c)
 struct change {
     Sluice__JobChange m;
     Sluice__JobInfo job;
-    Sluice__Connection *connection;
-    bool again; /* the connection is there already: it is brought up to date */
 };
 
 static void done(struct call *c, const struct sluice_result *r)
@@ -35,43 +33,14 @@ static void done(struct call *c, const struct sluice_result *r)
     }
 }
 
-static void connect_first(struct call *c);
-
-static void connected(struct call *c, const struct sluice_result *r)
-{
-    struct change *x = c->user;
-    if (r->code == SLUICE_E_EXISTS && !x->again) {
-        x->again = true;
-        connect_first(c);
-    } else if (r->code != 0) {
-        firehose_error(c, r);
-    } else {
-        call_native(c, FRAME_JOB_CHANGE, &x->m.base, done);
-    }
-}
-
-/* By the node's own right: who may make the delivery may say where it goes. */
-static void connect_first(struct call *c)
-{
-    struct change *x = c->user;
-    Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
-    m.change = x->again ? SLUICE__CONNECTION_CHANGE__CHANGE__UPDATE
-                        : SLUICE__CONNECTION_CHANGE__CHANGE__CREATE;
-    m.connection = x->connection;
-    call_native_own(c, FRAME_CONNECTION_CHANGE, &m.base, connected);
-}
-
+/* The controller stores the address only if it accepts the delivery, too. */
 static void submit(struct call *c, struct change *x, struct firehose_settings *s)
 {
     x->job.delivery = &s->delivery;
     x->m.job = &x->job;
+    x->m.connection = s->connection.kind != SLUICE__CONNECTION__KIND__ANY ? &s->connection : NULL;
     c->user = x;
-    if (s->connection.name[0] != '\0') {
-        x->connection = &s->connection;
-        connect_first(c);
-    } else {
-        call_native(c, FRAME_JOB_CHANGE, &x->m.base, done);
-    }
+    call_native(c, FRAME_JOB_CHANGE, &x->m.base, done);
 }
 
 /* ---- making and changing ---- */
@@ -131,7 +100,7 @@ void firehose_CreateDeliveryStream(struct call *c)
             "Set the key by StartDeliveryStreamEncryption once the delivery stream is ACTIVE.");
         return;
     }
-    struct firehose_settings *s = firehose_settings(c, name, &d);
+    struct firehose_settings *s = firehose_settings(c, &d);
     if (s == NULL) {
         return;
     }
@@ -157,7 +126,7 @@ void firehose_UpdateDestination(struct call *c)
     if (version == NULL || !destination_given(c, before, &d) || !destination_updated(c, &d)) {
         return;
     }
-    struct firehose_settings *s = firehose_settings(c, job->name, &d);
+    struct firehose_settings *s = firehose_settings(c, &d);
     if (s == NULL || !destination_pack(c, job->name, &d, &s->delivery.aws)) {
         return;
     }
@@ -166,7 +135,7 @@ void firehose_UpdateDestination(struct call *c)
     firehose_job(c, &x->job, job->name);
     x->m.change = SLUICE__JOB_CHANGE__CHANGE__UPDATE;
     x->m.version = strtoull(version, NULL, 10);
-    if (x->m.version != job->version) { /* before the address is changed */
+    if (x->m.version != job->version) {
         call_fail(c, AWS_E_ConcurrentModificationException, "The version is %llu, not %s.",
                   (unsigned long long)job->version, version);
         return;
@@ -175,26 +144,6 @@ void firehose_UpdateDestination(struct call *c)
 }
 
 /* ---- deleting ---- */
-
-static void disconnected(struct call *c, const struct sluice_result *r)
-{
-    (void)r; /* the delivery is gone either way; another may use its address by now */
-    call_reply_empty(c);
-}
-
-static void deleted(struct call *c, const struct sluice_result *r)
-{
-    if (r->code != 0 || c->user == NULL) {
-        firehose_changed(c, r);
-        return;
-    }
-    Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
-    Sluice__Connection connection = SLUICE__CONNECTION__INIT;
-    connection.name = c->user;
-    m.change = SLUICE__CONNECTION_CHANGE__CHANGE__DELETE;
-    m.connection = &connection;
-    call_native_own(c, FRAME_CONNECTION_CHANGE, &m.base, disconnected);
-}
 
 void firehose_DeleteDeliveryStream(struct call *c)
 {
@@ -207,9 +156,7 @@ void firehose_DeleteDeliveryStream(struct call *c)
     firehose_job(c, &which, job->name);
     m.change = SLUICE__JOB_CHANGE__CHANGE__DELETE;
     m.job = &which;
-    bool own = strncmp(job->delivery->connection, "firehose.", 9) == 0;
-    c->user = own ? job->delivery->connection : NULL; /* in the arena */
-    call_native(c, FRAME_JOB_CHANGE, &m.base, deleted);
+    call_native(c, FRAME_JOB_CHANGE, &m.base, firehose_changed);
 }
 
 /* ---- tags ---- */
@@ -274,24 +221,19 @@ static void key_changed(struct call *c, const struct sluice_result *r)
     }
 }
 
-/* The delivery as it is, but for what it says of its encryption. NULL: answered. */
+/* Returns the change that records whether encryption is on, or NULL if the call has failed. */
 static struct change *encrypted(struct call *c, const Sluice__JobInfo *job, bool on)
 {
-    const struct aws_value *v = destination_unpack(c, job);
-    struct destination d;
-    struct change *x = v != NULL ? call_room(c, sizeof *x) : NULL;
-    Sluice__Delivery *delivery = x != NULL ? call_room(c, sizeof *delivery) : NULL;
-    if (delivery == NULL || !destination_given(c, v, &d)) {
-        return NULL;
+    struct change *x = call_room(c, sizeof *x);
+    if (x != NULL) {
+        sluice__job_change__init(&x->m);
+        firehose_job(c, &x->job, job->name);
+        x->m.change = SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION;
+        x->m.job = &x->job;
+        x->job.encryption =
+            on ? SLUICE__JOB_INFO__ENCRYPTION__ENABLED : SLUICE__JOB_INFO__ENCRYPTION__DISABLED;
     }
-    d.encrypted = on;
-    *delivery = *job->delivery;
-    sluice__job_change__init(&x->m);
-    firehose_job(c, &x->job, job->name);
-    x->m.change = SLUICE__JOB_CHANGE__CHANGE__UPDATE;
-    x->m.job = &x->job;
-    x->job.delivery = delivery;
-    return destination_pack(c, job->name, &d, &delivery->aws) ? x : NULL;
+    return x;
 }
 
 /* key: of the account; none: the cluster's own. */
@@ -319,8 +261,7 @@ static void encrypt(struct call *c, bool on, struct aws_text key)
     m.name = (char *)(uintptr_t)s->name;
     m.encryption = key.n > 0 ? SLUICE__STREAM_UPDATE__ENCRYPTION__START
                              : SLUICE__STREAM_UPDATE__ENCRYPTION__STOP;
-    call_native_own(c, FRAME_STREAM_UPDATE, &m.base,
-                    key_changed); /* decided by the delivery's name */
+    call_native(c, FRAME_STREAM_UPDATE, &m.base, key_changed);
 }
 
 void firehose_StartDeliveryStreamEncryption(struct call *c)

@@ -16,6 +16,7 @@
 #include "server/aws/kinesis/kinesis_rates.h"
 #include "server/private_endpoints.h"
 #include "server/aws/kinesis/signing_keys.h"
+#include "server/lane/front_client.h"
 #include "server/lane/lane.h"
 #include "server/state/cluster_map.h"
 
@@ -41,7 +42,7 @@ struct kinesis {
     struct env *env;
     struct kinesis_port ports[1 + PRIVATE_ENDPOINTS_MAX];
     unsigned n_ports, n_open;
-    struct kinesis_clients *clients;     /* kinesis_clients.c: a native client per account */
+    struct front_pool *clients;          /* connections to the cluster; NULL once closed */
     struct kinesis_producers *producers; /* kinesis_producers.c: a producer per stream that is written to; NULL: none yet */
     struct signing_keys *signing;        /* signing_keys.h; NULL: auth = off, any credentials are taken */
     struct kinesis_rates *rates;         /* kinesis_rates.c: control-plane rates; lane 0 has the buckets of the node */
@@ -94,6 +95,7 @@ struct call {
     char account[16];                 /* whose things the operation is about: the caller's account; or another one, whose policy lets him */
     const struct call_right *right;   /* the first that the operation needs, in the arena; NULL: auth = off */
     char request_id[AWS_REQUEST_ID_SIZE];
+    struct front_client *client;      /* see call_client(); NULL until it is needed */
     struct native *native;            /* kinesis_native.c: a control request under way; NULL: none */
     bool refreshing;                  /* counted in n_refreshing */
     bool fresh;                       /* the map has been brought up to date for this call, or it has asked for a change */
@@ -143,13 +145,23 @@ bool call_token_seal(struct call *c, const void *cursor, size_t n, char token[AW
 bool call_token_open(struct call *c, struct aws_text token, uint8_t cursor[AWS_CURSOR_MAX], size_t *n);
 
 /* ---- native requests (kinesis_native.c) ---- */
-/* For records: of the account that the call is about. It speaks as this node: the endpoint has decided. */
-struct sluice_client *call_client(struct call *c);
+/* Returns the call's client for requests to shards, which sends them on behalf of the caller. It
+ * lives as long as the call. Returns NULL if the call has failed. */
+struct front_client *call_client(struct call *c);
+/* Opens a client for c->account, which is the caller's to close. action and resource may be NULL.
+ * Returns NULL if the call has failed. */
+struct front_client *call_client_open(struct call *c, const struct caller *caller,
+                                      const char *action, const char *resource);
 /* A control request in the caller's name, about c->account; done runs once (not if the call was abandoned), with a success not before the lane's map has what the reply's map_version says. On
  * an error done gets it too. The message's request_id and account are filled in. */
 void call_native(struct call *c, enum frame_kind kind, ProtobufCMessage *m, void (*done)(struct call *c, const struct sluice_result *r));
-/* The same as the node's own wish: what it needs to know to answer at all. */
-void call_native_own(struct call *c, enum frame_kind kind, ProtobufCMessage *m, void (*done)(struct call *c, const struct sluice_result *r));
+/* The only two requests that the endpoint sends with the node's own authority. Both are reads, and
+ * take nothing from the caller's input. `done` receives a ClusterStatusReply, for its map version,
+ * or the KeyListReply for the key with this id, for the cluster's public import key. */
+void call_node_fetch_status(struct call *c,
+                            void (*done)(struct call *c, const struct sluice_result *r));
+void call_node_fetch_import_key(struct call *c, const uint8_t key[16],
+                                void (*done)(struct call *c, const struct sluice_result *r));
 
 /* Has this lane's map come as far? For KMS the lane's keyring, too: it is opened from the map, a moment later. */
 bool call_map_has(const struct call *c, uint64_t version);
@@ -190,6 +202,9 @@ void lambda_fail(struct call *c, enum aws_error e, const char *message);
 /* ---- who may call (call_access.c) ---- */
 /* May the caller do what he asks for? Sets c->account and c->right. False: answered, or the operation will be looked at once more with a fresh map. */
 bool kinesis_allowed(struct call *c);
+/* Authorizes requests of this kind to the shards of the stream with this name in c->account, which
+ * need not exist. Returns false if the call has been refused. */
+bool call_may_use_stream(struct call *c, uint8_t kind, const char *stream);
 /* Is c->right still his? carries: what its resource carries now. */
 bool kinesis_still_allowed(const struct call *c, const struct map_resource *carries);
 /* May he use the key that seals the stream (setting strict-keys)? asked and why are set if not. */
@@ -202,11 +217,6 @@ const struct map_stream *call_stream_known(const struct call *c, const char *acc
 bool call_stream_named(struct call *c, char out[NAME_MAX_LEN + 1]);
 /* The account that a key's or alias's ARN names; for other names the caller's. */
 void call_account_named(const struct call *c, struct aws_text name, char out[13]);
-
-/* ---- native clients (kinesis_clients.c) ---- */
-void kinesis_clients_open(struct kinesis *k);
-/* Producers and readers are closed before. done runs when the memory is gone, maybe inside the call. */
-void kinesis_clients_close(struct kinesis *k, void (*done)(void *arg), void *arg);
 
 /* ---- what puts and subscriptions keep beside calls; all of these may be called again and again ---- */
 void kinesis_subscribers_map(struct kinesis *k);   /* the lane has a new map, or new users and policies */

@@ -378,8 +378,7 @@ static bool judge(const struct call *c, const struct call_right *r, const char *
 
 bool kinesis_key_allowed(const struct call *c, bool write, const struct map_stream *s, struct rights_asked *asked, char why[RIGHTS_WHY_MAX])
 {
-    const struct lane *l = c->k->lane;
-    const struct rights r = {.access = l->access, .map = l->map, .region = call_region(c), .account = l->node->settings.account, .now_ms = env_wall_ms(l->env)};
+    const struct rights r = lane_rights(c->k->lane);
     bool lasting;
     return rights_stream_key(&r, &c->caller, write, s, &lasting, asked, why) == 0;
 }
@@ -453,6 +452,18 @@ bool call_may(struct call *c, const char *action, const char *resource)
         kinesis_denied(c, &r, why[0] != '\0' ? why : "The caller is no user of this cluster any more.");
     }
     return ok;
+}
+
+bool call_may_use_stream(struct call *c, uint8_t kind, const char *stream)
+{
+    const struct rights r = lane_rights(c->k->lane);
+    struct rights_asked asked = {0};
+    char reason[RIGHTS_WHY_MAX];
+    int code = rights_shard_by_name(&r, &c->caller, kind, c->account, stream, &asked, reason);
+    if (code != 0) {
+        deny(c, AWS_E_AccessDeniedException, asked.action, asked.resource, reason);
+    }
+    return code == 0;
 }
 
 bool kinesis_allowed(struct call *c)

@@ -79,6 +79,7 @@ void call_release(struct call *c)
     }
     arena_deinit(&c->arena);
     kinesis_large_free(c);
+    front_client_close(c->client);
     struct kinesis *k = c->k;
     free(c);
     end_step(k);
@@ -174,7 +175,7 @@ int kinesis_open(struct kinesis **out, struct lane *l, const char *host, uint16_
         return rc;
     }
     k->signing = settings_auth(&l->node->settings) ? signing_keys_make() : NULL;
-    kinesis_clients_open(k);
+    k->clients = front_pool_open(k->lane, "sluice-kinesis/" SLUICE_VERSION);
     if (l->number == 0) {
         k->rates = rates_make();
     }
@@ -210,7 +211,7 @@ static void http_closed(void *arg)
     if (--k->n_open == 0) {
         kinesis_subscribers_close(k);
         kinesis_producers_close(k);
-        kinesis_clients_close(k, clients_closed, k);
+        front_pool_close(k->clients, clients_closed, k);
     }
 }
 

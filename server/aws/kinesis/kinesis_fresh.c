@@ -38,9 +38,8 @@ bool call_refresh(struct call *c)
         call_fail(c, AWS_E_ServiceUnavailable, "This node does not know what was asked for, and asks the cluster's controller for others already.");
         return true;
     }
-    Sluice__Empty m = SLUICE__EMPTY__INIT;
     c->refreshing = true;
     c->k->n_refreshing++;
-    call_native_own(c, FRAME_CLUSTER_STATUS, &m.base, refreshed);
+    call_node_fetch_status(c, refreshed);
     return true;
 }

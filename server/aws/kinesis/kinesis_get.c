@@ -25,7 +25,7 @@ enum {
 struct get {
     struct call *call;              /* NULL once it is answered */
     struct kinesis *k;
-    struct sluice_client *client;
+    struct front_client *client;
     struct sluice_fetch *fetch;     /* under way */
     struct aws_iterator it;
     char stream[NAME_MAX_LEN + 1];
@@ -285,7 +285,7 @@ static int fetch_more(struct get *g)
     const struct sluice_fetch_options o = {.offset = g->next, .from_horizon = true, .stream_id = g->it.stream, .max_records = g->limit - g->records, .timeout_ms = GET_MS, .shared = true,
                                            .max_bytes = crowded(g->k) ? FETCH_BYTES_CROWDED : FETCH_BYTES, .continued = g->rounds > 0};
     g->rounds++;
-    int code = sluice_fetch(g->client, g->stream, g->it.shard, &o, fetched, g, &g->fetch);
+    int code = front_fetch(g->client, g->stream, g->it.shard, &o, fetched, g, &g->fetch);
     if (code == 0) {
         await(g, o.max_bytes);
     }
@@ -395,7 +395,7 @@ void kinesis_GetRecords(struct call *c)
         call_read_error(c, SLUICE_E_THROTTLED, NULL, it.shard, s->name);
         return;
     }
-    struct sluice_client *client = call_client(c);
+    struct front_client *client = call_client(c);
     if (client == NULL) {
         return;
     }

@@ -88,7 +88,7 @@ static void positioned(const struct sluice_result *r, void *user)
 static void resolve(struct iterate *g, int64_t time_ms)
 {
     struct call *c = g->call;
-    struct sluice_client *client = call_client(c);
+    struct front_client *client = call_client(c);
     if (client == NULL) {
         return;
     }
@@ -100,7 +100,7 @@ static void resolve(struct iterate *g, int64_t time_ms)
     m.shared = true;
     const struct sluice_call_options o = {.timeout_ms = CALL_NATIVE_MS, .stream = g->stream, .shard = g->it.shard, .no_throttle_wait = true};
     call_hold(c);
-    int code = sluice_call(client, FRAME_POSITION, &m.base, &o, positioned, g);
+    int code = front_call(client, FRAME_POSITION, &m.base, &o, positioned, g);
     if (code != 0) {
         call_native_error(c, code, NULL, (struct aws_text){NULL, 0});
         call_release(c);

@@ -13,6 +13,7 @@
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
 #include "server/keys/seal.h"
+#include "server/state/key_state.h"
 
 enum { REST_MS = 100, LEADERLESS_MS = 4000 /* the controller takes 3 s to say that it has no leader */ };
 
@@ -156,7 +157,7 @@ static void ask(struct native *n)
 {
     const struct call *c = n->call;
     struct control_as as = {.caller = &n->caller};
-    if (n->caller.kind == CALLER_USER) {
+    if (n->caller.kind == CALLER_USER && c->right != NULL) {
         as.action = c->right->action;
         as.resource = c->right->resource;
     }
@@ -223,7 +224,59 @@ static void begin(struct call *c, enum frame_kind kind, ProtobufCMessage *m, con
 
 void call_native(struct call *c, enum frame_kind kind, ProtobufCMessage *m, void (*done)(struct call *c, const struct sluice_result *r)) { begin(c, kind, m, &c->caller, done); }
 
-void call_native_own(struct call *c, enum frame_kind kind, ProtobufCMessage *m, void (*done)(struct call *c, const struct sluice_result *r))
+static struct caller this_node(const struct call *c)
 {
-    begin(c, kind, m, &(struct caller){.kind = CALLER_NODE, .node = c->k->lane->node->identity.node_id}, done);
+    return (struct caller){.kind = CALLER_NODE, .node = c->k->lane->node->identity.node_id};
+}
+
+void call_node_fetch_status(struct call *c,
+                            void (*done)(struct call *c, const struct sluice_result *r))
+{
+    const struct caller node = this_node(c);
+    Sluice__Empty m = SLUICE__EMPTY__INIT;
+    begin(c, FRAME_CLUSTER_STATUS, &m.base, &node, done);
+}
+
+void call_node_fetch_import_key(struct call *c, const uint8_t key[16],
+                                void (*done)(struct call *c, const struct sluice_result *r))
+{
+    const struct caller node = this_node(c);
+    char id[37];
+    key_id_text(key, id);
+    Sluice__KeyList m = SLUICE__KEY_LIST__INIT;
+    m.key = id;
+    begin(c, FRAME_KEY_LIST, &m.base, &node, done);
+}
+
+/* ---- requests to shards ---- */
+
+struct front_client *call_client_open(struct call *c, const struct caller *caller,
+                                      const char *action, const char *resource)
+{
+    const struct front_user user = {
+        .caller = caller, .account = c->account, .action = action, .resource = resource};
+    struct front_client *client = NULL;
+    int code = c->k->clients != NULL ? front_client_open(c->k->clients, &user, &client)
+                                     : SLUICE_E_SHUTTING_DOWN;
+    if (code == SLUICE_E_SHUTTING_DOWN) {
+        call_fail_text(c, AWS_E_ServiceUnavailable, "The node is stopping.");
+    } else if (code == SLUICE_E_BUSY) {
+        call_fail(c, AWS_E_ServiceUnavailable,
+                  "This node serves records of %d accounts already: call another one.",
+                  FRONT_ACCOUNTS_MAX);
+    } else if (code != 0) {
+        call_fail(c, AWS_E_InternalFailure, "The node cannot reach itself: %s.",
+                  sluice_error_text(code));
+    }
+    return client;
+}
+
+struct front_client *call_client(struct call *c)
+{
+    if (c->client == NULL) {
+        const struct call_right *r = c->right;
+        c->client = call_client_open(c, &c->caller, r != NULL ? r->action : NULL,
+                                     r != NULL ? r->resource : NULL);
+    }
+    return c->client;
 }

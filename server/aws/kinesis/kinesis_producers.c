@@ -1,4 +1,4 @@
-/* kinesis_producers.c: the native producers of an endpoint: one for each incarnation of a stream that its callers write to, opened when it is first needed, closed when it has
+/* kinesis_producers.c: the native producers of an endpoint: one for each incarnation of a stream and each caller who writes to it, opened when it is first needed, closed when it has
  * rested for a minute or the stream is gone. */
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +18,7 @@ enum {
 struct stream_producer {
     LIST_ENTRY(stream_producer) others;
     struct kinesis *k;
+    struct front_client *client;    /* names the caller in each batch */
     struct sluice_producer *producer;
     uint8_t stream_id[16];
     bool spread;                    /* distribution AUTO. A change counts from the next call on: that has another producer */
@@ -75,6 +76,7 @@ static void drop(struct stream_producer *sp, int code)
         put_give_up(p, code);
     }
     sluice_assert(sp->users == 0);
+    front_client_close(sp->client);
     free(sp);
 }
 
@@ -103,11 +105,13 @@ static struct kinesis_producers *producers_of(struct kinesis *k)
     return k->producers;
 }
 
-static struct stream_producer *find(struct kinesis_producers *all, const struct map_stream *s)
+static struct stream_producer *find(struct kinesis_producers *all, const struct map_stream *s,
+                                    const struct caller *caller)
 {
     struct stream_producer *sp;
     LIST_FOREACH (sp, &all->list, others) {
-        if (memcmp(sp->stream_id, s->id, sizeof sp->stream_id) == 0 && sp->spread == s->spread) {
+        if (memcmp(sp->stream_id, s->id, sizeof sp->stream_id) == 0 && sp->spread == s->spread &&
+            front_client_is_for(sp->client, caller)) {
             break;
         }
     }
@@ -118,20 +122,21 @@ static struct stream_producer *find(struct kinesis_producers *all, const struct 
     return sp;
 }
 
-static struct stream_producer *producer_for(struct kinesis_producers *all, struct sluice_client *client, const struct map_stream *s)
+/* Takes ownership of the client. Returns NULL if the producer cannot be opened. */
+static struct stream_producer *producer_open(struct kinesis_producers *all,
+                                             struct front_client *client,
+                                             const struct map_stream *s)
 {
-    struct stream_producer *sp = find(all, s);
-    if (sp != NULL || (all->n >= PRODUCERS_MAX && !make_room(all))) {
-        return sp;
-    }
-    sp = xcalloc(1, sizeof *sp);
+    struct stream_producer *sp = xcalloc(1, sizeof *sp);
+    sp->client = client;
     sp->k = all->k;
     TAILQ_INIT(&sp->waiting);
     memcpy(sp->stream_id, s->id, sizeof sp->stream_id);
     sp->spread = s->spread;
     const struct sluice_producer_options o = {.distribution = s->spread ? SLUICE_AUTO : SLUICE_BY_KEYS, .no_throttle_wait = true, .no_space_wait = true, .stream_id = s->id, .record_max = BATCH_RECORD_BYTES_MAX, .buffered_bytes_max = PRODUCER_BYTES_MAX,
                                               .delivery_timeout_ms = PUT_MS, .writable = writable, .user = sp};
-    if (sluice_producer_open(client, s->name, &o, &sp->producer) != 0) {
+    if (front_producer_open(client, s->name, &o, &sp->producer) != 0) {
+        front_client_close(client);
         free(sp);
         return NULL;
     }
@@ -191,15 +196,50 @@ void kinesis_producers_close(struct kinesis *k)
 
 /* ---- calls ----------------------------------------------------------------------------------------------------------------- */
 
-void put_producer_use(struct put_call *p, struct sluice_client *client, const struct map_stream *s)
+/* Returns the caller that the call's batches name. The source address is left out unless a policy
+ * condition may depend on it, so that a user's many hosts share one producer and its batches. */
+static struct caller producer_caller(const struct call *c, const struct map_stream *s)
+{
+    const struct rights rights = lane_rights(c->k->lane);
+    struct caller caller = c->caller;
+    struct rights_asked asked;
+    char reason[RIGHTS_WHY_MAX];
+    bool unconditional = true;
+    if (rights_shard(&rights, &caller, FRAME_PUT, s, 0, &unconditional, &asked, reason) == 0 &&
+        unconditional) {
+        caller.source[0] = '\0';
+    }
+    return caller;
+}
+
+bool put_producer_choose(struct put_call *p, const struct map_stream *s)
 {
     struct kinesis_producers *all = producers_of(p->call->k);
-    struct stream_producer *sp = all->bytes + p->bytes <= PUT_BYTES_MAX ? producer_for(all, client, s) : NULL;
+    if (all->bytes + p->bytes > PUT_BYTES_MAX) {
+        return true;
+    }
+    const struct caller caller = producer_caller(p->call, s);
+    p->producer = find(all, s, &caller);
+    if (p->producer != NULL) {
+        front_client_refresh(p->producer->client);
+    } else if (all->n < PRODUCERS_MAX || make_room(all)) {
+        struct front_client *client = call_client_open(p->call, &caller, NULL, NULL);
+        if (client == NULL) {
+            return false;
+        }
+        p->producer = producer_open(all, client, s);
+    }
+    return true;
+}
+
+void put_producer_use(struct put_call *p)
+{
+    struct kinesis_producers *all = p->call->k->producers;
+    struct stream_producer *sp = p->producer;
     if (sp == NULL) {
         put_give_up(p, SLUICE_E_MEMORY);
         return;
     }
-    p->producer = sp;
     sp->users++;
     sp->used_ms = env_now_ms(p->call->k->env);
     all->bytes += p->bytes;

@@ -188,7 +188,11 @@ static void answer_one(struct put_call *p)
 }
 
 /* What is wrong with the stream, and so with all its records: it was deleted meanwhile, or its key cannot be used. */
-static bool of_stream(int code) { return code == SLUICE_E_NOT_FOUND || kinesis_key_error(code) != AWS_E_NONE; }
+static bool of_stream(int code)
+{
+    return code == SLUICE_E_NOT_FOUND || code == SLUICE_E_DENIED ||
+           kinesis_key_error(code) != AWS_E_NONE;
+}
 
 static void answer_all(struct put_call *p)
 {
@@ -345,10 +349,6 @@ static void put_abandoned(struct call *c)
 
 void put_begin(struct call *c, const struct map_stream *s, const struct aws_value *records, struct put_slot *slots, uint32_t n, uint64_t bytes, void (*answer)(struct put_call *p))
 {
-    struct sluice_client *client = call_client(c);
-    if (client == NULL) {
-        return;
-    }
     struct put_call *p = arena_alloc(&c->arena, sizeof *p);
     if (p == NULL) {
         call_fail_text(c, AWS_E_ServiceUnavailable, "The node has no memory for the call.");
@@ -357,10 +357,13 @@ void put_begin(struct call *c, const struct map_stream *s, const struct aws_valu
     *p = (struct put_call){.answer = answer, .call = c, .records = records, .slots = slots, .n = n, .bytes = bytes, .blocks = s->spread ? blocks_of(s, n, bytes) : 0, .kms = s->key_name != NULL, .began_ms = env_now_ms(c->k->env)};
     memcpy(p->stream_id, s->id, sizeof p->stream_id);
     memcpy(p->stream, s->name, sizeof p->stream);
+    if (!put_producer_choose(p, s)) {
+        return;
+    }
     call_hold(c);
     c->user = p;
     c->abandoned = put_abandoned;
-    put_producer_use(p, client, s);
+    put_producer_use(p);
 }
 
 void kinesis_PutRecord(struct call *c)

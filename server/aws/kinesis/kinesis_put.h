@@ -1,4 +1,4 @@
-/* kinesis_put.h: calls that put records (kinesis_put.c), and the producers that they share (kinesis_producers.c): one for each stream that this lane's callers write to. */
+/* kinesis_put.h: calls that put records (kinesis_put.c), and the producers that they share (kinesis_producers.c): one for each stream and caller. */
 #ifndef SLUICE_KINESIS_PUT_H
 #define SLUICE_KINESIS_PUT_H
 
@@ -49,8 +49,11 @@ bool put_feed(struct put_call *p, struct sluice_producer *producer);
 /* What is not handed over yet ends with this code: surely nothing happened to it. p may be gone afterwards. */
 void put_give_up(struct put_call *p, int code);
 
-/* Has the stream's producer take the call's records, now and as there is room. */
-void put_producer_use(struct put_call *p, struct sluice_client *client, const struct map_stream *s);
+/* Sets p->producer to the caller's producer for the stream, or to NULL if the lane is at a limit.
+ * Returns false if the call has failed. */
+bool put_producer_choose(struct put_call *p, const struct map_stream *s);
+/* Has that producer take the call's records, now and as capacity allows. */
+void put_producer_use(struct put_call *p);
 /* The call does not wait for room any more. Fine on one that does not. */
 void put_producer_unwait(struct put_call *p);
 /* All the call's records are completed. */

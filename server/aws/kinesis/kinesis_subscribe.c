@@ -195,7 +195,12 @@ static void ended(struct sluice_subscription *subscription, const struct sluice_
     for (size_t i = 0; i < s->n_children; i++) {
         s->children[i] = end->children[i];
     }
-    if (end->code != 0) {
+    if (end->code == SLUICE_E_DENIED && !s->streaming) {
+        call_fail_text(s->call, AWS_E_AccessDeniedException, end->message);
+        subscriber_free(s);
+        return;
+    }
+    if (end->code != 0 && end->code != SLUICE_E_DENIED) { /* after a revocation it just ends */
         s->error = error_of(end->code);
         snprintf(s->message, sizeof s->message, "%s", end->code == SLUICE_E_IN_USE       ? "Another active subscription exists for this consumer and shard; it began less than 5 seconds ago."
                                                       : end->code == SLUICE_E_SUPERSEDED ? "Another subscription of this consumer to this shard took over."
@@ -223,7 +228,7 @@ static void open_at(struct subscriber *s, const struct sluice_position *at)
 {
     const struct sluice_subscription_options o = {.consumer_id = s->consumer_id, .map_version = s->map_version, .credit = SUBSCRIBE_CREDIT, .heartbeat_ms = SUBSCRIBE_HEARTBEAT_MS,
                                                   .timeout_ms = SUBSCRIBE_LEADERLESS_MS, .started = s->streaming ? NULL : started, .pushed = pushed, .ended = ended, .user = s};
-    if (sluice_subscription_open(s->client, s->stream, s->shard, at, &o, &s->subscription) == 0) {
+    if (front_subscription_open(s->client, s->stream, s->shard, at, &o, &s->subscription) == 0) {
         return;
     }
     s->subscription = NULL;
@@ -293,7 +298,7 @@ void kinesis_SubscribeToShard(struct call *c)
     if (shard == NULL || !position_of(c, shard, &at) || call_dry_run_on(c, m)) {
         return;
     }
-    struct sluice_client *client = call_client(c);
+    struct front_client *client = call_client(c);
     if (client == NULL) {
         return;
     }

@@ -19,7 +19,7 @@ struct subscriber {
     struct kinesis *k;
     struct call *call;
     LIST_ENTRY(subscriber) others;
-    struct sluice_client *client;
+    struct front_client *client;
     struct sluice_subscription *subscription; /* NULL: it has ended */
     uint8_t stream_id[16];
     char stream[NAME_MAX_LEN + 1];

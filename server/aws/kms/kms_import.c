@@ -198,11 +198,7 @@ static void boxed(struct call *c, const struct sluice_result *r);
 static void ask_import_key(struct call *c)
 {
     const struct import *i = c->user;
-    char id[37];
-    key_id_text(i->key, id);
-    Sluice__KeyList m = SLUICE__KEY_LIST__INIT;
-    m.key = id;
-    call_native_own(c, FRAME_KEY_LIST, &m.base, boxed);
+    call_node_fetch_import_key(c, i->key, boxed);
 }
 
 static void imported(struct call *c, const struct sluice_result *r)

@@ -250,14 +250,15 @@ static void write_defaults(struct aws_writer *w, const struct aws_value *all)
     }
 }
 
+/* The variables are secrets: a caller who may only list or change the function gets an error in
+ * their place, as at AWS without permission to decrypt them. */
 static void write_environment(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job)
 {
-    int code;
-    Sluice__Function *opened = environment_of(c, job, &code);
-    if (opened != NULL && opened->n_environment == 0) {
-        environment_free(opened);
+    if (job->function->environment_sealed.len == 0) {
         return;
     }
+    int code = SLUICE_E_DENIED;
+    Sluice__Function *opened = lambda_may_describe(c, job) ? environment_of(c, job, &code) : NULL;
     aws_write_key(w, "Environment");
     aws_write_object(w);
     if (opened != NULL) {
@@ -270,8 +271,13 @@ static void write_environment(struct call *c, struct aws_writer *w, const Sluice
     } else {
         aws_write_key(w, "Error");
         aws_write_object(w);
-        aws_member_write_text(w, "ErrorCode", "KMSInvalidStateException");
-        aws_member_write_text(w, "Message", sluice_error_text(code));
+        bool denied = code == SLUICE_E_DENIED;
+        aws_member_write_text(w, "ErrorCode",
+                              denied ? "AccessDeniedException" : "KMSInvalidStateException");
+        aws_member_write_text(w, "Message",
+                              denied ? "Reading the variables needs lambda:GetFunction or "
+                                       "lambda:GetFunctionConfiguration."
+                                     : sluice_error_text(code));
         aws_write_object_end(w);
     }
     aws_write_object_end(w);

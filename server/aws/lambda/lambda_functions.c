@@ -12,7 +12,7 @@ enum { LIST_MAX = 50 };
 struct change {
     Sluice__JobChange m;
     Sluice__JobInfo job;
-    Sluice__JobChange__Change next; /* once the first one is done; as m.change: nothing */
+    Sluice__Function function;
 };
 
 static struct change *change_new(struct call *c, const Sluice__JobInfo *job,
@@ -22,7 +22,7 @@ static struct change *change_new(struct call *c, const Sluice__JobInfo *job,
     if (x != NULL) {
         sluice__job_change__init(&x->m);
         call_job_init(c, &x->job, SLUICE__JOB_KIND__FUNCTION, job->name);
-        x->m.change = x->next = kind;
+        x->m.change = kind;
         x->m.job = &x->job;
         c->user = x;
     }
@@ -91,29 +91,24 @@ static void limited(struct call *c, const struct sluice_result *r)
     struct change *x = c->user;
     if (r->code != 0) {
         lambda_error(c, r);
-    } else if (x->next != x->m.change) {
-        x->job.function = NULL;
-        x->m.change = x->next;
-        call_native(c, FRAME_JOB_CHANGE, &x->m.base, limited);
     } else if (c->op_number == AWS_LAMBDA_DeleteFunctionConcurrency) {
         call_reply_empty(c);
     } else {
-        write_concurrency(call_writer(c), ((const Sluice__JobReply *)r->reply)->job);
+        write_concurrency(call_writer(c), &x->job);
         call_reply(c);
     }
 }
 
 static void limit(struct call *c, int64_t processes, bool pause)
 {
-    const Sluice__JobInfo *job = lambda_function(c);
-    struct change *x = change_new(c, job, SLUICE__JOB_CHANGE__CHANGE__UPDATE);
-    Sluice__Function *f = x != NULL ? lambda_settings(c, job) : NULL;
-    if (f == NULL) {
+    struct change *x = change_new(c, lambda_function(c), SLUICE__JOB_CHANGE__CHANGE__CONCURRENCY);
+    if (x == NULL) {
         return;
     }
-    f->processes = (uint32_t)processes;
-    x->job.function = f;
-    x->next = pause ? SLUICE__JOB_CHANGE__CHANGE__PAUSE : SLUICE__JOB_CHANGE__CHANGE__RESUME;
+    sluice__function__init(&x->function);
+    x->function.processes = (uint32_t)min_u64((uint64_t)processes, UINT32_MAX);
+    x->job.function = &x->function;
+    x->job.paused = pause;
     call_native(c, FRAME_JOB_CHANGE, &x->m.base, limited);
 }
 

@@ -24,6 +24,11 @@ extern const char lambda_old_revision[]; /* AWS's words for a RevisionId that is
 const Sluice__JobInfo *lambda_function(struct call *c);
 /* Takes the member's name apart, and looks whether it can be one of this endpoint. False: answered. */
 bool lambda_function_name(struct call *c, struct aws_function *out);
+/* Returns true if the caller may read the job's environment or filters. */
+bool lambda_may_describe(const struct call *c, const Sluice__JobInfo *job);
+/* Authorizes the operation on the job's own ARN, if the input named the job in another way: by a
+ * UUID, or by an ARN with another region. Returns false if the call has been refused. */
+bool lambda_resolved_allowed(struct call *c, const Sluice__JobInfo *job);
 void lambda_function_arn(const struct call *c, struct aws_text name, char out[LAMBDA_ARN_SIZE]);
 void lambda_no_function(struct call *c, const struct aws_function *name);
 /* The mapping with the input's UUID. NULL: as above. */

@@ -144,7 +144,7 @@ void lambda_Invoke(struct call *c)
     i->call = c;
     c->user = i;
     c->abandoned = gone;
-    i->work = work_wants(c->k->lane,
-                         &(struct work_wanted){.invoke = &m, .payload = payload, .len = event.n},
-                         answered, i);
+    const struct work_wanted wanted = {
+        .invoke = &m, .caller = &c->caller, .payload = payload, .len = event.n};
+    i->work = work_wants(c->k->lane, &wanted, answered, i);
 }

@@ -16,6 +16,25 @@ const char lambda_no_versions[] = "There are no published versions: a function i
                                   "Leave out Publish, or keep functions "
                                   "of several names.";
 
+/* ---- permissions ---- */
+
+bool lambda_may_describe(const struct call *c, const Sluice__JobInfo *job)
+{
+    const struct rights r = lane_rights(c->k->lane);
+    return rights_may_describe_job(&r, &c->caller, c->account, (int)job->kind, job->name);
+}
+
+bool lambda_resolved_allowed(struct call *c, const Sluice__JobInfo *job)
+{
+    const char *region = call_region(c);
+    char arn[LAMBDA_ARN_SIZE];
+    snprintf(
+        arn, sizeof arn, "arn:%s:lambda:%.64s:%s:%s:%s", aws_partition(region), region, c->account,
+        job->kind == SLUICE__JOB_KIND__MAPPING ? "event-source-mapping" : "function", job->name);
+    return c->right == NULL || strcmp(arn, c->right->resource) == 0 ||
+           call_may(c, c->right->action, arn);
+}
+
 /* ---- functions ---- */
 
 void lambda_function_arn(const struct call *c, struct aws_text name, char out[LAMBDA_ARN_SIZE])
@@ -131,7 +150,7 @@ const Sluice__JobInfo *lambda_mapping(struct call *c)
         call_fail_text(c, AWS_E_ResourceNotFoundException,
                        "The resource you requested does not exist.");
     }
-    return job;
+    return job != NULL && lambda_resolved_allowed(c, job) ? job : NULL;
 }
 
 /* ---- both ---- */

@@ -284,7 +284,9 @@ void lambda_write_mapping(struct call *c, struct aws_writer *w, const Sluice__Jo
     aws_member_write_text(w, "FunctionArn", arn);
     write_start(w, m->start);
     write_numbers(w, m);
-    write_filters(w, m);
+    if (aws_member(c->input, AWS_M_FilterCriteria) != NULL || lambda_may_describe(c, job)) {
+        write_filters(w, m);
+    }
     write_failures(c, w, m->failures);
     const struct aws_value *all = kept_of(c, job);
     for (size_t i = 0; i < ARRAY_LEN(kept); i++) {

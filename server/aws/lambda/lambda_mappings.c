@@ -13,7 +13,8 @@ enum { LIST_MAX = 100 };
 struct change {
     Sluice__JobChange m;
     Sluice__JobInfo job;
-    const char *state; /* that is told while it goes on */
+    Sluice__Mapping *mapping; /* after the change; the reply has it only for who may describe */
+    const char *state;        /* that is told while it goes on */
     bool switches, paused;
 };
 
@@ -24,7 +25,9 @@ static void answer(struct call *c, const struct sluice_result *r)
         lambda_error(c, r);
         return;
     }
-    lambda_write_mapping(c, call_writer(c), ((const Sluice__JobReply *)r->reply)->job, x->state);
+    Sluice__JobInfo job = *((const Sluice__JobReply *)r->reply)->job;
+    job.mapping = job.mapping != NULL ? job.mapping : x->mapping;
+    lambda_write_mapping(c, call_writer(c), &job, x->state);
     call_reply(c);
 }
 
@@ -166,7 +169,7 @@ void lambda_CreateEventSourceMapping(struct call *c)
     uint8_t random[16];
     env_random(c->k->env, random, sizeof random);
     aws_request_id(id, random); /* its form is that of other UUIDs */
-    x->job.mapping = m;
+    x->job.mapping = x->mapping = m;
     x->job.paused = !aws_member_boolean(c->input, AWS_M_Enabled, true);
     call_native(c, FRAME_JOB_CHANGE, &x->m.base, answer);
 }
@@ -203,7 +206,7 @@ void lambda_UpdateEventSourceMapping(struct call *c)
     if (m == NULL || (aws_member(c->input, AWS_M_FunctionName) != NULL && !function_of(c, m))) {
         return;
     }
-    x->job.mapping = m;
+    x->job.mapping = x->mapping = m;
     x->paused = !aws_member_boolean(c->input, AWS_M_Enabled, !job->paused);
     x->switches = x->paused != job->paused;
     x->state = !x->switches ? x->state : x->paused ? "Disabling" : "Enabling";
@@ -217,6 +220,7 @@ void lambda_DeleteEventSourceMapping(struct call *c)
         job != NULL ? change_new(c, SLUICE__JOB_CHANGE__CHANGE__DELETE, job->name, "Deleting")
                     : NULL;
     if (x != NULL) {
+        x->mapping = job->mapping;
         call_native(c, FRAME_JOB_CHANGE, &x->m.base, answer);
     }
 }

@@ -39,7 +39,7 @@ static const Sluice__JobInfo *resource_of(struct call *c)
         job = call_job(c, SLUICE__JOB_KIND__FUNCTION, f.name);
     }
     if (job != NULL && !job->deleting) {
-        return job;
+        return lambda_resolved_allowed(c, job) ? job : NULL;
     }
     if (!call_refresh(c)) {
         call_fail(c, AWS_E_ResourceNotFoundException, "%s not found: %.*s",

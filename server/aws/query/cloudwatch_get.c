@@ -286,7 +286,7 @@ static void ask(struct call *c, struct metric_queries *q, bool list)
         m.n_queries = q->n;
     }
     c->user = q;
-    call_native_own(c, FRAME_METRICS, &m.base, answer);
+    call_native(c, FRAME_METRICS, &m.base, answer);
     free(queries);
     free(all);
 }

@@ -1,0 +1,39 @@
+/* Requests that a node sends for one of its users. Not installed: only server/lane/front_client.c
+ * uses this interface.
+ *
+ * The *_for() functions work like their counterparts in sluice.h, and send `prefix`, an encoded
+ * DelegationPrefix, before each request's message. They take a reference to it. NULL sends none. */
+#ifndef SLUICE_CLIENT_DELEGATED_H
+#define SLUICE_CLIENT_DELEGATED_H
+
+#include "client/sluice.h"
+
+/* Reference-counted bytes. A resent batch may still be queued on a connection that is closing. */
+struct blob {
+    unsigned refs;
+    size_t len;
+    uint8_t *data; /* malloc'ed */
+};
+struct blob *blob_new(void *data, size_t len); /* takes data */
+struct blob *blob_ref(struct blob *b);         /* returns b, which may be NULL */
+void blob_release(struct blob *b);
+
+/* Opens a client whose connections give up the node's permissions (Hello.front). */
+int client_open_front(struct env *env, const struct sluice_client_options *options,
+                      struct sluice_client **out);
+
+int client_call_for(struct sluice_client *c, struct blob *prefix, enum frame_kind kind,
+                    const ProtobufCMessage *message, const struct sluice_call_options *o,
+                    sluice_call_cb cb, void *user);
+int client_fetch_for(struct sluice_client *c, struct blob *prefix, const char *stream,
+                     uint32_t shard, const struct sluice_fetch_options *o,
+                     void (*cb)(struct sluice_fetched *f, void *user), void *user,
+                     struct sluice_fetch **out);
+int client_producer_open_for(struct sluice_client *c, struct blob *prefix, const char *stream,
+                             const struct sluice_producer_options *o, struct sluice_producer **out);
+int client_subscription_open_for(struct sluice_client *c, struct blob *prefix, const char *stream,
+                                 uint32_t shard, const struct sluice_position *position,
+                                 const struct sluice_subscription_options *o,
+                                 struct sluice_subscription **out);
+
+#endif

@@ -1,0 +1,101 @@
+/* Encoding of callers and delegations; see delegation.h. */
+#include "server/access/delegation.h"
+
+#include <stdlib.h>
+
+#include "proto/unpack.h"
+
+#define STRING(s) ((char *)(uintptr_t)(s))
+#define COPY(to, from) ((size_t)snprintf(to, sizeof to, "%s", from) < sizeof to)
+
+/* The protobuf key of DelegationPrefix.delegation: field 2047, length-delimited. */
+static const uint8_t prefix_key[] = {0xfa, 0x7f};
+
+void caller_to_message(const struct caller *c, Sluice__Caller m[2])
+{
+    sluice__caller__init(&m[0]);
+    m->kind = (uint32_t)c->kind;
+    m->account = STRING(c->account);
+    m->user = STRING(c->user);
+    m->access_key = STRING(c->access_key);
+    m->source = STRING(c->source);
+    m->endpoint = STRING(c->endpoint);
+    m->secure = c->secure;
+    m->node = c->node;
+    m->job = STRING(c->job);
+    if (c->job[0] != '\0') {
+        m->worker = &m[1];
+        sluice__caller__init(m->worker);
+        m->worker->account = STRING(c->worker.account);
+        m->worker->user = STRING(c->worker.user);
+        m->worker->access_key = STRING(c->worker.access_key);
+    }
+}
+
+bool caller_from_message(const Sluice__Caller *m, struct caller *c)
+{
+    const Sluice__Caller *w = m->worker;
+    *c = (struct caller){.kind = (enum caller_kind)m->kind, .secure = m->secure, .node = m->node};
+    if (!COPY(c->job, m->job) || (m->job[0] != '\0') != (w != NULL)) {
+        return false;
+    }
+    if (w != NULL && !(COPY(c->worker.account, w->account) && COPY(c->worker.user, w->user) &&
+                       COPY(c->worker.access_key, w->access_key))) {
+        return false;
+    }
+    return m->kind <= CALLER_NODE && COPY(c->account, m->account) && COPY(c->user, m->user) &&
+           COPY(c->access_key, m->access_key) && COPY(c->source, m->source) &&
+           COPY(c->endpoint, m->endpoint);
+}
+
+uint8_t *delegation_encode(const struct delegation *d, size_t *len)
+{
+    Sluice__Caller caller[2];
+    caller_to_message(&d->caller, caller);
+    Sluice__Delegation m = SLUICE__DELEGATION__INIT;
+    m.caller = caller;
+    m.action = STRING(d->action);
+    m.resource = STRING(d->resource);
+    m.access_version = d->access_version;
+    m.map_version = d->map_version;
+    Sluice__DelegationPrefix prefix = SLUICE__DELEGATION_PREFIX__INIT;
+    prefix.delegation = &m;
+    *len = sluice__delegation_prefix__get_packed_size(&prefix);
+    uint8_t *bytes = xmalloc(*len);
+    sluice__delegation_prefix__pack(&prefix, bytes);
+    return bytes;
+}
+
+size_t delegation_length(const uint8_t *message, size_t len)
+{
+    /* A delegation is shorter than 16 KiB, so its length is a varint of one or two bytes. */
+    if (len < sizeof prefix_key + 2 || memcmp(message, prefix_key, sizeof prefix_key) != 0) {
+        return 0;
+    }
+    const uint8_t *varint = message + sizeof prefix_key;
+    bool two_bytes = varint[0] >= 0x80;
+    size_t body = two_bytes ? (size_t)(varint[0] & 0x7f) | (size_t)varint[1] << 7 : varint[0];
+    size_t total = sizeof prefix_key + 1 + two_bytes + body;
+    return total <= len && !(two_bytes && varint[1] >= 0x80) ? total : 0;
+}
+
+bool delegation_decode(struct delegation *d, const uint8_t *prefix, size_t len)
+{
+    Sluice__DelegationPrefix *all = sluice__delegation_prefix__unpack(unpack_memory(), len, prefix);
+    const Sluice__Delegation *m = all != NULL ? all->delegation : NULL;
+    bool ok = m != NULL && m->caller != NULL && caller_from_message(m->caller, &d->caller) &&
+              COPY(d->action, m->action) && COPY(d->resource, m->resource);
+    if (ok) {
+        d->access_version = m->access_version;
+        d->map_version = m->map_version;
+    }
+    sluice__delegation_prefix__free_unpacked(all, NULL);
+    return ok && (d->caller.kind == CALLER_USER || d->caller.kind == CALLER_ANYONE) &&
+           d->caller.job[0] == '\0';
+}
+
+bool delegation_is_ahead(const struct delegation *d, const struct rights *r)
+{
+    return r->access == NULL || r->map == NULL || access_version(r->access) < d->access_version ||
+           r->map->version < d->map_version;
+}

@@ -1,0 +1,42 @@
+/* AWS actions that have no native request of their own, and the native requests they permit.
+ *
+ * A front can normally do for a user only what the user could do natively. The exceptions are:
+ *
+ *   dynamodb:* on a table          the items of tables in that table's application, and
+ *                                  creating the application (CreateTable)
+ *   kinesisanalytics:StartApplication, StopApplication
+ *                                  polling the query's workers; for a start, resetting its position
+ *
+ * The serving node checks that the action belongs to the resolved stream, and evaluates the user's
+ * policies for it. */
+#ifndef SLUICE_ACCESS_FRONT_ACTIONS_H
+#define SLUICE_ACCESS_FRONT_ACTIONS_H
+
+#include "server/access/rights.h"
+
+enum front_use {
+    FRONT_USE_NONE,
+    FRONT_USE_TABLE_READ,  /* ITEMS without writes, in which all keys are those of tables */
+    FRONT_USE_TABLE_WRITE, /* ITEMS with writes, in which all keys are those of tables */
+    FRONT_USE_CREATE,      /* STREAM_CREATE of an application */
+    FRONT_USE_POLL,        /* APPLICATION */
+    FRONT_USE_RESET        /* APPLICATION_RESET */
+};
+
+/* Keys of tables in an application's items begin with this. */
+#define FRONT_TABLE_KEYS "t/"
+
+struct front_request {
+    const struct caller *caller;
+    const char *action, *resource; /* as the front named them */
+    enum front_use use;
+    const char *account, *stream; /* the resolved stream */
+};
+
+/* Returns true if the action covers this use of the stream and the caller's policies allow it. */
+bool front_action_allows(const struct rights *r, const struct front_request *q);
+
+/* Returns the length of the application's name at the start of a table's name of `len` bytes. */
+size_t front_table_application(const char *table, size_t len);
+
+#endif

@@ -1,0 +1,49 @@
+/* The caller's access to shards. The console checks the stream's name here, so that a refusal does
+ * not reveal whether the stream exists. The node that serves the request authorizes it again. */
+#include "server/access/rights.h"
+#include "server/audit/audit.h"
+#include "server/console/console_impl.h"
+
+const struct map_stream *console_stream(struct console_call *k, const char *name, uint8_t kind)
+{
+    struct lane *l = k->console->lane;
+    const struct rights rights = lane_rights(l);
+    const char *account = console_account(k);
+    struct rights_asked asked = {0};
+    char reason[RIGHTS_WHY_MAX] = "";
+    int code = l->map == NULL
+                   ? SLUICE_E_NOT_READY
+                   : rights_shard_by_name(&rights, &k->caller, kind, account, name, &asked, reason);
+    if (code == SLUICE_E_DENIED) {
+        lane_audit(l, &(struct audit_event){.action = asked.action,
+                                            .resource = asked.resource,
+                                            .caller = &k->caller,
+                                            .outcome = AUDIT_DENIED,
+                                            .reason = reason});
+    }
+    if (code != 0) {
+        console_fail(k, code, reason, NULL);
+        return NULL;
+    }
+    const struct map_stream *s = cluster_map_stream(l->map, account, name);
+    if (s == NULL) {
+        console_fail(k, SLUICE_E_NOT_FOUND,
+                     name[0] == APPLICATION_MARK ? "there is no such application or job"
+                                                 : "there is no stream of that name",
+                     NULL);
+    }
+    return s;
+}
+
+struct front_client *console_client(struct console_call *k)
+{
+    struct front_pool *pool = k->console->clients;
+    const struct front_user user = {.caller = &k->caller, .account = console_account(k)};
+    int code = k->client != NULL ? 0
+               : pool != NULL    ? front_client_open(pool, &user, &k->client)
+                                 : SLUICE_E_SHUTTING_DOWN;
+    if (code != 0) {
+        console_fail(k, code, "the console cannot connect to the cluster now", NULL);
+    }
+    return k->client;
+}

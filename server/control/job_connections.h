@@ -1,0 +1,31 @@
+/* The connections of a job: which ones it uses, and whether its owner may use them.
+ *
+ * Both are decided when a job is created or updated, and again whenever a worker fetches its task.
+ * A worker fetches the task again within seconds of any change to users, policies or connections. */
+#ifndef SLUICE_JOB_CONNECTIONS_H
+#define SLUICE_JOB_CONNECTIONS_H
+
+#include "server/control/controller_impl.h"
+
+/* v[i] is the connection for entry i of job_needs(). */
+struct job_connections {
+    Sluice__Connection *v[JOB_NEEDS_MAX];
+    size_t n;
+};
+
+struct job_connections_options {
+    const char *account;
+    const struct access_object *pending; /* a connection about to be stored; may be NULL */
+    struct keyring *keyring;             /* opens the secrets; NULL leaves them out */
+};
+
+/* Looks up the job's connections and authorizes the caller, who is or becomes the job's owner.
+ * Returns 0, or NOT_FOUND, DENIED or a key error with a reason in `err`. `out` must be freed in
+ * either case. */
+int job_connections_open(const struct call *call, Sluice__JobInfo *job,
+                         const struct job_connections_options *o, struct job_connections *out,
+                         char err[JOB_REFUSED_MAX]);
+/* Wipes the secrets. */
+void job_connections_free(struct job_connections *c);
+
+#endif

@@ -1,0 +1,38 @@
+/* The policies and map by which a lane authorizes requests. */
+#include <stdlib.h>
+
+#include "proto/error.h"
+#include "server/lane/lane.h"
+
+struct rights lane_rights(const struct lane *l)
+{
+    const struct settings *s = &l->node->settings;
+    return (struct rights){.access = l->access,
+                           .map = l->map,
+                           .region = s->region,
+                           .account = s->account,
+                           .now_ms = env_wall_ms(l->env)};
+}
+
+int lane_authorize_message(struct lane *l, const struct caller *caller, uint8_t kind,
+                           const ProtobufCMessage *m, char err[RIGHTS_WHY_MAX])
+{
+    if (caller_may_all(caller)) {
+        return 0;
+    }
+    const struct rights rights = lane_rights(l);
+    struct rights_asked asked = {0};
+    size_t n = protobuf_c_message_get_packed_size(m);
+    uint8_t *packed = xmalloc(n + 1);
+    protobuf_c_message_pack(m, packed);
+    int code = rights_message(&rights, caller, kind, packed, n, &asked, err);
+    free(packed);
+    if (code == SLUICE_E_DENIED) {
+        lane_audit(l, &(struct audit_event){.action = asked.action,
+                                            .resource = asked.resource,
+                                            .caller = caller,
+                                            .outcome = AUDIT_DENIED,
+                                            .reason = err});
+    }
+    return code;
+}
