@@ -219,7 +219,7 @@ static bool url_ok(const char *address, char why[JOB_WHY_MAX])
                                                           : 0;
     const char *host = address + scheme;
     if (scheme == 0 || *host == '\0' || *host == '/' || *host == ':') {
-        return job_no(why, "address '%.100s' must be a URL such as https://host:9000", address);
+        return job_no(why, "the address must be a URL such as https://host:9000");
     }
     if (memchr(host, '@', strcspn(host, "/?#")) != NULL) {
         return job_no(why,
@@ -234,7 +234,7 @@ static bool database_ok(const char *address, char why[JOB_WHY_MAX])
     const char *slash = strchr(address, '/');
     bool ok =
         slash != NULL && slash > address && slash[1] != '\0' && strchr(slash + 1, '/') == NULL;
-    return ok || job_no(why, "address '%.100s' must be host:port/database", address);
+    return ok || job_no(why, "the address must be host:port/database");
 }
 
 bool connection_ok(const Sluice__Connection *c, char why[JOB_WHY_MAX])

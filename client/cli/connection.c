@@ -6,10 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/job.h"
+#include "proto/connection.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__CONNECTION_CHANGE__CHANGE__##name
+#define TLS(name) SLUICE__CONNECTION__TLS__##name
 #define SECRET_VARIABLE CLI_SECRET_VARIABLE
 enum { CA_KIB = 16 };
 
@@ -24,15 +25,43 @@ static char *secret(struct cli *c, bool ask)
 
 /* ---- output ---- */
 
+static const struct {
+    const char *name, *description;
+} securities[] = {
+    [CONNECTION_PLAIN] = {"off", "off"},
+    [CONNECTION_OPTIONAL] = {"optional", "if the server offers it; the server is not verified"},
+    [CONNECTION_UNVERIFIED] = {"unverified", "required; the server is not verified"},
+    [CONNECTION_CHAIN_ONLY] = {"chain-only", "required; the server's host name is not verified"},
+    [CONNECTION_VERIFIED] = {"verified", "required; the server is verified"},
+};
+
+/* Returns the connection's warning, or "". Older nodes send none, so it may be in `buffer`. */
+static const char *get_warning(const Sluice__Connection *x, char buffer[CONNECTION_WARNING_MAX])
+{
+    connection_format_warning(x, true, buffer);
+    return x->warning[0] != '\0' ? x->warning : buffer;
+}
+
+static void print_warning(const Sluice__Connection *x)
+{
+    char buffer[CONNECTION_WARNING_MAX];
+    const char *warning = get_warning(x, buffer);
+    if (warning[0] != '\0') {
+        fprintf(stderr, "warning: %s\n", warning);
+    }
+}
+
 static json_t *to_json(const Sluice__Connection *x)
 {
-    char created[32], updated[32];
+    char created[32], updated[32], warning[CONNECTION_WARNING_MAX];
     cli_time_text(x->created_ms, created);
     cli_time_text(x->updated_ms, updated);
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:s}", "name", x->name, "kind",
-                     connection_noun(x->kind), "address", x->address, "user", x->user, "region",
-                     x->region, "default", x->by_default, "own_authorities", x->ca[0] != '\0',
-                     "created", created, "updated", updated);
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:s, s:s, s:s}", "name", x->name,
+                     "kind", connection_noun(x->kind), "address", x->address, "user", x->user,
+                     "region", x->region, "default", x->by_default, "own_authorities",
+                     x->ca[0] != '\0', "created", created, "updated", updated, "tls",
+                     securities[connection_get_security(x)].name, "warning",
+                     get_warning(x, warning));
 }
 
 static void print(const Sluice__Connection *x)
@@ -48,10 +77,14 @@ static void print(const Sluice__Connection *x)
     if (x->region[0] != '\0') {
         printf("region    %s\n", x->region);
     }
+    printf("tls       %s%s\n", securities[connection_get_security(x)].description,
+           x->tls == TLS(NO_VERIFY) ? " (--no-verify)" : "");
     if (x->ca[0] != '\0') {
-        printf("trusts    authorities of its own\n");
+        printf("trusts    its own CA certificates\n");
     }
     printf("created   %s\nupdated   %s\n", created, updated);
+    fflush(stdout);
+    print_warning(x);
 }
 
 /* ---- looking ---- */
@@ -90,8 +123,13 @@ static int list(struct cli *c)
         cli_table_cell(&t, "%s", x->address);
         cli_table_cell(&t, "%s", x->user);
     }
+    status = cli_print_list(c, all, &t);
+    fflush(stdout);
+    for (size_t i = 0; i < reply->n_connections && !c->json; i++) {
+        print_warning(reply->connections[i]);
+    }
     cli_free(reply);
-    return cli_print_list(c, all, &t);
+    return status;
 }
 
 const struct cli_command cli_connection_list = {
@@ -133,6 +171,7 @@ static int change(struct cli *c, Sluice__ConnectionChange__Change what, Sluice__
     }
     if (!c->json) {
         fprintf(stderr, "%s connection %s\n", done, x->name);
+        print_warning(reply->connection);
     } else if (what == CHANGE(DELETE)) {
         cli_print_json(json_pack("{s:s}", "deleted", x->name));
     } else {
@@ -142,9 +181,40 @@ static int change(struct cli *c, Sluice__ConnectionChange__Change what, Sluice__
     return CLI_DONE;
 }
 
-/* What the options say takes the place of what is in x. *ca and *secret are to be freed. False: said. */
-static bool take_options(struct cli *c, Sluice__Connection *x, bool fresh, char **ca, char **with)
+/* Sets x->tls from --verify and --no-verify. Without them an opt-out ends when the address or the
+ * CA certificates change. Returns false after printing a usage error. */
+static bool apply_tls_options(struct cli *c, Sluice__Connection *x,
+                              const Sluice__Connection *stored)
 {
+    bool verify = cli_flag(c, "verify"), no_verify = cli_flag(c, "no-verify");
+    if (no_verify && (verify || cli_value(c, "ca") != NULL)) {
+        cli_usage(c, "--no-verify cannot be combined with --verify or --ca");
+        return false;
+    }
+    x->tls = no_verify ? TLS(NO_VERIFY) : verify ? TLS(VERIFY) : TLS(UNSET);
+    x->tls = connection_choose_tls(stored, x);
+    if (no_verify) {
+        x->ca = TEXT("");
+    }
+    /* --verify also ends the use of the worker's credentials, for which a warning recommends it. */
+    bool ends_warning = verify && stored != NULL && stored->warning[0] != '\0';
+    if ((verify || no_verify) && !ends_warning &&
+        connection_get_security(x) < CONNECTION_UNVERIFIED) {
+        cli_usage(c,
+                  "--%s needs an --address that requires TLS: https://HOST or "
+                  "HOST:PORT/DATABASE?sslmode=require",
+                  verify ? "verify" : "no-verify");
+        return false;
+    }
+    return true;
+}
+
+/* Applies the options to x. `stored` is NULL for a new connection. The caller frees *ca and *with,
+ * the secret. Returns false after printing an error. */
+static bool take_options(struct cli *c, Sluice__Connection *x, const Sluice__Connection *stored,
+                         char **ca, char **with)
+{
+    const bool fresh = stored == NULL;
     static const struct {
         const char *option;
         size_t at;
@@ -167,12 +237,16 @@ static bool take_options(struct cli *c, Sluice__Connection *x, bool fresh, char 
     }
     x->by_default =
         (x->by_default || cli_flag(c, "default")) && !(!fresh && cli_flag(c, "no-default"));
-    if (!connection_ok(x, why)) {
+    x->warning = TEXT("");
+    if (!apply_tls_options(c, x, stored)) {
+        return false;
+    }
+    if (!connection_ok(x, why) || !connection_check_security(x, why)) {
         cli_usage(c, "%s", why);
         return false;
     }
-    /* At another address the cluster wants it again. */
-    bool moves = !fresh && cli_value(c, "address") != NULL;
+    bool moves =
+        !fresh && (cli_value(c, "address") != NULL || connection_needs_secret(stored, x) != NULL);
     bool usual = x->user[0] != '\0' || x->kind != SLUICE__CONNECTION__KIND__OPENSEARCH;
     *with = secret(c, moves || (fresh && usual));
     if (*with == NULL) {
@@ -189,13 +263,13 @@ static bool take_options(struct cli *c, Sluice__Connection *x, bool fresh, char 
     return true;
 }
 
-static int finish(struct cli *c, Sluice__ConnectionChange__Change what, Sluice__Connection *x,
+static int finish(struct cli *c, const Sluice__Connection *stored, Sluice__Connection *x,
                   const char *done)
 {
     char *ca = NULL, *with = NULL;
     int status = CLI_USAGE;
-    if (take_options(c, x, what == CHANGE(CREATE), &ca, &with)) {
-        status = change(c, what, x, done);
+    if (take_options(c, x, stored, &ca, &with)) {
+        status = change(c, stored == NULL ? CHANGE(CREATE) : CHANGE(UPDATE), x, done);
     }
     if (with != NULL) {
         explicit_bzero(with, strlen(with));
@@ -217,7 +291,7 @@ static int create(struct cli *c)
     if (cli_value(c, "address") == NULL) {
         return cli_usage(c, "--address is needed");
     }
-    return finish(c, CHANGE(CREATE), &x, "created");
+    return finish(c, NULL, &x, "created");
 }
 
 static int update(struct cli *c)
@@ -226,7 +300,7 @@ static int update(struct cli *c)
     int status = fetch(c, c->words[0], &reply);
     if (status == CLI_DONE) {
         Sluice__Connection x = *reply->connections[0];
-        status = finish(c, CHANGE(UPDATE), &x, "updated");
+        status = finish(c, reply->connections[0], &x, "updated");
         cli_free(reply);
     }
     return status;
@@ -247,7 +321,9 @@ static int delete (struct cli *c)
          "it: " SECRET_VARIABLE " of the environment, or typed at the terminal"}, \
         {"region", "REGION", "of S3"}, \
         {"ca", "FILE", \
-         "PEM file of the authorities that the other side's certificate comes from"}, \
+         "PEM file of the CA certificates that verify the server (default: the worker's)"}, \
+        {"verify", NULL, "verify the TLS server's certificate and host name (default)"}, \
+        {"no-verify", NULL, "accept any TLS certificate; an impostor could receive the secret"}, \
     { \
         "default", NULL, "for jobs of this kind that name no connection" \
     }

@@ -46,6 +46,13 @@ static void begin_curl(void)
     curl_begun = curl_global_init(CURL_GLOBAL_DEFAULT);
 }
 
+const char *remote_get_system_ca_file(void)
+{
+    pthread_once(&curl_once, begin_curl);
+    const char *file = curl_version_info(CURLVERSION_NOW)->cainfo;
+    return file != NULL ? file : "/etc/ssl/certs/ca-certificates.crt";
+}
+
 /* Settings that nobody made come as "". */
 static char *copy(const char *s)
 {
@@ -127,6 +134,7 @@ int remote_open(const struct remote_options *o, struct remote **out, const char 
         .region = copy(o->region != NULL && o->region[0] != '\0' ? o->region : "us-east-1"),
         .service = copy(o->service),
         .ca = copy(o->ca),
+        .no_verify = o->no_verify,
         .connect_ms = o->connect_ms > 0 ? o->connect_ms : CONNECT_MS,
         .timeout_ms = o->timeout_ms > 0 ? o->timeout_ms : TIMEOUT_MS,
         .connections_max = o->connections_max > 0 ? o->connections_max : CONNECTIONS_MAX,
@@ -347,6 +355,8 @@ static void prepare(struct remote *r, CURL *c, struct call *call, const char *ur
     curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, take_header);
     curl_easy_setopt(c, CURLOPT_HEADERDATA, call);
     curl_easy_setopt(c, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+    curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, r->o.no_verify ? 0L : 1L);
+    curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, r->o.no_verify ? 0L : 2L);
     if (r->o.ca != NULL) {
         struct curl_blob ca = {.data = (void *)(uintptr_t)r->o.ca, .len = strlen(r->o.ca)};
         curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &ca);

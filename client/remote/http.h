@@ -24,6 +24,7 @@ struct remote_options {
     const char *region;        /* of the signature; us-east-1 */
     const char *service;       /* of the signature, "s3"; without it requests are not signed */
     const char *ca;            /* PEM, not a file; the authorities of the system */
+    bool no_verify;            /* accept any certificate of an https server */
     uint32_t connect_ms;       /* 0: 5,000 */
     uint32_t timeout_ms;       /* a whole request; 0: 60,000 */
     uint32_t connections_max;  /* further calls wait; 0: 64 */
@@ -32,6 +33,9 @@ struct remote_options {
 int remote_open(const struct remote_options *o, struct remote **out, const char **why);
 /* No call may be under way. */
 void remote_close(struct remote *r);
+
+/* Returns the file with this machine's CA certificates, which remotes without `ca` trust. */
+const char *remote_get_system_ca_file(void);
 
 struct remote_header {
     const char *name, *value;

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "proto/base.h"
+#include "proto/connection.h"
 #include "proto/job.h"
 
 enum {
@@ -234,6 +235,22 @@ static bool care_turn(struct job *j, struct sluice *s, const Sluice__JobTaskRepl
     return true;
 }
 
+/* Logs the warning of each connection once. Older nodes send none, so the worker derives it. */
+static void log_connection_warnings(struct job *j, const Sluice__JobTaskReply *task)
+{
+    for (size_t i = 0; i < task->n_connections; i++) {
+        const Sluice__Connection *c = task->connections[i];
+        char warning[CONNECTION_WARNING_MAX];
+        size_t first = 0;
+        while (strcmp(task->connections[first]->name, c->name) != 0) {
+            first++;
+        }
+        if (first == i && connection_format_warning(c, c->secret[0] != '\0', warning)) {
+            job_log(j, "warning: %s", warning);
+        }
+    }
+}
+
 /* Until it is to be stopped or fails. False: it never began, or failed. */
 static bool run(struct job *j, struct sluice *s, char why[256])
 {
@@ -255,6 +272,7 @@ static bool run(struct job *j, struct sluice *s, char why[256])
     void *running = j->kind->start(j, task, why);
     if (running != NULL) {
         job_log(j, "started with version %llu", (unsigned long long)task->job->version);
+        log_connection_warnings(j, task);
         struct care care = care_begin(j);
         while (care_turn(j, s, task, &care) && !job_wait(j, TURN_MS, true)) {
         }

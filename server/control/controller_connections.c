@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/connection.h"
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
@@ -48,10 +49,11 @@ Sluice__Connection *connection_shown(const struct access_object *o, struct keyri
                                 (struct crypt_bytes){x->sealed.data, x->sealed.len}, secret, NULL);
         x->secret = secret; /* a body has none */
     }
-    free(x->sealed.data);
-    x->sealed = (ProtobufCBinaryData){0};
     x->name = xstrdup(o->name);
     x->account = xstrdup(o->account);
+    connection_prepare_reply(x, ring != NULL);
+    free(x->sealed.data);
+    x->sealed = (ProtobufCBinaryData){0};
     if (*code != SLUICE_E_OK) {
         sluice__connection__free_unpacked(x, NULL);
         return NULL;
@@ -229,9 +231,15 @@ static int put(struct change *x, const Sluice__Connection *old)
     next.updated_ms = controller_time(x->c);
     next.created_ms = old != NULL ? old->created_ms : next.updated_ms;
     next.sealed = old != NULL ? old->sealed : (ProtobufCBinaryData){0};
-    /* Else whoever may change a connection could have its secret sent to himself. */
-    if (next.sealed.len > 0 && next.secret[0] == '\0' && strcmp(next.address, old->address) != 0) {
-        return refuse(x, SLUICE_E_INVALID, "another address needs the secret once more");
+    next.tls = connection_choose_tls(old, &next);
+    if (!connection_check_security(&next, x->why)) {
+        return SLUICE_E_INVALID;
+    }
+    /* Otherwise a user who may change a connection could have its secret sent to their server. */
+    bool keeps_secret = next.sealed.len > 0 && next.secret[0] == '\0';
+    const char *reason = keeps_secret ? connection_needs_secret(old, &next) : NULL;
+    if (reason != NULL) {
+        return refuse(x, SLUICE_E_INVALID, "%s", reason);
     }
     if (next.secret[0] != '\0') {
         int code = seal(x, next.secret, sealed);
@@ -240,7 +248,7 @@ static int put(struct change *x, const Sluice__Connection *old)
         }
         next.sealed = (ProtobufCBinaryData){strlen(next.secret) + KEYRING_BLOB, sealed};
     }
-    next.name = next.account = next.secret = TEXT(no_text);
+    next.name = next.account = next.secret = next.warning = TEXT(no_text);
     Sluice__Caller author = SLUICE__CALLER__INIT;
     author.kind = (uint32_t)x->caller->kind;
     author.account = TEXT(x->caller->account);

@@ -76,3 +76,14 @@ stories() {
     cat "$work/said"
     check "$1: all stories end well" [ "$status" -eq 0 ]
 }
+
+# strict_store_start [CERTIFICATE KEY]: starts strict_store.py on $store_port, with $work/requests
+# as its log.
+strict_store_start() {
+    store_port=$(free_port)
+    touch "$work/requests"
+    /usr/bin/python3 "$stores/strict_store.py" "$store_port" "$work/requests" "$@" \
+        >"$work/store.log" 2>&1 &
+    started_pids+=($!)
+    until_ok 10 bash -c "exec 3<>/dev/tcp/127.0.0.1/$store_port" 2>/dev/null
+}

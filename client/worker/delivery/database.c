@@ -2,15 +2,19 @@
  * ended at any time. */
 #include "client/worker/delivery/database.h"
 
+#include <limits.h>
 #include <poll.h>
 #include <pthread.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "client/remote/http.h"
 #include "proto/base.h"
+#include "proto/connection.h"
 
 enum {
     CONNECT_MS = 10000,
@@ -20,9 +24,22 @@ enum {
     COPY_PIECE = 1 << 20
 };
 
+/* A path that cannot exist. libpq replaces an empty path with its default. */
+#define NO_FILE "/dev/null/none"
+
+/* Keeps libpq from logging in as the worker: with PGPASSWORD, ~/.pgpass, a client certificate or a
+ * Kerberos ticket (libpq 15 cannot refuse GSSAPI, but no realm has this service). PGHOSTADDR would
+ * send the password to another host. Empty values count only in a connection string. */
+static const char no_worker_identity[] =
+    "password='' hostaddr='' passfile=" NO_FILE " sslcert=" NO_FILE " sslkey=" NO_FILE
+    " gssencmode=disable krbsrvname=sluice-no-kerberos";
+
 struct database {
-    char *host, *port, *name, *user, *password, *mode;
-    int ca; /* a file in memory with the authorities, as libpq wants a file; -1: none */
+    char *host, *port, *name, *user, *password;
+    const char *mode; /* libpq's sslmode */
+    enum connection_security security;
+    bool legacy; /* see proto/connection.h */
+    int ca;      /* a file in memory with the authorities, as libpq wants a file; -1: none */
     pthread_mutex_t lock;
     PGconn *idle[IDLE_MAX];
     unsigned n_idle;
@@ -41,7 +58,7 @@ void database_close(struct database *d)
     if (d->password != NULL) {
         explicit_bzero(d->password, strlen(d->password));
     }
-    char *const texts[] = {d->host, d->port, d->name, d->user, d->password, d->mode};
+    char *const texts[] = {d->host, d->port, d->name, d->user, d->password};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         free(texts[i]);
     }
@@ -73,12 +90,9 @@ static bool take_address(struct database *d, const char *address)
     d->host =
         address[0] == '[' && bracket != NULL ? cut(address + 1, bracket) : cut(address, host_end);
     d->name = cut(slash + 1, question != NULL ? question : end);
-    if (question != NULL && strncmp(question, option, strlen(option)) == 0) {
-        d->mode = xstrdup(question + strlen(option));
-    }
     return d->host[0] != '\0' && d->name[0] != '\0' && d->port[0] != '\0' &&
            strspn(d->port, "0123456789") == strlen(d->port) && strchr(d->host, ',') == NULL &&
-           (question == NULL || d->mode != NULL);
+           (question == NULL || strncmp(question, option, strlen(option)) == 0);
 }
 
 struct database *database_open(const Sluice__Connection *c, char why[256])
@@ -88,8 +102,12 @@ struct database *database_open(const Sluice__Connection *c, char why[256])
     d->ca = -1;
     d->user = xstrdup(c->user);
     d->password = xstrdup(c->secret);
-    if (!take_address(d, c->address)) {
-        snprintf(why, 256, "connection '%.60s': the address must be host:port/database", c->name);
+    d->mode = connection_get_sslmode(c);
+    d->security = connection_get_security(c);
+    d->legacy = c->tls == SLUICE__CONNECTION__TLS__UNSET;
+    char err[JOB_WHY_MAX] = "the address must be host:port/database";
+    if (!connection_check_security(c, err) || !take_address(d, c->address)) {
+        snprintf(why, 256, "connection '%.60s': %.180s", c->name, err);
         database_close(d);
         return NULL;
     }
@@ -101,11 +119,6 @@ struct database *database_open(const Sluice__Connection *c, char why[256])
             database_close(d);
             return NULL;
         }
-        free(d->mode);
-        d->mode = NULL;
-    }
-    if (d->mode == NULL) {
-        d->mode = xstrdup(len > 0 ? "verify-full" : "prefer");
     }
     return d;
 }
@@ -152,14 +165,46 @@ static void be_quiet(void *arg, const char *message)
     (void)arg, (void)message;
 }
 
+/* Returns true if the worker's operator has given libpq CA certificates of its own. */
+static bool libpq_has_ca_file(void)
+{
+    const char *file = getenv("PGSSLROOTCERT"), *home = getenv("HOME");
+    if (file != NULL && file[0] != '\0') {
+        return true;
+    }
+    struct passwd user, *found = NULL;
+    char strings[1024], path[PATH_MAX];
+    if (home == NULL || home[0] == '\0') {
+        getpwuid_r(geteuid(), &user, strings, sizeof strings, &found);
+        home = found != NULL ? found->pw_dir : NO_FILE;
+    }
+    snprintf(path, sizeof path, "%s/.postgresql/root.crt", home);
+    return access(path, F_OK) == 0;
+}
+
+/* Returns libpq's sslrootcert, which may be in `buffer`; "" selects libpq's default. In every mode
+ * libpq verifies the chain if that file exists. */
+static const char *choose_ca_file(const struct database *d, char buffer[64])
+{
+    if (d->ca >= 0) {
+        snprintf(buffer, 64, "/proc/self/fd/%d", d->ca);
+        return buffer;
+    }
+    if (d->security == CONNECTION_VERIFIED) {
+        return libpq_has_ca_file() ? "" : remote_get_system_ca_file();
+    }
+    return d->security == CONNECTION_UNVERIFIED && !d->legacy ? NO_FILE : "";
+}
+
 static bool connect_anew(struct database_use *u)
 {
     struct database *d = u->database;
-    char ca[64] = "";
-    if (d->ca >= 0) {
-        snprintf(ca, sizeof ca, "/proc/self/fd/%d", d->ca);
-    }
-    const char *const names[] = {"host",
+    char buffer[64];
+    const char *ca = choose_ca_file(d, buffer);
+    /* libpq expands only the first dbname as a connection string. Later values override it. */
+    const char *defaults = d->legacy ? "application_name=sluice" : no_worker_identity;
+    const char *const names[] = {"dbname",
+                                 "host",
                                  "port",
                                  "dbname",
                                  "user",
@@ -171,10 +216,11 @@ static bool connect_anew(struct database_use *u)
                                  "keepalives_idle",
                                  "tcp_user_timeout",
                                  NULL};
-    const char *const values[] = {d->host, d->port,  d->name, d->user, d->password, d->mode,
-                                  ca,      "sluice", "UTF8",  "30",    "60000",     NULL};
+    const char *const values[] = {defaults,    d->host, d->port, d->name,  d->user,
+                                  d->password, d->mode, ca,      "sluice", "UTF8",
+                                  "30",        "60000", NULL};
     unsigned left_ms = CONNECT_MS;
-    u->c = PQconnectStartParams(names, values, 0);
+    u->c = PQconnectStartParams(names, values, 1);
     PostgresPollingStatusType next = PGRES_POLLING_WRITING;
     while (u->c != NULL && PQstatus(u->c) != CONNECTION_BAD && next != PGRES_POLLING_OK &&
            next != PGRES_POLLING_FAILED) {

@@ -9,9 +9,9 @@
 
 struct database;
 
-/* No I/O. The connection's address is host:port/database, with ?sslmode=MODE behind it if need be (as libpq
- * has them; "prefer" otherwise). With authorities of its own the mode is verify-full. NULL: `why` says what
- * is wrong. */
+/* No I/O. The connection's address is host:port/database, optionally followed by ?sslmode=MODE.
+ * proto/connection.h decides how the server is verified. Returns NULL and fills `why` if the
+ * connection is invalid. */
 struct database *database_open(const Sluice__Connection *c, char why[256]);
 /* No use may be under way. */
 void database_close(struct database *d);

@@ -99,5 +99,6 @@ struct remote_options fate_remote(const Sluice__Connection *c)
                                    .user = c->user,
                                    .secret = c->secret,
                                    .region = c->region,
-                                   .ca = c->ca};
+                                   .ca = c->ca,
+                                   .no_verify = c->tls == SLUICE__CONNECTION__TLS__NO_VERIFY};
 }

@@ -1,0 +1,219 @@
+/* connection.c: see connection.h. */
+#include "proto/connection.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/job_check.h"
+
+#define TLS(name) SLUICE__CONNECTION__TLS__##name
+
+static const char sslmode_option[] = "?sslmode=";
+
+static const struct sslmode {
+    const char *name;
+    enum connection_security security; /* as libpq defines the mode */
+} sslmodes[] = {
+    {"disable", CONNECTION_PLAIN},        {"allow", CONNECTION_OPTIONAL},
+    {"prefer", CONNECTION_OPTIONAL},      {"require", CONNECTION_UNVERIFIED},
+    {"verify-ca", CONNECTION_CHAIN_ONLY}, {"verify-full", CONNECTION_VERIFIED},
+};
+
+/* ---- addresses ---- */
+
+/* Returns true unless the connection's kind has a URL as its address. */
+static bool is_database(const Sluice__Connection *c)
+{
+    return c->kind != SLUICE__CONNECTION__KIND__S3 && c->kind != SLUICE__CONNECTION__KIND__HTTP &&
+           c->kind != SLUICE__CONNECTION__KIND__OPENSEARCH;
+}
+
+/* Returns the options of host:port/database?options with their '?', or "" if there are none. */
+static const char *find_options(const char *address)
+{
+    const char *path = address + strcspn(address, "/");
+    return path + strcspn(path, "?");
+}
+
+/* Returns the mode that a database address names, or NULL if its options are anything else. */
+static const struct sslmode *find_sslmode(const char *address)
+{
+    const char *options = find_options(address);
+    options = options[0] != '\0' ? options : "?sslmode=prefer";
+    if (strncmp(options, sslmode_option, strlen(sslmode_option)) != 0) {
+        return NULL;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(sslmodes); i++) {
+        if (strcmp(options + strlen(sslmode_option), sslmodes[i].name) == 0) {
+            return &sslmodes[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns the last '@' before the database name, or NULL if there is none. */
+static const char *find_user_end(const char *address)
+{
+    return memrchr(address, '@', strcspn(address, "/"));
+}
+
+/* ---- TLS ---- */
+
+/* Returns what the address and `ca` request, whatever the field `tls` is. */
+static enum connection_security get_requested_security(const Sluice__Connection *c)
+{
+    if (!is_database(c)) {
+        return strncmp(c->address, "https://", 8) == 0 ? CONNECTION_VERIFIED : CONNECTION_PLAIN;
+    }
+    const struct sslmode *mode = find_sslmode(c->address);
+    return c->ca[0] != '\0' || mode == NULL ? CONNECTION_VERIFIED : mode->security;
+}
+
+enum connection_security connection_get_security(const Sluice__Connection *c)
+{
+    enum connection_security requested = get_requested_security(c);
+    if (requested < CONNECTION_UNVERIFIED || c->tls == TLS(UNSET)) {
+        return requested;
+    }
+    return c->tls == TLS(NO_VERIFY) ? CONNECTION_UNVERIFIED : CONNECTION_VERIFIED;
+}
+
+const char *connection_get_sslmode(const Sluice__Connection *c)
+{
+    switch (connection_get_security(c)) {
+    case CONNECTION_PLAIN:
+    case CONNECTION_OPTIONAL:
+        return find_sslmode(c->address)->name;
+    case CONNECTION_UNVERIFIED:
+        return "require";
+    case CONNECTION_CHAIN_ONLY:
+        return "verify-ca";
+    default:
+        return "verify-full";
+    }
+}
+
+/* ---- changes ---- */
+
+Sluice__Connection__Tls connection_choose_tls(const Sluice__Connection *stored,
+                                              const Sluice__Connection *request)
+{
+    if (request->tls != TLS(UNSET)) {
+        return request->tls;
+    }
+    bool same_server = stored != NULL && strcmp(stored->address, request->address) == 0 &&
+                       strcmp(stored->ca, request->ca) == 0;
+    return same_server ? stored->tls : TLS(VERIFY);
+}
+
+const char *connection_needs_secret(const Sluice__Connection *stored,
+                                    const Sluice__Connection *next)
+{
+    if (strcmp(stored->address, next->address) != 0) {
+        return "another address needs the secret once more";
+    }
+    if (stored->kind != next->kind) { /* S3 only signs with it; the other kinds send it */
+        return "another kind needs the secret once more";
+    }
+    enum connection_security before = connection_get_security(stored);
+    if (before < CONNECTION_CHAIN_ONLY) {
+        return NULL; /* any server at that address could already receive it */
+    }
+    if (connection_get_security(next) < before) {
+        return "turning verification off needs the secret once more";
+    }
+    return strcmp(stored->ca, next->ca) != 0 ? "other CA certificates need the secret once more"
+                                             : NULL;
+}
+
+bool connection_check_security(const Sluice__Connection *c, char err[JOB_WHY_MAX])
+{
+    if (c->tls == TLS(UNSET)) {
+        return true;
+    }
+    if (c->tls != TLS(VERIFY) && c->tls != TLS(NO_VERIFY)) {
+        return job_no(err, "tls must be VERIFY or NO_VERIFY");
+    }
+    if (c->tls == TLS(NO_VERIFY) && c->ca[0] != '\0') {
+        return job_no(err, "a connection that does not verify its server takes no CA certificates");
+    }
+    if (is_database(c) && find_user_end(c->address) != NULL) { /* libpq: @name is a Unix socket */
+        return job_no(err, "the address must be host:port/database, without '@': user and password "
+                           "have their own settings, and Unix sockets are not supported");
+    }
+    if (is_database(c) && find_sslmode(c->address) == NULL) {
+        return job_no(err, "the only option of a database address is ?sslmode= with disable, "
+                           "allow, prefer, require, verify-ca or verify-full");
+    }
+    return true;
+}
+
+/* ---- replies ---- */
+
+bool connection_format_warning(const Sluice__Connection *c, bool has_secret,
+                               char out[CONNECTION_WARNING_MAX])
+{
+    out[0] = '\0';
+    if (c->tls != TLS(UNSET) || !is_database(c)) {
+        return false;
+    }
+    enum connection_security security = connection_get_security(c);
+    if (security == CONNECTION_UNVERIFIED || security == CONNECTION_CHAIN_ONLY) {
+        snprintf(out, CONNECTION_WARNING_MAX,
+                 "connection '%.64s' does not verify its server's %s, so an impostor could receive "
+                 "the password. Run 'sluice connection update %.64s' with --verify (and --ca FILE "
+                 "for a private CA), or with --no-verify to accept that",
+                 c->name, security == CONNECTION_UNVERIFIED ? "certificate" : "host name", c->name);
+    } else if (!has_secret) {
+        snprintf(out, CONNECTION_WARNING_MAX,
+                 "connection '%.64s' has no secret, so it may log in with the worker's own "
+                 "credentials. Run 'sluice connection update %.64s --verify' to prevent that, with "
+                 "--secret-file FILE if the server needs a password",
+                 c->name, c->name);
+    }
+    return out[0] != '\0';
+}
+
+/* Replaces a string field of an unpacked message. */
+static void replace_string(char **field, const char *value)
+{
+    char *copy = xstrdup(value);
+    if (*field != protobuf_c_empty_string) {
+        free(*field);
+    }
+    *field = copy;
+}
+
+/* Versions without the field `tls` stored database addresses with a password, although no worker
+ * could connect to them. The masked address is just as unusable. */
+static void rewrite_database_address(Sluice__Connection *c, bool for_worker)
+{
+    const char *user_end = find_user_end(c->address), *options = find_options(c->address);
+    bool has_user = user_end != NULL && user_end > c->address && user_end[-1] != '[';
+    const char *host = has_user ? user_end : c->address, *mode = "";
+    int len = (int)(options - host);
+    if (find_sslmode(c->address) == NULL) {
+        options = strcasestr(options, "password") != NULL ? "?***" : options;
+    } else if (for_worker && c->tls != TLS(UNSET) &&
+               connection_get_security(c) >= CONNECTION_UNVERIFIED) {
+        options = sslmode_option;
+        mode = connection_get_sslmode(c);
+    }
+    size_t size = strlen(c->address) + sizeof "***?sslmode=verify-full";
+    char *address = xmalloc(size);
+    snprintf(address, size, "%s%.*s%s%s", has_user ? "***" : "", len, host, options, mode);
+    replace_string(&c->address, address);
+    free(address);
+}
+
+void connection_prepare_reply(Sluice__Connection *c, bool for_worker)
+{
+    char warning[CONNECTION_WARNING_MAX];
+    connection_format_warning(c, c->sealed.len > 0, warning);
+    replace_string(&c->warning, warning);
+    if (is_database(c)) {
+        rewrite_database_address(c, for_worker);
+    }
+}
