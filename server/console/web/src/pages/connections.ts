@@ -5,7 +5,22 @@ import { time } from "../format";
 import { type Page, poll } from "../live";
 import { table, tag } from "../parts";
 
-interface Connection { name: string; kind: string; address: string; user: string; by_default: boolean; updated_ms: number }
+interface Connection {
+  name: string;
+  kind: string;
+  address: string;
+  user: string;
+  by_default: boolean;
+  updated_ms: number;
+  tls: "UNSET" | "VERIFY" | "NO_VERIFY";
+  warning: string;
+}
+
+const address = (c: Connection) => [
+  h("code", {}, c.address),
+  c.tls === "NO_VERIFY" && [" ", tag("not verified", "warn")],
+  c.warning !== "" && h("p", {}, tag("warning", "warn"), " ", c.warning),
+];
 
 export function connections(): Page {
   const element = h("section.card.spaced");
@@ -20,7 +35,7 @@ export function connections(): Page {
           [
             { name: "Connection", cell: (c: Connection) => [c.name, c.by_default && [" ", tag("default")]] },
             { name: "Kind", cell: (c) => c.kind.toLowerCase() },
-            { name: "Address", cell: (c) => h("code", {}, c.address) },
+            { name: "Address", cell: address },
             { name: "User", cell: (c) => c.user || "–" },
             { name: "Changed", cell: (c) => time(c.updated_ms) },
           ],
