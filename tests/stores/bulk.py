@@ -51,6 +51,10 @@ class Store(http.server.BaseHTTPRequestHandler):
             self.answer(400, {"error": {"type": "illegal_argument_exception", "reason": "must end with a newline"}})
         else:
             lines = [json.loads(line) for line in body.decode().split("\n")[:-1]]
+            if any(len(n["_id"].encode()) > 512 for a in lines[::2] for n in a.values()):
+                error = {"type": "action_request_validation_exception", "reason": "id is too long"}
+                self.answer(400, {"error": error})
+                return
             self.answer(200, {"items": [self.outcome(a, d) for a, d in zip(lines[::2], lines[1::2], strict=True)]})
 
     def log_message(self, format: str, *args: object) -> None:

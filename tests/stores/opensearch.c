@@ -162,6 +162,25 @@ static void test_ids_of_users(void **state)
     sink_opensearch.close(sink);
 }
 
+/* The store would reject the whole request, at every retry. */
+static void test_an_id_that_is_too_long(void **state)
+{
+    (void)state;
+    void *sink =
+        open_index("logs.long", SLUICE__DELIVERY_INDEX__ROTATION__NEVER, "id", "open sesame");
+    struct made *m = made_open();
+    char records[2][600];
+    for (int i = 0; i < 2; i++) {
+        snprintf(records[i], sizeof records[i], "{\"id\": \"%0*d\"}", 513 - i, 0);
+        made_add(m, records[i]);
+    }
+    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_WRITTEN), 1);
+    assert_int_equal(m->v[0].fate, SINK_REFUSED);
+    assert_int_equal(documents("logs.long"), 1);
+    made_close(m);
+    sink_opensearch.close(sink);
+}
+
 static void test_a_store_that_is_busy(void **state)
 {
     (void)state;
@@ -219,6 +238,7 @@ int main(void)
         cmocka_unit_test(test_a_repeat_is_harmless),     cmocka_unit_test(test_names_of_indexes),
         cmocka_unit_test(test_records_that_are_refused), cmocka_unit_test(test_ids_of_users),
         cmocka_unit_test(test_a_store_that_is_busy),     cmocka_unit_test(test_settings),
+        cmocka_unit_test(test_an_id_that_is_too_long),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,6 +24,7 @@ enum {
     INDEX_MAX = 240, /* 255 bytes with the date */
     INDEX = INDEX_MAX + 16,
     ID = 256,         /* of a name of ours */
+    OWN_ID_MAX = 512, /* bytes; a longer id makes the store reject the whole request */
     ACTION_MAX = 4096 /* {"create":{...}} with names of ours; those of users are measured */
 };
 
@@ -124,10 +125,9 @@ static void name_document(const struct sink_batch *b, const struct sink_record *
     }
 }
 
-/* A user's id, as JSON: a text or a number. NULL: the record has none. */
-static char *own_id(const struct opensearch *s, json_t *document)
+/* Returns a user's id, a string or a number, as JSON. Returns NULL if `field` is neither. */
+static char *own_id(const json_t *field)
 {
-    json_t *field = s->id_path[0] != '\0' ? document_field(document, s->id_path) : NULL;
     char number[32];
     if (json_is_integer(field)) {
         snprintf(number, sizeof number, "\"%lld\"", (long long)json_integer_value(field));
@@ -174,7 +174,14 @@ static void add_record(struct bulk *k, size_t at)
         describe(k, r);
         return;
     }
-    char index[INDEX], id[ID], *own = own_id(k->s, document);
+    json_t *field = k->s->id_path[0] != '\0' ? document_field(document, k->s->id_path) : NULL;
+    if (json_string_length(field) > OWN_ID_MAX) {
+        fate_tell(k->b, at, 1, SINK_REFUSED, "IdTooLong", "the record's id exceeds 512 bytes");
+        describe(k, r);
+        json_decref(document);
+        return;
+    }
+    char index[INDEX], id[ID], *own = own_id(field);
     name_index(k->s, r, index);
     name_document(k->b, r, id);
     size_t needed = k->len + len + (own != NULL ? strlen(own) : 0) + ACTION_MAX;
