@@ -57,6 +57,11 @@ static void test_values(void **state)
     asked(p, 1, "{\"a\":[1,2]}", "a partition's query does not give exactly one value");
     asked(p, 1, "{\"a\":[\"x\"]}", "x");
     partition_close(p);
+    p = opened(".a * 2000", NULL); /* 2 MB */
+    char record[1100];
+    snprintf(record, sizeof record, "{\"a\":\"%01000d\"}", 0);
+    asked(p, 1, record, "a partition's value is too long");
+    partition_close(p);
     p = opened(".a |", NULL);
     asked(p, 1, "{}", "a partition's query cannot be read: .a |: ");
     partition_close(p);

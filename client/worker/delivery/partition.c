@@ -17,8 +17,7 @@
 
 enum {
     PORTION_BYTES = 48 << 10, /* of a pipe's 64 KiB */
-    ENDS_MAX = 20,            /* processes that one call uses up before it gives up */
-    ANSWER_MAX = 1 << 20
+    ENDS_MAX = 20             /* processes that one call uses up before it gives up */
 };
 
 struct partition {
@@ -121,7 +120,7 @@ static bool answer_read(struct partition *p, struct partition_values *out)
     bool there = true, broken = false;
     for (size_t i = 0; i < p->n && there; i++) {
         uint8_t head[8];
-        there = get(p->process.out, head, 8) && get_u32(head + 4) <= ANSWER_MAX;
+        there = get(p->process.out, head, 8) && get_u32(head + 4) <= PARTITION_VALUE_MAX;
         char *text = there ? xcalloc(1, get_u32(head + 4) + 1u) : NULL;
         there = there && get(p->process.out, text, get_u32(head + 4));
         if (!there || get_u32(head) == 0) {

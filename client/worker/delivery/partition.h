@@ -12,6 +12,7 @@
 struct partition;
 
 enum { PARTITION_QUERIES_MAX = 50, PARTITION_CPU_S = 1, PARTITION_MEMORY_MAX = 512 << 20 };
+enum { PARTITION_VALUE_MAX = 1 << 20 }; /* bytes of a value that the process may return */
 
 /* program: whose main() calls partition_run(); NULL: this one. Copies all texts. */
 struct partition *partition_open(const char *const *queries, size_t n, const char *program);

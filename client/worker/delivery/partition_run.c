@@ -138,6 +138,8 @@ static void tell(jv values)
     if (len == 0 || control) {
         say(1, len == 0 ? "a partition's value is empty, or neither text nor number"
                         : "a partition's value has control characters");
+    } else if (len > PARTITION_VALUE_MAX) {
+        say(1, "a partition's value is too long for an object's key");
     } else {
         answer(0, text, len);
     }
