@@ -30,7 +30,7 @@ static char *made(const char *prefix, const char *failures, const char *zone, co
                            .planned_ms = morning + 62000,
                            .failure = failure};
     struct sink_record first = {.offset = 12, .time_ms = morning};
-    char *name = names_make(n, &(struct names_object){&b, &first, morning, values}, why);
+    char *name = names_make(n, &(struct names_object){&b, &first, morning, values, false}, why);
     names_close(n);
     return name != NULL ? name : strdup(why);
 }
@@ -66,6 +66,35 @@ static void test_prefixes(void **state)
            "r=eu/c=77/again=eu/logs-3-");
 }
 
+/* Whether a slash or a dot is escaped depends on the path segments that it makes in the key. */
+static void test_unsafe_values_are_escaped(void **state)
+{
+    (void)state;
+#define A "!{partitionKeyFromLambda:a}"
+#define B "!{partitionKeyFromLambda:b}"
+    static const struct {
+        const char *prefix, *values[2], *key;
+    } cases[] = {
+        {"p/" A "/", {"../../x"}, "p/..%2F..%2Fx/logs-"},
+        {"p/" A "/", {".."}, "p/%2E%2E/logs-"},
+        {"p/" A "/", {"a/"}, "p/a%2F/logs-"},
+        {"p/" A "/", {"a\tb\xff\xc3"}, "p/a%09b%FF%C3/logs-"},
+        {"p/" A "/", {"%41 5% %4"}, "p/%2541 5% %4/logs-"},
+        {A "/", {"/a"}, "%2Fa/logs-"},
+        {"p/." A "/", {"."}, "p/.%2E/logs-"},
+        {"p/.." A "/", {"/x"}, "p/..%2Fx/logs-"},
+        {"p/" A B "/", {"x/.", "./y"}, "p/x%2F..%2Fy/logs-"},
+        {"p/" A B "/", {"x/", "/y"}, "p/x%2F%2Fy/logs-"},
+        {"p/" A, {"2026/12/"}, "p/2026/12/logs-"},
+        {"path=" A "/", {"/api/v1"}, "path=/api/v1/logs-"},
+        {"v=" A "/", {"."}, "v=./logs-"},
+        {"p//" A "/", {"a/b"}, "p//a/b/logs-"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        begins(made(cases[i].prefix, "", "", NULL, cases[i].values), cases[i].key);
+    }
+}
+
 /* Two expressions differ; the same object has the same ones again. */
 static void test_random_strings(void **state)
 {
@@ -99,6 +128,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_prefixes),
+        cmocka_unit_test(test_unsafe_values_are_escaped),
         cmocka_unit_test(test_random_strings),
         cmocka_unit_test(test_mistakes_are_named),
     };

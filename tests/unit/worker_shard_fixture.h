@@ -45,6 +45,7 @@ struct scene {
     struct object store[OBJECTS], backup[OBJECTS];
     size_t n_store, n_backup;
     unsigned rewritten, writes;
+    unsigned verbatim_writes; /* of batches with verbatim_values */
 
     bool away;             /* the store takes nothing */
     bool other_away;       /* nor does the place for failures */
@@ -154,6 +155,7 @@ static inline void write_store(void *sink, struct sink_batch *b)
 {
     struct scene *g = sink;
     g->writes++;
+    g->verbatim_writes += b->verbatim_values;
     for (size_t i = 0; i < b->n; i++) {
         struct sink_record *r = &b->v[i];
         if (g->away ||

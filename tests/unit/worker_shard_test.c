@@ -58,6 +58,29 @@ static void test_a_successor_ends_the_batch_that_was_planned(void **state)
     scene_close(g);
 }
 
+/* A version that does not escape partition values leaves the last 8 bytes of a plan zero. Only the
+ * batch that it planned is written with verbatim values. */
+static void test_a_plan_of_an_older_worker(void **state)
+{
+    (void)state;
+    for (unsigned older = 0; older < 2; older++) {
+        struct scene *g = scene_open();
+        g->n = 800;
+        worker_start(g);
+        g->fail_save = true;
+        assert_int_equal(give(g, 400), SHARD_AGAIN);
+        assert_int_equal(g->note[0], 1); /* the only version that older workers read */
+        memset(g->note + 56, 0, 8 * older);
+        g->fail_save = false;
+        worker_dies(g);
+        run(g);
+        assert_int_equal(g->rewritten, 1);
+        assert_int_equal(g->verbatim_writes, older);
+        all_there_once(g);
+        scene_close(g);
+    }
+}
+
 /* Somebody changes the prefix between write and checkpoint: the successor ends the batch under its first name. If that does not work, it goes on with what was changed. */
 static void test_settings_that_change_amid_a_batch(void **state)
 {
@@ -228,6 +251,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_batches_end_by_size_or_time),
         cmocka_unit_test(test_a_successor_ends_the_batch_that_was_planned),
+        cmocka_unit_test(test_a_plan_of_an_older_worker),
         cmocka_unit_test(test_settings_that_change_amid_a_batch),
         cmocka_unit_test(test_a_store_that_comes_back),
         cmocka_unit_test(test_every_record_to_the_backup),

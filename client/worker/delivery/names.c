@@ -10,6 +10,7 @@
 #include <unicode/udat.h>
 #include <unicode/ustring.h>
 
+#include "client/worker/delivery/partition_escape.h"
 #include "proto/base.h"
 #include "proto/job.h"
 #include "proto/md5.h"
@@ -320,24 +321,47 @@ static void add_suffix(FILE *out, const struct names *n, const struct names_obje
     fputs(b->failure != NULL ? n->failed_extension : n->extension, out);
 }
 
-char *names_make(struct names *n, const struct names_object *o, char why[256])
+/* Returns the key with its values as they are. Part i is in bytes starts[i] to starts[i + 1]. */
+static char *make_verbatim_key(struct names *n, const struct prefix *p,
+                               const struct names_object *o, size_t starts[PARTS_MAX + 1])
 {
-    const struct prefix *p = o->batch->failure != NULL ? &n->failed : &n->good;
     char *key = NULL;
     size_t len = 0;
     FILE *out = open_memstream(&key, &len);
     out = out != NULL ? out : memory_exhausted(NULL, KEY_MAX);
     pthread_mutex_lock(&n->lock);
+    starts[0] = 0;
     for (size_t i = 0; i < p->n; i++) {
         add_part(out, &p->v[i], i, o);
+        fflush(out);
+        starts[i + 1] = len;
     }
-    fflush(out);
-    size_t prefix_len = len;
     add_suffix(out, n, o);
     pthread_mutex_unlock(&n->lock);
     if (fclose(out) != 0) {
         memory_exhausted(NULL, KEY_MAX);
     }
+    return key;
+}
+
+char *names_make(struct names *n, const struct names_object *o, char why[256])
+{
+    const struct prefix *p = o->batch->failure != NULL ? &n->failed : &n->good;
+    size_t starts[PARTS_MAX + 1], prefix_len = 0;
+    char *verbatim = make_verbatim_key(n, p, o, starts);
+    char *key = xmalloc(strlen(verbatim) * PARTITION_ESCAPE_GROWTH + 1);
+    for (size_t i = 0; i < p->n; i++) {
+        if (p->v[i].kind == PART_KEY && !o->verbatim) {
+            prefix_len += partition_escape(key + prefix_len, verbatim, starts[i], starts[i + 1]);
+        } else {
+            memcpy(key + prefix_len, verbatim + starts[i], starts[i + 1] - starts[i]);
+            prefix_len += starts[i + 1] - starts[i];
+        }
+    }
+    const char *suffix = verbatim + starts[p->n];
+    size_t len = prefix_len + strlen(suffix);
+    memcpy(key + prefix_len, suffix, strlen(suffix) + 1);
+    free(verbatim);
     if (prefix_len > PREFIX_MAX || len > KEY_MAX) {
         snprintf(why, 256, "the object's prefix would have %zu bytes; %d is the most", prefix_len,
                  PREFIX_MAX);

@@ -30,6 +30,7 @@ struct names_object {
     const struct sink_record *first;
     uint64_t oldest_ms;        /* arrival of the oldest record */
     const char *const *values; /* of names_parts(), in that order */
+    bool verbatim;             /* do not escape the values */
 };
 /* The key of an object, to be freed. With batch->failure it is one among the failures. NULL: `why` says
  * what S3 would refuse. Any thread. */

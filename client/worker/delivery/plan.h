@@ -11,9 +11,10 @@
 
 struct plan {
     struct sluice_consumer_position first, last;
-    uint64_t planned_ms; /* since 1970 */
-    uint64_t version;    /* of the job */
-    uint64_t memory;     /* bytes that the records take */
+    uint64_t planned_ms;  /* since 1970 */
+    uint64_t version;     /* of the job */
+    uint64_t memory;      /* bytes that the records take */
+    bool verbatim_values; /* planned by a version that does not escape partition values */
 };
 enum { PLAN_BYTES = 64 };
 

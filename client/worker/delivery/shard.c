@@ -133,6 +133,7 @@ static struct call call_of(struct delivery_shard *s, struct sink_record *v, size
                                    .created_s = s->created_s,
                                    .planned_ms = s->plan.planned_ms,
                                    .version = s->plan.version,
+                                   .verbatim_values = s->plan.verbatim_values,
                                    .n = n,
                                    .v = v,
                                    .cancel = d->cancel,

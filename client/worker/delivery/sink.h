@@ -9,6 +9,7 @@
 #define SLUICE_DELIVERY_SINK_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 
 #include "sluice.pb-c.h"
 
@@ -51,6 +52,7 @@ struct sink_batch {
     uint32_t shard;
     uint64_t created_s; /* of the shard: with it offsets are sequence numbers (proto/seqno.h) */
     uint64_t planned_ms, version;
+    bool verbatim_values; /* its objects may already exist, with unescaped partition values */
     size_t n;
     struct sink_record *v;
     const atomic_bool *cancel; /* true: end soon, with AGAIN */

@@ -288,6 +288,61 @@ static bool make_parquet(struct place_s3 *p, struct sink_batch *b, const struct 
     return ok && *data != NULL;
 }
 
+/* Returns true if the store's error code means that it will never accept this key. */
+static bool is_key_error(const char *code)
+{
+    static const char *const codes[] = {
+        "KeyTooLongError",         "KeyTooLong",          "InvalidURI", "InvalidObjectName",
+        "XMinioInvalidObjectName", "XMinioParentIsObject"};
+    for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
+        if (strcmp(code, codes[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Stores the object and sets the outcome of its records if that fails. A key that the store
+ * rejects fails its records if their values are part of it; otherwise the settings are wrong.
+ *
+ * An older worker may have written its planned objects under verbatim keys, and only the same keys
+ * replace them. If the store rejects such a key, that worker has not written it either, and the
+ * object gets its escaped key. */
+static void put_object(struct place_s3 *p, struct sink_batch *b, const struct member *v, size_t n,
+                       struct s3_object o, struct names_object name)
+{
+    struct s3_why why = {0};
+    int code = s3_put(p->s3, &o, &why);
+    if (name.verbatim &&
+        (code == SLUICE_E_INVALID || code == SLUICE_E_DENIED || code == SLUICE_E_NOT_FOUND)) {
+        char err[256];
+        name.verbatim = false;
+        char *escaped = names_make(p->names, &name, err);
+        if (escaped == NULL) {
+            tell(b, v, n, SINK_REFUSED, "S3.KeyTooLongError", err);
+            return;
+        }
+        if (strcmp(escaped, o.key) != 0) {
+            o.key = escaped;
+            code = s3_put(p->s3, &o, &why);
+        }
+        free(escaped);
+    }
+    if (code == 0) {
+        return;
+    }
+    const char *message = why.message[0] != '\0' ? why.message : sluice_error_text(code);
+    char named[80];
+    snprintf(named, sizeof named, "S3.%s",
+             why.code[0] != '\0' ? why.code : sluice_error_name(code));
+    if (v[0].n_values > 0 && is_key_error(why.code)) {
+        tell(b, v, n, SINK_REFUSED, named, message);
+        return;
+    }
+    snprintf(b->trouble, sizeof b->trouble, "bucket '%.60s': %.180s", p->bucket, message);
+    tell(b, v, n, SINK_AGAIN, named, message);
+}
+
 static void write_object(struct place_s3 *p, struct sink_batch *b, const struct member *v, size_t n)
 {
     char wrong[256];
@@ -295,11 +350,12 @@ static void write_object(struct place_s3 *p, struct sink_batch *b, const struct 
     for (size_t i = 1; i < n; i++) {
         oldest = min_u64(oldest, v[i].record->time_ms);
     }
-    char *key = names_make(
-        p->names,
-        &(struct names_object){
-            .batch = b, .first = v[0].record, .oldest_ms = oldest, .values = v[0].values},
-        wrong);
+    const struct names_object name = {.batch = b,
+                                      .first = v[0].record,
+                                      .oldest_ms = oldest,
+                                      .values = v[0].values,
+                                      .verbatim = b->verbatim_values};
+    char *key = names_make(p->names, &name, wrong);
     if (key == NULL) {
         tell(b, v, n, SINK_REFUSED, "S3.KeyTooLongError", wrong);
         return;
@@ -320,15 +376,8 @@ static void write_object(struct place_s3 *p, struct sink_batch *b, const struct 
         add_content(p, v, n, file, &data, &o.len);
     }
     o.data = data;
-    struct s3_why why = {0};
-    int code = there ? s3_put(p->s3, &o, &why) : 0;
-    if (code != 0) {
-        const char *message = why.message[0] != '\0' ? why.message : sluice_error_text(code);
-        char named[80];
-        snprintf(named, sizeof named, "S3.%s",
-                 why.code[0] != '\0' ? why.code : sluice_error_name(code));
-        snprintf(b->trouble, sizeof b->trouble, "bucket '%.60s': %.180s", p->bucket, message);
-        tell(b, v, n, SINK_AGAIN, named, message);
+    if (there) {
+        put_object(p, b, v, n, o, name);
     }
     free(data);
     free(file);
