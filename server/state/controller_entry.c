@@ -164,7 +164,7 @@ void controller_entry_create_decode(struct controller_entry *e, struct cursor *c
     e->limits_off = cursor_bool(c);
     e->record_max = cursor_u32(c);
     if (c->bad || e->shards == 0 || e->shards > STREAM_SHARDS_MAX || e->replicas == 0 || e->replicas > STREAM_REPLICAS_MAX
-        || c->left != (size_t)e->shards * e->replicas * 2) {
+        || c->left < (size_t)e->shards * e->replicas * 2) {
         c->bad = true;
         return;
     }

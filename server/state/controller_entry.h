@@ -64,6 +64,13 @@
  *
  *   STREAM_COLUMNS     16 B stream id | u32 n | n bytes (map_columns.h)
  *
+ * Feature level 10: entries that restore something from a backup have an optional last part, so
+ * that it never exists without its protection. KEY_CREATE has one, too (key_entry.c).
+ *
+ *   STREAM_CREATE_WITH ... | 16 B origin | 16 B key | long key's name | long policy | u32 metrics
+ *   STREAM_CREATE_AUTO as STREAM_CREATE_WITH
+ *   CONSUMER_REGISTER  ... | u64 created_ms | long policy
+ *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
 #define SLUICE_CONTROLLER_ENTRY_H
@@ -84,7 +91,7 @@
 
 enum { CONTROLLER_ENTRY_VERSION = 1, FEATURE_LEVEL_FIRST = 1, FEATURE_LEVEL = 10 }; /* FEATURE_LEVEL: what this program can do */
 enum { FEATURE_LEVEL_SCALING = 6, FEATURE_LEVEL_APPLICATIONS = 7, FEATURE_LEVEL_JOBS = 8, FEATURE_LEVEL_CHRONICLE = 8, FEATURE_LEVEL_QUERIES = 9, FEATURE_LEVEL_MANY_NODES = 9 /* versions before it take 16 members of the controller's group */ };
-enum { FEATURE_LEVEL_DELEGATION = 10 };
+enum { FEATURE_LEVEL_DELEGATION = 10, FEATURE_LEVEL_RESTORE = 10 };
 enum { STREAM_SHARDS_MAX = 10000, STREAM_REPLICAS_MAX = 5, CLUSTER_SHARDS_MAX = 60000, CLUSTER_STREAMS_MAX = 10000 };
 
 enum controller_entry_kind {
@@ -189,6 +196,10 @@ struct controller_entry {
     /* STREAM_COLUMNS; those of a decoded entry lie in the bytes that it was decoded from */
     const uint8_t *columns;
     uint32_t n_columns;
+    /* STREAM_CREATE_WITH, STREAM_CREATE_AUTO and CONSUMER_REGISTER from a backup. These also have
+     * `policy`; a stream has `key`, `key_name` and `metrics_on`, a consumer `time_ms`. */
+    bool restored;
+    uint8_t origin[16]; /* identifies the stream of the backup; stored as the stream's request_id */
 };
 
 /* Appends the encoding. */

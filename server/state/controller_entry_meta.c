@@ -6,6 +6,13 @@ static void encode_create_with(const struct controller_entry *e, struct out_buff
     out_u32(out, e->warm_mibps);
     map_tags_encode(e->tags, e->n_tags, out);
     controller_entry_create_encode(e, out);
+    if (e->restored) {
+        out_bytes(out, e->origin, sizeof e->origin);
+        out_bytes(out, e->key, sizeof e->key);
+        out_long(out, e->key_name != NULL ? e->key_name : "");
+        out_long(out, e->policy != NULL ? e->policy : "");
+        out_u32(out, e->metrics_on);
+    }
 }
 
 static void encode_change(const struct controller_entry *e, struct out_buffer *out)
@@ -42,6 +49,10 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
         out_bytes(out, e->stream_id, 16);
         out_text(out, e->name);
         map_tags_encode(e->tags, e->n_tags, out);
+        if (e->restored) {
+            out_u64(out, e->time_ms);
+            out_long(out, e->policy != NULL ? e->policy : "");
+        }
         break;
     case CONTROLLER_CONSUMER_REMOVE:
         out_bytes(out, e->stream_id, 16);
@@ -117,12 +128,34 @@ static char *texts_begin(struct controller_entry *e, struct cursor *c)
     return e->texts;
 }
 
+static void decode_restored_policy(struct controller_entry *e, struct cursor *c, char **texts)
+{
+    e->policy = cursor_long(c, POLICY_BYTES, texts);
+    e->policy_op = e->policy != NULL && e->policy[0] != '\0' ? POLICY_SET : POLICY_SAME;
+}
+
+static void decode_restored_stream(struct controller_entry *e, struct cursor *c, char **texts)
+{
+    static const uint8_t none[16];
+    cursor_bytes(c, e->origin, sizeof e->origin);
+    cursor_bytes(c, e->key, sizeof e->key);
+    e->key_name = cursor_long(c, KEY_NAME_BYTES, texts);
+    decode_restored_policy(e, c, texts);
+    e->metrics_on = cursor_u32(c);
+    c->bad |= (e->metrics_on & ~(uint32_t)METRICS_ALL) != 0;
+    c->bad |= e->key_name == NULL || (e->key_name[0] == '\0') != (memcmp(e->key, none, 16) == 0);
+}
+
 static void decode_create_with(struct controller_entry *e, struct cursor *c)
 {
     e->warm_mibps = cursor_u32(c);
     char *texts = texts_begin(e, c);
     e->n_tags = map_tags_decode(e->tags, c, &texts);
     controller_entry_create_decode(e, c);
+    e->restored = !c->bad && c->left > 0;
+    if (e->restored) {
+        decode_restored_stream(e, c, &texts);
+    }
 }
 
 static void decode_change(struct controller_entry *e, struct cursor *c)
@@ -188,6 +221,11 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         cursor_text(c, e->name, sizeof e->name);
         texts = texts_begin(e, c);
         e->n_tags = map_tags_decode(e->tags, c, &texts);
+        e->restored = !c->bad && c->left > 0;
+        if (e->restored) {
+            e->time_ms = cursor_u64(c);
+            decode_restored_policy(e, c, &texts);
+        }
         break;
     case CONTROLLER_CONSUMER_REMOVE:
         cursor_bytes(c, e->stream_id, 16);

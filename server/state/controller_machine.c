@@ -255,6 +255,10 @@ static void remember_request(struct controller_machine *m, const uint8_t request
 
 static void dispatch(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r)
 {
+    if ((e->restored || e->keys.restored) && m->level < FEATURE_LEVEL_RESTORE) {
+        r->code = SLUICE_E_NOT_SUPPORTED;
+        return;
+    }
     switch (e->kind) {
     case CONTROLLER_INIT:
         apply_init(m, e, r);

@@ -82,11 +82,12 @@ void machine_consumer_register(struct controller_machine *m, const struct contro
         r->code = SLUICE_E_IN_USE;
         return;
     }
-    if (s->n_consumers >= (s->on_demand ? CONSUMERS_ON_DEMAND : CONSUMERS_PROVISIONED)) {
+    bool many = s->on_demand || e->restored; /* a restored stream may once have been on demand */
+    if (s->n_consumers >= (many ? CONSUMERS_ON_DEMAND : CONSUMERS_PROVISIONED)) {
         r->code = SLUICE_E_LIMIT;
         return;
     }
-    struct map_consumer new = {.id = m->index, .created_ms = m->time_ms};
+    struct map_consumer new = {.id = m->index, .created_ms = e->restored ? e->time_ms : m->time_ms};
     memcpy(new.name, e->name, sizeof new.name);
     r->code = machine_resource_make(m, e, &new.resource);
     if (r->code != SLUICE_E_OK) {

@@ -184,6 +184,12 @@ void machine_stream_create(struct controller_machine *m, const struct controller
         r->code = SLUICE_E_TOO_LARGE;
         return;
     }
+    /* A restored stream keeps its key even if the key is unusable or deleted: puts then fail. */
+    const struct cluster_key *key = e->restored ? cluster_keys_find(m->keys, e->key) : NULL;
+    if (key != NULL && !key->own && strcmp(key->account, e->account) != 0) {
+        r->code = SLUICE_E_KEY_NOT_FOUND;
+        return;
+    }
     struct map_resource resource;
     r->code = machine_resource_make(m, e, &resource);
     if (r->code != SLUICE_E_OK) {
@@ -196,6 +202,12 @@ void machine_stream_create(struct controller_machine *m, const struct controller
     memcpy(s->name, e->name, sizeof s->name);
     memcpy(s->account, e->account, sizeof s->account);
     memcpy(s->request_id, e->request_id, 16);
+    if (e->restored) {
+        memcpy(s->request_id, e->origin, sizeof s->request_id);
+        memcpy(s->key, e->key, sizeof s->key);
+        s->key_name = e->key_name[0] != '\0' ? xstrdup(e->key_name) : NULL;
+        s->metrics = e->metrics_on;
+    }
     s->status = STREAM_CREATING;
     s->created_ms = m->time_ms;
     s->replicas = e->replicas;

@@ -114,6 +114,45 @@ static void add_material(struct key_draft *d, struct cluster_key *key, const str
     key->n_materials = keep + 1;
 }
 
+/* Returns true if the materials and settings of a CREATE entry make a valid key. */
+static bool create_is_valid(const struct key_entry *e)
+{
+    for (unsigned i = 0; i < e->n_materials; i++) {
+        if (e->materials[i].version != i + 1) {
+            return false;
+        }
+    }
+    if (!e->restored) {
+        return e->n_materials == (e->external ? 0 : 1);
+    }
+    if ((e->status == KEY_PENDING_IMPORT) != (e->n_materials == 0)) {
+        return false;
+    }
+    if (e->external) {
+        return e->n_materials <= 1 && e->days == 0 && (e->n_materials == 1 || e->expires_ms == 0);
+    }
+    return e->n_materials > 0 && e->expires_ms == 0
+           && (e->days == 0 || (e->days >= KEY_ROTATE_DAYS_MIN && e->days <= KEY_ROTATE_DAYS_MAX));
+}
+
+/* Gives a new key the state and all materials that it had in a backup. */
+static void set_restored_state(struct key_draft *d, struct cluster_key *key,
+                               const struct key_entry *e, uint64_t now_ms)
+{
+    d->materials = xcalloc(e->n_materials + 1, sizeof *d->materials);
+    for (unsigned i = 0; i < e->n_materials; i++) {
+        d->materials[i] = e->materials[i];
+        d->materials[i].made_ms = now_ms;
+    }
+    key->materials = d->materials;
+    key->n_materials = e->n_materials;
+    key->status = e->status;
+    key->expires_ms = e->expires_ms;
+    key->rotate_days = e->days;
+    key->rotate_ms = e->days != 0 ? now_ms + (uint64_t)e->days * DAY_MS : 0;
+    memcpy(key->check, e->check, sizeof key->check);
+}
+
 static int apply_create(struct key_draft *d, const struct key_entry *e, uint64_t now_ms)
 {
     bool found;
@@ -122,9 +161,12 @@ static int apply_create(struct key_draft *d, const struct key_entry *e, uint64_t
     for (unsigned i = 0; i < d->n_keys; i++) {
         has_own = has_own || d->keys[i].own;
     }
-    if (memcmp(e->key, zero, 16) == 0 || e->own != (e->account[0] == '\0') || (e->own && e->external) || e->n_materials != (e->external ? 0 : 1)
-        || (e->n_materials == 1 && e->materials[0].version != 1)) {
+    if (memcmp(e->key, zero, 16) == 0 || e->own != (e->account[0] == '\0')
+        || (e->own && e->external) || !create_is_valid(e)) {
         return SLUICE_E_INVALID;
+    }
+    if (e->external && e->n_materials > 0 && e->root != d->root) {
+        return SLUICE_E_CONFLICT; /* restored with its imported material */
     }
     if (found || (e->own && has_own)) {
         return SLUICE_E_EXISTS;
@@ -149,7 +191,9 @@ static int apply_create(struct key_draft *d, const struct key_entry *e, uint64_t
         map_resource_unref(&key.resource);
         return SLUICE_E_LIMIT;
     }
-    if (!e->external) {
+    if (e->restored) {
+        set_restored_state(d, &key, e, now_ms);
+    } else if (!e->external) {
         add_material(d, &key, e, 0, now_ms);
     }
     memmove(&d->keys[at + 1], &d->keys[at], (d->n_keys - at) * sizeof *d->keys);

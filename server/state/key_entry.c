@@ -3,6 +3,8 @@
  *   ROOT       u64 base | u32 root | u16 shares, each | u16 materials, each
  *   SHARE      u32 root | share
  *   CREATE     16 B key | text account | u8 flags (1 own, 2 external) | u32 root | u8 materials (1; 0 if external), each | long description | tags | long policy
+ *              restored (feature level 10): no material above; then u8 status | u64 expires_ms
+ *              | u32 rotate_days | 16 B check | u16 materials, each
  *   MATERIAL   16 B key | u32 root | u64 expires_ms | material
  *   CHANGE     16 B key | u8 change | u32 days | long description | tags | u16 n, n * long: keys of tags to take away | long policy (empty: unchanged)
  *   ALIAS      text account | long name | u8 replace | 16 B key
@@ -84,6 +86,18 @@ static void encode_change(const struct key_entry *e, struct out_buffer *out)
     out_long(out, text(e->policy));
 }
 
+static void encode_restored(const struct key_entry *e, struct out_buffer *out)
+{
+    out_u8(out, (uint8_t)e->status);
+    out_u64(out, e->expires_ms);
+    out_u32(out, e->days);
+    out_bytes(out, e->check, sizeof e->check);
+    out_u16(out, (uint16_t)e->n_materials);
+    for (unsigned i = 0; i < e->n_materials; i++) {
+        key_material_encode(&e->materials[i], out);
+    }
+}
+
 void key_entry_encode(const struct key_entry *e, struct out_buffer *out)
 {
     switch (e->kind) {
@@ -108,13 +122,16 @@ void key_entry_encode(const struct key_entry *e, struct out_buffer *out)
         out_text(out, e->account);
         out_u8(out, (uint8_t)((e->own ? FLAG_OWN : 0) | (e->external ? FLAG_EXTERNAL : 0)));
         out_u32(out, e->root);
-        out_u8(out, (uint8_t)e->n_materials);
-        for (unsigned i = 0; i < e->n_materials; i++) {
+        out_u8(out, e->restored ? 0 : (uint8_t)e->n_materials);
+        for (unsigned i = 0; i < e->n_materials && !e->restored; i++) {
             key_material_encode(&e->materials[i], out);
         }
         out_long(out, text(e->text));
         map_tags_encode(e->tags, e->n_tags, out);
         out_long(out, text(e->policy));
+        if (e->restored) {
+            encode_restored(e, out);
+        }
         break;
     case KEY_ENTRY_MATERIAL:
         out_bytes(out, e->key, 16);
@@ -152,6 +169,19 @@ static void decode_materials(struct key_entry *e, unsigned n, struct cursor *c)
     }
 }
 
+static void decode_restored(struct key_entry *e, struct cursor *c)
+{
+    uint8_t status = cursor_u8(c);
+    c->bad |= e->own || e->n_materials > 0;
+    c->bad |= status != KEY_ENABLED && status != KEY_DISABLED && status != KEY_PENDING_IMPORT;
+    e->status = status;
+    e->expires_ms = cursor_u64(c);
+    e->days = cursor_u32(c);
+    cursor_bytes(c, e->check, sizeof e->check);
+    free(e->materials);
+    decode_materials(e, count(c, KEY_MATERIALS_MAX, KEY_MATERIAL_BYTES), c);
+}
+
 static void decode_create(struct key_entry *e, char *texts, struct cursor *c)
 {
     cursor_bytes(c, e->key, 16);
@@ -165,6 +195,10 @@ static void decode_create(struct key_entry *e, char *texts, struct cursor *c)
     e->tags = xcalloc(TAGS_MAX, sizeof *e->tags);
     e->n_tags = map_tags_decode(e->tags, c, &texts);
     e->policy = cursor_long(c, KEY_POLICY_BYTES, &texts);
+    e->restored = !c->bad && c->left > 0;
+    if (e->restored) {
+        decode_restored(e, c);
+    }
 }
 
 static void decode_change(struct key_entry *e, char *texts, struct cursor *c)

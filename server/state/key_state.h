@@ -126,6 +126,10 @@ struct key_entry {
     char *text;                 /* description; name of an alias. NULL: "" */
     struct map_tag *tags, *untags; unsigned n_tags, n_untags; /* CREATE (tags), CHANGE_RESOURCE */
     char *policy;               /* to be set; NULL or "": unchanged */
+    /* CREATE from a backup (feature level 10) has all materials, expires_ms, days, and: */
+    bool restored;
+    enum key_status status;     /* any but KEY_PENDING_DELETION */
+    uint8_t check[16];          /* cluster_key.check */
     char *texts;                /* where the texts of a decoded entry lie; else NULL, and they are the caller's */
 };
 /* The body of an entry, behind the controller's header (controller_entry.h). */
