@@ -438,6 +438,9 @@ static void restore(struct actions *a)
         detail(a, "%s, account %s", item->object->name, item->object->account);
     } else if (item != NULL && item->key != NULL) {
         detail(a, "key %s, account %s", item->key->id, item->key->account);
+    } else if (item != NULL && item->stream != NULL && item->stream->stream != NULL) {
+        const Sluice__StreamInfo *s = item->stream->stream;
+        detail(a, "stream %s, account %s", s->name, s->account);
     }
     need(a, &bring);
     need(a, &copies_users);

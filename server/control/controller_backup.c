@@ -91,6 +91,7 @@ static void add_stream(struct page *p, const struct cluster_map *map, const stru
         const struct map_consumer *x = &s->consumers[i];
         sluice__consumer_info__init(&infos[i]);
         infos[i].name = (char *)(uintptr_t)x->name;
+        infos[i].created_ms = x->created_ms; /* a part of its ARN, which policies name */
         tags_fill(&tags_of[i], &x->resource, &infos[i].n_tags, &infos[i].tags);
         sluice__backup_consumer__init(&consumers[i]);
         consumers[i].consumer = &infos[i];

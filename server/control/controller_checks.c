@@ -353,7 +353,7 @@ int call_normalize(struct call *call, const void *message, size_t len, const cha
         return SLUICE_E_NOT_SUPPORTED;
     }
     call->read = info->effect == REQUEST_READS;
-    call->level = call->kind == FRAME_RESTORE ? FEATURE_LEVEL_QUERIES : FEATURE_LEVEL_FIRST;
+    call->level = call->kind == FRAME_RESTORE ? FEATURE_LEVEL_RESTORE : FEATURE_LEVEL_FIRST;
     call->read = call->read || (call->kind == FRAME_REBALANCE && rebalance_looks(message, len));
     if (protobuf_c_message_descriptor_get_field_by_name(info->message, "account") == NULL) { /* of the whole cluster: taken as it is, for the leader to judge */
         call->message = xmalloc(len + 1);

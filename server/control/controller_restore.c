@@ -1,27 +1,25 @@
-/* controller_restore.c: what a backup has comes back, one key or object with each request.
+/* controller_restore.c: what a backup has comes back, one item with each request.
  *
  * Each request compares what is there with what is wanted, and writes the next entry that is missing, until
- * there is none. So a repeated request, or another leader, simply goes on.
+ * there is none. So a repeated request, or another leader, simply goes on. The entry that creates
+ * an item contains all that protects it. An unrelated item of the same name is never changed: the
+ * request fails with EXISTS.
  *
  * Secrets were sealed in the backup's cluster. They are opened here, by its root, and sealed by this
  * cluster's keys before they come into the log. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/unpack.h"
 #include "proto/aws_partition.h"
-#include "server/control/controller_impl.h"
+#include "server/access/access.h"
+#include "server/control/controller_restore.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
 
-struct restore {
-    struct call *call;
-    const Sluice__Restore *m;
-    uint8_t root[CRYPT_KEY]; /* of the backup's cluster */
-    const char *why;
-    char text[256];
-};
+#define FIRST_USER "admin" /* reconciler_access.c creates this user */
 
 static struct cluster_keys *read_keys_of(ProtobufCBinaryData state)
 {
@@ -40,12 +38,29 @@ static int invalid(struct restore *x, const char *why)
     return SLUICE_E_INVALID;
 }
 
-static void answer(struct call *call, bool kept)
+void restore_reply(struct call *call, bool kept)
 {
     Sluice__RestoreReply reply = SLUICE__RESTORE_REPLY__INIT;
     reply.kept = kept;
     reply.map_version = call->c->map->version;
     call_answer(call, FRAME_RESTORE_REPLY, &reply);
+}
+
+int restore_check_policy(struct restore *x, const char *policy)
+{
+    if (policy == NULL || policy[0] == '\0') {
+        return SLUICE_E_OK;
+    }
+    /* Early versions stored policies that are refused today. Those are restored unchanged. */
+    struct policy *p = policy_parse_new(policy, strlen(policy), POLICY_OF_RESOURCE, NULL, x->text);
+    if (p == NULL) {
+        return SLUICE_E_OK;
+    }
+    policy_free(p);
+    p = policy_parse_new(policy, strlen(policy), POLICY_OF_RESOURCE,
+                         aws_partition(x->call->c->settings->region), x->text);
+    policy_free(p);
+    return p != NULL ? SLUICE_E_OK : invalid(x, x->text);
 }
 
 /* ---- keys ---- */
@@ -59,8 +74,35 @@ static void key_applied(struct call *call, const struct controller_result *r)
     }
 }
 
-static int create_key(struct restore *x, const struct cluster_key *want, struct key_entry *e)
+static int reseal_materials(struct restore *x, const struct cluster_key *want, struct key_entry *e)
 {
+    int code = SLUICE_E_OK;
+    e->materials = xcalloc(want->n_materials + 1, sizeof *e->materials);
+    for (unsigned i = 0; i < want->n_materials && code == SLUICE_E_OK; i++) {
+        struct key_entry one = {0};
+        code = keys_restored_material(x->call->c->o.keys, x->root, want->id, &want->materials[i],
+                                      &one, &x->why);
+        if (code == SLUICE_E_OK) {
+            e->root = one.root;
+            e->materials[e->n_materials++] = one.materials[0];
+        }
+        key_entry_deinit(&one);
+    }
+    return code;
+}
+
+/* Makes the entry that creates the key in its final state. Only without `finish`, which released
+ * clients send first, does a disabled key start enabled: they encrypt their streams with it. */
+static int create_key(struct restore *x, const struct cluster_key *want, bool expired,
+                      struct key_entry *e)
+{
+    bool empty = expired || want->n_materials == 0;
+    bool disabled = x->m->finish && want->status != KEY_ENABLED;
+    e->restored = true;
+    e->status = empty ? KEY_PENDING_IMPORT : disabled ? KEY_DISABLED : KEY_ENABLED;
+    e->expires_ms = empty ? 0 : want->expires_ms;
+    e->days = want->rotate_days;
+    memcpy(e->check, want->check, sizeof e->check);
     e->kind = KEY_ENTRY_CREATE;
     e->external = want->external;
     e->text = (char *)(uintptr_t)want->description;
@@ -70,12 +112,11 @@ static int create_key(struct restore *x, const struct cluster_key *want, struct 
     if (e->n_tags > 0) {
         memcpy(e->tags, want->resource.tags, e->n_tags * sizeof *e->tags);
     }
-    return want->external ? SLUICE_E_OK
-                          : keys_restored_material(x->call->c->o.keys, x->root, want->id,
-                                                   &want->materials[0], e, &x->why);
+    int code = restore_check_policy(x, want->resource.policy);
+    return code != SLUICE_E_OK || empty ? code : reseal_materials(x, want, e);
 }
 
-/* What changes while the backup's streams are made comes last. */
+/* Completes a key that was created without `finish`. */
 static void finish_key(const struct cluster_key *want, const struct cluster_key *have,
                        struct key_entry *e, bool *more)
 {
@@ -106,24 +147,34 @@ static int next_step(struct restore *x, const struct cluster_keys *from, struct 
     memcpy(e->account, want->account, sizeof e->account);
     *more = true;
     if (have == NULL) {
-        return create_key(x, want, e);
+        return create_key(x, want, expired, e);
     }
-    if (have->n_materials < want->n_materials && !expired) {
+    /* Material that was dropped after an earlier attempt stays dropped. */
+    static const uint8_t never_imported[sizeof have->check];
+    bool dropped = have->external && memcmp(have->check, never_imported, sizeof have->check) != 0;
+    if (have->n_materials < want->n_materials && !expired && !dropped) {
         e->kind = KEY_ENTRY_MATERIAL;
         return keys_restored_material(c->o.keys, x->root, want->id,
                                       &want->materials[have->n_materials], e, &x->why);
     }
-    for (unsigned i = 0; i < from->n_aliases; i++) {
-        const char *name = from->aliases[i].name;
-        if (cluster_keys_named(c->map->keys, want->account, name, strlen(name)) != have) {
-            e->kind = KEY_ENTRY_ALIAS;
-            e->text = (char *)(uintptr_t)name;
-            return SLUICE_E_OK;
-        }
-    }
     *more = false;
     if (x->m->finish) {
         finish_key(want, have, e, more);
+    }
+    for (unsigned i = 0; i < from->n_aliases && !*more; i++) {
+        const char *name = from->aliases[i].name;
+        const struct cluster_key *named =
+            cluster_keys_named(c->map->keys, want->account, name, strlen(name));
+        if (named == NULL) {
+            e->kind = KEY_ENTRY_ALIAS;
+            e->text = (char *)(uintptr_t)name;
+            *more = true;
+        } else if (named != have) {
+            snprintf(x->text, sizeof x->text, "%.150s names another key: delete or move the alias",
+                     name);
+            x->why = x->text;
+            return SLUICE_E_EXISTS;
+        }
     }
     return SLUICE_E_OK;
 }
@@ -131,9 +182,13 @@ static int next_step(struct restore *x, const struct cluster_keys *from, struct 
 static int restore_key(struct restore *x)
 {
     struct cluster_keys *from = read_keys_of(x->m->item->key->state);
-    if (from == NULL || from->own != NULL) {
-        cluster_keys_unref(from);
+    if (from == NULL) {
         return invalid(x, "this is no key of a backup that can be brought back");
+    }
+    if (from->own != NULL) { /* the cluster keeps its own key */
+        cluster_keys_unref(from);
+        restore_reply(x->call, true);
+        return SLUICE_E_OK;
     }
     struct controller_entry e = {0};
     bool more;
@@ -142,7 +197,7 @@ static int restore_key(struct restore *x)
         e.kind = (enum controller_entry_kind)((int)CONTROLLER_KEY_ROOT + (int)e.keys.kind);
         call_propose(x->call, &e, key_applied);
     } else if (code == SLUICE_E_OK) {
-        answer(x->call, false);
+        restore_reply(x->call, false);
     }
     key_entry_deinit(&e.keys);
     cluster_keys_unref(from);
@@ -210,16 +265,87 @@ static int judge_policy(struct restore *x, const Sluice__BackupObject *o)
     return p != NULL ? SLUICE_E_OK : invalid(x, x->text);
 }
 
-/* The object's body, with its secrets sealed anew: malloc'ed. */
-static int make_body(struct restore *x, const struct keyring *old, ProtobufCBinaryData *body)
+/* Unpacks the body of any object but a policy. Returns NULL if it is malformed. */
+static ProtobufCMessage *unpack_body(enum access_type type, const uint8_t *body, size_t n)
 {
-    const Sluice__BackupObject *o = x->m->item->object;
     const ProtobufCMessageDescriptor *const kinds[] = {
         [ACCESS_USER] = &sluice__user_info__descriptor,
         [ACCESS_ENDPOINT] = &sluice__user_info__descriptor,
         [ACCESS_CONNECTION] = &sluice__connection__descriptor,
         [ACCESS_JOB] = &sluice__job_info__descriptor,
     };
+    return protobuf_c_message_unpack(kinds[type], unpack_memory(), n, body);
+}
+
+/* Returns when an object other than a policy was created, or 0 if its body is malformed. */
+static uint64_t read_created_ms(enum access_type type, const uint8_t *body, size_t n)
+{
+    ProtobufCMessage *m = unpack_body(type, body, n);
+    if (m == NULL) {
+        return 0;
+    }
+    uint64_t ms = type == ACCESS_JOB          ? ((Sluice__JobInfo *)m)->created_ms
+                  : type == ACCESS_CONNECTION ? ((Sluice__Connection *)m)->created_ms
+                                              : ((Sluice__UserInfo *)m)->created_ms;
+    protobuf_c_message_free_unpacked(m, NULL);
+    return ms;
+}
+
+/* Returns true if `have` stands for the backup's object. A restored object keeps its time of
+ * creation through later changes; a policy has only its document. */
+static bool is_restored_object(const struct restore *x, const struct access_object *have)
+{
+    const Sluice__BackupObject *o = x->m->item->object;
+    if (have->type == ACCESS_POLICY) {
+        return have->n == o->body.len && memcmp(have->body, o->body.data, have->n) == 0;
+    }
+    if (have->type == ACCESS_USER && strcmp(have->name, FIRST_USER) == 0 &&
+        strcmp(have->account, x->call->c->settings->account) == 0) {
+        return true;
+    }
+    return read_created_ms(have->type, have->body, have->n) ==
+           read_created_ms(have->type, o->body.data, o->body.len);
+}
+
+/* Refuses a user whose access key would take the place of another user's. */
+static int check_access_keys(struct restore *x, const Sluice__UserInfo *u)
+{
+    const struct access *a = x->call->c->o.access(x->call->c->o.arg);
+    for (size_t i = 0; a != NULL && i < u->n_keys; i++) {
+        if (access_has_key(a, u->keys[i]->id)) {
+            snprintf(x->text, sizeof x->text,
+                     "another user has the access key %.128s: delete it there", u->keys[i]->id);
+            x->why = x->text;
+            return SLUICE_E_EXISTS;
+        }
+    }
+    return SLUICE_E_OK;
+}
+
+/* Refuses a second default connection, which could redirect the jobs that use the first. */
+static int check_default_connection(struct restore *x, const Sluice__Connection *want)
+{
+    const struct access_object *o =
+        connection_find(x->call->c->map, x->m->item->object->account, "", want->kind);
+    Sluice__Connection *other = o != NULL && want->by_default
+                                    ? sluice__connection__unpack(unpack_memory(), o->n, o->body)
+                                    : NULL;
+    bool taken = other != NULL && other->by_default;
+    sluice__connection__free_unpacked(other, NULL);
+    if (!taken) {
+        return SLUICE_E_OK;
+    }
+    snprintf(x->text, sizeof x->text,
+             "connection %s is the default of this kind: delete it, or end its use as the default",
+             o->name);
+    x->why = x->text;
+    return SLUICE_E_EXISTS;
+}
+
+/* The object's body, with its secrets sealed anew: malloc'ed. */
+static int make_body(struct restore *x, const struct keyring *old, ProtobufCBinaryData *body)
+{
+    const Sluice__BackupObject *o = x->m->item->object;
     const enum access_type type = (enum access_type)o->type;
     if (type == ACCESS_POLICY) {
         body->data = xmalloc(o->body.len + 1);
@@ -227,18 +353,20 @@ static int make_body(struct restore *x, const struct keyring *old, ProtobufCBina
         body->len = o->body.len;
         return judge_policy(x, o);
     }
-    ProtobufCMessage *m =
-        protobuf_c_message_unpack(kinds[type], unpack_memory(), o->body.len, o->body.data);
+    ProtobufCMessage *m = unpack_body(type, o->body.data, o->body.len);
     if (m == NULL) {
         return invalid(x, "an object of the backup cannot be read");
     }
     char name[CONNECTION_CONTEXT_MAX];
     int code = SLUICE_E_OK;
     if (type == ACCESS_USER) {
-        code = reseal_user(x, old, (Sluice__UserInfo *)m);
+        code = check_access_keys(x, (Sluice__UserInfo *)m);
+        code = code == SLUICE_E_OK ? reseal_user(x, old, (Sluice__UserInfo *)m) : code;
     } else if (type == ACCESS_CONNECTION) {
-        code = reseal(x, old, connection_context(o->account, o->name, name),
-                      &((Sluice__Connection *)m)->sealed);
+        Sluice__Connection *connection = (Sluice__Connection *)m;
+        struct crypt_bytes context = connection_context(o->account, o->name, name);
+        code = check_default_connection(x, connection);
+        code = code == SLUICE_E_OK ? reseal(x, old, context, &connection->sealed) : code;
     } else if (type == ACCESS_JOB) {
         code = reseal_job(x, old, (Sluice__JobInfo *)m);
     }
@@ -254,7 +382,7 @@ static void object_applied(struct call *call, const struct controller_result *r)
     if (r->code != SLUICE_E_OK) {
         call_error(call, r->code, NULL);
     } else {
-        answer(call, false);
+        restore_reply(call, false);
     }
 }
 
@@ -270,9 +398,14 @@ static int restore_object(struct restore *x)
     }
     bool of_jobs = access_type_of_jobs(type);
     struct controller_entry e = {.kind = of_jobs ? CONTROLLER_JOB : CONTROLLER_ACCESS};
-    if (access_state_find(of_jobs ? c->map->jobs : c->map->access, type, o->account, o->name) !=
-        NULL) {
-        answer(x->call, true);
+    const struct access_object *have =
+        access_state_find(of_jobs ? c->map->jobs : c->map->access, type, o->account, o->name);
+    if (have != NULL && !is_restored_object(x, have)) {
+        x->why = "the cluster has a different one of this name, which was not changed: delete it";
+        return SLUICE_E_EXISTS;
+    }
+    if (have != NULL) {
+        restore_reply(x->call, true);
         return SLUICE_E_OK;
     }
     struct cluster_keys *own = read_keys_of(x->m->own);
@@ -295,14 +428,24 @@ static int restore_object(struct restore *x)
     return code;
 }
 
-/* ---- both ---- */
+/* ---- any item ---- */
+
+static int restore_stream_item(struct restore *x)
+{
+    struct cluster_keys *old = read_keys_of(x->m->own);
+    int code = old != NULL && old->own != NULL ? restore_stream(x, old->own->id)
+                                               : invalid(x, "the backup's own key is missing");
+    cluster_keys_unref(old);
+    return code;
+}
 
 static int restore(struct restore *x)
 {
     struct controller *c = x->call->c;
     const Sluice__BackupItem *item = x->m->item;
-    if (item == NULL || (item->key == NULL) == (item->object == NULL)) {
-        return invalid(x, "a key or an object of a backup is needed");
+    if (item == NULL ||
+        (item->key != NULL) + (item->object != NULL) + (item->stream != NULL) != 1) {
+        return invalid(x, "one key, stream or object of a backup is needed");
     }
     int code = controller_keys_missing(c, &x->why);
     code =
@@ -310,7 +453,10 @@ static int restore(struct restore *x)
             ? keys_restored_root(c->o.keys, (struct crypt_bytes){x->m->root.data, x->m->root.len},
                                  x->root, &x->why)
             : code;
-    return code != SLUICE_E_OK ? code : item->key != NULL ? restore_key(x) : restore_object(x);
+    return code != SLUICE_E_OK    ? code
+           : item->key != NULL    ? restore_key(x)
+           : item->stream != NULL ? restore_stream_item(x)
+                                  : restore_object(x);
 }
 
 void lead_restore(struct call *call)
