@@ -20,7 +20,7 @@ const char *backup_kind(const Sluice__BackupItem *item, const char **name, const
 
 /* Adds the code of all functions that the content has. */
 void backup_add_code(struct cli *c, Sluice__BackupContent *to);
-/* 0, or a code with what is to be added to it. */
+/* Uploads the code unless the function has some. Returns 0, or an error code and its reason. */
 int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[256]);
 
 /* ---- backup_place.c: a folder, or s3://BUCKET/PREFIX. Where: for messages. False: said on stderr. ---- */

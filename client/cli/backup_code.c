@@ -80,9 +80,8 @@ void backup_add_code(struct cli *c, Sluice__BackupContent *to)
 
 /* ---- restore ---- */
 
-/* Its definition was restored a moment ago. *has: it has this code already. */
-static int wait_ready(struct cli *c, const Sluice__BackupCode *b, const uint8_t hash[FUNCTION_HASH],
-                      bool *has, char why[256])
+/* Its definition was restored a moment ago. *has: it has code, which may be newer. */
+static int wait_ready(struct cli *c, const Sluice__BackupCode *b, bool *has, char why[256])
 {
     Sluice__JobList m = SLUICE__JOB_LIST__INIT;
     int rc = SLUICE_E_NOT_READY;
@@ -94,10 +93,7 @@ static int wait_ready(struct cli *c, const Sluice__BackupCode *b, const uint8_t 
         rc = cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, why, 256);
         if (rc == 0) {
             const Sluice__JobInfo *job = reply->n_jobs == 1 ? reply->jobs[0] : NULL;
-            const Sluice__FunctionCode *code =
-                job != NULL && job->function != NULL ? job->function->code : NULL;
-            *has = code != NULL && code->sha256.len == FUNCTION_HASH &&
-                   memcmp(code->sha256.data, hash, FUNCTION_HASH) == 0;
+            *has = job != NULL && job->function != NULL && job->function->code != NULL;
             rc = job != NULL && job->ready ? 0 : SLUICE_E_NOT_READY;
             cli_free(reply);
         }
@@ -119,9 +115,13 @@ int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[256
     Sluice__FunctionCode code;
     Sluice__JobReply *reply;
     function_hash(b->archive.data, b->archive.len, hash);
-    int rc = wait_ready(c, b, hash, &has, why);
+    int rc = wait_ready(c, b, &has, why);
     if (rc != 0 || has) {
         return rc;
+    }
+    if (b->archive.len == 0) {
+        snprintf(why, 256, "the backup does not contain it: upload it by 'sluice function update'");
+        return SLUICE_E_NOT_FOUND;
     }
     rc = connect_as(c, b->account, &s);
     if (rc == 0) {

@@ -1,14 +1,14 @@
 /* sluice cluster restore: an empty cluster gets what a backup has.
  *
- * Streams, consumers and accounts are made by ordinary requests; keys, users, connections and jobs by
- * RESTORE, which seals their secrets for the new cluster. A policy marks a cluster whose restore has begun:
- * the same file may then go on after an interruption, and nothing else. */
-#include "client/cli/backup.h"
+ * Each RESTORE request creates one item together with all that protects it, and restore_plan.h
+ * orders the items. So the command may be interrupted anywhere. A policy marks a cluster whose
+ * restore has begun: the same file may then continue, and no other. */
+#include "client/cli/restore_plan.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { MARK_MAX = 40, WAIT_MS = 200, WAITS = 300 };
+enum { MARK_MAX = 40 };
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define FIRST_USER "admin" /* every cluster that asks for credentials makes it */
@@ -17,39 +17,33 @@ struct restore {
     struct cli *c;
     struct backup_head head;
     struct backup_keys keys;
-    Sluice__BackupItem **items;
-    size_t n;
-    ProtobufCBinaryData own;              /* the backup's own key */
+    struct restore_plan plan;             /* the backup */
+    struct restore_plan present;          /* the cluster when the command began */
+    Sluice__BackupItem *own;              /* the backup's own key */
     uint8_t root[CRYPT_KEY];              /* of the backup's cluster */
     uint8_t boxed[CRYPT_KEY + CRYPT_BOX]; /* the same for the new one */
     char mark[MARK_MAX];
-    unsigned nodes, made, failed;
 };
 
 /* ---- reading ---- */
 
 static void close_backup(struct restore *r)
 {
-    for (size_t i = 0; i < r->n; i++) {
-        cli_free(r->items[i]);
-    }
-    free(r->items);
+    restore_plan_deinit(&r->plan);
+    restore_plan_deinit(&r->present);
     explicit_bzero(r, sizeof *r);
 }
 
 static bool take_content(struct restore *r, const Sluice__BackupContent *all)
 {
-    r->items = xcalloc(all->n_items + 1, sizeof *r->items);
-    for (size_t i = 0; i < all->n_items; i++) {
-        Sluice__BackupItem *item =
-            sluice__backup_item__unpack(NULL, all->items[i].len, all->items[i].data);
-        if (item == NULL) {
-            return false;
-        }
-        r->items[r->n++] = item;
-        r->own = item->key != NULL && item->key->own ? item->key->state : r->own;
+    if (!restore_plan_init(&r->plan, all)) {
+        return false;
     }
-    return r->own.len > 0 &&
+    for (size_t i = 0; i < r->plan.n; i++) {
+        Sluice__BackupItem *item = r->plan.steps[i].item;
+        r->own = item->key != NULL && item->key->own ? item : r->own;
+    }
+    return r->own != NULL &&
            crypt_box_open(&(struct crypt_pair){r->keys.root, NULL}, "backup",
                           (struct crypt_bytes){all->root.data, all->root.len}, r->root);
 }
@@ -94,8 +88,8 @@ static int show(const struct restore *r)
     for (size_t i = 0; i < ARRAY_LEN(titles); i++) {
         cli_table_cell(&t, "%s", titles[i]);
     }
-    for (size_t i = 0; i < r->n; i++) {
-        const char *name, *account, *kind = backup_kind(r->items[i], &name, &account);
+    for (size_t i = 0; i < r->plan.n_stored; i++) {
+        const char *name, *account, *kind = backup_kind(r->plan.steps[i].item, &name, &account);
         json_array_append_new(
             all, json_pack("{s:s, s:s, s:s}", "kind", kind, "name", name, "account", account));
         cli_table_cell(&t, "%s", kind);
@@ -126,6 +120,19 @@ static bool is_user_data(const Sluice__BackupItem *item)
     return !first && item->account == NULL && !(item->key != NULL && item->key->own);
 }
 
+/* Returns true if the cluster has an item of the same name for each one of the backup. */
+static bool has_all_names(const struct restore *r)
+{
+    for (size_t i = 0; i < r->plan.n; i++) {
+        const struct restore_step *s = &r->plan.steps[i];
+        if (s->stage != RESTORE_NEVER && s->stage != RESTORE_CODE && s->stage != RESTORE_ACCOUNTS &&
+            restore_plan_find(&r->present, s->kind, s->account, s->name) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Is it empty, or has this very restore begun here? CLI_DONE, or the exit status. */
 static int check_empty(struct restore *r)
 {
@@ -138,20 +145,22 @@ static int check_empty(struct restore *r)
     if (status != CLI_DONE) {
         return status;
     }
-    for (size_t i = 0; i < now->n_items; i++) {
-        Sluice__BackupItem *item =
-            sluice__backup_item__unpack(NULL, now->items[i].len, now->items[i].data);
-        if (item == NULL) {
-            continue;
-        }
-        const char *name, *account, *kind = backup_kind(item, &name, &account);
-        begun = begun || (strcmp(kind, "policy") == 0 && strcmp(name, r->mark) == 0);
-        if (first[0] == '\0' && is_user_data(item)) {
-            snprintf(first, sizeof first, "%s %s", kind, name);
-        }
-        cli_free(item);
-    }
+    bool readable = restore_plan_init(&r->present, now);
     cli_free(now);
+    if (!readable) {
+        return cli_error("cannot read the cluster's state: use the cluster's version of sluice");
+    }
+    for (size_t i = 0; i < r->present.n; i++) {
+        const struct restore_step *s = &r->present.steps[i];
+        begun = begun || (s->stage == RESTORE_POLICIES && strcmp(s->name, r->mark) == 0);
+        if (first[0] == '\0' && is_user_data(s->item)) {
+            snprintf(first, sizeof first, "%s %s", s->kind, s->name);
+        }
+    }
+    if (!begun && first[0] != '\0' && has_all_names(r)) {
+        return cli_error("the cluster is not empty: it has every name of this backup, and no "
+                         "unfinished restore of it. There is nothing left to restore");
+    }
     return begun || first[0] == '\0'
                ? CLI_DONE
                : cli_error("the cluster is not empty: it has %s. A backup is restored into a new "
@@ -179,20 +188,6 @@ static int box_root(struct restore *r)
               : cli_error("the node that answers cannot take keys now: its vault is not open");
 }
 
-static int count_nodes(struct restore *r)
-{
-    Sluice__Empty m = SLUICE__EMPTY__INIT;
-    Sluice__ClusterStatusReply *now;
-    int status = cli_request(r->c, FRAME_CLUSTER_STATUS, &m.base, NULL, &now);
-    if (status == CLI_DONE) {
-        for (size_t i = 0; i < now->n_nodes; i++) {
-            r->nodes += now->nodes[i]->state == SLUICE__NODE_INFO__STATE__ALIVE;
-        }
-        cli_free(now);
-    }
-    return status;
-}
-
 static int mark(struct restore *r, Sluice__AccessChange__Kind kind)
 {
     Sluice__AccessChange m = SLUICE__ACCESS_CHANGE__INIT;
@@ -212,164 +207,108 @@ static int mark(struct restore *r, Sluice__AccessChange__Kind kind)
 
 /* ---- one thing after another ---- */
 
-/* A stream takes changes when it is active. `fine`: a code that is as good as done. */
-static int ask(struct restore *r, enum frame_kind kind, const ProtobufCMessage *m, int fine,
-               char why[256])
+static int send_request(struct restore *r, enum frame_kind kind, const ProtobufCMessage *m,
+                        char err[RESTORE_REASON_MAX])
 {
-    int code = SLUICE_E_NOT_ACTIVE;
-    for (unsigned i = 0; i < WAITS && code == SLUICE_E_NOT_ACTIVE; i++) {
-        ProtobufCMessage *reply;
-        code = cli_ask(r->c, kind, m, NULL, &reply, why, 256);
-        if (code == SLUICE_E_OK) {
-            cli_free(reply);
-        } else if (code == SLUICE_E_NOT_ACTIVE) {
-            cli_sleep(r->c, WAIT_MS);
-        }
-    }
-    return code == fine ? SLUICE_E_OK : code;
-}
-
-static int set_policy(struct restore *r, const Sluice__StreamInfo *s, const char *consumer,
-                      const char *policy, char why[256])
-{
-    Sluice__ResourceChange m = SLUICE__RESOURCE_CHANGE__INIT;
-    m.stream = s->name;
-    m.account = s->account;
-    m.consumer = TEXT(consumer);
-    m.policy = TEXT(policy);
-    return policy[0] != '\0' ? ask(r, FRAME_RESOURCE_CHANGE, &m.base, 0, why) : SLUICE_E_OK;
-}
-
-static int encrypt(struct restore *r, const Sluice__StreamInfo *s, char why[256])
-{
-    Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
-    m.name = s->name;
-    m.account = s->account;
-    m.encryption = SLUICE__STREAM_UPDATE__ENCRYPTION__START;
-    m.key = s->key;
-    return s->key[0] != '\0' ? ask(r, FRAME_STREAM_UPDATE, &m.base, 0, why) : SLUICE_E_OK;
-}
-
-static int create(struct restore *r, const Sluice__StreamInfo *s, char why[256])
-{
-    bool application = s->name[0] == '@';
-    Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
-    m.name = s->name;
-    m.account = s->account;
-    m.shards = s->shard_count;
-    m.replicas = s->replicas < r->nodes ? s->replicas : r->nodes;
-    if (!application) {
-        m.retention_hours = s->retention_hours;
-        m.on_demand = s->on_demand;
-        m.spread = s->spread;
-        m.record_max = s->record_max;
-        m.warm_mibps = s->warm_mibps;
-        m.tags = s->tags;
-        m.n_tags = s->n_tags;
-    }
-    int code = ask(r, FRAME_STREAM_CREATE, &m.base, SLUICE_E_EXISTS, why);
-    if (code != SLUICE_E_OK || application) {
-        return code;
-    }
-    Sluice__StreamUpdate u = SLUICE__STREAM_UPDATE__INIT;
-    u.name = s->name;
-    u.account = s->account;
-    u.limits =
-        s->limits_off ? SLUICE__STREAM_UPDATE__LIMITS__OFF : SLUICE__STREAM_UPDATE__LIMITS__KINESIS;
-    u.metrics_on = s->metrics;
-    code = ask(r, FRAME_STREAM_UPDATE, &u.base, 0, why);
-    if (code != SLUICE_E_OK || s->columns == NULL) {
-        return code;
-    }
-    Sluice__StreamUpdate columns = SLUICE__STREAM_UPDATE__INIT;
-    columns.name = s->name;
-    columns.account = s->account;
-    columns.columns = s->columns;
-    return ask(r, FRAME_STREAM_UPDATE, &columns.base, 0, why);
-}
-
-static int restore_stream(struct restore *r, const Sluice__BackupStream *b, char why[256])
-{
-    const Sluice__StreamInfo *s = b->stream;
-    int code = create(r, s, why);
-    code = code == SLUICE_E_OK ? encrypt(r, s, why) : code;
-    code = code == SLUICE_E_OK ? set_policy(r, s, "", b->policy, why) : code;
-    for (size_t i = 0; i < b->n_consumers && code == SLUICE_E_OK; i++) {
-        const Sluice__ConsumerInfo *x = b->consumers[i]->consumer;
-        Sluice__ConsumerRegister m = SLUICE__CONSUMER_REGISTER__INIT;
-        m.stream = s->name;
-        m.account = s->account;
-        m.name = x->name;
-        m.tags = x->tags;
-        m.n_tags = x->n_tags;
-        code = ask(r, FRAME_CONSUMER_REGISTER, &m.base, SLUICE_E_IN_USE, why);
-        code = code == SLUICE_E_OK ? set_policy(r, s, x->name, b->consumers[i]->policy, why) : code;
+    ProtobufCMessage *reply;
+    int code = cli_ask(r->c, kind, m, NULL, &reply, err, RESTORE_REASON_MAX);
+    if (code == SLUICE_E_OK) {
+        cli_free(reply);
     }
     return code;
 }
 
-static int restore_item(struct restore *r, Sluice__BackupItem *item, bool finish, char why[256])
+static int restore_item(struct restore *r, Sluice__BackupItem *item, char err[RESTORE_REASON_MAX])
 {
     Sluice__Restore m = SLUICE__RESTORE__INIT;
-    if (item->stream != NULL) {
-        return restore_stream(r, item->stream, why);
-    }
     if (item->account != NULL) {
-        return item->account->commitment != 0 ? ask(r, FRAME_ACCOUNT, &item->account->base, 0, why)
-                                              : SLUICE_E_OK;
+        return item->account->commitment != 0
+                   ? send_request(r, FRAME_ACCOUNT, &item->account->base, err)
+                   : SLUICE_E_OK;
     }
     if (item->code != NULL) {
-        return backup_restore_code(r->c, item->code, why);
+        return backup_restore_code(r->c, item->code, err);
     }
     m.item = item;
     m.root = (ProtobufCBinaryData){sizeof r->boxed, r->boxed};
-    m.own = item->object != NULL ? r->own : m.own;
-    m.finish = finish;
-    return ask(r, FRAME_RESTORE, &m.base, 0, why);
+    m.own = item->key == NULL ? r->own->key->state : m.own;
+    m.finish = true;
+    return send_request(r, FRAME_RESTORE, &m.base, err);
 }
 
-/* Goes on after a failure: what can be brought back comes back, and the same command tries the rest again. */
-static void restore_all(struct restore *r, bool finish)
+/* Sends the backup's own key, which changes nothing. Versions that cannot create an item together
+ * with its protection refuse that key. Returns CLI_DONE, or the exit status. */
+static int check_version(struct restore *r)
 {
-    for (size_t i = 0; i < r->n; i++) {
-        Sluice__BackupItem *item = r->items[i];
-        char why[256] = "";
-        if ((item->key != NULL && item->key->own) || (finish && item->key == NULL)) {
-            continue;
-        }
-        int code = restore_item(r, item, finish, why);
-        const char *name, *account, *kind = backup_kind(item, &name, &account);
-        r->made += code == SLUICE_E_OK && !finish;
-        if (code != SLUICE_E_OK) {
-            r->failed++;
-            cli_error("%s %s: %s", kind, name, why[0] != '\0' ? why : sluice_error_text(code));
+    char err[RESTORE_REASON_MAX] = "";
+    int code = restore_item(r, r->own, err);
+    if (code == SLUICE_E_INVALID) {
+        return cli_error("the cluster refused the restore (%s): upgrade all nodes to the version "
+                         "of this command, then repeat it",
+                         err);
+    }
+    return code == SLUICE_E_OK
+               ? CLI_DONE
+               : cli_failed(r->c, "cluster restore", code, sluice_error_outcome(code), err, "");
+}
+
+/* Restores one item unless it depends on one that failed. Adds a failure to `failures`. */
+static void run_step(struct restore *r, struct restore_step *s, json_t *failures)
+{
+    char err[RESTORE_REASON_MAX] = "";
+    int code = restore_plan_allows(&r->plan, &r->present, s, err) ? restore_item(r, s->item, err)
+                                                                  : SLUICE_E_REFUSED;
+    if (code == SLUICE_E_OK) {
+        return;
+    }
+    const char *reason = err[0] != '\0' ? err : sluice_error_text(code);
+    restore_plan_fail(&r->plan, s);
+    cli_error("%s %s of account %s is not restored: %s", s->kind, s->name, s->account, reason);
+    json_array_append_new(failures, json_pack("{s:s, s:s, s:s, s:s}", "kind", s->kind, "name",
+                                              s->name, "account", s->account, "reason", reason));
+}
+
+/* Continues after a failure with all that does not depend on it. Returns the number of steps. */
+static size_t run_plan(struct restore *r, json_t *failures)
+{
+    size_t steps = 0;
+    for (enum restore_stage stage = 0; stage < RESTORE_NEVER; stage++) {
+        for (size_t i = 0; i < r->plan.n; i++) {
+            if (r->plan.steps[i].stage == stage) {
+                run_step(r, &r->plan.steps[i], failures);
+                steps++;
+            }
         }
     }
+    return steps;
 }
 
 static int restore_into(struct restore *r)
 {
     int status = check_empty(r);
     status = status == CLI_DONE ? box_root(r) : status;
-    status = status == CLI_DONE ? count_nodes(r) : status;
+    status = status == CLI_DONE ? check_version(r) : status;
     status = status == CLI_DONE ? mark(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) : status;
     if (status != CLI_DONE) {
         return status;
     }
-    restore_all(r, false);
-    restore_all(r, true);
-    if (r->failed > 0) {
-        return cli_error(
-            "%u of %zu things could not be restored. Repeat the command when the reasons "
-            "are gone: it goes on where it stopped",
-            r->failed, r->n);
+    restore_plan_date_consumers(&r->plan, r->head.made_ms);
+    json_t *failures = json_array();
+    size_t steps = run_plan(r, failures), failed = r->plan.n_failed;
+    if (failed > 0) {
+        status = cli_error("%zu of %zu things could not be restored. Correct the causes above and "
+                           "repeat the command: it restores only what is missing",
+                           failed, steps);
+    } else {
+        status = mark(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_DELETE);
     }
-    status = mark(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_DELETE);
-    if (status == CLI_DONE && r->c->json) {
-        cli_print_json(json_pack("{s:I}", "restored", (json_int_t)r->made));
+    if (r->c->json && (status == CLI_DONE || failed > 0)) {
+        cli_print_json(json_pack("{s:I, s:O}", "restored", (json_int_t)(steps - failed),
+                                 "not_restored", failures));
     } else if (status == CLI_DONE) {
-        printf("restored %u things\n", r->made);
+        printf("restored %zu things\n", steps);
     }
+    json_decref(failures);
     return status;
 }
 
