@@ -88,6 +88,29 @@ const struct access_object *connection_find(const struct cluster_map *map, const
 
 /* ---- reading ---- */
 
+static bool may_describe(const struct call *call, const struct access_object *o)
+{
+    const struct rights r = call_rights(call);
+    return rights_on_connection(&r, &call->caller, "sluice:DescribeConnection", o->account, o->name,
+                                NULL) == SLUICE_E_OK;
+}
+
+/* A webhook's URL often has a token in its path or query. A caller who may only list connections
+ * sees the host alone. One who may update the connection needs the whole address to keep it. */
+static void mask_url(const struct call *call, const struct access_object *o, Sluice__Connection *c)
+{
+    const struct rights r = call_rights(call);
+    const char *host = c->kind == SLUICE__CONNECTION__KIND__HTTP ? strstr(c->address, "://") : NULL;
+    size_t len = host != NULL ? (size_t)(host + 3 - c->address) + strcspn(host + 3, "/?#") : 0;
+    if (host == NULL || strlen(c->address) <= len + 1 || may_describe(call, o) ||
+        rights_on_connection(&r, &call->caller, "sluice:UpdateConnection", o->account, o->name,
+                             NULL) == SLUICE_E_OK) {
+        return;
+    }
+    c->address = xrealloc(c->address, len + sizeof "/***");
+    memcpy(c->address + len, "/***", sizeof "/***");
+}
+
 bool connection_known(const struct call *call)
 {
     Sluice__ConnectionList *m =
@@ -117,6 +140,7 @@ void read_connections(struct call *call)
         }
         Sluice__Connection *x = connection_shown(o, NULL, &code);
         if (x != NULL) {
+            mask_url(call, o, x);
             list[reply.n_connections++] = x;
         }
     }
@@ -343,15 +367,6 @@ static int make_entry(struct change *x)
     return code;
 }
 
-/* A repeated request id gets a reply about whatever is stored now, so the permission to make the
- * change does not cover the reply. */
-static bool may_describe(const struct call *call, const struct access_object *o)
-{
-    const struct rights r = call_rights(call);
-    return rights_on_connection(&r, &call->caller, "sluice:DescribeConnection", o->account, o->name,
-                                NULL) == SLUICE_E_OK;
-}
-
 static void applied(struct call *call, const struct controller_result *r)
 {
     Sluice__ConnectionChange *m =
@@ -367,6 +382,7 @@ static void applied(struct call *call, const struct controller_result *r)
         int code;
         Sluice__ConnectionReply reply = SLUICE__CONNECTION_REPLY__INIT;
         Sluice__Connection gone = SLUICE__CONNECTION__INIT;
+        /* A repeated request id gets a reply about whatever is stored now. */
         Sluice__Connection *there =
             o != NULL && may_describe(call, o) ? connection_shown(o, NULL, &code) : NULL;
         gone.name = m->connection->name;

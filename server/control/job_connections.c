@@ -56,9 +56,9 @@ static int authorize_staging(const struct call *call, const Sluice__Connection *
     }
     if (!allowed) {
         snprintf(err, JOB_REFUSED_MAX,
-                 "COPY would send the secret key of connection %.64s to the server of connection "
-                 "%.64s. User %.64s, who can choose that server, needs " SHARE " on the former. "
-                 "Alternatively, name an IAM_ROLE in the options of COPY",
+                 "COPY would send the secret of connection %.64s to the server of %.64s. User "
+                 "%.64s, who can choose that server, needs " SHARE " on the former. Or name an "
+                 "IAM_ROLE in the COPY options",
                  staging->name, server->name,
                  server->author != NULL ? server->author->user : call->caller.user);
     }
