@@ -10,6 +10,7 @@
 #include "proto/job.h"
 #include "server/access/acting.h"
 #include "server/access/actions_jobs.h"
+#include "server/access/job_tags.h"
 #include "server/access/request_context.h"
 #include "proto/aws_partition.h"
 #include "server/state/key_state.h"
@@ -148,7 +149,7 @@ static void thing_of(const struct rights *r, const struct action_subject *m, enu
 
 static int ask(const struct rights *r, const struct caller *caller, const char *action, const struct thing *t, bool *lasting, char why[RIGHTS_WHY_MAX])
 {
-    return access_allows(r->access, &(struct access_question){.caller = caller, .action = action, .resource = t->arn, .named = t->named[0] != '\0' ? t->named : NULL, .account = t->account, .carries = t->carries, .brings = r->brings, .now_ms = r->now_ms}, lasting, why);
+    return job_tags_allows(r->access, r->map, &(struct access_question){.caller = caller, .action = action, .resource = t->arn, .named = t->named[0] != '\0' ? t->named : NULL, .account = t->account, .carries = t->carries, .brings = r->brings, .now_ms = r->now_ms}, lasting, why);
 }
 
 static void name(struct rights_asked *asked, const char *action, const struct thing *t)

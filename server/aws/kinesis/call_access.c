@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/access/job_tags.h"
 #include "server/access/request_context.h"
 #include "server/aws/aws_ids.h"
 #include "server/audit/audit.h"
@@ -371,7 +372,7 @@ static bool judge(const struct call *c, const struct call_right *r, const char *
     struct request_context brings;
     bring(c, r, &brings);
     const struct access_question q = {.caller = &c->caller, .action = r->action, .resource = r->resource, .named = named, .account = r->account, .carries = carries, .brings = &brings, .now_ms = env_wall_ms(c->k->env)};
-    bool ok = access_still(a, &c->caller) && access_allows(a, &q, NULL, why) == 0;
+    bool ok = access_still(a, &c->caller) && job_tags_allows(a, c->k->lane->map, &q, NULL, why) == 0;
     request_context_deinit(&brings);
     return ok;
 }
