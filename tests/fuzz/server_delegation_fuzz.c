@@ -1,0 +1,24 @@
+/* The prefix by which a front names its user. A decoded delegation encodes to the same again. */
+#include "fuzz.h"
+
+#include "server/access/delegation.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    uint8_t *copy = fuzz_copy(data, size);
+    size_t len = delegation_length(copy, size);
+    struct delegation d, again;
+    sluice_assert(len <= size);
+    if (len > 0 && delegation_decode(&d, copy, len)) {
+        sluice_assert(d.caller.kind == CALLER_USER || d.caller.kind == CALLER_ANYONE);
+        sluice_assert(d.caller.job[0] == '\0' && d.caller.ticket_until_ms == 0);
+        uint8_t *encoded = delegation_encode(&d, &len);
+        sluice_assert(delegation_length(encoded, len) == len);
+        sluice_assert(delegation_decode(&again, encoded, len));
+        sluice_assert(strcmp(again.caller.user, d.caller.user) == 0);
+        sluice_assert(strcmp(again.resource, d.resource) == 0);
+        free(encoded);
+    }
+    free(copy);
+    return 0;
+}
