@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/worker/request_origin.h"
 #include "proto/base.h"
 
 enum { JOBS_SHOWN = 200 };
@@ -13,6 +14,7 @@ enum { JOBS_SHOWN = 200 };
 struct metrics {
     struct worker *worker;
     struct MHD_Daemon *daemon;
+    char host[256];
 };
 
 static const struct {
@@ -129,6 +131,11 @@ static enum MHD_Result answer(void *user, struct MHD_Connection *c, const char *
     (void)data;
     (void)state;
     *data_len = 0;
+    const struct metrics *m = user;
+    const struct origin_request request = request_origin_read(c, method);
+    char missing[ORIGIN_SIZE];
+    bool allowed =
+        origin_request_is_allowed(&request, &(struct origin_policy){.own_host = m->host}, missing);
     bool known = strcmp(method, "GET") == 0 && strcmp(path, "/metrics") == 0;
     char *text = NULL;
     size_t len = 0;
@@ -136,15 +143,18 @@ static enum MHD_Result answer(void *user, struct MHD_Connection *c, const char *
     if (out == NULL) {
         return MHD_NO;
     }
-    if (known) {
-        print(((struct metrics *)user)->worker, out);
+    if (!allowed) {
+        fputs("web pages cannot read these metrics; in a browser, open them by IP address\n", out);
+    } else if (known) {
+        print(m->worker, out);
     } else {
         fputs("only GET /metrics is here\n", out);
     }
     fclose(out);
     struct MHD_Response *r = MHD_create_response_from_buffer(len, text, MHD_RESPMEM_MUST_FREE);
     MHD_add_response_header(r, "Content-Type", "text/plain; version=0.0.4; charset=utf-8");
-    enum MHD_Result result = MHD_queue_response(c, known ? MHD_HTTP_OK : MHD_HTTP_NOT_FOUND, r);
+    unsigned status = !allowed ? MHD_HTTP_FORBIDDEN : known ? MHD_HTTP_OK : MHD_HTTP_NOT_FOUND;
+    enum MHD_Result result = MHD_queue_response(c, status, r);
     MHD_destroy_response(r);
     return result;
 }
@@ -167,6 +177,7 @@ struct metrics *metrics_open(struct worker *w, const char *address, char why[256
     }
     struct metrics *m = xcalloc(1, sizeof *m);
     m->worker = w;
+    snprintf(m->host, sizeof m->host, "%s", host);
     unsigned flags =
         MHD_USE_INTERNAL_POLLING_THREAD | (found->ai_family == AF_INET6 ? MHD_USE_IPv6 : 0);
     m->daemon = MHD_start_daemon(flags, 0, NULL, NULL, answer, m, MHD_OPTION_SOCK_ADDR,

@@ -9,6 +9,7 @@
 
 #include "client/worker/functions/functions.h"
 #include "client/worker/functions/peer.h"
+#include "client/worker/request_origin.h"
 #include "proto/base.h"
 
 enum {
@@ -179,6 +180,12 @@ static enum MHD_Result serve(void *user, struct MHD_Connection *c, const char *p
         return MHD_NO;
     }
     if (q == NULL) {
+        /* Without a user of the function's own, admit() lets in every local program. No page may
+         * call this API, not even by a link: its GET consumes an event. */
+        const struct origin_request request = request_origin_read(c, method);
+        if (r->user == 0 && origin_request_is_from_browser(&request)) {
+            return refuse(c, MHD_HTTP_FORBIDDEN, "BrowserNotAllowed");
+        }
         *state = xcalloc(1, sizeof *q);
         return MHD_YES;
     }
