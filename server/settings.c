@@ -10,6 +10,7 @@
 #include "proto/base.h"
 #include "proto/batch.h"
 #include "proto/error.h"
+#include "proto/origin.h"
 #include "server/private_endpoints.h"
 #include "server/limits.h"
 #include "server/log.h"
@@ -408,6 +409,7 @@ int settings_check(const struct settings *s, char err[256])
     enum log_level level;
     enum env_point point;
     uint64_t passage;
+    struct origin_span origin;
     if (s->data[0] == 0) {
         snprintf(err, 256, "setting data: the folder's name is empty");
     } else if (strlen(s->data) > 900) {
@@ -431,6 +433,11 @@ int settings_check(const struct settings *s, char err[256])
         snprintf(err, 256, "setting account: \"%.40s\" is not 12 digits", s->account);
     } else if (strcmp(s->console, "on") != 0 && strcmp(s->console, "read-only") != 0 && strcmp(s->console, "off") != 0) {
         snprintf(err, 256, "setting console: \"%.40s\" is neither on nor read-only nor off", s->console);
+    } else if (!origin_list_check(s->allowed_origins, &origin)) {
+        snprintf(err, 256,
+                 "setting allowed-origins: \"%.*s\" is not an origin; write scheme://host or "
+                 "scheme://host:port, without a path or a trailing slash",
+                 (int)min_u64(origin.n, 80), origin.p);
     } else if (strcmp(s->limits, "kinesis") != 0 && strcmp(s->limits, "off") != 0) {
         snprintf(err, 256, "setting limits: \"%.40s\" is neither kinesis nor off", s->limits);
     } else if (strcmp(s->scaling_border, "load") != 0 && strcmp(s->scaling_border, "middle") != 0) {

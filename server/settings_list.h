@@ -22,6 +22,9 @@
       "Address of the console, metrics and health checks. Empty: the node has none.") \
     X(TEXT, console, "console", "on", 0, 0, NODE, \
       "The web console on the admin address: on, read-only (it can change nothing) or off.") \
+    X(TEXT, allowed_origins, "allowed-origins", "", 0, 0, NODE, \
+      "Web pages that may use the node while auth is off, as \"http://host:port,https://host\". " \
+      "Also list the console's URL if you open it by a host name.") \
     X(TEXT, cluster, "cluster", "", 0, 0, NODE, \
       "Nodes that form the cluster, as \"1=host:port,2=host:port\". Each node gets the same list. " \
       "Empty: the node is a cluster of its own.") \

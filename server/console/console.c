@@ -303,10 +303,13 @@ static void serve_file(struct http_request *r)
            &(struct http_bytes){.iov = &iov, .n_iov = same ? 0 : 1});
 }
 
-/* Browsers send no such header for other pages without asking first, which is never allowed here. */
+/* A page of another origin cannot set X-Sluice without a preflight, which never succeeds here.
+ * Authorization counts only for other programs: a browser that has Basic credentials in its cache
+ * adds them to any page's requests. */
 static bool own_page(const struct http_request *r)
 {
-    return http_header(r, "x-sluice") != NULL || http_header(r, "authorization") != NULL;
+    return http_header(r, "x-sluice") != NULL ||
+           (http_header(r, "authorization") != NULL && http_header(r, "origin") == NULL);
 }
 
 static void serve(struct console_call *k, const char *name)

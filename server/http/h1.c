@@ -105,6 +105,7 @@ static void refuse(struct conn *c, int status, const char *why)
 static const char *why_refused(int status)
 {
     switch (status) {
+    case 403: return "the sender is not allowed; the server's log has the reason";
     case 413: return "the body is larger than is taken here";
     case 417: return "only 100-continue can be expected";
     case 431: return "the head of the request is too large";

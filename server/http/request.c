@@ -117,6 +117,8 @@ int request_body_fits(struct request *r)
     if (r->body_expected == UINT64_MAX || r->body_expected <= s->limits.body_max) {
         return 0;
     }
+    r->pub.headers = r->headers;
+    r->pub.n_headers = r->n_headers;
     int status = s->o.callbacks.large != NULL ? s->o.callbacks.large(s->o.arg, &r->pub, r->body_expected) : 413;
     r->large = status == 0;
     return status;

@@ -15,6 +15,8 @@
     X(connections_total, "connections_total", "counter", "Client connections that the node accepted.") \
     X(connections_refused_total, "connections_refused_total", "counter", "Connections that the node refused, or closed because of a protocol error.") \
     X(tls_failures_total, "tls_failures_total", "counter", "Connections that failed in TLS, mostly because of a refused certificate.") \
+    X(origin_refused_total, "origin_refused_total", "counter", \
+      "Requests from web pages that the node refused because allowed-origins does not list them.") \
     X(bytes_received_total, "received_bytes_total", "counter", "Bytes received from clients.") \
     X(bytes_sent_total, "sent_bytes_total", "counter", "Bytes sent to clients.") \
     X(put_records_total, "put_records_total", "counter", "Acknowledged records.") \

@@ -114,7 +114,7 @@ static bool may_read(struct admin *a, const struct http_request *r)
 {
     static const char scheme[] = "Basic ";
     const struct http_view *h = http_header(r, "authorization");
-    struct admin_login login = {0};
+    struct admin_login login = {.foreign_page = !origin_guard_trusts(&a->o.origins, r)};
     uint8_t text[ADMIN_LOGIN_MAX];
     size_t n = 0, bad_at, scheme_n = strlen(scheme);
     bool read = h != NULL && h->n > scheme_n && h->n - scheme_n <= sizeof text && strncasecmp(h->p, scheme, scheme_n) == 0 &&
@@ -148,6 +148,9 @@ static void gathering_gone(struct http_request *r)
 static void on_request(void *arg, struct http_request *r)
 {
     struct admin *a = arg;
+    if (!origin_guard_admit(&a->o.origins, r)) {
+        return;
+    }
     bool own = http_view_is(r->path, "/metrics") || (r->path.n > 8 && memcmp(r->path.p, "/health/", 8) == 0);
     if (!own && a->o.console != NULL) {
         console_request(a->o.console, r);

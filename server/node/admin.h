@@ -9,19 +9,25 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "server/http/origin_guard.h"
 #include "server/node/metrics.h"
 #include "storage/env.h"
 
 enum { ADMIN_CONNECTIONS_MAX = 64 };
 
 struct admin;
-struct admin_login { const char *access_key, *secret; size_t access_key_n, secret_n; };
+struct admin_login {
+    const char *access_key, *secret;
+    size_t access_key_n, secret_n;
+    bool foreign_page; /* a browser sent the request for a page that the node does not trust */
+};
 struct admin_options {
     struct env *env;
     const char *host;
     uint16_t port;     /* 0: a free one */
     struct tls_context *tls; /* NULL: plain text alone; else both are taken, or TLS alone */
     bool tls_only;
+    struct origin_guard origins; /* guards every path */
     void *arg;
     /* Ready: true; else false and why. */
     bool (*ready)(void *arg, char why[256]);

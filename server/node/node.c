@@ -59,7 +59,8 @@ static void admin_gather(void *arg, void (*done)(void *darg, const struct node_m
 static bool may_read_metrics(void *arg, const struct admin_login *login, const char *peer, bool tls)
 {
     struct node *n = arg;
-    if (!settings_auth(&n->shared.settings) || strncmp(peer, "127.", 4) == 0 || strncmp(peer, "[::1]", 5) == 0) {
+    bool local = strncmp(peer, "127.", 4) == 0 || strncmp(peer, "[::1]", 5) == 0;
+    if (!settings_auth(&n->shared.settings) || (local && !login->foreign_page)) {
         return true; /* programs that gather metrics run beside the node */
     }
     const struct access *access = n->shared.lanes[0]->access;
@@ -96,6 +97,12 @@ static int open_admin(struct node *n, char err[256])
     o.tls = n->admin_tls;
     o.tls_only = n->admin_tls != NULL && !settings_loopback(n->shared.settings.admin); /* who watches over the node's health need not know its authority */
     node_split_address(n->shared.settings.admin, host, &o.port);
+    struct lane *zero = n->shared.lanes[0];
+    o.origins = (struct origin_guard){.enabled = !settings_auth(&n->shared.settings),
+                                      .policy = {.allowed = n->shared.settings.allowed_origins,
+                                                 .own_host = n->shared.settings.admin},
+                                      .log = &n->shared.log,
+                                      .refused_total = &zero->metrics.origin_refused_total};
     const char *console = n->shared.settings.console;
     o.console = strcmp(console, "off") != 0 ? console_open(n->shared.lanes[0], strcmp(console, "read-only") == 0) : NULL;
     int rc = admin_open(&n->admin, &o);

@@ -17,6 +17,7 @@
 #include "server/private_endpoints.h"
 #include "server/aws/kinesis/signing_keys.h"
 #include "server/lane/front_client.h"
+#include "server/http/origin_guard.h"
 #include "server/lane/lane.h"
 #include "server/state/cluster_map.h"
 
@@ -35,6 +36,7 @@ struct kinesis_port {
     struct kinesis *k;
     struct http_server *http;            /* NULL: closed */
     char name[CALLER_ENDPOINT_MAX + 1];  /* "": its own */
+    struct origin_guard origins;
 };
 
 struct kinesis {

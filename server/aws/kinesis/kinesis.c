@@ -85,7 +85,20 @@ void call_release(struct call *c)
     end_step(k);
 }
 
-static void on_request(void *arg, struct http_request *r) { kinesis_front(arg, r); }
+static void on_request(void *arg, struct http_request *r)
+{
+    struct kinesis_port *p = arg;
+    if (origin_guard_admit(&p->origins, r)) {
+        kinesis_front(p, r);
+    }
+}
+
+/* A foreign page must not occupy one of the node's few slots for large bodies. */
+static int on_large(void *arg, const struct http_request *r, uint64_t n)
+{
+    struct kinesis_port *p = arg;
+    return origin_guard_rejects(&p->origins, r) ? 403 : kinesis_large(p, r, n);
+}
 
 void call_forget_body(struct call *c)
 {
@@ -132,9 +145,14 @@ static int port_open(struct kinesis *k, const char *name, const char *host, uint
         .env = k->env, .host = host, .port = *port, .share_port = n->n_serving > 1, .arg = p, .tls = n->kinesis_tls, .tls_only = n->kinesis_tls != NULL,
         .limits = {.body_max = CALL_BODY_MAX, .connections_max = at_least(s->connections_max / n->n_serving + 1, SERVER_CONNECTIONS_MIN),
                    .memory_max = k->memory_max},
-        .callbacks = {.request = on_request, .gone = on_gone, .large = kinesis_large, .large_end = kinesis_large_end, .writable = on_writable},
+        .callbacks = {.request = on_request, .gone = on_gone, .large = on_large,
+                      .large_end = kinesis_large_end, .writable = on_writable},
     };
     p->k = k;
+    p->origins = (struct origin_guard){.enabled = !settings_auth(s),
+                                       .policy = {.allowed = s->allowed_origins},
+                                       .log = &k->lane->log,
+                                       .refused_total = &k->lane->metrics.origin_refused_total};
     snprintf(p->name, sizeof p->name, "%s", name);
     int rc = http_server_open(&p->http, &http);
     if (rc == 0) {
