@@ -94,6 +94,10 @@ void console_release(struct console_call *k)
         k->end(k->work);
     }
     front_client_close(k->client);
+    if (k->share != NULL) {
+        k->share->n_calls--;
+        user_share_free_if_unused(k->share);
+    }
     json_decref(k->input);
     free(k);
     c->n_calls--;
@@ -364,9 +368,11 @@ static void api(struct console *c, struct http_request *r, const char *name)
         console_fail(k, SLUICE_E_INVALID, why, "the body must be JSON");
     } else if (session) {
         session_request(k, method);
-    } else if (!session_caller(c, r, &k->caller)) {
-        console_fail(k, SLUICE_E_UNAUTHENTICATED, "nobody is signed in",
-                     "POST /api/session with access_key and secret, or HTTP's Basic scheme");
+    } else if (!session_authenticate(k)) {
+        return;
+    } else if (!user_share_admit_call(k)) {
+        console_fail(k, SLUICE_E_BUSY, "this user has too many requests in flight at this node",
+                     "retry when some of them have finished");
     } else {
         serve(k, name);
     }
@@ -390,13 +396,15 @@ void console_request(struct console *c, struct http_request *r)
 
 /* ---- beginning and end ---- */
 
-struct console *console_open(struct lane *zero, bool read_only)
+struct console *console_open(struct lane *zero, bool read_only, struct sign_in_limit *limit)
 {
     struct console *c = xcalloc(1, sizeof *c);
     c->lane = zero;
     c->read_only = read_only;
     c->clients = front_pool_open(zero, "sluice-console/" SLUICE_VERSION);
+    c->sign_in_limit = limit;
     LIST_INIT(&c->sessions);
+    LIST_INIT(&c->shares);
     return c;
 }
 

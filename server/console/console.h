@@ -22,9 +22,11 @@
 struct console;
 struct http_request;
 struct lane;
+struct sign_in_limit;
 
-/* zero: lane 0. read_only: nothing can be changed here, whoever asks. */
-struct console *console_open(struct lane *zero, bool read_only);
+/* zero: lane 0. read_only: nothing can be changed here, whoever asks.
+ * limit is shared with /metrics, and must outlive the console. */
+struct console *console_open(struct lane *zero, bool read_only, struct sign_in_limit *limit);
 /* Requests of that kind are taken from /api/. */
 bool console_serves(uint8_t kind);
 /* Answers it, now or later. r->user is a struct console_gone while it is under way. */

@@ -3,6 +3,7 @@
  *   console.c         which request is it; answers and their headers
  *   shards.c          the caller's access to shards
  *   session.c         who asks
+ *   user_share.c      each user's share of the sessions and calls
  *   api.c             requests of the native protocol
  *   records.c         records, and putting one
  *   audit.c           the node's audit log
@@ -24,14 +25,20 @@
 
 enum { CONSOLE_CALLS_MAX = 256 };
 
+struct user_share {
+    LIST_ENTRY(user_share) others;
+    char account[13], user[CALLER_USER_MAX + 1];
+    unsigned n_sessions, n_calls;
+};
+
 struct console_session;
 struct console {
     struct lane *lane;
     bool read_only;
     LIST_HEAD(, console_session) sessions;
     unsigned n_sessions, n_calls, closing;
-    uint64_t refused_ms;        /* when somebody failed to sign in last */
-    unsigned refused;           /* how often lately */
+    LIST_HEAD(, user_share) shares;
+    struct sign_in_limit *sign_in_limit;
     struct front_pool *clients; /* NULL once closed */
     void (*done)(void *arg);
     void *done_arg;
@@ -44,6 +51,7 @@ struct console_call {
     struct console *console;
     struct http_request *http; /* NULL: answered, or the peer is gone */
     struct caller caller;
+    struct user_share *share;    /* that counts this call; NULL: none */
     struct front_client *client; /* see console_client(); NULL until it is needed */
     json_t *input;               /* NULL: none */
     unsigned holds;              /* callbacks that are still to come */
@@ -85,14 +93,23 @@ const struct map_stream *console_stream(struct console_call *k, const char *name
 struct front_client *console_client(struct console_call *k);
 
 /* ---- session.c ---- */
-/* Who sends this request: by the session's cookie, by HTTP's Basic scheme, or anyone if nobody is asked. False: nobody. */
-bool session_caller(struct console *c, const struct http_request *r, struct caller *out);
+/* Sets k->caller from the session cookie, HTTP Basic or the client certificate. Returns false if
+ * none of them is valid; the call has then failed. */
+bool session_authenticate(struct console_call *k);
 /* GET, POST and DELETE of /api/session. */
 void session_request(struct console_call *k, const char *method);
 void sessions_close(struct console *c);
 
 /* For what the cluster knows no request of. False: answered. */
 bool console_may(struct console_call *k, const char *action);
+
+/* ---- user_share.c ---- */
+/* Returns the caller's share, a new one if there is none. The caller must count something in it. */
+struct user_share *user_share_get(struct console *c, const struct caller *caller);
+void user_share_free_if_unused(struct user_share *share);
+/* Counts the call for its user. Returns false if the user would hold more calls than remain free:
+ * one user gets half of CONSOLE_CALLS_MAX, the next one half of the rest, and so on. */
+bool user_share_admit_call(struct console_call *k);
 
 /* ---- api.c, records.c, jobs.c, audit.c ---- */
 void api_request(struct console_call *k, const char *name);

@@ -10,23 +10,26 @@
 #include "server/aws/aws_signature.h"
 #include "server/console/console_impl.h"
 #include "server/console/credentials.h"
+#include "server/console/sign_in_limit.h"
 #include "server/native/connection.h"
 #include "server/settings.h"
 #include "server/work/work.h"
 #include "storage/env_tls.h"
 
 enum {
-    SESSIONS_MAX = 1000,       /* the one that rested longest goes */
+    SESSIONS_MAX = 1000,       /* see evict_session() */
     IDLE_MS = 8 * 3600 * 1000, /* then it has ended */
-    TOKEN = 32,
-    REFUSED_MAX = 20,  /* failed attempts on this node, */
-    REFUSED_MS = 10000 /* until there was none for so long */
+    TOKEN = 32
 };
+
+static const char throttled_message[] = "too many failed attempts from this address: wait 10 s";
+_Static_assert(SIGN_IN_INTERVAL_MS == 10000, "throttled_message names the interval");
 
 struct console_session {
     LIST_ENTRY(console_session) others;
     char token[2 * TOKEN + 1];
     struct caller caller;
+    struct user_share *share;
     uint64_t used_ms;
 };
 
@@ -40,7 +43,24 @@ static void end(struct console *c, struct console_session *s)
 {
     LIST_REMOVE(s, others);
     c->n_sessions--;
+    s->share->n_sessions--;
+    user_share_free_if_unused(s->share);
     free(s);
+}
+
+/* Ends the least recently used session of the user who has the most. A user who signs in again and
+ * again thus displaces only their own sessions. */
+static void evict_session(struct console *c)
+{
+    struct console_session *s, *victim = LIST_FIRST(&c->sessions);
+    LIST_FOREACH(s, &c->sessions, others)
+    {
+        unsigned n = s->share->n_sessions, most = victim->share->n_sessions;
+        if (n > most || (n == most && s->used_ms <= victim->used_ms)) {
+            victim = s;
+        }
+    }
+    end(c, victim);
 }
 
 void sessions_close(struct console *c)
@@ -74,28 +94,24 @@ static struct console_session *find(struct console *c, const struct http_request
 
 /* ---- who is it? ---- */
 
-/* Has he proved it? Failures are counted, told to the audit log, and slowed down. */
+/* Verifies the credentials and fills in *out, which has the source address already. Failures are
+ * rate-limited and audited. Returns 0 or an error code. */
 static int prove(struct console *c, const struct credentials *l, struct caller *out)
 {
     struct lane *lane = c->lane;
     const char *secret = NULL;
-    uint64_t now = env_now_ms(lane->env);
-    if (now - c->refused_ms > REFUSED_MS) {
-        c->refused = 0;
-    }
-    if (c->refused >= REFUSED_MAX) {
-        return SLUICE_E_THROTTLED;
-    }
     int code = lane->access != NULL
                    ? access_by_key(lane->access, l->access_key, l->access_key_n, out, &secret)
                    : SLUICE_E_NOT_READY;
-    if (code == 0 &&
-        (strlen(secret) != strlen(l->secret) || !aws_equal(secret, l->secret, strlen(secret)))) {
-        code = SLUICE_E_UNAUTHENTICATED;
+    if (code == 0 || code == SLUICE_E_UNAUTHENTICATED) {
+        const struct sign_in_attempt attempt = {.source = out->source,
+                                                .access_key = out->access_key,
+                                                .expected = code == 0 ? secret : NULL,
+                                                .secret = l->secret,
+                                                .secret_n = strlen(l->secret)};
+        code = sign_in_limit_verify(c->sign_in_limit, &attempt, env_now_ms(lane->env));
     }
-    if (code == SLUICE_E_UNAUTHENTICATED) {
-        c->refused++;
-        c->refused_ms = now;
+    if (code == SLUICE_E_UNAUTHENTICATED || code == SLUICE_E_THROTTLED) {
         struct caller stranger = {.secure = out->secure};
         memcpy(stranger.source, out->source, sizeof stranger.source);
         access_key_named(lane->access, l->access_key, l->access_key_n, stranger.access_key);
@@ -114,13 +130,13 @@ static void comes_from(struct caller *out, const struct http_request *r)
     caller_comes_from(out, r->peer);
 }
 
-static bool by_basic(struct console *c, const struct http_request *r, struct caller *out)
+static int by_basic(struct console *c, const struct http_request *r, struct caller *out)
 {
     const struct http_view *h = http_header(r, "authorization");
     struct credentials sent;
-    bool ok = h != NULL && credentials_basic(*h, &sent) && prove(c, &sent, out) == 0;
+    int code = credentials_basic(*h, &sent) ? prove(c, &sent, out) : SLUICE_E_UNAUTHENTICATED;
     explicit_bzero(&sent, sizeof sent);
-    return ok;
+    return code;
 }
 
 /* Of a user, which the browser or program showed when it connected. */
@@ -131,12 +147,13 @@ static bool by_certificate(struct console *c, const struct http_request *r, stru
            access_by_name(c->lane->access, who->account, who->user, out) == 0;
 }
 
-bool session_caller(struct console *c, const struct http_request *r, struct caller *out)
+/* Returns 0 and the sender of the request, or an error code. */
+static int identify_caller(struct console *c, const struct http_request *r, struct caller *out)
 {
     comes_from(out, r);
     if (!settings_auth(&c->lane->node->settings)) {
         out->kind = CALLER_ANYONE;
-        return true;
+        return 0;
     }
     const struct console_session *s = find(c, r);
     if (s != NULL) {
@@ -144,10 +161,24 @@ bool session_caller(struct console *c, const struct http_request *r, struct call
         *out = s->caller;
         memcpy(out->source, from.source, sizeof out->source);
         out->secure = from.secure;
-        return true;
+        return 0;
     }
-    return http_header(r, "authorization") != NULL ? by_basic(c, r, out)
-                                                   : by_certificate(c, r, out);
+    if (http_header(r, "authorization") != NULL) {
+        return by_basic(c, r, out);
+    }
+    return by_certificate(c, r, out) ? 0 : SLUICE_E_UNAUTHENTICATED;
+}
+
+bool session_authenticate(struct console_call *k)
+{
+    int code = identify_caller(k->console, k->http, &k->caller);
+    if (code == SLUICE_E_THROTTLED) {
+        console_fail(k, code, throttled_message, NULL);
+    } else if (code != 0) {
+        console_fail(k, SLUICE_E_UNAUTHENTICATED, "nobody is signed in",
+                     "POST /api/session with access_key and secret, or HTTP's Basic scheme");
+    }
+    return code == 0;
 }
 
 /* ---- what may he? ---- */
@@ -248,19 +279,14 @@ static void sign_in(struct console_call *k)
     if (code != 0) {
         console_fail(k, code,
                      code == SLUICE_E_UNAUTHENTICATED ? "the access key and secret do not fit"
-                     : code == SLUICE_E_THROTTLED     ? "too many failed attempts: wait 10 s"
+                     : code == SLUICE_E_THROTTLED     ? throttled_message
                      : code == SLUICE_E_INVALID       ? "access_key and secret are needed"
                                                       : NULL,
                      NULL);
         return;
     }
     if (c->n_sessions == SESSIONS_MAX) {
-        struct console_session *s, *oldest = LIST_FIRST(&c->sessions);
-        LIST_FOREACH(s, &c->sessions, others)
-        {
-            oldest = s->used_ms < oldest->used_ms ? s : oldest;
-        }
-        end(c, oldest);
+        evict_session(c);
     }
     struct console_session *s = xcalloc(1, sizeof *s);
     uint8_t random[TOKEN];
@@ -268,6 +294,8 @@ static void sign_in(struct console_call *k)
     env_random(c->lane->env, random, sizeof random);
     *hex_write(s->token, random, sizeof random) = '\0';
     s->caller = caller;
+    s->share = user_share_get(c, &caller);
+    s->share->n_sessions++;
     s->used_ms = env_now_ms(c->lane->env);
     LIST_INSERT_HEAD(&c->sessions, s, others);
     c->n_sessions++;
@@ -280,7 +308,6 @@ static void sign_in(struct console_call *k)
 void session_request(struct console_call *k, const char *method)
 {
     struct console *c = k->console;
-    struct caller caller;
     if (strcmp(method, "POST") == 0) {
         sign_in(k);
     } else if (strcmp(method, "DELETE") == 0) {
@@ -292,9 +319,7 @@ void session_request(struct console_call *k, const char *method)
         cookie_name(c, name);
         snprintf(cookie, sizeof cookie, "%s=; Path=/; HttpOnly; SameSite=Strict; Max-Age=0", name);
         console_reply_cookie(k, json_object(), cookie);
-    } else if (session_caller(c, k->http, &caller)) {
-        console_reply(k, describe(c, &caller));
-    } else {
-        console_fail(k, SLUICE_E_UNAUTHENTICATED, "nobody is signed in", NULL);
+    } else if (session_authenticate(k)) {
+        console_reply(k, describe(c, &k->caller));
     }
 }

@@ -403,6 +403,39 @@ static const struct env_conn_ops conn_ops = {.buffer = on_buffer, .read = on_rea
 
 /* ---- life ---- */
 
+static bool conn_is_being_served(const struct conn *c)
+{
+    const struct request *r;
+    LIST_FOREACH (r, &c->requests, others) {
+        if (r->state == REQUEST_HANDED || r->state == REQUEST_STREAMING) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Makes space for `added` by closing the connection that has waited longest for its peer. Anyone
+ * can hold such connections without credentials. Returns false if the owner is serving all. */
+static bool conn_evict_idle(struct http_server *s, const struct conn *added)
+{
+    struct conn *c, *oldest = NULL;
+    uint64_t open = 0;
+    LIST_FOREACH (c, &s->connections, others) {
+        open += c->state != CONN_CLOSING;
+        if (c != added && c->state != CONN_CLOSING && !conn_is_being_served(c) &&
+            (oldest == NULL || c->since_ms <= oldest->since_ms)) {
+            oldest = c;
+        }
+    }
+    if (open <= s->limits.connections_max) {
+        return true;
+    }
+    if (oldest != NULL) {
+        conn_close(oldest);
+    }
+    return oldest != NULL;
+}
+
 void conn_accept(struct http_server *s)
 {
     struct conn *c = xcalloc(1, sizeof *c);
@@ -417,7 +450,8 @@ void conn_accept(struct http_server *s)
     s->counters.connections++;
     s->counters.connections_total++;
     c->since_ms = env_now_ms(s->env);
-    if (s->counters.connections > s->limits.connections_max || s->closing) {
+    bool full = s->counters.connections > s->limits.connections_max;
+    if (s->closing || (full && !(s->o.evict_idle && conn_evict_idle(s, c)))) {
         s->counters.connections_refused_total++;
         conn_close(c);
         return;

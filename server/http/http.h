@@ -51,7 +51,8 @@ struct http_request {
 struct http_callbacks {
     void (*request)(void *arg, struct http_request *r);
     void (*gone)(struct http_request *r);     /* see above; the handle is invalid when it returns. It may end other requests */
-    /* A body of more than body_max will come, n bytes. 0: it may; else the status of the refusal. The request has its whole head. The body counts
+    /* A body of more than body_max will come, n bytes. 0: it may; else the status of the refusal.
+     * The request has its whole head. The body counts
      * for the owner, not for memory_max: large_end() says that its memory is back, unless http_request_take() took it. Both may run inside http_* calls.
      * NULL: no such body may come. */
     int (*large)(void *arg, const struct http_request *r, uint64_t n);
@@ -94,6 +95,7 @@ struct http_options {
     bool share_port;          /* several loops of this process serve the port */
     struct tls_context *tls;  /* NULL: plain only. Else a connection whose first byte is 0x16 is TLS. The server takes a reference */
     bool tls_only;            /* plain connections are closed */
+    bool evict_idle;          /* at connections_max, close an idle connection, not the new one */
     struct http_limits limits;
     struct http_callbacks callbacks;
     void *arg;

@@ -13,7 +13,8 @@
 #include "server/node/metrics.h"
 #include "storage/env.h"
 
-enum { ADMIN_CONNECTIONS_MAX = 64 };
+/* As many as the console has calls, so that one user's share of those cannot occupy them all. */
+enum { ADMIN_CONNECTIONS_MAX = 256 };
 
 struct admin;
 struct admin_login {

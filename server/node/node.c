@@ -12,7 +12,6 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/access/administrator.h"
-#include "server/aws/aws_signature.h"
 #include "server/keys/secret.h"
 #include "server/shard/request.h"
 #include "server/node/node_impl.h"
@@ -44,72 +43,6 @@ void node_split_address(const char *text, char host[256], uint16_t *port)
     bool brackets = n >= 2 && text[0] == '[' && text[n - 1] == ']';
     snprintf(host, 256, "%.*s", (int)(brackets ? n - 2 : n), text + (brackets ? 1 : 0));
     *port = (uint16_t)strtoul(colon + 1, NULL, 10);
-}
-
-static bool admin_ready(void *arg, char why[256])
-{
-    return node_ready(arg, why);
-}
-
-static void admin_gather(void *arg, void (*done)(void *darg, const struct node_metrics *sum), void *darg)
-{
-    node_metrics_gather(arg, done, darg);
-}
-
-static bool may_read_metrics(void *arg, const struct admin_login *login, const char *peer, bool tls)
-{
-    struct node *n = arg;
-    bool local = strncmp(peer, "127.", 4) == 0 || strncmp(peer, "[::1]", 5) == 0;
-    if (!settings_auth(&n->shared.settings) || (local && !login->foreign_page)) {
-        return true; /* programs that gather metrics run beside the node */
-    }
-    const struct access *access = n->shared.lanes[0]->access;
-    struct caller caller = {.secure = tls};
-    const char *secret = NULL;
-    char why[512];
-    int code = access != NULL && login->access_key != NULL ? access_by_key(access, login->access_key, login->access_key_n, &caller, &secret) : SLUICE_E_UNAUTHENTICATED;
-    if (code == SLUICE_E_OK && (strlen(secret) != login->secret_n || !aws_equal(secret, login->secret, login->secret_n))) {
-        code = SLUICE_E_UNAUTHENTICATED;
-    }
-    if (code != SLUICE_E_OK) { /* he has not proved to be the one whose access key he names */
-        caller = (struct caller){.secure = tls};
-        access_key_named(access, login->access_key, login->access_key != NULL ? login->access_key_n : 0, caller.access_key);
-    }
-    caller_comes_from(&caller, peer);
-    static const char action[] = "sluice:GetMetrics";
-    if (code == SLUICE_E_OK) {
-        code = access_allows(access, &(struct access_question){.caller = &caller, .action = action, .resource = "*", .now_ms = env_wall_ms(n->shared.env)}, NULL, why);
-    }
-    if (code != SLUICE_E_OK && login->access_key != NULL && n->shared.audit != NULL) {
-        const struct audit_event e = {.action = action, .resource = "*", .caller = &caller, .outcome = code == SLUICE_E_DENIED ? AUDIT_DENIED : AUDIT_UNAUTHENTICATED, .reason = sluice_error_text(code)};
-        audit_write(n->shared.audit, &e, NULL, NULL);
-    }
-    return code == SLUICE_E_OK;
-}
-
-static int open_admin(struct node *n, char err[256])
-{
-    if (n->shared.settings.admin[0] == 0) {
-        return 0;
-    }
-    char host[256];
-    struct admin_options o = { .env = n->shared.env, .host = host, .arg = n, .ready = admin_ready, .gather = admin_gather, .may_read = may_read_metrics };
-    o.tls = n->admin_tls;
-    o.tls_only = n->admin_tls != NULL && !settings_loopback(n->shared.settings.admin); /* who watches over the node's health need not know its authority */
-    node_split_address(n->shared.settings.admin, host, &o.port);
-    struct lane *zero = n->shared.lanes[0];
-    o.origins = (struct origin_guard){.enabled = !settings_auth(&n->shared.settings),
-                                      .policy = {.allowed = n->shared.settings.allowed_origins,
-                                                 .own_host = n->shared.settings.admin},
-                                      .log = &n->shared.log,
-                                      .refused_total = &zero->metrics.origin_refused_total};
-    const char *console = n->shared.settings.console;
-    o.console = strcmp(console, "off") != 0 ? console_open(n->shared.lanes[0], strcmp(console, "read-only") == 0) : NULL;
-    int rc = admin_open(&n->admin, &o);
-    if (rc != 0) {
-        snprintf(err, 256, "cannot listen on the admin address %.100s: %s", n->shared.settings.admin, env_net_error(rc));
-    }
-    return rc;
 }
 
 void node_hand_out_keys(struct node *n)
@@ -307,7 +240,7 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
         rc = node_form_start(n, err);
     }
     if (rc == 0) {
-        rc = open_admin(n, err); /* last: its end takes turns of the loop */
+        rc = node_admin_open(n, err); /* last: its end takes turns of the loop */
     }
     if (rc != 0) {
         start_undo(n);

@@ -5,6 +5,7 @@
 #include "server/access/access.h"
 #include "server/audit/audit.h"
 #include "server/console/console.h"
+#include "server/console/sign_in_limit.h"
 #include "server/control/controller.h"
 #include "server/control/formation.h"
 #include "server/control/peer_client.h"
@@ -46,6 +47,7 @@ struct node {
     struct controller *controller;
     struct keys *keys;          /* vault, root, keyring: server/keys/keys.h */
     struct admin *admin;
+    struct sign_in_limit sign_in_limit; /* of the admin port */
     /* node_tls.c; NULL: plain text. The pointers never change after node_start(): any lane may read them. Renewed in place. */
     struct tls_context *admin_tls;
     struct node_tls *tls_files;      /* looks after the files; NULL: there are none */
@@ -101,6 +103,10 @@ void node_peers_keep(struct node *n); /* on lane 0, now and then: writes what ha
 void node_tell_losses(struct node *n);
 /* True, and why, if this node waits for others that have them. */
 bool node_misses_records(const struct node *n, char why[256]);
+
+/* ---- node_admin.c ---- */
+/* Opens the admin port if the node has one. Returns 0, or -errno and fills err. */
+int node_admin_open(struct node *n, char err[256]);
 
 /* ---- node_metrics.c ---- */
 /* Adds up all lanes' counters; done on lane 0; the sum is valid during the call. */
