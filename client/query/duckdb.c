@@ -3,6 +3,7 @@
 
 #include <dlfcn.h>
 #include <inttypes.h>
+#include <link.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,6 +33,40 @@ static void *open_library(void)
         library = places[i] != NULL ? dlopen(places[i], RTLD_NOW | RTLD_LOCAL) : NULL;
     }
     return library;
+}
+
+/* The oldest supported release, which client/query/library fetches. Later patch releases have the
+ * same parse trees and vector layouts, on which the planner and the engine rely. */
+#define DUCKDB_SERIES "v1.5."
+enum { DUCKDB_PATCH_MIN = 6 };
+
+static bool version_is_supported(const char *version)
+{
+    if (strncmp(version, DUCKDB_SERIES, strlen(DUCKDB_SERIES)) != 0) {
+        return false;
+    }
+    const char *patch = version + strlen(DUCKDB_SERIES);
+    return patch[strspn(patch, "0123456789")] == '\0' &&
+           strtoul(patch, NULL, 10) >= DUCKDB_PATCH_MIN;
+}
+
+static bool library_check_version(void *library, char err[512])
+{
+    const char *(*get_version)(void);
+    *(void **)&get_version = dlsym(library, "duckdb_library_version");
+    const char *version = get_version != NULL ? get_version() : NULL;
+    if (version != NULL && version_is_supported(version)) {
+        return true;
+    }
+    struct link_map *loaded;
+    snprintf(err, 512,
+             "unsupported DuckDB version %.32s in %.200s: Sluice needs " DUCKDB_SERIES
+             "%d or a later " DUCKDB_SERIES "x. Install the package sluice-query, or set "
+             "SLUICE_DUCKDB to the library that client/query/library fetches",
+             version != NULL ? version : "(unknown)",
+             dlinfo(library, RTLD_DI_LINKMAP, &loaded) == 0 ? loaded->l_name : "libduckdb.so",
+             DUCKDB_PATCH_MIN);
+    return false;
 }
 
 static bool find_functions(struct duckdb *d, char why[512])
@@ -89,7 +124,7 @@ bool duckdb_load(char why[512])
                  "libduckdb.so is missing: install the package sluice-query, or name the library "
                  "by SLUICE_DUCKDB (with the source: client/query/library build prints one)");
     }
-    return there;
+    return there && library_check_version(open_library(), why);
 }
 
 struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char why[512])

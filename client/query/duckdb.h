@@ -11,7 +11,8 @@
 
 struct duckdb; /* a database in memory, with one connection */
 
-/* Loads the library, which duckdb_start() does otherwise: for who cannot open files later. One thread. */
+/* Loads the library ahead of duckdb_start(), for a caller that cannot open files later. One thread.
+ * Returns false if the library is missing or its version is not supported. */
 bool duckdb_load(char why[512]);
 
 /* NULL: `why` says what is missing. memory_max: bytes; threads: at least 1. Files can be read and written. */
