@@ -5,6 +5,7 @@
 #include <stdbool.h>
 
 int command_parquet(int n, char **words);
+int command_convert(bool unprotected);
 int command_sql(int n, char **words);
 int command_complete(int n, char **words);
 int command_columns(int n, char **words);

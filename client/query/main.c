@@ -14,6 +14,9 @@ int main(int argc, char **argv)
     if (argc >= 5 && (argc - 5) % 3 == 0 && strcmp(argv[1], "parquet") == 0) {
         return command_parquet(argc - 2, argv + 2);
     }
+    if (argc >= 2 && strcmp(argv[1], "convert") == 0) {
+        return command_convert(argc > 2 && strcmp(argv[2], "unprotected") == 0);
+    }
     if (argc >= 2 && strcmp(argv[1], "sql") == 0) {
         return command_sql(argc - 1, argv + 1);
     }
@@ -33,6 +36,7 @@ int main(int argc, char **argv)
         return command_columns(argc - 2, argv + 2);
     }
     fputs("Usage: sluice-query parquet ROWS TO COMPRESSION [NAME TYPE PATH]...\n"
+          "       sluice-query convert [unprotected] <ROWS >OBJECT\n"
           "       sluice-query sql [OPTION]... [STATEMENT]...\n"
           "       sluice-query plan [locked] <QUERY\n"
           "       sluice-query statement [unprotected] <WORK >ANSWER\n"

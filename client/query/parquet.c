@@ -99,7 +99,7 @@ static void put_copy(FILE *out, const struct parquet_options *o)
     sql_text(out, o->to);
     fputs(" (FORMAT parquet, COMPRESSION ", out);
     sql_text(out, o->compression);
-    fputc(')', out);
+    fputs(o->in_place ? ", USE_TMP_FILE false)" : ")", out);
 }
 
 static bool write_found(struct duckdb *d, const struct parquet_options *o, char why[512])

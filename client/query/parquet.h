@@ -13,6 +13,7 @@ struct parquet_column {
 struct parquet_options {
     const char *rows;        /* file with a JSON object on each line */
     const char *to;          /* file that is written */
+    bool in_place;           /* write `to` itself, not a temporary file that replaces it */
     const char *compression; /* snappy, gzip, zstd or uncompressed */
     const struct parquet_column *columns;
     size_t n_columns; /* 0: found from the rows */

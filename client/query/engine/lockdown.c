@@ -97,6 +97,11 @@ static bool allow_ports(int rules, const struct reach *to)
     return ok;
 }
 
+static long landlock_version(void)
+{
+    return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
+}
+
 /* All that the kernel can refuse, and no exception but those. */
 static bool lock_files(const struct reach *to)
 {
@@ -106,7 +111,7 @@ static bool lock_files(const struct reach *to)
                                     1ull << 14 /* truncate */,
                                     1ull << 14,
                                     1ull << 15 /* ioctl of devices */};
-    long version = syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
+    long version = landlock_version();
     if (version < 1) {
         return false;
     }
@@ -154,6 +159,11 @@ static const char *const nothing_there[] = {"open",     "openat",     "openat2",
                                             "lstat",    "access",     "statfs",  "faccessat",
                                             "readlink", "readlinkat", "getcwd",  "faccessat2"};
 
+/* What DuckDB needs to read and write a conversion's files. Landlock refuses all other files. */
+static const char *const converting_calls[] = {"open",   "openat",     "stat",     "lstat",
+                                               "access", "faccessat",  "pread64",  "pwrite64",
+                                               "fsync",  "newfstatat", "ftruncate"};
+
 /* Allowed if (argument & mask) == value, in each part that has a mask. */
 struct condition {
     const char *call;
@@ -197,8 +207,18 @@ static bool allow(scmp_filter_ctx filter, struct condition c)
     return add(filter, SCMP_ACT_ALLOW, c);
 }
 
+static bool call_is_for_converting(const char *call)
+{
+    for (size_t i = 0; i < ARRAY_LEN(converting_calls); i++) {
+        if (strcmp(converting_calls[i], call) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* What is not allowed fails as in a kernel that lacks it: libraries then try something older. */
-static bool lock_calls(const struct reach *to)
+static bool lock_calls(const struct reach *to, bool converting)
 {
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(ENOSYS));
     if (filter == NULL) {
@@ -215,13 +235,19 @@ static bool lock_calls(const struct reach *to)
     for (size_t i = 0; to != NULL && i < ARRAY_LEN(sockets); i++) {
         ok = ok && allow(filter, sockets[i]);
     }
+    for (size_t i = 0; converting && i < ARRAY_LEN(converting_calls); i++) {
+        ok = ok && allow(filter, (struct condition){.call = converting_calls[i]});
+    }
     for (size_t i = 0; i < ARRAY_LEN(nothing_there); i++) {
+        if (converting && call_is_for_converting(nothing_there[i])) {
+            continue;
+        }
         bool read = to != NULL && i < READING_NAMES; /* Landlock says which */
         ok = ok && add(filter, read ? SCMP_ACT_ALLOW : SCMP_ACT_ERRNO(ENOENT),
                        (struct condition){.call = nothing_there[i]});
     }
-    ok = ok && add(filter, SCMP_ACT_ERRNO(ENOENT),
-                   (struct condition){"newfstatat", {{3, AT_EMPTY_PATH, 0}}});
+    ok = ok && (converting || add(filter, SCMP_ACT_ERRNO(ENOENT),
+                                  (struct condition){"newfstatat", {{3, AT_EMPTY_PATH, 0}}}));
     for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
         ok = ok && allow(filter, conditions[i]);
     }
@@ -234,17 +260,18 @@ static bool lock_calls(const struct reach *to)
 
 /* ---- all of it ---- */
 
-static bool lock(const struct reach *to, char why[LOCKDOWN_WHY_MAX])
+static bool lock(const struct reach *to, bool converting, char why[LOCKDOWN_WHY_MAX])
 {
 #ifdef SLUICE_SANITIZED
     (void)lock_rights, (void)lock_files, (void)lock_calls;
-    (void)to, (void)why;
+    (void)to, (void)converting, (void)why;
     return true;
 #else
-    const char *missing = !lock_rights(to)  ? "a user and limits of its own"
-                          : !lock_files(to) ? "Landlock (Linux 5.13 or later)"
-                          : !lock_calls(to) ? "a filter of system calls (seccomp)"
-                                            : NULL;
+    const bool landlock = !converting || landlock_version() >= 1;
+    const char *missing = !lock_rights(to)              ? "a user and limits of its own"
+                          : landlock && !lock_files(to) ? "Landlock (Linux 5.13 or later)"
+                          : !lock_calls(to, converting) ? "a filter of system calls (seccomp)"
+                                                        : NULL;
     if (missing != NULL) {
         snprintf(why, LOCKDOWN_WHY_MAX,
                  "the engine cannot be locked up, as this machine does not give it %s", missing);
@@ -255,12 +282,17 @@ static bool lock(const struct reach *to, char why[LOCKDOWN_WHY_MAX])
 
 bool lockdown_enter(char why[LOCKDOWN_WHY_MAX])
 {
-    return lock(NULL, why);
+    return lock(NULL, false, why);
+}
+
+bool lockdown_enter_converting(char why[LOCKDOWN_WHY_MAX])
+{
+    return lock(NULL, true, why);
 }
 
 bool lockdown_enter_connected(const uint16_t *ports, size_t n, char why[LOCKDOWN_WHY_MAX])
 {
-    return lock(&(struct reach){ports, n}, why);
+    return lock(&(struct reach){ports, n}, false, why);
 }
 
 static void *wait_for_end(void *unused)

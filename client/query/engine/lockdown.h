@@ -27,6 +27,11 @@ bool lockdown_enter(char why[LOCKDOWN_WHY_MAX]);
  * ports alone, those of the nodes. */
 bool lockdown_enter_connected(const uint16_t *ports, size_t n, char why[LOCKDOWN_WHY_MAX]);
 
+/* Confines a Parquet conversion like lockdown_enter(), but lets it use the in-memory files that it
+ * has open, also by their paths. A conversion runs only Sluice's own SQL, so it does not fail on a
+ * kernel without Landlock. */
+bool lockdown_enter_converting(char why[LOCKDOWN_WHY_MAX]);
+
 /* Ends the process some seconds after the other end of its standard input has gone: a statement may be running for hours,
  * for nobody. Starts a thread, so it comes after lockdown_enter(). */
 void lockdown_end_with_caller(void);
