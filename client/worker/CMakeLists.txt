@@ -24,10 +24,10 @@ add_executable(sluice-worker main.c)
 target_link_libraries(sluice-worker PRIVATE sluice_worker)
 install(TARGETS sluice-worker RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-worker)
 
-# The program in which functions run. It is small, since it is root.
+# The launcher of functions and SQL. It is small, since it is root.
 #   libseccomp   which system calls a function may make
 file(GLOB CELL_SOURCES CONFIGURE_DEPENDS functions/cell/*.c)
-add_executable(sluice-function ${CELL_SOURCES})
+add_executable(sluice-function ${CELL_SOURCES} launch_request.c settings.c sql_program.c)
 target_link_libraries(sluice-function PRIVATE sluice_proto PkgConfig::SECCOMP)
 add_dependencies(sluice-worker sluice-function)
 install(TARGETS sluice-function RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-worker)

@@ -217,10 +217,18 @@ static int take_queries(struct worker_settings *s, char why[256])
         return -1;
     }
     s->query = (struct queries_options){.off = strcmp(s->queries, "off") == 0,
-                                        .open = strcmp(s->queries, "unprotected") == 0,
                                         .memory_kib = bytes >> 10,
                                         .answer_ms = (uint32_t)seconds * 1000};
-    if (!s->query.off && !s->query.open && strcmp(s->queries, "protected") != 0) {
+    s->sql = (struct sql_process_settings){.launcher = s->function_service,
+                                           .launcher_required =
+                                               strcmp(s->query_launcher, "required") == 0,
+                                           .unprotected = strcmp(s->queries, "unprotected") == 0};
+    if (!s->sql.launcher_required && strcmp(s->query_launcher, "auto") != 0) {
+        snprintf(why, 256, "query-launcher: '%.60s' is neither auto nor required",
+                 s->query_launcher);
+        return -1;
+    }
+    if (!s->query.off && !s->sql.unprotected && strcmp(s->queries, "protected") != 0) {
         snprintf(why, 256, "queries: '%.60s' is neither protected, unprotected nor off",
                  s->queries);
         return -1;

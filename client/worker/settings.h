@@ -9,6 +9,7 @@
 
 #include "client/worker/functions/functions.h"
 #include "client/worker/queries/queries.h"
+#include "client/worker/sql_process.h"
 
 /* clang-format off */
 #define WORKER_SETTINGS(X) \
@@ -26,8 +27,11 @@
     X(function_files, "function-files", "512MiB", "Size of each process's /tmp, which lies in memory.") \
     X(function_folder, "function-folder", "/var/cache/sluice-worker", "Folder for functions' unpacked code, up to 4 GiB. It is emptied at the start.") \
     X(function_runtimes, "function-runtimes", "/var/lib/sluice-runtimes", "Folder with runtime clients for functions. sluice-runtime installs them.") \
-    X(function_service, "function-service", "/run/sluice-function/socket", "Socket of sluice-function.socket, by which a worker that is not root starts functions.") \
+    X(function_service, "function-service", "/run/sluice-function/socket", "Socket of sluice-function.socket, by which a worker that is not root starts functions and SQL.") \
     X(queries, "queries", "protected", "How the engines of continuous queries, and statements, run. protected: without files and other programs, and queries without connections. unprotected: as this worker's user, for development. off: not here.") \
+    X(query_launcher, "query-launcher", "auto", \
+      "Whether SQL must start through function-service, under a user of its own. required: it " \
+      "fails without that socket. auto: it then runs as this worker's user, with the lockdown.") \
     X(query_memory, "query-memory", "", "Bound for the engines of all queries together. Each counts with the memory that its query may use. Empty: half of the machine's memory.") \
     X(query_seconds, "query-seconds", "120", "What a query's statements may take for a portion of records. Then its engine is ended, and tries again.")
 /* clang-format on */
@@ -40,6 +44,7 @@ struct worker_settings {
     unsigned statements_max;
     struct functions_options function;
     struct queries_options query;
+    struct sql_process_settings sql;
 };
 
 /* 0; 1: --help or --version was asked for and printed; -1: `why` says what is wrong. */

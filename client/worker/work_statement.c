@@ -7,29 +7,25 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client/worker/process.h"
+#include "client/worker/sql_process.h"
 #include "client/worker/work_impl.h"
 #include "proto/base.h"
 #include "proto/utf8.h"
 
 enum {
-    PIECE = 4096,     /* a pipe that can be written takes so much at once */
-    LOOK_MS = 100,    /* is it still wanted? */
-    END_MS = 5000,    /* from its last word to its end */
-    BESIDE_MIB = 384, /* of memory: the program, its threads, and records on their way */
+    PIECE = 4096,  /* a pipe that can be written takes so much at once */
+    LOOK_MS = 100, /* is it still wanted? */
+    END_MS = 5000, /* from its last word to its end */
     CHECK_MIB = 256,
     HEAD_MAX = 128 << 10,
-    OUTPUT_MAX = (6 << 20) + (256 << 10),
-    NICE = 5 /* nodes go first */
+    OUTPUT_MAX = (6 << 20) + (256 << 10)
 };
 
 struct run {
-    char *argv[4];
+    enum sql_kind kind;
     const void *in;
     size_t in_len, written;
     bool ends; /* its input ends behind that; else it stays open as long as somebody waits */
@@ -41,50 +37,6 @@ struct run {
     bool late, cut;
     int status; /* as waitpid() has it */
 };
-
-/* ---- the process ---- */
-
-/* In the child; system calls alone. */
-static int limit(void *user)
-{
-    const struct run *r = user;
-    const struct rlimit none = {0, 0};
-    const uint64_t most = (2 * r->memory_mib + BESIDE_MIB) << 20;
-    const struct rlimit memory = {most, most};
-    setpriority(PRIO_PROCESS, 0, NICE);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-#ifdef SLUICE_SANITIZED
-    (void)memory; /* sanitizers take all addresses there are */
-    return setrlimit(RLIMIT_CORE, &none) == 0 ? 0 : errno;
-#else
-    return setrlimit(RLIMIT_CORE, &none) == 0 && setrlimit(RLIMIT_DATA, &memory) == 0 ? 0 : errno;
-#endif
-}
-
-static int start(struct process *p, struct run *r, const char *ca)
-{
-    char program[PROCESS_PATH_MAX], duckdb[4096], authorities[600];
-    char *env[] = {(char *)"TZ=UTC0", NULL, NULL, NULL};
-    const char *library = getenv("SLUICE_DUCKDB");
-    size_t n = 1;
-    if (library != NULL) {
-        snprintf(duckdb, sizeof duckdb, "SLUICE_DUCKDB=%s", library);
-        env[n++] = duckdb;
-    }
-    if (ca != NULL) {
-        snprintf(authorities, sizeof authorities, "SLUICE_CA=%s", ca);
-        env[n] = authorities;
-    }
-    const struct process_options o = {.program = program,
-                                      .argv = r->argv,
-                                      .env = env,
-                                      .in = PROCESS_PIPE,
-                                      .out = PROCESS_PIPE,
-                                      .err = PROCESS_PIPE,
-                                      .prepare = limit,
-                                      .user = r};
-    return process_find("sluice-query", program) ? process_start(p, &o) : -ENOENT;
-}
 
 /* ---- its pipes ---- */
 
@@ -120,7 +72,7 @@ static void close_pipe(int *fd)
     *fd = -1;
 }
 
-static void give_input(struct process *p, struct run *r)
+static void give_input(struct sql_process *p, struct run *r)
 {
     size_t n = min_u64(PIECE, r->in_len - r->written);
     ssize_t written = write(p->in, (const char *)r->in + r->written, n);
@@ -133,7 +85,7 @@ static void give_input(struct process *p, struct run *r)
 }
 
 /* Until both its outputs have ended, it is late, or nobody wants it. */
-static void exchange(const struct work_task *t, struct process *p, struct run *r)
+static void exchange(const struct work_task *t, struct sql_process *p, struct run *r)
 {
     const uint64_t until_ms = worker_now_ms() + r->ms;
     while (p->out >= 0 || p->err >= 0) {
@@ -164,16 +116,19 @@ static void exchange(const struct work_task *t, struct process *p, struct run *r
 /* False: it has no answer, and the task says why. */
 static bool run_query(struct work_task *t, struct run *r, const char *what)
 {
-    struct process p;
-    int code = start(&p, r, t->worker->client.ca);
-    if (code != 0) {
-        work_failed(t, SLUICE_E_REFUSED, "this worker cannot run sluice-query: %s",
-                    code == -ENOENT ? "install the package of that name" : strerror(-code));
+    struct sql_process p;
+    const struct sql_process_options o = {.kind = r->kind,
+                                          .memory_kib = r->memory_mib << 10,
+                                          .ca = r->kind == SQL_STATEMENT ? t->worker->client.ca
+                                                                         : NULL};
+    char err[LAUNCH_ERR_MAX];
+    if (!sql_process_start(&p, &o, err)) {
+        work_failed(t, SLUICE_E_REFUSED, "this worker cannot run sluice-query: %s", err);
         return false;
     }
     exchange(t, &p, r);
     bool ended = !r->cut && !r->late;
-    r->status = process_end(&p, 0, ended ? END_MS : 0);
+    r->status = sql_process_end(&p, ended ? END_MS : 0);
     utf8_tame(r->err, r->err_len, "\t\n");
     while (r->err_len > 0 && r->err[r->err_len - 1] == '\n') {
         r->err[--r->err_len] = '\0';
@@ -212,8 +167,7 @@ void work_statement_run(struct work_task *t)
 {
     size_t n;
     uint8_t *in = pack_work(t->m, &n);
-    struct run r = {.argv = {(char *)"sluice-query", (char *)"statement",
-                             t->worker->settings->query.open ? (char *)"unprotected" : NULL},
+    struct run r = {.kind = SQL_STATEMENT,
                     .in = in,
                     .in_len = n,
                     .ms = t->m->statement->time_ms,
@@ -237,8 +191,7 @@ void work_statement_run(struct work_task *t)
 
 void work_check_run(struct work_task *t)
 {
-    struct run r = {.argv = {(char *)"sluice-query", (char *)"plan",
-                             t->worker->settings->query.open ? NULL : (char *)"locked"},
+    struct run r = {.kind = SQL_PLAN,
                     .in = t->payload,
                     .in_len = t->len,
                     .ends = true,

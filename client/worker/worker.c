@@ -56,6 +56,7 @@ void worker_open(struct worker *w, const struct worker_settings *s)
     }
     pthread_mutex_init(&w->lock, NULL);
     LIST_INIT(&w->jobs);
+    sql_process_configure(&s->sql);
     functions_open(&s->function);
     queries_open(&s->query);
 }

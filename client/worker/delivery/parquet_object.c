@@ -1,31 +1,30 @@
-/* parquet_object.c: see parquet_object.h. Rows and result are files of a folder that goes afterwards. */
+/* parquet_object.c: see parquet_object.h. client/query/convert_command.c describes what goes
+ * through the pipes. */
 #include "client/worker/delivery/parquet_object.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "client/worker/delivery/document.h"
 #include "client/worker/delivery/fate.h"
-#include "client/worker/process.h"
+#include "client/worker/sql_process.h"
+#include "client/worker/worker.h"
 #include "proto/base.h"
 
-enum { OBJECT_MS = 120000, LOOK_MS = 100, END_MS = 10000 };
-enum { WORDS = 5 }; /* before the columns */
+enum { OBJECT_MS = 120000, LOOK_MS = 100, END_MS = 10000, CHUNK_BYTES = 64 << 10 };
 
 static const char not_json[] = "DataFormatConversion.ParseError";
 
 struct parquet {
-    char **words; /* of the command; those of the files are filled in */
-    size_t n;
+    uint8_t *head; /* what the process reads before the rows */
+    size_t head_len;
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -34,118 +33,55 @@ static unsigned running;
 
 struct parquet *parquet_open(const Sluice__DeliveryObjects *o)
 {
-    static const char *const compressions[] = {
-        [SLUICE__DELIVERY_OBJECTS__COMPRESSION__NONE] = "uncompressed",
-        [SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP] = "gzip",
-        [SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZSTD] = "zstd",
-        [SLUICE__DELIVERY_OBJECTS__COMPRESSION__SNAPPY] = "snappy",
-        [SLUICE__DELIVERY_OBJECTS__COMPRESSION__HADOOP_SNAPPY] = "snappy",
-    };
+    Sluice__DeliveryObjects format = SLUICE__DELIVERY_OBJECTS__INIT;
+    format.compression = o->compression;
+    format.columns = o->columns;
+    format.n_columns = o->n_columns;
     struct parquet *p = xcalloc(1, sizeof *p);
-    p->n = WORDS + 3 * o->n_columns;
-    p->words = xcalloc(p->n + 1, sizeof *p->words);
-    p->words[0] = xstrdup("sluice-query");
-    p->words[1] = xstrdup("parquet");
-    p->words[4] = xstrdup(compressions[o->compression]);
-    for (size_t i = 0; i < o->n_columns; i++) {
-        char **of = p->words + WORDS + 3 * i;
-        of[0] = xstrdup(o->columns[i]->name);
-        of[1] = xstrdup(o->columns[i]->type);
-        of[2] = xstrdup(o->columns[i]->path);
-    }
+    p->head_len = 4 + sluice__delivery_objects__get_packed_size(&format);
+    p->head = xmalloc(p->head_len);
+    put_u32(p->head, (uint32_t)(p->head_len - 4));
+    sluice__delivery_objects__pack(&format, p->head + 4);
     return p;
 }
 
 void parquet_close(struct parquet *p)
 {
-    for (size_t i = 0; i < p->n; i++) {
-        free(p->words[i]);
-    }
-    free(p->words);
+    free(p->head);
     free(p);
 }
 
-/* ---- files ---- */
+/* ---- rows ---- */
 
-struct files {
-    char folder[256], rows[280], to[280];
+struct parquet_row {
+    struct sink_record *record;
+    const char *json; /* points into the record */
+    size_t len;
 };
 
-static bool files_make(struct files *f, char trouble[256])
+static void record_refuse(struct sink_batch *b, struct sink_record *r, const char *message)
 {
-    const char *tmp = getenv("TMPDIR");
-    snprintf(f->folder, sizeof f->folder, "%.200s/sluice-parquet-XXXXXX",
-             tmp != NULL ? tmp : "/tmp");
-    if (mkdtemp(f->folder) == NULL) {
-        snprintf(trouble, 256, "no folder can be made for objects in Parquet: %s", strerror(errno));
-        return false;
-    }
-    snprintf(f->rows, sizeof f->rows, "%s/rows", f->folder);
-    snprintf(f->to, sizeof f->to, "%s/object", f->folder);
-    return true;
+    r->fate = SINK_REFUSED;
+    r->code = not_json;
+    r->message = fate_text(b, "%s", message);
 }
 
-static void files_remove(const struct files *f)
+/* Refuses the records that are not JSON objects. Returns the number of rows that remain. */
+static size_t rows_select(struct sink_batch *b, struct sink_record *const *records, size_t n,
+                          struct parquet_row *rows)
 {
-    unlink(f->rows);
-    unlink(f->to);
-    rmdir(f->folder);
-}
-
-/* Each record that is an object, on a line. written: which records they are. */
-static bool write_rows(const char *path, struct sink_batch *b, struct sink_record *const *records,
-                       size_t n, struct sink_record **written, size_t *n_written)
-{
-    FILE *out = fopen(path, "we");
-    *n_written = 0;
-    for (size_t i = 0; out != NULL && i < n; i++) {
-        const char *text;
-        size_t len;
-        json_t *object = document_read(records[i], &text, &len);
+    size_t n_rows = 0;
+    for (size_t i = 0; i < n; i++) {
+        struct parquet_row row = {.record = records[i]};
+        json_t *object = document_read(row.record, &row.json, &row.len);
         if (object == NULL) {
-            records[i]->fate = SINK_REFUSED;
-            records[i]->code = not_json;
-            records[i]->message = fate_text(b, "the record is no JSON object");
-            continue;
-        }
-        json_decref(object);
-        char *line = xmalloc(len + 1);
-        len = document_copy(line, text, len);
-        line[len] = '\n';
-        fwrite(line, 1, len + 1, out);
-        free(line);
-        written[(*n_written)++] = records[i];
-    }
-    bool ok = out != NULL && !ferror(out);
-    ok = out != NULL && fclose(out) == 0 && ok;
-    if (!ok) {
-        snprintf(b->trouble, sizeof b->trouble, "%.180s: %.60s", path, strerror(errno));
-    }
-    return ok;
-}
-
-static bool read_object(const char *path, uint8_t **data, size_t *len)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    struct stat st;
-    bool ok = fd >= 0 && fstat(fd, &st) == 0;
-    size_t at = 0;
-    if (ok) {
-        *len = (size_t)st.st_size;
-        *data = xmalloc(*len + 1);
-        for (ssize_t r; at < *len && (r = read(fd, *data + at, *len - at)) > 0;) {
-            at += (size_t)r;
-        }
-        ok = at == *len;
-        if (!ok) {
-            free(*data);
-            *data = NULL;
+            record_refuse(b, row.record, "the record is no JSON object");
+        } else {
+            json_decref(object);
+            rows[n_rows++] = row;
         }
     }
-    if (fd >= 0) {
-        close(fd);
-    }
-    return ok;
+    return n_rows;
 }
 
 /* ---- the process ---- */
@@ -168,124 +104,158 @@ static void give_turn(void)
     pthread_mutex_unlock(&lock);
 }
 
-static int start(struct process *p, char *const *words)
+struct conversion {
+    struct sql_process process;
+    const atomic_bool *cancel;
+    uint64_t deadline_ms;
+    bool late; /* the deadline has passed, or the batch was cancelled */
+    uint8_t *output;
+    size_t output_len;
+};
+
+/* Waits until a pipe is ready. Returns false if the conversion is late. */
+static bool conversion_wait(struct conversion *c, int fd, short events)
 {
-    char program[PROCESS_PATH_MAX], duckdb[4096];
-    char *env[] = {(char *)(uintptr_t) "TZ=UTC0", NULL, NULL};
-    if (getenv("SLUICE_DUCKDB") != NULL) {
-        snprintf(duckdb, sizeof duckdb, "SLUICE_DUCKDB=%s", getenv("SLUICE_DUCKDB"));
-        env[1] = duckdb;
-    }
-    const struct process_options o = {
-        .program = program, .argv = words, .env = env, .out = PROCESS_PIPE, .err = PROCESS_OUTPUT};
-    return process_find("sluice-query", program) ? process_start(p, &o) : -ENOENT;
+    do {
+        c->late =
+            worker_now_ms() >= c->deadline_ms || (c->cancel != NULL && atomic_load(c->cancel));
+    } while (!c->late && poll(&(struct pollfd){.fd = fd, .events = events}, 1, LOOK_MS) <= 0);
+    return !c->late;
 }
 
-/* All that it says, until it ends. NULL: it was stopped. */
-static char *listen_to(int from, const atomic_bool *cancel)
+static bool conversion_write(struct conversion *c, const void *data, size_t len)
 {
-    char *said = NULL;
-    size_t len = 0;
-    FILE *out = open_memstream(&said, &len);
-    sluice_assert(out != NULL);
-    bool over = false;
-    for (int waited = 0; !over && waited < OBJECT_MS && !(cancel != NULL && atomic_load(cancel));) {
-        struct pollfd p = {.fd = from, .events = POLLIN};
-        char part[4096];
-        if (poll(&p, 1, LOOK_MS) <= 0) {
-            waited += LOOK_MS;
-            continue;
+    for (size_t at = 0; at < len;) {
+        if (!conversion_wait(c, c->process.in, POLLOUT)) {
+            return false;
         }
-        ssize_t n = read(from, part, sizeof part);
-        over = n == 0 || (n < 0 && errno != EINTR);
-        fwrite(part, 1, n > 0 ? (size_t)n : 0, out);
+        ssize_t n = write(c->process.in, (const char *)data + at, len - at);
+        if (n < 0 && errno != EAGAIN && errno != EINTR) {
+            return false;
+        }
+        at += n > 0 ? (size_t)n : 0;
     }
-    fclose(out);
-    if (!over) {
-        free(said);
-        said = NULL;
-    }
-    return said;
+    return true;
 }
 
-/* What it said, or NULL; *ok: it ended well. */
-static char *run(char *const *words, const atomic_bool *cancel, bool *ok, char trouble[256])
+/* Writes each row on a line. Stops early if the process exits; its status then gives the reason. */
+static void conversion_write_rows(struct conversion *c, const struct parquet_row *rows, size_t n)
 {
-    struct process p;
-    *ok = false;
-    int code = start(&p, words);
-    if (code != 0) {
-        snprintf(trouble, 256, "sluice-query, which writes Parquet, cannot be started: %s",
-                 strerror(-code));
-        return NULL;
+    size_t longest = 0, len = 0;
+    for (size_t i = 0; i < n; i++) {
+        longest = max_u64(longest, rows[i].len);
     }
-    char *said = listen_to(p.out, cancel);
-    if (said == NULL) {
-        snprintf(trouble, 256, "an object in Parquet was not ready within %d s", OBJECT_MS / 1000);
+    char *chunk = xmalloc(CHUNK_BYTES + longest + 1);
+    bool ok = true;
+    for (size_t i = 0; ok && i < n; i++) {
+        len += document_copy(chunk + len, rows[i].json, rows[i].len);
+        chunk[len++] = '\n';
+        if (len >= CHUNK_BYTES || i == n - 1) {
+            ok = conversion_write(c, chunk, len);
+            len = 0;
+        }
     }
-    int status = process_end(&p, 0, said != NULL ? END_MS : 0);
-    *ok = said != NULL && WIFEXITED(status) && WEXITSTATUS(status) == 0;
-    if (said != NULL && !*ok) {
-        snprintf(trouble, 256, "%.*s", (int)strcspn(said, "\n"),
-                 said[0] != '\0' ? said : "sluice-query was killed");
+    free(chunk);
+}
+
+/* Reads the output to its end. Returns false if it is late or longer than `len_max`. */
+static bool conversion_read(struct conversion *c, size_t len_max)
+{
+    size_t capacity = 0;
+    while (c->output_len <= len_max && conversion_wait(c, c->process.out, POLLIN)) {
+        if (c->output_len == capacity) {
+            capacity = min_u64(2 * capacity + CHUNK_BYTES, len_max + 1);
+            c->output = xrealloc(c->output, capacity);
+        }
+        ssize_t n = read(c->process.out, c->output + c->output_len, capacity - c->output_len);
+        if (n == 0 || (n < 0 && errno != EINTR)) {
+            return n == 0;
+        }
+        c->output_len += n > 0 ? (size_t)n : 0;
     }
-    return said;
+    return false;
+}
+
+/* Runs the process. Returns false and fills `err` if it fails. */
+static bool conversion_run(struct conversion *c, const struct parquet *p,
+                           const struct parquet_row *rows, size_t n, char err[256])
+{
+    const struct sql_program *program = &sql_programs[SQL_CONVERT];
+    const struct sql_process_options o = {.kind = SQL_CONVERT,
+                                          .memory_kib = (uint64_t)program->memory_mib_max << 10};
+    char reason[LAUNCH_ERR_MAX];
+    if (!sql_process_start(&c->process, &o, reason)) {
+        snprintf(err, 256, "sluice-query, which writes Parquet, cannot be started: %.200s", reason);
+        return false;
+    }
+    c->deadline_ms = worker_now_ms() + OBJECT_MS;
+    fcntl(c->process.in, F_SETFL, O_NONBLOCK);
+    fcntl(c->process.err, F_SETFL, O_NONBLOCK);
+    if (conversion_write(c, p->head, p->head_len)) {
+        conversion_write_rows(c, rows, n);
+    }
+    close(c->process.in);
+    c->process.in = -1;
+    bool complete = conversion_read(c, 4 * (n + 1) + ((size_t)program->file_mib_max << 20));
+    ssize_t got = read(c->process.err, reason, sizeof reason - 1);
+    reason[got > 0 ? got : 0] = '\0';
+    int status = sql_process_end(&c->process, complete ? END_MS : 0);
+    if (c->late) {
+        snprintf(err, 256, "an object in Parquet was not ready within %d s", OBJECT_MS / 1000);
+    } else if (!complete || !WIFEXITED(status) || WEXITSTATUS(status) != 0) {
+        reason[strcspn(reason, "\n")] = '\0';
+        snprintf(err, 256, "%s", reason[0] != '\0' ? reason : "sluice-query was killed");
+    } else {
+        return true;
+    }
+    return false;
 }
 
 /* ---- an object ---- */
 
-/* said: the numbers of rows that were left out. */
-static size_t refuse_rows(struct sink_batch *b, const char *said, struct sink_record **rows,
-                          size_t n)
+/* Refuses the rows that the process left out, and moves the object from its output to `data`.
+ * Returns false if the output is malformed. */
+static bool conversion_finish(struct conversion *c, struct sink_batch *b,
+                              const struct parquet_row *rows, size_t n, uint8_t **data, size_t *len)
 {
-    size_t refused = 0;
-    for (char *at; *said != '\0'; said = at + (*at == '\n')) {
-        uint64_t row = strtoull(said, &at, 10);
-        if (at == said || row >= n) {
-            break;
-        }
-        rows[row]->fate = SINK_REFUSED;
-        rows[row]->code = not_json;
-        rows[row]->message = fate_text(b, "a value does not fit the type of its column");
-        refused++;
+    size_t refused = c->output_len >= 4 ? get_u32(c->output) : 0, head_len = 4 * (refused + 1);
+    bool ok = refused <= n && head_len < c->output_len;
+    for (size_t i = 1; ok && i <= refused; i++) {
+        uint32_t row = get_u32(c->output + 4 * i);
+        ok = row < n && (i == 1 || row > get_u32(c->output + 4 * (i - 1)));
     }
-    return refused;
-}
-
-static bool make(struct parquet *p, const struct files *f, struct sink_batch *b,
-                 struct sink_record **rows, size_t n, uint8_t **data, size_t *len)
-{
-    char **words = xcalloc(p->n + 1, sizeof *words);
-    memcpy(words, p->words, p->n * sizeof *words);
-    words[2] = (char *)(uintptr_t)f->rows;
-    words[3] = (char *)(uintptr_t)f->to;
-    bool ok;
-    take_turn();
-    char *said = run(words, b->cancel, &ok, b->trouble);
-    give_turn();
-    free(words);
-    if (ok && refuse_rows(b, said, rows, n) < n && !read_object(f->to, data, len)) {
-        snprintf(b->trouble, sizeof b->trouble, "%.180s: %.60s", f->to, strerror(errno));
-        ok = false;
+    if (!ok) {
+        snprintf(b->trouble, sizeof b->trouble, "the output of sluice-query is malformed");
+        return false;
     }
-    free(said);
-    return ok;
+    for (size_t i = 1; i <= refused; i++) {
+        record_refuse(b, rows[get_u32(c->output + 4 * i)].record,
+                      "a value does not fit the type of its column");
+    }
+    if (refused < n) {
+        *len = c->output_len - head_len;
+        *data = memmove(c->output, c->output + head_len, *len);
+        c->output = NULL;
+    }
+    return true;
 }
 
 bool parquet_make(struct parquet *p, struct sink_batch *b, struct sink_record *const *records,
                   size_t n, uint8_t **data, size_t *len)
 {
-    struct files f;
     *data = NULL;
     *len = 0;
-    if (!files_make(&f, b->trouble)) {
-        return false;
+    struct parquet_row *rows = xcalloc(n, sizeof *rows);
+    size_t n_rows = rows_select(b, records, n, rows);
+    bool ok = true;
+    if (n_rows > 0) {
+        struct conversion c = {.cancel = b->cancel};
+        take_turn();
+        ok = conversion_run(&c, p, rows, n_rows, b->trouble);
+        give_turn();
+        ok = ok && conversion_finish(&c, b, rows, n_rows, data, len);
+        free(c.output);
     }
-    struct sink_record **rows = xcalloc(n, sizeof *rows);
-    size_t n_rows;
-    bool ok = write_rows(f.rows, b, records, n, rows, &n_rows) &&
-              (n_rows == 0 || make(p, &f, b, rows, n_rows, data, len));
     free(rows);
-    files_remove(&f);
     return ok;
 }

@@ -72,7 +72,8 @@ static char *find_runtime(const struct functions *all, const char *runtime, char
         return NULL;
     }
     *strrchr(path, '/') = '\0';
-    return realpath(path, NULL);
+    /* The launcher compares the path with its own setting, and resolves it itself. */
+    return all->o->open ? realpath(path, NULL) : xstrdup(path);
 }
 
 /* ---- its variables ---------------------------------------------------------------------------------------------- */

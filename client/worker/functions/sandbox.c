@@ -7,13 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "client/worker/functions/cell/cell.h"
+#include "client/worker/launcher.h"
 #include "proto/base.h"
-
-enum { START_MS = 20000, END_MS = 10000 };
 
 const char *sandbox_code(const struct sandbox_options *o)
 {
@@ -63,23 +61,6 @@ static bool write_request(struct text *t, const struct sandbox_options *o)
     return fits;
 }
 
-static bool send_request(int control, const struct text *t, int output)
-{
-    union {
-        struct cmsghdr head;
-        char room[CMSG_SPACE(sizeof(int))];
-    } c = {.head = {.cmsg_level = SOL_SOCKET,
-                    .cmsg_type = SCM_RIGHTS,
-                    .cmsg_len = CMSG_LEN(sizeof(int))}};
-    memcpy(CMSG_DATA(&c.head), &output, sizeof output);
-    uint32_t len = (uint32_t)t->n;
-    struct iovec part = {&len, sizeof len};
-    const struct msghdr m = {
-        .msg_iov = &part, .msg_iovlen = 1, .msg_control = &c, .msg_controllen = sizeof c};
-    return sendmsg(control, &m, MSG_NOSIGNAL) == sizeof len &&
-           send(control, t->v, t->n, MSG_NOSIGNAL) == (ssize_t)t->n;
-}
-
 /* ---- who starts it -------------------------------------------------------------------------------------------- */
 
 static int start_child(struct sandbox *s, char why[256])
@@ -89,7 +70,8 @@ static int start_child(struct sandbox *s, char why[256])
         snprintf(why, 256, "the program sluice-function is not there");
         return -1;
     }
-    char *const words[] = {(char *)"sluice-function", NULL}, *const none[] = {NULL};
+    char *const words[] = {(char *)"sluice-function", (char *)"--child", NULL};
+    char *const none[] = {NULL};
     const struct process_options p = {
         .program = path, .argv = words, .env = none, .in = PROCESS_SOCKET, .err = PROCESS_OURS};
     int code = process_start(&s->child, &p);
@@ -103,19 +85,14 @@ static int start_child(struct sandbox *s, char why[256])
 
 static int ask_service(struct sandbox *s, const char *service, char why[256])
 {
-    struct sockaddr_un at = {.sun_family = AF_UNIX};
-    snprintf(at.sun_path, sizeof at.sun_path, "%s", service);
-    s->control = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (s->control >= 0 && connect(s->control, (struct sockaddr *)&at, sizeof at) == 0) {
+    s->control = launcher_connect(service);
+    if (s->control >= 0) {
         return 0;
     }
     snprintf(why, 256,
              "functions cannot be locked up: %.100s: %s. The worker must be root, or systemd must "
              "run sluice-function.socket; for development there is 'functions = unprotected'",
-             service, strerror(errno));
-    if (s->control >= 0) {
-        close(s->control);
-    }
+             service, strerror(-s->control));
     return -1;
 }
 
@@ -140,7 +117,7 @@ int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[2
     fcntl(s->output, F_SETFL, O_NONBLOCK);
     int code = o->open || geteuid() == 0 ? start_child(s, why) : ask_service(s, o->service, why);
     if (code == 0) {
-        send_request(s->control, t, ends[1]); /* if that fails, there will be no answer */
+        launcher_send(s->control, t->v, t->n, &ends[1], 1); /* a failure shows in the reply */
     }
     explicit_bzero(t, sizeof *t);
     free(t);
@@ -150,7 +127,7 @@ int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[2
         return -1;
     }
     struct pollfd on = {.fd = s->control, .events = POLLIN};
-    if (poll(&on, 1, START_MS) == 1) {
+    if (poll(&on, 1, LAUNCHER_START_MS) == 1) {
         sandbox_look(s);
     } else {
         s->ended = true;
@@ -189,13 +166,13 @@ void sandbox_end(struct sandbox *s)
 {
     close(s->output);
     if (s->child.pid != 0) {
-        process_end(&s->child, 0, END_MS); /* closes the socket, by which it knows */
+        process_end(&s->child, 0, LAUNCHER_END_MS); /* closes the socket, by which it knows */
         return;
     }
     shutdown(s->control, SHUT_WR);
     struct pollfd on = {.fd = s->control, .events = POLLIN};
     char rest[512];
-    while (poll(&on, 1, END_MS) == 1 && recv(s->control, rest, sizeof rest, 0) > 0) {
+    while (poll(&on, 1, LAUNCHER_END_MS) == 1 && recv(s->control, rest, sizeof rest, 0) > 0) {
     }
     close(s->control);
 }

@@ -1,74 +1,18 @@
 /* engine.c: see engine.h. */
 #include "client/worker/queries/engine.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "client/worker/queries/engine_impl.h"
 #include "proto/base.h"
 
-enum {
-    PIPE_BYTES = 1 << 20,
-    OOM_SCORE = 500 /* it ends first when the machine has no memory left */
-};
-/* Beside what DuckDB counts: its code, threads, answers, what its allocator keeps. */
-static const uint64_t MEMORY_BESIDE = 768ull << 20;
+enum { PIPE_BYTES = 1 << 20 };
 
 /* ---- its start ---------------------------------------------------------------------------------- */
-
-/* In the child; system calls alone. */
-static int limit(void *user)
-{
-    const struct query_engine *e = user;
-    const struct rlimit none = {0, 0};
-    const uint64_t most = 2 * e->o.memory_max + MEMORY_BESIDE;
-    const struct rlimit memory = {most, most};
-    fcntl(2, F_SETFL, O_NONBLOCK); /* nobody reads what it says there before its end */
-    int fd = open("/proc/self/oom_score_adj", O_WRONLY);
-    if (fd >= 0) {
-        char text[] = {'0' + OOM_SCORE / 100, '0', '0'};
-        ssize_t ignored = write(fd, text, sizeof text);
-        (void)ignored;
-        close(fd);
-    }
-#ifdef SLUICE_SANITIZED
-    (void)memory; /* sanitizers take all addresses there are */
-    return setrlimit(RLIMIT_CORE, &none) == 0 ? 0 : errno;
-#else
-    return setrlimit(RLIMIT_CORE, &none) == 0 && setrlimit(RLIMIT_DATA, &memory) == 0 ? 0 : errno;
-#endif
-}
-
-static int start_process(struct query_engine *e)
-{
-    char found[PROCESS_PATH_MAX], duckdb[4096];
-    char *argv[] = {(char *)"sluice-query", (char *)"engine",
-                    e->o.open ? (char *)"unprotected" : NULL, NULL};
-    char *env[] = {(char *)"TZ=UTC0", NULL, NULL};
-    const char *library = getenv("SLUICE_DUCKDB");
-    if (library != NULL) {
-        snprintf(duckdb, sizeof duckdb, "SLUICE_DUCKDB=%s", library);
-        env[1] = duckdb;
-    }
-    if (e->o.program == NULL && !process_find("sluice-query", found)) {
-        return -ENOENT;
-    }
-    const struct process_options p = {.program = e->o.program != NULL ? e->o.program : found,
-                                      .argv = argv,
-                                      .env = env,
-                                      .folder = "/",
-                                      .in = PROCESS_PIPE,
-                                      .out = PROCESS_PIPE,
-                                      .err = PROCESS_PIPE,
-                                      .prepare = limit,
-                                      .user = e};
-    return process_start(&e->process, &p);
-}
 
 /* Its answer to WIRE_OPEN: the targets. */
 static char *introduce(struct query_engine *e, char why[QUERY_WHY_MAX])
@@ -86,8 +30,8 @@ static char *introduce(struct query_engine *e, char why[QUERY_WHY_MAX])
     free(query);
     e->plan = (uint32_t)head.a;
     char *targets = ok ? query_pipe_text(e, head.len) : NULL;
-    if (targets == NULL && e->process.pid != 0) { /* the text is wrong */
-        process_end(&e->process, 0, QUERY_END_MS);
+    if (targets == NULL && e->process.running) { /* the text is wrong */
+        sql_process_end(&e->process, QUERY_END_MS);
     }
     return targets;
 }
@@ -99,10 +43,12 @@ static char *engine_start(struct query_engine *e, char why[QUERY_WHY_MAX])
         snprintf(why, QUERY_WHY_MAX, "%s", e->ended);
         return NULL;
     }
-    int code = start_process(e);
-    if (code != 0) {
+    const struct sql_process_options o = {
+        .kind = SQL_ENGINE, .memory_kib = e->o.memory_max >> 10, .program = e->o.program};
+    char err[LAUNCH_ERR_MAX];
+    if (!sql_process_start(&e->process, &o, err)) {
         snprintf(why, QUERY_WHY_MAX,
-                 "sluice-query, which runs the statements, cannot be started: %s", strerror(-code));
+                 "sluice-query, which runs the statements, cannot be started: %s", err);
         return NULL;
     }
     const int ours[] = {e->process.in, e->process.out, e->process.err};
@@ -121,8 +67,8 @@ static char *engine_start(struct query_engine *e, char why[QUERY_WHY_MAX])
 
 static void engine_end(struct query_engine *e)
 {
-    if (e->process.pid != 0) {
-        process_end(&e->process, 0, QUERY_END_MS);
+    if (e->process.running) {
+        sql_process_end(&e->process, QUERY_END_MS);
     }
     e->tasks = 0;
 }
@@ -144,7 +90,7 @@ char *query_engine_targets(struct query_engine *e, uint32_t *plan, char why[QUER
 static bool task_begin(struct query_engine *e, const struct query_task *t, char why[QUERY_WHY_MAX])
 {
     pthread_mutex_lock(&e->lock);
-    if (e->process.pid != 0 && t->life == e->life) {
+    if (e->process.running && t->life == e->life) {
         return true;
     }
     snprintf(why, QUERY_WHY_MAX, "%s", e->ended);
@@ -154,7 +100,7 @@ static bool task_begin(struct query_engine *e, const struct query_task *t, char 
 
 static bool call_over(struct query_engine *e, bool ok, char why[QUERY_WHY_MAX])
 {
-    if (!ok && e->process.pid == 0 && e->ended[0] != '\0') {
+    if (!ok && !e->process.running && e->ended[0] != '\0') {
         snprintf(why, QUERY_WHY_MAX, "%s", e->ended);
     } else if (!ok) {
         query_pipe_say(e, why);
@@ -171,9 +117,9 @@ bool query_task_open(struct query_engine *e, const struct wire_task *t, const ch
 {
     why[0] = '\0';
     pthread_mutex_lock(&e->lock);
-    char *targets = e->process.pid == 0 ? engine_start(e, why) : NULL;
+    char *targets = !e->process.running ? engine_start(e, why) : NULL;
     free(targets);
-    bool ok = e->process.pid != 0;
+    bool ok = e->process.running;
     if (ok) {
         size_t len = strlen(stream);
         struct wire_head head = {.kind = WIRE_TASK, .task = ++e->number, .len = sizeof *t + len};
@@ -205,7 +151,7 @@ void query_task_close(struct query_engine *e, struct query_task *t)
 bool query_task_lives(struct query_engine *e, const struct query_task *t)
 {
     pthread_mutex_lock(&e->lock);
-    bool lives = e->process.pid != 0 && t->life == e->life;
+    bool lives = e->process.running && t->life == e->life;
     pthread_mutex_unlock(&e->lock);
     return lives;
 }

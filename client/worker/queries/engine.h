@@ -24,7 +24,6 @@ struct query_engine_options {
     uint64_t memory_max;   /* bytes, of DuckDB; the process may have somewhat more */
     uint32_t record_max;   /* of the partitions' stream; 0: not known */
     uint32_t answer_ms;    /* a call that takes longer ends the process */
-    bool open;             /* for development: it is not locked up */
     struct memory *memory; /* for what it answers */
     const char *program;   /* NULL: sluice-query, beside this program or in PATH */
     void (*say)(

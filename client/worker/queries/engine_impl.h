@@ -8,8 +8,8 @@
 #include <pthread.h>
 #include <time.h>
 
-#include "client/worker/process.h"
 #include "client/worker/queries/engine.h"
+#include "client/worker/sql_process.h"
 
 enum {
     QUERY_LOOK_MS = 100, /* between looks at `cancel` */
@@ -22,7 +22,7 @@ struct query_engine {
     struct query_engine_options o;
     atomic_bool cancel;
     pthread_mutex_t lock; /* of all that follows */
-    struct process process;
+    struct sql_process process;
     uint64_t life, born_ms;
     unsigned tasks;
     uint32_t number, plan;

@@ -50,7 +50,7 @@ bool query_pipe_broken(struct query_engine *e, const char *why)
     uint64_t now = now_ms();
     ssize_t n = read(e->process.err, last, sizeof last - 1);
     last[n > 0 ? n : 0] = '\0';
-    int status = process_end(&e->process, 0, why != NULL ? 0 : QUERY_END_MS);
+    int status = sql_process_end(&e->process, why != NULL ? 0 : QUERY_END_MS);
     if (why != NULL) {
         snprintf(e->ended, sizeof e->ended, "%s", why);
     } else {

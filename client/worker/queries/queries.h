@@ -7,7 +7,6 @@
 
 struct queries_options {
     bool off;            /* none run here */
-    bool open;           /* for development: engines are not locked up */
     uint64_t memory_kib; /* of all engines together */
     uint32_t answer_ms;  /* of a statement, for a portion of records */
 };

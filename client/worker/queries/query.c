@@ -320,7 +320,6 @@ static bool engine_begin(struct query_run *q, char why[256])
                                            .memory_max = kib << 10,
                                            .record_max = q->record_max,
                                            .answer_ms = options->answer_ms,
-                                           .open = options->open,
                                            .memory = job_memory(q->job),
                                            .say = say,
                                            .user = q};

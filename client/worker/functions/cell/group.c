@@ -41,7 +41,7 @@ static bool own_group(char folder[ROOM])
     return found;
 }
 
-bool group_make(const struct cell_request *r)
+bool group_make(uint64_t memory_kib)
 {
     char own[ROOM], rest[ROOM + 16], text[32];
     if (!own_group(own)) {
@@ -49,7 +49,7 @@ bool group_make(const struct cell_request *r)
     }
     snprintf(rest, sizeof rest, "%s/cell", own);
     snprintf(function, sizeof function, "%s/function", own);
-    snprintf(text, sizeof text, "%llu", (unsigned long long)(r->memory_kib + r->files_kib) << 10);
+    snprintf(text, sizeof text, "%llu", (unsigned long long)memory_kib << 10);
     if ((mkdir(rest, 0755) != 0 && errno != EEXIST) ||
         (mkdir(function, 0755) != 0 && errno != EEXIST) || !put(rest, "cgroup.procs", "0") ||
         !put(own, "cgroup.subtree_control", "+memory +pids") ||
@@ -64,9 +64,9 @@ bool group_make(const struct cell_request *r)
     return true;
 }
 
-void group_enter(void)
+bool group_enter(void)
 {
-    put(function, "cgroup.procs", "0");
+    return put(function, "cgroup.procs", "0");
 }
 
 bool group_was_full(void)

@@ -29,52 +29,26 @@ enum {
     OOM_SCORE = 500
 };
 
-/* The value if the text is "name=value". */
-static char *value_of(char *text, const char *name)
-{
-    size_t n = strlen(name);
-    return strncmp(text, name, n) == 0 && text[n] == '=' ? text + n + 1 : NULL;
-}
-
-bool cell_request_read(int fd, struct cell_request *r)
-{
-    struct stat st;
-    *r = (struct cell_request){0};
-    if (fstat(fd, &st) != 0 || st.st_size <= 0 || st.st_size > CELL_REQUEST_MAX) {
-        return false;
-    }
-    size_t len = (size_t)st.st_size, n_env = 0;
-    char *text = xcalloc(1, len + 1);
-    r->env = xcalloc(len / 2 + 2, sizeof *r->env);
-    if (pread(fd, text, len, 0) != (ssize_t)len) {
-        return false;
-    }
-    for (char *p = text; p < text + len; p += strlen(p) + 1) {
-        char *value;
-        if ((value = value_of(p, "env")) != NULL) {
-            r->env[n_env++] = value;
-        } else if ((value = value_of(p, "open")) != NULL) {
-            r->open = value[0] == '1';
-        } else if ((value = value_of(p, "code")) != NULL) {
-            r->code = value;
-        } else if ((value = value_of(p, "runtime")) != NULL) {
-            r->runtime = value;
-        } else if ((value = value_of(p, "program")) != NULL) {
-            r->program = value;
-        } else if ((value = value_of(p, "memory")) != NULL) {
-            r->memory_kib = strtoull(value, NULL, 10);
-        } else if ((value = value_of(p, "files")) != NULL) {
-            r->files_kib = strtoull(value, NULL, 10);
-        } else {
-            return false;
-        }
-    }
-    return r->code != NULL && r->program != NULL && r->memory_kib > 0 && r->files_kib > 0;
-}
-
 /* ---- files ------------------------------------------------------------------------------------------------ */
 
-static bool tmp_mount(const struct cell_request *r, uid_t user)
+void cell_format_inode(const struct stat *st, char inode[CELL_INODE_MAX])
+{
+    snprintf(inode, CELL_INODE_MAX, "%llu:%llu", (unsigned long long)st->st_dev,
+             (unsigned long long)st->st_ino);
+}
+
+/* Returns true if the directory at `path` is the one that the launcher checked. */
+static bool mount_has_inode(const char *path, const char *expected)
+{
+    struct stat st;
+    char inode[CELL_INODE_MAX] = "";
+    if (lstat(path, &st) == 0) {
+        cell_format_inode(&st, inode);
+    }
+    return strcmp(inode, expected) == 0;
+}
+
+static bool tmp_mount(const struct launch_request *r, uid_t user)
 {
     char options[128];
     snprintf(options, sizeof options, "size=%lluk,nr_inodes=%d,mode=0700,uid=%u,gid=%u",
@@ -218,7 +192,7 @@ static bool limit(int what, rlim_t n)
     return setrlimit((__rlimit_resource_t)what, &both) == 0;
 }
 
-static bool become(uid_t user)
+bool cell_become_user(uid_t user)
 {
     return setgroups(0, NULL) == 0 && setresgid(user, user, user) == 0 &&
            setresuid(user, user, user) == 0 && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
@@ -232,11 +206,11 @@ static void end_first(void) /* when the machine has no memory left */
 }
 
 /* NULL, or what cannot be had. */
-static const char *lock_up(const struct cell_request *r, uid_t user)
+static const char *lock_up(const struct launch_request *r, uid_t user)
 {
     return !tmp_mount(r, user)               ? "a /tmp of its own"
            : !limit(RLIMIT_NPROC, PROCESSES) ? "a limit of processes"
-           : !become(user)                   ? "a user of its own"
+           : !cell_become_user(user)         ? "a user of its own"
            : !lock_files()                   ? "Landlock (Linux 5.13 or later)"
            : !lock_calls()                   ? "a filter of system calls"
                                              : NULL;
@@ -248,11 +222,15 @@ static int fail(const char *what, const char *why)
     return 1;
 }
 
-int inside_run(uid_t user)
+int inside_run(uid_t user, char *const inodes[2])
 {
-    struct cell_request r;
+    struct launch_request r;
     if (!cell_request_read(CELL_FD_REQUEST, &r) || r.open != (user == 0)) {
         return fail("the function's process", "the request cannot be read");
+    }
+    if (!r.open &&
+        (!mount_has_inode(CELL_CODE, inodes[0]) || !mount_has_inode(CELL_RUNTIME, inodes[1]))) {
+        return fail("the function's code or runtime", "it was replaced while the process started");
     }
     close_range(CELL_FD_REQUEST, ~0u, CLOSE_RANGE_CLOEXEC);
     end_first();

@@ -9,6 +9,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -18,7 +19,10 @@
 enum {
     LOOK_MS = 100,
     MEMORY_STEP_KIB = 1024,
-    /* Users whom nobody else has: above those of systemd's containers. A process keeps one for itself. */
+    REQUEST_TIMEOUT_S = 10,
+    REPLY_TIMEOUT_S = 5,
+    /* Users that nobody else has, above those of systemd's containers: one range for functions, and
+     * the next for SQL, so that a firewall can distinguish them. Each process has its own user. */
     USER_FIRST = 1900000000,
     USERS = 4096
 };
@@ -28,7 +32,8 @@ static void tell(enum cell_word word, uint32_t value, const char *text)
 {
     struct cell_news n = {.word = word, .value = value};
     snprintf(n.text, sizeof n.text, "%s", text);
-    send(0, &n, sizeof n, MSG_NOSIGNAL);
+    /* A worker that does not read must not be able to stall the checks of memory. */
+    send(0, &n, sizeof n, MSG_NOSIGNAL | (word == CELL_MEMORY ? MSG_DONTWAIT : 0));
 }
 
 static _Noreturn void refuse(const char *text)
@@ -39,47 +44,49 @@ static _Noreturn void refuse(const char *text)
 
 /* ---- the request ---------------------------------------------------------------------------------------- */
 
-/* Its texts in a file in memory, as the part inside reads them again. */
-static int request_take(int *output)
+/* One process to start. */
+struct launch {
+    struct launch_request request;
+    int request_fd;
+    struct launch_fds fds;
+    struct cell_mounts mounts;
+    uid_t user; /* 0: an unprotected function */
+    bool grouped;
+};
+
+/* Receives the request, and exits unless the policy allows it. */
+static void launch_accept(struct launch *l, const struct launch_policy *policy)
 {
-    union {
-        struct cmsghdr head;
-        char room[CMSG_SPACE(sizeof(int))];
-    } control = {0};
-    uint32_t len = 0;
-    struct iovec part = {&len, sizeof len};
-    struct msghdr m = {.msg_iov = &part,
-                       .msg_iovlen = 1,
-                       .msg_control = &control,
-                       .msg_controllen = sizeof control};
-    char *text = xcalloc(1, CELL_REQUEST_MAX + 1);
-    if (recvmsg(0, &m, MSG_CMSG_CLOEXEC | MSG_WAITALL) != sizeof len || len > CELL_REQUEST_MAX ||
-        control.head.cmsg_type != SCM_RIGHTS || control.head.cmsg_len != CMSG_LEN(sizeof(int)) ||
-        recv(0, text, len, MSG_WAITALL) != (ssize_t)len) {
-        refuse("this is no request for a function's process");
+    char err[LAUNCH_ERR_MAX];
+    const struct launch_request *r = &l->request;
+    alarm(REQUEST_TIMEOUT_S); /* an idle connection does not keep a root process */
+    l->request_fd = receive_request(&l->fds);
+    if (l->request_fd < 0 || !cell_request_read(l->request_fd, &l->request)) {
+        refuse("the launch request is malformed");
     }
-    memcpy(output, CMSG_DATA(&control.head), sizeof *output);
-    int fd = memfd_create("request", MFD_CLOEXEC);
-    if (fd < 0 || write(fd, text, len) != (ssize_t)len) {
-        refuse("there is no memory for a request");
+    if (!receive_check_fds(r, &l->fds)) {
+        refuse("the launch request has the wrong descriptors");
     }
-    explicit_bzero(text, len);
-    free(text);
-    return fd;
+    if (!policy_check_request(policy, r, err) ||
+        (r->sql == NULL && !policy_pin_mounts(policy, r, &l->mounts, err))) {
+        refuse(err);
+    }
+    alarm(0);
 }
 
 /* The lock on a byte of the file is the claim to a user; it ends with this program. */
-static uid_t user_take(void)
+static uid_t user_take(bool sql)
 {
     int fd = open(USERS_FILE, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     unsigned first = (unsigned)getpid() % USERS;
     for (unsigned i = 0; fd >= 0 && i < USERS; i++) {
-        struct flock byte = {.l_type = F_WRLCK, .l_start = (first + i) % USERS, .l_len = 1};
+        struct flock byte = {
+            .l_type = F_WRLCK, .l_start = (sql ? USERS : 0) + (first + i) % USERS, .l_len = 1};
         if (fcntl(fd, F_OFD_SETLK, &byte) == 0) {
             return USER_FIRST + (uid_t)byte.l_start;
         }
     }
-    refuse(fd < 0 ? USERS_FILE " cannot be written" : "there are too many processes of functions");
+    refuse(fd < 0 ? USERS_FILE " cannot be written" : "the launcher has no free user id");
 }
 
 static int passwd_make(uid_t user)
@@ -96,11 +103,10 @@ static int passwd_make(uid_t user)
     return fd;
 }
 
-/* ---- the function ---------------------------------------------------------------------------------------- */
+/* ---- the process ---- */
 
-/* In the child. */
-static _Noreturn void run(const struct cell_request *r, const int ends[CELL_FD_PASSWD + 1],
-                          bool grouped)
+/* Runs in the child. `ends` become its only descriptors. */
+static _Noreturn void run(const struct launch *l, const int ends[CELL_FD_PASSWD + 1])
 {
     int away[CELL_FD_PASSWD + 1];
     for (int i = 0; i <= CELL_FD_PASSWD; i++) {
@@ -111,15 +117,19 @@ static _Noreturn void run(const struct cell_request *r, const int ends[CELL_FD_P
             _exit(1);
         }
     }
-    closefrom(CELL_FD_PASSWD + 1);
-    if (grouped) {
-        group_enter();
+    closefrom(l->request.sql != NULL ? CELL_FD_PASSWD : CELL_FD_PASSWD + 1);
+    if (l->grouped && !group_enter()) {
+        dprintf(CELL_FD_TROUBLE, "the launcher cannot move the process into its control group");
+        _exit(1);
     }
-    if (r->open) {
+    if (l->request.sql != NULL) {
+        _exit(sql_exec(&l->request, l->user, l->fds.n > CELL_FD_CA));
+    }
+    if (l->request.open) {
         setpgid(0, 0);
-        _exit(inside_run(0));
+        _exit(inside_run(0, NULL));
     }
-    char **words = view_words(r);
+    char **words = view_words(&l->mounts, l->user);
     execv(words[0], words);
     dprintf(CELL_FD_TROUBLE, "%s cannot be started: %s%s", words[0], strerror(errno),
             errno == ENOENT ? ". 'apt install bubblewrap' brings it" : "");
@@ -141,8 +151,20 @@ static void tell_end(int status, int trouble, const char *why)
     }
 }
 
+/* Returns the memory limit of the process and its children, without their in-memory files. */
+static uint64_t launch_memory_kib(const struct launch_request *r)
+{
+    return r->sql != NULL ? sql_program_process_kib(r->sql, r->memory_kib) : r->memory_kib;
+}
+
+/* Returns the limit of the in-memory files: a function's /tmp, or a conversion's two files. */
+static uint64_t launch_files_kib(const struct launch_request *r)
+{
+    return r->sql != NULL ? 2 * ((uint64_t)r->sql->file_mib_max << 10) : r->files_kib;
+}
+
 /* Until it ends, or is to end. Returns why it has to, or "". */
-static const char *watch(const struct cell_request *r, pid_t pid)
+static const char *watch(const struct launch_request *r, pid_t pid)
 {
     struct pollfd on[] = {{.fd = 0, .events = POLLIN},
                           {.fd = (int)syscall(SYS_pidfd_open, pid, 0), .events = POLLIN}};
@@ -150,58 +172,88 @@ static const char *watch(const struct cell_request *r, pid_t pid)
     while (poll(on, 2, LOOK_MS) == 0) {
         uint64_t now = usage_kib(pid);
         most = max_u64(most, now);
-        if (most >= told + MEMORY_STEP_KIB) {
+        if (r->sql == NULL && most >= told + MEMORY_STEP_KIB) {
             tell(CELL_MEMORY, (uint32_t)most, "");
             told = most;
         }
-        if (now > r->memory_kib) {
+        if (now > launch_memory_kib(r)) {
             return "memory";
         }
     }
     return "";
 }
 
-static pid_t start(const struct cell_request *r, int request, int output, int trouble, bool grouped)
+static pid_t start(const struct launch *l, int trouble)
 {
-    int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
-    const int ends[] = {nothing, output, output, request, trouble, passwd_make(r->user)};
+    const int *fd = l->fds.v, nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
+    const int ca = l->fds.n > CELL_FD_CA ? fd[CELL_FD_CA] : nothing;
+    const int function[] = {nothing, fd[0], fd[0], l->request_fd, trouble, passwd_make(l->user)};
+    const int sql[] = {fd[0], fd[1], fd[2], ca, trouble, nothing};
     pid_t pid = fork();
     if (pid == 0) {
-        run(r, ends, grouped);
+        run(l, l->request.sql != NULL ? sql : function);
     }
     if (pid < 0) {
         refuse("there are too many processes");
     }
-    close(output);
+    for (size_t i = 0; i < l->fds.n; i++) {
+        close(fd[i]);
+    }
     close(trouble);
     return pid;
 }
 
+/* Waits until the child has become sluice-query, which closes the pipe. Exits if it has failed. */
+static void sql_await_exec(pid_t pid, int error_pipe)
+{
+    char err[LAUNCH_ERR_MAX] = "";
+    poll(&(struct pollfd){.fd = error_pipe, .events = POLLIN}, 1, REQUEST_TIMEOUT_S * 1000);
+    if (read(error_pipe, err, sizeof err - 1) != 0) {
+        usage_end(pid);
+        refuse(err[0] != '\0' ? err : "sluice-query did not start in time");
+    }
+}
+
 int main(int argc, char **argv)
 {
-    if (argc == 3 && strcmp(argv[1], "--inside") == 0) {
-        return inside_run((uid_t)strtoul(argv[2], NULL, 10));
+    static struct launch_policy policy;
+    static struct launch l;
+    const struct launch_request *r = &l.request;
+    if (argc == 5 && strcmp(argv[1], "--inside") == 0) {
+        return inside_run((uid_t)strtoul(argv[2], NULL, 10), argv + 3);
     }
     signal(SIGPIPE, SIG_IGN);
-    int output = -1, request = request_take(&output), trouble[2];
-    struct cell_request r;
-    if (!cell_request_read(request, &r)) {
-        refuse("this is no request for a function's process");
+    const struct timeval timeout = {.tv_sec = REPLY_TIMEOUT_S};
+    setsockopt(0, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    char err[LAUNCH_ERR_MAX];
+    if (!policy_load(&policy, argc, argv, err)) {
+        fprintf(stderr, "sluice-function: %s\n", err);
+        refuse(err);
     }
-    if (!r.open && geteuid() != 0) {
-        refuse("only root can lock up the processes of functions");
+    launch_accept(&l, &policy);
+    if (!r->open && geteuid() != 0) {
+        refuse("the launcher must be root to run a process as another user");
     }
-    r.user = r.open ? 0 : user_take();
-    bool grouped = argc == 2 && strcmp(argv[1], "--group") == 0 && group_make(&r);
+    l.user = r->open ? 0 : user_take(r->sql != NULL);
+    l.grouped = policy.group && group_make(launch_memory_kib(r) + launch_files_kib(r));
     prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0,
           0); /* what it leaves behind becomes a child of this program */
+    int trouble[2];
     if (pipe2(trouble, O_CLOEXEC | O_NONBLOCK) != 0) {
         refuse("there are too many open files");
     }
-    pid_t pid = start(&r, request, output, trouble[1], grouped);
-    tell(CELL_RUNS, r.user, "");
-    const char *why = watch(&r, pid);
+    pid_t pid = start(&l, trouble[1]);
+    if (r->sql != NULL) {
+        sql_await_exec(pid, trouble[0]);
+    }
+    tell(CELL_RUNS, l.user, "");
+    const char *why = watch(r, pid);
     int status = usage_end(pid);
-    tell_end(status, trouble[0], why[0] == '\0' && group_was_full() ? "memory" : why);
+    why = why[0] == '\0' && group_was_full() ? "memory" : why;
+    if (r->sql != NULL) {
+        tell(CELL_ENDED, (uint32_t)status, why);
+    } else {
+        tell_end(status, trouble[0], why);
+    }
     return 0;
 }

@@ -56,14 +56,14 @@ static void add_system(struct words *w)
     }
 }
 
-char **view_words(const struct cell_request *r)
+char **view_words(const struct cell_mounts *m, uid_t uid)
 {
     struct words *w = xcalloc(1, sizeof *w);
     char self[PATH_MAX], passwd[16], user[16];
     ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
     self[n > 0 ? n : 0] = '\0';
     snprintf(passwd, sizeof passwd, "%d", CELL_FD_PASSWD);
-    snprintf(user, sizeof user, "%u", r->user);
+    snprintf(user, sizeof user, "%u", uid);
     add(w, "/usr/bin/bwrap", "--die-with-parent", "--new-session");
     add(w, "--unshare-pid", "--unshare-ipc", "--unshare-uts");
     for (size_t i = 0; i < ARRAY_LEN(open_folders); i++) {
@@ -75,12 +75,13 @@ char **view_words(const struct cell_request *r)
     add(w, "--ro-bind-data", passwd, "/etc/passwd");
     add(w, "--proc", "/proc", NULL);
     add(w, "--dev", "/dev", NULL);
-    add(w, "--ro-bind", r->code, CELL_CODE);
-    if (r->runtime != NULL) {
-        add(w, "--ro-bind", r->runtime, CELL_RUNTIME);
+    add(w, "--ro-bind", m->code.path, CELL_CODE);
+    if (m->runtime.path[0] != '\0') {
+        add(w, "--ro-bind", m->runtime.path, CELL_RUNTIME);
     }
     add(w, "--ro-bind", self, "/run/sluice-function");
     add(w, "--remount-ro", "/", NULL);
     add(w, "/run/sluice-function", "--inside", user);
+    add(w, m->code.inode, m->runtime.inode, NULL);
     return w->v;
 }

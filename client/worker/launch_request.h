@@ -1,0 +1,54 @@
+/* launch_request.h: the protocol between a worker and the launcher, `sluice-function`.
+ *
+ * One connection starts one process. The worker sends the request's length as 4 bytes, together
+ * with the process's descriptors, and then strings "name=value", each with a zero byte after it.
+ * The launcher replies with `struct cell_news`, and kills the process when the connection closes.
+ *
+ *   kind      fields                                              descriptors
+ *   function  code, [runtime], program, memory, files, [open],    output pipe
+ *             any number of env
+ *   SQL       sql, memory                                         pipes for input, output and
+ *                                                                 errors, [CA certificates]
+ *
+ * The launcher is root, so a request is untrusted input. The parser checks its syntax;
+ * functions/cell/policy.c decides whether it is allowed. */
+#ifndef SLUICE_WORKER_LAUNCH_REQUEST_H
+#define SLUICE_WORKER_LAUNCH_REQUEST_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "client/worker/sql_program.h"
+
+enum { CELL_REQUEST_MAX = 64 << 10, LAUNCH_FDS_MAX = 4, LAUNCH_ERR_MAX = 248 };
+
+enum cell_word {
+    CELL_RUNS = 1, /* value: the process's uid; 0: it runs as the worker's user */
+    CELL_MEMORY,   /* value: a function's peak memory in KiB */
+    CELL_ENDED,    /* value: the status from waitpid(); text: why it was killed, or empty */
+    CELL_REFUSED   /* the process did not start; text: the reason */
+};
+struct cell_news {
+    uint32_t word, value;
+    char text[LAUNCH_ERR_MAX];
+};
+
+struct launch_request {
+    const struct sql_program *sql; /* NULL: the request is for a function */
+    uint64_t memory_kib;           /* limit of a function and its children, or of DuckDB */
+    /* For functions only. */
+    bool open;           /* no sandbox, for development */
+    const char *code;    /* directory */
+    const char *runtime; /* directory; NULL: none */
+    const char *program; /* path inside the sandbox */
+    uint64_t files_kib;  /* size of /tmp */
+    char **env;          /* ends with NULL */
+};
+
+/* Parses a request's strings. The result points into `text`, except for the array `env`, which the
+ * caller frees. Returns false, with nothing to free, if a field is unknown, repeated, missing or
+ * malformed. */
+bool launch_request_parse(char *text, size_t len, struct launch_request *r);
+
+#endif

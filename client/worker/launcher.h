@@ -1,0 +1,17 @@
+/* launcher.h: the worker's end of a connection to the launcher (launch_request.h). Any thread. */
+#ifndef SLUICE_WORKER_LAUNCHER_H
+#define SLUICE_WORKER_LAUNCHER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum { LAUNCHER_START_MS = 20000, LAUNCHER_END_MS = 10000 };
+
+/* Connects to the launcher's socket. Returns the descriptor, or a negative errno. */
+int launcher_connect(const char *path);
+
+/* Sends a request with 1 to LAUNCH_FDS_MAX descriptors, which stay the caller's. Returns false if
+ * that fails; the launcher's refusal may still be there to read. */
+bool launcher_send(int control, const char *text, size_t len, const int *fds, size_t n_fds);
+
+#endif
