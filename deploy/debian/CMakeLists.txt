@@ -90,6 +90,8 @@ This package has the worker, which can run on any machine that reaches the
 cluster.")
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_DEPENDS "adduser, bubblewrap")
+# The worker uses commands of sluice-query that older versions lack.
+set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_BREAKS "sluice-query (<< ${version})")
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_RECOMMENDS ca-certificates)
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/worker/postinst ${CMAKE_CURRENT_SOURCE_DIR}/worker/prerm ${CMAKE_CURRENT_SOURCE_DIR}/worker/postrm)
 
