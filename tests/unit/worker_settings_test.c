@@ -80,10 +80,10 @@ static void test_queries(void **state)
 {
     (void)state;
     assert_int_equal(load("", 0, NULL, NULL), 0);
-    assert_true(!s.query.off && !s.query.open && s.query.answer_ms == 120000);
+    assert_true(!s.query.off && !s.sql.unprotected && s.query.answer_ms == 120000);
     assert_int_equal(
         load("queries = unprotected\nquery-memory = 1GiB\nquery-seconds = 5\n", 60, NULL, NULL), 0);
-    assert_true(s.query.open && s.query.memory_kib == 1 << 20 && s.query.answer_ms == 5000);
+    assert_true(s.sql.unprotected && s.query.memory_kib == 1 << 20 && s.query.answer_ms == 5000);
     refused("queries = on\n", 13, "queries: 'on' is neither protected, unprotected nor off");
     refused("query-seconds = 0\n", 18, "query-seconds: '0' is no number from 1 to 3600");
     refused("query-seconds = 5s\n", 19, "query-seconds: '5s' is no number");
