@@ -96,7 +96,9 @@ def aws(service, user=ADMIN, node=0):
         region_name="us-east-1",
         aws_access_key_id=user[0],
         aws_secret_access_key=user[1],
-        config=botocore.config.Config(retries={"total_max_attempts": 1}),
+        config=botocore.config.Config(
+            retries={"total_max_attempts": 1}, parameter_validation=False
+        ),
     )
 
 

@@ -3,6 +3,7 @@
 Usage: released_jobs.py OLD-SLUICE NEW-SLUICE UPGRADE...; UPGRADE N upgrades node N.
 """
 
+import os
 import subprocess
 import sys
 
@@ -25,35 +26,19 @@ USE = "sluice:UseConnection"
 old, new = Sluice(sys.argv[1]), Sluice(sys.argv[2])
 store, warehouse, own_server = Store(), Warehouse(), Warehouse()
 
+
+def create_connection(name, kind, address, **options):
+    words = ("--kind", kind, "--address", address, "--user", "someone")
+    old("connection", "create", name, *words, secret="secret", **options)
+
+
 old("stream", "create", "orders", "--shards", "3")
-old(
-    "connection",
-    "create",
-    "store",
-    "--kind",
-    "s3",
-    "--address",
-    store.url,
-    "--user",
-    "a",
-    secret="k",
-)
-old(
-    "connection",
-    "create",
-    "dw",
-    "--kind",
-    "redshift",
-    "--address",
-    warehouse.address,
-    "--user",
-    "a",
-)
+create_connection("store", "s3", store.url)
+create_connection("dw", "redshift", warehouse.address)
 OWN = ("Allow", "sluice:*Connection", CONNECTION + "bob")
 bob = old.add_user("bob", JOBS, OWN, ("Allow", USE, CONNECTION + "dw"))
 kcl = old.add_user("kcl", ("Allow", "dynamodb:*", "arn:aws:dynamodb:*:*:table/leases*"))
-server = ("--kind", "redshift", "--address", own_server.address, "--user", "b")
-old("connection", "create", "bob", *server, user=bob)
+create_connection("bob", "redshift", own_server.address, user=bob)
 old("delivery", "create", "only", "--to", "s3://lake/only/", "--every", "1s", user=bob)
 for name, connection in ("sales", "dw"), ("leak", "bob"):
     to = ("--to", f"redshift:{name}", "--staging", "s3://lake/staged/", "--every", "1s")
@@ -116,7 +101,8 @@ for upgraded in 1, 2, 3:
 
 check("it works once all are upgraded", until(lambda: update_long(0) == ""))
 check("so does creating a table", create_table("leases2", 1) == "")
-worker = subprocess.Popen([sys.argv[2] + "-worker", "--metrics", ""], stderr=subprocess.DEVNULL)
+flags = [f"--{n}={os.environ['SLUICE_' + n.upper()]}" for n in ("endpoints", "ca", "cert", "key")]
+worker = subprocess.Popen([sys.argv[2] + "-worker", "--metrics", "", *flags])
 try:
     for name in "only", "sales", "leak", LONG:
         aws("firehose").put_record(DeliveryStreamName=name, Record={"Data": f'{{"to":"{name}"}}'})
