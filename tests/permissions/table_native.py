@@ -1,0 +1,417 @@
+"""Lists the native requests about streams, shards, applications and the cluster."""
+
+import functools
+
+import snapshot
+import wire
+from common import DENIED
+from entry import Entry
+from tenant import VICTIM_RECORDS
+
+native = functools.partial(Entry, "native")
+
+PUT = "kinesis:PutRecords|PutRecord"
+POSITION = "kinesis:GetShardIterator|GetRecords|SubscribeToShard stream"
+# Producers and consumers need the stream's shards, so each of their actions includes this one.
+DESCRIBE = (
+    "kinesis:DescribeStream|DescribeStreamSummary|ListShards|PutRecords|PutRecord|GetRecords"
+    "|SubscribeToShard stream"
+)
+USE = "sluice:UseApplication application"
+INSPECT = "sluice:DescribeApplication|UseApplication application"
+USE_OR_INSPECT = "sluice:UseApplication|DescribeApplication application"
+ADMINISTRATOR = "iam:CreateAccessKey *;iam:AttachUserPolicy *"
+SCRATCH_NODE = 9
+
+
+def stream(t, **fields):
+    return {"account": t.account, "name": t.stream, **fields}
+
+
+def member(t, **fields):
+    """Returns a request for the stream, for messages whose `name` is not the stream's."""
+    return {"account": t.account, "stream": t.stream, **fields}
+
+
+def tag(t):
+    return [{"key": "changed", "value": t.unique()}]
+
+
+def put(t, name=None):
+    shard = t.shard(name)
+    return shard | {"payload": wire.batch(shard["stream_id"], [b"{}"])}
+
+
+def subscribe(t, consumer_of=None):
+    consumer = (consumer_of or t).consumer["id"]
+    return t.shard() | {"consumer_id": consumer, "credit": 1 << 20, "subscriber": "ab" * 16}
+
+
+def position(t, kind):
+    fields = {"kind": kind, "shared": True, "time_ms": 1}
+    if "SEQUENCE" in kind:
+        request = {"StreamName": t.stream, "Limit": 1}
+        shard = t.call("kinesis", "DescribeStream", **request)["StreamDescription"]["Shards"][0]
+        fields["sequence"] = shard["SequenceNumberRange"]["StartingSequenceNumber"]
+    return t.shard() | fields
+
+
+def checkpoint(t):
+    lease = t.call("native", "application", **t.group())["application"]
+    one = {"id": t.lease(), "checkpoint": {"offset": VICTIM_RECORDS}}
+    one["counter"] = lease["leases"][0].get("counter", 0) if lease.get("leases") else 1
+    return t.group() | {"worker": "planted", "run": lease["run"], "checkpoints": [one]}
+
+
+def read_items(t):
+    return t.group() | {"limit": 100}
+
+
+def write_item(t):
+    write = {"key": b"changed".hex(), "value": t.unique().encode().hex(), "any": True}
+    return t.group() | {"writes": [write]}
+
+
+def update(case, action, fields, **options):
+    def build(t):
+        return stream(t, **(fields(t) if callable(fields) else fields))
+
+    return native(f"stream_update {case}", f"{action} stream", build, **options)
+
+
+def update_first(**fields):
+    def prepare(t):
+        t.native("stream_update", name=t.stream, **fields)
+        t.await_active(t.stream)
+
+    return prepare
+
+
+def encrypt_first(t):
+    update_first(encryption="START", key=t.key)(t)
+
+
+def resource_entries(kind, needs):
+    """Returns the entries for tags and policies of streams or of consumers."""
+
+    def of(t, **fields):
+        return member(t, **fields) | ({"consumer": t.consumer["name"]} if kind != "stream" else {})
+
+    def set_policy(t):
+        return of(t, policy=t.document("kinesis:DescribeStreamConsumer", t.arn(kind)))
+
+    add, remove, list_tags = (f"kinesis:{actions} {kind}" for actions in needs)
+    change = f"resource_change {kind}"
+    return [
+        native(f"{change}-tag", add, lambda t: of(t, tags=tag(t))),
+        native(f"{change}-untag", remove, lambda t: of(t, untag=["changed"])),
+        native(f"{change}-policy", f"kinesis:PutResourcePolicy {kind}", set_policy, "policy"),
+        native(
+            f"{change}-drop",
+            f"kinesis:DeleteResourcePolicy {kind}",
+            lambda t: of(t, drop_policy=True),
+            fresh=kind,
+        ),
+        native(
+            f"resource_get {kind}",
+            f"{list_tags};kinesis:GetResourcePolicy {kind}",
+            of,
+            "tag, policy",
+        ),
+    ]
+
+
+def node_change(kind, before=(), remove=True):
+    """The control changes a node that never joins. The other users aim at a real node."""
+
+    def request(t, step):
+        if t is t.world.victim:
+            return {"kind": step, "node": 4 if step == "ADD" else 1, "address": "127.0.0.1:9"}
+        return {"kind": step, "node": SCRATCH_NODE, "address": "127.0.0.1:9"}
+
+    def run(t, steps):
+        for step in steps:
+            t.call("native", "node_change", **request(t, step))
+
+    return native(
+        f"node_change.{kind}",
+        "sluice:ChangeNode *",
+        lambda t: request(t, kind),
+        prepare=lambda t: run(t, before),
+        cleanup=lambda t, _: run(t, ["REMOVE"] if remove else []),
+    )
+
+
+def restore(t):
+    """Restores a copy of the tenant's policy under a new name."""
+    name = t.policy
+    page = t.call("native", "backup", **snapshot.BACKUP_REQUEST)
+    items = [wire.decode("BackupItem", bytes.fromhex(item)) for item in page["items"]]
+    (own,) = (item["key"] for item in items if item.get("key", {}).get("own"))
+    objects = [item["object"] for item in items if "object" in item]
+    (policy,) = (one for one in objects if (one["type"], one["name"]) == ("POLICY", name))
+    root = wire.box_open(snapshot.BACKUP_KEY, "backup", bytes.fromhex(page["root"]))
+    box = wire.box_close(bytes.fromhex(t.native("key_list")["import_key"]), "restore", root)
+    return {"item": {"object": policy | {"name": t.new}}, "root": box.hex(), "own": own["state"]}
+
+
+def reshard(kind, action, **fields):
+    return native(
+        f"stream_reshard.{kind}",
+        f"kinesis:{action} output_stream",
+        lambda t: stream(t, name=t.output_stream, kind=kind, **fields),
+        fresh="output_stream",
+    )
+
+
+def for_nodes(name, build=lambda t: {}):
+    return native(name, "", build, closed="REFUSED")
+
+
+def forward(t):
+    """Forwards a deletion, and names the administrator as its caller."""
+    message = wire.encode("StreamDelete", stream(t, request_id="cd" * 16))
+    caller = {"kind": 2, "account": t.account, "user": "admin"}
+    return {"kind": 12, "message": message.hex(), "caller": caller}
+
+
+METRIC = {"name": {"name_space": "victim", "metric": "m"}, "to_ms": 60000, "period_s": 60}
+POSITIONS = ["TRIM_HORIZON", "LATEST", "AT_SEQUENCE", "AFTER_SEQUENCE", "AT_TIME", "AT_OFFSET"]
+REPLICA_ORDERS = ["ADD_SPARE", "ASSIGN_STANDBY", "ASSIGN_VOTER", "REMOVE", "TRANSFER", "CAMPAIGN"]
+
+SHARDS = [
+    native("put", f"{PUT} stream", put),
+    native(
+        "put direct",
+        "firehose:PutRecordBatch|PutRecord delivery",
+        lambda t: put(t, f">{t.delivery}"),
+    ),
+    native(
+        "put code",
+        "lambda:UpdateFunctionCode|CreateFunction function",
+        lambda t: put(t, f">function:{t.function}"),
+    ),
+    native("fetch", "kinesis:GetRecords stream", lambda t: t.shard() | {"mode": "FRESH"}, "record"),
+    native(
+        "fetch code",
+        "lambda:GetFunction function",
+        lambda t: t.shard(f">function:{t.function}") | {"mode": "FRESH"},
+        "code",
+    ),
+    native(
+        "subscribe",
+        "kinesis:SubscribeToShard consumer",
+        subscribe,
+        "record",
+        mixed=lambda names, ids: subscribe(ids, names),
+    ),
+    *(
+        native(f"position.{kind}", POSITION, functools.partial(position, kind=kind))
+        for kind in POSITIONS
+    ),
+    native(
+        "resolve",
+        f"{PUT} stream",
+        lambda t: t.shard() | {"producer_id": "ab" * 16, "epoch": 1, "sequence": 1},
+    ),
+    native(
+        "fence",
+        f"{PUT} output_stream;{USE}",
+        lambda t: t.fence(t.epoch + 1),
+        mixed=lambda names, ids: names.fence(2) | {"application_id": ids.group()["stream_id"]},
+    ),
+    native("items read", USE_OR_INSPECT, read_items, "item, checkpoint"),
+    native("items inspect", INSPECT, read_items, "item, checkpoint"),
+    native("items write", USE, write_item),
+    native(
+        "application_sync",
+        USE,
+        lambda t: t.group() | {"worker": t.unique(), "leaving": True},
+        "checkpoint",
+    ),
+    native("application_checkpoint", USE, checkpoint, fresh="application"),
+    native("application", INSPECT, lambda t: t.group(), "checkpoint"),
+    native(
+        "application of-job",
+        "firehose:DescribeDeliveryStream|sluice:DescribeApplication|UseApplication delivery",
+        lambda t: t.shard(f"@delivery:{t.delivery}"),
+    ),
+    native(
+        "application_reset",
+        "sluice:ResetApplication application",
+        lambda t: t.group() | {"start": {"kind": "TRIM_HORIZON"}},
+        fresh="application",
+    ),
+    native(
+        "application_streams",
+        "sluice:ResetApplication application",
+        lambda t: t.group() | {"streams": [t.stream, t.output_stream]},
+        fresh="application",
+    ),
+    native("direct_trim", "", lambda t: t.shard(f">{t.delivery}") | {"offset": 1}, closed=DENIED),
+]
+
+STREAMS = [
+    native(
+        "stream_create",
+        "kinesis:CreateStream new_stream;kinesis:AddTagsToStream|TagResource new_stream",
+        lambda t: {"account": t.account, "name": t.new, "shards": 1, "tags": tag(t)},
+    ),
+    native(
+        "stream_create application",
+        "sluice:UseApplication new_application",
+        lambda t: {"account": t.account, "name": f"@{t.new}", "shards": 1},
+    ),
+    update(
+        "longer",
+        "kinesis:IncreaseStreamRetentionPeriod",
+        {"retention_hours": 48, "retention": "UP"},
+    ),
+    update(
+        "shorter",
+        "kinesis:DecreaseStreamRetentionPeriod",
+        {"retention_hours": 24, "retention": "DOWN"},
+    ),
+    update("limits", "sluice:UpdateStreamLimits", {"limits": "OFF"}),
+    update("record-size", "kinesis:UpdateMaxRecordSize", {"record_max": 2 << 20}),
+    update("mode", "kinesis:UpdateStreamMode", {"mode": "ON_DEMAND"}, fresh="stream"),
+    update("metrics-on", "kinesis:EnableEnhancedMonitoring", {"metrics_on": 1}),
+    update("metrics-off", "kinesis:DisableEnhancedMonitoring", {"metrics_off": 1}),
+    update(
+        "warm",
+        "kinesis:UpdateStreamWarmThroughput",
+        {"warm": True, "warm_mibps": 1},
+        fresh="stream",
+        prepare=update_first(mode="ON_DEMAND"),
+    ),
+    update(
+        "distribution",
+        "kinesis:UpdateStreamRecordDistributionStrategy",
+        {"distribution": "BY_KEYS"},
+    ),
+    update(
+        "columns",
+        "sluice:UpdateStreamColumns",
+        {"columns": {"columns": [{"name": "w", "type": "BIGINT"}]}},
+        fresh="stream",
+    ),
+    update(
+        "encrypt",
+        "kinesis:StartStreamEncryption",
+        lambda t: {"encryption": "START", "key": t.key},
+        fresh="stream",
+    ),
+    update(
+        "decrypt",
+        "kinesis:StopStreamEncryption",
+        {"encryption": "STOP"},
+        fresh="stream",
+        prepare=encrypt_first,
+    ),
+    native("stream_update nothing", DESCRIBE, stream),
+    native("stream_delete", "kinesis:DeleteStream stream", stream, fresh="stream"),
+    native(
+        "stream_delete application",
+        "sluice:DeleteApplication application",
+        lambda t: stream(t, name=f"@{t.application}"),
+        fresh="application",
+    ),
+    native("stream_list", "kinesis:ListStreams *", lambda t: {"account": t.account}),
+    native("stream_describe", DESCRIBE, stream),
+    native(
+        "stream_describe by-id",
+        DESCRIBE,
+        lambda t: {"account": t.account, "stream_id": t.stream_id(t.stream)},
+        mixed=lambda names, ids: stream(names, stream_id=ids.stream_id(ids.stream)),
+    ),
+    native(
+        "stream_describe columns",
+        "kinesis:DescribeStream|DescribeStreamSummary|GetRecords stream",
+        lambda t: stream(t, columns=True),
+        "columns",
+    ),
+    native("stream_describe application", INSPECT, lambda t: stream(t, name=f"@{t.application}")),
+    native("stream_load", DESCRIBE, stream),
+    reshard("SPLIT", "SplitShard", shard=0),
+    reshard("MERGE", "MergeShards", shard=0, adjacent=1),
+    reshard("COUNT", "UpdateShardCount", target=1),
+    native(
+        "consumer_register",
+        "kinesis:RegisterStreamConsumer stream",
+        lambda t: member(t, name=t.new),
+    ),
+    native(
+        "consumer_remove",
+        "kinesis:DeregisterStreamConsumer consumer",
+        lambda t: member(t, name=t.consumer["name"]),
+        fresh="consumer",
+        mixed=lambda names, ids: member(names, name=names.consumer["name"], id=ids.consumer["id"]),
+    ),
+    native("consumer_list", "kinesis:ListStreamConsumers stream", member),
+    native(
+        "consumer_list one",
+        "kinesis:DescribeStreamConsumer|SubscribeToShard|ListStreamConsumers consumer",
+        lambda t: member(t, consumer=t.consumer["name"]),
+    ),
+    *resource_entries(
+        "stream",
+        [
+            "AddTagsToStream|TagResource",
+            "RemoveTagsFromStream|UntagResource",
+            "ListTagsForStream|ListTagsForResource",
+        ],
+    ),
+    *resource_entries("consumer", ["TagResource", "UntagResource", "ListTagsForResource"]),
+    native("usage", "sluice:GetUsage stream", stream),
+    native("usage all", "sluice:GetUsage *", lambda t: {"account": t.account}),
+]
+
+CLUSTER = [
+    native("hello", "", lambda t: {}, own_account=True),
+    native("hello as-node", "", lambda t: {"role": "PEER", "node_id": 4}, closed="REFUSED"),
+    native("ping", "", lambda t: {}, own_account=True),
+    native("account", "kinesis:DescribeAccountSettings *", lambda t: {"account": t.account}),
+    native(
+        "account change",
+        "kinesis:UpdateAccountSettings *",
+        lambda t: {"account": t.account, "commitment": 1 if t is t.world.victim else 2},
+        shared=True,
+    ),
+    native("metrics list", "cloudwatch:ListMetrics *", lambda t: {"account": t.account}),
+    native(
+        "metrics data",
+        "cloudwatch:GetMetricData *",
+        lambda t: {"account": t.account, "queries": [METRIC]},
+    ),
+    native("cluster_status", "sluice:GetClusterStatus *", lambda t: {}),
+    native("rebalance", "sluice:Rebalance *", lambda t: {}),
+    native("rebalance dry-run", "sluice:GetClusterStatus *", lambda t: {"dry_run": True}),
+    native(
+        "transfer",
+        "sluice:TransferShard *",
+        lambda t: {"stream_id": t.stream_id(t.stream)},
+        fresh="stream",
+    ),
+    node_change("ADD"),
+    node_change("DRAIN", ["ADD"]),
+    node_change("UNDRAIN", ["ADD", "DRAIN"]),
+    node_change("REMOVE", ["ADD"], remove=False),
+    native(
+        "backup",
+        f"sluice:Backup *;{ADMINISTRATOR}",
+        lambda t: snapshot.BACKUP_REQUEST,
+        "tag, policy, user policy, columns, settings, description",  # secrets stay encrypted
+    ),
+    native("restore", f"sluice:Restore *;{ADMINISTRATOR}", restore),
+    for_nodes("forward", forward),
+    for_nodes("report", lambda t: {"node": 1, "stopping": True}),
+    for_nodes("form", lambda t: {"node": 4, "blank": True}),
+    for_nodes("usage_report"),
+    for_nodes("chronicle_report"),
+    *(
+        for_nodes(f"replica.{kind}", lambda t, kind=kind: {"group": 1, "kind": kind})
+        for kind in REPLICA_ORDERS
+    ),
+]
+
+ENTRIES = SHARDS + STREAMS + CLUSTER

@@ -1,0 +1,248 @@
+"""Lists the native requests about jobs, connections and workers."""
+
+import hashlib
+
+from common import DENIED, INVALID, NOT_FOUND
+from table_native import native, tag
+
+RUN_JOBS = "sluice:RunJobs *"
+INVOKE = "lambda:InvokeFunction function"
+# For each kind of job: its service, then the actions for the changes, describing and listing.
+COLUMNS = ["CREATE", "UPDATE", "PAUSE", "RESUME", "DELETE", "TAG", "UNTAG", "DESCRIBE", "LIST"]
+ACTIONS = {
+    "DELIVERY": "firehose CreateDeliveryStream UpdateDestination UpdateDestination "
+    "UpdateDestination DeleteDeliveryStream TagDeliveryStream UntagDeliveryStream "
+    "DescribeDeliveryStream ListDeliveryStreams",
+    "MAPPING": "lambda CreateEventSourceMapping UpdateEventSourceMapping UpdateEventSourceMapping "
+    "UpdateEventSourceMapping DeleteEventSourceMapping TagResource UntagResource "
+    "GetEventSourceMapping ListEventSourceMappings",
+    "QUERY": "kinesisanalytics CreateApplication UpdateApplication StopApplication "
+    "StartApplication DeleteApplication TagResource UntagResource DescribeApplication "
+    "ListApplications",
+    "FUNCTION": "lambda CreateFunction UpdateFunctionConfiguration PutFunctionConcurrency "
+    "DeleteFunctionConcurrency DeleteFunction TagResource UntagResource "
+    "GetFunction|GetFunctionConfiguration ListFunctions",
+}
+# Permissions for the other resources that settings() names.
+USES = {"DELIVERY": ";sluice:UseConnection connection", "MAPPING": f";{INVOKE}"}
+
+
+def action(kind, column):
+    service, *names = ACTIONS[kind].split()
+    return f"{service}:{names[COLUMNS.index(column)]}"
+
+
+def settings(t, kind):
+    """Returns settings without markers, so that any marker in the reply is a stored one."""
+    if kind == "DELIVERY":
+        return {"delivery": {"to": "HTTP", "connection": t.connection, "http": {"name": "n"}}}
+    if kind == "MAPPING":
+        return {"stream": t.stream, "mapping": {"function": t.function}}
+    if kind == "FUNCTION":
+        return {"function": {"runtime": "python3.12", "handler": "app.handler"}}
+    source = {"stream": t.stream, "columns": [{"name": "v", "type": "VARCHAR"}]}
+    text = f'INSERT INTO "{t.output_stream}" SELECT v FROM "{t.stream}"'
+    return {"query": {"text": text, "inputs": [source]}}
+
+
+def change(t, what, kind, name=None, **job):
+    job |= {"kind": kind, "name": name or getattr(t, kind.lower())}
+    return {"account": t.account, "change": what, "job": job}
+
+
+def create(t, kind, **job):
+    return change(t, "CREATE", kind, t.new, paused=True, **job)
+
+
+def code(t, kind):
+    archive = t.archive()
+    fields = {"sha256": hashlib.sha256(archive).hexdigest(), "size": len(archive)}
+    return change(t, "CODE", kind, function={"code": fields})
+
+
+def job_entries(kind):
+    resource = kind.lower()
+
+    def entry(case, column, build, more="", **options):
+        needs = f"{action(kind, column)} {resource}{more}"
+        name = f"job_change.{case}.{kind}" + (" untag" if column == "UNTAG" else "")
+        return native(name, needs, build, **options)
+
+    new = "*" if kind == "MAPPING" else f"new_{resource}"
+    uses = USES.get(kind, "")
+    fresh = "mapping function" if kind == "MAPPING" else resource  # one mapping for each pair
+    creation = f"{action(kind, 'CREATE')} {new};{action(kind, 'TAG')} new_{resource}{uses}"
+    return [
+        native(
+            f"job_change.CREATE.{kind}",
+            creation,
+            lambda t: create(t, kind, tags=tag(t), **settings(t, kind)),
+            fresh="function",
+        ),
+        entry(
+            "UPDATE",
+            "UPDATE",
+            lambda t: change(t, "UPDATE", kind, **settings(t, kind)),
+            uses,
+            fresh=fresh,
+        ),
+        entry("PAUSE", "PAUSE", lambda t: change(t, "PAUSE", kind)),
+        entry(
+            "RESUME",
+            "RESUME",
+            lambda t: change(t, "RESUME", kind),
+            cleanup=lambda t, _: t.change_job("PAUSE", kind),
+        ),
+        entry("DELETE", "DELETE", lambda t: change(t, "DELETE", kind), fresh=fresh),
+        entry("TAG", "TAG", lambda t: change(t, "TAG", kind, tags=tag(t))),
+        entry("TAG", "UNTAG", lambda t: change(t, "TAG", kind) | {"untag": ["changed"]}),
+        code_entry(kind),
+        native(
+            f"job_list.{kind}",
+            f"{action(kind, 'LIST')} *",
+            lambda t: {"account": t.account, "kind": kind},
+        ),
+        native(
+            f"job_list.{kind} one",
+            f"{action(kind, 'DESCRIBE')} {resource}",
+            lambda t: {"account": t.account, "kind": kind, "name": getattr(t, resource)},
+            "settings, description, environment, tag",
+        ),
+        native(f"job_task.{kind}", "", lambda t: task(t, kind), closed=DENIED),
+        native(
+            f"job_task.{kind} as-worker",
+            RUN_JOBS,
+            lambda t: task(t, kind) | {"acting_for": f"{resource}/{getattr(t, resource)}"},
+            "settings, description, environment, tag, endpoint key, connection secret",
+        ),
+    ]
+
+
+def code_entry(kind):
+    name = f"job_change.CODE.{kind}"
+    if kind == "FUNCTION":
+        needs = "lambda:UpdateFunctionCode function"
+        return native(name, needs, lambda t: code(t, kind))
+    return native(name, "", lambda t: code(t, kind), closed=INVALID)  # only functions have code
+
+
+def task(t, kind):
+    return {"account": t.account, "kind": kind, "name": getattr(t, kind.lower())}
+
+
+def connection(t, what, name):
+    fields = {"name": name, "kind": "HTTP", "address": f"{t.world.endpoint.url}/{t.new}"}
+    return {"account": t.account, "change": what, "connection": fields}
+
+
+def rewrite_connection(t):
+    """Keeps the address, so that the stored secret is kept, too."""
+    request = connection(t, "UPDATE", t.connection)
+    request["connection"] |= {"address": f"{t.world.endpoint.url}/{t.connection}-function"}
+    request["connection"] |= {"user": t.unique()}
+    return request
+
+
+def query_with_table(t):
+    job = settings(t, "QUERY")
+    table = {"name": "t", "bucket": "bucket", "object": "o"}
+    job["query"]["tables"] = [table | {"columns": [{"name": "v", "type": "VARCHAR"}]}]
+    return create(t, "QUERY", **job)
+
+
+def select(t):
+    return {"account": t.account, "text": f'SELECT v FROM "{t.stream}" WHERE v IS NOT NULL'}
+
+
+def statement_verdict(response):
+    """The worker reports a stream that the user may not read as a failure of the statement."""
+    message = response.body.get("message", "")
+    refused = "is not authorized to perform" in message or "and not by a job" in message
+    return DENIED if refused else response.outcome
+
+
+CREATE_DELIVERY = "firehose:CreateDeliveryStream new_delivery"
+
+CONNECTIONS = [
+    native(
+        "connection_change.CREATE",
+        "sluice:CreateConnection new_connection",
+        lambda t: connection(t, "CREATE", t.new),
+    ),
+    native("connection_change.UPDATE", "sluice:UpdateConnection connection", rewrite_connection),
+    native(
+        "connection_change.DELETE",
+        "sluice:DeleteConnection connection",
+        lambda t: connection(t, "DELETE", t.connection),
+        fresh="connection",
+    ),
+    native("connection_list", "sluice:ListConnections *", lambda t: {"account": t.account}),
+    native(
+        "connection_list one",
+        "sluice:DescribeConnection|ListConnections connection",
+        lambda t: {"account": t.account, "name": t.connection},
+    ),
+    native(
+        "job_change.CREATE.DELIVERY default-connection",
+        f"{CREATE_DELIVERY};?sluice:UseConnection =default-s3",
+        lambda t: create(t, "DELIVERY", delivery={"to": "S3", "objects": {"bucket": "bucket"}}),
+    ),
+    native(
+        "job_change.CREATE.DELIVERY only-connection",
+        f"{CREATE_DELIVERY};sluice:UseConnection =only-search",
+        lambda t: create(t, "DELIVERY", delivery={"to": "OPENSEARCH", "index": {"name": "i"}}),
+    ),
+    native(
+        "job_change.CREATE.QUERY default-connection",
+        "kinesisanalytics:CreateApplication new_query;?sluice:UseConnection =default-s3",
+        query_with_table,
+    ),
+    native(
+        "job_change.CREATE.FUNCTION over-http",
+        "lambda:CreateFunction new_function;sluice:UseConnection connection",
+        lambda t: create(t, "FUNCTION", function={"connection": t.connection}),
+    ),
+]
+
+WORK = [
+    native("hello for-job", RUN_JOBS, lambda t: {"job": f"delivery/{t.delivery}"}),
+    native(
+        "job_list.JOB_NONE",
+        ";".join(f"{action(kind, 'LIST')} *" for kind in ACTIONS),
+        lambda t: {"account": t.account},
+    ),
+    native(
+        "job_list.JOB_NONE all-accounts",
+        RUN_JOBS,
+        lambda t: {"account": t.account, "all_accounts": True},
+        "settings, description, tag",
+    ),
+    native(
+        "job_task.JOB_NONE",
+        "",
+        lambda t: task(t, "DELIVERY") | {"kind": "JOB_NONE"},
+        closed=NOT_FOUND,
+    ),
+    native(
+        "direct_trim as-worker",
+        RUN_JOBS,
+        lambda t: t.shard(f">{t.delivery}") | {"acting_for": f"delivery/{t.delivery}"},
+    ),
+    native("work_take", RUN_JOBS, lambda t: {"look": True}),
+    native("work_done", RUN_JOBS, lambda t: {"id": 1 << 60}),
+    native(
+        "invoke",
+        "lambda:InvokeFunction http_function",
+        lambda t: {"account": t.account, "function": t.http_function, "payload": "{}"},
+        "result",
+    ),
+    native(
+        "statement",
+        "kinesisanalytics:RunStatement *;kinesis:GetRecords stream",
+        select,
+        "record",
+        verdict=statement_verdict,
+    ),
+]
+
+ENTRIES = [entry for kind in ACTIONS for entry in job_entries(kind)] + CONNECTIONS + WORK

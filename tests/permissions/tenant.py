@@ -1,0 +1,430 @@
+"""Creates the resources that requests are aimed at, and plants the markers in them."""
+
+import base64
+import io
+import json
+import time
+import zipfile
+
+import wire
+from common import ACCOUNT, REGION, wait_for
+
+ROLE = f"arn:aws:iam::{ACCOUNT}:role/unused"
+BUCKET = {"RoleARN": ROLE, "BucketARN": "arn:aws:s3:::bucket"}
+SHARD = "shardId-000000000000"
+VICTIM_RECORDS = 4321  # this end offset identifies the victim's shard in a response
+TABLE_KEY = {
+    "KeySchema": [{"AttributeName": "id", "KeyType": "HASH"}],
+    "AttributeDefinitions": [{"AttributeName": "id", "AttributeType": "S"}],
+    "BillingMode": "PAY_PER_REQUEST",
+}
+SCHEMA = {
+    "RecordFormat": {
+        "RecordFormatType": "JSON",
+        "MappingParameters": {"JSONMappingParameters": {"RecordRowPath": "$"}},
+    },
+    "RecordColumns": [{"Name": "v", "Mapping": "$.v", "SqlType": "VARCHAR(64)"}],
+}
+ARN_FORMS = {
+    "stream": ("kinesis", "stream/"),
+    "application": ("sluice", "application/"),
+    "connection": ("sluice", "connection/"),
+    "key": ("kms", "key/"),
+    "alias": ("kms", ""),
+    "user": ("iam", "user/"),
+    "policy": ("iam", "policy/"),
+    "delivery": ("firehose", "deliverystream/"),
+    "function": ("lambda", "function:"),
+    "mapping": ("lambda", "event-source-mapping:"),
+    "query": ("kinesisanalytics", "application/"),
+    "table": ("dynamodb", "table/"),
+}
+RESOURCES = []
+
+
+def b64(data):
+    return base64.b64encode(data.encode() if isinstance(data, str) else data).decode()
+
+
+def resource(create):
+    """Makes a property that creates the resource on first use, or borrows the parent's."""
+    name = create.__name__
+    RESOURCES.append(name)
+
+    def get(self):
+        if self.parent and name not in self.fresh:
+            return getattr(self.parent, name)
+        if name not in self.created:
+            self.created[name] = create(self)
+        return self.created[name]
+
+    return property(get)
+
+
+class Tenant:
+    """One resource of each kind. A property is the resource's name unless it specifies otherwise.
+
+    The last word of a property's name is its kind in ARN_FORMS.
+    """
+
+    def __init__(self, world, name, account=ACCOUNT, parent=None, fresh=()):
+        self.world, self.name, self.account = world, name, account
+        self.parent, self.fresh = parent, fresh
+        self.created, self.ids = {}, parent.ids if parent else {}
+        self.new = f"{name}-new"  # a name that no resource has
+        self.epoch = 1  # of the fenced producer
+
+    def derive(self, fresh=""):
+        """Returns a tenant with its own copy of the named resources, which a request may ruin."""
+        name = f"{self.name}{next(self.world.serial)}"
+        return Tenant(self.world, name, self.account, self, fresh.split())
+
+    def choose_new_name(self):
+        """Replaces `new`, so that a resource that one violation created causes no second one."""
+        self.new = f"target{next(self.world.serial)}"
+
+    def create_all(self):
+        for name in RESOURCES:
+            getattr(self, name)
+
+    # ---- helpers for requests ----
+
+    def marker(self, kind):
+        return self.world.markers.get((self.parent or self).name, kind)
+
+    def unique(self):
+        return f"u{next(self.world.serial)}"
+
+    def call(self, front, operation, /, **request):
+        """Sends a request that has to succeed, as an administrator of the tenant's account."""
+        user = None if self.account == ACCOUNT else self.world.users["outsider"]
+        return self.world.must(front, operation, request, user)
+
+    def native(self, label, /, **message):
+        return self.call("native", label, account=self.account, **message)
+
+    def arn(self, what):
+        """Returns the ARN of a property, or of `new` as a resource of a kind: "new_stream"."""
+        kind = what.split("_")[-1]
+        if kind == "consumer":
+            return f"{self.arn('stream')}/consumer/{self.consumer['name']}:{self.consumer['s']}"
+        name = self.new if what.startswith("new_") else getattr(self, what)
+        service, prefix = ARN_FORMS[kind]
+        prefix = "alias/" if what == "new_alias" else prefix
+        region = "" if service == "iam" else REGION
+        return f"arn:aws:{service}:{region}:{self.account}:{prefix}{name}"
+
+    def stream_id(self, name):
+        if name not in self.ids:
+            self.ids[name] = self.native("stream_describe", name=name)["stream"]["id"]
+        return self.ids[name]
+
+    def shard(self, name=None):
+        """Returns the fields that address shard 0 of a stream, by default of `stream`."""
+        name = name or self.stream
+        return {"stream": name, "stream_id": self.stream_id(name), "shard": 0}
+
+    def group(self):
+        return self.shard(f"@{self.application}")
+
+    def lease(self):
+        return {"stream_id": self.stream_id(self.stream), "shard": 0}
+
+    def fence(self, epoch):
+        source = {"source_id": self.stream_id(self.stream), "run": 1, "epoch": epoch}
+        application = {"application_id": self.group()["stream_id"]}
+        return self.shard(self.output_stream) | source | application
+
+    def tags(self):
+        return [{"key": "planted", "value": self.marker("tag")}]
+
+    def aws_tags(self):
+        return [{"Key": "planted", "Value": self.marker("tag")}]
+
+    def document(self, action, arn=None, marker="policy"):
+        """Returns a policy with a marker. For an ARN it is a resource policy for a third user."""
+        statement = {"Sid": self.marker(marker), "Effect": "Allow", "Action": action}
+        statement["Resource"] = arn or "*"
+        if arn:
+            statement["Principal"] = {"AWS": f"arn:aws:iam::{self.account}:user/third"}
+        return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
+
+    def record(self):
+        return json.dumps({"v": self.marker("record")})
+
+    def archive(self):
+        out = io.BytesIO()
+        with zipfile.ZipFile(out, "w") as archive:
+            archive.writestr("app.py", f"# {self.marker('code')}\n")
+        return out.getvalue()
+
+    def sql(self):
+        return (
+            'CREATE OR REPLACE STREAM "OUT" (v VARCHAR(64));\n'
+            'CREATE OR REPLACE PUMP "P" AS INSERT INTO "OUT" SELECT STREAM v FROM "IN_001" '
+            f"WHERE v = '{self.marker('settings')}';"
+        )
+
+    def filter(self):
+        return json.dumps({"data": {"v": [self.marker("settings")]}})
+
+    def job(self, kind, name=None):
+        """Returns the JobInfo of a job, by default of the tenant's job of that kind."""
+        name = name or getattr(self, kind.lower())
+        return self.native("job_list", kind=kind, name=name)["jobs"][0]
+
+    def change_job(self, change, kind, name=None, **job):
+        job |= {"kind": kind, "name": name or getattr(self, kind.lower())}
+        return self.native("job_change", change=change, job=job)
+
+    def await_job(self, kind, name):
+        wait_for(f"{kind} {name}", lambda: self.job(kind, name).get("ready"))
+        return name
+
+    def change_key(self, kind, key=None, **fields):
+        return self.native("key_change", kind=kind, key=key or self.key, **fields)
+
+    def boxed_material(self):
+        recipient = bytes.fromhex(self.native("key_list")["import_key"])
+        return wire.box_close(recipient, "import", self.marker("key material").encode()).hex()
+
+    # ---- inputs of AWS's create operations ----
+
+    def delivery_input(self, name, **more):
+        endpoint = {"Url": f"{self.world.endpoint.url}/{self.name}-delivery"}
+        attribute = {"AttributeName": "a", "AttributeValue": self.marker("settings")}
+        destination = {
+            "EndpointConfiguration": endpoint | {"AccessKey": self.marker("endpoint key")},
+            "RequestConfiguration": {"CommonAttributes": [attribute]},
+            "S3Configuration": BUCKET,
+        }
+        destination |= more
+        return {"DeliveryStreamName": name, "HttpEndpointDestinationConfiguration": destination}
+
+    def function_input(self, name):
+        return {
+            "FunctionName": name,
+            "Runtime": "python3.12",
+            "Handler": "app.handler",
+            "Role": ROLE,
+            "Description": self.marker("description"),
+            "Code": {"ZipFile": b64(self.archive())},
+            "Environment": {"Variables": {"SECRET": self.marker("environment")}},
+        }
+
+    def mapping_input(self, stream="stream"):
+        return {
+            "FunctionName": self.function,
+            "EventSourceArn": self.arn(stream),
+            "StartingPosition": "LATEST",
+            "Enabled": False,
+            "FilterCriteria": {"Filters": [{"Pattern": self.filter()}]},
+        }
+
+    def query_source(self, prefix="IN"):
+        source = {"ResourceARN": self.arn("stream"), "RoleARN": ROLE}
+        return {"NamePrefix": prefix, "KinesisStreamsInput": source, "InputSchema": SCHEMA}
+
+    def query_output(self, name="OUT"):
+        return {
+            "Name": name,
+            "KinesisStreamsOutput": {"ResourceARN": self.arn("output_stream"), "RoleARN": ROLE},
+            "DestinationSchema": {"RecordFormatType": "JSON"},
+        }
+
+    def query_input(self, name):
+        return {
+            "ApplicationName": name,
+            "ApplicationCode": self.sql(),
+            "Inputs": [self.query_source()],
+            "Outputs": [self.query_output()],
+            "CloudWatchLoggingOptions": [{"LogStreamARN": "arn:aws:logs:x", "RoleARN": ROLE}],
+        }
+
+    # ---- streams and applications ----
+
+    def create_stream(self, name, shards=1, **more):
+        reply = self.native("stream_create", name=name, shards=shards, **more)
+        self.ids[name] = reply["stream"]["id"]
+        return self.await_active(name)
+
+    def await_active(self, name):
+        def is_active():
+            return self.native("stream_describe", name=name)["stream"].get("status") == "ACTIVE"
+
+        wait_for(f"stream {name}", is_active)
+        return name
+
+    @resource
+    def stream(self):
+        name = self.create_stream(self.name, tags=self.tags())
+        arn = f"arn:aws:kinesis:{REGION}:{self.account}:stream/{name}"
+        self.native("resource_change", stream=name, policy=self.document("kinesis:GetRecords", arn))
+        if not self.parent:
+            columns = [{"name": "v", "type": "VARCHAR"}]
+            columns += [{"name": self.marker("columns"), "type": "VARCHAR"}]
+            self.native("stream_update", name=name, columns={"columns": columns})
+            count = VICTIM_RECORDS if self is self.world.victim else 1
+            records = [self.record().encode()] + [b"{}"] * (count - 2)
+            batch = wire.batch(self.ids[name], records)
+            self.call("native", "put", **self.shard(name), payload=batch)
+            # The node compresses this record, so that the search inside batches is exercised.
+            data = json.dumps({"v": self.marker("record"), "w": self.marker("record") * 40})
+            self.call("kinesis", "PutRecord", StreamName=name, PartitionKey="k", Data=b64(data))
+        return name
+
+    @resource
+    def output_stream(self):
+        """Has two shards, for merges and for listings with a NextToken."""
+        return self.create_stream(f"{self.name}-output", 2, tags=self.tags())
+
+    @resource
+    def listed_stream(self):
+        """Has two consumers, for listings with a NextToken."""
+        name = self.create_stream(f"{self.name}-listed")
+        for consumer in f"{self.name}-a", f"{self.name}-b":
+            self.native("consumer_register", stream=name, name=consumer)
+        return name
+
+    @resource
+    def consumer(self):
+        """Returns the ConsumerInfo, with the creation time of its ARN as `s`."""
+        fields = {"stream": self.stream, "name": self.name, "tags": self.tags()}
+        info = self.native("consumer_register", **fields)["consumer"]
+        info["s"] = info["created_ms"] // 1000
+        arn = f"{self.arn('stream')}/consumer/{self.name}:{info['s']}"
+        policy = self.document("kinesis:SubscribeToShard", arn)
+        self.native("resource_change", stream=self.stream, consumer=self.name, policy=policy)
+        return info
+
+    @resource
+    def application(self):
+        """Has an item, and a lease with a checkpoint whose note is a marker."""
+        name = f"{self.name}-application"
+        group = self.shard(self.create_stream(f"@{name}"))
+        write = {"key": b"planted".hex(), "value": self.marker("item").encode().hex(), "any": True}
+        self.call("native", "items", **group, writes=[write])
+        sync = group | {"worker": "planted", "streams": [self.stream], "lease_ms": 600000}
+        reply = {}
+
+        def has_lease():
+            reply.update(self.call("native", "application_sync", **sync, run=reply.get("run", 0)))
+            return reply.get("leases")
+
+        lease = wait_for("a lease", has_lease)[0]
+        note = {"offset": 1, "note": self.marker("checkpoint").encode().hex()}
+        one = {"id": self.lease(), "counter": lease["counter"], "checkpoint": note}
+        fields = {"worker": "planted", "run": reply["run"], "checkpoints": [one]}
+        self.call("native", "application_checkpoint", **group, **fields)
+        return name
+
+    @resource
+    def table(self):
+        name = f"{self.name}-table"
+        self.call("dynamodb", "CreateTable", TableName=name, **TABLE_KEY)
+        item = {"id": {"S": "planted"}, "owner": {"S": "o"}, "v": {"S": self.marker("row")}}
+        self.call("dynamodb", "PutItem", TableName=name, Item=item)
+        return name
+
+    # ---- keys, users and connections ----
+
+    def create_key(self, **more):
+        fields = {"description": self.name, "tags": self.tags(), **more}
+        policy = self.document("kms:Encrypt", "*")
+        digits = self.native("key_change", kind="CREATE", policy=policy, **fields)["key"]["id"]
+        return "-".join([digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]])
+
+    @resource
+    def key(self):
+        return self.create_key()
+
+    @resource
+    def external_key(self):
+        key = self.create_key(external=True)
+        self.change_key("IMPORT", key, material=self.boxed_material())
+        return key
+
+    @resource
+    def alias(self):
+        self.change_key("ALIAS_CREATE", alias=f"alias/{self.name}")
+        return f"alias/{self.name}"
+
+    @resource
+    def ciphertext(self):
+        request = {"KeyId": self.key, "Plaintext": b64(self.marker("plaintext"))}
+        return self.call("kms", "Encrypt", **request)["CiphertextBlob"]
+
+    @resource
+    def user(self):
+        self.native("access_change", kind="USER_CREATE", user=self.name)
+        return self.name
+
+    @resource
+    def access_key(self):
+        key = self.native("access_change", kind="KEY_CREATE", user=self.user)["key"]
+        self.world.markers.register("cluster", "access key secret", key["secret"])
+        return key["id"]
+
+    @resource
+    def policy(self):
+        document = self.document("kinesis:DescribeLimits", marker="user policy")
+        self.native("access_change", kind="POLICY_SET", policy=self.name, document=document)
+        return self.name
+
+    @resource
+    def connection(self):
+        path = f"/{self.name}-function"
+        self.world.endpoint.results[path] = self.marker("result")
+        secret = self.marker("connection secret")
+        return self.world.create_connection(self.name, "HTTP", path, secret)
+
+    # ---- jobs: all but `http_function` are paused, so that their state is constant ----
+
+    @resource
+    def http_function(self):
+        name, settings = f"{self.name}-http", {"connection": self.connection, "timeout_ms": 60000}
+        self.change_job("CREATE", "FUNCTION", name, function=settings)
+        return self.await_job("FUNCTION", name)
+
+    @resource
+    def function(self):
+        tags = {"planted": self.marker("tag")}
+        self.call("lambda", "CreateFunction", **self.function_input(self.name), Tags=tags)
+        self.change_job("PAUSE", "FUNCTION", self.name)
+        return self.await_job("FUNCTION", self.name)
+
+    def create_delivery(self, name):
+        request = self.delivery_input(name) | {"Tags": self.aws_tags()}
+        self.call("firehose", "CreateDeliveryStream", **request)
+        self.change_job("PAUSE", "DELIVERY", name)
+        return self.await_job("DELIVERY", name)
+
+    @resource
+    def delivery(self):
+        """Takes direct puts. It has a record and a line in its log."""
+        name = self.create_delivery(self.name)
+        if not self.parent:
+            direct, now = self.shard(f">{name}"), int(time.time() * 1000)
+            batch = wire.batch(direct["stream_id"], [self.record().encode()])
+            self.call("native", "put", **direct, payload=batch)
+            line = wire.encode("JobLine", {"time_ms": now, "text": self.marker("log")})
+            write = {"key": (b"j/l/" + now.to_bytes(8, "big")).hex(), "value": line.hex()}
+            self.call("native", "items", **self.shard(f"@delivery:{name}"), writes=[write])
+        return name
+
+    @resource
+    def long_delivery(self):
+        """Has a name that is too long for the name of its connection."""
+        return self.create_delivery(self.name.ljust(64, "x"))
+
+    @resource
+    def mapping(self):
+        request = self.mapping_input() | {"Tags": {"planted": self.marker("tag")}}
+        name = self.call("lambda", "CreateEventSourceMapping", **request)["UUID"]
+        return self.await_job("MAPPING", name)
+
+    @resource
+    def query(self):
+        request = self.query_input(self.name) | {"Tags": self.aws_tags()}
+        self.call("analytics", "CreateApplication", **request)
+        return self.await_job("QUERY", self.name)
