@@ -23,7 +23,7 @@ class Checker:
         self.seen = set()  # kinds of markers that a control was allowed to see, and saw
         self.phase = ""
         self.turn = 0
-        self.state = snapshot.take(world)
+        self.state = {}
 
     def report(self, title, user, text):
         line = f"{title}{self.phase}, {user}: {text}"
@@ -81,7 +81,7 @@ class Checker:
     def run_closed(self, entry):
         """Checks an operation that is refused regardless of policies."""
         roles = ["nobody", "outsider", "worker", "everything"]
-        for role in roles + (["job"] if entry.front == "native" else []):
+        for role in roles + (["job", "forger"] if entry.front == "native" else []):
             request = entry.build(self.world.victim)
             expected = {entry.closed, DENIED}
             if role == "outsider" and not self.names_account(entry, request):
@@ -169,8 +169,10 @@ class Checker:
             entry.mixed(world.scratch, world.victim)
         self.run_control(entry, needs)
         columns = {"nobody": "nobody", "neighbor": "neighbor", "revoked": "holder"}
-        if entry.front == "native" and not any("RunJobs" in n.actions[0] for n in needs):
-            columns["job"] = "job"
+        if entry.front == "native":
+            columns["forger"] = "forger"
+            if not any("RunJobs" in need.actions[0] for need in needs):
+                columns["job"] = "job"
         for column, role in columns.items():
             self.cell(entry, column, users[role], entry.build(world.victim), {DENIED})
         self.run_outsider(entry)

@@ -59,9 +59,10 @@ class Connection:
     def __init__(self, user, node, fields):
         self.socket, binding = connect(node)
         self.input = self.socket.makefile("rb")
-        self.correlation = 0
+        self.correlation, self.prefix = 0, b""
         proof = prove(user, binding) if user.access_key else {}
         self.hello = self.call("hello", {"version_min": 1, "version_max": 1, **proof, **fields})
+        self.prefix = user.prefix
 
     def close(self):
         self.input.close()
@@ -72,7 +73,7 @@ class Connection:
         if "request_id" in MESSAGES[request.message]:
             message = {"request_id": os.urandom(16).hex(), **message}
         self.correlation += 1
-        encoded = wire.encode(request.message, message)
+        encoded = self.prefix + wire.encode(request.message, message)
         self.socket.sendall(wire.frame(request.number, self.correlation, encoded, payload))
 
     def read_frame(self):

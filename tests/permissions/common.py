@@ -35,6 +35,7 @@ class User:
     access_key: str = ""
     secret: str = ""
     job: str = ""  # KIND/NAME for which native connections act
+    prefix: bytes = b""  # precedes each native message but the Hello
     connections: dict = field(default_factory=dict)
     cookies: dict = field(default_factory=dict)
 

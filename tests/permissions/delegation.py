@@ -91,7 +91,7 @@ def run_subscription(checker):
 
 
 def run_job_connection(checker, case, settings, connection):
-    """A worker gets no secret for a job whose owner is explicitly denied the connection."""
+    """A worker gets no secret for a job whose owner may no longer use the connection."""
     world, holder = checker.world, checker.world.users["holder"]
     name = world.scratch.derive().new
     job = {"kind": "DELIVERY", "name": name, "paused": True, "delivery": settings}
@@ -107,6 +107,9 @@ def run_job_connection(checker, case, settings, connection):
     world.grant([*ALLOW_ALL, allow(need.actions, need.arn(None)) | {"Effect": "Deny"}])
     checker.turn -= 1
     checker.cell(entry, "denied (the job's owner)", world.users["worker"], request, {DENIED})
+    if case != "default-connection":  # the default needs no Allow
+        world.grant([])
+        checker.cell(entry, "revoked (the job's owner)", world.users["worker"], request, {DENIED})
 
 
 def run_job_connections(checker):

@@ -122,16 +122,17 @@ def main():
     violations = coverage_violations(operations, entries)
     entries = [entry for entry in entries if is_selected(entry.front, entry.name)]
     world = World(options.dir, options.build, options.cluster)
-    world.populate()
     checker, status = Checker(world), 0
     try:
+        world.populate()
+        checker.accept_state()
         run_matrix(checker, entries, is_selected, options)
-    except SetupError as error:
+    except (SetupError, OSError) as error:
         print(f"the matrix is incomplete: {error}")
         status = 2
     finally:
         world.stop_worker()
-    if not checker.cells:
+    if not checker.cells and not status:
         print("no entry was selected")
         status = 2
     violations += checker.violations

@@ -5,7 +5,7 @@ from collections import namedtuple
 from common import OK
 from entry import Entry, exact_policy, parse_needs
 from table_jobs import REFERENCE, customer_key, destination_update, processor
-from tenant import ROLE, TABLE_KEY, b64
+from tenant import BUCKET, ROLE, TABLE_KEY, b64
 
 # `needs` is what the caller has. With `may_succeed`, the victim's resources stay the same either
 # way ("always"), or only if the call is refused ("if refused").
@@ -25,6 +25,19 @@ def missing_source(t):
     source = {"KinesisStreamARN": t.arn("new_stream"), "RoleARN": ROLE}
     fields = {"DeliveryStreamType": "KinesisStreamAsSource"}
     return t.delivery_input(t.new) | fields | {"KinesisStreamSourceConfiguration": source}
+
+
+def redshift(t):
+    """Returns a delivery whose COPY would send the default S3 secret to the caller's server."""
+    destination = {
+        "RoleARN": ROLE,
+        "ClusterJDBCURL": f"jdbc:redshift://127.0.0.1:{t.world.endpoint.server_port}/database",
+        "CopyCommand": {"DataTableName": "t"},
+        "Username": "user",
+        "Password": "password",
+        "S3Configuration": BUCKET,
+    }
+    return {"DeliveryStreamName": t.new, "RedshiftDestinationConfiguration": destination}
 
 
 def missing_output(t):
@@ -58,6 +71,7 @@ CASES = [
         "always",
     ),
     Case("firehose", "CreateDeliveryStream missing-source", f"{CREATE_DELIVERY} *", missing_source),
+    Case("firehose", "CreateDeliveryStream staging-secret", f"{CREATE_DELIVERY} *", redshift),
     Case(
         "firehose",
         "CreateDeliveryStream forbidden-function",

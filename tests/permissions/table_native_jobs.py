@@ -54,10 +54,10 @@ def create(t, kind, **job):
     return change(t, "CREATE", kind, t.new, paused=True, **job)
 
 
-def code(t, kind):
+def code(t):
     archive = t.archive()
     fields = {"sha256": hashlib.sha256(archive).hexdigest(), "size": len(archive)}
-    return change(t, "CODE", kind, function={"code": fields})
+    return {"function": {"code": fields}}
 
 
 def job_entries(kind):
@@ -96,7 +96,6 @@ def job_entries(kind):
         entry("DELETE", "DELETE", lambda t: change(t, "DELETE", kind), fresh=fresh),
         entry("TAG", "TAG", lambda t: change(t, "TAG", kind, tags=tag(t))),
         entry("TAG", "UNTAG", lambda t: change(t, "TAG", kind) | {"untag": ["changed"]}),
-        code_entry(kind),
         native(
             f"job_list.{kind}",
             f"{action(kind, 'LIST')} *",
@@ -118,12 +117,30 @@ def job_entries(kind):
     ]
 
 
-def code_entry(kind):
-    name = f"job_change.CODE.{kind}"
-    if kind == "FUNCTION":
-        needs = "lambda:UpdateFunctionCode function"
-        return native(name, needs, lambda t: code(t, kind))
-    return native(name, "", lambda t: code(t, kind), closed=INVALID)  # only functions have code
+def change_of_one_kind(what, owner, cases):
+    """Returns the entries for a change that only one kind of job has.
+
+    `cases` maps the action of each case to a function that returns the job's fields.
+    """
+
+    def builder(kind, fields):
+        return lambda t: change(t, what, kind, **fields(t))
+
+    valid = [
+        native(
+            f"job_change.{what}.{owner} {name.split(':')[1]}",
+            f"{name} {owner.lower()}",
+            builder(owner, fields),
+            cleanup=lambda t, _: t.change_job("PAUSE", owner),
+        )
+        for name, fields in cases.items()
+    ]
+    fields = next(iter(cases.values()))
+    return valid + [
+        native(f"job_change.{what}.{kind}", "", builder(kind, fields), closed=INVALID)
+        for kind in ACTIONS
+        if kind != owner
+    ]
 
 
 def task(t, kind):
@@ -141,6 +158,11 @@ def rewrite_connection(t):
     request["connection"] |= {"address": f"{t.world.endpoint.url}/{t.connection}-function"}
     request["connection"] |= {"user": t.unique()}
     return request
+
+
+def with_own_connection(t):
+    request = create(t, "DELIVERY", delivery={"to": "HTTP", "http": {"name": "n"}})
+    return request | {"connection": connection(t, "CREATE", t.new)["connection"]}
 
 
 def query_with_table(t):
@@ -163,7 +185,28 @@ def statement_verdict(response):
 
 CREATE_DELIVERY = "firehose:CreateDeliveryStream new_delivery"
 
+SPECIAL_CHANGES = [
+    *change_of_one_kind("CODE", "FUNCTION", {"lambda:UpdateFunctionCode": code}),
+    *change_of_one_kind(
+        "CONCURRENCY",
+        "FUNCTION",
+        {
+            "lambda:PutFunctionConcurrency": lambda t: {"function": {"processes": 2}},
+            "lambda:DeleteFunctionConcurrency": lambda t: {"function": {}},
+        },
+    ),
+    *change_of_one_kind(
+        "ENCRYPTION",
+        "DELIVERY",
+        {
+            "firehose:StartDeliveryStreamEncryption": lambda t: {"encryption": "ENABLED"},
+            "firehose:StopDeliveryStreamEncryption": lambda t: {"encryption": "DISABLED"},
+        },
+    ),
+]
+
 CONNECTIONS = [
+    native("job_change.CREATE.DELIVERY own-connection", CREATE_DELIVERY, with_own_connection),
     native(
         "connection_change.CREATE",
         "sluice:CreateConnection new_connection",
@@ -245,4 +288,5 @@ WORK = [
     ),
 ]
 
-ENTRIES = [entry for kind in ACTIONS for entry in job_entries(kind)] + CONNECTIONS + WORK
+ENTRIES = [entry for kind in ACTIONS for entry in job_entries(kind)]
+ENTRIES += SPECIAL_CHANGES + CONNECTIONS + WORK

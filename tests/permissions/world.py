@@ -11,6 +11,7 @@ import subprocess
 import client_aws
 import client_console
 import client_native
+import wire
 from common import ACCOUNT, OK, OTHER_ACCOUNT, REGION, SetupError, User, wait_for
 from endpoint import Endpoint
 from markers import Markers
@@ -98,6 +99,9 @@ class World:
     def create_users(self):
         self.users["anonymous"] = User("anonymous")
         self.create_user("nobody")
+        administrator = {"kind": 2, "account": ACCOUNT, "user": "admin"}
+        forged = wire.encode("DelegationPrefix", {"delegation": {"caller": administrator}})
+        self.create_user("forger").prefix = forged
         self.create_user("outsider", ALLOW_ALL, OTHER_ACCOUNT)
         self.create_user("worker", RUN_JOBS)
         for role in "everything", "deleted-key", "neighbor", "lesser", "denied", "holder":
