@@ -28,5 +28,6 @@ must "three nodes start" cluster_up "$dir" --nodes 3 --workers 0 \
 status=0
 /usr/bin/python3 "$repo/tests/permissions/main.py" --dir "$dir" --build "$build" \
     --cluster "$cluster" "$@" || status=$?
+[ "$status" -ne 2 ] || "$cluster" status --dir "$dir" || true # a node may have crashed
 [ "$status" -eq 0 ] || exit "$status"
 pass "no violation"

@@ -22,6 +22,7 @@ class Checker:
         self.cells = collections.Counter()  # by user
         self.seen = set()  # kinds of markers that a control was allowed to see, and saw
         self.phase = ""
+        self.latest = "none"  # the cell that was started last
         self.turn = 0
         self.state = {}
 
@@ -30,8 +31,10 @@ class Checker:
         if line not in self.violations:
             self.violations.append(line)
 
-    def check_state(self, title, user):
+    def check_state(self, title, user, may_create=False):
         before, self.state = self.state, snapshot.take(self.world)
+        if may_create:
+            before = self.state | before  # only what existed before has to be the same
         if changes := snapshot.differences(before, self.state):
             self.report(title, user, ", ".join(changes))
 
@@ -50,6 +53,7 @@ class Checker:
     def cell(self, entry, column, user, request, expected, owners=()):
         """Sends one request through the next node, and checks its outcome and its markers."""
         self.turn += 1
+        self.latest = f"{entry.title}, {column}"
         self.cells[column.split(" (")[0]] += 1
         response = self.world.send(entry.front, user, entry.operation, request, self.turn)
         if entry.verdict:
@@ -72,6 +76,8 @@ class Checker:
     # ---- the users ----
 
     def run_unauthenticated(self, entry):
+        if entry.front == "native" and entry.operation not in ("hello", "ping"):
+            return  # without an accepted Hello, the request is never sent
         for role in "anonymous", "deleted-key":
             expected = {OK} if entry.public and not entry.needs else {UNAUTHENTICATED}
             if entry.closed or entry.verdict:
@@ -174,7 +180,9 @@ class Checker:
             if not any("RunJobs" in need.actions[0] for need in needs):
                 columns["job"] = "job"
         for column, role in columns.items():
-            self.cell(entry, column, users[role], entry.build(world.victim), {DENIED})
+            # To a request's own validation, the forger's prefix is an unknown field.
+            expected = {DENIED, INVALID} if role == "forger" else {DENIED}
+            self.cell(entry, column, users[role], entry.build(world.victim), expected)
         self.run_outsider(entry)
         if entry.mixed:
             self.run_mixed(entry)

@@ -100,7 +100,7 @@ def run_job_connection(checker, case, settings, connection):
     world.scratch.await_job("DELIVERY", name)
     request = {"account": ACCOUNT, "kind": "DELIVERY", "name": name}
     request["acting_for"] = f"delivery/{name}"
-    entry = Entry("native", f"job_task.DELIVERY {case}", "", None, "connection secret")
+    entry = Entry("native", f"job_task.DELIVERY {case}", "", None, "connection secret, address")
     world.grant(ALLOW_ALL)
     checker.cell(entry, "control", world.users["worker"], request, {OK}, ["scratch", "cluster"])
     (need,) = parse_needs(f"sluice:UseConnection ={connection}")

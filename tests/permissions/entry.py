@@ -42,7 +42,7 @@ class Need:
     """A permission, written "service:Action|Alternative resource"."""
 
     actions: list
-    resource: str  # "*", a property of Tenant, or "=NAME" for a connection that all tenants share
+    resource: str  # "*", an argument of Tenant.arn(), or "=NAME" for a shared connection
     implicit: bool  # written with a leading "?": no Allow is needed, but a Deny applies
 
     def arn(self, tenant):

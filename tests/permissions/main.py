@@ -128,7 +128,7 @@ def main():
         checker.accept_state()
         run_matrix(checker, entries, is_selected, options)
     except (SetupError, OSError) as error:
-        print(f"the matrix is incomplete: {error}")
+        print(f"the matrix is incomplete: {error}; last cell: {checker.latest}")
         status = 2
     finally:
         world.stop_worker()

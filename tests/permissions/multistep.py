@@ -4,14 +4,15 @@ from collections import namedtuple
 
 from common import OK
 from entry import Entry, exact_policy, parse_needs
-from table_jobs import REFERENCE, customer_key, destination_update, processor
+from table_jobs import customer_key, destination_update, processor
 from tenant import BUCKET, ROLE, TABLE_KEY, b64
 
 # `needs` is what the caller has. With `may_succeed`, the victim's resources stay the same either
 # way ("always"), or only if the call is refused ("if refused").
 Case = namedtuple("Case", "front name needs build may_succeed", defaults=[""])
 
-CREATE_DELIVERY = "firehose:CreateDeliveryStream"
+USE = "sluice:UseConnection *"
+CREATE_DELIVERY = f"{USE};firehose:CreateDeliveryStream"
 CREATE_FUNCTION = "lambda:CreateFunction"
 CREATE_QUERY = "kinesisanalytics:CreateApplication"
 
@@ -70,6 +71,12 @@ CASES = [
         lambda t: other_delivery(t, t.long_delivery[:57] + "scratch"),
         "always",
     ),
+    Case(
+        "firehose",
+        "CreateDeliveryStream forbidden-connection",
+        "firehose:CreateDeliveryStream *",
+        lambda t: t.delivery_input(t.new),
+    ),
     Case("firehose", "CreateDeliveryStream missing-source", f"{CREATE_DELIVERY} *", missing_source),
     Case("firehose", "CreateDeliveryStream staging-secret", f"{CREATE_DELIVERY} *", redshift),
     Case(
@@ -81,7 +88,7 @@ CASES = [
     Case(
         "firehose",
         "UpdateDestination forbidden-function",
-        "firehose:UpdateDestination delivery",
+        f"{USE};firehose:UpdateDestination delivery",
         lambda t: (
             {"DeliveryStreamName": t.delivery}
             | destination_update(t, ProcessingConfiguration=processor(t))
@@ -141,7 +148,9 @@ CASES = [
         "analytics",
         "AddApplicationReferenceDataSource old-version",
         "kinesisanalytics:* query",
-        lambda t: {"ApplicationName": t.query, "CurrentApplicationVersionId": 77} | REFERENCE,
+        lambda t: (
+            {"ApplicationName": t.query, "CurrentApplicationVersionId": 77} | t.reference_input("t")
+        ),
     ),
     Case(
         "dynamodb",
@@ -181,4 +190,5 @@ def run(checker, case):
         checker.report(entry.title, column, "succeeded, expected a refusal")
     if response.outcome == OK and case.may_succeed == "if refused":
         checker.accept_state()
-    checker.check_state(entry.title, f"{column} ({response.outcome})")
+    may_create = response.outcome == OK and case.may_succeed == "always"
+    checker.check_state(entry.title, f"{column} ({response.outcome})", may_create)

@@ -83,7 +83,8 @@ def take(world):
         state[f"shards of {name}"] = [(one.get("shard"), one.get("open")) for one in shards]
     nodes = world.native("cluster_status")["nodes"]
     state["nodes"] = [(one["id"], one.get("state") == "DRAINING") for one in nodes if one["id"] < 9]
-    state["calls of the victim's function"] = world.endpoint.calls["/victim-function"]
+    path = world.victim.function_path(world.victim.connection)
+    state["calls of the victim's function"] = world.endpoint.calls[path]
     return state
 
 

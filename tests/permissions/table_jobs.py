@@ -4,7 +4,7 @@ import functools
 
 from common import INVALID, NOT_FOUND, UNSUPPORTED
 from entry import Entry
-from tenant import BUCKET, ROLE, SCHEMA, b64
+from tenant import BUCKET, ROLE, b64
 
 firehose = functools.partial(Entry, "firehose")
 lambda_ = functools.partial(Entry, "lambda")
@@ -12,7 +12,6 @@ analytics = functools.partial(Entry, "analytics")
 
 INVOKE = "lambda:InvokeFunction function"
 DEFAULT_S3 = "?sluice:UseConnection =default-s3"
-UPDATE_QUERY = "kinesisanalytics:UpdateApplication query"
 WITHOUT_MARKERS = {"Description": "", "Environment": {}}
 TAGS = [{"Key": "changed", "Value": "v"}]
 RECORD = {"Data": b64("{}")}
@@ -55,7 +54,8 @@ def customer_key(t):
 FIREHOSE = [
     firehose(
         "CreateDeliveryStream http",
-        "firehose:CreateDeliveryStream new_delivery;firehose:TagDeliveryStream new_delivery",
+        "firehose:CreateDeliveryStream new_delivery;firehose:TagDeliveryStream new_delivery;"
+        "sluice:UseConnection firehose.new",
         lambda t: t.delivery_input(t.new) | {"Tags": TAGS},
         own_account=True,
     ),
@@ -81,7 +81,12 @@ FIREHOSE = [
     on_delivery("PutRecordBatch", {"Records": [RECORD]}),
     on_delivery("StartDeliveryStreamEncryption", customer_key, fresh="delivery"),
     on_delivery("StopDeliveryStreamEncryption", fresh="delivery"),
-    on_delivery("UpdateDestination", destination_update, fresh="delivery"),
+    on_delivery(
+        "UpdateDestination",
+        destination_update,
+        ";sluice:UseConnection firehose.delivery",
+        fresh="delivery",
+    ),
 ]
 
 # ---- Lambda ----
@@ -169,9 +174,9 @@ LAMBDA = [
 # ---- Kinesis Data Analytics ----
 
 
-def current_version(t):
+def current_version(t, query):
     """Returns name and version. All set-up requests go to one node, so it has the latest."""
-    name = {"ApplicationName": t.query}
+    name = {"ApplicationName": getattr(t, query)}
     detail = t.call("analytics", "DescribeApplication", **name)["ApplicationDetail"]
     return name | {"CurrentApplicationVersionId": detail["ApplicationVersionId"]}
 
@@ -183,12 +188,12 @@ def on_query(name, fields=None, **options):
     return analytics(name, f"kinesisanalytics:{name} query", build, **options)
 
 
-def change_query(name, fields, more="", **options):
+def change_query(name, fields, more="", query="query"):
     def build(t):
-        return current_version(t) | members(fields, t)
+        return current_version(t, query) | members(fields, t)
 
-    needs = dict.fromkeys([f"kinesisanalytics:{name} query", UPDATE_QUERY])
-    return analytics(name, ";".join(needs) + more, build, fresh="query", **options)
+    needs = dict.fromkeys(f"kinesisanalytics:{one} {query}" for one in (name, "UpdateApplication"))
+    return analytics(name, ";".join(needs) + more, build, fresh=query)
 
 
 def on_query_tags(name, fields=None, **options):
@@ -202,10 +207,6 @@ def created_at(t):
     return {"CreateTimestamp": t.job("QUERY")["created_ms"] // 1000}
 
 
-def add_reference(t):
-    t.call("analytics", "AddApplicationReferenceDataSource", **current_version(t), **REFERENCE)
-
-
 def discover(t):
     start = {"InputStartingPosition": "TRIM_HORIZON"}
     source = {"ResourceARN": t.arn("stream"), "RoleARN": ROLE}
@@ -217,9 +218,6 @@ def preprocessor(t):
     return {"InputId": "1.1", "InputProcessingConfiguration": function}
 
 
-OBJECT = {"BucketARN": BUCKET["BucketARN"], "FileKey": "o", "ReferenceRoleARN": ROLE}
-TABLE = {"TableName": "t", "S3ReferenceDataSource": OBJECT, "ReferenceSchema": SCHEMA}
-REFERENCE = {"ReferenceDataSource": TABLE}
 START = {"Id": "1.1", "InputStartingPositionConfiguration": {"InputStartingPosition": "NOW"}}
 LOGGING = {"CloudWatchLoggingOption": {"LogStreamARN": "arn:aws:logs:y", "RoleARN": ROLE}}
 
@@ -256,11 +254,13 @@ ANALYTICS = [
     change_query("AddApplicationInput", lambda t: {"Input": t.query_source("MORE")}),
     change_query("AddApplicationOutput", lambda t: {"Output": t.query_output("error_stream")}),
     change_query("DeleteApplicationOutput", {"OutputId": "1.1"}),
-    change_query("AddApplicationReferenceDataSource", REFERENCE, f";{DEFAULT_S3}"),
+    change_query(
+        "AddApplicationReferenceDataSource", lambda t: t.reference_input("t"), f";{DEFAULT_S3}"
+    ),
     change_query(
         "DeleteApplicationReferenceDataSource",
         {"ReferenceId": "2.1"},
-        prepare=add_reference,
+        query="joining_query",
     ),
     # Inputs cannot have a function, so there is none to add or to delete.
     on_query(

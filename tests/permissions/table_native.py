@@ -381,7 +381,7 @@ CLUSTER = [
     native("metrics list", "cloudwatch:ListMetrics *", lambda t: {"account": t.account}),
     native(
         "metrics data",
-        "cloudwatch:GetMetricData *",
+        "cloudwatch:GetMetricData|GetMetricStatistics *",
         lambda t: {"account": t.account, "queries": [METRIC]},
     ),
     native("cluster_status", "sluice:GetClusterStatus *", lambda t: {}),
@@ -401,7 +401,7 @@ CLUSTER = [
         "backup",
         f"sluice:Backup *;{ADMINISTRATOR}",
         lambda t: snapshot.BACKUP_REQUEST,
-        "tag, policy, user policy, columns, settings, description",  # secrets stay encrypted
+        "tag, policy, user policy, columns, settings, description, address",  # no secrets
     ),
     native("restore", f"sluice:Restore *;{ADMINISTRATOR}", restore),
     for_nodes("forward", forward),

@@ -155,7 +155,7 @@ def connection(t, what, name):
 def rewrite_connection(t):
     """Keeps the address, so that the stored secret is kept, too."""
     request = connection(t, "UPDATE", t.connection)
-    request["connection"] |= {"address": f"{t.world.endpoint.url}/{t.connection}-function"}
+    request["connection"] |= {"address": t.world.endpoint.url + t.function_path(t.connection)}
     request["connection"] |= {"user": t.unique()}
     return request
 
@@ -206,13 +206,22 @@ SPECIAL_CHANGES = [
 ]
 
 CONNECTIONS = [
-    native("job_change.CREATE.DELIVERY own-connection", CREATE_DELIVERY, with_own_connection),
+    native(
+        "job_change.CREATE.DELIVERY own-connection",
+        f"{CREATE_DELIVERY};sluice:UseConnection firehose.new",
+        with_own_connection,
+    ),
     native(
         "connection_change.CREATE",
         "sluice:CreateConnection new_connection",
         lambda t: connection(t, "CREATE", t.new),
     ),
-    native("connection_change.UPDATE", "sluice:UpdateConnection connection", rewrite_connection),
+    native(
+        "connection_change.UPDATE",
+        "sluice:UpdateConnection connection",
+        rewrite_connection,
+        "address",
+    ),
     native(
         "connection_change.DELETE",
         "sluice:DeleteConnection connection",
@@ -224,6 +233,7 @@ CONNECTIONS = [
         "connection_list one",
         "sluice:DescribeConnection|ListConnections connection",
         lambda t: {"account": t.account, "name": t.connection},
+        "address",
     ),
     native(
         "job_change.CREATE.DELIVERY default-connection",

@@ -106,6 +106,9 @@ class Tenant:
     def arn(self, what):
         """Returns the ARN of a property, or of `new` as a resource of a kind: "new_stream"."""
         kind = what.split("_")[-1]
+        if what.startswith("firehose."):  # the connection that comes with a delivery
+            name = getattr(self, what.removeprefix("firehose."))
+            return f"arn:aws:sluice:{REGION}:{self.account}:connection/firehose.{name}"
         if kind == "consumer":
             return f"{self.arn('stream')}/consumer/{self.consumer['name']}:{self.consumer['s']}"
         name = self.new if what.startswith("new_") else getattr(self, what)
@@ -164,6 +167,10 @@ class Tenant:
             'CREATE OR REPLACE PUMP "P" AS INSERT INTO "OUT" SELECT STREAM v FROM "IN_001" '
             f"WHERE v = '{self.marker('settings')}';"
         )
+
+    def function_path(self, connection):
+        """Returns the path of a connection's URL. Webhooks have their secret there."""
+        return f"/{connection}/{self.marker('address')}"
 
     def filter(self):
         return json.dumps({"data": {"v": [self.marker("settings")]}})
@@ -240,6 +247,11 @@ class Tenant:
             "Outputs": [self.query_output()],
             "CloudWatchLoggingOptions": [{"LogStreamARN": "arn:aws:logs:x", "RoleARN": ROLE}],
         }
+
+    def reference_input(self, table):
+        source = {"BucketARN": BUCKET["BucketARN"], "FileKey": "o", "ReferenceRoleARN": ROLE}
+        fields = {"TableName": table, "S3ReferenceDataSource": source, "ReferenceSchema": SCHEMA}
+        return {"ReferenceDataSource": fields}
 
     # ---- streams and applications ----
 
@@ -373,10 +385,11 @@ class Tenant:
 
     @resource
     def connection(self):
-        path = f"/{self.name}-function"
-        self.world.endpoint.results[path] = self.marker("result")
+        self.world.endpoint.results[self.function_path(self.name)] = self.marker("result")
         secret = self.marker("connection secret")
-        return self.world.create_connection(self.name, "HTTP", path, secret)
+        return self.world.create_connection(
+            self.name, "HTTP", self.function_path(self.name), secret
+        )
 
     # ---- jobs: all but `http_function` are paused, so that their state is constant ----
 
@@ -428,3 +441,13 @@ class Tenant:
         request = self.query_input(self.name) | {"Tags": self.aws_tags()}
         self.call("analytics", "CreateApplication", **request)
         return self.await_job("QUERY", self.name)
+
+    @resource
+    def joining_query(self):
+        """Has a reference table with the id 2.1."""
+        name = f"{self.name}-joining"
+        self.call("analytics", "CreateApplication", **self.query_input(name))
+        version = {"ApplicationName": name, "CurrentApplicationVersionId": 1}
+        request = version | self.reference_input("planted")
+        self.call("analytics", "AddApplicationReferenceDataSource", **request)
+        return self.await_job("QUERY", name)

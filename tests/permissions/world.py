@@ -80,19 +80,22 @@ class World:
     def grant(self, statements):
         """Replaces the holder's policy, and waits until every node enforces it.
 
-        The policy also allows one action on a stream name that was never used before. A node
-        that allows this probe has applied the policy and all changes before it.
+        The policy also allows an action on one new stream name and denies it on another, which
+        no earlier policy did. A node that decides so has applied it and all changes before it.
         """
-        holder, name = self.users["holder"], f"probe-{next(self.serial)}"
-        arn = f"arn:aws:kinesis:{REGION}:{ACCOUNT}:stream/{name}"
-        probe = {"Effect": "Allow", "Action": "kinesis:DeleteStream", "Resource": arn}
-        self.write_policy(holder, [*statements, probe])
-        request = {"asks": [{"request": "stream_delete", "message": {"name": name}}]}
+        holder, number = self.users["holder"], next(self.serial)
+        probes, request = [], {"asks": []}
+        for effect in "Allow", "Deny":
+            name = f"probe-{effect}-{number}"
+            arn = f"arn:aws:kinesis:{REGION}:{ACCOUNT}:stream/{name}"
+            probes.append({"Effect": effect, "Action": "kinesis:DeleteStream", "Resource": arn})
+            request["asks"].append({"request": "stream_delete", "message": {"name": name}})
+        self.write_policy(holder, [*statements, *probes])
         for turn in range(len(self.nodes)):
 
             def is_enforced(turn=turn):
                 response = self.send("console", holder, "/api/may", request, turn)
-                return response.body.get("may") == [True]
+                return response.body.get("may") == [True, False]
 
             wait_for("a policy to reach every node", is_enforced)
 
