@@ -139,7 +139,8 @@ void front_pool_close(struct front_pool *p, void (*done)(void *arg), void *arg)
 int front_client_open(struct front_pool *p, const struct front_user *user,
                       struct front_client **out)
 {
-    sluice_assert(user->caller->kind == CALLER_USER || user->caller->kind == CALLER_ANYONE);
+    bool auth = settings_auth(&p->lane->node->settings);
+    sluice_assert(user->caller->kind == (auth ? CALLER_USER : CALLER_ANYONE));
     struct sluice_client *transport;
     int code = transport_find(p, user->account, &transport);
     if (code != 0) {
