@@ -215,7 +215,8 @@ static bool stream_id_matches(const ProtobufCMessage *m, const struct map_stream
     return id->len == 0 || (id->len == sizeof s->id && memcmp(id->data, s->id, id->len) == 0);
 }
 
-/* Authorizes a request for a shard by the stream's name. Returns false if the call has failed. */
+/* Authorizes a request for a shard by the stream's name. Returns false if the call has failed,
+ * which frees `a`. */
 static bool shard_request_allowed(struct api_call *a, const char *stream)
 {
     struct console_call *k = a->call;
@@ -225,6 +226,7 @@ static bool shard_request_allowed(struct api_call *a, const char *stream)
         return false;
     }
     bool reads_items = a->kind == FRAME_ITEMS && ((Sluice__Items *)a->message)->n_writes == 0;
+    a->changes_shard = !reads_items && request_info(a->kind)->effect == REQUEST_CHANGES;
     const struct map_stream *s =
         console_stream(k, stream, reads_items ? FRAME_APPLICATION : a->kind);
     if (s != NULL && !stream_id_matches(a->message, s)) {
@@ -232,7 +234,6 @@ static bool shard_request_allowed(struct api_call *a, const char *stream)
                      "leave 'stream_id' out, or read it again with stream_describe");
         return false;
     }
-    a->changes_shard = !reads_items && request_info(a->kind)->effect == REQUEST_CHANGES;
     return s != NULL;
 }
 

@@ -250,10 +250,11 @@ static void encrypt(struct call *c, bool on, struct aws_text key)
     }
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.key = s != NULL ? call_text(c, key) : NULL;
-    c->user = m.key != NULL ? encrypted(c, job, on) : NULL;
-    if (c->user == NULL) {
+    struct change *x = m.key != NULL ? encrypted(c, job, on) : NULL;
+    if (x == NULL) {
         return;
     }
+    c->user = x;
     if (key.n == 0 && s->key_name == NULL) {
         note_encryption(c);
         return;

@@ -273,10 +273,14 @@ struct front_client *call_client_open(struct call *c, const struct caller *calle
 
 struct front_client *call_client(struct call *c)
 {
-    if (c->client == NULL) {
-        const struct call_right *r = c->right;
-        c->client = call_client_open(c, &c->caller, r != NULL ? r->action : NULL,
-                                     r != NULL ? r->resource : NULL);
+    if (c->client != NULL) {
+        return c->client;
     }
-    return c->client;
+    const struct call_right *r = c->right;
+    struct front_client *client = call_client_open(c, &c->caller, r != NULL ? r->action : NULL,
+                                                   r != NULL ? r->resource : NULL);
+    if (client != NULL) { /* otherwise the call may have been freed */
+        c->client = client;
+    }
+    return client;
 }
