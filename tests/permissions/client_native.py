@@ -60,6 +60,7 @@ class Connection:
         self.socket, binding = connect(node)
         self.input = self.socket.makefile("rb")
         self.correlation, self.prefix = 0, b""
+        self.ended = False  # the node has sent the error with which it closes the connection
         proof = prove(user, binding) if user.access_key else {}
         self.hello = self.call("hello", {"version_min": 1, "version_max": 1, **proof, **fields})
         self.prefix = user.prefix
@@ -88,6 +89,7 @@ class Connection:
         kind, correlation, message, payload = self.read_frame()
         while correlation != self.correlation and (kind != ERROR or correlation != 0):
             kind, correlation, message, payload = self.read_frame()
+        self.ended = correlation == 0
         name = {ERROR: "Error", PUSH: "Push"}.get(kind, REQUESTS[label].reply)
         body = wire.decode(name, message)
         code = body.get("code") if kind == ERROR else body.get("ended") if kind == PUSH else 0
@@ -134,7 +136,7 @@ def send_once(user, node, label, request):
         response = connection.call(label, message, payload)
     except (ConnectionError, ssl.SSLError) as error:
         response = Response("DISCONNECTED", {"message": str(error)}, b"")
-    if response.outcome in ("DISCONNECTED", UNAUTHENTICATED):
+    if connection.ended or response.outcome in ("DISCONNECTED", UNAUTHENTICATED):
         user.connections.pop(("native", node, job)).close()
         hello = connection_of(user, node, job).hello  # shows why the node closed it
         if hello.outcome != OK:
