@@ -7,7 +7,7 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from fixture import account, active, arn as stream_arn, create, drop
+from fixture import account, arn as stream_arn, create, drop
 from harness import check, equal, matches, run, soon, until
 from wire import endpoints, region
 

@@ -15,7 +15,7 @@ SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb")
 export SLUICE_DUCKDB
 helper=$repo/tests/integration/launcher.py
 uid=61234
-unprivileged=(setpriv --reuid $uid --regid $uid --clear-groups)
+unprivileged=(setpriv --reuid "$uid" --regid "$uid" --clear-groups)
 
 # ---- an installation ----
 umask 022

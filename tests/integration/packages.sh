@@ -10,7 +10,7 @@ mapfile -t packages < <(printf '%s\n' "${debs[@]##*/}" | cut -d_ -f1)
 check "there are six" [ "$(printf '%s\n' "${debs[@]##*/}" | cut -d_ -f1 | sort | paste -sd ' ')" = "libsluice libsluice-dev sluice sluice-agent sluice-query sluice-worker" ]
 LC_ALL=C.UTF-8 lintian --allow-root --fail-on error "${debs[@]}" >"$work/lintian" 2>&1 &
 lintian=$!
-started_pids+=($lintian)
+started_pids+=("$lintian")
 
 debian=$work/debian
 depends=$(for deb in "${debs[@]}"; do dpkg-deb -f "$deb" Depends; done | tr ',' '\n' | sed 's/^ *//; s/[ |(].*//' | grep -v '^libsluice' | sort -u)

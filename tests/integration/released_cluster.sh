@@ -17,7 +17,7 @@ replaced() { "$sluice" -o json shard list cut | jq -e 'all(.[]; .replicas | leng
 must "another one has its replicas" until_ok 20 replaced 2>/dev/null
 must "it comes back with a blank disk" "$old_cluster" start 3 --dir "$dir"
 must "the second one is removed" quiet "$old_cluster" remove 2 --dir "$dir"
-grep = "$work/said" >"$dir.endpoints"
+grep '=' "$work/said" >"$dir.endpoints"
 set -a
 # shellcheck disable=SC1091
 . "$dir.endpoints"

@@ -44,7 +44,7 @@ set -a
 . "$work/out"
 set +a
 must "Flink starts" exits 0 "$bin/start-cluster.sh"
-started_pids+=($(cat "$FLINK_PID_DIR"/*.pid))
+mapfile -t -O "${#started_pids[@]}" started_pids < <(cat "$FLINK_PID_DIR"/*.pid)
 must "it is ready" until_ok 60 has_slots
 
 # submit RESULTS [OPTION]: the example as it stands, with this cluster's address; its results go to the stream RESULTS, and the source has one more option.

@@ -83,7 +83,7 @@ same "sluice top has it as well" "billing 1 3 3 true" "$("$sluice" top --count 1
 status "a stream that is read stays" 1 "$sluice" stream delete orders
 told "who reads it" "stream 'orders' is read by application 'billing' (1 live worker): end what reads it first, or use --force"
 { kill -9 $worker; wait $worker; } 2>/dev/null
-kill $(cat "$work/hanging")
+xargs kill <"$work/hanging"
 status "unless that is wanted" 0 "$sluice" stream delete orders --force
 soon "its stream is missed" '["stream orders does not exist"]' notes
 status "it is deleted" 0 "$sluice" app delete billing --force

@@ -79,7 +79,7 @@ same "what the end waits for" "sluice: consume: the end waits for the processing
 kill $pid
 wait $pid
 same "the second signal" 143 $?
-kill $(cat "$work/hanging")
+xargs kill <"$work/hanging"
 
 # The MultiLangDaemon's protocol, by a processor that does what PyPI's amazon_kclpy does. It dies once, with work that it has not saved.
 cat >"$work/processor.py" <<'END'

@@ -10,7 +10,8 @@ rm -f "$build/client/libsluice.a"
 status "the quickstart's build" 0 cmake --build "$build" --target sluiced --target sluice
 status "it can be installed" 0 cmake --install "$build" --prefix "$work/usr"
 [ ! -e "$work/usr/lib/libsluice.so" ] && ok || fail "a shared library is installed, which -lsluice would take"
-export PKG_CONFIG_PATH=$(dirname "$(find "$work/usr" -name sluice.pc)")
+PKG_CONFIG_PATH=$(dirname "$(find "$work/usr" -name sluice.pc)")
+export PKG_CONFIG_PATH
 
 node_start
 sed -n '/^```cpp$/,/^```$/p' "$root/deploy/manual/c-library.md" | sed "1d;\$d" >"$work/read.cc"

@@ -105,7 +105,7 @@ def fill(duck, seed):
     }
     for name, what in values.items():
         duck.run(f"""CREATE OR REPLACE TABLE "all {name}" AS SELECT i AS __at, __time, {what}, {known} FROM (SELECT i, {time} AS __time FROM range({N}) t(i)) ORDER BY __at""")
-    duck.run(f"""CREATE OR REPLACE TABLE "all customers" AS SELECT 'c' || i AS id, 'name ' || i % 5 AS name, (i % 3)::INTEGER AS level FROM range(9) t(i)""")
+    duck.run("""CREATE OR REPLACE TABLE "all customers" AS SELECT 'c' || i AS id, 'name ' || i % 5 AS name, (i % 3)::INTEGER AS level FROM range(9) t(i)""")
 
 
 def source(relation):

@@ -150,6 +150,7 @@ def postgres(cases: list[Case]) -> dict[tuple[int, int], list[list[object]] | st
                 script += [f"\\echo {case.seed} {i}", table + ";"]
     done = subprocess.run(["psql", "-XqAt"], input="\n".join(script), capture_output=True, text=True)
     answers: dict[tuple[int, int], list[list[object]] | str] = {}
+    here: list[list[object]] = []
     for line in done.stdout.splitlines():
         if line.startswith("["):
             here.append(json.loads(line, parse_float=Decimal))
