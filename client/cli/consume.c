@@ -30,6 +30,17 @@ void consume_give_up(struct consume *m)
     }
 }
 
+/* A quiet stream causes no write that would fail when the reader has left. */
+static bool is_reader_gone(void *user)
+{
+    struct consume *m = user;
+    bool gone = records_out_gone();
+    if (gone) {
+        __atomic_store_n(&m->broken, true, __ATOMIC_RELAXED);
+    }
+    return gone;
+}
+
 static int print(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct consume *m = s->user;
@@ -137,7 +148,7 @@ static int consume(struct cli *c)
     o.leases_max = (uint32_t)shards;
     sluice_client_environment(&client);
     records_out_open(&m.out, m.json);
-    int code = sluice_consumer_run(&o);
+    int code = sluice_consumer_run_until(&o, c->program == NULL ? is_reader_gone : NULL);
     records_out_close(&m.out);
     return code == 0 && !m.broken ? CLI_DONE : CLI_FAILED;
 }

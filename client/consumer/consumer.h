@@ -192,6 +192,10 @@ struct sluice_consumer_stats {
  * program at once. 0, or why it could not work: that is told to `trouble`, or without it on the
  * standard error. */
 int sluice_consumer_run(const struct sluice_consumer_options *o);
+/* Like sluice_consumer_run(), but also stops when should_stop(o->user) returns true. It is called
+ * on the caller's thread five times a second. */
+int sluice_consumer_run_until(const struct sluice_consumer_options *o,
+                              bool (*should_stop)(void *user));
 
 /* The same in the background. */
 struct sluice_consumer_threads;

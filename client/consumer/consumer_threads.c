@@ -12,7 +12,7 @@
 #include "storage/env_uv.h"
 #include "storage/env_uv_threads.h"
 
-enum { THREADS_MAX = 1000, SIGNAL_AGAIN_MS = 500, PATIENCE_MS = 3000 };
+enum { THREADS_MAX = 1000, STOP_POLL_MS = 200, SIGNAL_AGAIN_MS = 500, PATIENCE_MS = 3000 };
 
 struct pool_thread {
     struct sluice_consumer_threads *all;
@@ -41,6 +41,9 @@ struct sluice_consumer_threads {
     struct sluice_consumer_stats stats;
     struct env_signal interrupt, terminate; /* of sluice_consumer_run() */
     uint64_t signalled_ms;                  /* 0: not yet */
+    bool (*should_stop)(void *user);        /* polled by `poll` on the root loop; may be NULL */
+    void *should_stop_arg;
+    struct env_timer poll;
     unsigned n;
     struct pool_thread pool[];
 };
@@ -391,11 +394,26 @@ static void terminated(struct env_signal *s)
     signalled(container_of(s, struct sluice_consumer_threads, terminate), SIGTERM);
 }
 
+static void poll_stop(struct env_timer *timer)
+{
+    struct sluice_consumer_threads *t = container_of(timer, struct sluice_consumer_threads, poll);
+    if (t->should_stop(t->should_stop_arg)) {
+        threads_stop(t);
+    } else {
+        env_timer_start_ms(timer, STOP_POLL_MS);
+    }
+}
+
 int consumer_threads_run(struct sluice_consumer_threads *t)
 {
     env_signal_start(t->root, &t->interrupt, SIGINT, interrupted);
     env_signal_start(t->root, &t->terminate, SIGTERM, terminated);
+    env_timer_init(t->root, &t->poll, poll_stop);
+    if (t->should_stop != NULL) {
+        env_timer_start_ms(&t->poll, STOP_POLL_MS);
+    }
     env_uv_run(t->root);
+    env_timer_close(&t->poll);
     return threads_join(t);
 }
 
@@ -407,7 +425,8 @@ void consumer_threads_refused(const struct sluice_consumer_options *o, int code,
     (o->trouble != NULL ? o->trouble : trouble_printed)(why, o->user);
 }
 
-int sluice_consumer_run(const struct sluice_consumer_options *o)
+int sluice_consumer_run_until(const struct sluice_consumer_options *o,
+                              bool (*should_stop)(void *user))
 {
     struct sluice_consumer_threads *t;
     int code = sluice_consumer_start(o, &t);
@@ -415,5 +434,12 @@ int sluice_consumer_run(const struct sluice_consumer_options *o)
         consumer_threads_refused(o, code, NULL);
         return code;
     }
+    t->should_stop = should_stop;
+    t->should_stop_arg = o->user;
     return consumer_threads_run(t);
+}
+
+int sluice_consumer_run(const struct sluice_consumer_options *o)
+{
+    return sluice_consumer_run_until(o, NULL);
 }

@@ -45,8 +45,11 @@ told "it is told" "cannot start '/nowhere/import'"
 status "a program without --" 2 "$sluice" consume other orders ./import.sh
 told "what is missing is said" "put -- before a command"
 status "no application was made by that" 1 "$sluice" app describe other
-"$sluice" consume other orders | true
+timeout 60 "$sluice" consume other orders | true
 same "nobody reads any more" 1 "${PIPESTATUS[0]}"
+# This reader takes every record, so no later write can fail.
+timeout 60 "$sluice" consume quiet orders | head -n 900 >/dev/null
+same "the reader leaves a quiet stream" 1 "${PIPESTATUS[0]}"
 consume "$work/out" 900 billing orders
 same "each record once" "$(seq 1 900)" "$(sort -n "$work/out")"
 seq 901 1000 | "$sluice" put orders 2>/dev/null
