@@ -12,6 +12,7 @@
 
 #include "proto/connection.h"
 #include "proto/unpack.h"
+#include "server/control/own_connection.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
 
@@ -61,12 +62,16 @@ Sluice__Connection *connection_shown(const struct access_object *o, struct keyri
     return x;
 }
 
-const struct access_object *connection_find(const struct cluster_map *map, const char *account,
-                                            const char *name, Sluice__Connection__Kind kind)
+/* Without a name or a default, returns the only connection of the kind, or else the only one that
+ * existed at `at_ms`. With `skip_own`, those that came with a delivery are no candidates: any user
+ * of Firehose's API can create them. */
+static const struct access_object *find(const struct cluster_map *map, const char *account,
+                                        const char *name, Sluice__Connection__Kind kind,
+                                        uint64_t at_ms, bool skip_own)
 {
     const struct access_state *s = map != NULL ? map->jobs : NULL;
-    const struct access_object *only = NULL, *chosen = NULL;
-    unsigned of_kind = 0;
+    const struct access_object *only = NULL, *chosen = NULL, *earlier = NULL;
+    unsigned of_kind = 0, n_earlier = 0;
     for (unsigned i = access_state_position(s, ACCESS_CONNECTION, account, name);
          s != NULL && i < s->n && s->objects[i].type == ACCESS_CONNECTION &&
          strcmp(s->objects[i].account, account) == 0;
@@ -76,14 +81,36 @@ const struct access_object *connection_find(const struct cluster_map *map, const
             break;
         }
         Sluice__Connection *x = read_connection(o);
-        if (x != NULL && (x->kind == kind || kind == SLUICE__CONNECTION__KIND__ANY)) {
+        bool skip = x == NULL || (skip_own && !x->by_default && own_connection_has_name(o->name));
+        if (!skip && (x->kind == kind || kind == SLUICE__CONNECTION__KIND__ANY)) {
             of_kind++;
             only = o;
             chosen = x->by_default ? o : chosen;
+            if (x->created_ms <= at_ms) {
+                n_earlier++;
+                earlier = o;
+            }
         }
         sluice__connection__free_unpacked(x, NULL);
     }
-    return name[0] != '\0' || of_kind == 1 ? only : chosen;
+    if (name[0] != '\0' || of_kind == 1) {
+        return only;
+    }
+    return chosen == NULL && n_earlier == 1 ? earlier : chosen;
+}
+
+const struct access_object *connection_find(const struct cluster_map *map, const char *account,
+                                            const char *name, Sluice__Connection__Kind kind)
+{
+    return find(map, account, name, kind, UINT64_MAX, false);
+}
+
+const struct access_object *connection_find_for_job(const struct cluster_map *map,
+                                                    const char *account, const Sluice__JobInfo *job,
+                                                    const struct job_need *need)
+{
+    bool skip_own = job->strict_connections && (*need->name)[0] == '\0';
+    return find(map, account, *need->name, need->kind, job->created_ms, skip_own);
 }
 
 /* ---- reading ---- */
@@ -164,7 +191,7 @@ void read_connections(struct call *call)
 
 struct change {
     struct controller *c;
-    const struct caller *caller;
+    const struct call *call;
     const Sluice__ConnectionChange *m;
     const struct access_object *before;
     struct controller_entry e;
@@ -190,8 +217,7 @@ bool connection_is_used_by(const struct cluster_map *map, const struct access_ob
     size_t n = job_needs(job, needs);
     bool uses = false;
     for (size_t i = 0; i < n && !uses; i++) {
-        uses =
-            connection_find(map, connection->account, *needs[i].name, needs[i].kind) == connection;
+        uses = connection_find_for_job(map, connection->account, job, &needs[i]) == connection;
     }
     return uses;
 }
@@ -247,6 +273,39 @@ static int other_default(struct change *x, const Sluice__Connection *next)
                : SLUICE_E_OK;
 }
 
+static bool relies_on_default(const void *kind, const struct access_object *o, Sluice__JobInfo *job)
+{
+    struct job_need needs[JOB_NEEDS_MAX];
+    size_t n = job_needs(job, needs);
+    bool relies = false;
+    (void)o;
+    for (size_t i = 0; i < n && !relies; i++) {
+        relies =
+            (*needs[i].name)[0] == '\0' && needs[i].kind == *(const Sluice__Connection__Kind *)kind;
+    }
+    return relies;
+}
+
+/* The default receives the records of other users' jobs, so a permission on one name cannot choose
+ * it. Redirecting jobs that exist already is equivalent to updating their connection. */
+static int authorize_default(struct change *x, const Sluice__Connection *old,
+                             const Sluice__Connection *next)
+{
+    if (!next->by_default || (old != NULL && old->by_default && old->kind == next->kind)) {
+        return SLUICE_E_OK;
+    }
+    const struct rights r = call_rights(x->call);
+    bool updates =
+        old != NULL || job_first(x->c->map, x->m->account, relies_on_default, &next->kind) != NULL;
+    const char *action = updates ? "sluice:UpdateConnection" : "sluice:CreateConnection";
+    if (rights_on_connection(&r, &x->call->caller, action, x->m->account, "*", NULL) != 0) {
+        return refuse(x, SLUICE_E_DENIED,
+                      "the default applies to all users' jobs: setting it needs %s on connection/*",
+                      action);
+    }
+    return SLUICE_E_OK;
+}
+
 /* In whole, but an empty secret leaves the one there is. */
 static int put(struct change *x, const Sluice__Connection *old)
 {
@@ -256,6 +315,9 @@ static int put(struct change *x, const Sluice__Connection *old)
     next.created_ms = old != NULL ? old->created_ms : next.updated_ms;
     next.sealed = old != NULL ? old->sealed : (ProtobufCBinaryData){0};
     next.tls = connection_choose_tls(old, &next);
+    if (authorize_default(x, old, &next) != SLUICE_E_OK) {
+        return SLUICE_E_DENIED;
+    }
     if (!connection_check_security(&next, x->why)) {
         return SLUICE_E_INVALID;
     }
@@ -274,13 +336,13 @@ static int put(struct change *x, const Sluice__Connection *old)
     }
     next.name = next.account = next.secret = next.warning = TEXT(no_text);
     Sluice__Caller author = SLUICE__CALLER__INIT;
-    author.kind = (uint32_t)x->caller->kind;
-    author.account = TEXT(x->caller->account);
-    author.user = TEXT(x->caller->user);
+    author.kind = (uint32_t)x->call->caller.kind;
+    author.account = TEXT(x->call->caller.account);
+    author.user = TEXT(x->call->caller.user);
     bool authored = old == NULL || x->m->connection->secret[0] != '\0' ||
                     strcmp(next.address, old->address) != 0 || strcmp(next.ca, old->ca) != 0 ||
                     next.kind != old->kind;
-    next.author = !authored ? old->author : x->caller->kind == CALLER_USER ? &author : NULL;
+    next.author = !authored ? old->author : x->call->caller.kind == CALLER_USER ? &author : NULL;
     int code = other_default(x, &next);
     size_t n = sluice__connection__get_packed_size(&next);
     sluice_assert(n <= ACCESS_BODY_MAX); /* check_connection() saw to that */
@@ -322,7 +384,7 @@ int connection_prepare_entry(struct call *call, const char *account, Sluice__Con
     Sluice__Connection next = *wanted;
     m.account = TEXT(account);
     m.connection = &next;
-    struct change x = {.c = call->c, .caller = &call->caller, .m = &m, .e.kind = CONTROLLER_JOB};
+    struct change x = {.c = call->c, .call = call, .m = &m, .e.kind = CONTROLLER_JOB};
     begin_entry(&x);
     Sluice__Connection *old = update ? read_connection(x.before) : NULL;
     if (old != NULL && strcmp(old->address, next.address) == 0) {
@@ -406,7 +468,7 @@ void lead_connection(struct call *call)
     controller_fresh_map(c);
     Sluice__ConnectionChange *m =
         sluice__connection_change__unpack(unpack_memory(), call->len, call->message);
-    struct change x = {.c = c, .caller = &call->caller, .m = m, .e = {.kind = CONTROLLER_JOB}};
+    struct change x = {.c = c, .call = call, .m = m, .e = {.kind = CONTROLLER_JOB}};
     struct controller_result known = {0};
     const char *closed = NULL;
     int code = SLUICE_E_OK;

@@ -360,6 +360,12 @@ bool connection_known(const struct call *call);
 int check_connection(struct call *call, const Sluice__ConnectionChange *m, const char **why);
 /* The connection of that name, or the default of the kind if it is "". NULL: there is none. */
 const struct access_object *connection_find(const struct cluster_map *map, const char *account, const char *name, Sluice__Connection__Kind kind);
+/* Like connection_find(), but a job that was created when there was only one connection of the kind
+ * keeps it when others are added. */
+struct job_need;
+const struct access_object *connection_find_for_job(const struct cluster_map *map,
+                                                    const char *account, const Sluice__JobInfo *job,
+                                                    const struct job_need *need);
 /* What its secret is bound to. */
 enum { CONNECTION_CONTEXT_MAX = 12 + 1 + ACCESS_NAME_MAX + 1 };
 struct crypt_bytes connection_context(const char *account, const char *name, char out[CONNECTION_CONTEXT_MAX]);

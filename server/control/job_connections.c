@@ -56,11 +56,11 @@ static int authorize_staging(const struct call *call, const Sluice__Connection *
     }
     if (!allowed) {
         snprintf(err, JOB_REFUSED_MAX,
-                 "COPY would send the secret of connection %.64s to the server of %.64s. User "
-                 "%.64s, who can choose that server, needs " SHARE " on the former. Or name an "
-                 "IAM_ROLE in the COPY options",
-                 staging->name, server->name,
-                 server->author != NULL ? server->author->user : call->caller.user);
+                 "COPY would send the staging secret to the server of connection %.64s. User "
+                 "%.64s, who can choose that server, needs " SHARE " on connection/%.64s. Or "
+                 "name an IAM_ROLE in the COPY options",
+                 server->name, server->author != NULL ? server->author->user : call->caller.user,
+                 staging->name);
     }
     return allowed ? SLUICE_E_OK : SLUICE_E_DENIED;
 }
@@ -70,9 +70,9 @@ static int report_missing(const struct job_need *need, char err[JOB_REFUSED_MAX]
     const char *noun = connection_noun(need->kind);
     if ((*need->name)[0] == '\0') {
         snprintf(err, JOB_REFUSED_MAX,
-                 "no connection is named, and none of kind %s is the default: 'sluice connection "
-                 "create NAME --kind %s --default'",
-                 noun, noun);
+                 "no connection is named, and none of kind %s is the default: name one, or run "
+                 "'sluice connection create|update NAME --default'",
+                 noun);
     } else {
         snprintf(err, JOB_REFUSED_MAX, "there is no connection %.*s of kind %s", ACCESS_NAME_MAX,
                  *need->name, noun);
@@ -88,7 +88,7 @@ static int open_one(const struct call *call, const Sluice__JobInfo *job,
     const char *name = *need->name;
     bool pending = o->pending != NULL && strcmp(name, o->pending->name) == 0;
     const struct access_object *object =
-        pending ? o->pending : connection_find(call->c->map, o->account, name, need->kind);
+        pending ? o->pending : connection_find_for_job(call->c->map, o->account, job, need);
     int code = SLUICE_E_OK;
     Sluice__Connection *c = object != NULL ? connection_shown(object, o->keyring, &code) : NULL;
     if (c != NULL) {

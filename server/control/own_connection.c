@@ -10,6 +10,11 @@ enum { SUFFIX_MAX = JOB_NAME_MAX - (sizeof PREFIX - 1), HASH_LEN = 9 };
 
 /* ---- names ---- */
 
+bool own_connection_has_name(const char *name)
+{
+    return strncmp(name, PREFIX, sizeof PREFIX - 1) == 0;
+}
+
 /* A delivery's name that does not fit is cut, and followed by a hash of the whole name. */
 static void format_name(const char *delivery, char out[JOB_NAME_MAX + 1])
 {

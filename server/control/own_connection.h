@@ -33,4 +33,7 @@ int own_connection_propose(struct controller *c, struct own_connection *own,
  * stops using it. To be called right after `job` was proposed. */
 void own_connection_release(struct controller *c, const struct controller_entry *job);
 
+/* Returns true if a connection of this name is taken to have come with a delivery. */
+bool own_connection_has_name(const char *name);
+
 #endif
