@@ -236,6 +236,30 @@ static int wait_ready(struct cli *c)
     }
 }
 
+/* The upload follows the creation, and waits for the function by describing it. Returns false, after
+ * printing the refusal, if that is not allowed. A condition on tags cannot be tested in advance. */
+static bool may_wait(struct cli *c, const struct cli_tags *tags)
+{
+    Sluice__JobList m = SLUICE__JOB_LIST__INIT;
+    Sluice__JobListReply *reply = NULL;
+    char reason[512] = "";
+    m.kind = KIND;
+    m.name = (char *)(uintptr_t)c->words[0];
+    if (tags->n > 0) {
+        return true;
+    }
+    if (!cli_open(c)) {
+        return false;
+    }
+    int code = cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, reason, sizeof reason);
+    if (code == SLUICE_E_OK) {
+        cli_free(reply);
+    } else if (code == SLUICE_E_DENIED) {
+        cli_error("nothing was created: %s", reason);
+    }
+    return code != SLUICE_E_DENIED;
+}
+
 static int create_with(struct cli *c, const struct cli_archive *archive)
 {
     struct options o;
@@ -252,15 +276,20 @@ static int create_with(struct cli *c, const struct cli_archive *archive)
         job.tags = tags.list;
         job.n_tags = tags.n;
         m.change = CHANGE(CREATE);
-        status = cli_job_change(c, &m, &job, archive->data == NULL ? "created" : NULL);
+        status = archive->data == NULL ? cli_job_change(c, &m, &job, "created")
+                 : may_wait(c, &tags)  ? cli_job_change(c, &m, &job, NULL)
+                                       : CLI_FAILED;
     }
     options_free(&o);
     cli_tags_free(&tags);
     if (status != CLI_DONE || archive->data == NULL) {
         return status;
     }
+    uint8_t hash[FUNCTION_HASH];
+    Sluice__FunctionCode code;
     status = wait_ready(c);
-    status = status == CLI_DONE ? cli_archive_upload(c, c->words[0], archive) : status;
+    status = status == CLI_DONE ? cli_archive_store(c, c->words[0], archive, hash, &code) : status;
+    status = status == CLI_DONE ? cli_archive_activate(c, &code) : status;
     if (status != CLI_DONE) {
         fprintf(stderr,
                 "  The function is there, but has no code. 'sluice function update %s' with --zip "
@@ -338,14 +367,24 @@ static int update(struct cli *c)
     if (now->function == NULL) {
         status = cli_error("you may not see the settings of function %s, and so not change them",
                            c->words[0]);
-    } else if (settings) {
+    }
+    /* The archive is stored first: if that is refused, the settings have not changed either. */
+    bool uploads = archive.data != NULL && !same;
+    uint8_t hash[FUNCTION_HASH];
+    Sluice__FunctionCode code;
+    if (status == CLI_DONE && uploads) {
+        status = wait_ready(c);
+    }
+    if (status == CLI_DONE && uploads) {
+        status = cli_archive_store(c, c->words[0], &archive, hash, &code);
+    }
+    if (status == CLI_DONE && settings) {
         status = update_settings(c, now);
     }
-    cli_free(reply);
-    if (status == CLI_DONE && archive.data != NULL && !same) {
-        status = wait_ready(c);
-        status = status == CLI_DONE ? cli_archive_upload(c, c->words[0], &archive) : status;
+    if (status == CLI_DONE && uploads) {
+        status = cli_archive_activate(c, &code);
     }
+    cli_free(reply);
     free(archive.data);
     if (status == CLI_DONE && c->json) {
         cli_print_json(json_pack("{s:s}", "updated", c->words[0]));

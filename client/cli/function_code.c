@@ -207,28 +207,32 @@ bool cli_archive_same(const struct cli_archive *a, const Sluice__FunctionCode *c
 
 /* ---- the upload ---- */
 
-int cli_archive_upload(struct cli *c, const char *function, const struct cli_archive *a)
+int cli_archive_store(struct cli *c, const char *function, const struct cli_archive *a,
+                      uint8_t hash[FUNCTION_HASH], Sluice__FunctionCode *code)
 {
     struct sluice *s;
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
-    Sluice__Function f = SLUICE__FUNCTION__INIT;
-    Sluice__FunctionCode code;
-    uint8_t hash[FUNCTION_HASH];
     int rc = sluice_connect(c->endpoints, &s);
     if (rc != 0) {
         return cli_error("cannot upload the code: %s", sluice_error_text(rc));
     }
-    rc = function_code_put(s, function, a->data, a->size, hash, &code);
+    rc = function_code_put(s, function, a->data, a->size, hash, code);
     int status = CLI_DONE;
     if (rc != 0) {
         status = cli_failed(c, "cannot upload the code", rc, sluice_error_outcome(rc),
                             sluice_message(s), "");
     }
     sluice_disconnect(s);
-    f.code = &code;
+    return status;
+}
+
+int cli_archive_activate(struct cli *c, Sluice__FunctionCode *code)
+{
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    Sluice__Function f = SLUICE__FUNCTION__INIT;
+    f.code = code;
     job.kind = SLUICE__JOB_KIND__FUNCTION;
     job.function = &f;
     m.change = SLUICE__JOB_CHANGE__CHANGE__CODE;
-    return status == CLI_DONE ? cli_job_change(c, &m, &job, NULL) : status;
+    return cli_job_change(c, &m, &job, NULL);
 }

@@ -60,6 +60,9 @@ static bool open_backup(struct restore *r)
         return false;
     }
     const char *why = backup_open(file, n, passphrase, &r->head, &r->keys, &content, &len);
+    if (why != NULL && passphrase[0] == '\0' && strcmp(why, "wrong passphrase") == 0) {
+        why = "no passphrase was given: use --passphrase-file or SLUICE_SECRET, or a terminal";
+    }
     cli_forget(passphrase);
     if (why == NULL) {
         char hash[33];
@@ -164,7 +167,8 @@ static int check_empty(struct restore *r)
     return begun || first[0] == '\0'
                ? CLI_DONE
                : cli_error("the cluster is not empty: it has %s. A backup is restored into a new "
-                           "cluster, which has no streams, keys, connections, or users but '%s'",
+                           "cluster, which has no streams, keys, connections, or users but '%s'. "
+                           "Delete these first",
                            first, FIRST_USER);
 }
 

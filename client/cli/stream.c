@@ -117,6 +117,18 @@ static int set_limits(struct cli *c, Sluice__StreamUpdate__Limits limits)
     return status;
 }
 
+static bool may_describe(struct cli *c)
+{
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    Sluice__StreamReply *reply;
+    m.name = (char *)(uintptr_t)c->words[0];
+    int code = cli_ask(c, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply, NULL, 0);
+    if (code == SLUICE_E_OK) {
+        cli_free(reply);
+    }
+    return code != SLUICE_E_DENIED;
+}
+
 static int create(struct cli *c)
 {
     uint64_t shards, hours, replicas, record_max, warm;
@@ -165,6 +177,13 @@ static int create(struct cli *c)
     status = set_limits(c, limits);
     if (status != 0) {
         return status;
+    }
+    if (!may_describe(c)) {
+        fprintf(stderr, "created %s; waiting for it needs kinesis:DescribeStream\n", c->words[0]);
+        if (c->json) {
+            cli_print_json(json_pack("{s:s}", "name", c->words[0]));
+        }
+        return CLI_DONE;
     }
     if (!cli_flag(c, "no-wait") && !cli_wait_active(c, c->words[0], ACTIVE_WAIT_MS)) {
         return cli_error("the stream '%s' was created, but not every shard has a leader after %d s", c->words[0], ACTIVE_WAIT_MS / 1000);

@@ -22,7 +22,8 @@ enum {
     TOKEN = 32
 };
 
-static const char throttled_message[] = "too many failed attempts from this address: wait 10 s";
+static const char throttled_message[] =
+    "too many failed attempts with this access key from this address: wait 10 s";
 _Static_assert(SIGN_IN_INTERVAL_MS == 10000, "throttled_message names the interval");
 
 struct console_session {
@@ -119,7 +120,9 @@ static int prove(struct console *c, const struct credentials *l, struct caller *
                                                .resource = "*",
                                                .caller = &stranger,
                                                .outcome = AUDIT_UNAUTHENTICATED,
-                                               .reason = sluice_error_text(code)});
+                                               .reason = code == SLUICE_E_THROTTLED
+                                                             ? throttled_message
+                                                             : sluice_error_text(code)});
     }
     return code;
 }
