@@ -61,7 +61,7 @@ struct access_question {
 /* 0, or DENIED with the reason in AWS's words. *lasting (may be NULL): the same question gets the same answer until access or the resource's policy changes. why may be NULL.
  * CALLER_ANYONE and CALLER_NODE may do everything, CALLER_NOBODY nothing. */
 int access_allows(const struct access *a, const struct access_question *q, bool *lasting, char why[512]);
-/* For a sluice: action that needs no Allow. Returns DENIED if a policy denies it explicitly, or if
+/* For an action that needs no Allow. Returns DENIED if a policy denies it explicitly, or if
  * the caller is not an enabled user; otherwise 0. */
 int access_denies(const struct access *a, const struct access_question *q, char why[512]);
 

@@ -222,12 +222,14 @@ int access_denies(const struct access *a, const struct access_question *q, char 
         c->endpoint[0] != '\0' ? access_unit_find(a, ACCESS_ENDPOINT, a->account, c->endpoint) : NULL;
     struct question x;
     bool lasting;
-    ask(&x, a, q, a->account);
+    ask(&x, a, q, q->account != NULL ? q->account : a->account);
+    bool resource = judge_resource(q, &x.r, &lasting) == POLICY_DENIES;
     bool own = judge_attached(a, c->account, user->info, &x.r, &lasting) == POLICY_DENIES;
     bool endpoint = e != NULL && e->info != NULL &&
                     judge_attached(a, a->account, e->info, &x.r, &lasting) == POLICY_DENIES;
     free(x.names);
-    return own || endpoint ? refuse(a, q, own ? OF_IDENTITY : OF_ENDPOINT, true, why) : SLUICE_E_OK;
+    enum policy_of of = own ? OF_IDENTITY : resource ? OF_RESOURCE : OF_ENDPOINT;
+    return own || resource || endpoint ? refuse(a, q, of, true, why) : SLUICE_E_OK;
 }
 
 static bool administers(const struct access *a, const char *name, const Sluice__UserInfo *user)

@@ -3,6 +3,7 @@
 
 #include "proto/job.h"
 #include "proto/unpack.h"
+#include "server/access/request_context.h"
 
 /* Returns the job that an ARN of `account` names, or NULL. */
 static const struct access_object *find_job(const struct cluster_map *map, const char *account,
@@ -31,6 +32,26 @@ static const struct access_object *find_job(const struct cluster_map *map, const
     return NULL;
 }
 
+/* A function gets its first code after it is stored. That is decided as its creation was: its tags
+ * are those of the request, and there is no resource yet. */
+static int allows_creation(const struct access *a, const Sluice__JobInfo *job,
+                           const struct access_question *q, bool *lasting, char why[512])
+{
+    struct request_context context;
+    request_context_init(&context);
+    for (size_t i = 0; i < job->n_tags; i++) {
+        const Sluice__Tag *t = job->tags[i];
+        request_context_tag(&context, (struct span){t->key, strlen(t->key)},
+                            (struct span){t->value, strlen(t->value)});
+    }
+    request_context_finish(&context);
+    struct access_question creation = *q;
+    creation.brings = q->brings != NULL && q->brings->n > 0 ? q->brings : &context;
+    int code = access_allows(a, &creation, lasting, why);
+    request_context_deinit(&context);
+    return code;
+}
+
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
                     const struct access_question *q, bool *lasting, char why[512])
 {
@@ -49,7 +70,9 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
     }
     struct access_question tagged = *q;
     tagged.carries = &resource;
-    int code = access_allows(a, &tagged, lasting, why);
+    int code = strcmp(q->action, "lambda:CreateFunction") == 0
+                   ? allows_creation(a, job, q, lasting, why)
+                   : access_allows(a, &tagged, lasting, why);
     sluice__job_info__free_unpacked(job, NULL);
     return code;
 }

@@ -8,6 +8,7 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/job.h"
+#include "proto/unpack.h"
 #include "server/access/acting.h"
 #include "server/access/actions_jobs.h"
 #include "server/access/job_tags.h"
@@ -178,6 +179,19 @@ static bool names_application(const struct rights *r, const struct action_subjec
     return s != NULL ? map_stream_has_items(s) : m->stream_id == NULL && m->stream[0] == APPLICATION_MARK;
 }
 
+static bool has_code(const struct rights *r, const char *account, const char *function)
+{
+    char full[JOB_FULL_NAME_MAX + 1];
+    snprintf(full, sizeof full, "%s:%.*s", job_noun(SLUICE__JOB_KIND__FUNCTION), JOB_NAME_MAX,
+             function);
+    const struct access_object *o = access_state_find(r->map->jobs, ACCESS_JOB, account, full);
+    Sluice__JobInfo *job =
+        o != NULL ? sluice__job_info__unpack(unpack_memory(), o->n, o->body) : NULL;
+    bool found = job != NULL && job->function != NULL && job->function->code != NULL;
+    sluice__job_info__free_unpacked(job, NULL);
+    return found;
+}
+
 /* Direct puts have the names that Firehose gives them; a function's code those of Lambda. What a query groups and joins has rows of all streams that it reads: beside its own workers only who may run
  * any job gets at it. */
 static const char *direct(const struct rights *r, const struct action_subject *m, const char *action)
@@ -203,7 +217,9 @@ static const char *direct(const struct rights *r, const struct action_subject *m
     }
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (names[i].kind == job_of_records(stream, &job) && strcmp(action, names[i].plain) == 0) {
-            return names[i].name;
+            bool replaces_code = strcmp(names[i].name, "lambda:CreateFunction") == 0 &&
+                                 has_code(r, s != NULL ? s->account : m->account, job);
+            return replaces_code ? "lambda:UpdateFunctionCode" : names[i].name;
         }
     }
     return action;
@@ -418,6 +434,20 @@ int rights_deny_connection(const struct rights *r, const struct caller *caller, 
     arn(r, &t, "sluice", account, "connection/", name);
     const struct access_question q = {
         .caller = caller, .action = action, .resource = t.arn, .now_ms = r->now_ms};
+    return access_denies(r->access, &q, why);
+}
+
+int rights_deny_stream(const struct rights *r, const struct caller *caller, const char *action,
+                       const char *account, const char *name, char why[RIGHTS_WHY_MAX])
+{
+    struct thing t = {.arn = "*"};
+    of_stream(r, account, name, cluster_map_stream(r->map, account, name), &t);
+    const struct access_question q = {.caller = caller,
+                                      .action = action,
+                                      .resource = t.arn,
+                                      .account = t.account,
+                                      .carries = t.carries,
+                                      .now_ms = r->now_ms};
     return access_denies(r->access, &q, why);
 }
 

@@ -41,6 +41,8 @@ int rights_on_connection(const struct rights *r, const struct caller *caller, co
 /* Returns DENIED with the reason only if a policy denies the action explicitly. */
 int rights_deny_connection(const struct rights *r, const struct caller *caller, const char *action,
                            const char *account, const char *name, char why[RIGHTS_WHY_MAX]);
+int rights_deny_stream(const struct rights *r, const struct caller *caller, const char *action,
+                       const char *account, const char *name, char why[RIGHTS_WHY_MAX]);
 /* Returns true if the caller may read the job's settings, a function's environment included. */
 bool rights_may_describe_job(const struct rights *r, const struct caller *caller,
                              const char *account, int kind, const char *name);

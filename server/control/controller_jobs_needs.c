@@ -67,6 +67,20 @@ static int check_mapping(const struct judge *x, const Sluice__JobInfo *job)
                : code;
 }
 
+/* The job's own requests come from a worker's address. So a Deny that depends on the address or the
+ * private endpoint is applied here, to the request that stores the job. */
+static int check_source(const struct judge *x, const Sluice__JobInfo *job)
+{
+    const struct rights r = call_rights(x->call);
+    bool subscribes = job->mapping != NULL && job->mapping->consumer[0] != '\0';
+    char reason[RIGHTS_WHY_MAX];
+    int code = rights_deny_stream(&r, &x->call->caller,
+                                  subscribes ? "kinesis:DescribeStream" : "kinesis:GetRecords",
+                                  x->account, job->stream, reason);
+    return code != SLUICE_E_OK ? refuse(x, code, "%.*s", JOB_REFUSED_MAX - 1, reason)
+                               : check_stream(x, job->stream, "");
+}
+
 /* Streams and deliveries that its text names are known when it is planned. */
 static int check_query(const struct judge *x, const Sluice__Query *q)
 {
@@ -92,7 +106,7 @@ int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *j
     int code = job_connections_open(call, job, &options, &connections, why);
     job_connections_free(&connections);
     if (code == SLUICE_E_OK && job->stream[0] != '\0') {
-        code = check_stream(&x, job->stream, "");
+        code = check_source(&x, job);
     }
     if (code != SLUICE_E_OK) {
         return code;

@@ -3,9 +3,11 @@
 import io
 import json
 import sys
+import tempfile
 import zipfile
 
 from job_permissions_world import (
+    ADMIN,
     CONNECTION,
     JOBS,
     ROLE,
@@ -52,8 +54,41 @@ def connection_names():
     return {c["name"] for c in json.loads(console("connection_list")[1]).get("connections", [])}
 
 
-def use_connection():
+def choice_of_default():
     create_connection("store", "s3", store.url, secret=STAGING_KEY)
+    check(
+        "a delivery takes the only connection", deliver("kept", "s3://lake/k/", user=ADMIN)[0] == 0
+    )
+    own_store = Store()
+    own = ("Allow", "sluice:*Connection", CONNECTION + "hana-*")
+    hana = sluice.add_user("hana", own)
+    ivan = sluice.add_user("ivan", ("Allow", "sluice:CreateConnection", "*"))
+    create = ("connection", "create", "hana-1", "--kind", "s3", "--address", own_store.url)
+    for who, user in (("a permission on one name", hana), ("the permission to create", ivan)):
+        status, output = sluice.run(*create, "--user", "u", "--default", user=user, secret="x")
+        check(f"{who} cannot redirect other jobs", status != 0 and "connection/*" in output, output)
+    check("the refusal stores nothing", "hana-1" not in connection_names())
+    sluice(*create, "--user", "u", user=hana, secret="x")
+    status, output = sluice.run("connection", "update", "hana-1", "--default", user=hana)
+    check("nor can an update", status != 0 and "connection/*" in output, output)
+
+    sluice("delivery", "update", "kept", "--every", "2s")  # the worker fetches the task again
+    put("kept", "kept")
+    check("a second connection does not stop a job", until(lambda: store.requests_with("kept")))
+    check("and receives nothing", own_store.received == [], own_store.received)
+    status, output = sluice.run("connection", "delete", "store")
+    check("the job still holds the first", status != 0 and "used by" in output, output)
+    sluice("connection", "delete", "hana-1", user=hana)
+
+    aws("firehose").create_delivery_stream(
+        DeliveryStreamName="hook", HttpEndpointDestinationConfiguration=http_destination(store.url)
+    )
+    status, output = deliver("implicit", "http", user=ADMIN)
+    check("a delivery's own connection is not chosen", status != 0 and "default" in output, output)
+    sluice("delivery", "delete", "hook")
+
+
+def use_connection():
     bob = sluice.add_user("bob", JOBS)
     status, output = deliver("only", "s3://lake/only/", user=bob)
     check("the only connection of a kind needs an Allow", status != 0 and USE in output, output)
@@ -249,10 +284,70 @@ def functions():
         "gina", ("Allow", ["lambda:CreateFunction", "lambda:TagResource"], "*", tagged)
     )
     error = create(aws("lambda", gina), "partial", Tags={"team": "a"})
-    exists = sluice.run("function", "describe", "partial")[0] == 0
-    check("a function is created whole or not at all", exists == (error == ""), error)
+    check("a condition on the request's tags also covers the code", error == "", error)
+
+    def timeout_of(function):
+        return aws("lambda").get_function_configuration(FunctionName=function)["Timeout"]
+
+    configure = ["lambda:CreateFunction", "lambda:UpdateFunctionConfiguration"]
+    jan = sluice.add_user("jan", ("Allow", configure, "*"))
+    with tempfile.NamedTemporaryFile(suffix=".zip") as file:
+        with zipfile.ZipFile(file.name, "w") as z:
+            z.writestr("bootstrap", "#!/bin/sh\n# other code\n")
+        code = ("--zip", file.name, "--runtime", "provided.al2023", "--handler", "x")
+        status, output = sluice.run("function", "create", "half", *code, user=jan)
+        exists = sluice.run("function", "describe", "half")[0] == 0
+        check("a refused create leaves no function", status != 0 and not exists, output)
+        sluice.set_policy("jan", ("Allow", [*configure, "lambda:GetFunction"], "*"))
+        status, output = sluice.run(
+            "function", "update", "test", *code, "--timeout", "9s", user=jan
+        )
+        check(
+            "a refused update leaves the settings", status != 0 and timeout_of("test") == 3, output
+        )
+    status, text = console("put", jan, stream=">function:test", key="k", data="d")
+    check("CreateFunction does not append to existing code", status == 403, text)
 
 
-for test in use_connection, staging_secret, own_connections, functions:
+def conditions():
+    sluice("stream", "create", "guarded")
+    here, elsewhere = ({"IpAddress": {"aws:SourceIp": ip}} for ip in ("127.0.0.0/8", "10.0.0.0/8"))
+    kim = sluice.add_user("kim", ("Allow", "*", "*", here))
+    record = {"StreamName": "guarded", "PartitionKey": "k", "Data": b"x"}
+    error = error_of(aws("kinesis", kim).put_record, **record)
+    check("an Allow for the caller's address lets it put", error == "", error)
+    sluice.set_policy("kim", ("Allow", "*", "*", elsewhere))
+    error = error_of(aws("kinesis", kim).put_record, **record)
+    check("an Allow for other addresses does not", "AccessDenied" in error, error)
+
+    sluice.set_policy("kim", ("Allow", "*", "*"), ("Deny", "kinesis:*", "*", here))
+    status, output = deliver("around", "s3://lake/x/", "--from", "guarded", user=kim)
+    check("a job does not evade a Deny on the address", status != 0 and "deny" in output, output)
+
+    error = error_of(
+        aws("firehose").create_delivery_stream,
+        DeliveryStreamName="foreign",
+        DeliveryStreamType="KinesisStreamAsSource",
+        KinesisStreamSourceConfiguration={
+            "KinesisStreamARN": "arn:aws:kinesis:us-east-1:111111111111:stream/guarded",
+            "RoleARN": ROLE,
+        },
+        HttpEndpointDestinationConfiguration=http_destination(store.url),
+    )
+    check("another account's ARN does not name one's own stream", "own account" in error, error)
+
+    sluice.set_policy("kim", ("Allow", "kinesis:CreateStream", "*"))
+    status, output = sluice.run("stream", "create", "blind", user=kim)
+    check("CreateStream alone creates a stream", status == 0, output)
+
+
+for test in (
+    choice_of_default,
+    use_connection,
+    staging_secret,
+    own_connections,
+    functions,
+    conditions,
+):
     test()
 finish()

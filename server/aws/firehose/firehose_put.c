@@ -41,9 +41,14 @@ static void answer_one(struct put_call *p)
 
 static void answer_all(struct put_call *p)
 {
-    uint32_t failed = 0;
+    uint32_t failed = 0, denied = 0;
     for (uint32_t i = 0; i < p->n; i++) {
         failed += p->slots[i].code != 0;
+        denied += p->slots[i].code == SLUICE_E_DENIED && !p->slots[i].unknown;
+    }
+    if (denied == p->n) { /* errors of single records would invite retries */
+        firehose_error(p->call, &(struct sluice_result){.code = SLUICE_E_DENIED});
+        return;
     }
     struct aws_writer *w = call_writer(p->call);
     aws_member_write_integer(w, "FailedPutCount", failed);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/aws/aws_ids.h"
 #include "server/aws/firehose/firehose_impl.h"
 
 static char *name_given(struct call *c)
@@ -68,6 +69,13 @@ static bool source_of(struct call *c, const struct aws_value **source, char **st
         return true;
     }
     struct aws_text arn = aws_member_text(*source, AWS_M_KinesisStreamARN);
+    struct aws_arn parsed;
+    if (c->caller.kind == CALLER_USER && aws_arn_parse(arn, &parsed) &&
+        !aws_text_is(parsed.account, c->account)) {
+        call_fail(c, AWS_E_InvalidArgumentException,
+                  "The source must be a stream of your own account, %s.", c->account);
+        return false;
+    }
     const char *slash = memrchr(arn.p, '/', arn.n);
     *stream = call_text(c, (struct aws_text){slash + 1, arn.n - (size_t)(slash + 1 - arn.p)});
     Sluice__Position *start = call_room(c, sizeof *start);

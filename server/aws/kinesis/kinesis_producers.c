@@ -196,20 +196,20 @@ void kinesis_producers_close(struct kinesis *k)
 
 /* ---- calls ----------------------------------------------------------------------------------------------------------------- */
 
-/* Returns the caller that the call's batches name. The source address is left out unless a policy
- * condition may depend on it, so that a user's many hosts share one producer and its batches. */
+/* Returns the caller that the call's batches name. The source address is left out if the put is
+ * allowed with and without it, so that a user's many hosts share one producer and its batches. */
 static struct caller producer_caller(const struct call *c, const struct map_stream *s)
 {
     const struct rights rights = lane_rights(c->k->lane);
-    struct caller caller = c->caller;
+    struct caller anywhere = c->caller;
     struct rights_asked asked;
     char reason[RIGHTS_WHY_MAX];
-    bool unconditional = true;
-    if (rights_shard(&rights, &caller, FRAME_PUT, s, 0, &unconditional, &asked, reason) == 0 &&
-        unconditional) {
-        caller.source[0] = '\0';
-    }
-    return caller;
+    bool lasting = true;
+    anywhere.source[0] = '\0';
+    bool shared =
+        rights_shard(&rights, &anywhere, FRAME_PUT, s, 0, &lasting, &asked, reason) == 0 &&
+        lasting && rights_shard(&rights, &c->caller, FRAME_PUT, s, 0, NULL, &asked, reason) == 0;
+    return shared ? anywhere : c->caller;
 }
 
 bool put_producer_choose(struct put_call *p, const struct map_stream *s)

@@ -280,16 +280,6 @@ static void ask_to_create(struct upload *u)
     call_native(u->call, FRAME_JOB_CHANGE, &u->m.base, created);
 }
 
-/* The upload carries no tags, so a policy with a condition on them may allow the creation alone.
- * Returns false if the call has been refused. */
-static bool may_upload(struct call *c, const char *function)
-{
-    char full[JOB_FULL_NAME_MAX + 1], stream[NAME_MAX_LEN + 1];
-    snprintf(full, sizeof full, "%s:%s", job_noun(SLUICE__JOB_KIND__FUNCTION), function);
-    job_records_name(full, stream, sizeof stream);
-    return call_may_use_stream(c, FRAME_PUT, stream);
-}
-
 void lambda_CreateFunction(struct call *c)
 {
     struct aws_function name;
@@ -301,7 +291,7 @@ void lambda_CreateFunction(struct call *c)
     char *function = call_text(c, name.name);
     struct upload *u = function != NULL ? upload_new(c, function, archive) : NULL;
     if (u != NULL && (u->job.function = lambda_settings(c, NULL)) != NULL &&
-        call_tags(c, &u->job.tags, &u->job.n_tags) && may_upload(c, function)) {
+        call_tags(c, &u->job.tags, &u->job.n_tags)) {
         hash_then(u, ask_to_create);
     }
 }
