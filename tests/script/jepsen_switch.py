@@ -4,6 +4,7 @@ import ctypes
 import os
 import pathlib
 import random
+import select
 import socket
 import struct
 import subprocess
@@ -99,15 +100,6 @@ def reach(cluster):
     return {f'{number}{b.number}' for b in cluster.nodes for _, number in received(b, 0.03)}
 
 
-def within(measure, good, tries=5):
-    """What measure() gives, once more if it is not good: the machine may have been busy with something else."""
-    for _ in range(tries):
-        got = measure()
-        if good(got):
-            break
-    return got
-
-
 def round_trips(a, b):
     """500 of them in seconds, the shortest first."""
     trips = []
@@ -115,18 +107,19 @@ def round_trips(a, b):
         start = time.monotonic()
         for x, y in ((a, b), (b, a)):
             x.udp.sendto(b'0 0', (y.address, 7))
-            while True:
-                with contextlib.suppress(BlockingIOError):
-                    y.udp.recv(100)
-                    break
+            # A sleeping process is scheduled at once on a busy machine; one that spins is not.
+            assert select.select([y.udp], [], [], 30)[0], 'a frame was lost'
+            y.udp.recv(100)
         trips.append(time.monotonic() - start)
     return sorted(trips)
 
 
 def burst(a, b, n):
-    """Of n frames of 1 kB sent at once: (seconds late, number) of those that come."""
+    """Sends n frames of 1 kB. Returns those that arrive, and how many seconds the sending took."""
+    start = time.monotonic()
     send(a, b, n, size=1000)
-    return received(b)
+    sending_s = time.monotonic() - start
+    return received(b, quiet_s=0.5), sending_s
 
 
 def rules(cluster):
@@ -135,7 +128,7 @@ def rules(cluster):
 
     # Resolves addresses before anything is measured.
     reach(cluster)
-    trips = within(lambda: round_trips(a, b), lambda trips: trips[250] < 0.002)
+    trips = round_trips(a, b)
     check('round trip at rest', trips[250] < 0.002, f'{trips[250] * 1e6:.0f} us at the median, {trips[495] * 1e6:.0f} us at p99')
 
     switch.set(a, 'out', delay=60, jitter=20)
@@ -167,10 +160,12 @@ def rules(cluster):
     check('reordering', overtaken > 50 and sorted(got) == list(range(1000)), f'{overtaken} times a later one came first')
 
     switch.set(b, 'in', rate=1000)
-    got = within(lambda: burst(a, b, 40), lambda got: len(got) == 40 and 0.3 < got[-1][0] < 0.8)
-    check('1 Mbit/s', len(got) == 40 and 0.3 < got[-1][0] < 0.8, f'40 frames of 1 kB took {got[-1][0]:.2f} s')
-    got = within(lambda: burst(a, b, 200), lambda got: 40 <= len(got) < 70)
-    check('its queue is bounded', 40 <= len(got) < 70, 'what would wait too long is dropped')
+    # The queue drains by one frame in 8 ms while the sender, which may be preempted, still sends.
+    got, sending_s = burst(a, b, 40)
+    on_time = len(got) == 40 and 0.3 < sending_s + got[-1][0] and got[-1][0] < 0.8
+    check('1 Mbit/s', on_time, f'40 frames of 1 kB took {sending_s + got[-1][0]:.2f} s')
+    got, sending_s = burst(a, b, 200)
+    check('its queue is bounded', 40 <= len(got) < 60 + sending_s / 0.008, f'{len(got)} of 200')
 
     switch.clear()
     send(a, b, 1000)
