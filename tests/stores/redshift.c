@@ -30,6 +30,7 @@ static void *open_redshift(const char *table, const char *bucket, char why[256])
     objects.prefix = "it's/";
     objects.compression = SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP;
     Sluice__Delivery d = SLUICE__DELIVERY__INIT;
+    d.to = SLUICE__CONNECTION__KIND__REDSHIFT;
     d.connection = "redshift";
     d.staging_connection = "s3";
     d.table = &to;
