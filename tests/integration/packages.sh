@@ -44,7 +44,7 @@ mkdir "$debian/old" "$debian/new"
 cp "${debs[@]}" "$debian/new/"
 for deb in "${debs[@]}"; do
     dpkg-deb -R "$deb" "$work/unpacked"
-    sed -i -E 's/^Version: .*/Version: 0.0.9/; s/libsluice \(= [^)]*\)/libsluice (= 0.0.9)/' "$work/unpacked/DEBIAN/control"
+    sed -i -E 's/^Version: .*/Version: 0.0.9/; s/libsluice \(= [^)]*\)/libsluice (= 0.0.9)/; s/sluice-query \(<< [^)]*\)/sluice-query (<< 0.0.9)/' "$work/unpacked/DEBIAN/control"
     dpkg-deb -Znone -b "$work/unpacked" "$debian/old/" >/dev/null
     rm -r "$work/unpacked"
 done
