@@ -16,9 +16,10 @@ unset "${!SLUICE_@}"
 export LC_ALL=C
 sluice=$build/sluice
 sluiced=$build/sluiced
+. "$repo/tests/script/limit.bash"
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/sluice-integration.XXXXXX")
-checks=0 failures=0
+checks=0 failures=0 first_failure=
 started_pids=()     # processes that the script started itself
 started_clusters=() # folders of deploy/cluster
 
@@ -32,6 +33,7 @@ pass() {
 failed() {
     checks=$((checks + 1))
     failures=$((failures + 1))
+    first_failure=${first_failure:-$*}
     printf 'FAIL: %s\n' "$*"
 }
 
@@ -57,7 +59,7 @@ must() {
 exits() {
     local wanted=$1 got=0
     shift
-    "$@" >"$work/out" 2>"$work/err" </dev/null || got=$?
+    limited "$@" >"$work/out" 2>"$work/err" </dev/null || got=$?
     if [ "$got" -ne "$wanted" ]; then
         printf 'exit status %s instead of %s: %s\n' "$got" "$wanted" "$*"
         sed 's/^/    | /' "$work/err" | tail -n 10
@@ -73,7 +75,7 @@ says() { # TEXT: the last command of `exits` printed it (an extended expression)
 }
 
 finish() {
-    local status=$? pid dir
+    local status=$? last_command=$BASH_COMMAND pid dir
     trap - EXIT INT TERM
     for pid in "${started_pids[@]}"; do
         kill -CONT "$pid" 2>/dev/null || true
@@ -88,6 +90,7 @@ finish() {
         rm -rf "$work"
     else
         printf 'FAIL: %s of %s checks, exit status %s; files in %s\n' "$failures" "$checks" "$status" "$work"
+        printf 'reason: %s\n' "${first_failure:-the script ended at: $last_command}"
     fi
     exit "$status"
 }

@@ -1,4 +1,5 @@
 # checks.bash: what the scripts that try out a command share. Sourced, never run; the caller gives a folder $work, and ends with `checked NAME`.
+. "$(dirname "${BASH_SOURCE[0]}")/limit.bash"
 failed=0 passed=0
 ok() { passed=$((passed + 1)); }
 fail() { echo "FAILED: $*"; failed=1; }
@@ -8,7 +9,7 @@ same() { if [ "$2" = "$3" ]; then ok; else fail "$1: expected '$2', got '$3'"; f
 status() {
     local what=$1 expected=$2 got
     shift 2
-    "$@" >"$work/out" 2>"$work/err"
+    limited "$@" >"$work/out" 2>"$work/err"
     got=$?
     if [ "$got" = "$expected" ]; then ok; else fail "$what: exit status $got, expected $expected: $(tail -n 5 "$work/out" "$work/err")"; fi
 }
