@@ -6,7 +6,7 @@ skip() { say "skipped: $*"; trap - EXIT; rm -rf "$work"; exit 77; }
 if [ "${1:-}" != engine ]; then
     [ "$(id -u)" = 0 ] || skip "only root can make the file system of an image"
     for program in mmdebstrap podman podman-compose; do
-        command -v $program >/dev/null || skip "$program is missing: deploy/packages test"
+        command -v $program >/dev/null || skip "$program is missing: deploy/packages test long"
     done
     unshare --net ip link add pods type bridge 2>/dev/null || skip "networks of one's own, with a bridge, are forbidden"
     if [ -z "$(find "$build/deb" -name 'sluice-worker_*.deb' -newer "$sluiced" -newer "$build/sluice-worker" 2>/dev/null)" ]; then # packages.sh may have made them
