@@ -15,6 +15,7 @@ streams, end = int(sys.argv[1]), sys.argv[2]
 config = Config(retries={"total_max_attempts": 1}, connect_timeout=2, read_timeout=20, max_pool_connections=THREADS)
 clients = [boto3.client("kinesis", endpoint_url=e, region_name="us-east-1", config=config) for e in os.environ["KINESIS_ENDPOINTS"].split(",")]
 slowest, failed = [0.0] * THREADS, []
+stdout_lock = threading.Lock()  # concurrent writes can corrupt a text stream's buffer
 
 
 def put(stream, lines, turn):
@@ -35,7 +36,8 @@ def put(stream, lines, turn):
             answer, seen = [{}] * len(lines), e
         done = [line for line, r in zip(lines, answer) if "SequenceNumber" in r]
         if done:
-            sys.stdout.write("".join(line + "\n" for line in done))
+            with stdout_lock:
+                sys.stdout.write("".join(line + "\n" for line in done))
         lines = [line for line in lines if line not in done]
         if lines:
             time.sleep(0.05)
