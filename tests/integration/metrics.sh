@@ -14,7 +14,7 @@ check "every node tells all of it" test "$(metrics check)" = 3
 if command -v aws >/dev/null; then
     sum() { aws --endpoint-url "${KINESIS_ENDPOINTS%%,*}" cloudwatch get-metric-statistics --namespace AWS/Kinesis --metric-name IncomingRecords --dimensions Name=StreamName,Value=measured \
         --start-time "$(date -u -d '-10 minutes' +%FT%TZ)" --end-time "$(date -u +%FT%TZ)" --period 3600 --statistics Sum --query 'sum(Datapoints[].Sum)' --output text; }
-    check "the AWS CLI, too" test "$(sum)" = 500
+    check "the AWS CLI, too" test "$(sum | sed 's/\.0$//')" = 500 # version 2 prints 500.0
 fi
 check "a misspelt metric is told" exits 1 "$sluice" stream metrics measured --metric IncomingRecord
 check "sluice shows the same" eval '"$sluice" stream metrics measured --metric IncomingRecords | grep -q "^IncomingRecords  *500 "'
