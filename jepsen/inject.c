@@ -73,6 +73,9 @@ static uint8_t class_of(const char *path)
         return 0;
     }
     const char *name = path + n + strspn(path + n, "/");
+    if (strncmp(name, "lane-", 5) == 0 && strchr(name, '/') == NULL) {
+        return INJECT_LANE_DIR;
+    }
     return strncmp(name, "lane-", 5) == 0       ? strstr(name, "/pool-") != NULL || strstr(name, "/room") != NULL ? INJECT_POOL : INJECT_JOURNAL
            : strncmp(name, "identity", 8) == 0  ? INJECT_IDENTITY
            : strncmp(name, "formation", 9) == 0 ? INJECT_FORMATION

@@ -31,11 +31,12 @@ enum inject_kind {
 
 /* Which files: bits of inject_rule.files. */
 enum inject_files {
-    INJECT_JOURNAL = 1,   /* lane-N and all in it, but for the next */
+    INJECT_JOURNAL = 1,   /* the files in lane-N, but for those of the pool */
     INJECT_IDENTITY = 2,  /* identity, and what is written to replace it */
     INJECT_FORMATION = 4, /* formation, likewise */
     INJECT_POOL = 8,      /* lane-N/pool-*: prepared for later use; nothing was promised about them */
-    INJECT_OTHER = 16     /* the rest, the data folder itself among them */
+    INJECT_OTHER = 16,    /* the rest, the data folder itself among them */
+    INJECT_LANE_DIR = 32  /* the directory lane-N, which the journal and the pool both sync */
 };
 
 /* One kind of call. Set `times` last: it begins the fault. */

@@ -7,7 +7,7 @@ import time
 
 ALWAYS = 0xFFFFFFFF
 KINDS = ('open', 'create', 'read', 'write', 'sync', 'rename', 'truncate')
-FILES = {'journal': 1, 'identity': 2, 'formation': 4, 'pool': 8, 'other': 16}
+FILES = {'journal': 1 | 32, 'journal-files': 1, 'identity': 2, 'formation': 4, 'pool': 8, 'other': 16}
 
 
 class Rule(ctypes.Structure):

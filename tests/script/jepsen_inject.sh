@@ -44,7 +44,7 @@ put three & # its sync still sleeps when the next fault is set
 sleep 0.5
 control 'c.clear_disk(); c.fail("sync", errno.EIO, 1, files=["identity"])'
 wait $! || fail "a fault of the identity file strikes the journal"
-control 'c.clear_disk(); c.fail("sync", errno.EIO, 1, files=["journal"])' # the pool's are harmless, and go on beside it
+control 'c.clear_disk(); c.fail("sync", errno.EIO, 1, files=["journal-files"])' # the pool's syncs, also of the directory, may fail harmlessly
 kills four "a sync that fails"
 control 'sys.exit(c.sync.struck != 1)' || fail "one sync was to fail"
 
