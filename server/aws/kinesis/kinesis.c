@@ -102,7 +102,7 @@ static int on_large(void *arg, const struct http_request *r, uint64_t n)
 
 void call_forget_body(struct call *c)
 {
-    if (c->secret) {
+    if (c->secret && c->http->body_len > 0) {
         explicit_bzero((void *)(uintptr_t)c->http->body, c->http->body_len);
     }
 }
