@@ -51,7 +51,8 @@ void application_go_on(struct application *a)
         bool ready = !s->begun;
         for (unsigned p = 0; ready && p < s->n_parents; p++) {
             const struct followed *parent = find(a, s->parents[p]);
-            ready = parent == NULL || parent->ended;
+            bool expired = a->first_unlisted == 0 || s->parents[p] < a->first_unlisted;
+            ready = parent != NULL ? parent->ended : expired;
             s->child = s->child || parent != NULL;
         }
         if (ready) {

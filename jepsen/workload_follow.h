@@ -21,6 +21,9 @@ struct followed {
 struct application {
     struct run *run;
     const char *name, *via;
+    /* Shards from this number on were created after the listing, so an unknown one has not been
+     * reached yet, rather than expired. 0 if the application lists all shards each time. */
+    uint32_t first_unlisted;
     unsigned process;
     bool partial;               /* it leaves out what was there before it began, so it does not say that it has had everything */
     /* Begins to read s from s->next, or, when that is 0 and s->child is not set, wherever this application begins. */

@@ -62,7 +62,12 @@ static void listed(void *user, const struct kinesis_result *r)
         failed(c, "ListShards", r);
         return;
     }
-    learn_all(c, json_object_get(r->answer, "Shards"));
+    const json_t *shards = json_object_get(r->answer, "Shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        uint32_t shard = kinesis_shard_number(json_object_get(json_array_get(shards, i), "ShardId"));
+        c->application.first_unlisted = (uint32_t)max_u64(c->application.first_unlisted, shard + 1);
+    }
+    learn_all(c, shards);
     c->listed = c->application.n > 0;
     turn(c, c->listed ? 0 : FAILED_MS);
 }
