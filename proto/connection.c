@@ -82,10 +82,12 @@ enum connection_security connection_get_security(const Sluice__Connection *c)
 
 const char *connection_get_sslmode(const Sluice__Connection *c)
 {
+    const struct sslmode *mode = find_sslmode(c->address);
     switch (connection_get_security(c)) {
     case CONNECTION_PLAIN:
     case CONNECTION_OPTIONAL:
-        return find_sslmode(c->address)->name;
+        sluice_assert(mode != NULL); /* an address without a valid mode counts as verified */
+        return mode->name;
     case CONNECTION_UNVERIFIED:
         return "require";
     case CONNECTION_CHAIN_ONLY:

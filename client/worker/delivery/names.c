@@ -347,7 +347,7 @@ static char *make_verbatim_key(struct names *n, const struct prefix *p,
 char *names_make(struct names *n, const struct names_object *o, char why[256])
 {
     const struct prefix *p = o->batch->failure != NULL ? &n->failed : &n->good;
-    size_t starts[PARTS_MAX + 1], prefix_len = 0;
+    size_t starts[PARTS_MAX + 1] = {0}, prefix_len = 0;
     char *verbatim = make_verbatim_key(n, p, o, starts);
     char *key = xmalloc(strlen(verbatim) * PARTITION_ESCAPE_GROWTH + 1);
     for (size_t i = 0; i < p->n; i++) {
