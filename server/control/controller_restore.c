@@ -342,7 +342,7 @@ static int check_default_connection(struct restore *x, const Sluice__Connection 
     return SLUICE_E_EXISTS;
 }
 
-/* The object's body, with its secrets sealed anew: malloc'ed. */
+/* Builds the object's body, with its secrets encrypted again. The caller frees it. */
 static int make_body(struct restore *x, const struct keyring *old, ProtobufCBinaryData *body)
 {
     const Sluice__BackupObject *o = x->m->item->object;

@@ -14,7 +14,7 @@ struct change {
     Sluice__JobChange m;
     Sluice__JobInfo job;
     Sluice__Mapping *mapping; /* after the change; the reply has it only for who may describe */
-    const char *state;        /* that is told while it goes on */
+    const char *state;        /* reported while the change is in progress */
     bool switches, paused;
 };
 
