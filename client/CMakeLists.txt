@@ -8,6 +8,11 @@ if(NOT PROJECT_IS_TOP_LEVEL)
     return()
 endif()
 
+# Code that the programs share. It is not part of libsluice.
+file(GLOB COMMON_SOURCES CONFIGURE_DEPENDS common/*.c)
+add_library(sluice_common STATIC ${COMMON_SOURCES})
+target_link_libraries(sluice_common PUBLIC sluice_client PRIVATE PkgConfig::CRYPTO m)
+
 # Requests to servers outside the cluster. libcurl: proxies, TLS and connections that are used again; expat: answers of S3, which are XML.
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 file(GLOB REMOTE_SOURCES CONFIGURE_DEPENDS remote/*.c)
@@ -18,10 +23,10 @@ add_subdirectory(worker)
 add_subdirectory(agent)
 add_subdirectory(query)
 
-file(GLOB CLI_SOURCES CONFIGURE_DEPENDS cli/*.c)
+file(GLOB CLI_SOURCES CONFIGURE_DEPENDS cli/*.c cli/*/*.c)
 add_executable(sluice ${CLI_SOURCES})
-# libarchive: a folder becomes the zip archive of a function (cli/function_code.c). sluice-worker has it, too.
-target_link_libraries(sluice PRIVATE sluice_client sluice_remote sluice_env_uv sluice_env_tls PkgConfig::ARCHIVE PkgConfig::CRYPTO PkgConfig::JANSSON Threads::Threads m)
+# libarchive: a folder becomes the zip archive of a function (cli/jobs/function_code.c). sluice-worker has it, too.
+target_link_libraries(sluice PRIVATE sluice_common sluice_remote sluice_env_uv sluice_env_tls PkgConfig::ARCHIVE PkgConfig::CRYPTO PkgConfig::JANSSON Threads::Threads m)
 
 # The page of `sluice bench report` names the commit. Looked up when the build is configured, which a new commit makes happen again.
 find_package(Git QUIET)
@@ -32,7 +37,7 @@ if(GIT_FOUND)
         OUTPUT_VARIABLE SLUICE_COMMIT_LOG OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
 endif()
 if(SLUICE_COMMIT)
-    set_property(SOURCE cli/report_machine.c APPEND PROPERTY COMPILE_DEFINITIONS SLUICE_COMMIT="${SLUICE_COMMIT}")
+    set_property(SOURCE cli/bench/report_machine.c APPEND PROPERTY COMPILE_DEFINITIONS SLUICE_COMMIT="${SLUICE_COMMIT}")
     get_filename_component(SLUICE_COMMIT_LOG "${SLUICE_COMMIT_LOG}" ABSOLUTE BASE_DIR ${PROJECT_SOURCE_DIR})
     if(EXISTS "${SLUICE_COMMIT_LOG}")
         set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${SLUICE_COMMIT_LOG}")

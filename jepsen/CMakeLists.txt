@@ -1,7 +1,7 @@
 # The clients and the judge of the fault campaigns (jepsen/run): sluice-workload and sluice-check.
 add_executable(sluice-switch switch.c)
 add_executable(sluice-workload workload.c history_file.c key_life.c)
-target_link_libraries(sluice-workload PRIVATE sluice_client sluice_env_uv sluice_judge)
+target_link_libraries(sluice-workload PRIVATE sluice_common sluice_env_uv sluice_judge)
 # The judge itself, which the simulator uses too.
 file(GLOB JUDGE_SOURCES CONFIGURE_DEPENDS ../tests/check/*.c)
 add_library(sluice_judge STATIC ${JUDGE_SOURCES})

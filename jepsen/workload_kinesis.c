@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "client/kinesis_answer.h"
+#include "client/common/kinesis_answer.h"
 #include "proto/base.h"
 
 enum { CALL_MS = 15000, CONNECT_MS = 1000, AGAIN_MS = 100 };

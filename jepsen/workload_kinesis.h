@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 #include "client/cli/http.h"
-#include "client/kinesis_request.h"
+#include "client/common/kinesis_request.h"
 #include "jepsen/workload.h"
 
 enum { KINESIS_PLACES_MAX = 16 };

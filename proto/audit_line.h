@@ -1,4 +1,4 @@
-/* audit_line.h: the lines of a node's audit log and the note of its end. server/audit writes them, client/audit_folder.c checks them. Pure.
+/* audit_line.h: the lines of a node's audit log and the note of its end. server/audit writes them, client/common/audit_folder.c checks them. Pure.
  *
  *   {"number":17, ... ,"hash":"64 digits"}
  *   {"number":18, ... ,"hash":"64 digits","signature":"128 digits"}

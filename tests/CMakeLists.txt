@@ -6,7 +6,7 @@ endif()
 # All libraries in a shared one, which is linked once for all unit tests: each of them then links in no time.
 add_library(sluice_tested SHARED unit/story.c)
 target_link_libraries(sluice_tested PRIVATE PkgConfig::CMOCKA)
-foreach(library server agent worker filter query block client remote aws raft storage env_sim env_uv env_tls judge proto)
+foreach(library server agent worker filter query block common client remote aws raft storage env_sim env_uv env_tls judge proto)
     target_sources(sluice_tested PRIVATE $<TARGET_OBJECTS:sluice_${library}>)
     target_link_libraries(sluice_tested PRIVATE sluice_${library}) # for what the library needs
 endforeach()
@@ -15,8 +15,8 @@ target_link_libraries(sluice_tested PUBLIC PkgConfig::PROTOBUFC PkgConfig::CRYPT
     Threads::Threads) # what tests call themselves
 
 # One executable per file of tests/unit.
-file(GLOB UNIT_TESTS CONFIGURE_DEPENDS unit/*_test.c)
-set_source_files_properties(unit/server_vault_token_test.c PROPERTIES INCLUDE_DIRECTORIES "${P11KIT_INCLUDE_DIRS}")
+file(GLOB_RECURSE UNIT_TESTS CONFIGURE_DEPENDS unit/*_test.c)
+set_source_files_properties(unit/server/server_vault_token_test.c PROPERTIES INCLUDE_DIRECTORIES "${P11KIT_INCLUDE_DIRS}")
 foreach(source ${UNIT_TESTS})
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})

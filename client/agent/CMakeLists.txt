@@ -9,7 +9,7 @@ pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 add_library(sluice_agent STATIC ${AGENT_SOURCES})
-target_link_libraries(sluice_agent PUBLIC sluice_client PkgConfig::JANSSON PkgConfig::PCRE2 PkgConfig::SQLITE PkgConfig::ZLIB)
+target_link_libraries(sluice_agent PUBLIC sluice_common PkgConfig::JANSSON PkgConfig::PCRE2 PkgConfig::SQLITE PkgConfig::ZLIB)
 add_executable(sluice-agent main.c)
 target_link_libraries(sluice-agent PRIVATE sluice_agent sluice_env_uv sluice_env_tls Threads::Threads)
 

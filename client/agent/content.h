@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <sys/stat.h>
 
-#include "client/encoding.h"
+#include "client/common/encoding.h"
 #include "proto/list.h"
 
 enum { CONTENT_HEAD = 1024, CONTENT_BEFORE = 256, CONTENT_MARKS = 6 };

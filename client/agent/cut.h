@@ -8,7 +8,7 @@
 
 #include "client/agent/pattern.h"
 #include "client/agent/text.h"
-#include "client/encoding.h"
+#include "client/common/encoding.h"
 
 struct cutter {
     enum encoding_kind encoding;

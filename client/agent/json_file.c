@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "client/agent/text.h"
-#include "client/encoding.h"
+#include "client/common/encoding.h"
 #include "proto/base.h"
 
 /* Blanks the comments of a text that ends with a NUL. */

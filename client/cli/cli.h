@@ -65,7 +65,7 @@ bool cli_number(const struct cli *c, const char *name, uint64_t otherwise, uint6
 /* The same for a size: "65536", "64k", "1m". */
 bool cli_size(const struct cli *c, const char *name, uint64_t otherwise, uint64_t min, uint64_t max, uint64_t *out);
 bool cli_parse_number(const char *text, uint64_t *out);
-/* A time in one of MOMENT_FORMS (client/moment.h). May open the loop, for its clock. */
+/* A time in one of MOMENT_FORMS (client/common/moment.h). May open the loop, for its clock. */
 bool cli_parse_time(struct cli *c, const char *text, uint64_t *ms);
 /* False: the time where an application shall begin lies in the future, which would pass over all records. Said on stderr. */
 bool cli_time_is_past(struct cli *c, const char *option, uint64_t ms);

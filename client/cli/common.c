@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "client/moment.h"
+#include "client/common/moment.h"
 #include "proto/utf8.h"
 
 int cli_error(const char *format, ...)

@@ -1,6 +1,6 @@
 /* What does not exist, by its name, with the nearest name that does. */
 #include "client/cli/cli.h"
-#include "client/spelling.h"
+#include "client/common/spelling.h"
 
 enum { NAME_MAX_BYTES = 128, PAGES_MAX = 10, PAGE = 1000, ASK_MS = 3000 };
 

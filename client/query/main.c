@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/query/command.h"
+#include "client/query/commands/command.h"
 
 int main(int argc, char **argv)
 {

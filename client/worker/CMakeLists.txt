@@ -13,12 +13,9 @@ pkg_check_modules(SNAPPY REQUIRED IMPORTED_TARGET GLOBAL snappy)
 pkg_check_modules(ICU REQUIRED IMPORTED_TARGET icu-i18n icu-uc)
 find_library(JQ_LIBRARY jq REQUIRED)
 file(GLOB WORKER_SOURCES CONFIGURE_DEPENDS *.c delivery/*.c functions/*.c queries/*.c)
-list(FILTER WORKER_SOURCES EXCLUDE REGEX "/worker/(main|functions/filter)\\.c$")
-# Nodes refuse a filter that workers could not apply, so they have this part, too.
-add_library(sluice_filter STATIC functions/filter.c)
-target_link_libraries(sluice_filter PUBLIC sluice_proto PRIVATE PkgConfig::JANSSON)
+list(FILTER WORKER_SOURCES EXCLUDE REGEX "/worker/main\\.c$")
 add_library(sluice_worker STATIC ${WORKER_SOURCES})
-target_link_libraries(sluice_worker PUBLIC sluice_client sluice_remote sluice_filter sluice_block PkgConfig::JANSSON
+target_link_libraries(sluice_worker PUBLIC sluice_common sluice_remote sluice_filter sluice_block PkgConfig::JANSSON
     PRIVATE PkgConfig::PQ PkgConfig::ARCHIVE PkgConfig::SNAPPY PkgConfig::ICU PkgConfig::SECCOMP PkgConfig::MICROHTTPD ${JQ_LIBRARY} Threads::Threads)
 add_executable(sluice-worker main.c)
 target_link_libraries(sluice-worker PRIVATE sluice_worker)

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/worker/functions/filter.h"
+#include "proto/filter/filter.h"
 #include "proto/function.h"
 #include "proto/unpack.h"
 #include "server/control/own_connection.h"

@@ -6,7 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "server/aws/kinesis/kinesis.h"
+#include "server/aws/endpoint/endpoint.h"
 #include "server/private_endpoints.h"
 #include "server/node/node_impl.h"
 

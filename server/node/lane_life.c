@@ -12,7 +12,7 @@
 
 #include "proto/base.h"
 #include "server/application/application.h"
-#include "server/aws/kinesis/kinesis.h"
+#include "server/aws/endpoint/endpoint.h"
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"

@@ -6,7 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
-#include "server/aws/kinesis/kinesis.h"
+#include "server/aws/endpoint/endpoint.h"
 #include "storage/env.h"
 
 static const struct {

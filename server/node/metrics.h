@@ -12,7 +12,7 @@
 #include "raft/group.h"
 #include "raft/links.h"
 #include "server/application/application.h"
-#include "server/aws/kinesis/kinesis.h"
+#include "server/aws/endpoint/endpoint.h"
 #include "server/aws/query/metric_series.h"
 #include "server/control/controller.h"
 #include "server/lane/lane_metrics.h"

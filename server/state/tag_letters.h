@@ -1,5 +1,5 @@
 /* tag_letters.h: the letters, marks, digits and spaces beyond ASCII, as ranges of code points (categories L, M, N and Z of Unicode 14.0.0). Code points that are not assigned
- * belong to whatever stands around them, which keeps the list short. Made from the Unicode character database; see tests/unit/server_tag_text_test.c. */
+ * belong to whatever stands around them, which keeps the list short. Made from the Unicode character database; see tests/unit/server/server_tag_text_test.c. */
 #ifndef SLUICE_TAG_LETTERS_H
 #define SLUICE_TAG_LETTERS_H
 

@@ -1,7 +1,7 @@
 /* A large cluster in the simulator: what it costs when it is idle, and how it fares when a node dies. Run by tests/bench/large.
  * All nodes are real ones in one process, so the processor time is theirs, with the simulator's own. */
 #define node_up fixture_node_up /* the controller has a function of this name */
-#include "tests/unit/server_cluster_fixture.h"
+#include "tests/unit/server/cluster/server_cluster_fixture.h"
 #undef node_up
 
 #include <time.h>

@@ -1,7 +1,7 @@
 /* Columns as people write them: what was read and written is read as the same again. */
 #include "fuzz.h"
 
-#include "client/column_text.h"
+#include "client/common/column_text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

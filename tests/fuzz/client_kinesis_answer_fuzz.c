@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "client/kinesis_answer.h"
+#include "client/common/kinesis_answer.h"
 
 enum { EXPECTED_MAX = 40, MADE_MAX = 32 };
 

@@ -2,7 +2,7 @@
  * The first byte: 0 blocks, else a state, whose head is made right. */
 #include "fuzz.h"
 
-#include "tests/unit/query_state_fixture.h"
+#include "tests/unit/query/query_state_fixture.h"
 
 static void read_block(const uint8_t *data, size_t size)
 {

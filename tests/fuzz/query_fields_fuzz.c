@@ -1,7 +1,7 @@
 /* Records as columns: the first half teaches the columns, the second is read. Texts stay inside the record, and a column that was widened as told takes the same record. */
 #include "fuzz.h"
 
-#include "client/query/fields.h"
+#include "client/query/db/fields.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "client/worker/functions/event.h"
-#include "client/worker/functions/filter.h"
+#include "proto/filter/filter.h"
 
 static void filter(const char *text, size_t size)
 {

@@ -4,7 +4,7 @@
 
 #include "proto/base.h"
 #include "storage/journal.h"
-#include "tests/unit/journal_walk.h"
+#include "tests/unit/storage/journal_walk.h"
 
 #include <stdio.h>
 

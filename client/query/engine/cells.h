@@ -10,7 +10,7 @@
 #ifndef SLUICE_QUERY_CELLS_H
 #define SLUICE_QUERY_CELLS_H
 
-#include "client/query/duckdb_api.h"
+#include "client/query/db/duckdb_api.h"
 #include "client/query/engine/bytes.h"
 
 enum cell_form { CELL_FIXED, CELL_TEXT, CELL_LIST, CELL_STRUCT, CELL_OTHER };

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/query/fields.h"
+#include "client/query/db/fields.h"
 #include "proto/base.h"
 #include "proto/utf8.h"
 

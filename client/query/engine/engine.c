@@ -5,7 +5,7 @@
 
 #include "client/query/engine/encode.h"
 #include "client/query/engine/engine_impl.h"
-#include "client/query/streams.h"
+#include "client/query/db/duckdb.h"
 #include "proto/crc32c.h"
 
 bool engine_fail(struct engine *e, const char *format, ...)

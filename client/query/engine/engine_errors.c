@@ -3,7 +3,7 @@
 
 #include "client/query/engine/encode.h"
 #include "client/query/engine/engine_impl.h"
-#include "client/query/sql.h"
+#include "client/query/db/sql.h"
 #include "proto/seqno.h"
 
 enum { DATA_MAX = 512 << 10, LINES_MAX = 10 /* of a table that are told */ };

@@ -4,8 +4,8 @@
  * partition gets a block, if only with the clock: so the number of an output among those of its record, by which workers
  * know whether it is written, does not depend on where the portion began. */
 #include "client/query/engine/engine_impl.h"
-#include "client/query/streams.h"
-#include "client/query/vectors.h"
+#include "client/query/db/stream_columns.h"
+#include "client/query/db/vectors.h"
 
 enum { AT, TIME, HEADS, SECOND_US = 1000000 };
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "client/query/engine/encode.h"
-#include "client/query/sql.h"
+#include "client/query/db/sql.h"
 
 /* ---- types ---- */
 

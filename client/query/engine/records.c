@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "client/query/engine/values.h"
-#include "client/query/vectors.h"
+#include "client/query/db/vectors.h"
 
 enum { STEPS_MAX = 32, SAMPLE = 60, SENTINEL = 8 };
 

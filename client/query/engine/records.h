@@ -3,7 +3,7 @@
 #define SLUICE_QUERY_RECORDS_H
 
 #include "client/query/engine/cells.h"
-#include "client/query/fields.h"
+#include "client/query/db/fields.h"
 #include "sluice.pb-c.h"
 
 enum { RECORDS_WHY_MAX = 300 };

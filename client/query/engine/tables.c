@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/query/sql.h"
+#include "client/query/db/sql.h"
 
 /* ---- DuckDB calls back ---- */
 

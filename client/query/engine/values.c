@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "client/query/fields.h"
-#include "client/query/vectors.h"
+#include "client/query/db/fields.h"
+#include "client/query/db/vectors.h"
 #include "proto/utf8.h"
 
 enum { TEXT_MAX = 400, DIGITS_MAX = 38, DAY_US_DIGITS = 6 };

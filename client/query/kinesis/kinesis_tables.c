@@ -5,7 +5,7 @@
 
 #include "client/query/functions/functions.h"
 #include "client/query/kinesis/kinesis_tree.h"
-#include "client/query/sql.h"
+#include "client/query/db/sql.h"
 #include "proto/base.h"
 
 enum { NUMBERS_MAX = 8 };

@@ -12,7 +12,7 @@
 
 #include "client/query/kinesis/kinesis_functions.h"
 #include "client/query/kinesis/kinesis_write.h"
-#include "client/query/sql.h"
+#include "client/query/db/sql.h"
 #include "proto/base.h"
 
 enum { NODES_DEEP_MAX = 2000 };

@@ -13,7 +13,7 @@
 
 #include "client/query/kinesis/kinesis.h"
 #include "client/query/plan/planner.h"
-#include "client/query/rows.h"
+#include "client/query/db/rows.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
 

@@ -4,9 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
-#include "client/query/duckdb_api.h"
+#include "client/query/db/duckdb_api.h"
 #include "client/query/plan/planner.h"
-#include "client/query/rows.h"
+#include "client/query/db/rows.h"
 #include "proto/base.h"
 
 /* ---- memory ---- */

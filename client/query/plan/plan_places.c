@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "client/query/plan/planner.h"
-#include "client/spelling.h"
+#include "client/common/spelling.h"
 #include "proto/base.h"
 
 /* ---- relations ---- */

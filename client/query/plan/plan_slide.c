@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "client/query/plan/planner.h"
-#include "client/query/streams.h"
+#include "client/query/db/stream_columns.h"
 #include "proto/base.h"
 
 static const char is_new[] =

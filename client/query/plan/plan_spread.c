@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "client/query/plan/planner.h"
-#include "client/query/streams.h"
+#include "client/query/db/stream_columns.h"
 #include "proto/base.h"
 
 enum { TERMS_MAX = 16, WORK_MAX = 2000 };

@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "client/query/plan/planner.h"
-#include "client/query/rows.h"
+#include "client/query/db/rows.h"
 #include "proto/base.h"
 
 #define SECOND_US INT64_C(1000000)

@@ -10,7 +10,7 @@
 #include "client/query/functions/functions.h"
 #include "client/query/plan/plan.h"
 #include "client/query/plan/script.h"
-#include "client/query/sql.h"
+#include "client/query/db/sql.h"
 
 enum {
     PLAN_KEYS_MAX = 8,

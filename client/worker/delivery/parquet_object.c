@@ -1,4 +1,4 @@
-/* parquet_object.c: see parquet_object.h. client/query/convert_command.c describes what goes
+/* parquet_object.c: see parquet_object.h. client/query/commands/convert_command.c describes what goes
  * through the pipes. */
 #include "client/worker/delivery/parquet_object.h"
 

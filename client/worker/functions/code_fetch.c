@@ -1,7 +1,7 @@
 /* Code from the cluster: the function's hidden stream has it. */
 #include <stdio.h>
 
-#include "client/function_code.h"
+#include "client/common/function_code.h"
 #include "client/worker/functions/function.h"
 
 uint8_t *function_fetch(void *user, char why[256])

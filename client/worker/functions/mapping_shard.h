@@ -13,7 +13,7 @@
 #define SLUICE_FUNCTIONS_MAPPING_SHARD_H
 
 #include "client/worker/functions/event.h"
-#include "client/worker/functions/filter.h"
+#include "proto/filter/filter.h"
 #include "client/worker/functions/functions.h"
 #include "client/worker/memory.h"
 

@@ -1,5 +1,5 @@
 /* analytics_impl.h: what the operations of Kinesis Data Analytics share, beside the call itself
- * (server/aws/kinesis/call.h).
+ * (server/aws/endpoint/call.h).
  *
  * An application is a job of kind QUERY in the dialect of AWS's SQL. Its definition comes from the lane's map;
  * changes are native requests to the controller. The configuration in AWS's words is a tree of JSON, kept beside
@@ -9,7 +9,7 @@
 
 #include <jansson.h>
 
-#include "server/aws/kinesis/call_jobs.h"
+#include "server/aws/endpoint/call_jobs.h"
 
 enum { ANALYTICS_ARN_SIZE = 512, ANALYTICS_TYPE_SIZE = 32 };
 

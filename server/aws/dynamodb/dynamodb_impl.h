@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "server/aws/kinesis/call.h"
+#include "server/aws/endpoint/call.h"
 
 enum {
     MARK = 16, /* hexadecimal digits */

@@ -1,4 +1,4 @@
-/* firehose_impl.h: what the operations of Firehose share, beside the call itself (server/aws/kinesis/call.h).
+/* firehose_impl.h: what the operations of Firehose share, beside the call itself (server/aws/endpoint/call.h).
  *
  * A delivery stream is a job of kind DELIVERY. Its definition comes from the lane's map; changes are native requests to the
  * controller. What a call says of its destination is kept as AWS's JSON beside the job's settings, so that descriptions have
@@ -6,7 +6,7 @@
 #ifndef SLUICE_FIREHOSE_IMPL_H
 #define SLUICE_FIREHOSE_IMPL_H
 
-#include "server/aws/kinesis/call_jobs.h"
+#include "server/aws/endpoint/call_jobs.h"
 
 enum { FIREHOSE_ARN_SIZE = 512, FIREHOSE_ADDRESS_MAX = 1024 };
 

@@ -3,7 +3,7 @@
 #define SLUICE_KINESIS_IMPL_H
 
 #include "server/aws/aws_ids.h"
-#include "server/aws/kinesis/call.h"
+#include "server/aws/endpoint/call.h"
 
 /* ---- lookups in the lane's map (kinesis_lookup.c): what is found is valid in this turn ----
  * NULL or false: answered with the error that belongs to it; or, if this node may only not know it yet, the call waits for what the controller's leader knows, and

@@ -4,7 +4,7 @@
 
 #include "proto/base.h"
 #include "server/aws/kinesis/kinesis_impl.h"
-#include "server/aws/kinesis/shard_filter.h"
+#include "server/aws/endpoint/shard_filter.h"
 #include "server/keys/seal.h"
 #include "server/state/controller_entry.h"
 

@@ -2,7 +2,7 @@
 #ifndef SLUICE_KINESIS_METERS_H
 #define SLUICE_KINESIS_METERS_H
 
-#include "server/aws/kinesis/call.h"
+#include "server/aws/endpoint/call.h"
 
 /* A GetRecords call that gave records, perhaps none. */
 struct measured_get {

@@ -5,7 +5,7 @@
 
 #include "proto/base.h"
 #include "server/aws/kinesis/kinesis_text.h"
-#include "server/aws/kinesis/shard_filter.h"
+#include "server/aws/endpoint/shard_filter.h"
 
 enum { LIST_SHARDS_MAX_RESULTS = 1000 };
 

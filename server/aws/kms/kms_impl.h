@@ -1,11 +1,11 @@
-/* kms_impl.h: what the operations of KMS share, beside the call itself (server/aws/kinesis/call.h).
+/* kms_impl.h: what the operations of KMS share, beside the call itself (server/aws/endpoint/call.h).
  *
  * What is only read comes from the lane's map (cluster_map.keys), cryptography is the lane's keyring's (server/keys/keyring.h), changes are native requests (KEY_CHANGE) to the
  * controller. A node may lag behind: nothing is refused for what its map or keyring says before they are as the controller's leader knows them (call_refresh()). */
 #ifndef SLUICE_KMS_IMPL_H
 #define SLUICE_KMS_IMPL_H
 
-#include "server/aws/kinesis/call.h"
+#include "server/aws/endpoint/call.h"
 #include "server/keys/keyring.h"
 
 enum { KMS_ARN_SIZE = 512, KMS_LIST_LIMIT = 100 };

@@ -1,4 +1,4 @@
-/* lambda_impl.h: what the operations of Lambda share, beside the call itself (server/aws/kinesis/call.h).
+/* lambda_impl.h: what the operations of Lambda share, beside the call itself (server/aws/endpoint/call.h).
  *
  * A function is a job of kind FUNCTION, an event source mapping one of kind MAPPING. Their definitions come
  * from the lane's map; changes are native requests to the controller. What AWS's API says and means nothing
@@ -7,7 +7,7 @@
 #define SLUICE_LAMBDA_IMPL_H
 
 #include "server/aws/aws_ids.h"
-#include "server/aws/kinesis/call_jobs.h"
+#include "server/aws/endpoint/call_jobs.h"
 
 enum { LAMBDA_ARN_SIZE = 512, LAMBDA_ID_SIZE = 37 };
 

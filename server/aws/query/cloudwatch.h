@@ -2,7 +2,7 @@
 #ifndef SLUICE_CLOUDWATCH_H
 #define SLUICE_CLOUDWATCH_H
 
-#include "server/aws/kinesis/call.h"
+#include "server/aws/endpoint/call.h"
 
 void cloudwatch_put(struct call *c, char *body, size_t n); /* PutMetricData */
 void cloudwatch_get(struct call *c, char *body,

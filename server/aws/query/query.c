@@ -10,7 +10,7 @@
 #include "server/aws/aws_gunzip.h"
 #include "proto/aws_partition.h"
 #include "server/aws/aws_signature.h"
-#include "server/aws/kinesis/call.h"
+#include "server/aws/endpoint/call.h"
 #include "server/aws/query/cloudwatch.h"
 #include "server/aws/query/query_answer.h"
 

@@ -1,4 +1,4 @@
-/* query.h: STS and CloudWatch, as far as AWS's tools and libraries call them on their way to Kinesis. Its calls come by query_front() (server/aws/kinesis/call.h). */
+/* query.h: STS and CloudWatch, as far as AWS's tools and libraries call them on their way to Kinesis. Its calls come by query_front() (server/aws/endpoint/call.h). */
 #ifndef SLUICE_QUERY_H
 #define SLUICE_QUERY_H
 

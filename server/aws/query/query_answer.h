@@ -2,7 +2,7 @@
 #ifndef SLUICE_QUERY_ANSWER_H
 #define SLUICE_QUERY_ANSWER_H
 
-#include "server/aws/kinesis/call.h"
+#include "server/aws/endpoint/call.h"
 #include "server/cursor.h"
 
 enum { QUERY_DEPTH_MAX = 8 };

@@ -1,0 +1,199 @@
+/* sluice cluster backup: the cluster's settings, users and keys in one encrypted file. */
+#include "client/cli/backup/backup.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { TRIES = 20, PAUSE_MS = 100, PASSPHRASE_MIN = 12 };
+
+#define TYPE(name) SLUICE__BACKUP_OBJECT__TYPE__##name
+
+const char *backup_kind(const Sluice__BackupItem *item, const char **name, const char **account)
+{
+    static const char *const kinds[] = {
+        [TYPE(USER)] = "user",         [TYPE(POLICY)] = "policy",
+        [TYPE(ENDPOINT)] = "endpoint", [TYPE(CONNECTION)] = "connection",
+        [TYPE(JOB)] = "job",
+    };
+    *name = *account = "";
+    if (item->key != NULL) {
+        *name = item->key->id;
+        *account = item->key->account;
+        return item->key->own ? "own key" : "key";
+    }
+    if (item->stream != NULL && item->stream->stream != NULL) {
+        const Sluice__StreamInfo *s = item->stream->stream;
+        bool application = s->name[0] == '@';
+        *name = s->name + application;
+        *account = s->account;
+        return application ? "application" : "stream";
+    }
+    if (item->account != NULL) {
+        *name = *account = item->account->account;
+        return "account";
+    }
+    if (item->code != NULL) {
+        *name = item->code->function;
+        *account = item->code->account;
+        return "code";
+    }
+    const Sluice__BackupObject *o = item->object;
+    if (o == NULL || (unsigned)o->type >= ARRAY_LEN(kinds) || kinds[o->type] == NULL) {
+        return "unknown";
+    }
+    *name = o->name;
+    *account = o->account;
+    return kinds[o->type];
+}
+
+/* ---- the state ---- */
+
+static void take(Sluice__BackupContent *to, Sluice__BackupReply *page)
+{
+    to->items = xrealloc(to->items, (to->n_items + page->n_items + 1) * sizeof *to->items);
+    for (size_t i = 0; i < page->n_items; i++) {
+        to->items[to->n_items++] = page->items[i];
+        page->items[i] = (ProtobufCBinaryData){0};
+    }
+    if (page->root.len > 0 && to->root.len == 0) {
+        to->root = page->root;
+        page->root = (ProtobufCBinaryData){0};
+    }
+}
+
+/* All pages, or a code. */
+static int fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupContent *out,
+                 uint8_t cluster[16], char why[256])
+{
+    Sluice__Backup m = SLUICE__BACKUP__INIT;
+    m.to = (ProtobufCBinaryData){CRYPT_PUBLIC, (uint8_t *)(uintptr_t)to};
+    do {
+        Sluice__BackupReply *page;
+        int code = cli_ask(c, FRAME_BACKUP, &m.base, NULL, &page, why, 256);
+        if (code != SLUICE_E_OK) {
+            return code;
+        }
+        take(out, page);
+        memcpy(cluster, page->cluster_id.data, page->cluster_id.len == 16 ? 16 : 0);
+        m.version = page->version;
+        m.from = page->next;
+        cli_free(page);
+    } while (m.from != 0);
+    return SLUICE_E_OK;
+}
+
+int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupContent **out,
+                 uint8_t cluster[16])
+{
+    char why[256] = "";
+    int code = SLUICE_E_REFUSED;
+    if (!cli_open(c)) {
+        return CLI_FAILED;
+    }
+    for (unsigned i = 0; i < TRIES && code == SLUICE_E_REFUSED; i++) {
+        *out = xcalloc(1, sizeof **out);
+        sluice__backup_content__init(*out);
+        code = fetch(c, to, *out, cluster, why);
+        if (code != SLUICE_E_OK) {
+            cli_free(*out);
+            cli_sleep(c, PAUSE_MS);
+        }
+    }
+    return code == SLUICE_E_OK
+               ? CLI_DONE
+               : cli_failed(c, "the cluster's state", code, sluice_error_outcome(code), why, "");
+}
+
+/* ---- the file ---- */
+
+/* Typed twice: what is mistyped would never open the file again. NULL: said. */
+static char *new_passphrase(struct cli *c)
+{
+    char *once = cli_secret(c, "passphrase-file", "passphrase for the backup (it is not shown)");
+    bool typed = cli_value(c, "passphrase-file") == NULL && c->connection_secret == NULL &&
+                 isatty(STDIN_FILENO) == 1;
+    if (once != NULL && strlen(once) < PASSPHRASE_MIN) {
+        cli_error(
+            "a passphrase of at least %d characters is needed: in a file (--passphrase-file), "
+            "in " CLI_SECRET_VARIABLE ", or typed at a terminal",
+            PASSPHRASE_MIN);
+        cli_forget(once);
+        return NULL;
+    }
+    if (once != NULL && typed) {
+        char *again = cli_secret(c, "passphrase-file", "the same again");
+        bool same = again != NULL && strcmp(once, again) == 0;
+        cli_forget(again);
+        if (!same) {
+            cli_error("these were two different passphrases");
+            cli_forget(once);
+            return NULL;
+        }
+    }
+    return once;
+}
+
+static int write_backup(struct cli *c, struct backup_head *h, const struct backup_keys *keys)
+{
+    uint8_t public_key[CRYPT_PUBLIC];
+    Sluice__BackupContent *content;
+    crypt_box_public(keys->root, public_key);
+    int status = backup_fetch(c, public_key, &content, h->cluster);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    backup_add_code(c, content);
+    h->made_ms = env_wall_ms(c->env);
+    snprintf(h->version, sizeof h->version, "%s", SLUICE_VERSION);
+    size_t len = sluice__backup_content__get_packed_size(content), n;
+    uint8_t *packed = xmalloc(len + 1);
+    sluice__backup_content__pack(content, packed);
+    uint8_t *file = backup_close(h, keys, (struct crypt_bytes){packed, len}, &n);
+    char name[64], where[BACKUP_WHERE_MAX];
+    time_t made = (time_t)(h->made_ms / 1000);
+    struct tm utc;
+    strftime(name, sizeof name, "sluice-%Y%m%dT%H%M%SZ" BACKUP_END, gmtime_r(&made, &utc));
+    bool ok = backup_write(c, c->words[0], name, file, n, where);
+    if (ok && c->json) {
+        cli_print_json(json_pack("{s:s, s:I, s:I}", "file", where, "bytes", (json_int_t)n, "things",
+                                 (json_int_t)content->n_items));
+    } else if (ok) {
+        printf("%s\n", where);
+        fprintf(stderr, "Only the passphrase opens it. Records are not in it.\n");
+    }
+    free(file);
+    free(packed);
+    cli_free(content);
+    return ok ? CLI_DONE : CLI_FAILED;
+}
+
+static int backup(struct cli *c)
+{
+    struct backup_head h = {0};
+    struct backup_keys keys;
+    uint8_t random[BACKUP_RANDOM];
+    char *passphrase = new_passphrase(c);
+    if (passphrase == NULL || !cli_open(c)) {
+        cli_forget(passphrase);
+        return CLI_FAILED;
+    }
+    env_random(c->env, random, sizeof random);
+    bool ok = backup_begin(&h, random, passphrase, &keys);
+    cli_forget(passphrase);
+    int status = ok ? write_backup(c, &h, &keys) : cli_error("no memory for scrypt");
+    explicit_bzero(&keys, sizeof keys);
+    return status;
+}
+
+const struct cli_command cli_cluster_backup = {
+    "cluster",
+    "backup",
+    "TO",
+    1,
+    1,
+    "Write streams' settings, users, policies, keys, connections, deliveries and functions into an "
+    "encrypted file, without records. TO is a folder, or s3://BUCKET/PREFIX.",
+    {BACKUP_PLACE_OPTIONS},
+    backup};

@@ -1,0 +1,341 @@
+/* sluice cluster restore: an empty cluster gets what a backup has.
+ *
+ * Each RESTORE request creates one item together with all that protects it, and restore_plan.h
+ * orders the items. So the command may be interrupted anywhere. A policy marks a cluster whose
+ * restore has begun: the same file may then continue, and no other. */
+#include "client/cli/backup/restore_plan.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { MARK_MAX = 40 };
+
+#define TEXT(s) ((char *)(uintptr_t)(s))
+#define FIRST_USER "admin" /* every cluster that asks for credentials makes it */
+
+struct restore {
+    struct cli *c;
+    struct backup_head head;
+    struct backup_keys keys;
+    struct restore_plan plan;             /* the backup */
+    struct restore_plan present;          /* the cluster when the command began */
+    Sluice__BackupItem *own;              /* the backup's own key */
+    uint8_t root[CRYPT_KEY];              /* of the backup's cluster */
+    uint8_t boxed[CRYPT_KEY + CRYPT_BOX]; /* the same for the new one */
+    char mark[MARK_MAX];
+};
+
+/* ---- reading ---- */
+
+static void close_backup(struct restore *r)
+{
+    restore_plan_deinit(&r->plan);
+    restore_plan_deinit(&r->present);
+    explicit_bzero(r, sizeof *r);
+}
+
+static bool take_content(struct restore *r, const Sluice__BackupContent *all)
+{
+    if (!restore_plan_init(&r->plan, all)) {
+        return false;
+    }
+    for (size_t i = 0; i < r->plan.n; i++) {
+        Sluice__BackupItem *item = r->plan.steps[i].item;
+        r->own = item->key != NULL && item->key->own ? item : r->own;
+    }
+    return r->own != NULL &&
+           crypt_box_open(&(struct crypt_pair){r->keys.root, NULL}, "backup",
+                          (struct crypt_bytes){all->root.data, all->root.len}, r->root);
+}
+
+/* False: said. */
+static bool open_backup(struct restore *r)
+{
+    char where[BACKUP_WHERE_MAX];
+    uint8_t *file, *content;
+    size_t n, len;
+    char *passphrase = cli_secret(r->c, "passphrase-file", "passphrase of the backup");
+    if (passphrase == NULL || !backup_read(r->c, r->c->words[0], &file, &n, where)) {
+        cli_forget(passphrase);
+        return false;
+    }
+    const char *why = backup_open(file, n, passphrase, &r->head, &r->keys, &content, &len);
+    if (why != NULL && passphrase[0] == '\0' && strcmp(why, "wrong passphrase") == 0) {
+        why = "no passphrase was given: use --passphrase-file or SLUICE_SECRET, or a terminal";
+    }
+    cli_forget(passphrase);
+    if (why == NULL) {
+        char hash[33];
+        cli_hex(&(ProtobufCBinaryData){8, file + n - CRYPT_HASH}, hash);
+        snprintf(r->mark, sizeof r->mark, "restore-%.16s", hash);
+        Sluice__BackupContent *all = sluice__backup_content__unpack(NULL, len, content);
+        why = all != NULL && take_content(r, all) ? NULL : "its content cannot be read";
+        cli_free(all);
+        free(content);
+    }
+    free(file);
+    if (why != NULL) {
+        cli_error("%s: %s", where, why);
+    }
+    return why == NULL;
+}
+
+static int show(const struct restore *r)
+{
+    static const char *const titles[] = {"KIND", "NAME", "ACCOUNT"};
+    struct cli_table t = {.columns = ARRAY_LEN(titles)};
+    json_t *all = json_array();
+    char made[32], cluster[33];
+    cli_time_text(r->head.made_ms, made);
+    cli_hex(&(ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)r->head.cluster}, cluster);
+    for (size_t i = 0; i < ARRAY_LEN(titles); i++) {
+        cli_table_cell(&t, "%s", titles[i]);
+    }
+    for (size_t i = 0; i < r->plan.n_stored; i++) {
+        const char *name, *account, *kind = backup_kind(r->plan.steps[i].item, &name, &account);
+        json_array_append_new(
+            all, json_pack("{s:s, s:s, s:s}", "kind", kind, "name", name, "account", account));
+        cli_table_cell(&t, "%s", kind);
+        cli_table_cell(&t, "%s", name);
+        cli_table_cell(&t, "%s", account);
+    }
+    if (r->c->json) {
+        cli_print_json(json_pack("{s:s, s:s, s:s, s:o}", "made", made, "cluster", cluster,
+                                 "version", r->head.version, "things", all));
+        cli_table_free(&t);
+    } else {
+        printf("made %s by sluice %s, cluster %s\n\n", made, r->head.version, cluster);
+        cli_table_print(&t, stdout);
+        json_decref(all);
+    }
+    return CLI_DONE;
+}
+
+/* ---- the new cluster ---- */
+
+static bool is_user_data(const Sluice__BackupItem *item)
+{
+    const Sluice__BackupObject *o = item->object;
+    bool first =
+        o != NULL &&
+        ((o->type == SLUICE__BACKUP_OBJECT__TYPE__USER && strcmp(o->name, FIRST_USER) == 0) ||
+         o->type == SLUICE__BACKUP_OBJECT__TYPE__POLICY);
+    return !first && item->account == NULL && !(item->key != NULL && item->key->own);
+}
+
+/* Returns true if the cluster has an item of the same name for each one of the backup. */
+static bool has_all_names(const struct restore *r)
+{
+    for (size_t i = 0; i < r->plan.n; i++) {
+        const struct restore_step *s = &r->plan.steps[i];
+        if (s->stage != RESTORE_NEVER && s->stage != RESTORE_CODE && s->stage != RESTORE_ACCOUNTS &&
+            restore_plan_find(&r->present, s->kind, s->account, s->name) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Is it empty, or has this very restore begun here? CLI_DONE, or the exit status. */
+static int check_empty(struct restore *r)
+{
+    uint8_t public_key[CRYPT_PUBLIC], cluster[16];
+    Sluice__BackupContent *now;
+    char first[300] = "";
+    bool begun = false;
+    crypt_box_public(r->keys.root, public_key);
+    int status = backup_fetch(r->c, public_key, &now, cluster);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    bool readable = restore_plan_init(&r->present, now);
+    cli_free(now);
+    if (!readable) {
+        return cli_error("cannot read the cluster's state: use the cluster's version of sluice");
+    }
+    for (size_t i = 0; i < r->present.n; i++) {
+        const struct restore_step *s = &r->present.steps[i];
+        begun = begun || (s->stage == RESTORE_POLICIES && strcmp(s->name, r->mark) == 0);
+        if (first[0] == '\0' && is_user_data(s->item)) {
+            snprintf(first, sizeof first, "%s %s", s->kind, s->name);
+        }
+    }
+    if (!begun && first[0] != '\0' && has_all_names(r)) {
+        return cli_error("the cluster is not empty: it has every name of this backup, and no "
+                         "unfinished restore of it. There is nothing left to restore");
+    }
+    return begun || first[0] == '\0'
+               ? CLI_DONE
+               : cli_error("the cluster is not empty: it has %s. A backup is restored into a new "
+                           "cluster, which has no streams, keys, connections, or users but '%s'. "
+                           "Delete these first",
+                           first, FIRST_USER);
+}
+
+/* The backup's root, for the keys that the new cluster has. */
+static int box_root(struct restore *r)
+{
+    Sluice__KeyList m = SLUICE__KEY_LIST__INIT;
+    Sluice__KeyListReply *keys;
+    uint8_t once[CRYPT_KEY];
+    int status = cli_request(r->c, FRAME_KEY_LIST, &m.base, NULL, &keys);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    env_random(r->c->env, once, sizeof once);
+    bool ok = keys->import_key.len == CRYPT_PUBLIC &&
+              crypt_box_close(once, keys->import_key.data, "restore",
+                              (struct crypt_bytes){r->root, sizeof r->root}, r->boxed);
+    explicit_bzero(once, sizeof once);
+    cli_free(keys);
+    return ok ? CLI_DONE
+              : cli_error("the node that answers cannot take keys now: its vault is not open");
+}
+
+static int mark(struct restore *r, Sluice__AccessChange__Kind kind)
+{
+    Sluice__AccessChange m = SLUICE__ACCESS_CHANGE__INIT;
+    Sluice__AccessReply *reply;
+    m.kind = kind;
+    m.policy = r->mark;
+    if (kind == SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) {
+        m.document = TEXT("{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Deny\","
+                          "\"Action\":\"sluice:Restore\",\"Resource\":\"*\"}}");
+    }
+    int status = cli_request(r->c, FRAME_ACCESS_CHANGE, &m.base, NULL, &reply);
+    if (status == CLI_DONE) {
+        cli_free(reply);
+    }
+    return status;
+}
+
+/* ---- one thing after another ---- */
+
+static int send_request(struct restore *r, enum frame_kind kind, const ProtobufCMessage *m,
+                        char err[RESTORE_REASON_MAX])
+{
+    ProtobufCMessage *reply;
+    int code = cli_ask(r->c, kind, m, NULL, &reply, err, RESTORE_REASON_MAX);
+    if (code == SLUICE_E_OK) {
+        cli_free(reply);
+    }
+    return code;
+}
+
+static int restore_item(struct restore *r, Sluice__BackupItem *item, char err[RESTORE_REASON_MAX])
+{
+    Sluice__Restore m = SLUICE__RESTORE__INIT;
+    if (item->account != NULL) {
+        return item->account->commitment != 0
+                   ? send_request(r, FRAME_ACCOUNT, &item->account->base, err)
+                   : SLUICE_E_OK;
+    }
+    if (item->code != NULL) {
+        return backup_restore_code(r->c, item->code, err);
+    }
+    m.item = item;
+    m.root = (ProtobufCBinaryData){sizeof r->boxed, r->boxed};
+    m.own = item->key == NULL ? r->own->key->state : m.own;
+    m.finish = true;
+    return send_request(r, FRAME_RESTORE, &m.base, err);
+}
+
+/* Sends the backup's own key, which changes nothing. Versions that cannot create an item together
+ * with its protection refuse that key. Returns CLI_DONE, or the exit status. */
+static int check_version(struct restore *r)
+{
+    char err[RESTORE_REASON_MAX] = "";
+    int code = restore_item(r, r->own, err);
+    if (code == SLUICE_E_INVALID) {
+        return cli_error("the cluster refused the restore (%s): upgrade all nodes to the version "
+                         "of this command, then repeat it",
+                         err);
+    }
+    return code == SLUICE_E_OK
+               ? CLI_DONE
+               : cli_failed(r->c, "cluster restore", code, sluice_error_outcome(code), err, "");
+}
+
+/* Restores one item unless it depends on one that failed. Adds a failure to `failures`. */
+static void run_step(struct restore *r, struct restore_step *s, json_t *failures)
+{
+    char err[RESTORE_REASON_MAX] = "";
+    int code = restore_plan_allows(&r->plan, &r->present, s, err) ? restore_item(r, s->item, err)
+                                                                  : SLUICE_E_REFUSED;
+    if (code == SLUICE_E_OK) {
+        return;
+    }
+    const char *reason = err[0] != '\0' ? err : sluice_error_text(code);
+    restore_plan_fail(&r->plan, s);
+    cli_error("%s %s of account %s is not restored: %s", s->kind, s->name, s->account, reason);
+    json_array_append_new(failures, json_pack("{s:s, s:s, s:s, s:s}", "kind", s->kind, "name",
+                                              s->name, "account", s->account, "reason", reason));
+}
+
+/* Continues after a failure with all that does not depend on it. Returns the number of steps. */
+static size_t run_plan(struct restore *r, json_t *failures)
+{
+    size_t steps = 0;
+    for (enum restore_stage stage = 0; stage < RESTORE_NEVER; stage++) {
+        for (size_t i = 0; i < r->plan.n; i++) {
+            if (r->plan.steps[i].stage == stage) {
+                run_step(r, &r->plan.steps[i], failures);
+                steps++;
+            }
+        }
+    }
+    return steps;
+}
+
+static int restore_into(struct restore *r)
+{
+    int status = check_empty(r);
+    status = status == CLI_DONE ? box_root(r) : status;
+    status = status == CLI_DONE ? check_version(r) : status;
+    status = status == CLI_DONE ? mark(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) : status;
+    if (status != CLI_DONE) {
+        return status;
+    }
+    restore_plan_date_consumers(&r->plan, r->head.made_ms);
+    json_t *failures = json_array();
+    size_t steps = run_plan(r, failures), failed = r->plan.n_failed;
+    if (failed > 0) {
+        status = cli_error("%zu of %zu things could not be restored. Correct the causes above and "
+                           "repeat the command: it restores only what is missing",
+                           failed, steps);
+    } else {
+        status = mark(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_DELETE);
+    }
+    if (r->c->json && (status == CLI_DONE || failed > 0)) {
+        cli_print_json(json_pack("{s:I, s:O}", "restored", (json_int_t)(steps - failed),
+                                 "not_restored", failures));
+    } else if (status == CLI_DONE) {
+        printf("restored %zu things\n", steps);
+    }
+    json_decref(failures);
+    return status;
+}
+
+static int restore(struct cli *c)
+{
+    struct restore r = {.c = c};
+    int status = CLI_FAILED;
+    if (open_backup(&r)) {
+        status = cli_flag(c, "dry-run") ? show(&r) : restore_into(&r);
+    }
+    close_backup(&r);
+    return status;
+}
+
+const struct cli_command cli_cluster_restore = {
+    "cluster",
+    "restore",
+    "FROM",
+    1,
+    1,
+    "Bring back what 'sluice cluster backup' has written, into an empty cluster. FROM is the file, "
+    "or a folder or s3://BUCKET/PREFIX, whose newest one is taken. After an interruption the same "
+    "command goes on.",
+    {{"dry-run", NULL, "only show what the backup has, and when it was made"},
+     BACKUP_PLACE_OPTIONS},
+    restore};

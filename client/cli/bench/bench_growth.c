@@ -1,0 +1,441 @@
+/* sluice bench growth: how a stream on demand follows a load that doubles again and again.
+ *
+ * Records come at the level's rate, whether or not earlier ones were acknowledged. The producer
+ * sends throttled ones again, so they are late, not lost. A key that alone exceeds a shard could
+ * never catch up: while HOT_WAITING of its records wait, further ones are skipped and counted. */
+#include "client/cli/bench/bench_growth.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+enum {
+    TICK_MS = 2,
+    SECOND_MS = 1000,
+    READY_MS = 60000,
+    DRAIN_S = 300, /* seconds noted after the last level */
+    HOT_WAITING = 1000,
+    KEY_TEXT = 16,
+    RECORDS_MAX = 100000000
+};
+
+/* ---- keys ---- */
+
+static void share_out(struct growth *g)
+{
+    double sum = 0;
+    g->sums = xcalloc(g->keys, sizeof *g->sums);
+    g->waiting = xcalloc(g->keys, sizeof *g->waiting);
+    for (uint64_t i = 0; i < g->keys; i++) {
+        sum += pow((double)(i + 1), -g->exponent);
+        g->sums[i] = sum;
+    }
+    for (uint64_t i = 0; i < g->keys; i++) {
+        g->sums[i] /= sum;
+    }
+}
+
+/* The same for each run, so that runs can be compared. */
+static uint32_t key_of(const struct growth *g, uint64_t record)
+{
+    uint64_t x = (record + 1) * 0x9e3779b97f4a7c15ull;
+    x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ull;
+    x = (x ^ (x >> 27)) * 0x94d049bb133111ebull;
+    double wanted = (double)((x ^ (x >> 31)) >> 11) / 9007199254740992.0;
+    uint64_t low = 0;
+    uint64_t high = g->keys - 1;
+    while (low < high) {
+        uint64_t middle = (low + high) / 2;
+        if (g->sums[middle] > wanted) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    return (uint32_t)low;
+}
+
+static uint32_t hot_keys(const struct growth *g, double records_per_s)
+{
+    double size = (double)(g->b.record_size + KEY_TEXT);
+    double most = fmin(g->shard_records_per_s, g->shard_bytes_per_s / size);
+    uint32_t n = 0;
+    while (n < g->keys && records_per_s * (g->sums[n] - (n > 0 ? g->sums[n - 1] : 0)) > most) {
+        n++;
+    }
+    return n;
+}
+
+/* ---- levels and seconds ---- */
+
+static bool plan(struct growth *g)
+{
+    g->levels = xcalloc(GROWTH_LEVELS_MAX, sizeof *g->levels);
+    double mb = (double)g->from;
+    while (g->n_levels < GROWTH_LEVELS_MAX) {
+        struct growth_level *l = &g->levels[g->n_levels++];
+        l->mb_per_s = fmin(mb, (double)g->to);
+        l->first = g->n_records;
+        double records_per_s = l->mb_per_s * 1e6 / (double)g->b.record_size;
+        l->records = (uint64_t)(records_per_s * (double)g->every_s);
+        g->n_records += l->records;
+        if (mb >= (double)g->to) {
+            break;
+        }
+        mb *= 2;
+    }
+    if (g->n_records > RECORDS_MAX) {
+        return false;
+    }
+    g->records = xcalloc(g->n_records, sizeof *g->records);
+    g->n_seconds = growth_second_of(g, g->n_levels) + DRAIN_S;
+    g->seconds = xcalloc(g->n_seconds, sizeof *g->seconds);
+    return true;
+}
+
+static unsigned second_now(struct growth *g, uint64_t now)
+{
+    uint64_t s = (now - g->b.load.start_ns) / 1000000000u;
+    return (unsigned)min_u64(s, g->n_seconds - 1);
+}
+
+static struct growth_level *level_of(struct growth *g, uint64_t record)
+{
+    unsigned i = 0;
+    while (i + 1 < g->n_levels && record >= g->levels[i + 1].first) {
+        i++;
+    }
+    return &g->levels[i];
+}
+
+static uint64_t due_ns(struct growth *g, uint64_t record)
+{
+    const struct growth_level *l = level_of(g, record);
+    double into = (double)(record - l->first) / (double)l->records * (double)g->every_s;
+    double s = (double)growth_second_of(g, (unsigned)(l - g->levels)) + into;
+    return g->b.load.start_ns + (uint64_t)(s * 1e9);
+}
+
+/* ---- the load ---- */
+
+static void stop_at_end(struct growth *g)
+{
+    if (g->sent == g->n_records && g->completed == g->sent && !g->asking) {
+        bench_stop(&g->b);
+    }
+}
+
+static void put_done(const struct sluice_put_result *r, void *user)
+{
+    struct growth *g = r->producer_user;
+    struct bench *b = &g->b;
+    struct growth_record *record = user;
+    uint64_t now = bench_clock(b);
+    g->completed++;
+    g->waiting[record->key]--;
+    if (r->code != 0) {
+        bench_error(b, r->code, r->message);
+    } else {
+        struct growth_second *s = &g->seconds[second_now(g, now)];
+        struct growth_level *l = level_of(g, (uint64_t)(record - g->records));
+        bool hot = record->key < l->hot_keys;
+        uint64_t took = now > record->due_ns ? now - record->due_ns : 0;
+        record->acked = true;
+        b->load.acked++;
+        s->acked++;
+        s->throttled += r->throttled > 0;
+        s->hot += r->throttled > 0 && hot;
+        histogram_add(b->load.latency, took);
+        if (!hot) {
+            histogram_add(&l->latency, took);
+        }
+    }
+    stop_at_end(g);
+}
+
+/* False: the producer is full. */
+static bool put_one(struct growth *g, uint64_t now)
+{
+    struct growth_record *r = &g->records[g->sent];
+    *r = (struct growth_record){.due_ns = due_ns(g, g->sent), .key = key_of(g, g->sent)};
+    char key[KEY_TEXT];
+    int key_len = snprintf(key, sizeof key, "user-%u", r->key + 1);
+    uint8_t *data = bench_load_data(&g->b, g->sent);
+    put_u64(data, g->sent);
+    put_u32(data + 8, r->key);
+    int code = 0;
+    if (r->key < level_of(g, g->sent)->hot_keys && g->waiting[r->key] >= HOT_WAITING) {
+        g->skipped++;
+        g->completed++;
+    } else {
+        const struct sluice_record record = {
+            .key = key, .key_len = (size_t)key_len, .data = data, .data_len = g->b.record_size};
+        code = sluice_producer_put(g->producer, &record, put_done, r);
+        if (code == SLUICE_E_BUSY) {
+            g->full = true;
+            return false;
+        }
+        g->waiting[r->key] += code == 0;
+        g->completed += code != 0;
+    }
+    if (code != 0) {
+        const char *message = "";
+        sluice_producer_error(g->producer, &message);
+        bench_error(&g->b, code, message);
+    }
+    g->seconds[second_now(g, now)].offered++;
+    g->sent++;
+    return true;
+}
+
+static void put_due(struct growth *g)
+{
+    uint64_t now = env_clock_ns(g->b.cli->env);
+    while (!g->full && g->sent < g->n_records && due_ns(g, g->sent) <= now && put_one(g, now)) {
+    }
+    stop_at_end(g);
+}
+
+static void pace(struct env_timer *t)
+{
+    struct growth *g = container_of(t, struct growth, pacer);
+    put_due(g);
+    if (g->sent < g->n_records) {
+        env_timer_start_ms(t, TICK_MS);
+    }
+}
+
+static void writable(struct sluice_producer *p, void *user)
+{
+    struct growth *g = user;
+    (void)p;
+    g->full = false;
+    if (g->b.load.started) {
+        put_due(g);
+    } else {
+        env_stop(g->b.cli->env);
+    }
+}
+
+/* ---- what the cluster makes of it ---- */
+
+static void told(const struct sluice_result *r, void *user)
+{
+    struct growth *g = user;
+    g->asking = false;
+    if (r->code == 0) {
+        const Sluice__StreamLoadReply *reply = (const void *)r->reply;
+        struct growth_second *s = &g->seconds[second_now(g, env_clock_ns(g->b.cli->env))];
+        s->shards = (uint32_t)reply->n_shards;
+        s->capacity = reply->capacity_mibps;
+    }
+    stop_at_end(g);
+}
+
+static void each_second(struct env_timer *t)
+{
+    struct growth *g = container_of(t, struct growth, clock);
+    Sluice__StreamLoad m = SLUICE__STREAM_LOAD__INIT;
+    m.name = (char *)(uintptr_t)g->b.stream;
+    if (!g->asking) {
+        struct sluice_client *client = g->b.cli->client;
+        g->asking = sluice_call(client, FRAME_STREAM_LOAD, &m.base, NULL, told, g) == 0;
+    }
+    env_timer_start_ms(t, SECOND_MS);
+}
+
+/* ---- the run ---- */
+
+static int create(struct growth *g)
+{
+    struct cli *c = g->b.cli;
+    Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
+    m.name = (char *)(uintptr_t)g->b.stream;
+    m.on_demand = true;
+    Sluice__StreamReply *reply;
+    int status = cli_request(c, FRAME_STREAM_CREATE, &m.base, NULL, &reply);
+    if (status != 0) {
+        return status;
+    }
+    bool limits_off = reply->stream != NULL && reply->stream->limits_off;
+    cli_free(reply);
+    if (limits_off) {
+        Sluice__StreamUpdate u = SLUICE__STREAM_UPDATE__INIT;
+        u.name = m.name;
+        u.limits = SLUICE__STREAM_UPDATE__LIMITS__KINESIS;
+        status = cli_request(c, FRAME_STREAM_UPDATE, &u.base, NULL, &reply);
+        if (status != 0) {
+            return status;
+        }
+        cli_free(reply);
+    }
+    return cli_wait_active(c, g->b.stream, READY_MS)
+               ? 0
+               : cli_error("bench growth: not every shard of '%s' has a leader", g->b.stream);
+}
+
+/* What a shard takes, and where the cluster splits it, are settings of its nodes: --split only makes sure of it. */
+static int ask_limits(struct growth *g)
+{
+    struct cli *c = g->b.cli;
+    const char *wanted = cli_value(c, "split");
+    Sluice__StreamLoad m = SLUICE__STREAM_LOAD__INIT;
+    m.name = (char *)(uintptr_t)g->b.stream;
+    Sluice__StreamLoadReply *reply;
+    int status = cli_request(c, FRAME_STREAM_LOAD, &m.base, NULL, &reply);
+    if (status != 0) {
+        return status;
+    }
+    g->split_middle = reply->split_middle;
+    g->shard_bytes_per_s = (double)reply->shard_bytes_per_s;
+    g->shard_records_per_s = (double)reply->shard_records_per_s;
+    cli_free(reply);
+    for (unsigned i = 0; i < g->n_levels; i++) {
+        struct growth_level *l = &g->levels[i];
+        l->hot_keys = hot_keys(g, l->mb_per_s * 1e6 / (double)g->b.record_size);
+    }
+    const char *border = g->split_middle ? "middle" : "load";
+    return wanted == NULL || strcmp(wanted, border) == 0
+               ? 0
+               : cli_error("bench growth: this cluster has scaling-border = %s; start its nodes "
+                           "with scaling-border = %s",
+                           border, wanted);
+}
+
+static int drop(struct growth *g)
+{
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.name = (char *)(uintptr_t)g->b.stream;
+    Sluice__StreamReply *reply;
+    int status = cli_request(g->b.cli, FRAME_STREAM_DELETE, &m.base, NULL, &reply);
+    if (status == 0) {
+        cli_free(reply);
+    }
+    return status;
+}
+
+static int put_all(struct growth *g)
+{
+    struct bench *b = &g->b;
+    const struct sluice_producer_options o = {
+        .buffered_bytes_max = 256u << 20, .writable = writable, .user = g};
+    int code = sluice_producer_open(b->cli->client, b->stream, &o, &g->producer);
+    if (code != 0) {
+        return cli_failed(b->cli, "bench growth", code, SLUICE_REJECTED, "", "");
+    }
+    /* The first answer is BUSY: it makes the producer tell when it is open. */
+    const struct sluice_record probe = {.key = "k", .key_len = 1};
+    g->full = sluice_producer_put(g->producer, &probe, NULL, NULL) == SLUICE_E_BUSY;
+    while (g->full) {
+        env_uv_run(b->cli->env);
+    }
+    bench_spent(b, &b->before);
+    env_timer_init(b->cli->env, &g->pacer, pace);
+    env_timer_init(b->cli->env, &g->clock, each_second);
+    b->load.start_ns = b->start_ns = env_clock_ns(b->cli->env);
+    b->load.started = true;
+    each_second(&g->clock);
+    pace(&g->pacer);
+    bench_run(b);
+    env_timer_close(&g->clock);
+    env_timer_close(&g->pacer);
+    sluice_producer_close(g->producer);
+    bench_spent(b, &b->after);
+    g->n_seconds = max_u64(second_now(g, b->end_ns) + 1, growth_second_of(g, g->n_levels));
+    b->counted = b->load.acked;
+    b->counted_bytes = b->load.acked * b->record_size;
+    *b->latency = *b->load.latency;
+    return 0;
+}
+
+static int run(struct growth *g)
+{
+    int status = create(g);
+    if (status != 0) {
+        return status;
+    }
+    status = ask_limits(g);
+    status = status == 0 ? put_all(g) : status;
+    status = status == 0 ? growth_check(g) : status;
+    if (status == 0) {
+        growth_tell(g);
+        status = g->plot != NULL ? growth_plot(g) : 0;
+    }
+    int dropped = cli_flag(g->b.cli, "keep") ? 0 : drop(g);
+    return status != 0 ? status : dropped;
+}
+
+static int options(struct growth *g, struct cli *c)
+{
+    struct bench *b = &g->b;
+    b->stream = cli_value(c, "stream") != NULL ? cli_value(c, "stream") : "bench-growth";
+    g->plot = cli_value(c, "plot");
+    const char *split = cli_value(c, "split");
+    if (split != NULL && strcmp(split, "load") != 0 && strcmp(split, "middle") != 0) {
+        return cli_usage(c, "--split: load or middle, not '%s'", split);
+    }
+    const char *exponent = cli_value(c, "exponent");
+    char *end = NULL;
+    g->exponent = exponent != NULL ? strtod(exponent, &end) : 0.8;
+    if ((end != NULL && (end == exponent || *end != '\0')) ||
+        !(g->exponent >= 0 && g->exponent <= 5)) {
+        return cli_usage(c, "--exponent: a number from 0 to 5, not '%s'", exponent);
+    }
+    if (!cli_number(c, "from", 1, 1, 1000, &g->from) ||
+        !cli_number(c, "to", 16, g->from, 1000, &g->to) ||
+        !cli_number(c, "every", 30, 1, 3600, &g->every_s) ||
+        !cli_number(c, "keys", 10000, 1, 10000000, &g->keys) ||
+        !cli_size(c, "record-size", 1024, GROWTH_STAMP, 1 << 20, &b->record_size)) {
+        return CLI_USAGE;
+    }
+    share_out(g);
+    return plan(g) ? 0 : cli_usage(c, "that is more than %d records", RECORDS_MAX);
+}
+
+static int growth(struct cli *c)
+{
+    struct growth g = {.b = {.cli = c, .test = "growth", .shards = 4, .consumers = 1}};
+    struct bench *b = &g.b;
+    int status = options(&g, c);
+    if (status == 0 && !cli_open(c)) {
+        status = CLI_FAILED;
+    }
+    status = status == 0 ? cli_nodes_find(c, cli_value(c, "admin"), &b->nodes) : status;
+    if (status == 0) {
+        bench_load_pool(b);
+        bench_begin(b);
+        status = run(&g);
+        int closed = status == 0 ? bench_close(b) : 0;
+        status = status == 0 ? closed : status;
+    }
+    free(g.levels);
+    free(g.seconds);
+    free(g.records);
+    free(g.sums);
+    free(g.waiting);
+    return status;
+}
+
+const struct cli_command cli_bench_growth = {
+    "bench",
+    "growth",
+    "",
+    0,
+    0,
+    "Show how a stream on demand follows a load that doubles again and again. The stream has "
+    "throughput limits if the nodes' setting limits is not off. Afterwards every record is read "
+    "back. The last line is JSON.",
+    {{"stream", "NAME", "name of a stream that does not exist yet (default bench-growth)"},
+     {"from", "MB", "load at first, in MB/s (default 1)"},
+     {"to", "MB", "load at the end (default 16)"},
+     {"every", "S", "the load doubles every S seconds (default 30)"},
+     {"keys", "N", "number of partition keys (default 10000)"},
+     {"exponent", "X",
+      "how uneven the keys are: key number N gets a part of the load that goes by 1/N^X (default "
+      "0.8)"},
+     {"record-size", "BYTES", "data of each record (default 1024)"},
+     {"split", "load|middle", "refuse to run if the nodes' setting scaling-border is another one"},
+     {"plot", "FILE", "write a plot to this SVG file"},
+     {"keep", NULL, "do not delete the stream at the end"},
+     {"admin", "LIST",
+      "admin addresses of the nodes, HOST:PORT,... (default: those that the cluster knows)"}},
+    growth};

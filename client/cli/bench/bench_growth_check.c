@@ -1,0 +1,117 @@
+/* The records of `sluice bench growth`, read back: each acknowledged one once, and each key's in
+ * the order in which they were put. Shards are read one after another by their numbers, so parents
+ * come before their children. */
+#include <stdlib.h>
+
+#include "client/cli/bench/bench_growth.h"
+
+struct check {
+    struct growth *g;
+    uint64_t *next; /* of each key: the least number that may come */
+    bool ended;
+};
+
+static void look_at(struct check *k, const struct batch_record *r)
+{
+    struct growth *g = k->g;
+    if (r->data_len < GROWTH_STAMP) {
+        bench_errors(&g->b, 1, "the stream holds a record that is not of this run");
+        return;
+    }
+    uint64_t i = get_u64(r->data);
+    uint32_t key = get_u32(r->data + 8);
+    if (i >= g->n_records || key >= g->keys || key != g->records[i].key) {
+        bench_errors(&g->b, 1, "the stream holds a record that is not of this run");
+        return;
+    }
+    g->doubled += g->records[i].seen;
+    g->disordered += i < k->next[key] && !g->records[i].seen;
+    g->records[i].seen = true;
+    k->next[key] = max_u64(k->next[key], i + 1);
+}
+
+static void came(struct sluice_reader *r, const struct sluice_records *batch, void *user)
+{
+    (void)r;
+    for (size_t i = 0; i < batch->n; i++) {
+        look_at(user, &batch->v[i]);
+    }
+}
+
+static void ended(struct sluice_reader *r, const struct sluice_read_end *end, void *user)
+{
+    struct check *k = user;
+    (void)r;
+    if (end->code != 0) {
+        bench_error(&k->g->b, end->code, end->message);
+    }
+    k->ended = true;
+    env_stop(k->g->b.cli->env);
+}
+
+static int read_shard(struct check *k, uint32_t shard)
+{
+    struct bench *b = &k->g->b;
+    const struct sluice_position from = {.kind = SLUICE_TRIM_HORIZON};
+    const struct sluice_reader_options o = {
+        .no_follow = true, .timeout_ms = 60000, .records = came, .ended = ended, .user = k};
+    struct sluice_reader *reader;
+    int code = sluice_reader_open(b->cli->client, b->stream, shard, &from, &o, &reader);
+    if (code != 0) {
+        return cli_failed(b->cli, "bench growth", code, SLUICE_REJECTED, "", "");
+    }
+    k->ended = false;
+    while (!k->ended) {
+        env_uv_run(b->cli->env);
+    }
+    sluice_reader_close(reader);
+    return 0;
+}
+
+static int by_number(const void *a, const void *b)
+{
+    const Sluice__ShardInfo *x = *(Sluice__ShardInfo *const *)a;
+    const Sluice__ShardInfo *y = *(Sluice__ShardInfo *const *)b;
+    return (x->shard > y->shard) - (x->shard < y->shard);
+}
+
+static void judge(struct growth *g)
+{
+    for (uint64_t i = 0; i < g->n_records; i++) {
+        g->lost += g->records[i].acked && !g->records[i].seen;
+    }
+    if (g->lost > 0) {
+        bench_errors(&g->b, g->lost, "acknowledged records are lost");
+    }
+    if (g->doubled > 0) {
+        bench_errors(&g->b, g->doubled, "records are stored twice");
+    }
+    if (g->disordered > 0) {
+        bench_errors(&g->b, g->disordered, "records of a key are not in the order of their puts");
+    }
+}
+
+int growth_check(struct growth *g)
+{
+    Sluice__StreamReply *reply;
+    int status = cli_describe(g->b.cli, g->b.stream, &reply);
+    if (status != 0) {
+        return status;
+    }
+    Sluice__StreamInfo *s = reply->stream;
+    qsort(s->shards, s->n_shards, sizeof *s->shards, by_number);
+    struct check k = {.g = g, .next = xcalloc(g->keys, sizeof *k.next)};
+    unsigned of_one = 0;
+    for (size_t i = 0; i < s->n_shards && status == 0; i++) {
+        of_one += s->shards[i]->n_parents == 1;
+        g->merges += s->shards[i]->n_parents == 2;
+        status = read_shard(&k, s->shards[i]->shard);
+    }
+    g->splits = of_one / 2;
+    free(k.next);
+    cli_free(reply);
+    if (status == 0) {
+        judge(g);
+    }
+    return status;
+}

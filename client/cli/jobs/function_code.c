@@ -1,0 +1,238 @@
+/* function_code.c: a zip archive, or a folder that is made one, goes to a function. */
+#include "client/cli/jobs/function.h"
+
+#include <archive.h>
+#include <archive_entry.h>
+#include <fts.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "client/common/function_code.h"
+
+enum { BLOCK = 64 << 10 };
+
+#define TEXT(s) ((char *)(uintptr_t)(s))
+
+/* ---- a file ---- */
+
+/* What the archive says of itself. False: said on stderr. */
+static bool check(const char *name, const struct cli_archive *a)
+{
+    struct archive *in = archive_read_new();
+    struct archive_entry *entry;
+    uint64_t unpacked = 0;
+    int rc = archive_read_support_format_zip_seekable(in);
+    rc = rc == ARCHIVE_OK ? archive_read_open_memory(in, a->data, a->size) : rc;
+    bool encrypted = false;
+    size_t files = 0;
+    while (rc == ARCHIVE_OK && (rc = archive_read_next_header(in, &entry)) == ARCHIVE_OK) {
+        encrypted = encrypted || archive_entry_is_encrypted(entry);
+        unpacked += (uint64_t)archive_entry_size(entry);
+        files++;
+    }
+    char why[200];
+    snprintf(why, sizeof why, "%s", rc != ARCHIVE_EOF ? archive_error_string(in) : "");
+    archive_read_free(in);
+    if (encrypted) {
+        cli_error("'%s' is encrypted, and workers have no password for it", name);
+    } else if (rc != ARCHIVE_EOF) {
+        cli_error("'%s' is no zip archive that can be read: %s", name, why);
+    } else if (files == 0) {
+        cli_error("'%s' has no files in it", name);
+    } else if (unpacked > FUNCTION_UNPACKED_MAX) {
+        cli_error("'%s' has %llu MiB of files; %d MiB are the most", name,
+                  (unsigned long long)(unpacked >> 20), FUNCTION_UNPACKED_MAX >> 20);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static bool too_large(const char *name, uint64_t size)
+{
+    if (size > FUNCTION_ARCHIVE_MAX) {
+        cli_error("'%s' has %llu MiB as a zip archive; %d MiB are the most", name,
+                  (unsigned long long)((size + (1 << 20) - 1) >> 20), FUNCTION_ARCHIVE_MAX >> 20);
+        return true;
+    }
+    return false;
+}
+
+static bool read_file(const char *name, struct cli_archive *out)
+{
+    FILE *f = fopen(name, "rb");
+    struct stat s;
+    if (f == NULL || fstat(fileno(f), &s) != 0 || !S_ISREG(s.st_mode)) {
+        cli_error("cannot read '%s': %s", name, f == NULL ? strerror(errno) : "it is no file");
+        if (f != NULL) {
+            fclose(f);
+        }
+        return false;
+    }
+    bool good = !too_large(name, (uint64_t)s.st_size);
+    if (good) {
+        out->size = (size_t)s.st_size;
+        out->data = xmalloc(out->size + 1);
+        good = fread(out->data, 1, out->size, f) == out->size ||
+               (cli_error("cannot read '%s': %s", name, strerror(errno)), false);
+    }
+    fclose(f);
+    return good && check(name, out);
+}
+
+/* ---- a folder ---- */
+
+/* An archive grows in memory; archive_write_open()'s callback. */
+static la_ssize_t grow(struct archive *to, void *arg, const void *data, size_t n)
+{
+    struct cli_archive *a = arg;
+    if (a->size + n > (size_t)FUNCTION_ARCHIVE_MAX +
+                          BLOCK) { /* more than one byte too many, so that it is noticed */
+        archive_set_error(to, EFBIG, "too large");
+        return -1;
+    }
+    a->data = xrealloc(a->data, a->size + n);
+    memcpy(a->data + a->size, data, n);
+    a->size += n;
+    return (la_ssize_t)n;
+}
+
+static bool add_file(struct archive *to, const FTSENT *f, const char *name)
+{
+    struct archive_entry *entry = archive_entry_new();
+    archive_entry_set_pathname(entry, name);
+    archive_entry_set_filetype(entry, AE_IFREG);
+    archive_entry_set_perm(entry, f->fts_statp->st_mode & 0777);
+    archive_entry_set_size(entry, f->fts_statp->st_size);
+    archive_entry_set_mtime(entry, f->fts_statp->st_mtime, 0);
+    bool good = archive_write_header(to, entry) == ARCHIVE_OK;
+    archive_entry_free(entry);
+    FILE *in = good ? fopen(f->fts_accpath, "rb") : NULL;
+    if (good && in == NULL) {
+        archive_set_error(to, errno, "cannot read '%s': %s", name, strerror(errno));
+        return false;
+    }
+    char block[BLOCK];
+    size_t n;
+    while (good && (n = fread(block, 1, sizeof block, in)) > 0) {
+        good = archive_write_data(to, block, n) == (la_ssize_t)n;
+    }
+    if (in != NULL) {
+        fclose(in);
+    }
+    return good;
+}
+
+static int by_name(const FTSENT **a, const FTSENT **b)
+{
+    return strcmp((*a)->fts_name, (*b)->fts_name);
+}
+
+/* In order of their names, so that the same files make the same archive. */
+static bool add_files(struct archive *to, const char *folder)
+{
+    char *paths[] = {TEXT(folder), NULL};
+    FTS *tree = fts_open(paths, FTS_LOGICAL | FTS_NOCHDIR, by_name);
+    FTSENT *f;
+    bool good = tree != NULL;
+    size_t head = strlen(folder), files = 0;
+    while (good && (f = fts_read(tree)) != NULL) {
+        const char *name = f->fts_path + head;
+        name += strspn(name, "/");
+        if (f->fts_info == FTS_F) {
+            good = add_file(to, f, name);
+            files++;
+        } else if (f->fts_info != FTS_D && f->fts_info != FTS_DP) {
+            good = false;
+            archive_set_error(to, f->fts_errno, "'%s' cannot be packed: %s", f->fts_path,
+                              f->fts_info == FTS_DC ? "it leads back to a folder above"
+                              : f->fts_errno != 0   ? strerror(f->fts_errno)
+                                                    : "it is neither a file nor a folder");
+        }
+    }
+    if (tree != NULL) {
+        fts_close(tree);
+    }
+    if (good && files == 0) {
+        archive_set_error(to, ENOENT, "there are no files in it");
+    }
+    return good && files > 0;
+}
+
+static bool pack_folder(const char *folder, struct cli_archive *out)
+{
+    struct archive *to = archive_write_new();
+    bool good = archive_write_set_format_zip(to) == ARCHIVE_OK &&
+                archive_write_set_bytes_in_last_block(to, 1) == ARCHIVE_OK &&
+                archive_write_open(to, out, NULL, grow, NULL) == ARCHIVE_OK &&
+                add_files(to, folder) && archive_write_close(to) == ARCHIVE_OK;
+    char why[200];
+    const char *error = archive_error_string(to);
+    snprintf(why, sizeof why, "%s", error != NULL ? error : strerror(errno));
+    bool large = archive_errno(to) == EFBIG;
+    archive_write_free(to);
+    if (!good && large) {
+        cli_error("folder '%s' has more than %d MiB as a zip archive", folder,
+                  FUNCTION_ARCHIVE_MAX >> 20);
+    } else if (!good) {
+        cli_error("cannot pack folder '%s': %s", folder, why);
+    }
+    return good && !too_large(folder, out->size) && check(folder, out);
+}
+
+bool cli_archive_read(struct cli *c, struct cli_archive *out)
+{
+    const char *zip = cli_value(c, "zip"), *folder = cli_value(c, "folder");
+    *out = (struct cli_archive){0};
+    if (zip != NULL && folder != NULL) {
+        cli_error("--zip and --folder exclude each other");
+        return false;
+    }
+    bool good = zip != NULL ? read_file(zip, out) : folder == NULL || pack_folder(folder, out);
+    if (!good) {
+        free(out->data);
+        out->data = NULL;
+    }
+    return good;
+}
+
+bool cli_archive_same(const struct cli_archive *a, const Sluice__FunctionCode *code)
+{
+    uint8_t hash[FUNCTION_HASH];
+    function_hash(a->data, a->size, hash);
+    return code != NULL && code->sha256.len == sizeof hash &&
+           memcmp(code->sha256.data, hash, sizeof hash) == 0;
+}
+
+/* ---- the upload ---- */
+
+int cli_archive_store(struct cli *c, const char *function, const struct cli_archive *a,
+                      uint8_t hash[FUNCTION_HASH], Sluice__FunctionCode *code)
+{
+    struct sluice *s;
+    int rc = sluice_connect(c->endpoints, &s);
+    if (rc != 0) {
+        return cli_error("cannot upload the code: %s", sluice_error_text(rc));
+    }
+    rc = function_code_put(s, function, a->data, a->size, hash, code);
+    int status = CLI_DONE;
+    if (rc != 0) {
+        status = cli_failed(c, "cannot upload the code", rc, sluice_error_outcome(rc),
+                            sluice_message(s), "");
+    }
+    sluice_disconnect(s);
+    return status;
+}
+
+int cli_archive_activate(struct cli *c, Sluice__FunctionCode *code)
+{
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    Sluice__Function f = SLUICE__FUNCTION__INIT;
+    f.code = code;
+    job.kind = SLUICE__JOB_KIND__FUNCTION;
+    job.function = &f;
+    m.change = SLUICE__JOB_CHANGE__CHANGE__CODE;
+    return cli_job_change(c, &m, &job, NULL);
+}

@@ -1,0 +1,182 @@
+/* job.c: see job.h. */
+#include "client/cli/jobs/job.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/common/moment.h"
+#include "proto/job.h"
+
+#define TEXT(s) ((char *)(uintptr_t)(s))
+
+/* ---- looking ---- */
+
+int cli_job_fetch(struct cli *c, Sluice__JobKind kind, const char *name, const char *after,
+                  Sluice__JobListReply **reply)
+{
+    Sluice__JobList m = SLUICE__JOB_LIST__INIT;
+    m.kind = kind;
+    m.name = TEXT(name);
+    m.after = TEXT(after);
+    int status = cli_request(c, FRAME_JOB_LIST, &m.base, NULL, reply);
+    if (status == CLI_DONE && name[0] != '\0' && (*reply)->n_jobs == 0) {
+        cli_free(*reply);
+        status = cli_error("the node's answer names no %s", job_noun(kind));
+    }
+    return status;
+}
+
+json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
+{
+    char created[32];
+    cli_time_text(job->created_ms, created);
+    return json_pack("{s:s, s:s, s:s, s:I, s:s, s:s, s:o}", "name", job->name, "state", s->word,
+                     "reason", s->reason, "version", (json_int_t)job->version, "created", created,
+                     "owner", job->owner != NULL ? job->owner->user : "", "tags",
+                     cli_tags_json(job->tags, job->n_tags));
+}
+
+static void add_row(struct cli *c, const struct cli_job_list *l, const Sluice__JobInfo *job,
+                    json_t *all, struct cli_table *t)
+{
+    enum { REASON_MAX = 60 };
+    struct cli_job_state s;
+    if (cli_job_state(c, job, &s) != CLI_DONE) {
+        snprintf(s.word, sizeof s.word, "not known");
+    }
+    json_array_append_new(all, l->json(job, &s));
+    cli_table_cell(t, "%s", job->name);
+    l->cells(t, job);
+    bool cut = strlen(s.reason) > REASON_MAX; /* `describe` tells all */
+    cli_table_cell(t, "%s%s%.*s%s", s.word, s.reason[0] != '\0' ? ": " : "",
+                   cut ? REASON_MAX - 3 : REASON_MAX, s.reason, cut ? "..." : "");
+}
+
+int cli_job_list(struct cli *c, const struct cli_job_list *l)
+{
+    struct cli_table t = {.columns = 2};
+    json_t *all = json_array();
+    char after[160] = "";
+    int status = CLI_DONE;
+    for (size_t i = 0; l->titles[i] != NULL; i++) {
+        t.columns++;
+    }
+    cli_table_cell(&t, "NAME");
+    for (size_t i = 0; l->titles[i] != NULL; i++) {
+        cli_table_cell(&t, "%s", l->titles[i]);
+    }
+    cli_table_cell(&t, "STATE");
+    do {
+        Sluice__JobListReply *reply;
+        status = cli_job_fetch(c, l->kind, "", after, &reply);
+        if (status == CLI_DONE) {
+            for (size_t i = 0; i < reply->n_jobs; i++) {
+                add_row(c, l, reply->jobs[i], all, &t);
+            }
+            snprintf(after, sizeof after, "%s", reply->next);
+            cli_free(reply);
+        }
+    } while (status == CLI_DONE && after[0] != '\0');
+    if (status == CLI_DONE) {
+        return cli_print_list(c, all, &t);
+    }
+    json_decref(all);
+    cli_table_free(&t);
+    return status;
+}
+
+/* ---- changing ---- */
+
+/* Its workers let go of it first. Until then nothing else can have its name. */
+static void await_deletion(struct cli *c, const Sluice__JobInfo *job)
+{
+    enum { WAIT_MS = 100, WAITS = 300 };
+    Sluice__JobList m = SLUICE__JOB_LIST__INIT;
+    m.kind = job->kind;
+    m.name = job->name;
+    for (unsigned i = 0; i < WAITS; i++) {
+        Sluice__JobListReply *reply;
+        if (cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, NULL, 0) != 0) {
+            return; /* it is gone, or nobody can tell now: that it ends is sure */
+        }
+        cli_free(reply);
+        cli_sleep(c, WAIT_MS);
+    }
+    fprintf(stderr, "sluice: %s is still being deleted, and keeps its name until then\n",
+            job->name);
+}
+
+int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, const char *done)
+{
+    Sluice__JobReply *reply;
+    m->job = job;
+    job->name = TEXT(c->words[0]);
+    int status = cli_request(c, FRAME_JOB_CHANGE, &m->base, NULL, &reply);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    if (m->change == SLUICE__JOB_CHANGE__CHANGE__DELETE) {
+        await_deletion(c, job);
+    }
+    if (done != NULL && c->json) {
+        cli_print_json(json_pack("{s:s, s:I}", done, job->name, "version",
+                                 reply->job != NULL ? (json_int_t)reply->job->version : 0));
+    } else if (done != NULL) {
+        fprintf(stderr, "%s %s %s\n", done, job_noun(job->kind), job->name);
+    }
+    cli_free(reply);
+    return CLI_DONE;
+}
+
+int cli_job_simply(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Change what,
+                   const char *done)
+{
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    m.change = what;
+    m.force = cli_has(c, "force") && cli_flag(c, "force");
+    job.kind = kind;
+    return cli_job_change(c, &m, &job, done);
+}
+
+/* ---- options ---- */
+
+bool cli_job_time(struct cli *c, const char *option, uint64_t *ms)
+{
+    const char *text = cli_value(c, option);
+    if (text == NULL) {
+        return true;
+    }
+    size_t n = strspn(text, "0123456789");
+    uint64_t unit = text[n] == '\0' || strcmp(text + n, "s") == 0 ? 1000
+                    : strcmp(text + n, "m") == 0                  ? 60000
+                    : strcmp(text + n, "h") == 0                  ? 3600000
+                                                                  : 0;
+    if (n == 0 || n > 9 || unit == 0) {
+        cli_usage(c, "--%s: a time such as 90s or 5m, not '%s'", option, text);
+        return false;
+    }
+    *ms = strtoull(text, NULL, 10) * unit;
+    return true;
+}
+
+bool cli_job_start(struct cli *c, Sluice__Position *start, Sluice__Position **at)
+{
+    const char *text = cli_value(c, "start");
+    if (text == NULL) {
+        return true;
+    }
+    *at = start;
+    if (strcmp(text, "trim-horizon") == 0 || strcmp(text, "oldest") == 0 ||
+        strcmp(text, "latest") == 0) {
+        start->kind =
+            text[0] == 'l' ? SLUICE__POSITION__KIND__LATEST : SLUICE__POSITION__KIND__TRIM_HORIZON;
+        return true;
+    }
+    start->kind = SLUICE__POSITION__KIND__AT_TIME;
+    if (!cli_parse_time(c, text, &start->time_ms)) {
+        cli_usage(c, "--start: trim-horizon, latest or a time (" MOMENT_FORMS "), not '%s'", text);
+        return false;
+    }
+    return cli_time_is_past(c, "start", start->time_ms);
+}

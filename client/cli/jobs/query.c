@@ -1,0 +1,375 @@
+/* sluice query create|list|describe|update|pause|resume|delete|logs: SQL that goes on as records arrive. */
+#include "client/cli/streams/app.h"
+#include "client/cli/jobs/query.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/common/column_text.h"
+#include "client/common/moment.h"
+#include "proto/job.h"
+#include "proto/utf8.h"
+
+#define TEXT(s) ((char *)(uintptr_t)(s))
+#define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
+#define KIND SLUICE__JOB_KIND__QUERY
+
+/* ---- output ---- */
+
+static const Sluice__Query *settings(const Sluice__JobInfo *job)
+{
+    static const Sluice__Query none = SLUICE__QUERY__INIT; /* who may not describe it is not told */
+    return job->query != NULL ? job->query : &none;
+}
+
+/* "orders, customers"; to be freed. */
+static char *streams(const Sluice__Query *q)
+{
+    char *text;
+    size_t n;
+    FILE *out = open_memstream(&text, &n);
+    sluice_assert(out != NULL);
+    for (size_t i = 0; i < q->n_inputs; i++) {
+        fprintf(out, "%s%s", i > 0 ? ", " : "", q->inputs[i]->stream);
+    }
+    fclose(out);
+    return text;
+}
+
+static json_t *inputs_json(const Sluice__Query *q)
+{
+    json_t *all = json_array();
+    for (size_t i = 0; i < q->n_inputs; i++) {
+        const Sluice__QueryInput *in = q->inputs[i];
+        char *columns = column_text_write(in->columns, in->n_columns);
+        json_array_append_new(all, json_pack("{s:s, s:s, s:s}", "stream", in->stream, "name",
+                                             in->name[0] != '\0' ? in->name : in->stream, "columns",
+                                             columns));
+        free(columns);
+    }
+    return all;
+}
+
+static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
+{
+    const Sluice__Query *q = settings(job);
+    json_t *out = cli_job_json(job, s), *tables = json_array();
+    for (size_t i = 0; i < q->n_tables; i++) {
+        json_array_append_new(tables, json_string(q->tables[i]->name));
+    }
+    json_t *more = json_pack(
+        "{s:s, s:s, s:o, s:o, s:i, s:i, s:s, s:I, s:I, s:I}", "text", q->text, "dialect",
+        q->dialect == SLUICE__QUERY__DIALECT__KINESIS ? "kinesis" : "sluice", "inputs",
+        inputs_json(q), "tables", tables, "partitions", (int)q->partitions, "memory_mib",
+        q->memory_mib != 0 ? (int)q->memory_mib : 512, "errors", q->errors, "rows_out",
+        (json_int_t)s->sum.records_out, "records_late", (json_int_t)s->sum.records_dropped,
+        "records_failed", (json_int_t)s->sum.records_failed);
+    json_object_update(out, more);
+    json_decref(more);
+    return out;
+}
+
+static void cells(struct cli_table *t, const Sluice__JobInfo *job)
+{
+    char *from = streams(settings(job));
+    cli_table_cell(t, "%s", from);
+    free(from);
+}
+
+static int list(struct cli *c)
+{
+    static const struct cli_job_list queries = {KIND, .titles = {"FROM"}, .cells = cells,
+                                                .json = to_json};
+    return cli_job_list(c, &queries);
+}
+
+static void print_tables(const Sluice__Query *q)
+{
+    for (size_t i = 0; i < q->n_tables; i++) {
+        const Sluice__QueryTable *t = q->tables[i];
+        printf("%-12s%s: ", i == 0 ? "tables" : "", t->name);
+        if (t->data.len > 0) {
+            printf("a file of %zu bytes\n", t->data.len);
+        } else if (t->sql[0] != '\0') {
+            printf("postgres:%s\n", t->sql);
+        } else {
+            printf("s3://%s/%s\n", t->bucket, t->object);
+        }
+    }
+}
+
+static void print_settings(const Sluice__Query *q)
+{
+    char *from = streams(q);
+    printf("from        %s\n", from);
+    free(from);
+    print_tables(q);
+    printf("errors to   %s\n", q->errors[0] != '\0' ? q->errors : "the log alone");
+}
+
+static void print_text(const Sluice__Query *q)
+{
+    char *text = xstrdup(q->text);
+    utf8_tame(text, strlen(text), "\t\n");
+    printf("\n%s\n", text);
+    free(text);
+}
+
+/* Of the streams that it reads, and of its partitions: how old the oldest record is that came since their states were saved. */
+struct behind {
+    struct cli_lag sources;
+    uint64_t partitions_ms;
+};
+
+static int ask_behind(struct cli *c, const Sluice__JobInfo *job, struct behind *out)
+{
+    char application[JOB_FULL_NAME_MAX + 1];
+    struct app all, part;
+    *out = (struct behind){0};
+    if (!job->ready) {
+        return CLI_DONE;
+    }
+    snprintf(application, sizeof application, "query:%.64s", job->name);
+    int status = app_ask(c, application, false, &all);
+    if (status == CLI_DONE) {
+        const Sluice__Lease **leases = xcalloc(all.n_leases + 1, sizeof *leases);
+        part = all;
+        part.leases = leases;
+        for (unsigned own = 0; own < 2; own++) {
+            part.n_leases = 0;
+            for (size_t i = 0; i < all.n_leases; i++) {
+                if ((all.leases[i]->id->stream[0] == '>') == (own == 1)) {
+                    leases[part.n_leases++] = all.leases[i];
+                }
+            }
+            struct app_lag l = app_lag(&part);
+            if (own == 1) {
+                out->partitions_ms = l.millis;
+            } else {
+                out->sources = (struct cli_lag){l.records, l.millis, l.known, all.info->n_workers,
+                                                part.n_leases};
+            }
+        }
+        free(leases);
+    }
+    app_free(&all);
+    return status;
+}
+
+static int describe(struct cli *c)
+{
+    Sluice__JobListReply *reply;
+    struct cli_job_state s;
+    struct behind behind;
+    char time[32];
+    int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    const Sluice__JobInfo *job = reply->jobs[0];
+    status = cli_job_state(c, job, &s);
+    status = status == CLI_DONE ? ask_behind(c, job, &behind) : status;
+    if (status == CLI_DONE && c->json) {
+        json_t *out = to_json(job, &s);
+        cli_lag_json(out, &behind.sources);
+        json_object_set_new(out, "ms_since_saved", json_integer((json_int_t)behind.partitions_ms));
+        cli_print_json(out);
+    } else if (status == CLI_DONE) {
+        printf("name        %s\n", job->name);
+        cli_job_print_state(&s);
+        print_settings(settings(job));
+        if (s.shards > 0) {
+            printf("rows        %llu written; records: %llu too late, %llu failed\n",
+                   (unsigned long long)s.sum.records_out, (unsigned long long)s.sum.records_dropped,
+                   (unsigned long long)s.sum.records_failed);
+        }
+        cli_lag_print(&behind.sources);
+        if (settings(job)->partitions > 0) {
+            printf("partitions  %u, saved %s ago\n", settings(job)->partitions,
+                   cli_duration(behind.partitions_ms, time));
+        }
+        cli_job_print_origin(job);
+        print_text(settings(job));
+    }
+    cli_free(reply);
+    return status;
+}
+
+/* ---- changing ---- */
+
+static int create_it(struct cli *c, Sluice__Query *q)
+{
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    Sluice__Position start = SLUICE__POSITION__INIT, *at = &start;
+    struct cli_tags tags;
+    bool planned;
+    if (!query_options_read(c, q, &planned) || !cli_job_start(c, &start, &at) ||
+        !cli_tags(c, "tags", true, &tags)) {
+        return CLI_USAGE;
+    }
+    int status = query_complete(c, q, &job.query);
+    if (status == CLI_DONE) {
+        Sluice__Position *none = job.query->start;
+        job.query->start = at;
+        job.kind = KIND;
+        job.tags = tags.list;
+        job.n_tags = tags.n;
+        m.change = CHANGE(CREATE);
+        status = cli_job_change(c, &m, &job, "created");
+        job.query->start = none;
+    }
+    cli_free(job.query);
+    cli_tags_free(&tags);
+    return status;
+}
+
+static int create(struct cli *c)
+{
+    Sluice__Query *q = xmalloc(sizeof *q);
+    sluice__query__init(q);
+    int status = create_it(c, q);
+    cli_free(q);
+    return status;
+}
+
+/* A text that groups needs partitions, which the query has or never gets. */
+static int update_it(struct cli *c, const Sluice__JobInfo *now)
+{
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    uint32_t partitions = now->query->partitions;
+    Sluice__Query *planned = NULL;
+    bool plan;
+    if (!query_options_read(c, now->query, &plan)) {
+        return CLI_USAGE;
+    }
+    int status = plan ? query_complete(c, now->query, &planned) : CLI_DONE;
+    if (status == CLI_DONE && planned != NULL && planned->partitions != partitions) {
+        status =
+            cli_error("these statements group or join, and no statement of query %s did when it "
+                      "was made: that needs another query",
+                      now->name);
+    }
+    if (status == CLI_DONE) {
+        job.kind = KIND;
+        job.query = planned != NULL ? planned : now->query;
+        m.change = CHANGE(UPDATE);
+        m.version = now->version;
+        status = cli_job_change(c, &m, &job, "updated");
+    }
+    cli_free(planned);
+    return status;
+}
+
+static int update(struct cli *c)
+{
+    Sluice__JobListReply *reply;
+    int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
+    if (status == CLI_DONE) {
+        status = reply->jobs[0]->query != NULL
+                     ? update_it(c, reply->jobs[0])
+                     : cli_error("you may not see the settings of query %s, and so not change them",
+                                 c->words[0]);
+        cli_free(reply);
+    }
+    return status;
+}
+
+static int pause_it(struct cli *c)
+{
+    return cli_job_simply(c, KIND, CHANGE(PAUSE), "paused");
+}
+static int resume(struct cli *c)
+{
+    Sluice__Position start = SLUICE__POSITION__INIT, *at = NULL;
+    if (!cli_job_start(c, &start, &at)) {
+        return CLI_USAGE;
+    }
+    return at != NULL ? query_resume_from(c, at)
+                      : cli_job_simply(c, KIND, CHANGE(RESUME), "resumed");
+}
+static int delete (struct cli *c)
+{
+    return cli_job_simply(c, KIND, CHANGE(DELETE), "deleted");
+}
+static int logs(struct cli *c)
+{
+    return cli_job_logs(c, KIND);
+}
+
+#define OPTIONS \
+    {"file", "FILE", "read the statements from this file"}, \
+        {"errors", "STREAM", "where records are told that came too late or have wrong values"}, \
+        {"memory", "MIB", "for the statements on each worker, 64 to 16384 (default 512)"}, \
+        {"table", "NAME=SOURCE", \
+         "a table to join: a file, NAME(COLUMNS)=s3://BUCKET/KEY or " \
+         "NAME(COLUMNS)=postgres:SELECT...; may stand several times"}, \
+        {"connection", "TABLE=NAME", "to load a table by (default: the default of its kind)"}, \
+        {"refresh", "TIME", "load tables again after this time (default 1h)"}, \
+        {"dialect", "sluice|kinesis", "kinesis: of Kinesis Data Analytics"}, \
+        {"source", "NAME=STREAM", "the stream that --dialect kinesis calls NAME"}, \
+    { \
+        "target", "NAME=PLACE", "where its stream NAME goes: to a stream, or to delivery:NAME" \
+    }
+
+const struct cli_command cli_query_create = {
+    "query",
+    "create",
+    "NAME [STATEMENTS]",
+    1,
+    2,
+    "Run SQL for ever: what its statements make of the records is written to streams and "
+    "deliveries.",
+    {{"start", "POSITION", "oldest (default), latest or a time: " MOMENT_FORMS},
+     {"partitions", "N", "by how many workers groups and joins can be shared, up to 64"},
+     OPTIONS,
+     {"tags", "KEY=VALUE,...", "tags of the query"}},
+    create};
+const struct cli_command cli_query_update = {
+    "query",
+    "update",
+    "NAME [STATEMENTS]",
+    1,
+    2,
+    "Change a query. What is not given stays. It has the rights of whoever updated it last.",
+    {OPTIONS},
+    update};
+const struct cli_command cli_query_list = {
+    "query",          "list", "", 0, 0, "List the queries, what they read, and how they are.",
+    {{.name = NULL}}, list};
+const struct cli_command cli_query_describe = {
+    "query",
+    "describe",
+    "NAME",
+    1,
+    1,
+    "Show a query: its text, its state with the reason, and how far it is behind.",
+    {{.name = NULL}},
+    describe};
+const struct cli_command cli_query_pause = {
+    "query",          "pause", "NAME", 1, 1, "Stop a query. Records wait in their streams.",
+    {{.name = NULL}}, pause_it};
+const struct cli_command cli_query_resume = {
+    "query",
+    "resume",
+    "NAME",
+    1,
+    1,
+    "Go on where a paused query stopped.",
+    {{"start", "POSITION",
+      "begin anew from there instead: oldest, latest or a time. What is read again is written "
+      "again"}},
+    resume};
+const struct cli_command cli_query_delete = {
+    "query",          "delete", "NAME", 1, 1, "Delete a query. What it has written stays.",
+    {{.name = NULL}}, delete};
+const struct cli_command cli_query_logs = {
+    "query",
+    "logs",
+    "NAME",
+    1,
+    1,
+    "Show what a query's workers say: the last 500 lines are kept.",
+    {CLI_JOB_LOGS_OPTIONS},
+    logs};

@@ -1,0 +1,97 @@
+/* query_resume.c: `sluice query resume`, where the query stopped or from another position.
+ *
+ * The second is three steps, as of AWS's StartApplication (server/aws/analytics/analytics_run.c): workers that still read
+ * finish; the query's application is reset, unless no worker has ever read for it; and the query is resumed with the
+ * position, which makes its partitions leave out what they had before. */
+#include "client/cli/streams/app.h"
+#include "client/cli/jobs/query.h"
+
+#include "proto/job.h"
+
+enum { QUIET_MS = 30000, LOOK_MS = 200 };
+
+static int paused(struct cli *c)
+{
+    Sluice__JobListReply *reply;
+    int status = cli_job_fetch(c, SLUICE__JOB_KIND__QUERY, c->words[0], "", &reply);
+    if (status == CLI_DONE) {
+        status = reply->jobs[0]->paused
+                     ? CLI_DONE
+                     : cli_error("query %s is running: 'sluice query pause %s' first", c->words[0],
+                                 c->words[0]);
+        cli_free(reply);
+    }
+    return status;
+}
+
+static bool is_quiet(struct cli *c, char *group)
+{
+    Sluice__Application m = SLUICE__APPLICATION__INIT;
+    const struct sluice_call_options o = {.stream = group};
+    Sluice__ApplicationReply *reply;
+    int code = cli_ask(c, FRAME_APPLICATION, &m.base, &o, &reply, NULL, 0);
+    bool none = code == SLUICE_E_NOT_FOUND || (code == 0 && reply->application->n_workers == 0);
+    if (code == 0) {
+        cli_free(reply);
+    }
+    return none;
+}
+
+static int wait_quiet(struct cli *c, char *group)
+{
+    for (unsigned waited = 0; !is_quiet(c, group); waited += LOOK_MS) {
+        if (waited >= QUIET_MS) {
+            return cli_error("workers still finish what query %s was about: try again soon",
+                             c->words[0]);
+        }
+        cli_sleep(c, LOOK_MS);
+    }
+    return CLI_DONE;
+}
+
+static int reset(struct cli *c, char *group, Sluice__Position *start)
+{
+    char message[SLUICE_MESSAGE_MAX];
+    Sluice__ApplicationReset m = SLUICE__APPLICATION_RESET__INIT;
+    const struct sluice_call_options o = {.stream = group};
+    Sluice__ApplicationReply *reply;
+    m.start = start;
+    int code = cli_ask(c, FRAME_APPLICATION_RESET, &m.base, &o, &reply, message, sizeof message);
+    if (code == 0) {
+        cli_free(reply);
+        return CLI_DONE;
+    }
+    /* No worker has come yet, or there is not even a place for one: the first one looks at the query. */
+    bool never = code == SLUICE_E_INVALID || code == SLUICE_E_NOT_FOUND;
+    return never ? CLI_DONE
+                 : cli_error("query %s: %s", c->words[0],
+                             message[0] != '\0' ? message : sluice_error_text(code));
+}
+
+int query_resume_from(struct cli *c, Sluice__Position *start)
+{
+    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    Sluice__Query query = SLUICE__QUERY__INIT;
+    char application[JOB_FULL_NAME_MAX + 1], group[APP_GROUP_NAME];
+    snprintf(application, sizeof application, "query:%.64s", c->words[0]);
+    app_group(application, group);
+    int status = paused(c);
+    if (start->kind != SLUICE__POSITION__KIND__AT_TIME) {
+        /* The oldest has a time, too: a query that begins elsewhere than before is another plan. */
+        start->time_ms = env_wall_ms(c->env);
+    }
+    if (start->kind == SLUICE__POSITION__KIND__LATEST) {
+        start->kind = SLUICE__POSITION__KIND__AT_TIME;
+    }
+    status = status == CLI_DONE ? wait_quiet(c, group) : status;
+    status = status == CLI_DONE ? reset(c, group, start) : status;
+    if (status == CLI_DONE) {
+        query.start = start;
+        job.kind = SLUICE__JOB_KIND__QUERY;
+        job.query = &query;
+        m.change = SLUICE__JOB_CHANGE__CHANGE__RESUME;
+        status = cli_job_change(c, &m, &job, "resumed");
+    }
+    return status;
+}

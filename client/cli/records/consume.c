@@ -1,0 +1,181 @@
+/* sluice consume: works for an application: prints the records of its share of the shards, or gives them
+ * to a program. */
+#include "client/cli/records/consume.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include "client/common/moment.h"
+
+int64_t consume_stored(const struct sluice_consumer_shard *s,
+                       const struct sluice_consumer_record *r, struct batch_record *v,
+                       struct sluice_records *one)
+{
+    *v = (struct batch_record){.offset = r->offset,
+                               .key = r->key,
+                               .data = r->data,
+                               .key_len = (uint32_t)r->key_len,
+                               .data_len = (uint32_t)r->data_len};
+    *one = (struct sluice_records){
+        .shard = s->shard, .shard_created_s = s->created_s, .time_ms = r->time_ms, .n = 1, .v = v};
+    return r->subs > 1 ? (int64_t)r->sub : RECORDS_PLAIN;
+}
+
+/* ---- printing: on one thread ------------------------------------------------------------------------ */
+
+void consume_give_up(struct consume *m)
+{
+    if (!__atomic_exchange_n(&m->broken, true, __ATOMIC_RELAXED)) {
+        kill(getpid(), SIGTERM); /* sluice_consumer_run() ends in order */
+    }
+}
+
+/* A quiet stream causes no write that would fail when the reader has left. */
+static bool is_reader_gone(void *user)
+{
+    struct consume *m = user;
+    bool gone = records_out_gone();
+    if (gone) {
+        __atomic_store_n(&m->broken, true, __ATOMIC_RELAXED);
+    }
+    return gone;
+}
+
+static int print(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
+{
+    struct consume *m = s->user;
+    for (size_t i = 0; i < r->n && !m->out.broken; i++) {
+        struct batch_record v;
+        struct sluice_records one;
+        int64_t sub = consume_stored(s, &r->v[i], &v, &one);
+        records_out_add(&m->out, &one, 0, sub);
+    }
+    if (!records_out_flush(&m->out)) {
+        consume_give_up(m);
+        return 1;
+    }
+    return 0;
+}
+
+/* ---- the command -------------------------------------------------------------------------------------- */
+
+bool consume_start(struct cli *c, struct sluice_position *start)
+{
+    const char *text = cli_value(c, "from");
+    if (text == NULL || strcmp(text, "trim-horizon") == 0) {
+        start->kind = SLUICE_TRIM_HORIZON;
+    } else if (strcmp(text, "latest") == 0) {
+        start->kind = SLUICE_LATEST;
+    } else if (cli_parse_time(c, text, &start->time_ms)) {
+        start->kind = SLUICE_AT_TIME;
+        return cli_time_is_past(c, "from", start->time_ms);
+    } else {
+        cli_usage(c, "--from: trim-horizon, latest or a time (" MOMENT_FORMS "), not '%s'", text);
+        return false;
+    }
+    return true;
+}
+
+static void trouble(const char *text, void *user)
+{
+    const struct consume *m = user;
+    if (!__atomic_load_n(&m->broken, __ATOMIC_RELAXED)) {
+        cli_error("consume: %s", text);
+    }
+}
+
+static void use_multilang(struct sluice_consumer_options *o)
+{
+    o->initialize = multilang_initialize;
+    o->process_records = multilang_process;
+    o->lease_lost = multilang_lost;
+    o->shard_ended = multilang_ended;
+    o->shutdown_requested = multilang_shutdown;
+    o->checkpoints = SLUICE_CONSUMER_MANUAL;
+}
+
+static int consume(struct cli *c)
+{
+    struct consume m = {
+        .command = "consume", .program = c->program, .application = c->words[0], .json = c->json};
+    char worker[65] = "";
+    struct sluice_client_options client = {.endpoints = c->endpoints};
+    struct sluice_consumer_options o = {.application = c->words[0],
+                                        .streams = c->words[1],
+                                        .process_records =
+                                            c->program != NULL ? lines_process : print,
+                                        .trouble = trouble,
+                                        .user = &m,
+                                        .push = cli_flag(c, "push"),
+                                        .worker = cli_value(c, "worker"),
+                                        .client = &client};
+    const char *protocol = cli_value(c, "protocol"), *format = cli_value(c, "format");
+    uint64_t threads, most, gather_ms, shards;
+    bool multilang = protocol != NULL && strcmp(protocol, "multilang") == 0;
+    if (!cli_named(c, 0, "APPLICATION") || !cli_named(c, 1, "STREAM") ||
+        !consume_start(c, &o.start) || !cli_number(c, "parallel", 16, 1, 1000, &threads) ||
+        !cli_number(c, "batch", 0, 1, UINT32_MAX, &most) ||
+        !cli_number(c, "gather", c->program != NULL && !multilang ? 1000 : 0, 0, 3600000,
+                    &gather_ms) ||
+        !cli_number(c, "shards", 0, 1, 1000, &shards)) {
+        return CLI_USAGE;
+    }
+    if (protocol != NULL && !multilang && strcmp(protocol, "lines") != 0) {
+        return cli_usage(c, "--protocol: lines or multilang, not '%s'", protocol);
+    }
+    if (format != NULL && strcmp(format, "data") != 0 && strcmp(format, "json") != 0) {
+        return cli_usage(c, "--format: data or json, not '%s'", format);
+    }
+    if (multilang && c->program == NULL) {
+        return cli_usage(c, "--protocol multilang needs a program: -- COMMAND ...");
+    }
+    if (multilang && format != NULL) {
+        return cli_usage(c, "--format is for lines: --protocol multilang has a format of its own");
+    }
+    if (!child_program_there(&m)) {
+        return CLI_FAILED;
+    }
+    if (multilang) {
+        use_multilang(&o);
+    }
+    if (o.worker == NULL && gethostname(worker, sizeof worker - 1) == 0) {
+        o.worker = worker;
+    }
+    m.json = format != NULL ? strcmp(format, "json") == 0 : c->json;
+    o.threads = c->program != NULL ? (unsigned)threads : 1;
+    o.records_max = (uint32_t)most;
+    o.gather_ms = (uint32_t)gather_ms;
+    o.leases_max = (uint32_t)shards;
+    sluice_client_environment(&client);
+    records_out_open(&m.out, m.json);
+    int code = sluice_consumer_run_until(&o, c->program == NULL ? is_reader_gone : NULL);
+    records_out_close(&m.out);
+    return code == 0 && !m.broken ? CLI_DONE : CLI_FAILED;
+}
+
+const struct cli_command cli_consume_command = {
+    "consume",
+    NULL,
+    "APPLICATION STREAM[,STREAM...] [-- COMMAND ...]",
+    2,
+    2,
+    "Work for an application: all that run this command with the same name share the shards, and "
+    "each "
+    "record is processed at least once. Without COMMAND records are printed, one a line. Else each "
+    "portion "
+    "of a shard's records goes to the standard input of COMMAND, one a line. Exit status 0 says "
+    "that they "
+    "are processed; else they come again. The command runs until you stop it.",
+    {{"from", "POSITION",
+      "where a new application begins: trim-horizon (default), latest, or a time: " MOMENT_FORMS},
+     {"format", "data|json", "give only the data (default), or a JSON object for each record"},
+     {"protocol", "lines|multilang",
+      "multilang: COMMAND is a record processor for AWS's MultiLangDaemon, one for each shard"},
+     {"parallel", "N", "let COMMAND run for up to N shards at a time (default 16)"},
+     {"batch", "N", "records of a portion at most (default 10000)"},
+     {"gather", "MS",
+      "wait so long between two portions of a shard (default 1000 with COMMAND, else 0)"},
+     {"shards", "N", "take N shards at most (default 1000)"},
+     {"push", NULL, "nodes push new records to a registered consumer, which is made if need be"},
+     {"worker", "NAME", "what lists call this worker (default: the name of this machine)"}},
+    consume};

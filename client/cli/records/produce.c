@@ -1,0 +1,368 @@
+/* sluice produce: records from the standard input, and what became of each on the standard output, so
+ * that any program can put records through a pipe.
+ *
+ * Outcomes are told in the order of the input. Reading waits while too many records have none, or while
+ * nobody reads what is told. Both ends of the pipe are served by helper threads, so the loop never
+ * waits. */
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "client/cli/records/input.h"
+#include "client/common/lines.h"
+#include "client/publisher/core.h"
+
+enum {
+    BYTES_MAX = 64 << 20,
+    OUT_BYTES = 256 << 10,
+    OUT_LINE = 512,
+    FRAME_HEADER = 8,
+    KEY_BYTES = 16
+};
+
+struct slot {
+    struct sluice_put_result result;
+    char *message; /* of a failure */
+    size_t size;
+    bool ended;
+};
+
+struct producing {
+    struct cli *cli;
+    struct sluice_publisher_stream *stream;
+    struct core_counts counts;
+    /* Input. */
+    struct input input;
+    bool framed, keyed, eof, waits;
+    struct lines lines;
+    struct {
+        char *data;
+        size_t len, pos, cap;
+    } frames; /* what was read of them */
+    uint64_t number, key_seed;
+    char failed[160]; /* why reading stopped */
+    /* Records whose outcome was not told yet, a ring. */
+    struct slot *slots;
+    uint64_t n_slots, first, n;
+    size_t bytes;
+    /* Output: one text is filled while the other one is written. */
+    char *text, *writing;
+    size_t text_len, writing_len;
+    struct env_job job;
+    bool writes, broken;
+    int broken_why; /* errno */
+    struct env_task task;
+    uint64_t rejected, unknown;
+};
+
+/* ---- outcomes ------------------------------------------------------------------------------ */
+
+static void work(struct env_task *t);
+
+static void soon(struct producing *p)
+{
+    env_defer(p->cli->env, &p->task, work);
+}
+
+static void ended(const struct sluice_put_result *r, void *user)
+{
+    struct producing *p = r->producer_user;
+    struct slot *s = user;
+    s->result = *r;
+    s->message = r->code != 0 ? xstrdup(r->message) : NULL;
+    s->ended = true;
+    p->rejected += r->outcome == SLUICE_REJECTED;
+    p->unknown += r->outcome == SLUICE_UNKNOWN;
+    soon(p);
+}
+
+static void tell(struct producing *p, struct slot *s)
+{
+    const struct sluice_put_result *r = &s->result;
+    char *out = p->text + p->text_len, sequence[SEQNO_TEXT_MAX], place[16] = "";
+    int n;
+    if (r->code == 0) {
+        sluice_put_sequence(r, sequence);
+        if (r->aggregated) {
+            snprintf(place, sizeof place, " %u", r->sub_sequence);
+        }
+        n = snprintf(out, OUT_LINE, "done %u %s %u%s\n", r->shard, sequence, r->attempts, place);
+    } else {
+        for (char *c = s->message; *c != '\0'; c++) {
+            *c = *c == '\n' ? ' ' : *c;
+        }
+        n = snprintf(out, OUT_LINE, "%s %s %u %.400s\n",
+                     r->outcome == SLUICE_UNKNOWN ? "unknown" : "rejected",
+                     sluice_error_name(r->code), r->attempts,
+                     s->message[0] != '\0' ? s->message : sluice_error_text(r->code));
+    }
+    p->text_len += (size_t)n;
+    p->bytes -= s->size;
+    free(s->message);
+    *s = (struct slot){0};
+}
+
+/* On a helper thread. */
+static void write_text(struct env_job *j)
+{
+    struct producing *p = container_of(j, struct producing, job);
+    if (!cli_write(STDOUT_FILENO, p->writing, p->writing_len)) {
+        p->broken_why = errno;
+        p->broken = true;
+    }
+}
+
+static void written(struct env_job *j)
+{
+    struct producing *p = container_of(j, struct producing, job);
+    p->writes = false;
+    soon(p);
+}
+
+static void tell_all(struct producing *p)
+{
+    while (p->n > 0 && p->slots[p->first].ended && p->text_len + OUT_LINE <= OUT_BYTES) {
+        tell(p, &p->slots[p->first]);
+        p->first = (p->first + 1) % p->n_slots;
+        p->n--;
+    }
+    if (p->text_len > 0 && !p->writes) {
+        char *text = p->text;
+        p->text = p->writing;
+        p->writing = text;
+        p->writing_len = p->text_len;
+        p->text_len = 0;
+        p->writes = true;
+        env_job_submit(p->cli->env, ENV_QUEUE_SYNC, &p->job, write_text, written);
+    }
+}
+
+/* ---- records ------------------------------------------------------------------------------- */
+
+struct piece {
+    const char *key, *data;
+    size_t key_len, data_len;
+};
+
+/* 1: a record; 0: more must be read; -1: that is none. */
+static int next_line(struct producing *p, struct piece *r)
+{
+    int got = lines_next(&p->lines, &r->data, &r->data_len);
+    if (got == 0 && p->eof) {
+        got = lines_last(&p->lines, &r->data, &r->data_len);
+    }
+    const char *tab = got > 0 && p->keyed ? memchr(r->data, '\t', r->data_len) : NULL;
+    if (tab != NULL) {
+        r->key = r->data;
+        r->key_len = (size_t)(tab - r->data);
+        r->data = tab + 1;
+        r->data_len -= r->key_len + 1;
+    }
+    if (got < 0 || (got > 0 && p->keyed && tab == NULL)) {
+        snprintf(p->failed, sizeof p->failed,
+                 got < 0 ? "line %llu is too long" : "line %llu has no tab behind its key",
+                 (unsigned long long)p->number + 1);
+        return -1;
+    }
+    return got;
+}
+
+static uint32_t big_endian(const char *p)
+{
+    return __builtin_bswap32(get_u32(p));
+}
+
+static int next_frame(struct producing *p, struct piece *r)
+{
+    const char *at = p->frames.data + p->frames.pos;
+    size_t left = p->frames.len - p->frames.pos;
+    if (left >= FRAME_HEADER) {
+        r->key_len = big_endian(at);
+        r->data_len = big_endian(at + 4);
+        if (r->key_len > BATCH_KEY_MAX || r->data_len > BATCH_RECORD_BYTES_MAX) {
+            snprintf(p->failed, sizeof p->failed,
+                     "record %llu has lengths that no record can have: %zu and %zu bytes",
+                     (unsigned long long)p->number + 1, r->key_len, r->data_len);
+            return -1;
+        }
+    }
+    if (left < FRAME_HEADER || left - FRAME_HEADER < r->key_len + r->data_len) {
+        if (p->eof && left > 0) {
+            snprintf(p->failed, sizeof p->failed, "the input ends within record %llu",
+                     (unsigned long long)p->number + 1);
+            return -1;
+        }
+        return 0;
+    }
+    r->key = at + FRAME_HEADER;
+    r->data = r->key + r->key_len;
+    p->frames.pos += FRAME_HEADER + r->key_len + r->data_len;
+    return 1;
+}
+
+static void feed(struct producing *p, const char *data, size_t n)
+{
+    if (!p->framed) {
+        lines_feed(&p->lines, data, n);
+        return;
+    }
+    size_t left = p->frames.len - p->frames.pos;
+    if (left > 0) {
+        memmove(p->frames.data, p->frames.data + p->frames.pos, left);
+    }
+    if (left + n > p->frames.cap) {
+        p->frames.cap = 2 * (left + n);
+        p->frames.data = xrealloc(p->frames.data, p->frames.cap);
+    }
+    memcpy(p->frames.data + left, data, n);
+    p->frames.pos = 0;
+    p->frames.len = left + n;
+}
+
+static void put(struct producing *p, const struct piece *piece)
+{
+    struct slot *s = &p->slots[(p->first + p->n) % p->n_slots];
+    char spread[KEY_BYTES + 1];
+    struct batch_record r = {.key = (const uint8_t *)piece->key,
+                             .key_len = (uint32_t)piece->key_len,
+                             .data = (const uint8_t *)piece->data,
+                             .data_len = (uint32_t)piece->data_len};
+    if (r.key_len == 0) { /* a key of its own for each record spreads them evenly */
+        snprintf(spread, sizeof spread, "%016llx",
+                 (unsigned long long)(p->key_seed + p->number * 0x9e3779b97f4a7c15ull));
+        r.key = (const uint8_t *)spread;
+        r.key_len = KEY_BYTES;
+    }
+    p->number++;
+    p->n++;
+    s->size = piece->key_len + piece->data_len;
+    p->bytes += s->size;
+    core_put(p->stream, &r, NULL, ended, s, env_now_ns(p->cli->env));
+}
+
+/* ---- the loop ------------------------------------------------------------------------------ */
+
+static void input_ready(struct input *i)
+{
+    soon(container_of(i, struct producing, input));
+}
+
+static void read_more(struct producing *p)
+{
+    struct piece r = {0};
+    while (!p->broken && p->failed[0] == '\0' && p->n < p->n_slots && p->bytes < BYTES_MAX) {
+        int got = p->framed ? next_frame(p, &r) : next_line(p, &r);
+        if (got > 0) {
+            put(p, &r);
+            r = (struct piece){0};
+            continue;
+        }
+        if (got < 0 || p->eof) {
+            return;
+        }
+        const char *data;
+        size_t n;
+        switch (input_next(&p->input, &data, &n)) {
+        case INPUT_BLOCK:
+            feed(p, data, n);
+            break;
+        case INPUT_WAIT:
+            return;
+        case INPUT_FAILED:
+            snprintf(p->failed, sizeof p->failed, "%s", p->input.why);
+            return;
+        case INPUT_END:
+            p->eof = true;
+            break;
+        }
+    }
+}
+
+static void work(struct env_task *t)
+{
+    struct producing *p = container_of(t, struct producing, task);
+    tell_all(p);
+    read_more(p);
+    bool over = p->failed[0] != '\0' || (p->eof && p->n == 0);
+    if (p->broken || (over && p->n == 0 && p->text_len == 0 && !p->writes)) {
+        env_stop(p->cli->env);
+    }
+}
+
+static void run(struct producing *p, uint64_t timeout_s, uint64_t aggregate)
+{
+    struct cli *c = p->cli;
+    const struct core_options o = {
+        .lifetime_ms = timeout_s * 1000, .aggregate_bytes = (uint32_t)aggregate, .user = p};
+    p->input =
+        (struct input){.env = c->env, .fd = STDIN_FILENO, .as_it_is = true, .ready = input_ready};
+    p->slots = xcalloc(p->n_slots, sizeof *p->slots);
+    p->text = xmalloc(OUT_BYTES);
+    p->writing = xmalloc(OUT_BYTES);
+    p->key_seed = env_random_u64(c->env);
+    p->stream = core_stream_new(core_open(c->client, &o, &p->counts), c->words[0]);
+    input_open(&p->input);
+    lines_init(&p->lines, BATCH_RECORD_BYTES_MAX);
+    soon(p);
+    env_uv_run(c->env);
+}
+
+static int produce(struct cli *c)
+{
+    struct producing *p = xcalloc(1, sizeof *p);
+    uint64_t timeout_s, aggregate;
+    p->cli = c;
+    p->framed = cli_flag(c, "frames");
+    p->keyed = cli_flag(c, "keyed");
+    if (!cli_named(c, 0, "STREAM") || !cli_number(c, "timeout", 30, 1, 1000000000, &timeout_s) ||
+        !cli_number(c, "unanswered", 65536, 1, 1 << 20, &p->n_slots) ||
+        !cli_size(c, "aggregate", 0, 0, 1 << 20, &aggregate)) {
+        return CLI_USAGE;
+    }
+    if (p->framed && p->keyed) {
+        return cli_usage(c, "--keyed is for lines: a frame always has a key");
+    }
+    if (!cli_open(c)) {
+        return CLI_FAILED;
+    }
+    run(p, timeout_s, aggregate);
+    int status = p->unknown > 0 ? CLI_UNKNOWN : p->rejected > 0 ? CLI_FAILED : CLI_DONE;
+    if (p->broken) {
+        status = p->broken_why == EPIPE
+                     ? CLI_FAILED
+                     : cli_error("produce: the outcomes cannot be written: %s; records whose "
+                                 "outcome is missing may be stored",
+                                 strerror(p->broken_why));
+    } else if (p->failed[0] != '\0') {
+        status = cli_error("produce: %s; nothing behind it was read", p->failed);
+    }
+    fflush(stdout);
+    _exit(status); /* a helper may wait for input that never comes */
+}
+
+const struct cli_command cli_produce_command = {
+    "produce",
+    NULL,
+    "STREAM",
+    1,
+    1,
+    "Put records from the standard input, and tell the outcome of each on the standard output, in "
+    "the "
+    "order of the input: 'done SHARD SEQUENCE ATTEMPTS', 'rejected ERROR ATTEMPTS MESSAGE' (surely "
+    "not "
+    "stored) or 'unknown ERROR ATTEMPTS MESSAGE'. This is for programs that have no library: they "
+    "start "
+    "the command and keep both pipes open. Read outcomes while you write records, else both sides "
+    "wait.",
+    {{"keyed", NULL,
+      "each line is a partition key, a tab and the data. Without this a line is data, and records "
+      "are spread evenly"},
+     {"frames", NULL,
+      "records are not lines but frames: the length of the key and of the data, each 4 bytes, "
+      "big-endian; then key and data. A key of length 0 spreads the record"},
+     {"unanswered", "N", "most records without an outcome; then reading waits (default 65536)"},
+     {"timeout", "SECONDS", "give up a record after this time (default 30)"},
+     {"aggregate", "BYTES",
+      "pack records into aggregates of up to so many bytes (default 0: no). The place in the "
+      "aggregate is the last word of 'done'"}},
+    produce};

@@ -1,0 +1,527 @@
+/* sluice put: a record per line.
+ *
+ * The input comes in large blocks, which the loop cuts into lines and puts; a producer that is full stops the cutting until it is writable again. */
+#include "client/cli/records/input.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <regex.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "client/cli/records/rest.h"
+#include "client/common/lines.h"
+
+enum { PROGRESS_MS = 250, LIMITS_TOLD_S = 2, INTERRUPT_MS = 2000, LINE_MAX_BYTES = BATCH_RECORD_BYTES_MAX, REST_BYTES_MAX = 256 << 20 };
+
+/* Lines that wait for their outcome at a time. A busy shard takes 1,000 a second: more of them could time out only because they were read too early. */
+enum { WAITING_PER_S = 500, WAITING_MAX = 50000 };
+
+struct putting {
+    struct cli *cli;
+    struct sluice_producer *producer;
+    const char *key;
+    regex_t regex;
+    bool by_regex;
+    uint64_t key_seed, key_count;
+    struct input input;
+    bool eof, told_encoding;
+    struct lines lines;
+    const char *line; /* cut and not yet taken by the producer */
+    size_t line_len;
+    bool has_line;
+    bool crlf, told_crlf; /* --crlf; a carriage return at a line's end was told of */
+    struct rest *rest; /* with --rest: the lines for rest_fd; reading waits while they are too many */
+    int rest_fd;
+    /* Outcome. */
+    uint64_t n_lines, acked, acked_bytes, first_failed, start_ns, unknown, throttled;
+    int failed_code;
+    enum sluice_outcome failed_outcome;
+    char failed_text[256];
+    bool stop, flushing, done;
+    bool draws, told_limits; /* progress, on a terminal where nobody types */
+    struct env_timer progress;
+    uint64_t waiting_max; /* for the timeout */
+    bool held;            /* so many wait: reading goes on when half of them are done */
+    struct env_timer room;
+    /* Ctrl-C: nothing more is read; what is under way gets a moment, or until the second one. */
+    bool interrupted;
+    struct env_signal signal;
+    struct env_timer patience;
+};
+
+static void cut(struct putting *p);
+static void finish_when_read(struct putting *p);
+
+static uint64_t acked_per_s(const struct putting *p, uint64_t now)
+{
+    double s = (double)(now - p->start_ns) / 1e9;
+    return s > 0 ? (uint64_t)((double)p->acked / s) : 0;
+}
+
+/* On a line of its own, also where progress is drawn. */
+__attribute__((format(printf, 2, 3))) static void note(const struct putting *p, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    fputs(p->draws ? "\r\033[Ksluice: " : "sluice: ", stderr);
+    vfprintf(stderr, format, args);
+    fputc('\n', stderr);
+    va_end(args);
+}
+
+static uint64_t throttled(const struct putting *p)
+{
+    struct sluice_producer_stats s;
+    sluice_producer_stats(p->producer, &s);
+    return s.throttled;
+}
+
+/* A put that takes minutes rather than seconds should not keep the reason to itself. */
+static void tell_limits(struct putting *p, uint64_t now)
+{
+    if (!p->told_limits && now - p->start_ns >= LIMITS_TOLD_S * 1000000000ull && throttled(p) > 0) {
+        const char *name = p->cli->words[0];
+        p->told_limits = true;
+        note(p, "the limits of stream '%s' slow this down: 1 MB/s and 1,000 records/s per shard. 'sluice shard heat %s' shows whether a single key is too hot. 'sluice stream update %s --limits off' lifts the limits", name, name, name);
+    }
+}
+
+static void progress(struct env_timer *t)
+{
+    struct putting *p = container_of(t, struct putting, progress);
+    uint64_t now = env_now_ns(p->cli->env);
+    tell_limits(p, now);
+    if (p->rest != NULL && !p->flushing) {
+        cut(p); /* it may have waited for room there */
+    }
+    if (p->draws) {
+        char bytes[32];
+        fprintf(stderr, "\r%llu lines acknowledged, %s, %llu/s \033[K", (unsigned long long)p->acked, cli_bytes((double)p->acked_bytes, bytes),
+                (unsigned long long)acked_per_s(p, now));
+    }
+    env_timer_start_ms(t, PROGRESS_MS);
+}
+
+/* ---- outcome --------------------------------------------------------------------------------------------------------------- */
+
+static void fail_line(struct putting *p, uint64_t line, int code, enum sluice_outcome outcome, const char *message)
+{
+    p->unknown += outcome == SLUICE_UNKNOWN;
+    if (p->first_failed == 0 || line < p->first_failed) {
+        p->first_failed = line;
+        p->failed_code = code;
+        p->failed_outcome = outcome;
+        snprintf(p->failed_text, sizeof p->failed_text, "%s", message);
+    }
+    p->stop = true; /* nothing more is read: what is under way is waited for */
+    finish_when_read(p);
+}
+
+/* The record's user pointer is its line's number and length: no memory per line is needed. */
+enum { LENGTH_BITS = 24 };
+_Static_assert(LINE_MAX_BYTES < 1 << LENGTH_BITS && sizeof(void *) == 8, "both fit");
+static void *line_tag(uint64_t line, size_t len) { return (void *)(uintptr_t)(line << LENGTH_BITS | len); }
+
+static void room_again(struct env_timer *t) { cut(container_of(t, struct putting, room)); }
+
+static void put_done(const struct sluice_put_result *r, void *user)
+{
+    struct putting *p = r->producer_user;
+    if (r->code == 0) {
+        if (p->rest != NULL) {
+            rest_acknowledged(p->rest, (uint64_t)(uintptr_t)user >> LENGTH_BITS);
+        }
+        p->acked++;
+        p->acked_bytes += (uintptr_t)user & ((1 << LENGTH_BITS) - 1);
+        if (p->held && !p->flushing && p->n_lines - p->acked <= p->waiting_max / 2) {
+            p->held = false;
+            env_timer_start_ms(&p->room, 0);
+        }
+    } else {
+        fail_line(p, (uint64_t)(uintptr_t)user >> LENGTH_BITS, r->code, r->outcome, r->message);
+    }
+}
+
+static void flushed(void *user)
+{
+    struct putting *p = user;
+    p->done = true;
+    env_stop(p->cli->env);
+}
+
+static void finish_when_read(struct putting *p)
+{
+    if (!p->flushing && (p->stop || (p->eof && !p->has_line))) {
+        p->flushing = true;
+        sluice_producer_flush(p->producer, flushed, p);
+    }
+}
+
+static void patience_over(struct env_timer *t) { flushed(container_of(t, struct putting, patience)); }
+
+static void on_interrupt(struct env_signal *s)
+{
+    struct putting *p = container_of(s, struct putting, signal);
+    if (p->interrupted) {
+        flushed(p);
+        return;
+    }
+    p->interrupted = true;
+    p->stop = true;
+    env_timer_start_ms(&p->patience, INTERRUPT_MS);
+    finish_when_read(p);
+}
+
+/* ---- lines to records ------------------------------------------------------------------------------------------------------ */
+
+/* A key of its own for each record spreads them evenly. */
+static size_t spread_key(struct putting *p, char out[16])
+{
+    uint64_t x = p->key_seed + p->key_count++ * 0x9e3779b97f4a7c15ull;
+    for (int i = 0; i < 16; i++) {
+        out[i] = "0123456789abcdef"[x >> (4 * i) & 15];
+    }
+    return 16;
+}
+
+/* The line without the carriage return that Windows puts before its end. That one is never part of a key. */
+static size_t text_len(struct putting *p)
+{
+    bool cr = !p->input.as_it_is && p->line_len > 0 && p->line[p->line_len - 1] == '\r';
+    if (cr && !p->crlf && !p->told_crlf) {
+        p->told_crlf = true;
+        note(p, "line %llu ends in a carriage return, as Windows saves lines: it is part of the record (--crlf leaves it out)", (unsigned long long)p->n_lines + 1);
+    }
+    return p->line_len - cr;
+}
+
+static bool put_line(struct putting *p)
+{
+    char spread[16];
+    p->held = p->n_lines - p->acked >= p->waiting_max;
+    if (p->held) {
+        return false;
+    }
+    if (p->rest != NULL && rest_bytes(p->rest) > REST_BYTES_MAX) {
+        return false;
+    }
+    size_t text = text_len(p);
+    struct sluice_record r = {.data = p->line, .data_len = p->crlf ? text : p->line_len, .key = p->key};
+    regmatch_t m[2] = {{.rm_so = 0, .rm_eo = (regoff_t)text}, {.rm_so = -1}};
+    if (p->key != NULL) {
+        r.key_len = strlen(p->key);
+    } else if (p->by_regex && regexec(&p->regex, p->line, 2, m, REG_STARTEND) == 0) {
+        const regmatch_t *found = m[1].rm_so >= 0 ? &m[1] : &m[0];
+        r.key = p->line + found->rm_so;
+        r.key_len = (size_t)(found->rm_eo - found->rm_so);
+    }
+    if (r.key_len == 0) { /* also a line in which the expression finds nothing */
+        r.key = spread;
+        r.key_len = spread_key(p, spread);
+    }
+    int code = sluice_producer_put(p->producer, &r, put_done, line_tag(p->n_lines + 1, r.data_len));
+    if (code == SLUICE_E_BUSY) {
+        if (r.key == spread) {
+            p->key_count--;
+        }
+        return false;
+    }
+    p->n_lines++;
+    if (p->rest != NULL) {
+        rest_add(p->rest, p->line, p->line_len);
+    }
+    if (code != 0) {
+        const char *message;
+        sluice_producer_error(p->producer, &message);
+        fail_line(p, p->n_lines, code, SLUICE_REJECTED, message);
+    }
+    return true;
+}
+
+static void tell_encoding(struct putting *p)
+{
+    enum encoding_kind kind = input_encoding(&p->input);
+    p->told_encoding = true;
+    if (kind == ENCODING_UTF8) {
+        note(p, "the input begins with a byte order mark, which is not put (--raw puts it)");
+    } else if (kind != ENCODING_BYTES) {
+        note(p, "the input is %s and is put as UTF-8 (--raw puts its bytes)", encoding_name(kind));
+    }
+}
+
+/* The next line of the input into p->line, if there is one. False: it comes later. */
+static bool read_line(struct putting *p)
+{
+    while (!p->has_line && !p->eof) {
+        int got = lines_next(&p->lines, &p->line, &p->line_len);
+        if (got < 0) {
+            fail_line(p, p->n_lines + 1, SLUICE_E_TOO_LARGE, SLUICE_REJECTED, "a line is longer than the largest record");
+            return true;
+        }
+        p->has_line = got == 1;
+        const char *data = NULL;
+        size_t n = 0;
+        enum input_got input = p->has_line ? INPUT_BLOCK : input_next(&p->input, &data, &n);
+        if (input == INPUT_WAIT) {
+            return false;
+        } else if (input == INPUT_FAILED) {
+            fail_line(p, p->n_lines + 1, SLUICE_E_INVALID, SLUICE_REJECTED, p->input.why);
+            return true;
+        } else if (input == INPUT_END) {
+            p->eof = true;
+            p->has_line = lines_last(&p->lines, &p->line, &p->line_len) == 1;
+        } else if (!p->has_line) {
+            lines_feed(&p->lines, data, n);
+            if (!p->told_encoding) {
+                tell_encoding(p);
+            }
+        }
+    }
+    return true;
+}
+
+/* Takes lines until the producer is full, the input waits, or something failed. */
+static void cut(struct putting *p)
+{
+    while (!p->stop) {
+        if (!read_line(p)) {
+            return; /* the input is ready later */
+        }
+        if (p->stop || !p->has_line) {
+            break;
+        }
+        if (!put_line(p)) {
+            return; /* `writable` goes on, or `room_again`, or `progress` */
+        }
+        p->has_line = false;
+    }
+    finish_when_read(p);
+}
+
+static void input_ready(struct input *i) { cut(container_of(i, struct putting, input)); }
+
+static void writable(struct sluice_producer *producer, void *user)
+{
+    struct putting *p = user;
+    const char *message;
+    int code = sluice_producer_error(producer, &message);
+    if (code != 0) {
+        fail_line(p, p->n_lines + 1, code, SLUICE_REJECTED, message);
+        return;
+    }
+    cut(p);
+}
+
+/* ---- what is missing ------------------------------------------------------------------------------------------------------- */
+
+static void rest_ready(struct input *i) { env_stop(i->env); }
+
+/* What was not cut into lines yet, and what was not read. An interrupt ends reading, unless nobody has to be waited for. */
+static bool write_unread(struct putting *p)
+{
+    const char *text;
+    size_t n;
+    struct stat file;
+    bool good = !p->has_line || (cli_write(p->rest_fd, p->line, p->line_len) && cli_write(p->rest_fd, "\n", 1));
+    while (good && lines_left(&p->lines, &text, &n) == 1) {
+        good = cli_write(p->rest_fd, text, n);
+    }
+    bool waits = fstat(p->input.fd, &file) != 0 || !S_ISREG(file.st_mode);
+    p->input.ready = rest_ready;
+    for (enum input_got got = INPUT_BLOCK; good && !(p->interrupted && waits) && (got == INPUT_BLOCK || got == INPUT_WAIT);) {
+        got = input_next(&p->input, &text, &n);
+        if (got == INPUT_WAIT) {
+            env_uv_run(p->cli->env);
+        } else if (got == INPUT_BLOCK) {
+            good = cli_write(p->rest_fd, text, n);
+        } else if (got == INPUT_FAILED) {
+            cli_error("%s", p->input.why);
+        }
+    }
+    return good;
+}
+
+/* After a put that is not complete. */
+static void write_rest(struct putting *p, const char *file)
+{
+    int64_t lines = rest_write(p->rest, p->rest_fd);
+    if (lines < 0 || !write_unread(p)) {
+        cli_error("cannot write '%s': %s", file, strerror(errno));
+        return;
+    }
+    fprintf(stderr, "  What is missing is in '%s': put that to go on. It has %lld lines that were read%s, and what was not read.\n", file, (long long)lines,
+            p->unknown > 0 ? ", of which some may be stored" : "");
+}
+
+/* False: told on stderr. */
+static bool open_rest(struct putting *p, const char *file)
+{
+    struct stat in, out;
+    p->rest_fd = open(file, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+    if (p->rest_fd < 0 || fstat(p->rest_fd, &out) != 0) {
+        cli_error("cannot open '%s': %s", file, strerror(errno));
+        return false;
+    }
+    if (fstat(p->input.fd, &in) == 0 && in.st_dev == out.st_dev && in.st_ino == out.st_ino) {
+        cli_error("--rest: '%s' is the input itself", file);
+        return false;
+    }
+    if (S_ISREG(out.st_mode) && ftruncate(p->rest_fd, 0) != 0) {
+        cli_error("cannot empty '%s': %s", file, strerror(errno));
+        return false;
+    }
+    p->rest = rest_open();
+    return true;
+}
+
+/* ---- the command ----------------------------------------------------------------------------------------------------------- */
+
+static int report(struct putting *p)
+{
+    struct sluice_client_stats cs;
+    sluice_client_stats(p->cli->client, &cs);
+    double s = (double)(env_now_ns(p->cli->env) - p->start_ns) / 1e9;
+    char bytes[32];
+    if (p->draws) {
+        fputs("\r\033[K", stderr);
+    }
+    if (p->cli->json) {
+        json_t *first = p->first_failed != 0 ? json_integer((json_int_t)p->first_failed) : json_null();
+        cli_print_json(json_pack("{s:s, s:I, s:I, s:I, s:f, s:o, s:I, s:I, s:I, s:b}", "stream", p->cli->words[0], "lines", (json_int_t)p->n_lines, "acknowledged",
+                                 (json_int_t)p->acked, "bytes", (json_int_t)p->acked_bytes, "seconds", s, "first_not_acknowledged", first, "retries",
+                                 (json_int_t)cs.retries, "throttled", (json_int_t)p->throttled, "unknown", (json_int_t)p->unknown, "interrupted", p->interrupted));
+    }
+    fprintf(stderr, "%llu line%s acknowledged, %s in %.2f s (%llu/s)%s", (unsigned long long)p->acked, p->acked == 1 ? "" : "s",
+            cli_bytes((double)p->acked_bytes, bytes), s, (unsigned long long)acked_per_s(p, env_now_ns(p->cli->env)), cs.retries > 0 ? "" : "\n");
+    if (cs.retries > 0) {
+        fprintf(stderr, ", %llu retries%s\n", (unsigned long long)cs.retries, p->throttled > 0 ? ": the stream's limits held lines back" : "");
+    }
+    if (p->interrupted) {
+        fprintf(stderr, "interrupted: %llu of the %llu lines read were not acknowledged: %llu surely not stored, %llu unknown\n",
+                (unsigned long long)(p->n_lines - p->acked), (unsigned long long)p->n_lines, (unsigned long long)(p->n_lines - p->acked - p->unknown),
+                (unsigned long long)p->unknown);
+        return CLI_INTERRUPTED;
+    }
+    if (p->first_failed == 0) {
+        return CLI_DONE;
+    }
+    char what[64];
+    snprintf(what, sizeof what, "line %llu is the first not acknowledged", (unsigned long long)p->first_failed);
+    int status = cli_failed(p->cli, what, p->failed_code, p->failed_outcome, p->failed_text, "");
+    uint64_t behind = p->acked + 1 - p->first_failed; /* all before it are */
+    if (behind > 0 && p->rest == NULL) {
+        fprintf(stderr, "  %llu lines behind it are stored, as other shards took them: --rest FILE writes exactly those that are missing.\n", (unsigned long long)behind);
+    }
+    return p->unknown > 0 ? CLI_UNKNOWN : status;
+}
+
+static int put(struct cli *c)
+{
+    struct putting *p = xcalloc(1, sizeof *p);
+    p->cli = c;
+    p->key = cli_value(c, "key");
+    const char *re = cli_value(c, "key-regex"), *file = c->n_words > 1 ? c->words[1] : "-";
+    uint64_t timeout_s;
+    if (p->key != NULL && re != NULL) {
+        return cli_usage(c, "--key and --key-regex exclude each other");
+    }
+    if (p->key != NULL && (p->key[0] == '\0' || strlen(p->key) > BATCH_KEY_MAX)) {
+        return cli_usage(c, "--key: 1 to %d bytes", BATCH_KEY_MAX);
+    }
+    if (!cli_number(c, "timeout", 120, 0, 1000000000, &timeout_s)) {
+        return CLI_USAGE;
+    }
+    if (re != NULL) {
+        int rc = regcomp(&p->regex, re, REG_EXTENDED);
+        if (rc != 0) {
+            char why[128];
+            regerror(rc, &p->regex, why, sizeof why);
+            return cli_usage(c, "--key-regex: %s", why);
+        }
+        p->by_regex = true;
+    }
+    p->input = (struct input){.fd = strcmp(file, "-") == 0 ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC), .as_it_is = cli_flag(c, "raw"), .ready = input_ready};
+    p->crlf = cli_flag(c, "crlf");
+    if (p->crlf && p->input.as_it_is) {
+        return cli_usage(c, "--crlf and --raw exclude each other");
+    }
+    if (p->input.fd < 0) {
+        return cli_error("cannot open '%s': %s", file, strerror(errno));
+    }
+    const char *rest = cli_value(c, "rest");
+    if ((rest != NULL && !open_rest(p, rest)) || !cli_open(c)) {
+        return CLI_FAILED;
+    }
+    p->key_seed = env_random_u64(c->env);
+    p->input.env = c->env;
+    input_open(&p->input);
+    lines_init(&p->lines, LINE_MAX_BYTES);
+    bool typed = isatty(p->input.fd) == 1;
+    p->draws = isatty(STDERR_FILENO) == 1 && !typed;
+    if (typed) {
+        note(p, "each line that you type is put; Ctrl-D ends");
+    }
+    p->start_ns = env_now_ns(c->env);
+    p->waiting_max = timeout_s == 0 ? UINT64_MAX : min_u64(timeout_s * WAITING_PER_S, WAITING_MAX);
+    const struct sluice_producer_options o = {.writable = writable, .user = p, .delivery_timeout_ms = timeout_s == 0 ? UINT64_MAX : timeout_s * 1000, .stop_at_failure = true};
+    int code = sluice_producer_open(c->client, c->words[0], &o, &p->producer);
+    if (code != 0) {
+        return cli_failed(c, "put", code, SLUICE_REJECTED, "", "");
+    }
+    env_timer_init(c->env, &p->progress, progress);
+    env_timer_start_ms(&p->progress, PROGRESS_MS);
+    env_timer_init(c->env, &p->patience, patience_over);
+    env_timer_init(c->env, &p->room, room_again);
+    if (env_signal_start(c->env, &p->signal, SIGINT, on_interrupt) != 0) {
+        signal(SIGINT, SIG_DFL);
+    }
+    cut(p);
+    while (!p->done) {
+        env_uv_run(c->env);
+    }
+    env_timer_close(&p->progress);
+    env_timer_close(&p->patience);
+    env_timer_close(&p->room);
+    env_signal_stop(c->env, &p->signal);
+    p->flushing = true; /* what ends now starts nothing any more */
+    p->throttled = throttled(p);
+    sluice_producer_close(p->producer); /* tells the outcome of what is still under way */
+    int status = report(p);
+    if (rest != NULL && status != CLI_DONE) {
+        write_rest(p, rest);
+    }
+    if (p->input.runs) {
+        /* The helper may wait for input that never comes. */
+        fflush(stdout);
+        _exit(status);
+    }
+    if (p->by_regex) {
+        regfree(&p->regex);
+    }
+    rest_close(p->rest);
+    lines_deinit(&p->lines);
+    input_close(&p->input);
+    if (p->input.fd != STDIN_FILENO) {
+        close(p->input.fd);
+    }
+    cli_close(c); /* the producer's memory goes with the loop's last turn, p after it */
+    free(p);
+    return status;
+}
+
+const struct cli_command cli_put_command = {
+    "put", NULL, "STREAM [FILE|-]", 1, 2,
+    "Put each line of a file or the standard input as a record. The command repeats failed puts without making "
+    "duplicates, and each shard gets its lines in the order of the input. Without a key the lines are spread "
+    "evenly over the shards. After Ctrl-C the command reads no more lines, and reports which ones were "
+    "acknowledged.",
+    {{"key", "K", "partition key of every record"},
+     {"key-regex", "RE", "take the key from the line: what the first group of this extended regular expression matches, or the whole expression without a group"},
+     {"timeout", "SECONDS", "give up a line after this time (default 120; 0: never)"},
+     {"rest", "FILE", "write the lines that were not acknowledged to this file, together with the unread rest of the input. Put the file to go on"},
+     {"crlf", NULL, "lines end with CR LF, and neither belongs to the record"},
+     {"raw", NULL, "do not convert the input: keep a byte order mark, and keep UTF-16"}},
+    put};

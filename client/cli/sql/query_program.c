@@ -1,0 +1,123 @@
+/* query_program.c: see query_program.h. */
+#include "client/cli/sql/query_program.h"
+
+#include <errno.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+extern char **environ;
+
+enum { ANSWER_MAX = 16 << 20 };
+
+/* The one beside this program goes before others. False: there is none. */
+static bool beside(char path[4096 + 16])
+{
+    ssize_t n = readlink("/proc/self/exe", path, 4096);
+    path[n > 0 ? n : 0] = '\0';
+    char *slash = strrchr(path, '/');
+    if (slash != NULL) {
+        snprintf(slash + 1, 16, "sluice-query");
+    }
+    return slash != NULL && access(path, X_OK) == 0;
+}
+
+static int cannot_run(int code)
+{
+    return code == ENOENT ? cli_error("sluice-query is missing: install the package of that name")
+                          : cli_error("cannot run sluice-query: %s", strerror(code));
+}
+
+int query_program_become(const char *const *arguments)
+{
+    char path[4096 + 16];
+    if (beside(path)) {
+        execv(path, (char *const *)(uintptr_t)arguments);
+    }
+    execvp("sluice-query", (char *const *)(uintptr_t)arguments);
+    return cannot_run(errno);
+}
+
+/* ---- questions ---- */
+
+static bool write_all(int fd, const uint8_t *data, size_t n)
+{
+    while (n > 0) {
+        ssize_t written = write(fd, data, n);
+        if (written <= 0) {
+            return false;
+        }
+        data += written;
+        n -= (size_t)written;
+    }
+    return lseek(fd, 0, SEEK_SET) == 0;
+}
+
+/* 0 and its exit status, or an errno. Its standard input and output are files in memory, so neither waits for the other. */
+static int run(const char *const *arguments, int in, int out, int *status)
+{
+    char path[4096 + 16];
+    char *const *words = (char *const *)(uintptr_t)arguments;
+    posix_spawn_file_actions_t files;
+    pid_t pid;
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_adddup2(&files, in, STDIN_FILENO);
+    posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
+    int code = beside(path) ? posix_spawn(&pid, path, &files, NULL, words, environ)
+                            : posix_spawnp(&pid, "sluice-query", &files, NULL, words, environ);
+    posix_spawn_file_actions_destroy(&files);
+    while (code == 0 && waitpid(pid, status, 0) < 0) {
+        code = errno == EINTR ? 0 : errno;
+    }
+    return code;
+}
+
+/* NULL: what it wrote is no such message. */
+static ProtobufCMessage *read_answer(int fd, const ProtobufCMessageDescriptor *kind)
+{
+    off_t size = lseek(fd, 0, SEEK_END);
+    if (size < 0 || size > ANSWER_MAX || lseek(fd, 0, SEEK_SET) != 0) {
+        return NULL;
+    }
+    uint8_t *data = xmalloc((size_t)size + 1);
+    size_t n = 0;
+    for (ssize_t got = 1; n < (size_t)size && got > 0; n += got > 0 ? (size_t)got : 0) {
+        got = read(fd, data + n, (size_t)size - n);
+    }
+    ProtobufCMessage *m = n == (size_t)size ? protobuf_c_message_unpack(kind, NULL, n, data) : NULL;
+    free(data);
+    return m;
+}
+
+int query_program_ask(const char *const *arguments, const ProtobufCMessage *question,
+                      const ProtobufCMessageDescriptor *answers, void *answer)
+{
+    size_t n = protobuf_c_message_get_packed_size(question);
+    uint8_t *data = xmalloc(n + 1);
+    protobuf_c_message_pack(question, data);
+    int in = memfd_create("question", MFD_CLOEXEC), out = memfd_create("answer", MFD_CLOEXEC);
+    int ended = 0, status = CLI_FAILED;
+    bool ready = in >= 0 && out >= 0 && write_all(in, data, n);
+    int code = ready ? run(arguments, in, out, &ended) : errno;
+    ProtobufCMessage *m = NULL;
+    if (code != 0) {
+        status = cannot_run(code);
+    } else if (WIFSIGNALED(ended)) {
+        status = cli_error("sluice-query was ended by signal %d", WTERMSIG(ended));
+    } else if (WEXITSTATUS(ended) == 0) {
+        m = read_answer(out, answers);
+        status = m != NULL ? CLI_DONE
+                           : cli_error("sluice-query gave no answer: is it of another version?");
+    }
+    if (in >= 0) {
+        close(in);
+    }
+    if (out >= 0) {
+        close(out);
+    }
+    free(data);
+    *(ProtobufCMessage **)answer = m;
+    return status;
+}

@@ -1,0 +1,138 @@
+/* sluice sql --remote: a worker of the cluster runs the statement, so that no engine is needed here. */
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/sql/sql.h"
+#include "proto/crc32c.h"
+
+enum {
+    SECONDS = 30,
+    SECONDS_MAX = 300,
+    ROWS = 10000,
+    ROWS_MAX = 1000000,
+    MEMORY_MIB = 256,
+    MEMORY_MIB_MIN = 64,
+    MEMORY_MIB_MAX = 1024,
+    MARGIN_MS = 20000, /* until a worker has it, and for the answer's way */
+    BUSY_MS = 30000,   /* so long a worker that is free is waited for */
+    AGAIN_MS = 500
+};
+
+struct asking {
+    struct cli *cli;
+    int code, status;
+    bool done;
+};
+
+static bool format_of(const struct cli *c, Sluice__Statement__Format *out)
+{
+    static const char *const names[] = {[SLUICE__STATEMENT__FORMAT__JSON] = "json",
+                                        [SLUICE__STATEMENT__FORMAT__CSV] = "csv",
+                                        [SLUICE__STATEMENT__FORMAT__TABLE] = "table",
+                                        [SLUICE__STATEMENT__FORMAT__LIST] = "list"};
+    const char *wanted = c->json ? "json" : cli_value(c, "format");
+    wanted = wanted != NULL ? wanted : "table";
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (strcmp(names[i], wanted) == 0) {
+            *out = (Sluice__Statement__Format)i;
+            return true;
+        }
+    }
+    cli_usage(c, "there is no format '%s': table, list, csv or json", wanted);
+    return false;
+}
+
+/* What the result alone does not tell. */
+static void tell_cut(const Sluice__StatementReply *m)
+{
+    if (m->cut == SLUICE__STATEMENT_REPLY__CUT__ROWS) {
+        fprintf(stderr, "sluice: there are more than these %llu rows: --rows takes more\n",
+                (unsigned long long)m->rows);
+    } else if (m->cut != SLUICE__STATEMENT_REPLY__CUT__WHOLE) {
+        fputs("sluice: the result was cut off at 6 MiB: ask for less at once\n", stderr);
+    }
+    if (m->misfit[0] != '\0') {
+        fprintf(stderr, "sluice: %s\n", m->misfit);
+    }
+}
+
+static void answered(const struct sluice_result *r, void *user)
+{
+    struct asking *a = user;
+    const Sluice__StatementReply *m = (const Sluice__StatementReply *)r->reply;
+    a->code = r->code;
+    if (r->code == 0 && m->crc != crc32c(0, r->payload, r->payload_len)) {
+        a->status = cli_error("the answer was damaged on its way. Run the statement again");
+    } else if (r->code == 0) {
+        bool written = cli_write(STDOUT_FILENO, r->payload, r->payload_len);
+        tell_cut(m);
+        a->status =
+            written ? CLI_DONE : cli_error("the result is not complete: %s", strerror(errno));
+    } else if ((r->code == SLUICE_E_INVALID || r->code == SLUICE_E_REFUSED) &&
+               r->message[0] != '\0') { /* the statement's own mistake */
+        a->status = cli_error("sql: %s", r->message);
+    } else if (r->code != SLUICE_E_BUSY) {
+        a->status = cli_failed(a->cli, "sql", r->code, r->outcome, r->message, r->hint);
+    }
+    a->done = true;
+    env_stop(a->cli->env);
+}
+
+static int ask_once(struct asking *a, const Sluice__Statement *m)
+{
+    const struct sluice_call_options o = {
+        .timeout_ms = m->time_ms + MARGIN_MS, .once = true, .patient = true, .no_busy_wait = true};
+    a->done = false;
+    int code = sluice_call(a->cli->client, FRAME_STATEMENT, &m->base, &o, answered, a);
+    while (code == 0 && !a->done) {
+        env_uv_run(a->cli->env);
+    }
+    return code;
+}
+
+static int ask(struct cli *c, const Sluice__Statement *m)
+{
+    struct asking a = {.cli = c};
+    int code = ask_once(&a, m);
+    for (unsigned waited = 0; code == 0 && a.code == SLUICE_E_BUSY; waited += AGAIN_MS) {
+        if (waited == 0) {
+            fprintf(
+                stderr,
+                "sluice: the workers run as many statements as they may; waiting for up to %d s\n",
+                BUSY_MS / 1000);
+        }
+        if (waited >= BUSY_MS) {
+            return cli_error("sql: all workers have been busy for %d s", BUSY_MS / 1000);
+        }
+        cli_sleep(c, AGAIN_MS);
+        code = ask_once(&a, m);
+    }
+    return code == 0 ? a.status : cli_error("%s", sluice_error_text(code));
+}
+
+int sql_remote(struct cli *c)
+{
+    static const char *const local[] = {"to", "file", "follow"};
+    uint64_t seconds, rows, memory;
+    Sluice__Statement m = SLUICE__STATEMENT__INIT;
+    for (size_t i = 0; i < ARRAY_LEN(local); i++) {
+        if (cli_value(c, local[i]) != NULL) {
+            return cli_usage(c, "--%s needs the engine here: it does not go with --remote",
+                             local[i]);
+        }
+    }
+    if (c->n_words != 1) {
+        return cli_usage(c, "--remote takes one statement, as an argument");
+    }
+    if (!format_of(c, &m.format) || !cli_number(c, "timeout", SECONDS, 1, SECONDS_MAX, &seconds) ||
+        !cli_number(c, "rows", ROWS, 1, ROWS_MAX, &rows) ||
+        !cli_number(c, "memory", MEMORY_MIB, MEMORY_MIB_MIN, MEMORY_MIB_MAX, &memory)) {
+        return CLI_USAGE;
+    }
+    m.text = (char *)(uintptr_t)c->words[0];
+    m.time_ms = (uint32_t)seconds * 1000;
+    m.rows = (uint32_t)rows;
+    m.memory_mib = (uint32_t)memory;
+    return cli_open(c) ? ask(c, &m) : CLI_FAILED;
+}

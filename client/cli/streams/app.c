@@ -1,0 +1,475 @@
+/* sluice app list|describe|leases|lag: applications, whose workers share the shards of streams. */
+#include "client/cli/streams/app.h"
+#include "client/cli/jobs/job.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/job.h"
+
+enum { NAME_ROOM = 129, LIST_PAGE = 1000 };
+/* ---- asking ---- */
+
+void app_free(struct app *d)
+{
+    for (size_t i = 0; i < d->n; i++) {
+        cli_free(d->replies[i]);
+    }
+    free(d->replies);
+    free(d->leases);
+}
+
+static void take(struct app *d, Sluice__ApplicationReply *reply)
+{
+    const Sluice__ApplicationInfo *info = reply->application;
+    d->replies = xrealloc(d->replies, (d->n + 1) * sizeof *d->replies);
+    d->replies[d->n++] = reply;
+    d->info = d->n == 1 ? info : d->info;
+    d->leases = xrealloc(d->leases, (d->n_leases + info->n_leases + 1) * sizeof *d->leases);
+    for (size_t i = 0; i < info->n_leases; i++) {
+        d->leases[d->n_leases++] = info->leases[i];
+    }
+}
+
+int app_ask(struct cli *c, const char *name, bool quiet, struct app *d)
+{
+    char group[APP_GROUP_NAME];
+    Sluice__Application m = SLUICE__APPLICATION__INIT;
+    const struct sluice_call_options o = {.stream = group};
+    *d = (struct app){0};
+    app_group(name, group);
+    for (bool more = true; more;) {
+        Sluice__ApplicationReply *reply;
+        int status = CLI_FAILED;
+        if (!quiet) {
+            status = cli_request(c, FRAME_APPLICATION, &m.base, &o, &reply);
+        } else if (cli_ask(c, FRAME_APPLICATION, &m.base, &o, &reply, NULL, 0) == 0) {
+            status = CLI_DONE;
+        }
+        if (status != CLI_DONE) {
+            return status;
+        }
+        if (reply->application == NULL) {
+            cli_free(reply);
+            return cli_error("the node's answer names no application");
+        }
+        take(d, reply);
+        more = reply->application->more && reply->application->n_leases > 0;
+        m.after = more ? d->leases[d->n_leases - 1]->id : NULL;
+    }
+    return CLI_DONE;
+}
+
+/* ---- telling ---- */
+
+static bool is_done(const Sluice__Lease *l)
+{
+    return l->checkpoint != NULL && l->checkpoint->ended;
+}
+
+struct app_lag app_lag(const struct app *d)
+{
+    struct app_lag sum = {.known = true};
+    for (size_t i = 0; i < d->n_leases; i++) {
+        sum.records += d->leases[i]->records_behind;
+        sum.millis = max_u64(sum.millis, d->leases[i]->millis_behind);
+        sum.known = sum.known && d->leases[i]->lag_known;
+        sum.still += d->leases[i]->still_ms != 0;
+    }
+    return sum;
+}
+
+const char *cli_duration(uint64_t ms, char out[32])
+{
+    uint64_t s = ms / 1000;
+    if (s < 60) {
+        snprintf(out, 32, "%llu.%llu s", (unsigned long long)s,
+                 (unsigned long long)(ms % 1000 / 100));
+    } else if (s < 7200) {
+        snprintf(out, 32, "%llu min", (unsigned long long)(s / 60));
+    } else {
+        snprintf(out, 32, "%llu h", (unsigned long long)(s / 3600));
+    }
+    return out;
+}
+
+static json_t *known_number(bool known, uint64_t n)
+{
+    return known ? json_integer((json_int_t)n) : json_null();
+}
+
+static json_t *lag_json(struct app_lag l)
+{
+    return json_pack("{s:o, s:o}", "records", known_number(l.known, l.records), "ms",
+                     known_number(l.known, l.millis));
+}
+
+static void lag_cells(struct cli_table *t, struct app_lag l)
+{
+    char text[32];
+    if (l.known) {
+        cli_table_cell(t, "%llu", (unsigned long long)l.records);
+        cli_table_cell(t, "%s", cli_duration(l.millis, text));
+    } else {
+        cli_table_cell(t, "?");
+        cli_table_cell(t, "?");
+    }
+}
+
+static json_t *names(char *const *list, size_t n)
+{
+    json_t *all = json_array();
+    for (size_t i = 0; i < n; i++) {
+        json_array_append_new(all, json_string(list[i]));
+    }
+    return all;
+}
+
+int cli_lag_read(struct cli *c, const char *application, struct cli_lag *out)
+{
+    struct app d;
+    int status = app_ask(c, application, false, &d);
+    *out = (struct cli_lag){0};
+    if (status == CLI_DONE) {
+        struct app_lag l = app_lag(&d);
+        *out = (struct cli_lag){l.records, l.millis, l.known, d.info->n_workers, d.n_leases};
+    }
+    app_free(&d);
+    return status;
+}
+
+int cli_lag_of_job(struct cli *c, const Sluice__JobInfo *job, struct cli_lag *out)
+{
+    char application[JOB_FULL_NAME_MAX + 1];
+    *out = (struct cli_lag){0};
+    snprintf(application, sizeof application, "%s:%.64s", job_noun(job->kind), job->name);
+    return job->ready ? cli_lag_read(c, application, out) : CLI_DONE;
+}
+
+void cli_lag_json(json_t *to, const struct cli_lag *lag)
+{
+    json_object_set_new(to, "records_behind",
+                        lag->known ? json_integer((json_int_t)lag->records) : json_null());
+    json_object_set_new(to, "ms_behind",
+                        lag->known ? json_integer((json_int_t)lag->millis) : json_null());
+}
+
+void cli_lag_print(const struct cli_lag *lag)
+{
+    char time[32];
+    if (lag->known && lag->shards > 0) {
+        printf("behind      %llu records, %s\n", (unsigned long long)lag->records,
+               cli_duration(lag->millis, time));
+    }
+}
+
+/* "a, b" */
+static void join(char *const *list, size_t n, char *out, size_t size)
+{
+    size_t at = 0;
+    out[0] = '\0';
+    for (size_t i = 0; i < n && at < size; i++) {
+        at += (size_t)snprintf(out + at, size - at, "%s%s", i > 0 ? ", " : "", list[i]);
+    }
+}
+
+static void start_text(const Sluice__Position *start, char out[64])
+{
+    if (start != NULL && start->kind == SLUICE__POSITION__KIND__AT_TIME) {
+        char time[32];
+        cli_time_text(start->time_ms, time);
+        snprintf(out, 64, "%s", time);
+    } else {
+        snprintf(out, 64, "trim-horizon");
+    }
+}
+
+static void heads(struct cli_table *t, const char *const *texts)
+{
+    for (; *texts != NULL; texts++) {
+        cli_table_cell(t, "%s", *texts);
+    }
+}
+
+/* Prints what was gathered, unless that failed. Takes both. */
+static int print_or_drop(struct cli *c, int status, json_t *all, struct cli_table *t)
+{
+    if (status == CLI_DONE) {
+        return cli_print_list(c, all, t);
+    }
+    json_decref(all);
+    cli_table_free(t);
+    return status;
+}
+
+/* ---- list ---- */
+
+static int list_one(struct cli *c, const char *name, json_t *all, struct cli_table *t)
+{
+    struct app d;
+    char streams[160];
+    int status = app_ask(c, name, false, &d);
+    if (status == CLI_DONE) {
+        struct app_lag lag = app_lag(&d);
+        join(d.info->streams, d.info->n_streams, streams, sizeof streams);
+        json_array_append_new(all,
+                              json_pack("{s:s, s:o, s:I, s:o}", "name", name, "streams",
+                                        names(d.info->streams, d.info->n_streams), "workers",
+                                        (json_int_t)d.info->n_workers, "behind", lag_json(lag)));
+        cli_table_cell(t, "%s", name);
+        cli_table_cell(t, "%s", streams);
+        cli_table_cell(t, "%zu", d.info->n_workers);
+        lag_cells(t, lag);
+    }
+    app_free(&d);
+    return status;
+}
+
+static int list(struct cli *c)
+{
+    static const char *const titles[] = {"NAME",           "STREAMS",     "WORKERS",
+                                         "RECORDS BEHIND", "TIME BEHIND", NULL};
+    json_t *all = json_array();
+    struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
+    char after[NAME_ROOM] = "";
+    int status = CLI_DONE;
+    heads(&t, titles);
+    for (bool more = true; more && status == CLI_DONE;) {
+        Sluice__StreamList m = SLUICE__STREAM_LIST__INIT;
+        Sluice__StreamListReply *reply;
+        m.applications = true;
+        m.after = after;
+        m.limit = LIST_PAGE;
+        status = cli_request(c, FRAME_STREAM_LIST, &m.base, NULL, &reply);
+        if (status != CLI_DONE) {
+            break;
+        }
+        for (size_t i = 0; i < reply->n_streams && status == CLI_DONE; i++) {
+            const char *group = reply->streams[i]->name;
+            if (group[0] == APP_MARK) { /* an older node lists streams */
+                status = list_one(c, group + 1, all, &t);
+            }
+            snprintf(after, sizeof after, "%s", group);
+        }
+        more = reply->more && reply->n_streams > 0;
+        cli_free(reply);
+    }
+    return print_or_drop(c, status, all, &t);
+}
+
+const struct cli_command cli_app_list = {
+    "app",
+    "list",
+    "",
+    0,
+    0,
+    "List the applications, with their streams and how far they are behind.",
+    {{.name = NULL}},
+    list};
+
+/* ---- describe ---- */
+
+static json_t *info_json(const struct app *d)
+{
+    const Sluice__ApplicationInfo *x = d->info;
+    char start[64];
+    json_t *workers = json_array();
+    unsigned held = 0, done = 0;
+    for (size_t i = 0; i < x->n_workers; i++) {
+        json_array_append_new(workers,
+                              json_pack("{s:s, s:I, s:I}", "name", x->workers[i]->name, "shards",
+                                        (json_int_t)x->workers[i]->leases, "seen_ms_ago",
+                                        (json_int_t)x->workers[i]->seen_ms_ago));
+    }
+    for (size_t i = 0; i < d->n_leases; i++) {
+        held += d->leases[i]->worker[0] != '\0';
+        done += is_done(d->leases[i]);
+    }
+    start_text(x->start, start);
+    return json_pack("{s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:o}", "name",
+                     x->name, "streams", names(x->streams, x->n_streams), "start", start, "run",
+                     (json_int_t)x->run, "lease_ms", (json_int_t)x->lease_ms, "shards",
+                     (json_int_t)d->n_leases, "held", (json_int_t)held, "done", (json_int_t)done,
+                     "still", (json_int_t)app_lag(d).still, "behind", lag_json(app_lag(d)),
+                     "workers", workers, "notes", names(x->notes, x->n_notes));
+}
+
+static void print_info(const struct app *d)
+{
+    const Sluice__ApplicationInfo *x = d->info;
+    json_t *j = info_json(d);
+    struct app_lag lag = app_lag(d);
+    char text[1024], behind[32];
+    join(x->streams, x->n_streams, text, sizeof text);
+    printf("name     %s\nstreams  %s\nstart    %s\n", x->name, text,
+           json_string_value(json_object_get(j, "start")));
+    printf("run      %llu\n", (unsigned long long)x->run);
+    printf("shards   %zu, %lld of them with a worker, %lld read to their end\n", d->n_leases,
+           (long long)json_integer_value(json_object_get(j, "held")),
+           (long long)json_integer_value(json_object_get(j, "done")));
+    if (lag.known) {
+        printf("behind   %llu records, %s\n", (unsigned long long)lag.records,
+               cli_duration(lag.millis, behind));
+    } else {
+        printf("behind   not known: some shards do not answer\n");
+    }
+    for (size_t i = 0; i < x->n_workers; i++) {
+        printf("worker   %s: %u shards, seen %s ago\n", x->workers[i]->name, x->workers[i]->leases,
+               cli_duration(x->workers[i]->seen_ms_ago, behind));
+    }
+    for (size_t i = 0; i < d->n_leases; i++) {
+        const Sluice__Lease *l = d->leases[i];
+        if (l->still_ms != 0) {
+            printf("still    shard %u of %s: its worker %s has saved nothing for %s\n",
+                   l->id->shard, l->id->stream, l->worker, cli_duration(l->still_ms, behind));
+        }
+    }
+    for (size_t i = 0; i < x->n_notes; i++) {
+        printf("note     %s\n", x->notes[i]);
+    }
+    json_decref(j);
+}
+
+static int describe(struct cli *c)
+{
+    struct app d;
+    int status = app_ask(c, c->words[0], false, &d);
+    if (status == CLI_DONE && c->json) {
+        cli_print_json(info_json(&d));
+    } else if (status == CLI_DONE) {
+        print_info(&d);
+    }
+    app_free(&d);
+    return status;
+}
+
+const struct cli_command cli_app_describe = {
+    "app",
+    "describe",
+    "NAME",
+    1,
+    1,
+    "Show an application: its streams, its workers, and what went wrong.",
+    {{.name = NULL}},
+    describe};
+
+/* ---- leases and lag ---- */
+
+/* What becomes of a shard, in words. */
+static void state_text(const Sluice__Lease *l, char out[160])
+{
+    char text[32];
+    if (l->still_ms != 0) {
+        snprintf(out, 160, "its checkpoint stands still for %s", cli_duration(l->still_ms, text));
+        return;
+    }
+    snprintf(out, 160, "%s",
+             is_done(l)              ? "done"
+             : l->waiting[0] != '\0' ? l->waiting
+             : l->wanted             ? "moves to another worker"
+             : l->worker[0] != '\0'  ? "read"
+                                     : "free");
+}
+
+static struct app_lag lag_one(const Sluice__Lease *l)
+{
+    return (struct app_lag){
+        .records = l->records_behind, .millis = l->millis_behind, .known = l->lag_known};
+}
+
+static json_t *lease_json(const Sluice__Lease *l)
+{
+    return json_pack(
+        "{s:s, s:I, s:s, s:I, s:o, s:b, s:o, s:s, s:I}", "stream", l->id->stream, "shard",
+        (json_int_t)l->id->shard, "worker", l->worker, "counter", (json_int_t)l->counter,
+        "checkpoint",
+        known_number(l->checkpoint != NULL, l->checkpoint != NULL ? l->checkpoint->offset : 0),
+        "done", is_done(l), "behind", lag_json(lag_one(l)), "waiting", l->waiting, "still_ms",
+        (json_int_t)l->still_ms);
+}
+
+static int leases(struct cli *c)
+{
+    static const char *const titles[] = {"STREAM", "SHARD", "WORKER", "CHECKPOINT", "STATE", NULL};
+    struct app d;
+    struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
+    json_t *all = json_array();
+    int status = app_ask(c, c->words[0], false, &d);
+    heads(&t, titles);
+    for (size_t i = 0; i < d.n_leases; i++) {
+        const Sluice__Lease *l = d.leases[i];
+        char state[160];
+        json_array_append_new(all, lease_json(l));
+        cli_table_cell(&t, "%s", l->id->stream);
+        cli_table_cell(&t, "%u", l->id->shard);
+        cli_table_cell(&t, "%s", l->worker[0] != '\0' ? l->worker : "none");
+        if (l->checkpoint != NULL) {
+            cli_table_cell(&t, "%llu", (unsigned long long)l->checkpoint->offset);
+        } else {
+            cli_table_cell(&t, "none");
+        }
+        state_text(l, state);
+        cli_table_cell(&t, "%s", state);
+    }
+    app_free(&d);
+    return print_or_drop(c, status, all, &t);
+}
+
+const struct cli_command cli_app_leases = {"app",
+                                           "leases",
+                                           "NAME",
+                                           1,
+                                           1,
+                                           "List the shards of an application: who reads them, and "
+                                           "from which offset another worker would go on.",
+                                           {{.name = NULL}},
+                                           leases};
+
+static int most_behind(const void *a, const void *b)
+{
+    const Sluice__Lease *x = *(const Sluice__Lease *const *)a;
+    const Sluice__Lease *y = *(const Sluice__Lease *const *)b;
+    return x->millis_behind != y->millis_behind
+               ? (x->millis_behind < y->millis_behind ? 1 : -1)
+               : (x->records_behind < y->records_behind) - (x->records_behind > y->records_behind);
+}
+
+static int lag(struct cli *c)
+{
+    static const char *const titles[] = {"STREAM", "SHARD", "WORKER", "RECORDS",
+                                         "TIME",   "STATE", NULL};
+    struct app d;
+    struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
+    json_t *all = json_array();
+    int status = app_ask(c, c->words[0], false, &d);
+    heads(&t, titles);
+    if (d.n_leases > 0) {
+        qsort(d.leases, d.n_leases, sizeof *d.leases, most_behind);
+    }
+    for (size_t i = 0; i < d.n_leases; i++) {
+        const Sluice__Lease *l = d.leases[i];
+        if (!is_done(l)) {
+            char state[160];
+            json_array_append_new(all, lease_json(l));
+            cli_table_cell(&t, "%s", l->id->stream);
+            cli_table_cell(&t, "%u", l->id->shard);
+            cli_table_cell(&t, "%s", l->worker[0] != '\0' ? l->worker : "none");
+            lag_cells(&t, lag_one(l));
+            state_text(l, state);
+            cli_table_cell(&t, "%s", state);
+        }
+    }
+    app_free(&d);
+    return print_or_drop(c, status, all, &t);
+}
+
+const struct cli_command cli_app_lag = {
+    "app",
+    "lag",
+    "NAME",
+    1,
+    1,
+    "Show how far an application is behind, for each shard, the latest one first. Records count "
+    "until they are checkpointed.",
+    {{.name = NULL}},
+    lag};

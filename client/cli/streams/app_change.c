@@ -1,0 +1,172 @@
+/* sluice app reset|streams|delete: changes of applications. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/cli/streams/app.h"
+#include "client/common/moment.h"
+
+static int reset(struct cli *c)
+{
+    const char *to = cli_value(c, "to");
+    char group[APP_GROUP_NAME];
+    Sluice__ApplicationReset m = SLUICE__APPLICATION_RESET__INIT;
+    Sluice__Position start = SLUICE__POSITION__INIT;
+    const struct sluice_call_options o = {.stream = group};
+    Sluice__ApplicationReply *reply;
+    if (to == NULL) {
+        return cli_usage(c, "--to is missing: where shall the application begin?");
+    }
+    if (strcmp(to, "trim-horizon") == 0) {
+        start.kind = SLUICE__POSITION__KIND__TRIM_HORIZON;
+    } else if (strcmp(to, "latest") == 0) {
+        start.kind = SLUICE__POSITION__KIND__LATEST;
+    } else if (cli_parse_time(c, to, &start.time_ms)) {
+        start.kind = SLUICE__POSITION__KIND__AT_TIME;
+        if (!cli_time_is_past(c, "to", start.time_ms)) {
+            return CLI_USAGE;
+        }
+    } else {
+        return cli_usage(c, "--to: trim-horizon, latest or a time (" MOMENT_FORMS "), not '%s'",
+                         to);
+    }
+    if (strncmp(c->words[0], "query:", 6) == 0) {
+        /* Its own stream has parts of results that would count twice. */
+        return cli_error(
+            "app reset: this is how query %s reads. To let it begin anew: 'sluice query "
+            "pause %s', then 'sluice query resume %s --start POSITION'",
+            c->words[0] + 6, c->words[0] + 6, c->words[0] + 6);
+    }
+    app_group(c->words[0], group);
+    m.start = &start;
+    int status = cli_request(c, FRAME_APPLICATION_RESET, &m.base, &o, &reply);
+    if (status == CLI_DONE) {
+        if (c->json) {
+            cli_print_json(
+                json_pack("{s:s, s:I}", "reset", c->words[0], "run",
+                          reply->application != NULL ? (json_int_t)reply->application->run : 0));
+        } else {
+            fprintf(stderr, "reset %s: its workers go on from there within seconds\n", c->words[0]);
+        }
+        cli_free(reply);
+    }
+    return status;
+}
+
+const struct cli_command cli_app_reset = {
+    "app",
+    "reset",
+    "NAME",
+    1,
+    1,
+    "Let an application read all shards anew from another position. Its workers may go on running.",
+    {{"to", "POSITION", "trim-horizon, latest or a time: " MOMENT_FORMS}},
+    reset};
+
+/* A name that does not exist is told before anything changes. */
+static int exists(struct cli *c, char *stream)
+{
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    Sluice__StreamReply *reply;
+    char message[SLUICE_MESSAGE_MAX];
+    m.name = stream;
+    int code = cli_ask(c, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply, message, sizeof message);
+    if (code == 0) {
+        cli_free(reply);
+        return CLI_DONE;
+    }
+    return cli_error("app streams: stream '%s': %s", stream,
+                     code == SLUICE_E_NOT_FOUND
+                         ? "there is no such stream; 'sluice stream list' tells which there are"
+                     : message[0] != '\0' ? message
+                                          : sluice_error_text(code));
+}
+
+static int streams(struct cli *c)
+{
+    if (!cli_open(c)) {
+        return CLI_FAILED;
+    }
+    char group[APP_GROUP_NAME], *names = xstrdup(c->words[1]);
+    Sluice__ApplicationStreams m = SLUICE__APPLICATION_STREAMS__INIT;
+    const struct sluice_call_options o = {.stream = group};
+    Sluice__ApplicationReply *reply;
+    int status = CLI_DONE;
+    m.streams = xcalloc(strlen(names) + 1, sizeof *m.streams);
+    for (char *rest = names, *one; status == CLI_DONE && (one = strsep(&rest, ",")) != NULL;) {
+        m.streams[m.n_streams++] = one;
+        status = one[0] != '\0' ? exists(c, one)
+                                : cli_usage(c, "name the streams as in orders,payments, not '%s'",
+                                            c->words[1]);
+    }
+    app_group(c->words[0], group);
+    status = status == CLI_DONE ? cli_request(c, FRAME_APPLICATION_STREAMS, &m.base, &o, &reply)
+                                : status;
+    free(m.streams);
+    free(names);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    cli_free(reply);
+    if (c->json) {
+        cli_print_json(json_pack("{s:s, s:s}", "application", c->words[0], "streams", c->words[1]));
+    } else {
+        fprintf(stderr, "%s reads %s now: start its next workers with these names\n", c->words[0],
+                c->words[1]);
+    }
+    return CLI_DONE;
+}
+
+const struct cli_command cli_app_streams = {
+    "app",
+    "streams",
+    "NAME STREAM[,STREAM...]",
+    2,
+    2,
+    "Let an application read these streams from now on. Its workers may go on running. Streams "
+    "that "
+    "stay keep their checkpoints, new ones begin where the application once began.",
+    {{.name = NULL}},
+    streams};
+
+static int delete (struct cli *c)
+{
+    char group[APP_GROUP_NAME];
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    Sluice__StreamReply *reply;
+    struct app d = {0};
+    if (!cli_flag(c, "force")) {
+        int status = app_ask(c, c->words[0], false, &d);
+        size_t workers = d.info != NULL ? d.info->n_workers : 0;
+        app_free(&d);
+        if (workers > 0) {
+            return cli_error(
+                "application '%s' has %zu live worker%s: stop them first, or use --force",
+                c->words[0], workers, workers == 1 ? "" : "s");
+        }
+        if (status != CLI_DONE) {
+            return status;
+        }
+    }
+    app_group(c->words[0], group);
+    m.name = group;
+    int status = cli_request(c, FRAME_STREAM_DELETE, &m.base, NULL, &reply);
+    if (status == CLI_DONE) {
+        cli_free(reply);
+        if (c->json) {
+            cli_print_json(json_pack("{s:s}", "deleted", c->words[0]));
+        } else {
+            fprintf(stderr, "deleted %s\n", c->words[0]);
+        }
+    }
+    return status;
+}
+
+const struct cli_command cli_app_delete = {
+    "app",
+    "delete",
+    "NAME",
+    1,
+    1,
+    "Delete an application and its checkpoints. Its streams stay.",
+    {{"force", NULL, "do so although it has live workers: they stop"}},
+    delete};

@@ -1,0 +1,338 @@
+/* sluice usage: what streams and their consumers used, as a table, as JSON or as CSV. */
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "client/cli/cli.h"
+#include "client/common/moment.h"
+
+enum { SUBJECTS_MAX = 200000 };
+
+struct usage_list {
+    Sluice__UsageSubject **subjects;
+    size_t n;
+    Sluice__UsageReply **replies; /* that hold them */
+    size_t n_replies;
+    uint64_t hour_ms, complete_from_ms;
+};
+
+struct printing {
+    struct cli *c;
+    bool total, begun;
+};
+
+/* ---- asking ---- */
+
+static void list_free(struct usage_list *l)
+{
+    for (size_t i = 0; i < l->n_replies; i++) {
+        cli_free(l->replies[i]);
+    }
+    free(l->replies);
+    free(l->subjects);
+    *l = (struct usage_list){0};
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const Sluice__UsageSubject *x = *(Sluice__UsageSubject *const *)a;
+    const Sluice__UsageSubject *y = *(Sluice__UsageSubject *const *)b;
+    int order = strcmp(x->stream, y->stream);
+    order = order != 0 ? order : memcmp(x->stream_id.data, y->stream_id.data, 16);
+    order = order != 0 ? order : strcmp(x->consumer, y->consumer);
+    return order != 0 ? order : (x->created_ms > y->created_ms) - (x->created_ms < y->created_ms);
+}
+
+/* All answers to the question, by name. 0 or the exit status. */
+static int ask(struct cli *c, Sluice__Usage m, struct usage_list *out)
+{
+    *out = (struct usage_list){0};
+    for (bool more = true; more;) {
+        Sluice__UsageReply *reply;
+        int status = cli_request(c, FRAME_USAGE, &m.base, NULL, &reply);
+        if (status != CLI_DONE) {
+            list_free(out);
+            return status;
+        }
+        out->replies = xrealloc(out->replies, (out->n_replies + 1) * sizeof(void *));
+        out->replies[out->n_replies++] = reply;
+        out->subjects = xrealloc(out->subjects, (out->n + reply->n_subjects + 1) * sizeof(void *));
+        for (size_t i = 0; i < reply->n_subjects; i++) {
+            out->subjects[out->n++] = reply->subjects[i];
+        }
+        out->hour_ms = reply->hour_ms;
+        out->complete_from_ms = reply->complete_from_ms;
+        m.after = reply->next;
+        more = reply->next.len > 0;
+        if (out->n > SUBJECTS_MAX) {
+            list_free(out);
+            return cli_error("usage: more than %d streams and consumers: name a stream",
+                             SUBJECTS_MAX);
+        }
+    }
+    if (out->n > 0) {
+        qsort(out->subjects, out->n, sizeof(void *), by_name);
+    }
+    return CLI_DONE;
+}
+
+/* ---- printing ---- */
+
+static double hours(const struct usage_list *l, uint64_t ms)
+{
+    return (double)ms / (double)l->hour_ms;
+}
+
+static double gib(uint64_t kib)
+{
+    return (double)kib / 1048576;
+}
+
+static json_t *row_json(const struct usage_list *l, const Sluice__UsageSubject *s,
+                        const Sluice__UsageRow *r)
+{
+    char id[33];
+    char from[32] = "";
+    char to[32] = "";
+    char created[32] = "";
+    char ended[32] = "";
+    cli_hex(&s->stream_id, id);
+    cli_time_text(r->from_ms, from);
+    cli_time_text(r->to_ms, to);
+    cli_time_text(s->created_ms, created);
+    if (s->ended_ms != 0) {
+        cli_time_text(s->ended_ms, ended);
+    }
+    return json_pack(
+        "{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:f, s:f, s:f, "
+        "s:f, s:f}",
+        "stream", s->stream, "consumer", s->consumer, "stream_id", id, "created", created,
+        "deleted", ended, "from", from, "to", to, "records_in", (json_int_t)r->records_in,
+        "bytes_in", (json_int_t)r->bytes_in, "kib_in", (json_int_t)r->kib_in, "put_units",
+        (json_int_t)r->put_units, "records_out", (json_int_t)r->records_out, "bytes_out",
+        (json_int_t)r->bytes_out, "key_calls", (json_int_t)r->key_calls, "shard_hours",
+        hours(l, r->shard_ms), "extended_shard_hours", hours(l, r->extended_shard_ms),
+        "on_demand_hours", hours(l, r->on_demand_ms), "extended_gib_hours",
+        gib(r->extended_kib_hours), "long_term_gib_hours", gib(r->long_term_kib_hours));
+}
+
+/* The names of a row's values. */
+static void print_csv_head(json_t *row)
+{
+    const char *comma = "";
+    for (void *i = json_object_iter(row); i != NULL; i = json_object_iter_next(row, i)) {
+        printf("%s%s", comma, json_object_iter_key(i));
+        comma = ",";
+    }
+    putchar('\n');
+    json_decref(row);
+}
+
+/* The values, in the order of the names. No text in it needs quotes. */
+static void print_csv(json_t *row)
+{
+    const char *name;
+    json_t *value;
+    const char *comma = "";
+    json_object_foreach(row, name, value)
+    {
+        if (json_is_string(value)) {
+            printf("%s%s", comma, json_string_value(value));
+        } else if (json_is_integer(value)) {
+            printf("%s%lld", comma, (long long)json_integer_value(value));
+        } else {
+            printf("%s%.6f", comma, json_real_value(value));
+        }
+        comma = ",";
+    }
+    putchar('\n');
+    json_decref(row);
+}
+
+/* One array, however long: it is never in memory as a whole. */
+static void print_json(struct printing *p, json_t *row)
+{
+    char *text = json_dumps(row, JSON_COMPACT | JSON_REAL_PRECISION(12));
+    printf("%s%s", p->begun ? "," : "[", text);
+    free(text);
+    json_decref(row);
+}
+
+static void table_row(const struct printing *p, struct cli_table *t, const struct usage_list *l,
+                      const Sluice__UsageSubject *s, const Sluice__UsageRow *r)
+{
+    char in[32];
+    char out[32];
+    char from[32];
+    cli_table_cell(t, "%s%s", s->stream, s->ended_ms != 0 ? " (deleted)" : "");
+    cli_table_cell(t, "%s", s->consumer);
+    if (!p->total) {
+        cli_time_text(r->from_ms, from);
+        cli_table_cell(t, "%s", from);
+    }
+    cli_table_cell(t, "%llu", (unsigned long long)r->records_in);
+    cli_table_cell(t, "%s", cli_bytes((double)r->bytes_in, in));
+    cli_table_cell(t, "%llu", (unsigned long long)r->put_units);
+    cli_table_cell(t, "%llu", (unsigned long long)r->records_out);
+    cli_table_cell(t, "%s", cli_bytes((double)r->bytes_out, out));
+    cli_table_cell(t, "%.2f", hours(l, r->shard_ms));
+    cli_table_cell(t, "%.2f", hours(l, r->on_demand_ms));
+}
+
+static void print_list(struct printing *p, const struct usage_list *l)
+{
+    static const char *const heads[] = {
+        "STREAM",    "CONSUMER",    "FROM", "RECORDS IN",  "IN",
+        "PUT UNITS", "RECORDS OUT", "OUT",  "SHARD-HOURS", "ON-DEMAND-HOURS"};
+    struct cli_table t = {.columns = (unsigned)ARRAY_LEN(heads) - p->total};
+    bool text = !p->c->json && !p->c->csv;
+    for (size_t i = 0; text && i < ARRAY_LEN(heads); i++) {
+        if (i != 2 || !p->total) {
+            cli_table_cell(&t, "%s", heads[i]);
+        }
+    }
+    for (size_t i = 0; i < l->n; i++) {
+        const Sluice__UsageSubject *s = l->subjects[i];
+        for (size_t k = 0; k < s->n_rows; k++) {
+            if (text) {
+                table_row(p, &t, l, s, s->rows[k]);
+            } else if (p->c->csv) {
+                print_csv(row_json(l, s, s->rows[k]));
+            } else {
+                print_json(p, row_json(l, s, s->rows[k]));
+            }
+            p->begun = true;
+        }
+    }
+    if (text) {
+        cli_table_print(&t, stdout);
+    }
+}
+
+/* ---- the command ---- */
+
+/* The first moment of the month, UTC. */
+static uint64_t month_begin(uint64_t now_ms)
+{
+    time_t now = (time_t)(now_ms / 1000);
+    struct tm tm;
+    gmtime_r(&now, &tm);
+    tm.tm_mday = 1;
+    tm.tm_hour = tm.tm_min = tm.tm_sec = 0;
+    return (uint64_t)timegm(&tm) * 1000;
+}
+
+/* False: said on stderr. */
+static bool take_time(struct cli *c, const char *option, const char *text, uint64_t *ms)
+{
+    if (text != NULL && !cli_parse_time(c, text, ms)) {
+        cli_usage(c, "--%s: a time (" MOMENT_FORMS ") is needed, not '%s'", option, text);
+        return false;
+    }
+    return true;
+}
+
+static bool take_range(struct cli *c, Sluice__Usage *m)
+{
+    const char *from = cli_value(c, "from");
+    const char *to = cli_value(c, "to");
+    const char *by = cli_value(c, "by");
+    if (!take_time(c, "from", from, &m->from_ms) || !take_time(c, "to", to, &m->to_ms)) {
+        return false;
+    }
+    if (to != NULL && from != NULL && m->from_ms > m->to_ms) {
+        cli_usage(c, "--from %s is later than --to %s", from, to);
+        return false;
+    }
+    if (by != NULL && strcmp(by, "total") != 0 && strcmp(by, "day") != 0 &&
+        strcmp(by, "hour") != 0) {
+        cli_usage(c, "--by: total, day or hour, not '%s'", by);
+        return false;
+    }
+    m->by = by == NULL || by[0] == 't' ? SLUICE__USAGE__BY__TOTAL
+            : by[0] == 'd'             ? SLUICE__USAGE__BY__DAY
+                                       : SLUICE__USAGE__BY__HOUR;
+    if (from == NULL) {
+        if (!cli_open_loop(c)) {
+            return false;
+        }
+        m->from_ms = month_begin(env_wall_ms(c->env));
+    }
+    return true;
+}
+
+/* Hours of all streams may be millions: so they are asked for and printed stream by stream. */
+static int print_each(struct printing *p, const Sluice__Usage *m, const struct usage_list *all)
+{
+    for (size_t i = 0; i < all->n; i++) {
+        if (i > 0 && strcmp(all->subjects[i]->stream, all->subjects[i - 1]->stream) == 0) {
+            continue;
+        }
+        struct usage_list one;
+        Sluice__Usage asked = *m;
+        asked.name = all->subjects[i]->stream;
+        int status = ask(p->c, asked, &one);
+        if (status != CLI_DONE) {
+            return status;
+        }
+        print_list(p, &one);
+        list_free(&one);
+    }
+    return CLI_DONE;
+}
+
+static int usage(struct cli *c)
+{
+    Sluice__Usage m = SLUICE__USAGE__INIT;
+    if ((c->n_words > 0 && !cli_named(c, 0, "STREAM")) || !take_range(c, &m)) {
+        return CLI_USAGE;
+    }
+    struct printing p = {.c = c, .total = m.by == SLUICE__USAGE__BY__TOTAL};
+    Sluice__Usage first = m;
+    if (c->n_words > 0) {
+        m.name = first.name = (char *)(uintptr_t)c->words[0];
+    } else {
+        first.by = SLUICE__USAGE__BY__TOTAL;
+    }
+    struct usage_list all;
+    int status = ask(c, first, &all);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    if (c->csv) {
+        static const Sluice__UsageSubject nobody = SLUICE__USAGE_SUBJECT__INIT;
+        static const Sluice__UsageRow nothing = SLUICE__USAGE_ROW__INIT;
+        print_csv_head(row_json(&all, &nobody, &nothing));
+    }
+    if (first.by == m.by) {
+        print_list(&p, &all);
+    } else {
+        status = print_each(&p, &m, &all);
+    }
+    if (c->json) {
+        printf(p.begun ? "]\n" : "[]\n");
+    }
+    if (m.from_ms < all.complete_from_ms) {
+        char when[32];
+        cli_time_text(all.complete_from_ms, when);
+        fprintf(stderr, "sluice: the cluster had no room for usage before %s\n", when);
+    }
+    list_free(&all);
+    return status;
+}
+
+const struct cli_command cli_usage_command = {
+    "usage",
+    NULL,
+    "[STREAM]",
+    0,
+    1,
+    "Show what streams and their registered consumers used: the numbers that AWS charges for. The "
+    "last minute may be missing. -o csv and -o json have all numbers.",
+    {{"from", "TIME",
+      "from this hour on (default: the beginning of the month, UTC); " MOMENT_FORMS},
+     {"to", "TIME", "until then (default: now)"},
+     {"by", "SPAN",
+      "a line for each hour or day, or one with the total (default). Hours are kept "
+      "for 35 days, days for 13 months"}},
+    usage};

@@ -1,0 +1,171 @@
+/* column_text.c: see column_text.h. */
+#include "client/common/column_text.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "proto/base.h"
+#include "proto/job_check.h"
+
+static const char *blanks(const char *p)
+{
+    return p + strspn(p, " \t\r\n");
+}
+
+/* Behind the text whose first quote is at p; two quotes stand for one. NULL: it has no end. */
+static const char *quote_end(const char *p)
+{
+    char quote = *p;
+    for (p++; *p != '\0'; p++) {
+        if (*p == quote && p[1] != quote) {
+            return p + 1;
+        }
+        p += *p == quote;
+    }
+    return NULL;
+}
+
+/* What stands between the quotes at p and before end. */
+static char *unquoted(const char *p, const char *end)
+{
+    char quote = *p, *out = xmalloc((size_t)(end - p)), *to = out;
+    for (p++; p < end - 1; p++) {
+        *to++ = *p;
+        p += *p == quote;
+    }
+    *to = '\0';
+    return out;
+}
+
+static char *copied(const char *p, const char *end)
+{
+    while (end > p && strchr(" \t\r\n", end[-1]) != NULL) {
+        end--;
+    }
+    char *out = strndup(p, (size_t)(end - p));
+    sluice_assert(out != NULL);
+    return out;
+}
+
+/* Behind the type at p: commas in its brackets belong to it. NULL: a bracket has no partner. */
+static const char *type_end(const char *p)
+{
+    int depth = 0;
+    for (; *p != '\0' && *p != '\'' && depth >= 0 && (*p != ',' || depth > 0); p++) {
+        depth += (*p == '(') - (*p == ')');
+    }
+    return depth == 0 ? p : NULL;
+}
+
+static Sluice__QueryColumn *add(Sluice__StreamColumns *to)
+{
+    Sluice__QueryColumn *c = xmalloc(sizeof *c);
+    sluice__query_column__init(c);
+    to->columns = xrealloc(to->columns, (to->n_columns + 1) * sizeof *to->columns);
+    to->columns[to->n_columns++] = c;
+    return c;
+}
+
+/* One column at *p, which moves behind it. */
+static bool read_one(const char **p, Sluice__StreamColumns *to, char why[JOB_WHY_MAX])
+{
+    const char *at = *p, *end = *at == '"' ? quote_end(at) : at + strcspn(at, " \t\r\n,'\"");
+    if (end == NULL || end == at) {
+        return job_no(why, "a column is wanted at '%.40s', such as id BIGINT", at);
+    }
+    Sluice__QueryColumn *c = add(to);
+    c->name = *at == '"' ? unquoted(at, end) : copied(at, end);
+    at = blanks(end);
+    end = type_end(at);
+    if (end == NULL) {
+        return job_no(why, "the type of column %.60s has a bracket without its partner: %.40s",
+                      c->name, at);
+    }
+    c->type = copied(at, end);
+    if (*end == '\'') {
+        at = end;
+        end = quote_end(at);
+        if (end == NULL) {
+            return job_no(why, "the path of column %.60s has no end: %.40s", c->name, at);
+        }
+        c->path = unquoted(at, end);
+    }
+    *p = blanks(end);
+    return **p == ',' || **p == '\0' ||
+           job_no(why, "a comma is wanted at '%.40s', behind column %.60s", *p, c->name);
+}
+
+static bool names_differ(const Sluice__StreamColumns *c, char why[JOB_WHY_MAX])
+{
+    for (size_t i = 0; i < c->n_columns; i++) {
+        for (size_t k = 0; k < i; k++) {
+            if (strcasecmp(c->columns[i]->name, c->columns[k]->name) == 0) {
+                return job_no(why,
+                              "two columns are called %.100s: SQL does not tell upper and lower "
+                              "case apart",
+                              c->columns[i]->name);
+            }
+        }
+    }
+    return true;
+}
+
+Sluice__StreamColumns *column_text_read(const char *text, char why[JOB_WHY_MAX])
+{
+    Sluice__StreamColumns *all = xmalloc(sizeof *all);
+    sluice__stream_columns__init(all);
+    const char *p = blanks(text);
+    bool ok = true, more = true;
+    while (ok && more) {
+        ok = all->n_columns < QUERY_COLUMNS_MAX
+                 ? read_one(&p, all, why)
+                 : job_no(why, "at most %d columns are taken", QUERY_COLUMNS_MAX);
+        more = *p == ',';
+        p = more ? blanks(p + 1) : p;
+    }
+    ok = ok && query_columns_ok(all->columns, all->n_columns, why) && names_differ(all, why);
+    if (!ok) {
+        sluice__stream_columns__free_unpacked(all, NULL);
+        return NULL;
+    }
+    return all;
+}
+
+static void put_quoted(FILE *out, const char *text, char quote)
+{
+    fputc(quote, out);
+    for (; *text != '\0'; text++) {
+        if (*text == quote) {
+            fputc(quote, out);
+        }
+        fputc(*text, out);
+    }
+    fputc(quote, out);
+}
+
+char *column_text_write(Sluice__QueryColumn *const *columns, size_t n)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
+    char *text;
+    size_t len;
+    FILE *out = open_memstream(&text, &len);
+    sluice_assert(out != NULL);
+    for (size_t i = 0; i < n; i++) {
+        const Sluice__QueryColumn *c = columns[i];
+        fputs(i > 0 ? ", " : "", out);
+        if (c->name[strspn(c->name, plain)] == '\0') {
+            fputs(c->name, out);
+        } else {
+            put_quoted(out, c->name, '"');
+        }
+        fprintf(out, " %s", c->type);
+        if (c->path[0] != '\0') {
+            fputc(' ', out);
+            put_quoted(out, c->path, '\'');
+        }
+    }
+    fclose(out);
+    return text;
+}

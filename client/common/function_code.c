@@ -1,0 +1,68 @@
+/* function_code.c: see function_code.h. */
+#include "client/common/function_code.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "proto/job.h"
+#include "proto/seqno.h"
+
+static void stream_of(const char *function, char out[JOB_FULL_NAME_MAX + 2])
+{
+    char full[JOB_FULL_NAME_MAX + 1];
+    snprintf(full, sizeof full, "function:%.*s", JOB_NAME_MAX, function);
+    job_records_name(full, out, JOB_FULL_NAME_MAX + 2);
+}
+
+int function_code_put(struct sluice *s, const char *function, const void *archive, size_t size,
+                      uint8_t hash[FUNCTION_HASH], Sluice__FunctionCode *code)
+{
+    char stream[JOB_FULL_NAME_MAX + 2], number[SEQNO_TEXT_MAX];
+    uint8_t *part = xmalloc(FUNCTION_PART_MAX);
+    struct seqno at;
+    int rc = 0;
+    size_t n;
+    stream_of(function, stream);
+    function_hash(archive, size, hash);
+    sluice__function_code__init(code);
+    code->sha256 = (ProtobufCBinaryData){FUNCTION_HASH, hash};
+    code->size = size;
+    code->first_offset = UINT64_MAX;
+    for (size_t place = 0; rc == 0 && (n = function_part_write(archive, size, place, part)) > 0;
+         place += FUNCTION_PART_BYTES) {
+        rc = sluice_put(s, stream, hash, FUNCTION_HASH, part, n, number);
+        if (rc == 0 && seqno_parse(number, &at)) {
+            code->first_offset = min_u64(code->first_offset, at.offset);
+        }
+    }
+    free(part);
+    return rc;
+}
+
+/* False: it is whole. */
+static bool take(const struct sluice_records *batch, size_t i, void *user)
+{
+    const struct batch_record *r = &batch->v[i];
+    return !function_archive_take(user, r->key, r->key_len, r->data, r->data_len);
+}
+
+int function_code_get(struct sluice *s, const char *function, const Sluice__FunctionCode *code,
+                      uint8_t **archive)
+{
+    char stream[JOB_FULL_NAME_MAX + 2];
+    struct function_archive a;
+    const struct sluice_position from = {.kind = SLUICE_AT_OFFSET, .offset = code->first_offset};
+    if (!function_archive_init(&a, code)) {
+        return SLUICE_E_INVALID;
+    }
+    stream_of(function, stream);
+    int rc = sluice_get(s, stream, 0, &from, take, &a);
+    rc = rc == 0 && a.missing > 0 ? SLUICE_E_NOT_FOUND : rc;
+    if (rc == 0) {
+        *archive = a.data;
+        a.data = NULL;
+    }
+    function_archive_deinit(&a);
+    return rc;
+}

@@ -1,0 +1,277 @@
+/* engine_command.c: sluice-query engine: engine.h behind pipes, as wire.h has it. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/query/commands/command.h"
+#include "client/query/db/duckdb.h"
+#include "client/query/engine/bytes.h"
+#include "client/query/engine/engine.h"
+#include "client/query/engine/lockdown.h"
+#include "client/query/engine/wire.h"
+
+enum { TASKS_MAX = 1 << 20 };
+
+struct server {
+    struct engine *engine;
+    Sluice__Query *query;
+    struct engine_task **tasks; /* by the caller's numbers */
+    size_t n_tasks;
+    struct engine_record *records;
+    size_t cap_records;
+    struct bytes body, answer;
+    struct wire_head head; /* of the answer */
+    bool ready;            /* else `why` tells what is missing */
+    char why[PLAN_WHY_MAX];
+};
+
+static struct engine_task *task_of(struct server *s, uint32_t number)
+{
+    struct engine_task *t = number < s->n_tasks ? s->tasks[number] : NULL;
+    if (t == NULL) {
+        snprintf(s->why, sizeof s->why, "there is no task %u", number);
+    }
+    return t;
+}
+
+static bool open_engine(struct server *s, const struct wire_head *h)
+{
+    s->query = s->engine == NULL ? sluice__query__unpack(NULL, s->body.n, s->body.p) : NULL;
+    if (s->query == NULL) {
+        snprintf(s->why, sizeof s->why, "the query is no message of this version");
+        return false;
+    }
+    const struct engine_options o = {.query = s->query,
+                                     .partitions = (uint32_t)h->a,
+                                     .memory_max = h->b,
+                                     .record_max = (uint32_t)h->c};
+    s->engine = engine_open(&o, s->why);
+    if (s->engine == NULL) {
+        return false;
+    }
+    const struct plan *p = engine_plan(s->engine);
+    for (size_t i = 0; i < p->n_targets; i++) {
+        const struct plan_target *t = &p->targets[i];
+        bool stream = t->stream[0] != '\0';
+        const char *kind = stream ? "stream " : "delivery ",
+                   *name = stream ? t->stream : t->delivery;
+        bytes_put(&s->answer, kind, strlen(kind));
+        bytes_put(&s->answer, name, strlen(name));
+        bytes_u8(&s->answer, '\n');
+    }
+    s->head.a = engine_id(s->engine);
+    return true;
+}
+
+static bool open_task(struct server *s, const struct wire_head *h)
+{
+    struct wire_task t;
+    if (s->engine == NULL || s->body.n < sizeof t || h->task >= TASKS_MAX ||
+        (h->task < s->n_tasks && s->tasks[h->task] != NULL)) {
+        snprintf(s->why, sizeof s->why, "task %u cannot be opened", h->task);
+        return false;
+    }
+    memcpy(&t, s->body.p, sizeof t);
+    bytes_u8(&s->body, 0);
+    struct engine_task_options o = {.partition = t.partition != 0,
+                                    .stream = (const char *)s->body.p + sizeof t,
+                                    .shard = t.shard,
+                                    .created_s = t.created_s,
+                                    .first = t.first,
+                                    .last = t.last};
+    memcpy(o.stream_id, t.stream_id, sizeof o.stream_id);
+    if (h->task >= s->n_tasks) {
+        size_t n = (size_t)h->task * 2 + 16;
+        s->tasks = xrealloc(s->tasks, n * sizeof(struct engine_task *));
+        memset(s->tasks + s->n_tasks, 0, (n - s->n_tasks) * sizeof(struct engine_task *));
+        s->n_tasks = n;
+    }
+    s->tasks[h->task] = engine_task_open(s->engine, &o);
+    return true;
+}
+
+/* ---- running ---- */
+
+static void say(struct server *s, const struct wire_output *o, const void *key, const void *data)
+{
+    bytes_put(&s->answer, o, sizeof *o);
+    bytes_put(&s->answer, key, o->key_len);
+    bytes_put(&s->answer, data, o->data_len);
+    s->head.n++;
+}
+
+static void output(void *user, const struct engine_output *o)
+{
+    const struct wire_output w = {.record = o->record,
+                                  .target = o->target,
+                                  .partition = o->partition,
+                                  .key_len = o->key_len,
+                                  .data_len = o->data_len};
+    say(user, &w, o->key, o->data);
+}
+
+static void line(void *user, const char *text)
+{
+    const struct wire_output w = {
+        .record = UINT64_MAX, .target = WIRE_LOG, .data_len = (uint32_t)strlen(text)};
+    say(user, &w, "", text);
+}
+
+/* The records point into the body. False: it has others than the head says. */
+static bool read_records(struct server *s, const struct wire_head *h, struct cursor *c)
+{
+    if (h->n > s->cap_records) {
+        s->cap_records = (size_t)h->n * 2;
+        s->records = xrealloc(s->records, s->cap_records * sizeof *s->records);
+    }
+    for (uint32_t i = 0; i < h->n && !c->bad; i++) {
+        struct wire_record w;
+        const uint8_t *p = cursor_take(c, sizeof w);
+        if (p != NULL) {
+            memcpy(&w, p, sizeof w);
+            s->records[i] = (struct engine_record){.offset = w.offset,
+                                                   .time_ms = w.time_ms,
+                                                   .sub = w.sub,
+                                                   .key_len = w.key_len,
+                                                   .data_len = w.data_len,
+                                                   .key = cursor_take(c, w.key_len),
+                                                   .data = NULL};
+            s->records[i].data = cursor_take(c, w.data_len);
+        }
+    }
+    return !c->bad && c->p == c->end;
+}
+
+static bool run(struct server *s, const struct wire_head *h)
+{
+    struct engine_task *t = task_of(s, h->task);
+    struct cursor c = {.p = s->body.p, .end = s->body.p + s->body.n};
+    if (t == NULL) {
+        return false;
+    }
+    const uint8_t *cuts = h->b < s->body.n ? cursor_take(&c, h->b * sizeof(uint64_t)) : NULL;
+    c.bad |= h->b > 0 && cuts == NULL;
+    if (!read_records(s, h, &c)) {
+        snprintf(s->why, sizeof s->why, "the request is not what its head says");
+        return false;
+    }
+    const struct engine_input in = {.records = s->records,
+                                    .n = h->n,
+                                    .tip_ms = h->a,
+                                    .cuts = (const uint64_t *)(const void *)cuts,
+                                    .n_cuts = h->b,
+                                    .ended = (h->flags & 1) != 0};
+    const struct engine_sink to = {.output = output, .log = line, .user = s};
+    struct engine_counts counts = {0};
+    if (!engine_run(t, &in, &to, &counts, s->why)) {
+        return false;
+    }
+    s->head.a = counts.rows;
+    s->head.b = counts.late;
+    s->head.c = counts.failed;
+    s->head.d = engine_kept(t);
+    return true;
+}
+
+/* ---- state ---- */
+
+static void piece(void *user, const void *data, size_t len)
+{
+    struct server *s = user;
+    bytes_u32(&s->answer, (uint32_t)len);
+    bytes_put(&s->answer, data, len);
+    s->head.n++;
+}
+
+static bool close_task(struct server *s, uint32_t number)
+{
+    struct engine_task *t = task_of(s, number);
+    if (t != NULL) {
+        engine_task_close(t);
+        s->tasks[number] = NULL;
+    }
+    return t != NULL;
+}
+
+static bool answer(struct server *s, const struct wire_head *h)
+{
+    if (!s->ready) {
+        return false; /* `why` tells it */
+    }
+    struct engine_task *t;
+    switch (h->kind) {
+    case WIRE_OPEN:
+        return open_engine(s, h);
+    case WIRE_TASK:
+        return open_task(s, h);
+    case WIRE_RESTORE:
+        t = task_of(s, h->task);
+        return t != NULL && engine_restore(t, s->body.p, s->body.n, s->why);
+    case WIRE_RUN:
+        return run(s, h);
+    case WIRE_SAVE:
+        t = task_of(s, h->task);
+        return t != NULL && engine_save(t, piece, s, s->why);
+    case WIRE_CLOSE:
+        return close_task(s, h->task);
+    default:
+        snprintf(s->why, sizeof s->why, "there is no request %u", h->kind);
+        return false;
+    }
+}
+
+static bool read_all(void *to, size_t n)
+{
+    return fread(to, 1, n, stdin) == n;
+}
+
+static bool serve_one(struct server *s)
+{
+    struct wire_head h;
+    if (!read_all(&h, sizeof h) || h.len > WIRE_BODY_MAX) {
+        return false;
+    }
+    s->body.n = 0;
+    bytes_room(&s->body, h.len + 1);
+    if (!read_all(s->body.p, h.len)) {
+        return false;
+    }
+    s->body.n = h.len;
+    s->answer.n = 0;
+    s->head = (struct wire_head){.kind = h.kind, .task = h.task};
+    if (!answer(s, &h)) {
+        s->answer.n = 0;
+        bytes_put(&s->answer, s->why, strlen(s->why));
+        s->head = (struct wire_head){.kind = WIRE_FAILED, .task = h.task};
+    }
+    s->head.len = s->answer.n;
+    return fwrite(&s->head, sizeof s->head, 1, stdout) == 1 &&
+           fwrite(s->answer.p, 1, s->answer.n, stdout) == s->answer.n && fflush(stdout) == 0;
+}
+
+int command_engine(int n, char **words)
+{
+    struct server s = {0};
+    bool open = n > 1 && strcmp(words[1], "unprotected") == 0;
+    s.ready = duckdb_load(s.why) && (open || lockdown_enter(s.why));
+    if (s.ready && !open) {
+        lockdown_end_with_caller();
+    }
+    while (serve_one(&s) && (s.engine == NULL || !engine_dead(s.engine))) {
+    }
+    for (size_t i = 0; i < s.n_tasks; i++) {
+        if (s.tasks[i] != NULL) {
+            engine_task_close(s.tasks[i]);
+        }
+    }
+    if (s.engine != NULL) {
+        engine_close(s.engine);
+    }
+    if (s.query != NULL) {
+        sluice__query__free_unpacked(s.query, NULL);
+    }
+    free(s.tasks);
+    free(s.records);
+    bytes_free(&s.body);
+    bytes_free(&s.answer);
+    return 0;
+}

@@ -1,0 +1,116 @@
+/* plan_command.c: what a query's text means, for those who write and check queries. Reads a packed Query from the standard
+ * input, and prints the plan as JSON, or what is wrong. Exit status 1: the text has a mistake; 2: something else is amiss.
+ * A worker that checks somebody's text has it locked up. */
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/query/commands/command.h"
+#include "client/query/db/duckdb.h"
+#include "client/query/engine/lockdown.h"
+#include "client/query/plan/plan.h"
+#include "proto/base.h"
+
+enum { QUERY_MAX = 16 << 20, MEMORY = 512 << 20 };
+
+static const char *const windows[] = {
+    [PLAN_EACH] = "each",       [PLAN_ARRIVED] = "arrived", [PLAN_HOP] = "hop",
+    [PLAN_SESSION] = "session", [PLAN_STAGGER] = "stagger", [PLAN_SLIDE] = "slide"};
+static const char *const spreads[] = {
+    [PLAN_BY_KEY] = "key", [PLAN_ONE] = "one", [PLAN_ALL] = "all"};
+static const char *const kinds[] = {[PLAN_SOURCE] = "source",
+                                    [PLAN_INNER] = "inner",
+                                    [PLAN_TABLE] = "table",
+                                    [PLAN_LATEST] = "latest"};
+
+static json_t *columns(const struct plan_columns *c)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < c->n; i++) {
+        json_array_append_new(list,
+                              json_pack("{s:s, s:s}", "name", c->v[i].name, "type", c->v[i].type));
+    }
+    return list;
+}
+
+static json_t *statement(const struct plan_statement *s)
+{
+    json_t *feeds = json_array();
+    for (size_t i = 0; i < s->n_feeds; i++) {
+        const struct plan_feed *f = &s->feeds[i];
+        json_array_append_new(feeds, json_pack("{s:i, s:s, s:s, s:s*, s:o, s:b, s:I}", "relation",
+                                               (int)f->relation, "spread", spreads[f->spread],
+                                               "scan", f->scan, "merge", f->merge, "columns",
+                                               columns(&f->columns), "event_time", f->event_time,
+                                               "delay_us", (json_int_t)f->delay_us));
+    }
+    return json_pack("{s:i, s:s, s:I, s:I, s:i, s:o, s:s, s:o, s:b, s:i}", "line", (int)s->line,
+                     "window", windows[s->window], "size_us", (json_int_t)s->size_us, "slide_us",
+                     (json_int_t)s->slide_us, "relation", (int)s->relation, "feeds", feeds, "sql",
+                     s->sql, "columns", columns(&s->columns), "inner", s->inner, "into",
+                     (int)s->into);
+}
+
+static json_t *describe(const struct plan *p)
+{
+    json_t *relations = json_array(), *statements = json_array(), *targets = json_array();
+    for (size_t i = 0; i < p->n_relations; i++) {
+        const struct plan_relation *r = &p->relations[i];
+        json_array_append_new(relations, json_pack("{s:s, s:s, s:i, s:o}", "name", r->name, "kind",
+                                                   kinds[r->kind], "of", (int)r->of, "columns",
+                                                   columns(&r->columns)));
+    }
+    for (size_t i = 0; i < p->n_statements; i++) {
+        json_array_append_new(statements, statement(&p->statements[i]));
+    }
+    for (size_t i = 0; i < p->n_targets; i++) {
+        const struct plan_target *t = &p->targets[i];
+        bool delivery = t->stream[0] == '\0';
+        json_array_append_new(
+            targets, json_pack("{s:s, s:s}", delivery ? "delivery" : "stream",
+                               delivery ? t->delivery : t->stream, "format",
+                               t->format == SLUICE__QUERY_FORMAT__QUERY_CSV ? "csv" : "json"));
+    }
+    return json_pack("{s:i, s:I, s:o, s:o, s:o}", "partitions",
+                     !p->partitioned ? 0
+                     : p->spreads    ? 4
+                                     : 1,
+                     "id", (json_int_t)p->id, "targets", targets, "relations", relations,
+                     "statements", statements);
+}
+
+int command_plan(bool locked)
+{
+    char why[PLAN_WHY_MAX];
+    uint8_t *packed = xmalloc(QUERY_MAX);
+    size_t n = fread(packed, 1, QUERY_MAX, stdin);
+    Sluice__Query *q = sluice__query__unpack(NULL, n, packed);
+    free(packed);
+    if (q == NULL) {
+        fputs("sluice-query: this is no packed Query\n", stderr);
+        return 2;
+    }
+    struct duckdb *d = duckdb_start(MEMORY, 1, why);
+    if (d != NULL && locked &&
+        (!lockdown_enter(why) || !duckdb_run(d, "SET temp_directory = ''", why) ||
+         !duckdb_run(d, "SET enable_external_access = false", why))) {
+        fprintf(stderr, "%s\n", why);
+        return 2;
+    }
+    struct plan *p = d != NULL ? plan_make(d, q, why) : NULL;
+    if (p != NULL) {
+        json_t *plan = describe(p);
+        json_dumpf(plan, stdout, JSON_INDENT(1) | JSON_PRESERVE_ORDER);
+        fputs("\n", stdout);
+        json_decref(plan);
+    } else {
+        fprintf(stderr, "%s\n", why);
+    }
+    int status = p != NULL ? 0 : d != NULL ? 1 : 2;
+    plan_free(p);
+    if (d != NULL) {
+        duckdb_end(d);
+    }
+    sluice__query__free_unpacked(q, NULL);
+    return status;
+}

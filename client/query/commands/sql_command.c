@@ -1,0 +1,148 @@
+/* sql_command.c: sluice-query sql [OPTION]... [STATEMENT]...
+ *
+ * `sluice sql` hands over to it, and its help tells the options. */
+#include <getopt.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/query/commands/command.h"
+#include "client/query/shell/shell.h"
+#include "proto/base.h"
+
+enum { MEMORY_MIB = 1024 };
+
+struct options {
+    const char *format, *output, *file, *memory, *endpoints;
+    bool follow;
+};
+
+static int complain(const char *format, const char *what)
+{
+    fputs("sluice sql: ", stderr);
+    fprintf(stderr, format, what);
+    fputc('\n', stderr);
+    return 2;
+}
+
+/* 0, or the exit status. */
+static int read_options(int n, char **words, struct options *o)
+{
+    static const struct option all[] = {{"format", required_argument, NULL, 'f'},
+                                        {"to", required_argument, NULL, 'o'},
+                                        {"file", required_argument, NULL, 'i'},
+                                        {"follow", no_argument, NULL, 'w'},
+                                        {"memory", required_argument, NULL, 'm'},
+                                        {"endpoints", required_argument, NULL, 'e'},
+                                        {NULL, 0, NULL, 0}};
+    for (int c; (c = getopt_long(n, words, "+", all, NULL)) != -1;) {
+        switch (c) {
+        case 'f':
+            o->format = optarg;
+            break;
+        case 'o':
+            o->output = optarg;
+            break;
+        case 'i':
+            o->file = optarg;
+            break;
+        case 'w':
+            o->follow = true;
+            break;
+        case 'm':
+            o->memory = optarg;
+            break;
+        case 'e':
+            o->endpoints = optarg;
+            break;
+        default:
+            fputs("'sluice sql --help' lists the options.\n", stderr);
+            return 2;
+        }
+    }
+    return 0;
+}
+
+static bool format_of(const char *name, enum output_format *out)
+{
+    static const char *const names[] = {[OUTPUT_TABLE] = "table",
+                                        [OUTPUT_LIST] = "list",
+                                        [OUTPUT_CSV] = "csv",
+                                        [OUTPUT_JSON] = "json"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (strcmp(names[i], name) == 0) {
+            *out = (enum output_format)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+static int run_texts(struct shell *s, const struct options *o, int n, char **words)
+{
+    int status = o->file != NULL ? shell_run_file(s, o->file) : 0;
+    for (int i = 0; i < n && status == 0; i++) {
+        status = shell_run(s, words[i]);
+    }
+    return status;
+}
+
+/* 0, or 1: something is missing. Whoever has stopped reading a pipe knows that. */
+static int end_output(FILE *out, const char *name)
+{
+    bool written = fflush(out) == 0 && ferror(out) == 0;
+    struct pollfd to = {.fd = fileno(out)};
+    if (!written && (poll(&to, 1, 0) != 1 || (to.revents & POLLERR) == 0)) {
+        complain("the result is not complete: %s took no more of it. Is its disk full?",
+                 name != NULL ? name : "the standard output");
+    }
+    return written ? 0 : 1;
+}
+
+int command_sql(int n, char **words)
+{
+    struct options o = {0};
+    struct shell s = {.out = stdout};
+    char why[512];
+    int status = read_options(n, words, &o);
+    if (status != 0) {
+        return status;
+    }
+    if (o.format != NULL && !format_of(o.format, &s.session.format)) {
+        return complain("there is no format '%s': table, list, csv or json", o.format);
+    }
+    enum output_format format = s.session.format;
+    unsigned long memory = o.memory != NULL ? strtoul(o.memory, NULL, 10) : MEMORY_MIB;
+    if (memory < 64 || memory > 1 << 20) {
+        return complain("--memory %s: it takes 64 to 1048576 MiB", o.memory);
+    }
+    struct sluice_client_options client = {.endpoints = o.endpoints,
+                                           .agent = "sluice-query/" SLUICE_VERSION};
+    sluice_client_environment(&client);
+    const struct session_options session = {.client = &client,
+                                            .memory_max = (uint64_t)memory << 20};
+    if (!session_open(&s.session, &session, why)) {
+        return complain("%s", why) / 2;
+    }
+    s.session.format = format;
+    s.follow = o.follow;
+    s.parquet = o.output != NULL && strlen(o.output) > 8 &&
+                        strcmp(o.output + strlen(o.output) - 8, ".parquet") == 0
+                    ? o.output
+                    : NULL;
+    if (o.output != NULL && s.parquet == NULL) {
+        s.out = fopen(o.output, "we");
+    }
+    s.session.cut = s.out == stdout && isatty(STDOUT_FILENO) == 1;
+    if (s.out == NULL) {
+        status = complain("cannot write %s", o.output);
+    } else if (optind < n || o.file != NULL) {
+        status = run_texts(&s, &o, n - optind, words + optind);
+    } else {
+        status = shell_interactive(&s);
+    }
+    session_close(&s.session);
+    return status == 0 ? end_output(s.out, o.output) : status;
+}

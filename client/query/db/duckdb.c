@@ -1,0 +1,192 @@
+/* duckdb.c: see duckdb.h. */
+#include "client/query/db/duckdb.h"
+
+#include <dlfcn.h>
+#include <inttypes.h>
+#include <link.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/query/db/duckdb_api.h"
+#include "proto/base.h"
+
+/* ---- the library ---- */
+
+/* SLUICE_DUCKDB, then the folder of packages, then one beside the program, then the system's. */
+static void *open_library(void)
+{
+    static void *library; /* stays, as its threads may be in it until the end */
+    if (library != NULL) {
+        return library;
+    }
+    char program[4096], beside[4200];
+    ssize_t n = readlink("/proc/self/exe", program, sizeof program - 1);
+    program[n > 0 ? n : 0] = '\0';
+    char *slash = strrchr(program, '/');
+    snprintf(beside, sizeof beside, "%.*s/libduckdb.so", slash != NULL ? (int)(slash - program) : 0,
+             program);
+    const char *const places[] = {getenv("SLUICE_DUCKDB"), "/usr/lib/sluice/libduckdb.so", beside,
+                                  "libduckdb.so"};
+    for (size_t i = 0; i < ARRAY_LEN(places) && library == NULL; i++) {
+        library = places[i] != NULL ? dlopen(places[i], RTLD_NOW | RTLD_LOCAL) : NULL;
+    }
+    return library;
+}
+
+/* The oldest supported release, which client/query/library fetches. Later patch releases have the
+ * same parse trees and vector layouts, on which the planner and the engine rely. */
+#define DUCKDB_SERIES "v1.5."
+enum { DUCKDB_PATCH_MIN = 6 };
+
+static bool version_is_supported(const char *version)
+{
+    if (strncmp(version, DUCKDB_SERIES, strlen(DUCKDB_SERIES)) != 0) {
+        return false;
+    }
+    const char *patch = version + strlen(DUCKDB_SERIES);
+    return patch[strspn(patch, "0123456789")] == '\0' &&
+           strtoul(patch, NULL, 10) >= DUCKDB_PATCH_MIN;
+}
+
+static bool library_check_version(void *library, char err[512])
+{
+    const char *(*get_version)(void);
+    *(void **)&get_version = dlsym(library, "duckdb_library_version");
+    const char *version = get_version != NULL ? get_version() : NULL;
+    if (version != NULL && version_is_supported(version)) {
+        return true;
+    }
+    struct link_map *loaded;
+    snprintf(err, 512,
+             "unsupported DuckDB version %.32s in %.200s: Sluice needs " DUCKDB_SERIES
+             "%d or a later " DUCKDB_SERIES "x. Install the package sluice-query, or set "
+             "SLUICE_DUCKDB to the library that client/query/library fetches",
+             version != NULL ? version : "(unknown)",
+             dlinfo(library, RTLD_DI_LINKMAP, &loaded) == 0 ? loaded->l_name : "libduckdb.so",
+             DUCKDB_PATCH_MIN);
+    return false;
+}
+
+static bool find_functions(struct duckdb *d, char why[512])
+{
+    const char *missing = NULL;
+#define X(type, name, parameters) \
+    *(void **)&d->name = dlsym(d->library, "duckdb_" #name); \
+    missing = d->name == NULL ? #name : missing;
+    DUCKDB_FUNCTIONS(X)
+#undef X
+    if (missing != NULL) {
+        snprintf(why, 512, "libduckdb.so lacks duckdb_%s: it is too old", missing);
+    }
+    return missing == NULL;
+}
+
+/* ---- a database ---- */
+
+static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned threads, char why[512])
+{
+    char memory[32], count[16], *error = NULL;
+    snprintf(memory, sizeof memory, "%" PRIu64 "MB", max_u64(memory_max >> 20, 16));
+    snprintf(count, sizeof count, "%u", threads);
+    const char *const settings[][2] = {
+        {"memory_limit", memory},
+        {"threads", count},
+        {"autoinstall_known_extensions", "false"}, /* nothing is fetched from anywhere */
+        {"autoload_known_extensions", "false"},
+    };
+    void *config;
+    if (d->create_config(&config) != 0) {
+        snprintf(why, 512, "DuckDB has no memory");
+        return false;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
+        d->set_config(config, settings[i][0], settings[i][1]);
+    }
+    bool ok = d->open_ext(NULL, &d->database, config, &error) == 0 &&
+              d->connect(d->database, &d->connection) == 0;
+    if (!ok) {
+        snprintf(why, 512, "DuckDB does not start: %s", error != NULL ? error : "");
+    }
+    if (error != NULL) {
+        d->free(error);
+    }
+    d->destroy_config(&config);
+    return ok;
+}
+
+bool duckdb_load(char why[512])
+{
+    bool there = open_library() != NULL;
+    if (!there) {
+        snprintf(why, 512,
+                 "libduckdb.so is missing: install the package sluice-query, or name the library "
+                 "by SLUICE_DUCKDB (with the source: client/query/library build prints one)");
+    }
+    return there && library_check_version(open_library(), why);
+}
+
+struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char why[512])
+{
+    struct duckdb *d = xcalloc(1, sizeof *d);
+    if (duckdb_load(why) && (d->library = open_library(), find_functions(d, why)) &&
+        open_database(d, memory_max, threads, why)) {
+        return d;
+    }
+    duckdb_end(d);
+    return NULL;
+}
+
+void duckdb_end(struct duckdb *d)
+{
+    if (d->connection != NULL) {
+        d->disconnect(&d->connection);
+    }
+    if (d->database != NULL) {
+        d->close(&d->database);
+    }
+    free(d); /* the library stays: its threads may still be in it */
+}
+
+/* ---- SQL ---- */
+
+static bool run(struct duckdb *d, const char *sql, duckdb_result *r, char why[512])
+{
+    *r = (duckdb_result){.error = NULL};
+    bool ok = d->query(d->connection, sql, r) == 0;
+    if (!ok) {
+        const char *error = d->result_error(r);
+        snprintf(why, 512, "%s", error != NULL ? error : "the statement failed");
+        d->destroy_result(r);
+    }
+    return ok;
+}
+
+bool duckdb_run(struct duckdb *d, const char *sql, char why[512])
+{
+    duckdb_result r;
+    bool ok = run(d, sql, &r, why);
+    if (ok) {
+        d->destroy_result(&r);
+    }
+    return ok;
+}
+
+bool duckdb_numbers(struct duckdb *d, const char *sql, void (*each)(int64_t value, void *user),
+                    void *user, char why[512])
+{
+    duckdb_result r;
+    if (!run(d, sql, &r, why)) {
+        return false;
+    }
+    for (void *chunk; (chunk = d->fetch_chunk(r)) != NULL; d->destroy_data_chunk(&chunk)) {
+        const int64_t *v = d->vector_get_data(d->data_chunk_get_vector(chunk, 0));
+        uint64_t n = d->data_chunk_get_size(chunk);
+        for (uint64_t i = 0; i < n; i++) {
+            each(v[i], user);
+        }
+    }
+    d->destroy_result(&r);
+    return true;
+}

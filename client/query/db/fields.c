@@ -1,0 +1,551 @@
+/* fields.c: see fields.h. */
+#include "client/query/db/fields.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/json_reader.h"
+
+enum { DEPTH_MAX = 64, NUMBER_MAX = 63, DATE_DIGITS = 10, HUGE_DIGITS = 38 };
+
+/* ---- times ---- */
+
+static bool digits(const char **p, const char *end, unsigned n, int64_t *out)
+{
+    *out = 0;
+    for (unsigned i = 0; i < n; i++, (*p)++) {
+        if (*p == end || **p < '0' || **p > '9') {
+            return false;
+        }
+        *out = *out * 10 + (**p - '0');
+    }
+    return true;
+}
+
+static bool mark(const char **p, const char *end, char c)
+{
+    bool there = *p < end && **p == c;
+    *p += there;
+    return there;
+}
+
+/* Days since 1970, by years that begin in March, so that the leap day comes last. */
+static int64_t days(int64_t year, int64_t month, int64_t day)
+{
+    year -= month <= 2;
+    int64_t era = (year >= 0 ? year : year - 399) / 400, of_era = year - era * 400;
+    int64_t of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
+    return era * 146097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719468;
+}
+
+static bool day_ok(int64_t year, int64_t month, int64_t day)
+{
+    static const uint8_t of_month[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    bool leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    return month >= 1 && month <= 12 && day >= 1 &&
+           day <= of_month[month - 1] + (month == 2 && leap);
+}
+
+/* "Z", "+02", "+0200", "+02:00", or nothing, up to the end. */
+static bool read_offset(const char *p, const char *end, int64_t *s)
+{
+    int64_t hours = 0, minutes = 0;
+    *s = 0;
+    if (p == end || (*p == 'Z' && p + 1 == end)) {
+        return true;
+    }
+    bool west = *p == '-';
+    if ((!west && *p != '+') || (p++, !digits(&p, end, 2, &hours))) {
+        return false;
+    }
+    if (p < end && (mark(&p, end, ':'), !digits(&p, end, 2, &minutes))) {
+        return false;
+    }
+    *s = (west ? -1 : 1) * (hours * 3600 + minutes * 60);
+    return p == end && hours < 24 && minutes < 60;
+}
+
+/* A date alone is no time: it stays a text, which compares and sorts as well. */
+bool field_time(const char *p, size_t n, int64_t *us)
+{
+    const char *end = p + n;
+    int64_t year, month, day, hour, minute, second = 0, fraction = 0, offset;
+    if (n <= DATE_DIGITS || !digits(&p, end, 4, &year) || !mark(&p, end, '-') ||
+        !digits(&p, end, 2, &month) || !mark(&p, end, '-') || !digits(&p, end, 2, &day) ||
+        !(mark(&p, end, 'T') || mark(&p, end, ' ')) || !digits(&p, end, 2, &hour) ||
+        !mark(&p, end, ':') || !digits(&p, end, 2, &minute)) {
+        return false;
+    }
+    if (mark(&p, end, ':') && !digits(&p, end, 2, &second)) {
+        return false;
+    }
+    if (mark(&p, end, '.')) {
+        int64_t unit = 1000000;
+        for (; p < end && *p >= '0' && *p <= '9'; p++) {
+            unit /= 10;
+            fraction += (*p - '0') * unit;
+            if (unit == 0 && *p != '0') {
+                return false; /* finer than a microsecond: a text keeps it */
+            }
+        }
+    }
+    if (!read_offset(p, end, &offset) || !day_ok(year, month, day) || hour > 23 || minute > 59 ||
+        second > 59) {
+        return false;
+    }
+    int64_t s = days(year, month, day) * 86400 + hour * 3600 + minute * 60 + second - offset;
+    *us = s * 1000000 + fraction;
+    return true;
+}
+
+/* ---- values ---- */
+
+/* A whole number of many digits. */
+static enum field_type read_huge(const char *p, const char *end, struct field_value *v)
+{
+    bool minus = *p == '-';
+    p += minus;
+    if (end - p > HUGE_DIGITS) {
+        return FIELD_TEXT;
+    }
+    v->huge = 0;
+    for (; p < end; p++) {
+        v->huge = v->huge * 10 + (*p - '0');
+    }
+    v->huge = minus ? -v->huge : v->huge;
+    v->integer = (int64_t)v->huge;
+    return v->huge == v->integer ? FIELD_BIGINT : FIELD_HUGEINT;
+}
+
+/* Behind the string whose opening quote is before p; NULL: it does not end. An odd number of backslashes before a quote
+ * makes it a part of the string. */
+static char *string_end(char *p, const char *end)
+{
+    const char *start = p;
+    while (p < end && (p = memchr(p, '"', (size_t)(end - p))) != NULL) {
+        const char *run = p;
+        while (run > start && run[-1] == '\\') {
+            run--;
+        }
+        p++;
+        if ((p - run) % 2 == 1) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+/* The same for the list or object whose opening bracket is at p. What is in it is not looked at. */
+static char *nested_end(char *p, const char *end)
+{
+    uint64_t maps = 0;
+    unsigned depth = 0;
+    while (p < end) {
+        char c = *p++;
+        if (c == '"') {
+            p = string_end(p, end);
+            if (p == NULL) {
+                return NULL;
+            }
+        } else if (c == '{' || c == '[') {
+            if (++depth == DEPTH_MAX) {
+                return NULL;
+            }
+            maps = maps << 1 | (c == '{');
+        } else if (c == '}' || c == ']') {
+            if ((maps & 1) != (c == '}')) {
+                return NULL;
+            }
+            maps >>= 1;
+            if (--depth == 0) {
+                return p;
+            }
+        }
+    }
+    return NULL;
+}
+
+static bool is_blank(char c)
+{
+    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+static bool in_number(char c)
+{
+    return (c >= '0' && c <= '9') || c == '-' || c == '+' || c == '.' || c == 'e' || c == 'E';
+}
+
+/* A number that is longer than the reader takes. As a number of floating point it may be infinite, which a sum shows; its
+ * text is in `data`. False: it is none of these. */
+static bool long_number(struct json_reader *j, double *number)
+{
+    size_t n = 0;
+    while (j->at + n < j->end && in_number(j->at[n])) {
+        n++;
+    }
+    if (n <= NUMBER_MAX || j->at + n == j->end) { /* something always follows in an object */
+        return false;
+    }
+    char *end;
+    *number = strtod(j->at, &end);
+    bool whole = end == j->at + n;
+    j->at = end;
+    return whole;
+}
+
+static void blanks(struct json_reader *j)
+{
+    while (j->at < j->end && is_blank(*j->at)) {
+        j->at++;
+    }
+}
+
+static bool is_whole(const char *p, const char *end)
+{
+    while (p < end && *p != '.' && *p != 'e' && *p != 'E') {
+        p++;
+    }
+    return p == end;
+}
+
+/* Reads a value as what it is. False: not well-formed. */
+static bool read_value(struct json_reader *j, struct field_value *v, enum field_type *type)
+{
+    struct json_level level;
+    blanks(j);
+    *v = (struct field_value){.there = true, .text = j->at};
+    char *start = j->at;
+    if (long_number(j, &v->number)) {
+        v->n = (size_t)(j->at - start);
+        *type = FIELD_DOUBLE;
+        return true;
+    }
+    enum json_token token = json_reader_next(j, &level);
+    switch (token) {
+    case JSON_IS_NULL:
+        v->there = false;
+        *type = FIELD_UNKNOWN;
+        break;
+    case JSON_IS_BOOLEAN:
+        v->boolean = j->boolean;
+        *type = FIELD_BOOLEAN;
+        break;
+    case JSON_IS_INTEGER:
+        v->integer = j->integer;
+        v->huge = j->integer;
+        v->number = (double)j->integer;
+        *type = FIELD_BIGINT;
+        break;
+    case JSON_IS_FLOAT:
+        v->number = j->number;
+        *type = FIELD_DOUBLE;
+        if (is_whole(start, j->at)) { /* many digits */
+            *type = read_huge(start, j->at, v);
+        }
+        break;
+    case JSON_IS_TEXT:
+        if (!json_reader_text(j, &v->text, &v->n)) {
+            return false;
+        }
+        *type = field_time(v->text, v->n, &v->integer) ? FIELD_TIME : FIELD_TEXT;
+        return true;
+    case JSON_IS_LIST:
+    case JSON_IS_MAP:
+        j->at = nested_end(start, j->end);
+        *type = FIELD_JSON;
+        break;
+    default:
+        return false;
+    }
+    v->n = j->at != NULL ? (size_t)(j->at - start) : 0;
+    return j->at != NULL;
+}
+
+static char *digits_end(char *p, const char *end)
+{
+    while (p < end && *p >= '0' && *p <= '9') {
+        p++;
+    }
+    return p;
+}
+
+/* Behind the number at p, of any length; NULL: it is none. What it is, nobody wants to know. */
+static char *number_end(char *p, const char *end)
+{
+    p += *p == '-';
+    char *whole = p;
+    p = digits_end(p, end);
+    bool ok = p > whole && (*whole != '0' || p == whole + 1);
+    if (ok && p < end && *p == '.') {
+        char *fraction = ++p;
+        p = digits_end(p, end);
+        ok = p > fraction;
+    }
+    if (ok && p < end && (*p == 'e' || *p == 'E')) {
+        p++;
+        p += p < end && (*p == '-' || *p == '+');
+        char *exponent = p;
+        p = digits_end(p, end);
+        ok = p > exponent;
+    }
+    return ok ? p : NULL;
+}
+
+static bool skip_value(struct json_reader *j)
+{
+    struct json_level level;
+    blanks(j);
+    if (j->at == j->end) {
+        return false;
+    }
+    if (*j->at == '"') {
+        j->at = string_end(j->at + 1, j->end);
+    } else if (*j->at == '{' || *j->at == '[') {
+        j->at = nested_end(j->at, j->end);
+    } else if (in_number(*j->at)) {
+        j->at = number_end(j->at, j->end);
+    } else {
+        return json_reader_next(j, &level) != JSON_IS_BAD;
+    }
+    return j->at != NULL;
+}
+
+enum field_type field_type_both(enum field_type a, enum field_type b)
+{
+    if (a == b || b == FIELD_UNKNOWN) {
+        return a;
+    }
+    if (a == FIELD_UNKNOWN) {
+        return b;
+    }
+    if ((a == FIELD_BIGINT && b == FIELD_HUGEINT) || (a == FIELD_HUGEINT && b == FIELD_BIGINT)) {
+        return FIELD_HUGEINT;
+    }
+    bool numbers =
+        (a == FIELD_BIGINT || a == FIELD_DOUBLE) && (b == FIELD_BIGINT || b == FIELD_DOUBLE);
+    return numbers ? FIELD_DOUBLE : FIELD_TEXT;
+}
+
+/* ---- records ---- */
+
+static struct field *find(struct fields *f, const char *name, size_t n)
+{
+    for (size_t i = 0; i < f->n; i++) {
+        if (f->v[i].n == n && memcmp(f->v[i].name, name, n) == 0) {
+            return &f->v[i];
+        }
+    }
+    if (f->n == FIELDS_MAX || n == 0) {
+        return NULL;
+    }
+    if (f->n == f->cap) {
+        f->cap = f->cap * 2 + 16;
+        f->v = xrealloc(f->v, f->cap * sizeof *f->v);
+    }
+    f->v[f->n] = (struct field){.name = xmalloc(n + 1), .n = n};
+    memcpy(f->v[f->n].name, name, n);
+    f->v[f->n].name[n] = '\0';
+    return &f->v[f->n++];
+}
+
+/* Whether the whole is well-formed is seen at its end alone, so what it says is taken over after that. */
+bool fields_learn(struct fields *f, char *text, size_t n)
+{
+    struct json_reader j = {.at = text, .end = text + n};
+    struct json_level level;
+    struct seen {
+        const char *name;
+        size_t n;
+        enum field_type type;
+    } *seen = NULL;
+    size_t n_seen = 0, cap = 0;
+    struct field_value v;
+    int more = json_reader_next(&j, &level) == JSON_IS_MAP ? 1 : -1;
+    while (more > 0 && (more = json_reader_more(&j, &level)) > 0) {
+        if (n_seen == cap) {
+            cap = cap * 2 + 16;
+            seen = xrealloc(seen, cap * sizeof *seen);
+        }
+        struct seen *s = &seen[n_seen++];
+        if (!json_reader_key(&j, &s->name, &s->n) || !read_value(&j, &v, &s->type)) {
+            more = -1;
+        }
+    }
+    bool ok = more == 0 && json_reader_ended(&j);
+    for (size_t i = 0; ok && i < n_seen; i++) {
+        struct field *x = find(f, seen[i].name, seen[i].n);
+        if (x != NULL) {
+            x->type = field_type_both(x->type, seen[i].type);
+        }
+    }
+    free(seen);
+    return ok;
+}
+
+void fields_free(struct fields *f)
+{
+    for (size_t i = 0; i < f->n; i++) {
+        free(f->v[i].name);
+    }
+    free(f->v);
+    *f = (struct fields){0};
+}
+
+/* Records mostly have their members in the same order: the search begins behind the last one found. */
+static size_t wanted_find(const struct field *const *wanted, size_t n_wanted, size_t from,
+                          const char *name, size_t n)
+{
+    for (size_t k = 0; k < n_wanted; k++) {
+        size_t i = from + k < n_wanted ? from + k : from + k - n_wanted;
+        if (wanted[i]->n == n && memcmp(wanted[i]->name, name, n) == 0) {
+            return i;
+        }
+    }
+    return n_wanted;
+}
+
+/* As read_value() for a field that wants the text alone. */
+static bool read_raw(struct json_reader *j, struct field_value *v)
+{
+    blanks(j);
+    char *start = j->at;
+    bool ok = skip_value(j);
+    size_t n = ok ? (size_t)(j->at - start) : 0;
+    *v = (struct field_value){
+        .there = ok && !(n == 4 && memcmp(start, "null", 4) == 0), .text = start, .n = n};
+    return ok;
+}
+
+static bool read_wanted(struct json_reader *j, const struct field *f, struct field_value *v,
+                        enum field_type *is)
+{
+    return f->type == FIELD_RAW ? read_raw(j, v) : read_value(j, v, is);
+}
+
+static bool fits(enum field_type value, enum field_type column)
+{
+    return column == FIELD_RAW || column == FIELD_TEXT || column == FIELD_UNKNOWN ||
+           field_type_both(column, value) == column;
+}
+
+enum fields_result fields_read(const struct field *const *wanted, size_t n_wanted, char *text,
+                               size_t n, struct field_value *out, size_t *misfit,
+                               enum field_type *type)
+{
+    struct json_reader j = {.at = text, .end = text + n};
+    struct json_level level;
+    enum fields_result result = FIELDS_READ;
+    memset(out, 0, n_wanted * sizeof *out);
+    int more = json_reader_next(&j, &level) == JSON_IS_MAP ? 1 : -1;
+    for (size_t next = 0; more > 0 && (more = json_reader_more(&j, &level)) > 0;) {
+        const char *name;
+        size_t len;
+        if (!json_reader_key(&j, &name, &len)) {
+            more = -1;
+            break;
+        }
+        size_t i = wanted_find(wanted, n_wanted, next, name, len);
+        enum field_type is = FIELD_UNKNOWN;
+        if (i == n_wanted ? !skip_value(&j) : !read_wanted(&j, wanted[i], &out[i], &is)) {
+            more = -1;
+        } else if (i < n_wanted) {
+            next = i + 1;
+            if (!fits(is, wanted[i]->type)) {
+                result = FIELDS_MISFIT;
+                *misfit = i;
+                *type = field_type_both(wanted[i]->type, is);
+            }
+        }
+    }
+    if (more != 0 || !json_reader_ended(&j)) {
+        memset(out, 0, n_wanted * sizeof *out);
+        return FIELDS_NO_OBJECT;
+    }
+    return result;
+}
+
+/* ---- within a value ---- */
+
+/* Goes to the entry that the step names. False: it is not there. */
+static bool step_into(struct json_reader *j, const struct field_step *step)
+{
+    struct json_level level;
+    const char *name;
+    size_t n, entry = 0;
+    enum json_token is = json_reader_next(j, &level);
+    if (is != (step->name != NULL ? JSON_IS_MAP : JSON_IS_LIST)) {
+        return false;
+    }
+    while (json_reader_more(j, &level) > 0) {
+        if (step->name != NULL) {
+            if (!json_reader_key(j, &name, &n)) {
+                return false;
+            }
+            if (n == step->n && memcmp(name, step->name, n) == 0) {
+                return true;
+            }
+        } else if (entry++ == step->entry) {
+            return true;
+        }
+        if (!skip_value(j)) {
+            return false;
+        }
+    }
+    return false;
+}
+
+bool field_find(char **text, size_t *n, const struct field_step *path, size_t n_path)
+{
+    struct json_reader j = {.at = *text, .end = *text + *n};
+    for (size_t i = 0; i < n_path; i++) {
+        if (!step_into(&j, &path[i])) {
+            return false;
+        }
+    }
+    struct field_value v;
+    bool found = read_raw(&j, &v) && v.there;
+    *text = (char *)(uintptr_t)v.text;
+    *n = v.n;
+    return found;
+}
+
+bool field_string(char **text, size_t *n)
+{
+    struct json_reader j = {.at = *text, .end = *text + *n};
+    struct json_level level;
+    const char *out;
+    if (json_reader_next(&j, &level) != JSON_IS_TEXT || !json_reader_text(&j, &out, n)) {
+        return false;
+    }
+    *text = (char *)(uintptr_t)out;
+    return json_reader_ended(&j);
+}
+
+bool field_json_valid(char *text, size_t n)
+{
+    struct json_reader j = {.at = text, .end = text + n};
+    struct json_level levels[DEPTH_MAX];
+    size_t depth = 0;
+    const char *s;
+    size_t len;
+    do {
+        int more = depth > 0 ? json_reader_more(&j, &levels[depth - 1]) : 1;
+        if (more < 0) {
+            return false;
+        }
+        if (more == 0) {
+            depth--;
+            continue;
+        }
+        if (depth > 0 && levels[depth - 1].map && !json_reader_key(&j, &s, &len)) {
+            return false;
+        }
+        enum json_token is = depth < DEPTH_MAX ? json_reader_next(&j, &levels[depth]) : JSON_IS_BAD;
+        depth += is == JSON_IS_LIST || is == JSON_IS_MAP;
+        if (is == JSON_IS_BAD || (is == JSON_IS_TEXT && !json_reader_text(&j, &s, &len))) {
+            return false;
+        }
+    } while (depth > 0);
+    return json_reader_ended(&j);
+}

@@ -1,0 +1,149 @@
+/* rows.c: see rows.h. */
+#include "client/query/db/rows.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/query/db/duckdb_api.h"
+#include "client/query/db/sql.h"
+#include "proto/base.h"
+
+struct taker {
+    struct duckdb *d;
+    const struct rows_sink *sink;
+    size_t n;
+    struct row_text *values;
+    char (*numbers)[24];
+    int *types;
+};
+
+static struct row_text value(struct taker *t, void *chunk, size_t column, uint64_t row)
+{
+    void *vector = t->d->data_chunk_get_vector(chunk, column);
+    const uint64_t *valid = t->d->vector_get_validity(vector);
+    if (valid != NULL && (valid[row / 64] >> (row % 64) & 1) == 0) {
+        return (struct row_text){NULL, 0};
+    }
+    void *data = t->d->vector_get_data(vector);
+    if (t->types[column] == DUCKDB_BIGINT) {
+        int n = snprintf(t->numbers[column], sizeof t->numbers[column], "%lld",
+                         (long long)((int64_t *)data)[row]);
+        return (struct row_text){t->numbers[column], (size_t)n};
+    }
+    if (t->types[column] != DUCKDB_VARCHAR) {
+        return (struct row_text){NULL, 0};
+    }
+    const duckdb_string *s = &((const duckdb_string *)data)[row];
+    return (struct row_text){s->here.length <= DUCKDB_STRING_HERE ? s->here.text : s->there.text,
+                             s->here.length};
+}
+
+/* False: enough. */
+static bool take_chunk(struct taker *t, void *chunk)
+{
+    uint64_t n = t->d->data_chunk_get_size(chunk);
+    for (uint64_t i = 0; i < n; i++) {
+        for (size_t c = 0; c < t->n; c++) {
+            t->values[c] = value(t, chunk, c, i);
+        }
+        if (!t->sink->row(t->sink->user, t->values, t->n)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A streaming result tells its error when it is fetched. */
+static bool take(struct duckdb *d, duckdb_result *r, const struct rows_sink *sink, char why[512])
+{
+    struct taker t = {.d = d, .sink = sink, .n = d->column_count(r)};
+    t.values = xcalloc(t.n + 1, sizeof *t.values);
+    t.numbers = xcalloc(t.n + 1, sizeof *t.numbers);
+    t.types = xcalloc(t.n + 1, sizeof *t.types);
+    const char **names = xcalloc(t.n + 1, sizeof *names);
+    for (size_t i = 0; i < t.n; i++) {
+        names[i] = d->column_name(r, i);
+        t.types[i] = d->column_type(r, i);
+    }
+    bool more = sink->begin == NULL || sink->begin(sink->user, names, t.n);
+    for (void *chunk; more && (chunk = d->fetch_chunk(*r)) != NULL; d->destroy_data_chunk(&chunk)) {
+        more = take_chunk(&t, chunk);
+    }
+    const char *error = more ? d->result_error(r) : NULL;
+    if (error != NULL) {
+        snprintf(why, 512, "%s", error);
+    }
+    free(names);
+    free(t.types);
+    free(t.numbers);
+    free(t.values);
+    return error == NULL;
+}
+
+bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, char why[512])
+{
+    void *prepared = NULL, *pending = NULL;
+    duckdb_result r = {.error = NULL};
+    const char *error = NULL;
+    bool ok = false;
+    if (d->prepare(d->connection, sql, &prepared) != 0) {
+        error = d->prepare_error(prepared);
+    } else if (d->pending_prepared_streaming(prepared, &pending) != 0) {
+        error = d->pending_error(pending);
+    } else if (d->execute_pending(pending, &r) != 0) {
+        error = d->result_error(&r);
+    } else {
+        ok = take(d, &r, sink, why);
+    }
+    if (error != NULL) {
+        snprintf(why, 512, "%s", error);
+    }
+    d->destroy_result(&r);
+    d->destroy_pending(&pending);
+    d->destroy_prepare(&prepared);
+    return ok;
+}
+
+void rows_explain(struct duckdb *d, const char *query, char why[512])
+{
+    void *prepared = NULL;
+    if (d->prepare(d->connection, query, &prepared) != 0) {
+        snprintf(why, 512, "%s", d->prepare_error(prepared));
+    }
+    d->destroy_prepare(&prepared);
+}
+
+bool rows_query(struct duckdb *d, const char *query, const struct rows_sink *sink, char why[512])
+{
+    struct sql s;
+    sql_begin(&s);
+    fprintf(s.out, "SELECT CAST(COLUMNS(*) AS VARCHAR) FROM (%s\n)", query);
+    fclose(s.out);
+    bool ok = rows_run(d, s.text, sink, why);
+    free(s.text);
+    if (!ok) {
+        rows_explain(d, query, why);
+    }
+    return ok;
+}
+
+static bool keep_first(void *user, const struct row_text *values, size_t n)
+{
+    char **out = user;
+    if (n > 0 && values[0].p != NULL) {
+        *out = xmalloc(values[0].n + 1);
+        memcpy(*out, values[0].p, values[0].n);
+        (*out)[values[0].n] = '\0';
+    }
+    return false;
+}
+
+char *rows_value(struct duckdb *d, const char *sql, char why[512])
+{
+    char *out = NULL;
+    const struct rows_sink sink = {.row = keep_first, .user = &out};
+    why[0] = '\0';
+    rows_run(d, sql, &sink, why);
+    return out;
+}

@@ -1,0 +1,78 @@
+/* vectors.c: see vectors.h. */
+#include "client/query/db/vectors.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/seqno.h"
+#include "proto/utf8.h"
+
+void vector_null(struct duckdb *d, void *vector, uint64_t row)
+{
+    d->vector_ensure_validity_writable(vector);
+    d->vector_get_validity(vector)[row / 64] &= ~(1ULL << (row % 64));
+}
+
+void vector_text(struct duckdb *d, void *vector, uint64_t row, const void *p, size_t n)
+{
+    if (utf8_valid(p, n)) {
+        d->vector_assign_string_element_len(vector, row, p, n);
+    } else {
+        vector_null(d, vector, row);
+    }
+}
+
+void vector_known(struct duckdb *d, void *vector, uint64_t row, enum stream_column column,
+                  const struct vector_record *r)
+{
+    char text[SEQNO_TEXT_MAX];
+    switch (column) {
+    case STREAM_PARTITION_KEY:
+        vector_text(d, vector, row, r->key, r->key_len);
+        break;
+    case STREAM_DATA:
+        vector_text(d, vector, row, r->data, r->data_len);
+        break;
+    case STREAM_ARRIVAL_TIME:
+        ((int64_t *)d->vector_get_data(vector))[row] = (int64_t)r->time_ms * 1000;
+        break;
+    case STREAM_SHARD_ID:
+        snprintf(text, sizeof text, "shardId-%012u", r->shard);
+        vector_text(d, vector, row, text, strlen(text));
+        break;
+    default: {
+        struct seqno n = {.shard_created_s = r->shard_created_s,
+                          .shard = r->shard,
+                          .offset = r->offset,
+                          .time_s = r->time_ms / 1000};
+        seqno_format(&n, text);
+        vector_text(d, vector, row, text, strlen(text));
+    }
+    }
+}
+
+void vector_field(struct duckdb *d, void *vector, uint64_t row, const struct field *f,
+                  const struct field_value *v)
+{
+    if (!v->there) {
+        vector_null(d, vector, row);
+        return;
+    }
+    switch (f->type) {
+    case FIELD_BOOLEAN:
+        ((bool *)d->vector_get_data(vector))[row] = v->boolean;
+        break;
+    case FIELD_BIGINT:
+    case FIELD_TIME:
+        ((int64_t *)d->vector_get_data(vector))[row] = v->integer;
+        break;
+    case FIELD_HUGEINT:
+        memcpy((field_huge *)d->vector_get_data(vector) + row, &v->huge, sizeof v->huge);
+        break;
+    case FIELD_DOUBLE:
+        ((double *)d->vector_get_data(vector))[row] = v->number;
+        break;
+    default:
+        vector_text(d, vector, row, v->text, v->n);
+    }
+}

@@ -1,0 +1,329 @@
+/* output.c: see output.h. A table's widths come from its first rows; later ones are written as they come. */
+#include "client/query/shell/output.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/utf8.h"
+
+enum { FIRST_ROWS = 1000, CELL_MAX = 60, HELD_BYTES = 1 << 20 };
+
+struct cell {
+    char *text; /* NULL: no value */
+    size_t width;
+};
+struct output {
+    enum output_format format;
+    bool cut, alone, begun;
+    FILE *to;   /* `last`, or what is held back */
+    FILE *last; /* where the rows belong */
+    char *held;
+    size_t held_len;
+    size_t n;
+    struct cell *names;
+    size_t *widths;
+    bool *numbers; /* columns in which all first rows have numbers */
+    struct cell *waiting;
+    size_t n_waiting; /* rows */
+    uint64_t rows;
+};
+
+/* ---- cells ---- */
+
+/* Control characters are shown, not sent: a record's text must not steer the terminal. */
+static struct cell cell_of(const struct output *o, const char *p, size_t n)
+{
+    struct cell c = {NULL, 0};
+    if (p == NULL) {
+        return c;
+    }
+    size_t len;
+    FILE *out = open_memstream(&c.text, &len);
+    sluice_assert(out != NULL);
+    for (size_t i = 0; i < n; i++) {
+        uint8_t b = (uint8_t)p[i];
+        bool first = (b & 0xc0) != 0x80;
+        if (first && o->cut && c.width == CELL_MAX - 1) {
+            fputs("…", out);
+            c.width++;
+            break;
+        }
+        if (b == '\n' || b == '\t' || b == '\r') {
+            fprintf(out, "\\%c", b == '\n' ? 'n' : b == '\t' ? 't' : 'r');
+            c.width += 2;
+        } else if (b < 0x20 || b == 0x7f ||
+                   (b == 0xc2 && i + 1 < n && (uint8_t)p[i + 1] < 0xa0)) { /* C1 */
+            i += b == 0xc2;
+            fprintf(out, "\\x%02x", (uint8_t)p[i]);
+            c.width += 4;
+        } else {
+            fputc(b, out);
+            c.width += first;
+        }
+    }
+    fclose(out);
+    return c;
+}
+
+static bool is_number(const char *text)
+{
+    size_t n = strspn(text, "0123456789+-.eE");
+    return n > 0 && text[n] == '\0' && strpbrk(text, "0123456789") != NULL;
+}
+
+static void pad(FILE *to, size_t n)
+{
+    fprintf(to, "%*s", (int)n, "");
+}
+
+static void write_cell(const struct output *o, size_t column, const struct cell *c, bool right)
+{
+    size_t blank = c->width < o->widths[column] ? o->widths[column] - c->width : 0;
+    fputs(column > 0 ? " | " : " ", o->to);
+    if (right) {
+        pad(o->to, blank);
+    }
+    fputs(c->text != NULL ? c->text : "", o->to);
+    if (!right && column + 1 < o->n) {
+        pad(o->to, blank);
+    }
+}
+
+static void write_row(const struct output *o, const struct cell *cells, bool head)
+{
+    for (size_t i = 0; i < o->n; i++) {
+        write_cell(o, i, &cells[i], !head && o->numbers[i]);
+    }
+    fputc('\n', o->to);
+}
+
+/* ---- tables ---- */
+
+static void write_head(const struct output *o)
+{
+    write_row(o, o->names, true);
+    for (size_t i = 0; i < o->n; i++) {
+        fputs(i > 0 ? "+-" : "-", o->to);
+        for (size_t k = 0; k <= o->widths[i]; k++) {
+            fputc('-', o->to);
+        }
+    }
+    fputc('\n', o->to);
+}
+
+static void begin_table(struct output *o)
+{
+    if (o->begun) {
+        return;
+    }
+    o->begun = true;
+    for (size_t i = 0; i < o->n; i++) {
+        o->widths[i] = o->names[i].width;
+        o->numbers[i] = o->n_waiting > 0;
+        for (size_t r = 0; r < o->n_waiting; r++) {
+            const struct cell *c = &o->waiting[r * o->n + i];
+            o->widths[i] = max_u64(o->widths[i], c->width);
+            o->numbers[i] = o->numbers[i] && (c->text == NULL || is_number(c->text));
+        }
+    }
+    if (!o->alone) {
+        write_head(o);
+    }
+    for (size_t r = 0; r < o->n_waiting; r++) {
+        write_row(o, &o->waiting[r * o->n], false);
+    }
+}
+
+static void free_cells(struct cell *cells, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        free(cells[i].text);
+    }
+}
+
+static void table_row(struct output *o, const struct row_text *values)
+{
+    struct cell *cells = &o->waiting[o->begun ? 0 : o->n_waiting * o->n];
+    if (o->begun) {
+        free_cells(cells, o->n);
+    }
+    for (size_t i = 0; i < o->n; i++) {
+        cells[i] = cell_of(o, values[i].p, values[i].n);
+    }
+    if (o->begun) {
+        write_row(o, cells, false);
+    } else if (++o->n_waiting == FIRST_ROWS) {
+        begin_table(o);
+    }
+}
+
+static void list_row(struct output *o, const struct row_text *values)
+{
+    size_t width = 0;
+    for (size_t i = 0; i < o->n; i++) {
+        width = max_u64(width, o->names[i].width);
+    }
+    fprintf(o->to, "-[ %llu ]\n", (unsigned long long)o->rows);
+    for (size_t i = 0; i < o->n; i++) {
+        struct cell c = cell_of(o, values[i].p, values[i].n);
+        fputs(o->names[i].text, o->to);
+        pad(o->to, width - o->names[i].width);
+        fprintf(o->to, " | %s\n", c.text != NULL ? c.text : "");
+        free(c.text);
+    }
+}
+
+/* ---- CSV and JSON ---- */
+
+/* A value that is missing is nothing, and an empty text is "". */
+static void write_csv(FILE *to, const char *p, size_t n)
+{
+    if (p == NULL) {
+        return;
+    }
+    bool plain = n > 0;
+    for (size_t i = 0; i < n && plain; i++) {
+        plain = strchr("\",\r\n", p[i]) == NULL;
+    }
+    if (plain) {
+        fwrite(p, 1, n, to);
+        return;
+    }
+    fputc('"', to);
+    for (size_t i = 0; i < n; i++) {
+        if (p[i] == '"') {
+            fputc('"', to);
+        }
+        fputc(p[i], to);
+    }
+    fputc('"', to);
+}
+
+static void csv_row(const struct output *o, const struct row_text *values)
+{
+    for (size_t i = 0; i < o->n; i++) {
+        if (i > 0) {
+            fputc(',', o->to);
+        }
+        write_csv(o->to, values[i].p, values[i].n);
+    }
+    fputs("\r\n", o->to);
+}
+
+/* ---- the sink ---- */
+
+static void release(struct output *o)
+{
+    if (o->to != o->last) {
+        fclose(o->to);
+        fwrite(o->held, 1, o->held_len, o->last);
+        free(o->held);
+        o->to = o->last;
+    }
+}
+
+static bool begin(void *user, const char *const *names, size_t n)
+{
+    struct output *o = user;
+    o->n = n;
+    o->names = xcalloc(n + 1, sizeof *o->names);
+    o->widths = xcalloc(n + 1, sizeof *o->widths);
+    o->numbers = xcalloc(n + 1, sizeof *o->numbers);
+    o->waiting = xcalloc((size_t)FIRST_ROWS * (n + 1), sizeof *o->waiting);
+    for (size_t i = 0; i < n; i++) {
+        o->names[i] = cell_of(o, names[i], strlen(names[i]));
+        if (o->format == OUTPUT_CSV && !o->alone) {
+            fputs(i > 0 ? "," : "", o->to);
+            write_csv(o->to, names[i], strlen(names[i]));
+        }
+    }
+    if (o->format == OUTPUT_CSV && !o->alone) {
+        fputs("\r\n", o->to);
+    }
+    return true;
+}
+
+static bool row(void *user, const struct row_text *values, size_t n)
+{
+    struct output *o = user;
+    o->rows++;
+    switch (o->format) {
+    case OUTPUT_TABLE:
+        table_row(o, values);
+        break;
+    case OUTPUT_LIST:
+        list_row(o, values);
+        break;
+    case OUTPUT_CSV:
+        csv_row(o, values);
+        break;
+    case OUTPUT_JSON:
+        if (n > 0 && values[0].p != NULL) {
+            fwrite(values[0].p, 1, values[0].n, o->to);
+        }
+        fputc('\n', o->to);
+        break;
+    }
+    if (o->to != o->last && ftell(o->to) >= HELD_BYTES) {
+        release(o);
+    }
+    return !ferror(o->last);
+}
+
+struct output *output_open(enum output_format format, bool cut, bool alone, FILE *to)
+{
+    struct output *o = xcalloc(1, sizeof *o);
+    o->format = format;
+    o->cut = cut && format == OUTPUT_TABLE;
+    o->alone = alone;
+    o->last = to;
+    o->to = open_memstream(&o->held, &o->held_len);
+    sluice_assert(o->to != NULL);
+    return o;
+}
+
+void output_close(struct output *o)
+{
+    if (o->n > 0 && o->format == OUTPUT_TABLE) {
+        begin_table(o);
+    }
+    if (o->n > 0 && o->format == OUTPUT_TABLE && !o->alone) {
+        fprintf(o->to, "(%llu row%s)\n", (unsigned long long)o->rows, o->rows == 1 ? "" : "s");
+    }
+    release(o);
+    fflush(o->last);
+    output_discard(o);
+}
+
+void output_discard(struct output *o)
+{
+    if (o->to != o->last) {
+        fclose(o->to);
+        free(o->held);
+    }
+    if (o->names != NULL) {
+        free_cells(o->names, o->n);
+        free_cells(o->waiting, (size_t)FIRST_ROWS * o->n);
+    }
+    free(o->names);
+    free(o->waiting);
+    free(o->widths);
+    free(o->numbers);
+    free(o);
+}
+
+struct rows_sink output_sink(struct output *o)
+{
+    return (struct rows_sink){.begin = begin, .row = row, .user = o};
+}
+
+bool output_written(const struct output *o)
+{
+    return o->to == o->last;
+}
+
+uint64_t output_size(const struct output *o)
+{
+    return (uint64_t)ftello(o->to);
+}

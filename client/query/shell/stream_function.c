@@ -1,0 +1,411 @@
+/* stream_function.c: sluice_stream('orders'), the function of DuckDB that reads a stream.
+ *
+ * Its threads take the shards one after another. Only columns that the statement needs are made. Where a
+ * value does not fit its column the column is widened, and the statement ends: whoever runs it runs it anew. If
+ * the column was declared so, the record has no values. */
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/query/shell/columns.h"
+#include "client/query/db/duckdb_api.h"
+#include "client/query/shell/scan.h"
+#include "client/query/shell/streams.h"
+#include "client/query/db/vectors.h"
+#include "proto/base.h"
+
+enum { THREADS_MAX = 16 };
+
+/* The table as it is while a statement runs. */
+struct bound {
+    struct streams *streams;
+    struct stream_table *table;
+    struct field *fields; /* names belong to the table */
+    size_t n_fields;
+};
+
+struct all_shards {
+    const struct bound *bound;
+    atomic_size_t next;
+    const struct field **wanted; /* fields that are needed */
+    uint64_t *declared;          /* or columns of the table's `declared` */
+    size_t *wanted_at;           /* their columns of the chunk */
+    size_t n_wanted;
+    int64_t column[STREAM_COLUMNS]; /* of the chunk; -1: not needed */
+};
+
+struct one_thread {
+    const struct bound *bound;
+    struct sluice *handle;
+    struct scan *scan;
+    struct stream_shard *shard;
+    const struct scan_row *rows;
+    int64_t n, at;
+    struct field_value *values;
+    struct record_reader reader; /* with declared columns, from the first chunk on */
+    bool reads;
+};
+
+static struct duckdb *api; /* DuckDB calls back without a word of where it is */
+
+/* ---- columns ---- */
+
+static bool taken(char *const *names, size_t n, const char *name)
+{
+    bool is = false;
+    for (size_t i = 0; i < STREAM_COLUMNS; i++) {
+        is |= strcasecmp(stream_columns[i], name) == 0;
+    }
+    for (size_t i = 0; i < n && !is; i++) {
+        is = strcasecmp(names[i], name) == 0;
+    }
+    return is;
+}
+
+static void add_column(void *info, const char *name, int type)
+{
+    void *t = api->create_logical_type(type);
+    api->bind_add_result_column(info, name, t);
+    api->destroy_logical_type(&t);
+}
+
+/* SQL does not tell Id from id: the second one becomes Id_2. names: of the i columns before it. To be freed. */
+static char *name_of(const char *own, size_t n, char *const *names, size_t i)
+{
+    char *name = xmalloc(n + 16);
+    memcpy(name, own, n + 1);
+    for (unsigned k = 2; taken(names, i, name); k++) {
+        snprintf(name + n, 16, "_%u", k);
+    }
+    return name;
+}
+
+static char *add_field(void *info, const struct field *f, char *const *names, size_t i)
+{
+    static const int types[] = {
+        [FIELD_UNKNOWN] = DUCKDB_VARCHAR, [FIELD_BOOLEAN] = DUCKDB_BOOLEAN,
+        [FIELD_BIGINT] = DUCKDB_BIGINT,   [FIELD_HUGEINT] = DUCKDB_HUGEINT,
+        [FIELD_DOUBLE] = DUCKDB_DOUBLE,   [FIELD_TIME] = DUCKDB_TIMESTAMP_TZ,
+        [FIELD_JSON] = DUCKDB_VARCHAR,    [FIELD_TEXT] = DUCKDB_VARCHAR};
+    char *name = name_of(f->name, f->n, names, i);
+    add_column(info, name, types[f->type]);
+    return name;
+}
+
+static char *add_declared(void *info, const struct declared *c, char *const *names, size_t i)
+{
+    const char *own = c->told->columns[i]->name;
+    char *name = name_of(own, strlen(own), names, i);
+    api->bind_add_result_column(info, name, c->types[i].logical);
+    return name;
+}
+
+static void free_bound(void *p)
+{
+    struct bound *b = p;
+    free(b->fields);
+    free(b);
+}
+
+static void bind(void *info)
+{
+    struct streams *s = api->bind_get_extra_info(info);
+    void *value = api->bind_get_parameter(info, 0);
+    char *name = api->get_varchar(value);
+    struct stream_table *t = NULL;
+    for (size_t i = 0; i < s->n_tables; i++) {
+        t = strcmp(s->tables[i]->name, name) == 0 ? s->tables[i] : t;
+    }
+    api->free(name);
+    api->destroy_value(&value);
+    if (t == NULL) {
+        api->bind_set_error(info, "there is no such stream");
+        return;
+    }
+    struct bound *b = xcalloc(1, sizeof *b);
+    const struct declared *declared = t->declared;
+    *b = (struct bound){.streams = s, .table = t};
+    b->n_fields = declared != NULL ? declared->told->n_columns : t->fields.n;
+    b->fields = xcalloc(b->n_fields + 1, sizeof *b->fields);
+    if (declared == NULL && b->n_fields > 0) {
+        memcpy(b->fields, t->fields.v, b->n_fields * sizeof *b->fields);
+    }
+    char **names = xcalloc(b->n_fields + 1, sizeof *names);
+    for (size_t i = 0; i < b->n_fields; i++) {
+        names[i] = declared != NULL ? add_declared(info, declared, names, i)
+                                    : add_field(info, &b->fields[i], names, i);
+    }
+    for (size_t i = 0; i < b->n_fields; i++) {
+        free(names[i]);
+    }
+    free(names);
+    for (size_t i = 0; i < STREAM_COLUMNS; i++) {
+        add_column(info, stream_columns[i],
+                   i == STREAM_ARRIVAL_TIME ? DUCKDB_TIMESTAMP_TZ : DUCKDB_VARCHAR);
+    }
+    api->bind_set_bind_data(info, b, free_bound);
+}
+
+/* ---- beginning and end ---- */
+
+static void free_all(void *p)
+{
+    struct all_shards *a = p;
+    free(a->wanted);
+    free(a->declared);
+    free(a->wanted_at);
+    free(a);
+}
+
+static void init(void *info)
+{
+    const struct bound *b = api->init_get_bind_data(info);
+    struct all_shards *a = xcalloc(1, sizeof *a);
+    size_t n = api->init_get_column_count(info);
+    a->bound = b;
+    a->wanted = xcalloc(n + 1, sizeof *a->wanted);
+    a->wanted_at = xcalloc(n + 1, sizeof *a->wanted_at);
+    a->declared = xcalloc(n + 1, sizeof *a->declared);
+    memset(a->column, 0xff, sizeof a->column);
+    for (size_t i = 0; i < n; i++) {
+        uint64_t column = api->init_get_column_index(info, i);
+        if (column < b->n_fields) {
+            a->wanted[a->n_wanted] = &b->fields[column];
+            a->declared[a->n_wanted] = column;
+            a->wanted_at[a->n_wanted++] = i;
+        } else if (column - b->n_fields < STREAM_COLUMNS) { /* else only the number of rows */
+            a->column[column - b->n_fields] = (int64_t)i;
+        }
+    }
+    api->init_set_max_threads(info, min_u64(max_u64(b->table->n_shards, 1), THREADS_MAX));
+    api->init_set_init_data(info, a, free_all);
+}
+
+static void free_one(void *p)
+{
+    struct one_thread *o = p;
+    if (o->scan != NULL) {
+        scan_close(o->scan);
+    }
+    if (o->handle != NULL) {
+        streams_give(o->bound->streams, o->handle);
+    }
+    if (o->reads) {
+        record_reader_deinit(&o->reader);
+    }
+    free(o->values);
+    free(o);
+}
+
+static void init_local(void *info)
+{
+    const struct bound *b = api->init_get_bind_data(info);
+    struct one_thread *o = xcalloc(1, sizeof *o);
+    o->bound = b;
+    o->values = xcalloc(b->n_fields + 1, sizeof *o->values);
+    if (streams_take(b->streams, &o->handle) != 0) {
+        api->init_set_error(info, "no connection to the cluster");
+    }
+    api->init_set_init_data(info, o, free_one);
+}
+
+/* ---- rows ---- */
+
+/* False: there is none left, or `why` says what failed. */
+static bool next_shard(struct one_thread *o, struct all_shards *all, char why[512])
+{
+    const struct stream_table *t = o->bound->table;
+    size_t i = atomic_fetch_add(&all->next, 1);
+    while (i < t->n_shards && t->range.shard != UINT32_MAX &&
+           t->range.shard != t->shards[i].shard) {
+        i = atomic_fetch_add(&all->next, 1);
+    }
+    if (i >= t->n_shards) {
+        return false;
+    }
+    o->shard = &t->shards[i];
+    o->shard->reached = 0;
+    const struct scan_options options = {
+        .stream = t->name,
+        .shard = o->shard->shard,
+        .open = o->shard->open,
+        .until_ms = t->range.until_ms,
+        .from = {.kind = t->resumes && o->shard->next > 0 ? SLUICE_AT_OFFSET
+                         : t->range.from_ms > 0           ? SLUICE_AT_TIME
+                                                          : SLUICE_TRIM_HORIZON,
+                 .time_ms = t->range.from_ms,
+                 .offset = o->shard->next}};
+    int code = scan_open(o->handle, &options, &o->scan);
+    if (code != 0) {
+        snprintf(why, 512, "stream %s, shard %u: %s", t->name, o->shard->shard,
+                 sluice_error_text(code));
+    }
+    return code == 0;
+}
+
+/* False: there are none left, or `why` says what failed. */
+static bool more_rows(struct one_thread *o, struct all_shards *all, char why[512])
+{
+    const char *wrong;
+    while (o->at == o->n) {
+        if (o->scan == NULL && !next_shard(o, all, why)) {
+            return false;
+        }
+        o->at = 0;
+        o->n = scan_next(o->scan, &o->rows, &wrong);
+        if (o->n < 0) {
+            snprintf(why, 512, "stream %s, shard %u: %s", o->bound->table->name, o->shard->shard,
+                     wrong);
+            o->n = 0;
+            return false;
+        }
+        if (o->n == 0) {
+            o->shard->reached = scan_next_offset(o->scan);
+            scan_close(o->scan);
+            o->scan = NULL;
+        }
+    }
+    return true;
+}
+
+static void put_known(const struct one_thread *o, const struct all_shards *all, void *chunk,
+                      uint64_t row, const struct scan_row *r)
+{
+    const struct vector_record record = {.key = r->key,
+                                         .data = r->data,
+                                         .key_len = r->key_len,
+                                         .data_len = r->data_len,
+                                         .shard = o->shard->shard,
+                                         .offset = r->offset,
+                                         .time_ms = r->time_ms,
+                                         .shard_created_s = scan_shard_created_s(o->scan)};
+    for (size_t i = 0; i < STREAM_COLUMNS; i++) {
+        if (all->column[i] >= 0) {
+            vector_known(api, api->data_chunk_get_vector(chunk, (uint64_t)all->column[i]), row,
+                         (enum stream_column)i, &record);
+        }
+    }
+}
+
+static void begin_declared(struct one_thread *o, const struct all_shards *all, void *chunk)
+{
+    if (!o->reads) {
+        record_reader_init(&o->reader, api, &o->bound->table->declared->format, all->declared,
+                           all->wanted_at, all->n_wanted);
+        o->reads = true;
+    }
+    record_reader_chunk(&o->reader, chunk);
+}
+
+/* A record that is no JSON object has no values, nor has one with a value that does not fit: but that is told. */
+static void put_declared(struct one_thread *o, const struct all_shards *all, void *chunk,
+                         uint64_t row, const struct scan_row *r)
+{
+    char why[RECORDS_WHY_MAX];
+    size_t misfit;
+    enum field_type type;
+    if (record_reader_row(&o->reader, row, r->data, r->data_len, why)) {
+        return;
+    }
+    for (size_t i = 0; i < all->n_wanted; i++) {
+        vector_null(api, api->data_chunk_get_vector(chunk, all->wanted_at[i]), row);
+    }
+    if (fields_read(NULL, 0, (char *)(uintptr_t)r->data, r->data_len, o->values, &misfit, &type) ==
+        FIELDS_READ) {
+        struct stream_table *t = o->bound->table;
+        pthread_mutex_lock(&o->bound->streams->lock);
+        if (t->misfit[0] == '\0') {
+            snprintf(t->misfit, sizeof t->misfit, "%s", why);
+        }
+        pthread_mutex_unlock(&o->bound->streams->lock);
+    }
+}
+
+/* The data are written over, so they come after everything else. False: `why`; a column was widened. */
+static bool put_fields(struct one_thread *o, const struct all_shards *all, void *chunk,
+                       uint64_t row, const struct scan_row *r, char why[512])
+{
+    size_t misfit;
+    enum field_type type;
+    if (all->n_wanted == 0) {
+        return true;
+    }
+    if (o->reads) {
+        put_declared(o, all, chunk, row, r);
+        return true;
+    }
+    if (fields_read(all->wanted, all->n_wanted, (char *)(uintptr_t)r->data, r->data_len, o->values,
+                    &misfit, &type) == FIELDS_MISFIT) {
+        struct streams *s = o->bound->streams;
+        struct field *f = &o->bound->table->fields.v[all->wanted[misfit] - o->bound->fields];
+        pthread_mutex_lock(&s->lock);
+        f->type = field_type_both(f->type, type);
+        o->bound->table->widened = true;
+        pthread_mutex_unlock(&s->lock);
+        snprintf(why, 512,
+                 "stream %s: a value does not fit the type that its column had so far. The column "
+                 "has a wider one now: run the statement again",
+                 o->bound->table->name);
+        return false;
+    }
+    for (size_t i = 0; i < all->n_wanted; i++) {
+        vector_field(api, api->data_chunk_get_vector(chunk, all->wanted_at[i]), row, all->wanted[i],
+                     &o->values[i]);
+    }
+    return true;
+}
+
+static bool in_range(const struct stream_range *range, const struct scan_row *r)
+{
+    size_t n = strlen(range->key);
+    return n == 0 || (r->key_len == n && memcmp(r->key, range->key, n) == 0);
+}
+
+static void fill(void *info, void *chunk)
+{
+    struct all_shards *all = api->function_get_init_data(info);
+    struct one_thread *o = api->function_get_local_init_data(info);
+    char why[512] = "";
+    uint64_t row = 0, read = 0, bytes = 0;
+    if (o->bound->table->declared != NULL) {
+        begin_declared(o, all, chunk);
+    }
+    while (row < DUCKDB_VECTOR && more_rows(o, all, why)) {
+        const struct scan_row *r = &o->rows[o->at++];
+        read++;
+        bytes += r->key_len + r->data_len;
+        if (!in_range(&o->bound->table->range, r)) {
+            continue;
+        }
+        put_known(o, all, chunk, row, r);
+        if (!put_fields(o, all, chunk, row, r, why)) {
+            break;
+        }
+        row++;
+    }
+    atomic_fetch_add(&o->bound->streams->read_records, read);
+    atomic_fetch_add(&o->bound->streams->read_bytes, bytes);
+    if (why[0] != '\0') {
+        api->function_set_error(info, why);
+    }
+    api->data_chunk_set_size(chunk, row);
+}
+
+bool stream_function_register(struct streams *s)
+{
+    api = s->duckdb;
+    void *f = api->create_table_function(), *text = api->create_logical_type(DUCKDB_VARCHAR);
+    api->table_function_set_name(f, "sluice_stream");
+    api->table_function_add_parameter(f, text);
+    api->table_function_set_extra_info(f, s, NULL);
+    api->table_function_set_bind(f, bind);
+    api->table_function_set_init(f, init);
+    api->table_function_set_local_init(f, init_local);
+    api->table_function_set_function(f, fill);
+    api->table_function_supports_projection_pushdown(f, true);
+    bool ok = api->register_table_function(api->connection, f) == 0;
+    api->destroy_logical_type(&text);
+    api->destroy_table_function(&f);
+    return ok;
+}

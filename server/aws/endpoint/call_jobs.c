@@ -1,0 +1,99 @@
+/* call_jobs.c: see call_jobs.h. */
+#include "server/aws/endpoint/call_jobs.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base.h"
+#include "server/state/access_state.h"
+
+static void *from_arena(void *arena, size_t n)
+{
+    return arena_alloc(arena, n);
+}
+static void to_arena(void *arena, void *p)
+{
+    (void)arena;
+    (void)p;
+}
+
+const Sluice__JobInfo *call_job_read(struct arena *arena, const struct access_object *o)
+{
+    ProtobufCAllocator memory = {.alloc = from_arena, .free = to_arena, .allocator_data = arena};
+    const char *name;
+    job_split(o->name, &name);
+    size_t n = strlen(name) + 1;
+    Sluice__JobInfo *job = sluice__job_info__unpack(&memory, o->n, o->body);
+    char *copy = job != NULL ? arena_alloc(arena, n + sizeof o->account) : NULL;
+    if (copy == NULL) {
+        return NULL;
+    }
+    /* A body has no names: they are the object's, whose map may be gone in a later turn. */
+    memcpy(copy, name, n);
+    memcpy(copy + n, o->account, sizeof o->account);
+    job->name = copy;
+    job->account = copy + n;
+    return job;
+}
+
+const Sluice__JobInfo *call_job(struct call *c, Sluice__JobKind kind, struct aws_text name)
+{
+    char full[JOB_FULL_NAME_MAX + 1];
+    int n = snprintf(full, sizeof full, "%s:%.*s", job_noun(kind),
+                     (int)min_u64(name.n, sizeof full), name.p);
+    const struct access_object *o =
+        (size_t)n < sizeof full
+            ? access_state_find(c->k->lane->map->jobs, ACCESS_JOB, c->account, full)
+            : NULL;
+    return o != NULL ? call_job_read(&c->arena, o) : NULL;
+}
+
+unsigned call_jobs_from(const struct call *c, Sluice__JobKind kind, const char *name)
+{
+    char from[JOB_FULL_NAME_MAX + 1];
+    snprintf(from, sizeof from, "%s:%s", job_noun(kind), name);
+    return access_state_position(c->k->lane->map->jobs, ACCESS_JOB, c->account, from);
+}
+
+const struct access_object *call_jobs_next(const struct call *c, Sluice__JobKind kind, unsigned *at)
+{
+    const struct access_state *all = c->k->lane->map->jobs;
+    const struct access_object *o = all != NULL && *at < all->n ? &all->objects[*at] : NULL;
+    const char *name;
+    if (o == NULL || strcmp(o->account, c->account) != 0 || job_split(o->name, &name) != kind) {
+        return NULL;
+    }
+    (*at)++;
+    return o;
+}
+
+void call_job_init(const struct call *c, Sluice__JobInfo *job, Sluice__JobKind kind,
+                   const char *name)
+{
+    sluice__job_info__init(job);
+    job->kind = kind;
+    job->name = (char *)(uintptr_t)name;
+    job->account = (char *)(uintptr_t)c->account;
+}
+
+bool call_written(struct call *c, struct aws_writer *w, enum aws_error too_long,
+                  ProtobufCBinaryData *out)
+{
+    const struct iovec *iov;
+    unsigned n;
+    size_t bytes;
+    bool ok = aws_writer_end(w, &iov, &n, &bytes) == 0;
+    if (!ok) {
+        call_fail(c, too_long, "The configuration is longer than %zu bytes.", w->limit);
+    }
+    uint8_t *p = ok ? call_room(c, bytes + 1) : NULL;
+    if (p != NULL) {
+        *out = (ProtobufCBinaryData){.data = p, .len = bytes};
+        for (unsigned i = 0; i < n; i++) {
+            memcpy(p, iov[i].iov_base, iov[i].iov_len);
+            p += iov[i].iov_len;
+        }
+    }
+    aws_writer_deinit(w);
+    return p != NULL;
+}

@@ -1,0 +1,45 @@
+/* call_refresh.c: what this node's map does not show may have been made through another node a moment ago. Before a call is told that it is not there, the
+ * controller's leader is asked how far the map has come, and the call waits until this lane's has come as far; then its operation runs again. */
+#include <string.h>
+
+#include "proto/base.h"
+#include "server/aws/endpoint/call.h"
+#include "sluice.pb-c.h"
+
+enum { REFRESHING_MAX = 16 }; /* per lane: whoever asks for what is not there, again and again, is a burden to this lane alone */
+
+void call_refresh_end(struct call *c)
+{
+    if (c->refreshing) {
+        c->refreshing = false;
+        c->k->n_refreshing--;
+    }
+}
+
+static void refreshed(struct call *c, const struct sluice_result *r)
+{
+    const Sluice__ClusterStatusReply *m = r->code == 0 ? (const Sluice__ClusterStatusReply *)r->reply : NULL;
+    call_refresh_end(c);
+    if (m == NULL || m->controller_leader == 0 || m->answering_node != m->controller_leader) {
+        call_fail(c, AWS_E_ServiceUnavailable, "The cluster's controller cannot be asked now, and this node does not know what was asked for.");
+    } else if (!call_map_has(c, m->map_version)) { /* the wait is over, and the map has not come */
+        call_fail(c, AWS_E_ServiceUnavailable, "This node does not know what was asked for, and is behind the cluster's controller.");
+    } else {
+        kinesis_run_now(c);
+    }
+}
+
+bool call_refresh(struct call *c)
+{
+    if (c->fresh) {
+        return false;
+    }
+    if (c->k->n_refreshing >= REFRESHING_MAX) {
+        call_fail(c, AWS_E_ServiceUnavailable, "This node does not know what was asked for, and asks the cluster's controller for others already.");
+        return true;
+    }
+    c->refreshing = true;
+    c->k->n_refreshing++;
+    call_node_fetch_status(c, refreshed);
+    return true;
+}

@@ -1,0 +1,48 @@
+/* signing_keys.c: see signing_keys.h. A place for each, by a hash: another one takes it over. */
+#include "server/aws/endpoint/signing_keys.h"
+
+#include <string.h>
+
+#include "proto/base.h"
+#include "server/access/caller.h"
+#include "server/keys/secret.h"
+
+enum { PLACES = 128, DATE = 8 };
+
+struct signing_keys {
+    struct place {
+        uint64_t version;
+        const char *service; /* NULL: free */
+        char date[DATE], id[CALLER_KEY_MAX + 1];
+        uint8_t key[AWS_SHA256];
+    } places[PLACES];
+};
+
+struct signing_keys *signing_keys_make(void) { return secret_alloc(sizeof(struct signing_keys)); }
+void signing_keys_free(struct signing_keys *s) { secret_free(s); }
+
+/* Around midnight both days are in use. */
+static unsigned place_of(const struct signing_scope *of)
+{
+    uint32_t h = 2166136261u;
+    for (const char *p = of->id; *p != '\0'; p++) {
+        h = (h ^ (uint8_t)*p) * 16777619u;
+    }
+    h = (h ^ (uint8_t)of->date.p[DATE - 1]) * 16777619u;
+    h = (h ^ (uint8_t)of->service[1]) * 16777619u;
+    return (h ^ h >> 16) % PLACES;
+}
+
+const uint8_t *signing_key(struct signing_keys *s, const struct signing_scope *of)
+{
+    sluice_assert(of->date.n == DATE && strlen(of->id) <= CALLER_KEY_MAX);
+    struct place *p = &s->places[place_of(of)];
+    if (p->service == NULL || p->version != of->version || strcmp(p->service, of->service) != 0 || memcmp(p->date, of->date.p, DATE) != 0 || strcmp(p->id, of->id) != 0) {
+        p->version = of->version;
+        p->service = of->service;
+        memcpy(p->date, of->date.p, DATE);
+        memcpy(p->id, of->id, strlen(of->id) + 1);
+        aws_signing_key((struct aws_text){of->secret, strlen(of->secret)}, of->date, (struct aws_text){of->region, strlen(of->region)}, (struct aws_text){of->service, strlen(of->service)}, p->key);
+    }
+    return p->key;
+}

@@ -1,0 +1,119 @@
+/* Nodes that do not take a client for who it says it is: one of them is passed by, and when none is left what waits ends soon, with the reason. */
+#include <limits.h>
+
+#include "tests/unit/client/client_load.h"
+
+static void first_is_passed_by(struct fake *f)
+{
+    fake_lead(f, 0, 2);
+    struct load *l = load_open(f, 500, NULL, &(struct sluice_client_options){.in_order = true});
+    fake_finish(f);
+    assert_int_equal(l->acked, 500);
+    assert_true(f->nodes[0].refused > 0);
+    load_close(l);
+}
+
+static void test_one_wrong_node_is_passed_by(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    f->nodes[0].stranger = UINT_MAX; /* it has not heard of the user, or its clock is wrong */
+    first_is_passed_by(f);
+}
+
+/* Clients that know a removed node first ask the others. */
+static void test_a_removed_node_is_passed_by(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    f->nodes[0].removed = true;
+    first_is_passed_by(f);
+}
+
+static void test_only_removed_nodes_are_known(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    for (unsigned i = 0; i < FAKE_NODES; i++) {
+        f->nodes[i].removed = true;
+    }
+    struct load *l = load_open(f, 10, NULL, NULL);
+    fake_finish(f);
+    assert_int_equal(sluice_producer_error(l->producer, NULL), SLUICE_E_REFUSED);
+    load_close(l);
+}
+
+static void test_none_is_left(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    for (unsigned i = 0; i < FAKE_NODES; i++) {
+        f->nodes[i].stranger = UINT_MAX;
+    }
+    struct load *l = load_open(f, 10, NULL, NULL);
+    fake_finish(f); /* not the two minutes that a record may take */
+    const char *why;
+    assert_int_equal(sluice_producer_error(l->producer, &why), SLUICE_E_UNAUTHENTICATED);
+    assert_string_equal(why, "the fake says so");
+    load_close(l);
+}
+
+static void told(const struct sluice_result *r, void *user)
+{
+    struct load *l = user;
+    l->last_code = r->code;
+    env_stop(l->fake->env);
+}
+
+/* A user that was made a moment ago is not known to any of these nodes yet. */
+static void test_each_node_is_asked_twice(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    for (unsigned i = 0; i < FAKE_NODES; i++) {
+        f->nodes[i].stranger = 1;
+    }
+    struct load l = {.fake = f, .last_code = -1};
+    l.client = fake_client(f, NULL);
+    assert_int_equal(sluice_stream_describe(l.client, "s", told, &l), 0);
+    fake_finish(f);
+    assert_int_equal(l.last_code, 0);
+    sluice_client_close(l.client, NULL, NULL);
+    fake_run(f, 20);
+    fake_close(f);
+}
+
+/* A node of the cluster that moves each day takes one place in the list. The client's own endpoints stay as they were given. */
+static void test_a_node_that_moves_takes_one_place(void **state)
+{
+    (void)state;
+    struct fake *f = fake_open(1);
+    struct sluice_client *c = fake_client(f, NULL);
+    unsigned given = c->n_nodes;
+    struct node *first = c->nodes;
+    first->id = 7;
+    struct node *moving = node_told(c, 7, "10.0.0.1:4570");
+    assert_ptr_not_equal(moving, first);
+    for (unsigned day = 2; day < 100; day++) {
+        char address[32];
+        snprintf(address, sizeof address, "10.0.0.%u:4570", day);
+        assert_ptr_equal(node_told(c, 7, address), moving);
+        assert_string_equal(moving->address, address);
+    }
+    assert_ptr_equal(node_told(c, 7, first->address), first);
+    assert_int_equal(c->n_nodes, given + 1);
+    sluice_client_close(c, NULL, NULL);
+    fake_run(f, 20);
+    fake_close(f);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_one_wrong_node_is_passed_by),
+        cmocka_unit_test(test_a_removed_node_is_passed_by), cmocka_unit_test(test_only_removed_nodes_are_known), cmocka_unit_test(test_none_is_left),
+        cmocka_unit_test(test_each_node_is_asked_twice),
+        cmocka_unit_test(test_a_node_that_moves_takes_one_place),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,97 @@
+/* Whole nodes: a shard's leader knows what is written to it, refused load included, each batch once. */
+#include "tests/unit/server/cluster/server_cluster_fixture.h"
+
+#include <math.h>
+
+#include "server/shard/heat.h"
+
+static bool near(double is, double expected)
+{
+    if (is < 0.9 * expected || is > 1.1 * expected) {
+        fprintf(stderr, "%.2f is not near %.2f\n", is, expected);
+        return false;
+    }
+    return true;
+}
+
+static struct heat_rates load_on(struct world *w, unsigned node)
+{
+    struct heat_rates r;
+    CHECK(shard_load(shard_on(w, node), &r));
+    return r;
+}
+
+/* 10 records of 53 bytes every 100 ms, and each batch again: the duplicates are no load. */
+STORY(leader_knows_the_load)
+{
+    world_open(w, 3);
+    create_stream(w, 0, "s", 3);
+    unsigned l = leader(w);
+    CHECK(shard_on(w, l)->heat == NULL && load_on(w, l).records_per_s == 0);
+    run_ms(w, 1000);
+    CHECK(load_on(w, l).observed_ms >=
+          1000); /* nothing is known to be written: that is not unknown */
+
+    struct client *c = dial(w, l);
+    struct producer p = {.id = {1}};
+    uint64_t begin = now_ms(w);
+    for (unsigned i = 0; i < 200; i++) {
+        CHECK(!put(c, &p, i, 10).duplicate);
+        CHECK(put(c, &p, i, 10).duplicate);
+        run_ms(w, begin + (i + 1) * 100 - now_ms(w));
+    }
+    struct heat_rates r = load_on(w, l);
+    double part = (1 - exp2(-20000.0 / HEAT_HALF_LIFE_MS)) /
+                  (1 - exp2(-(double)r.observed_ms / HEAT_HALF_LIFE_MS)); /* silence came first */
+    CHECK(near(r.records_per_s, 100 * part) && near(r.bytes_per_s, 5300 * part));
+    CHECK(r.refused_records_per_s == 0);
+    struct heat_key key[HEAT_KEYS];
+    CHECK(heat_keys(shard_on(w, l)->heat, 0.5, key) == 1);
+    CHECK(strcmp(key[0].name, "key") == 0 && near(key[0].share, 1));
+
+    /* Followers have no say, and the next leader begins anew. */
+    CHECK(!shard_load(shard_on(w, (l + 1) % 3), &r));
+    node_down(w, l, SIM_CRASH_KILL);
+    l = await_leader(w, l);
+    r = load_on(w, l);
+    CHECK(r.records_per_s == 0 && r.observed_ms < 1000);
+}
+
+static void few_records(struct settings *s, unsigned node)
+{
+    (void)node;
+    snprintf(s->limits, sizeof s->limits, "kinesis");
+    s->shard_records_per_s = 50;
+    s->hot_key_names = false;
+}
+
+/* Twice what the limit lets in: half is refused, and all of it is load. */
+STORY(refused_batches_are_load)
+{
+    w->tune = few_records;
+    world_open(w, 1);
+    create_stream(w, 0, "s", 1);
+    struct client *c = dial(w, 0);
+    uint64_t begin = now_ms(w);
+    for (unsigned i = 0; i < 400; i++) {
+        int code = put(c, NULL, 0, 10).code;
+        CHECK(code == 0 || code == SLUICE_E_THROTTLED);
+        run_ms(w, begin + (i + 1) * 100 - now_ms(w));
+    }
+    struct heat_rates r = load_on(w, 0);
+    CHECK(near(r.records_per_s, 100) && near(r.refused_records_per_s, 50));
+    struct heat_key key[HEAT_KEYS];
+    CHECK(heat_keys(shard_on(w, 0)->heat, 0.5, key) == 1 && key[0].name[0] == '\0');
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(leader_knows_the_load),
+        cmocka_unit_test(refused_batches_are_load),
+    };
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,279 @@
+/* One disk of a shard's three is lost while something else goes on: a replica moves, or has not
+ * begun yet. The other two have all that was acknowledged, so the shard is served again. */
+#define node_up controller_node_up /* the fixture has one of its own */
+#include "server/control/controller_impl.h"
+#undef node_up
+#define CLUSTER_NODES 5
+#include "tests/unit/server/cluster/server_cluster_fixture.h"
+
+enum { RECORDS = 10 };
+
+/* Who holds the shard: its leader, two others, and the nodes without a replica. */
+struct roles {
+    unsigned leader, follower, leaves, comes, other;
+};
+
+static void tune(struct settings *s, unsigned node)
+{
+    (void)node;
+    s->controller_nodes = CLUSTER_NODES;
+    s->rebalance = false;
+    s->snapshot_bytes = 1; /* who comes late gets no old maps */
+    s->trailing_bytes = 1;
+    s->replica_lag = 0;
+}
+
+static const struct map_shard *shard_as_seen(const struct world *w, unsigned by)
+{
+    return cluster_map_shard_by_group(w->nodes[by].node->map, w->group);
+}
+
+static const struct map_replica *replica_on(const struct world *w, unsigned by, unsigned node)
+{
+    return cluster_map_replica(shard_as_seen(w, by), node + 1);
+}
+
+static unsigned controller_on(const struct world *w)
+{
+    for (unsigned i = 0; i < NODES; i++) {
+        const struct node *n = w->nodes[i].node;
+        if (n != NULL && controller_ready(n->controller)) {
+            return i;
+        }
+    }
+    return NO_NODE;
+}
+
+static struct roles roles(struct world *w)
+{
+    unsigned with[NODES], n_with = 0, without[NODES], n_without = 0, l = await_leader(w, NO_NODE);
+    for (unsigned i = 0; i < NODES; i++) {
+        if (replica_on(w, l, i) == NULL) {
+            without[n_without++] = i;
+        } else if (i != l) {
+            with[n_with++] = i;
+        }
+    }
+    CHECK(n_with == 2 && n_without == 2);
+    return (struct roles){l, with[0], with[1], without[0], without[1]};
+}
+
+/* A stream with records whose replicas are not where the controller's leader is: that is `other`. */
+static struct roles away_from_controller(struct world *w)
+{
+    w->tune = tune;
+    world_open(w, NODES);
+    for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
+        create_stream(w, 0, name, 3);
+        struct roles r = roles(w);
+        if (r.comes == controller_on(w)) {
+            r.comes = r.other;
+            r.other = controller_on(w);
+        }
+        if (r.other == controller_on(w)) {
+            put_some(w, RECORDS);
+            run_ms(w, 1000);
+            return r;
+        }
+    }
+    CHECK(!"some stream lies elsewhere");
+    return (struct roles){0};
+}
+
+static void lose_disk(struct world *w, unsigned i)
+{
+    node_down(w, i, SIM_CRASH_POWER);
+    sim_disk_wipe(w->nodes[i].host);
+}
+
+static void check_served(struct world *w)
+{
+    struct answer a = {.code = -1};
+    for (unsigned i = 0; i < 20 && a.code != 0; i++) {
+        struct client *c = dial(w, await_leader(w, NO_NODE));
+        a = put(c, NULL, 0, 1);
+        CHECK(a.code != 0 || fetch(c, RECORDS - 1, 0).payload > 0);
+        env_conn_close(&c->conn);
+    }
+    CHECK(a.code == 0 && a.offset >= RECORDS);
+}
+
+struct move {
+    struct controller *c;
+    struct controller_entry entry;
+};
+
+static void propose_move(void *arg)
+{
+    struct move *m = arg;
+    CHECK(reconciler_propose(m->c, &m->entry));
+}
+
+/* Until the successor votes. The old replica has not been told to go yet. */
+static void move_until_joined(struct world *w, const struct roles *r)
+{
+    struct move m = {.c = w->nodes[r->other].node->controller,
+                     .entry = {.kind = CONTROLLER_REPLICA,
+                               .op = REPLICA_OP_MOVE,
+                               .group = w->group,
+                               .replica_node = r->leaves + 1,
+                               .replica_generation = 1,
+                               .to_node = r->comes + 1}};
+    sim_call(m.c->o.node->env, sim_now_ns(w->sim), propose_move, &m);
+    for (unsigned i = 0; i < 20000; i++) {
+        run_ms(w, 1);
+        if (replica_on(w, r->other, r->leaves)->leaving) {
+            return;
+        }
+    }
+    CHECK(!"the successor votes");
+}
+
+struct hand_over {
+    struct controller *c;
+    uint64_t raft_id;
+};
+
+static void hand_over(void *arg)
+{
+    const struct hand_over *h = arg;
+    CHECK(controller_hand_over(h->c, h->raft_id));
+}
+
+static void hand_controller_over(struct world *w, unsigned from, unsigned to)
+{
+    struct hand_over h = {.c = w->nodes[from].node->controller};
+    const struct cluster_map *map = w->nodes[from].node->map;
+    for (unsigned i = 0; i < map->n_controller; i++) {
+        const struct map_replica *m = &map->controller[i];
+        h.raft_id = m->node == to + 1 ? raft_id_make(m->node, m->generation) : h.raft_id;
+    }
+    sim_call(h.c->o.node->env, sim_now_ns(w->sim), hand_over, &h);
+    for (unsigned i = 0; controller_on(w) != to; i++) {
+        CHECK(i < 1000);
+        run_ms(w, 1);
+    }
+}
+
+/* ---- stories ---- */
+
+static void drain(struct world *w, unsigned by, unsigned node)
+{
+    Sluice__NodeChange m = SLUICE__NODE_CHANGE__INIT;
+    m.kind = SLUICE__NODE_CHANGE__KIND__DRAIN;
+    m.node = node + 1;
+    struct client *c = dial(w, by);
+    CHECK(decode(client_await(c, client_send(c, FRAME_NODE_CHANGE, &m, NULL, 0), 20000)).code == 0);
+}
+
+/* A draining node is out of reach. Its successor has nothing yet when another disk is lost. */
+STORY(a_node_out_of_reach_keeps_its_replica)
+{
+    struct roles r = away_from_controller(w);
+    cut_off(w, r.leaves, true);
+    run_ms(w, 10000);
+    drain(w, r.leader, r.leaves);
+    unsigned to = NO_NODE;
+    for (unsigned i = 0; i < 30000 && to == NO_NODE; i++) {
+        run_ms(w, 1);
+        to = replica_on(w, r.leader, r.comes) != NULL   ? r.comes
+             : replica_on(w, r.leader, r.other) != NULL ? r.other
+                                                        : NO_NODE;
+    }
+    CHECK(to != NO_NODE);
+    node_down(w, to, SIM_CRASH_KILL);
+    run_ms(w, 5000);
+    cut_off(w, r.leaves, false);
+    run_ms(w, 2000);
+    lose_disk(w, r.follower);
+    check_served(w);
+}
+
+/* A stream is created while one node is cut off. Of the two that began one loses its disk. */
+STORY(a_first_member_may_come_late)
+{
+    w->tune = tune;
+    world_open(w, NODES);
+    unsigned late = NO_NODE;
+    for (char name[] = "a"; late == NO_NODE; name[0]++) {
+        CHECK(name[0] <= 'z');
+        unsigned away = controller_on(w) == NODES - 1 ? 0 : NODES - 1;
+        cut_off(w, away, true);
+        create_stream(w, 1, name, 3);
+        if (replica_on(w, 1, away) != NULL) {
+            late = away;
+        } else {
+            cut_off(w, away, false);
+            run_ms(w, 5000);
+        }
+    }
+    put_some(w, RECORDS);
+    run_ms(w, 1000);
+    struct roles r = roles(w);
+    unsigned lost = r.follower == late ? r.leaves : r.follower;
+    lose_disk(w, lost);
+    node_up(w, lost);
+    for (unsigned i = 0; i < 300 && replica_on(w, r.leader, lost)->generation == 1; i++) {
+        run_ms(w, 100);
+    }
+    CHECK(replica_on(w, r.leader, lost)->generation > 1);
+    run_ms(w, 10000);                   /* nobody leads any more */
+    node_down(w, late, SIM_CRASH_KILL); /* what was on its way to it is gone */
+    cut_off(w, late, false);
+    node_up(w, late);
+    check_served(w);
+}
+
+/* The leader has removed a member, but nobody else has heard of it, and its disk is lost. */
+STORY(what_a_lost_leader_removed_is_still_there)
+{
+    struct roles r = away_from_controller(w);
+    move_until_joined(w, &r);
+    cut(w, r.leader, r.follower, true);
+    cut(w, r.leader, r.comes, true);
+    struct group_peer peers[REPLICAS_MAX + 2];
+    for (unsigned i = 0; group_peers(shard_on(w, r.leader)->group, peers, ARRAY_LEN(peers)) == 4;
+         i++) {
+        CHECK(i < 2000);
+        run_ms(w, 1);
+    }
+    put_send(dial(w, r.leader), NULL, 0, 1, 50); /* a shard at work is reported each second */
+    run_ms(w, 1000);
+    hand_controller_over(w, r.other, r.leaves);
+    run_ms(w, 700);
+    lose_disk(w, r.leader);
+    check_served(w);
+}
+
+/* The successor loses its disk as soon as it votes, and later another one does. */
+STORY(a_replica_stays_when_its_successor_is_lost)
+{
+    struct roles r = away_from_controller(w);
+    move_until_joined(w, &r);
+    cut(w, r.leader, r.other, true); /* so the old one is not told to go */
+    lose_disk(w, r.comes);
+    node_up(w, r.comes);
+    uint32_t generation = replica_on(w, r.other, r.comes)->generation;
+    for (unsigned i = 0; i < 2000 && replica_on(w, r.other, r.comes)->generation == generation;
+         i++) {
+        run_ms(w, 10);
+    }
+    CHECK(replica_on(w, r.other, r.comes)->generation > generation);
+    node_down(w, r.comes, SIM_CRASH_KILL);
+    sim_reset_connections(w->sim, w->nodes[r.leader].host, w->nodes[r.other].host);
+    cut(w, r.leader, r.other, false);
+    run_ms(w, 10000);
+    lose_disk(w, r.follower);
+    check_served(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_node_out_of_reach_keeps_its_replica),
+        cmocka_unit_test(a_first_member_may_come_late),
+        cmocka_unit_test(what_a_lost_leader_removed_is_still_there),
+        cmocka_unit_test(a_replica_stays_when_its_successor_is_lost),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,102 @@
+/* /health/ready tells of the node itself: streams that are made and a controller that changes its leader turn no healthy node away; being cut off does. */
+#include "tests/unit/server/cluster/server_cluster_fixture.h"
+
+static void all_ready(struct world *w, unsigned but)
+{
+    char why[256];
+    for (unsigned i = 0; i < w->first; i++) {
+        if (i != but && !node_ready(w->nodes[i].node, why)) {
+            print_error("node %u: %s\n", i + 1, why);
+            CHECK(!"a healthy node is ready");
+        }
+    }
+}
+
+/* Ten streams a second, of three replicas each. */
+STORY(streams_are_made)
+{
+    world_open(w, 3);
+    struct client *c = dial(w, 0);
+    for (unsigned i = 0; i < 40; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "s%u", i);
+        uint8_t id[16] = {(uint8_t)i, 7};
+        Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
+        m.name = name;
+        m.shards = 1;
+        m.replicas = 3;
+        m.request_id = (ProtobufCBinaryData){.len = sizeof id, .data = id};
+        uint64_t sent = client_send(c, FRAME_STREAM_CREATE, &m, NULL, 0);
+        for (unsigned ms = 0; ms < 100; ms += 2) {
+            run_ms(w, 2);
+            all_ready(w, NO_NODE);
+        }
+        const struct got *g = client_await(c, sent, 5000);
+        CHECK(g != NULL && g->kind == FRAME_STREAM_CREATE_REPLY);
+    }
+}
+
+/* A node that was started anew gets replicas before anybody asks whether it is ready. They have no leader, as their other copies are cut off, but its own are all there. */
+STORY(replicas_that_come_after_a_start_are_not_waited_for)
+{
+    world_open(w, 4);
+    create_stream(w, 0, "s", 3);
+    node_down(w, 2, SIM_CRASH_KILL);
+    run_ms(w, 1000);
+    node_up(w, 2);
+    run_ms(w, 4000);
+    cut_off(w, 3, true);
+    struct client *c = dial(w, 0);
+    for (unsigned i = 0; i < 6; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "late%u", i);
+        uint8_t id[16] = {(uint8_t)i, 8};
+        Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
+        m.name = name;
+        m.shards = 4;
+        m.replicas = 2;
+        m.request_id = (ProtobufCBinaryData){.len = sizeof id, .data = id};
+        client_send(c, FRAME_STREAM_CREATE, &m, NULL, 0);
+    }
+    run_ms(w, 2000);
+    unsigned behind = 0;
+    const struct shard *s;
+    LIST_FOREACH (s, &w->nodes[2].node->shared.lanes[0]->shards, others) {
+        behind += !s->caught_up;
+    }
+    CHECK(behind > 0);
+    char why[256];
+    if (!node_ready(w->nodes[2].node, why)) {
+        print_error("%s\n", why);
+        CHECK(!"it is ready");
+    }
+}
+
+STORY(the_controller_changes_its_leader)
+{
+    world_open(w, 3);
+    unsigned led = controller_leader_node(w->nodes[0].node->controller) - 1;
+    unsigned other = (led + 1) % 3, changes = 0;
+    node_down(w, led, SIM_CRASH_KILL);
+    for (unsigned ms = 0; ms < 5000; ms++) {
+        run_ms(w, 1);
+        all_ready(w, led);
+        changes += controller_leader_node(w->nodes[other].node->controller) == 0;
+    }
+    CHECK(changes > 0 && controller_leader_node(w->nodes[other].node->controller) != 0);
+
+    /* Then the other one goes, too: who is left can take no record. */
+    char why[256];
+    node_down(w, (led + 2) % 3, SIM_CRASH_KILL);
+    run_ms(w, 15000);
+    CHECK(!node_ready(w->nodes[other].node, why) && strstr(why, "cut off") != NULL);
+    node_up(w, led);
+    run_ms(w, 10000);
+    all_ready(w, (led + 2) % 3);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(streams_are_made), cmocka_unit_test(replicas_that_come_after_a_start_are_not_waited_for), cmocka_unit_test(the_controller_changes_its_leader)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,158 @@
+/* Distribution AUTO in the controller's machine: made with the stream or changed later, only of
+ * streams on demand, kept by snapshots, and unknown below its feature level. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "proto/base.h"
+#include "proto/error.h"
+#include "server/state/controller_machine.h"
+#include "tests/unit/server/server_machine_fixture.h"
+
+struct world {
+    struct controller_machine *m;
+    uint64_t index;
+};
+
+static int apply(struct world *w, struct controller_entry *e)
+{
+    struct out_buffer out = {0};
+    struct controller_result r;
+    e->now_ms = 5000;
+    controller_entry_encode(e, &out);
+    for (size_t n = 0; n < out.len; n++) { /* no part of an entry is one */
+        struct controller_entry part;
+        assert_int_not_equal(controller_entry_decode(&part, out.data, n), 0);
+    }
+    assert_int_equal(controller_machine_apply(w->m, ++w->index, out.data, out.len, &r), 0);
+    free(out.data);
+    return r.code;
+}
+
+static int level(struct world *w, uint32_t to)
+{
+    struct controller_entry e = {.kind = CONTROLLER_LEVEL, .level = to};
+    return apply(w, &e);
+}
+
+static int create(struct world *w, enum controller_entry_kind kind, uint8_t id, bool on_demand)
+{
+    uint32_t placement[] = {1, 1};
+    struct map_tag tag = {.key = (char *)(uintptr_t) "k", .value = (char *)(uintptr_t) "v"};
+    struct controller_entry e = {.kind = kind,
+                                 .shards = 2,
+                                 .replicas = 1,
+                                 .retention_hours = 24,
+                                 .record_max = 1 << 20,
+                                 .on_demand = on_demand,
+                                 .account = "000000000000",
+                                 .placement = placement,
+                                 .tags = &tag,
+                                 .n_tags = 1};
+    memset(e.stream_id, id, 16);
+    snprintf(e.name, sizeof e.name, "s%u", id);
+    return apply(w, &e);
+}
+
+static int change(struct world *w, uint8_t id, enum stream_distribution to, enum stream_mode mode)
+{
+    struct controller_entry e = {
+        .kind = CONTROLLER_STREAM_CHANGE_WITH, .distribution = to, .mode = mode};
+    e.kind = to == DISTRIBUTION_SAME ? CONTROLLER_STREAM_CHANGE : e.kind;
+    memset(e.stream_id, id, 16);
+    return apply(w, &e);
+}
+
+static bool spread(struct world *w, uint8_t id)
+{
+    uint8_t stream_id[16];
+    memset(stream_id, id, 16);
+    struct cluster_map *map = controller_machine_map(w->m);
+    bool on = cluster_map_stream_by_id(map, stream_id)->spread;
+    cluster_map_unref(map);
+    return on;
+}
+
+static void begin(struct world *w)
+{
+    struct map_node node = {.id = 1, .host = "n1"};
+    *w = (struct world){.m = controller_machine_new()};
+    struct controller_entry e = {
+        .kind = CONTROLLER_INIT, .nodes = &node, .n_nodes = 1, .n_voters = 1, .cluster_id = {7}};
+    assert_int_equal(apply(w, &e), 0);
+}
+
+static void needs_its_level(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    assert_int_equal(level(&w, 5), 0);
+    assert_int_equal(create(&w, CONTROLLER_STREAM_CREATE_AUTO, 1, true), SLUICE_E_NOT_SUPPORTED);
+    assert_int_equal(create(&w, CONTROLLER_STREAM_CREATE_WITH, 1, true), 0);
+    assert_int_equal(change(&w, 1, DISTRIBUTION_AUTO, MODE_SAME), SLUICE_E_NOT_SUPPORTED);
+    assert_int_equal(level(&w, FEATURE_LEVEL_SCALING), 0);
+    assert_int_equal(change(&w, 1, DISTRIBUTION_AUTO, MODE_SAME), 0);
+    assert_true(spread(&w, 1));
+    controller_machine_free(w.m);
+}
+
+static void belongs_to_streams_on_demand(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    assert_int_equal(level(&w, FEATURE_LEVEL_SCALING), 0);
+    assert_int_equal(create(&w, CONTROLLER_STREAM_CREATE_AUTO, 1, true), 0);
+    assert_int_equal(create(&w, CONTROLLER_STREAM_CREATE_WITH, 2, false), 0);
+    assert_int_equal(change(&w, 2, DISTRIBUTION_AUTO, MODE_SAME), SLUICE_E_INVALID);
+    assert_int_equal(machine_through_snapshot(&w.m, 1), 6);
+    assert_true(spread(&w, 1));
+    assert_false(spread(&w, 2));
+    /* Both at once; a stream that becomes provisioned goes by its keys again, and stays so. */
+    assert_int_equal(change(&w, 2, DISTRIBUTION_AUTO, MODE_ON_DEMAND), 0);
+    assert_true(spread(&w, 2));
+    assert_int_equal(change(&w, 2, DISTRIBUTION_AUTO, MODE_PROVISIONED), SLUICE_E_INVALID);
+    assert_true(spread(&w, 2));
+    assert_int_equal(change(&w, 2, DISTRIBUTION_SAME, MODE_PROVISIONED), 0);
+    assert_int_equal(change(&w, 2, DISTRIBUTION_SAME, MODE_ON_DEMAND), 0);
+    assert_false(spread(&w, 2));
+    assert_int_equal(change(&w, 1, DISTRIBUTION_BY_KEYS, MODE_SAME), 0);
+    machine_through_snapshot(&w.m, 1);
+    assert_false(spread(&w, 1));
+    controller_machine_free(w.m);
+}
+
+/* The entry itself says that its stream is on demand, or it is none. */
+static void no_entry_makes_a_provisioned_one(void **state)
+{
+    (void)state;
+    uint32_t placement[] = {1};
+    struct controller_entry e = {.kind = CONTROLLER_STREAM_CREATE_AUTO,
+                                 .shards = 1,
+                                 .replicas = 1,
+                                 .retention_hours = 24,
+                                 .account = "000000000000",
+                                 .name = "s",
+                                 .placement = placement};
+    struct out_buffer out = {0};
+    controller_entry_encode(&e, &out);
+    struct controller_entry back;
+    assert_int_equal(controller_entry_decode(&back, out.data, out.len), SLUICE_E_INVALID);
+    free(out.data);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(needs_its_level),
+        cmocka_unit_test(belongs_to_streams_on_demand),
+        cmocka_unit_test(no_entry_makes_a_provisioned_one),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,162 @@
+/* A mapping's filters mean what Lambda's and EventBridge's patterns mean, and what is wrong with one is told. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "proto/filter/filter.h"
+
+static bool fits(const char *pattern, const char *data)
+{
+    char why[FILTER_WHY_MAX] = "";
+    struct filter *f = filter_open((char *[]){(char *)(uintptr_t)pattern}, 1, why);
+    assert_string_equal(why, "");
+    bool result = filter_fits(f, &(struct filter_record){.key = "east-1",
+                                                         .key_len = 6,
+                                                         .data = data,
+                                                         .data_len = strlen(data),
+                                                         .sequence = "4959",
+                                                         .time_ms = 1545084650987});
+    filter_close(f);
+    return result;
+}
+
+#define EVENT \
+    "{\"city\": \"Seattle\", \"empty\": \"\", \"none\": null, \"price\": 15, \"exact\": 300.5, " \
+    "\"big\": 98765432109876543210," \
+    " \"tags\": [\"red\", \"blue\"], \"file\": \"/lib/a*b.png\", \"order\": {\"type\": \"buy\", " \
+    "\"lines\": [{\"n\": 1}, {\"n\": 2}]}}"
+#define FITS(rules) assert_true(fits("{\"data\":{" rules "}}", EVENT))
+#define FAILS(rules) assert_false(fits("{\"data\":{" rules "}}", EVENT))
+
+static void test_rules(void **state)
+{
+    (void)state;
+    FITS("\"city\":[\"Seattle\"]");
+    FITS("\"city\":[\"Rome\",\"Seattle\"]");
+    FAILS("\"city\":[\"seattle\"]");
+    FAILS("\"city\":[\"Rome\"]");
+    FITS("\"empty\":[\"\"]");
+    FITS("\"none\":[null]");
+    FAILS("\"city\":[null]");
+    FITS("\"price\":[15]");
+    FAILS("\"price\":[\"15\"]");
+    FITS("\"price\":[15.0]");
+    FITS("\"city\":[{\"prefix\":\"Sea\"}]");
+    FAILS("\"city\":[{\"prefix\":\"sea\"}]");
+    FITS("\"city\":[{\"prefix\":{\"equals-ignore-case\":\"sea\"}}]");
+    FITS("\"city\":[{\"suffix\":\"ttle\"}]");
+    FITS("\"city\":[{\"suffix\":{\"equals-ignore-case\":\"TTLE\"}}]");
+    FAILS("\"city\":[{\"suffix\":\"Greater Seattle\"}]");
+    FITS("\"city\":[{\"equals-ignore-case\":\"SEATTLE\"}]");
+    FAILS("\"price\":[{\"prefix\":\"1\"}]");
+    FITS("\"price\":[{\"numeric\":[\">\",10,\"<=\",15]}]");
+    FAILS("\"price\":[{\"numeric\":[\">\",10,\"<\",15]}]");
+    FITS("\"price\":[{\"numeric\":[\"=\",1.5e1]}]");
+    FAILS("\"city\":[{\"numeric\":[\">\",0]}]");
+    FITS("\"big\":[{\"numeric\":[\">\",1e18]}]");
+}
+
+static void test_wildcards(void **state)
+{
+    (void)state;
+    FITS("\"city\":[{\"wildcard\":\"S*t*e\"}]");
+    FITS("\"city\":[{\"wildcard\":\"*\"}]");
+    FITS("\"city\":[{\"wildcard\":\"Seattle*\"}]");
+    FAILS("\"city\":[{\"wildcard\":\"S*x\"}]");
+    FAILS("\"city\":[{\"wildcard\":\"Seatt\"}]");
+    FITS("\"file\":[{\"wildcard\":\"*a\\\\*b*\"}]");
+    FAILS("\"city\":[{\"wildcard\":\"S\\\\*\"}]");
+}
+
+static void test_negations_and_absence(void **state)
+{
+    (void)state;
+    FITS("\"city\":[{\"anything-but\":\"Rome\"}]");
+    FAILS("\"city\":[{\"anything-but\":[\"Rome\",\"Seattle\"]}]");
+    FITS("\"price\":[{\"anything-but\":[1,2]}]");
+    FAILS("\"city\":[{\"anything-but\":{\"prefix\":\"Sea\"}}]");
+    FITS("\"city\":[{\"anything-but\":{\"suffix\":[\"a\",\"b\"]}}]");
+    FAILS("\"file\":[{\"anything-but\":{\"wildcard\":\"*/lib/*\"}}]");
+    FAILS(
+        "\"missing\":[{\"anything-but\":\"x\"}]"); /* a field that is not there fits nothing else */
+    FITS("\"missing\":[{\"exists\":false}]");
+    FITS("\"missing\":[\"x\",{\"exists\":false}]");
+    FITS("\"city\":[{\"exists\":true}]");
+    FAILS("\"city\":[{\"exists\":false}]");
+    FITS("\"order\":[{\"exists\":false}]"); /* it is no leaf */
+}
+
+static void test_nesting(void **state)
+{
+    (void)state;
+    FITS("\"order\":{\"type\":[\"buy\"]},\"price\":[15]");
+    FAILS("\"order\":{\"type\":[\"buy\"]},\"price\":[16]");
+    FITS("\"order\":{\"lines\":{\"n\":[2]}}");
+    FITS("\"tags\":[\"blue\"]");
+    FAILS("\"tags\":[\"green\"]");
+    FITS("\"$or\":[{\"city\":[\"Rome\"]},{\"price\":[15]}]");
+    FAILS("\"$or\":[{\"city\":[\"Rome\"]},{\"price\":[16]}]");
+    FITS("\"city\":[\"Seattle\"],\"order\":{\"$or\":[{\"type\":[\"sell\"]},{\"type\":[\"buy\"]}]}");
+}
+
+static void test_metadata_and_data_that_are_no_json(void **state)
+{
+    (void)state;
+    assert_true(fits("{\"partitionKey\":[{\"prefix\":\"east\"}]}", "no json"));
+    assert_false(fits("{\"partitionKey\":[\"west\"]}", "no json"));
+    assert_true(fits(
+        "{\"approximateArrivalTimestamp\":[{\"numeric\":[\">\",1545084650,\"<\",1545084651]}]}",
+        ""));
+    assert_false(fits("{\"data\":{\"a\":[{\"exists\":false}]}}", "no json"));
+    assert_true(fits("{\"data\":{\"a\":[{\"exists\":false}]}}", "{}"));
+    assert_true(
+        fits("{\"$or\":[{\"partitionKey\":[\"east-1\"]},{\"data\":{\"a\":[1]}}]}", "no json"));
+    assert_true(fits("{\"data\":[\"text\"]}", "\"text\""));
+    assert_true(fits("{\"a\":[1],\"a\":[{\"exists\":false}]}", "{}")); /* the last of two counts */
+}
+
+static void test_what_is_wrong_is_told(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *pattern, *why;
+    } wrong[] = {
+        {"{\"a\":", "filter 1: it is no JSON: "},
+        {"[1]", "filter 1: a pattern is an object with at least one field"},
+        {"{}", "filter 1: a pattern is an object with at least one field"},
+        {"{\"a\":1}", "filter 1: field 'a' needs a list of values or rules"},
+        {"{\"a\":[]}", "filter 1: field 'a' needs a list"},
+        {"{\"a\":[{\"begins\":\"x\"}]}", "filter 1: there is no rule 'begins'"},
+        {"{\"a\":[{\"prefix\":1}]}", "filter 1: 'prefix' needs a text"},
+        {"{\"a\":[{\"numeric\":[\">\"]}]}", "filter 1: 'numeric' needs one or two comparisons"},
+        {"{\"a\":[{\"wildcard\":\"a**b\"}]}", "filter 1: a wildcard has two '*' side by side"},
+        {"{\"a\":[{\"exists\":1}]}", "filter 1: 'exists' is true or false"},
+        {"{\"a\":[{\"anything-but\":[]}]}", "filter 1: 'anything-but' needs a value"},
+        {"{\"a\":[{\"prefix\":\"x\",\"suffix\":\"y\"}]}",
+         "filter 1: a rule is a value or an object with one key"},
+    };
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        char why[FILTER_WHY_MAX] = "";
+        assert_null(filter_open((char *[]){(char *)(uintptr_t)wrong[i].pattern}, 1, why));
+        if (strncmp(why, wrong[i].why, strlen(wrong[i].why)) != 0) {
+            assert_string_equal(why, wrong[i].why);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_rules),
+        cmocka_unit_test(test_wildcards),
+        cmocka_unit_test(test_negations_and_absence),
+        cmocka_unit_test(test_nesting),
+        cmocka_unit_test(test_metadata_and_data_that_are_no_json),
+        cmocka_unit_test(test_what_is_wrong_is_told),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
