@@ -4,7 +4,22 @@ set(headers client/sluice.h client/consumer/consumer.h client/publisher/publishe
 set(objects $<TARGET_OBJECTS:sluice_client> $<TARGET_OBJECTS:sluice_env_uv> $<TARGET_OBJECTS:sluice_env_tls> $<TARGET_OBJECTS:sluice_proto>)
 pkg_check_modules(SLUICE_NEEDS REQUIRED IMPORTED_TARGET GLOBAL libprotobuf-c libuv liblz4 libssl libcrypto) # sluice.pc.in and sluice-config.cmake name the same
 
-add_library(sluice_archive STATIC ${objects})
+list(TRANSFORM headers PREPEND ${PROJECT_SOURCE_DIR}/ OUTPUT_VARIABLE header_paths)
+list(APPEND header_paths ${PROJECT_BINARY_DIR}/proto/sluice.pb-c.h)
+set(parts sluice_client sluice_env_uv sluice_env_tls sluice_proto)
+set(public_object ${CMAKE_CURRENT_BINARY_DIR}/libsluice.o)
+add_custom_command(OUTPUT ${public_object}
+    COMMAND ${CMAKE_COMMAND} "-DOBJECTS=${objects}" "-DHEADERS=${header_paths}"
+        -DOUTPUT=${public_object} -DLINKER=${CMAKE_LINKER} -DNM=${CMAKE_NM}
+        -DOBJCOPY=${CMAKE_OBJCOPY} -P ${CMAKE_CURRENT_SOURCE_DIR}/hide_symbols.cmake
+    DEPENDS ${parts} hide_symbols.cmake
+    COMMENT "Hiding the private symbols of libsluice.a" VERBATIM)
+if(NOT PROJECT_IS_TOP_LEVEL) # objcopy cannot edit the objects of link-time optimization
+    foreach(part ${parts})
+        target_compile_options(${part} PRIVATE -fno-lto)
+    endforeach()
+endif()
+add_library(sluice_archive STATIC ${public_object})
 add_library(sluice::sluice ALIAS sluice_archive)
 set_target_properties(sluice_archive PROPERTIES OUTPUT_NAME sluice EXPORT_NAME sluice LINKER_LANGUAGE C)
 target_include_directories(sluice_archive INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/proto>

@@ -5,9 +5,6 @@
 pkg_check_modules(EDIT REQUIRED IMPORTED_TARGET libedit)
 file(GLOB QUERY_SOURCES CONFIGURE_DEPENDS */*.c)
 list(FILTER QUERY_SOURCES EXCLUDE REGEX "/query/engine/block\\.c$")
-# Workers write reference tables into a query's hidden stream, so they have this part, too.
-add_library(sluice_block STATIC engine/block.c)
-target_link_libraries(sluice_block PUBLIC sluice_proto)
 add_library(sluice_query STATIC ${QUERY_SOURCES})
 target_link_libraries(sluice_query PUBLIC sluice_common sluice_block PkgConfig::JANSSON PRIVATE PkgConfig::EDIT PkgConfig::SECCOMP Threads::Threads ${CMAKE_DL_LIBS})
 add_executable(sluice-query main.c)

@@ -22,6 +22,32 @@ works() { same "$1" hello "$(timeout 30 "$2" 2>&1)"; }
 status "C++ by pkg-config" 0 c++ -std=c++11 -Wall -Wextra -Wpedantic -Werror "$work/read.cc" -o "$work/read" $(pkg-config --cflags --libs sluice)
 works "the program in C++" "$work/read"
 
+# A program may define the names that the library uses internally.
+cat >"$work/own.c" <<<'#include <client/sluice.h>
+#include <stdio.h>
+#include <stdlib.h>
+void *xmalloc(size_t n) { abort(); }
+void crc32c(void) { abort(); }
+int main(void) { struct sluice *s; puts(sluice_error_name(sluice_connect("127.0.0.1", &s))); }'
+# shellcheck disable=SC2046 # words
+status "a program with its own xmalloc links" 0 \
+    cc "$work/own.c" -o "$work/own" $(pkg-config --cflags --libs sluice)
+same "and the library does not call it" OK "$("$work/own")"
+undeclared=$(nm -gj --defined-only "$(find "$work/usr" -name libsluice.a)" | grep '^[a-z]' | sort |
+    comm -23 - <(grep -rhoE '\w+' "$work/usr/include/sluice" | sort -u))
+same "the archive exports only what the headers declare" "" "$undeclared"
+
+# The server and the library configure without the dependencies of the other programs.
+cat >"$work/pkg-config" <<<'#!/bin/bash
+[[ ! $* =~ libarchive|expat|libpq|microhttpd|snappy|icu-|pcre2|sqlite|libedit|cmocka ]] &&
+    exec pkg-config "$@"'
+chmod +x "$work/pkg-config"
+configure=(cmake -S "$root" -G Ninja -DPKG_CONFIG_EXECUTABLE="$work/pkg-config")
+status "all programs need those dependencies" 1 "${configure[@]}" -B "$work/all"
+status "the server and the library do not" 0 "${configure[@]}" -B "$work/server" \
+    -DSLUICE_{CLI,WORKER,AGENT,SQL}=OFF
+status "and have their targets" 0 ninja -C "$work/server" -t commands sluiced sluice_archive
+
 # project NAME HOW-IT-FINDS-SLUICE: another project in $work/NAME, with the program in C++ and one in C
 project() {
     mkdir "$work/$1"

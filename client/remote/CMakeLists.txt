@@ -1,0 +1,7 @@
+# Requests to servers outside the cluster.
+#   libcurl  proxies, TLS and connection reuse
+#   expat    the XML responses of S3
+pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
+file(GLOB REMOTE_SOURCES CONFIGURE_DEPENDS *.c)
+add_library(sluice_remote STATIC ${REMOTE_SOURCES})
+target_link_libraries(sluice_remote PUBLIC sluice_proto PkgConfig::CURL PRIVATE PkgConfig::EXPAT Threads::Threads)
