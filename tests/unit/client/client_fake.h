@@ -588,6 +588,9 @@ static inline void fake_close(struct fake *f)
     }
     env_timer_close(&f->poll_timer);
     fake_run(f, 20);
+    for (unsigned i = 0; i < FAKE_NODES; i++) {
+        fake_until(f, f->nodes[i].conns == NULL);
+    }
     env_uv_close(f->env);
     for (unsigned i = 0; i < FAKE_SHARDS; i++) {
         for (unsigned b = 0; b < f->shards[i].n_batches; b++) {

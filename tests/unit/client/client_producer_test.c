@@ -294,7 +294,7 @@ static void test_a_merge_prolongs_no_deadline(void **state)
     struct sluice_client *c = fake_client(f, NULL);
     const struct sluice_producer_options o = {.delivery_timeout_ms = 1500};
     assert_int_equal(sluice_producer_open(c, "s", &o, &two.producer), 0);
-    fake_run(f, 100); /* it knows the shards */
+    fake_until(f, sluice_producer_shards(two.producer) == 2);
     uint64_t began = env_now_ns(f->env);
     put_one(1);
     later(&two.put, f, 1000, put_newer);
