@@ -69,7 +69,9 @@
     X(INVOKE, 108, invoke, invoke, invoke_reply, CALL, invoke, MESSAGE, READS) /* calls a function on one of the workers; payload: its event, then its answer */ \
     X(WORK_TAKE, 110, work_take, work_take, work, CALL, work_take, MESSAGE, READS) /* a worker waits for something to do */ \
     X(WORK_DONE, 112, work_done, work_done, empty, CALL, work_done, MESSAGE, READS) /* and has done it */ \
-    X(STATEMENT, 114, statement, statement, statement_reply, CALL, statement, MESSAGE, READS) /* SQL, run by one of the workers; payload of the answer: the rows */
+    X(STATEMENT, 114, statement, statement, statement_reply, CALL, statement, MESSAGE, READS) /* SQL, run by one of the workers; payload of the answer: the rows */ \
+    X(JOB_STATUS, 116, job_status, job_status_query, job_status_reply, CALL, job_status, MESSAGE, READS) \
+    X(JOB_PROGRESS, 118, job_progress, job_progress, job_progress_reply, NODES, job_progress, NONE, READS)
 /* clang-format on */
 
 enum request_sender { REQUEST_CALL, REQUEST_OWN, REQUEST_NODES };

@@ -1,5 +1,4 @@
-/* What a job tells, for people who ask the cluster: an item for each shard, "j/s/" with the stream's id and
- * the shard's number, and one for each line of its log, "j/l/" with the time.
+/* Stores a job's reports and log lines as items of its application (proto/job_items.h).
  *
  * Few writes: what is due travels together, once a second. That is a state that changed, or the counts of a
  * batch that is done; retries alone wait for 10 s. */
@@ -10,9 +9,9 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/job_items.h"
 
-enum { WRITES_MAX = 200, KEY_MAX = 32, TRIM_AFTER = 100 };
-static const uint8_t state_prefix[] = {'j', '/', 's', '/'}, line_prefix[] = {'j', '/', 'l', '/'};
+enum { WRITES_MAX = 200, TRIM_AFTER = 100 };
 
 void job_items_open(struct job *j)
 {
@@ -85,19 +84,6 @@ static void tell_left_out(struct job_items *i)
     pthread_mutex_unlock(&i->lock);
 }
 
-static void add(Sluice__JobState *to, const Sluice__JobState *from)
-{
-    to->records_in += from->records_in;
-    to->bytes_in += from->bytes_in;
-    to->records_out += from->records_out;
-    to->bytes_out += from->bytes_out;
-    to->records_failed += from->records_failed;
-    to->records_dropped += from->records_dropped;
-    to->records_expired += from->records_expired;
-    to->retries += from->retries;
-    to->delivered_ms = max_u64(to->delivered_ms, from->delivered_ms);
-}
-
 static struct told *told_find(struct job_items *i, const uint8_t id[16], uint32_t shard)
 {
     for (size_t k = 0; k < i->n_told; k++) {
@@ -124,18 +110,22 @@ static void tell(struct job *j, const uint8_t id[16], uint32_t shard, const Slui
     pthread_mutex_lock(&i->lock);
     struct told *t = told_find(i, id, shard);
     if (t->gone) { /* it was back before that was saved */
-        add(&t->base, &t->now);
-        add(&i->past, &t->now);
+        job_report_add(&t->base, &t->now);
+        job_report_add(&i->past, &t->now);
     }
     bool changed =
         t->saved_ms == 0 || t->now.state != s->state || strcmp(t->reason, s->reason) != 0;
     bool done = t->now.records_in != s->records_in || t->now.records_out != s->records_out;
     bool counted = t->now.retries != s->retries;
+    bool only_failed =
+        s->records_failed > t->now.records_failed && s->records_out <= t->now.records_out;
+    uint64_t failed_ms = only_failed ? worker_wall_ms() : t->now.failed_ms;
     t->now = *s;
+    t->now.failed_ms = failed_ms;
     snprintf(t->reason, sizeof t->reason, "%s", s->reason);
     t->now.reason = t->reason;
     t->gone = gone;
-    t->urgent = t->urgent || changed || done || gone;
+    t->urgent = t->urgent || changed || done || only_failed || gone;
     t->dirty = t->dirty || counted;
     pthread_mutex_unlock(&i->lock);
 }
@@ -165,8 +155,8 @@ void job_items_sum(struct job *j, Sluice__JobState *sum, unsigned *shards, unsig
     *sum = i->past;
     for (size_t k = 0; k < i->n_told; k++) {
         const struct told *t = i->told[k];
-        add(sum, &t->now);
-        *shards += t->shard != UINT32_MAX && !t->gone;
+        job_report_add(sum, &t->now);
+        *shards += t->shard != JOB_REPORT_WHOLE && !t->gone;
         *stuck += t->now.state == SLUICE__JOB_STATE__STATE__STUCK && !t->gone;
     }
     pthread_mutex_unlock(&i->lock);
@@ -177,14 +167,6 @@ void job_items_sum(struct job *j, Sluice__JobState *sum, unsigned *shards, unsig
 static ProtobufCBinaryData bytes(const void *p, size_t n)
 {
     return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)p, .len = n};
-}
-
-static size_t state_key(uint8_t key[KEY_MAX], const struct told *t)
-{
-    memcpy(key, state_prefix, sizeof state_prefix);
-    memcpy(key + 4, t->stream_id, 16);
-    put_u32(key + 20, __builtin_bswap32(t->shard));
-    return 24;
 }
 
 Sluice__ItemsReply *job_items_ask(struct job *j, struct sluice *s, Sluice__Items *m)
@@ -205,7 +187,7 @@ static bool due(const struct told *t, bool all, uint64_t now)
 /* What the shard's former workers counted. */
 static void load_bases(struct job *j, struct sluice *s, bool all)
 {
-    uint8_t keys[WRITES_MAX][KEY_MAX];
+    uint8_t keys[WRITES_MAX][JOB_ITEM_KEY_MAX];
     ProtobufCBinaryData get[WRITES_MAX];
     struct job_items *i = &j->items;
     Sluice__Items m = SLUICE__ITEMS__INIT;
@@ -213,7 +195,8 @@ static void load_bases(struct job *j, struct sluice *s, bool all)
     pthread_mutex_lock(&i->lock);
     for (size_t k = 0; k < i->n_told && m.n_get < WRITES_MAX; k++) {
         if (!i->told[k]->loaded && due(i->told[k], all, worker_now_ms())) {
-            get[m.n_get] = bytes(keys[m.n_get], state_key(keys[m.n_get], i->told[k]));
+            size_t len = job_report_key(keys[m.n_get], i->told[k]->stream_id, i->told[k]->shard);
+            get[m.n_get] = bytes(keys[m.n_get], len);
             m.n_get++;
         }
     }
@@ -225,8 +208,8 @@ static void load_bases(struct job *j, struct sluice *s, bool all)
     pthread_mutex_lock(&i->lock);
     for (size_t k = 0; k < i->n_told; k++) {
         struct told *t = i->told[k];
-        uint8_t key[KEY_MAX];
-        size_t len = state_key(key, t);
+        uint8_t key[JOB_ITEM_KEY_MAX];
+        size_t len = job_report_key(key, t->stream_id, t->shard);
         for (size_t g = 0; g < m.n_get && !t->loaded; g++) {
             t->loaded = memcmp(get[g].data, key, len) == 0;
         }
@@ -237,7 +220,7 @@ static void load_bases(struct job *j, struct sluice *s, bool all)
                     ? sluice__job_state__unpack(NULL, item->value.len, item->value.data)
                     : NULL;
             if (old != NULL) {
-                add(&t->base, old);
+                job_report_add(&t->base, old);
                 sluice__job_state__free_unpacked(old, NULL);
             }
         }
@@ -248,7 +231,7 @@ static void load_bases(struct job *j, struct sluice *s, bool all)
 
 struct write {
     Sluice__Items__Write m;
-    uint8_t key[KEY_MAX];
+    uint8_t key[JOB_ITEM_KEY_MAX];
 };
 
 static void write_add(struct write *w, Sluice__Items *m, size_t key_len,
@@ -266,9 +249,9 @@ static void write_add(struct write *w, Sluice__Items *m, size_t key_len,
 static void add_state(struct job *j, struct write *w, Sluice__Items *m, struct told *t)
 {
     Sluice__JobState all = t->now;
-    add(&all, &t->base);
+    job_report_add(&all, &t->base);
     all.worker = j->worker->name;
-    write_add(w, m, state_key(w->key, t), &all.base);
+    write_add(w, m, job_report_key(w->key, t->stream_id, t->shard), &all.base);
     t->urgent = t->dirty = false;
     t->saved_ms = worker_now_ms();
 }
@@ -279,11 +262,7 @@ static void add_line(struct job *j, struct write *w, Sluice__Items *m, size_t i)
     line.time_ms = j->items.lines[i].ms;
     line.worker = j->worker->name;
     line.text = j->items.lines[i].text;
-    memcpy(w->key, line_prefix, sizeof line_prefix);
-    put_u64(w->key + 4, __builtin_bswap64(line.time_ms));
-    put_u32(w->key + 12, __builtin_bswap32((uint32_t)i)); /* of one moment */
-    int n = snprintf((char *)w->key + 16, KEY_MAX - 16, "%.15s", j->worker->name);
-    write_add(w, m, 16 + min_u64((uint64_t)n, 15), &line.base);
+    write_add(w, m, job_line_key(w->key, line.time_ms, (uint32_t)i, line.worker), &line.base);
 }
 
 /* Shards that went leave room; their counts stay. */
@@ -293,7 +272,7 @@ static void drop_gone(struct job_items *i)
     for (size_t k = 0; k < i->n_told; k++) {
         struct told *t = i->told[k];
         if (t->gone && !t->urgent) {
-            add(&i->past, &t->now);
+            job_report_add(&i->past, &t->now);
             free(t);
         } else {
             i->told[left++] = t;
@@ -306,7 +285,7 @@ static void drop_gone(struct job_items *i)
 static void trim_lines(struct job *j, struct sluice *s)
 {
     Sluice__Items m = SLUICE__ITEMS__INIT;
-    m.prefix = bytes(line_prefix, sizeof line_prefix);
+    m.prefix = bytes(JOB_LINE_PREFIX, JOB_ITEM_PREFIX_LEN);
     m.limit = JOB_LINES_KEPT + WRITES_MAX;
     Sluice__ItemsReply *r = job_items_ask(j, s, &m);
     if (r != NULL && r->n_items > JOB_LINES_KEPT) {

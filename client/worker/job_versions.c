@@ -6,9 +6,10 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/job_items.h"
 
 enum { KEPT = 16, KEY_BYTES = 12 };
-static const uint8_t prefix[] = {'j', '/', 'v', '/'};
+static const uint8_t prefix[JOB_ITEM_PREFIX_LEN] = JOB_VERSION_PREFIX;
 
 const Sluice__JobInfo *job_version(const struct job *j, uint64_t version)
 {

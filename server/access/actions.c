@@ -369,6 +369,7 @@ static void access_list(struct actions *a)
 
 static void job_change(struct actions *a) { a->n = actions_job_change(a, a->all); }
 static void job_list(struct actions *a) { a->n = actions_job_list(a, a->all); }
+static void job_status(struct actions *a) { a->n = actions_job_status(a, a->all); }
 static void job_task(struct actions *a) { a->n = actions_job_task(a, a->all); }
 static void connection_change(struct actions *a) { a->n = actions_connection_change(a, a->all); }
 static void connection_list(struct actions *a) { a->n = actions_connection_list(a, a->all); }

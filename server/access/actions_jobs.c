@@ -167,6 +167,17 @@ unsigned actions_job_list(struct actions *a, const struct action_choice **all)
     return n;
 }
 
+unsigned actions_job_status(struct actions *a, const struct action_choice **all)
+{
+    const Sluice__JobStatusQuery *m = (const Sluice__JobStatusQuery *)a->message;
+    a->subject.account = m->account;
+    a->subject.job_kind = (int)m->kind;
+    a->subject.job = m->name;
+    all[0] = known((int)m->kind) ? &of_kinds[m->kind][m->name[0] != '\0' ? DESCRIBE : LIST]
+                                 : &run_jobs; /* the request is invalid */
+    return 1;
+}
+
 /* The application is the job's own, so whoever acts for it has the right; controller_jobs.c sees to it
  * that nobody else gets the secrets. */
 unsigned actions_job_task(struct actions *a, const struct action_choice **all)

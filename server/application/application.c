@@ -79,6 +79,7 @@ static void end_curiosity(struct application *a)
 void application_lag_done(struct application *a)
 {
     end_curiosity(a);
+    application_job_complete_calls(a);
     step(a);
 }
 
@@ -338,6 +339,7 @@ static void role(struct shard_above *above)
         }
         a->lag_ms = 0;
         end_curiosity(a);
+        application_job_complete_calls(a);
         refuse_waiting(a, SLUICE_E_NOT_LEADER);
     }
 }
@@ -347,10 +349,11 @@ static void closed(struct shard_above *above)
     struct application *a = container_of(above, struct application, above);
     sluice_assert(!a->busy && STAILQ_EMPTY(&a->waiting));
     forget(a);
+    free(a->job_cleanup);
     free(a);
 }
 
-static struct application *application_of(struct shard *s)
+struct application *application_of(struct shard *s)
 {
     if (s->above == NULL) {
         struct application *a = xcalloc(1, sizeof *a);
@@ -359,18 +362,19 @@ static struct application *application_of(struct shard *s)
         a->term = s->term;
         STAILQ_INIT(&a->waiting);
         STAILQ_INIT(&a->curious);
+        STAILQ_INIT(&a->job_calls);
         s->above = &a->above;
     }
     return container_of(s->above, struct application, above);
 }
 
-static bool lag_is_fresh(const struct application *a)
+bool application_lag_is_fresh(const struct application *a)
 {
     return a->lag_ms != 0 && env_now_ms(a->shard->lane->env) < a->lag_ms + LAG_FRESH_MS;
 }
 
 /* A batch that is on its way has the table to itself: a newer map waits. */
-static bool may_look(struct application *a)
+bool application_prepare(struct application *a)
 {
     return a->shard->lane->map != NULL && (a->busy ? a->leases != NULL : refresh(a));
 }
@@ -394,7 +398,7 @@ void application_request(struct shard *s, struct request *r)
         return;
     }
     a->n_waiting++;
-    if (r->kind == FRAME_APPLICATION && !lag_is_fresh(a) && may_look(a)) {
+    if (r->kind == FRAME_APPLICATION && !application_lag_is_fresh(a) && application_prepare(a)) {
         STAILQ_INSERT_TAIL(&a->curious, r, queue_next);
         application_lag_ask(a);
     } else {
@@ -410,7 +414,8 @@ void application_tick(struct lane *l)
     {
         if (s->ready && s->phase == SHARD_RUNNING && s->state.opened && s->state.settings.items) {
             struct application *a = application_of(s);
-            if (may_look(a)) {
+            if (application_prepare(a)) {
+                application_job_cleanup(a);
                 application_lag_ask(a);
             }
         }
@@ -450,6 +455,7 @@ struct application_stats *application_stats(struct lane *l, size_t *n)
             snprintf(x->name, sizeof x->name, "%s", own->name + 1);
             snprintf(x->account, sizeof x->account, "%s", own->account);
             count(t, now_ms, x);
+            application_job_stats(a, x);
         }
     }
     return all;

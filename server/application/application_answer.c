@@ -7,8 +7,7 @@
 #include "server/application/application_impl.h"
 
 enum {
-    DESCRIBED_MAX = 2000, /* leases in one answer: it has 4 MiB at most */
-    STILL_MS = 60000      /* a checkpoint that has not moved for so long is told */
+    DESCRIBED_MAX = 2000 /* leases in one answer: it has 4 MiB at most */
 };
 
 /* A lease as a message, with all that it points to. */
@@ -130,7 +129,8 @@ static void tell_more(const struct application *a, const struct lease *l, uint64
         out->lease.worker = l->worker->name;
     }
     tell_lag(l, out);
-    out->lease.still_ms = lease_still_ms(t, l, now_ms, shard_time(a->shard), STILL_MS / scale);
+    out->lease.still_ms =
+        lease_still_ms(t, l, now_ms, shard_time(a->shard), LEASE_STILL_MS / scale);
     if (!lease_done(t, l) && lease_waits(t, l, &parent)) {
         snprintf(out->waiting, sizeof out->waiting, "shard %u, its parent, is not done", parent);
         out->lease.waiting = out->waiting;

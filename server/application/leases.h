@@ -28,6 +28,7 @@ enum {
     LEASE_MS = 6000,         /* a dead worker's shards go on elsewhere within 10 s */
     LEASE_MS_MIN = 1000,
     LEASE_MS_MAX = 600000,
+    LEASE_STILL_MS = 60000, /* a checkpoint that has not moved for this long is reported */
     LEASE_NOTES_MAX = 10,
     LEASE_NOTE_MAX = 4096,           /* bytes that a program keeps beside a checkpoint, */
     LEASE_NOTES_BYTES_MAX = 3 << 20, /* and in all: so they fit into an answer or an entry */

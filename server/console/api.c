@@ -10,6 +10,7 @@
 #include "proto/unpack.h"
 #include "proto/utf8.h"
 #include "server/access/rights.h"
+#include "server/application/job_status.h"
 #include "server/console/console_impl.h"
 #include "server/console/message_json.h"
 #include "server/control/controller.h"
@@ -206,6 +207,36 @@ static void work(struct api_call *a, const char *payload)
     a->work = work_wants(k->console->lane, &w, worked, a);
 }
 
+/* ---- by this node ---- */
+
+static void reply_job_status(void *arg, int code, const Sluice__JobStatusReply *statuses)
+{
+    struct console_call *k = arg;
+    if (code != 0) {
+        console_fail(k, code, NULL, NULL);
+    } else {
+        reply(k, &statuses->base, NULL, 0);
+    }
+    console_release(k);
+}
+
+static void request_job_status_here(struct api_call *a)
+{
+    struct console_call *k = a->call;
+    struct lane *l = k->console->lane;
+    const Sluice__JobStatusQuery *query = (const Sluice__JobStatusQuery *)a->message;
+    char denial[RIGHTS_WHY_MAX];
+    const char *err = denial;
+    int code = lane_authorize_message(l, &k->caller, a->kind, a->message, denial);
+    code = code == 0 ? job_status_validate(l, query, &err) : code;
+    if (code != 0) {
+        console_fail(k, code, err, NULL);
+        return;
+    }
+    console_hold(k);
+    job_status_request(l, &k->caller, query, reply_job_status, k);
+}
+
 /* Returns false if the message has a stream_id that is not the stream's. */
 static bool stream_id_matches(const ProtobufCMessage *m, const struct map_stream *s)
 {
@@ -316,7 +347,7 @@ void api_request(struct console_call *k, const char *name)
         return;
     }
     /* What goes beside the message; where nothing does, it is refused with the message. */
-    const bool called = !i->control && kind != FRAME_STATEMENT;
+    const bool called = !i->control && kind != FRAME_STATEMENT && kind != FRAME_JOB_STATUS;
     json_t *stream = json_incref(json_object_get(k->input, "stream")),
            *payload = json_incref(json_object_get(k->input, "payload"));
     if (called && (json_is_string(stream) || json_is_null(stream)) && kind != FRAME_INVOKE &&
@@ -342,6 +373,8 @@ void api_request(struct console_call *k, const char *name)
         complete(k, a->message);
         if (i->control) {
             control(a);
+        } else if (kind == FRAME_JOB_STATUS) {
+            request_job_status_here(a);
         } else if (kind == FRAME_STATEMENT || kind == FRAME_INVOKE) {
             work(a, json_is_string(payload) ? json_string_value(payload) : "");
         } else {

@@ -1,5 +1,5 @@
-/* What workers tell of a job: {"kind": "delivery", "name": "logs", "lines": 200}. The states of its shards, and the last
- * lines of its log, are items of its application. */
+/* The call `job`: {"kind": "delivery", "name": "logs", "lines": 200}. The response has the job's
+ * status, the workers' reports in it once more as `states`, and the last lines of its log. */
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -8,6 +8,8 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/job.h"
+#include "proto/job_items.h"
+#include "server/application/job_status.h"
 #include "server/console/console_impl.h"
 #include "server/console/message_json.h"
 #include "server/state/cluster_map.h"
@@ -19,8 +21,7 @@ struct look {
     struct console_call *call;
     struct front_client *client;
     char stream[NAME_MAX_LEN + 1];
-    json_t *states, *lines;
-    const char *prefix;
+    json_t *status, *states, *lines;
     uint8_t *after; /* the last item of the answer before; NULL: none */
     size_t after_n;
 };
@@ -28,6 +29,7 @@ struct look {
 static void look_free(void *work)
 {
     struct look *l = work;
+    json_decref(l->status);
     json_decref(l->states);
     json_decref(l->lines);
     free(l->after);
@@ -36,34 +38,16 @@ static void look_free(void *work)
 
 static void ask(struct look *l);
 
-static void take(struct look *l, const Sluice__Item *i)
+static void add_line(struct look *l, const Sluice__Item *item)
 {
-    const bool state = l->prefix[2] == 's';
-    ProtobufCMessage *m = protobuf_c_message_unpack(state ? &sluice__job_state__descriptor
-                                                          : &sluice__job_line__descriptor,
-                                                    NULL, i->value.len, i->value.data);
-    if (m == NULL) {
+    Sluice__JobLine *line = sluice__job_line__unpack(NULL, item->value.len, item->value.data);
+    if (line == NULL) {
         return;
     }
-    json_t *j = message_to_json(m);
-    protobuf_c_message_free_unpacked(m, NULL);
-    if (state && i->key.len == 4 + 16 + 4) {
-        char id[33];
-        const uint8_t *at = i->key.data + 4;
-        *hex_write(id, at, 16) = '\0';
-        const struct cluster_map *map = l->call->console->lane->map;
-        const struct map_stream *s = map != NULL ? cluster_map_stream_by_id(map, at) : NULL;
-        json_object_set_new(j, "stream_id", json_string(id));
-        json_object_set_new(j, "stream", json_string(s != NULL ? s->name : ""));
-        json_object_set_new(
-            j, "shard",
-            json_integer((json_int_t)at[16] << 24 | at[17] << 16 | at[18] << 8 | at[19]));
-    }
-    json_t *list = state ? l->states : l->lines;
-    json_array_append_new(list, j);
-    size_t most = console_number(l->call, "lines", LINES_USUAL);
-    if (!state && json_array_size(list) > most) {
-        json_array_remove(list, 0); /* the oldest */
+    json_array_append_new(l->lines, message_to_json(&line->base));
+    sluice__job_line__free_unpacked(line, NULL);
+    if (json_array_size(l->lines) > console_number(l->call, "lines", LINES_USUAL)) {
+        json_array_remove(l->lines, 0); /* the oldest */
     }
 }
 
@@ -76,7 +60,7 @@ static void answered(const struct sluice_result *r, void *user)
         console_fail(k, r->code, r->message, r->hint);
     } else if (k->http != NULL) {
         for (size_t i = 0; i < m->n_items; i++) {
-            take(l, m->items[i]);
+            add_line(l, m->items[i]);
         }
         free(l->after);
         l->after = NULL;
@@ -87,11 +71,9 @@ static void answered(const struct sluice_result *r, void *user)
             l->after_n = last->len;
             memcpy(l->after, last->data, last->len);
             ask(l);
-        } else if (l->prefix[2] == 's') {
-            l->prefix = "j/l/";
-            ask(l);
         } else {
-            console_reply(k, json_pack("{s:O,s:O}", "states", l->states, "lines", l->lines));
+            console_reply(k, json_pack("{s:O,s:O,s:O}", "status", l->status, "states", l->states,
+                                       "lines", l->lines));
         }
     }
     console_release(k);
@@ -101,7 +83,7 @@ static void ask(struct look *l)
 {
     Sluice__Items m = SLUICE__ITEMS__INIT;
     const struct sluice_call_options o = {.stream = l->stream, .timeout_ms = TIMEOUT_MS};
-    m.prefix = (ProtobufCBinaryData){4, (uint8_t *)(uintptr_t)l->prefix};
+    m.prefix = (ProtobufCBinaryData){JOB_ITEM_PREFIX_LEN, (uint8_t *)(uintptr_t)JOB_LINE_PREFIX};
     m.after = (ProtobufCBinaryData){l->after_n, l->after};
     m.limit = ITEMS_MAX;
     console_hold(l->call);
@@ -111,15 +93,44 @@ static void ask(struct look *l)
     }
 }
 
-/* "delivery", or "DELIVERY" as job_list has it. "": neither. */
-static const char *noun_of(const char *kind)
+static void add_state(struct look *l, const Sluice__JobShardStatus *shard)
+{
+    char id[33];
+    *hex_write(id, shard->stream_id.data, min_u64(shard->stream_id.len, 16)) = '\0';
+    json_t *state = message_to_json(&shard->report->base);
+    json_object_update_new(state, json_pack("{s:s,s:s,s:I}", "stream_id", id, "stream",
+                                            shard->stream, "shard", (json_int_t)shard->shard));
+    json_array_append_new(l->states, state);
+}
+
+static void on_status(void *arg, int code, const Sluice__JobStatusReply *reply)
+{
+    struct look *l = arg;
+    struct console_call *k = l->call;
+    const Sluice__JobStatus *status = reply->statuses[0];
+    if (code != 0) {
+        console_fail(k, code, NULL, NULL);
+    } else if (k->http != NULL && (l->client = console_client(k)) != NULL) {
+        l->status = message_to_json(&status->base);
+        for (size_t i = 0; i < status->n_by_shard; i++) {
+            if (status->by_shard[i]->report != NULL) {
+                add_state(l, status->by_shard[i]);
+            }
+        }
+        ask(l);
+    }
+    console_release(k);
+}
+
+/* Accepts "delivery", and "DELIVERY" as in job_list. Returns JOB_NONE for other strings. */
+static Sluice__JobKind parse_kind(const char *kind)
 {
     for (int i = SLUICE__JOB_KIND__JOB_NONE + 1; job_noun((Sluice__JobKind)i)[0] != '\0'; i++) {
         if (strcasecmp(job_noun((Sluice__JobKind)i), kind) == 0) {
-            return job_noun((Sluice__JobKind)i);
+            return (Sluice__JobKind)i;
         }
     }
-    return "";
+    return SLUICE__JOB_KIND__JOB_NONE;
 }
 
 void job_request(struct console_call *k)
@@ -131,7 +142,9 @@ void job_request(struct console_call *k)
     if (!console_takes(k, members, ARRAY_LEN(members))) {
         return;
     }
-    const char *noun = noun_of(console_text(k, "kind"));
+    Sluice__JobStatusQuery query = SLUICE__JOB_STATUS_QUERY__INIT;
+    query.kind = parse_kind(console_text(k, "kind"));
+    const char *noun = job_noun(query.kind);
     if (noun[0] == '\0') {
         console_fail(k, SLUICE_E_INVALID, "'kind' must be delivery, function, mapping or query",
                      NULL);
@@ -139,18 +152,17 @@ void job_request(struct console_call *k)
     }
     snprintf(stream, sizeof stream, "@%s:%s", noun, console_text(k, "name"));
     const struct map_stream *s = console_stream(k, stream, FRAME_APPLICATION);
-    struct front_client *client = s != NULL ? console_client(k) : NULL;
-    if (client == NULL) {
+    if (s == NULL) {
         return;
     }
     struct look *l = xcalloc(1, sizeof *l);
-    *l = (struct look){.call = k,
-                       .client = client,
-                       .states = json_array(),
-                       .lines = json_array(),
-                       .prefix = "j/s/"};
+    *l = (struct look){.call = k, .states = json_array(), .lines = json_array()};
     snprintf(l->stream, sizeof l->stream, "%s", s->name);
     k->work = l;
     k->end = look_free;
-    ask(l);
+    query.account = (char *)(uintptr_t)s->account;
+    query.name = (char *)(uintptr_t)console_text(k, "name");
+    query.shards = true;
+    console_hold(k);
+    job_status_request(k->console->lane, &k->caller, &query, on_status, l);
 }

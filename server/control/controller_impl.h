@@ -12,6 +12,7 @@
 #include "server/access/rights.h"
 #include "server/lane/clocks.h"
 #include "server/control/controller.h"
+#include "server/control/job_lookup.h"
 #include "server/control/peer_client.h"
 #include "server/control/stream_events.h"
 #include "server/id_table.h"
@@ -328,10 +329,6 @@ void read_jobs(struct call *call); /* JOB_LIST, JOB_TASK, CONNECTION_LIST */
 bool jobs_known(const struct call *call);
 bool jobs_one(const struct call *call); /* JOB_LIST asks for one by its name */
 void job_full_name(Sluice__JobKind kind, const char *name, char out[JOB_FULL_NAME_MAX + 1]);
-const struct access_object *job_find(const struct cluster_map *map, const char *account, Sluice__JobKind kind, const char *name);
-/* With what the object is called; job_free(). NULL: the body cannot be read. */
-Sluice__JobInfo *job_read(const struct cluster_map *map, const struct access_object *o);
-void job_free(Sluice__JobInfo *job);
 /* Makes it an answer: what is sealed comes out in the open (secrets), or not at all. 0, or why it cannot be opened. */
 int job_show(const struct call *call, const struct access_object *o, Sluice__JobInfo *job, bool secrets);
 /* Like job_show(), but removes the settings and tags unless the caller may describe the job. */

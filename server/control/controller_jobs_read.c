@@ -36,13 +36,13 @@ unsigned job_streams(const char *full_name, bool records, char out[JOB_STREAMS][
     return records ? 2 : 1;
 }
 
-static bool is_ready(const struct cluster_map *map, const struct access_object *o,
-                     const Sluice__JobInfo *job)
+bool job_is_ready(const struct cluster_map *map, const Sluice__JobInfo *job)
 {
-    char names[JOB_STREAMS][NAME_MAX_LEN + 1];
-    unsigned n = job_streams(o->name, job_has_records(job), names), ready = 0;
+    char full[JOB_FULL_NAME_MAX + 1], names[JOB_STREAMS][NAME_MAX_LEN + 1];
+    job_full_name(job->kind, job->name, full);
+    unsigned n = job_streams(full, job_has_records(job), names), ready = 0;
     for (unsigned i = 0; i < n; i++) {
-        const struct map_stream *s = cluster_map_stream(map, o->account, names[i]);
+        const struct map_stream *s = cluster_map_stream(map, job->account, names[i]);
         ready += s != NULL && (s->status == STREAM_ACTIVE || s->status == STREAM_UPDATING);
     }
     return ready == n && !job->deleting;
@@ -76,7 +76,7 @@ Sluice__JobInfo *job_read(const struct cluster_map *map, const struct access_obj
         job_split(o->name, &name);
         job->name = xstrdup(name); /* a body has neither: they are the object's */
         job->account = xstrdup(o->account);
-        job->ready = is_ready(map, o, job);
+        job->ready = job_is_ready(map, job);
         char *trouble = trouble_of(map, job);
         job->trouble = trouble != NULL ? trouble : job->trouble;
     }

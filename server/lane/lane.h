@@ -81,6 +81,7 @@ struct lane {
     struct meters meters;           /* for the history of metrics */
     struct kinesis *kinesis;        /* while its port is served; NULL: none */
     struct work_queue *work;        /* lane 0: what waits for workers (server/work/work.h). NULL: nothing ever did */
+    unsigned job_gathers;           /* lane 0: status requests in flight (job_gather.h) */
     /* work */
     struct env_timer tick;
     uint64_t looked_ns, rested_ns, rest_percent; /* when it last looked how busy it is, how long it had rested by then, and of late */

@@ -25,8 +25,7 @@ static void came_back(void *arg, struct work_result *x)
     request_answer_body(r, (uint8_t)(r->kind + 1), m, &r->u.answer, r->payload_len > 0, NULL);
 }
 
-/* Whose functions or streams are meant, if the message does not say so. */
-static void name_account(const struct request *r, char **account)
+void request_default_account(const struct request *r, char **account)
 {
     if ((*account)[0] == '\0') { /* the empty text is nobody's memory */
         bool own = r->caller->kind == CALLER_USER || r->caller->job[0] != '\0';
@@ -41,7 +40,7 @@ void request_invoke(struct request *r, const struct frame *f)
         request_error(r, SLUICE_E_PROTOCOL, "malformed Invoke", 0, 0);
         return;
     }
-    name_account(r, &m->account);
+    request_default_account(r, &m->account);
     const struct work_wanted w = {.invoke = m,
                                   .caller = r->caller,
                                   .payload = r->payload,
@@ -61,7 +60,7 @@ void request_statement(struct request *r, const struct frame *f)
         request_error(r, SLUICE_E_PROTOCOL, "malformed Statement", 0, 0);
         return;
     }
-    name_account(r, &m->account);
+    request_default_account(r, &m->account);
     r->conn->works = true;
     work_wants(r->home,
                &(struct work_wanted){.statement = m, .caller = r->caller, .owner = r->conn_id},

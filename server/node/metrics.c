@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/job.h"
 #include "proto/requests.h"
 #include "server/aws/aws_error.h"
 #include "server/aws/aws_model.h"
@@ -296,6 +297,22 @@ static void say_applications(struct text *t, const struct node_metrics *m)
     }
 }
 
+/* Stuck jobs have a sample even if the node leads more applications than the limit. */
+static void print_jobs(struct text *t, const struct node_metrics *m)
+{
+    say_head(t, "job_stuck", "gauge",
+             "Shards that a stuck job cannot process, at least 1; 0 if the job is not stuck. "
+             "Reported by the node that leads the job's application.");
+    for (size_t i = 0; i < m->n_applications; i++) {
+        const struct application_stats *a = &m->applications[i];
+        const char *noun = job_noun(a->job_kind);
+        if (noun[0] != '\0' && (i < m->applications_max || a->job.shards_stuck > 0)) {
+            say(t, "sluice_job_stuck{kind=\"%s\",account=\"%s\",name=\"%s\"} %u\n", noun,
+                a->account, a->name + strlen(noun) + 1, a->job.shards_stuck);
+        }
+    }
+}
+
 /* X(field, "name", "type", "help"): a sample for each series that PutMetricData brought. */
 #define CLOUDWATCH_METRICS(X) \
     X(samples, "cloudwatch_samples_total", "counter", "Samples that programs sent with PutMetricData to this node.") \
@@ -374,6 +391,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
         say_cloudwatch(&t, m->cloudwatch, m->n_cloudwatch);
     }
     say_applications(&t, m);
+    print_jobs(&t, m);
     if (m->controller_leader) {
         say_one(&t, "streams_without_metrics", "gauge", "Streams that have no metrics of their own because of the setting stream-metrics.", m->streams - min_u64(m->streams, m->n_by_stream));
         say_streams(&t, m->by_stream, m->n_by_stream);

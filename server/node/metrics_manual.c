@@ -121,7 +121,8 @@ static char *full_text(void)
     }
     struct stream_stats stream = {
         .name = "s", .account = "000000000000", .on_demand = true, .capacity = 1};
-    struct application_stats application = {.name = "a", .account = "000000000000"};
+    struct application_stats application = {
+        .name = "query:a", .account = "000000000000", .job_kind = SLUICE__JOB_KIND__QUERY};
     m->applications = &application;
     m->n_applications = m->applications_max = 1;
     char labels[] = "namespace=\"a\",metric=\"m\",dimensions=\"\",unit=\"\",account=\"a\"";

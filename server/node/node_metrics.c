@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/application/job_status.h"
 #include "server/aws/query/query.h"
 #include "server/keys/secret.h"
 #include "server/node/node_impl.h"
@@ -87,6 +88,10 @@ static void add_node(struct gather *g)
 static void finish(struct gather *g)
 {
     add_node(g);
+    if (g->sum.n_applications > 0) {
+        job_status_complete_stats(g->node->shared.lanes[0], g->sum.applications,
+                                  g->sum.n_applications);
+    }
     g->done(g->arg, &g->sum);
     free(g->sum.by_stream);
     free(g->sum.applications);

@@ -52,6 +52,7 @@ static const struct {
     {FRAME_JOB_CHANGE,
      "Make, change, pause, resume or delete a delivery, function, mapping or query"},
     {FRAME_JOB_LIST, "List deliveries, functions, mappings and queries"},
+    {FRAME_JOB_STATUS, "State, lag and counts of deliveries, functions, mappings or queries"},
     {FRAME_CONNECTION_CHANGE, "Make, change or delete a connection"},
     {FRAME_CONNECTION_LIST, "List connections"},
     {FRAME_DIRECT_TRIM, "Drop direct puts that a delivery has behind it"},

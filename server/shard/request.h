@@ -139,6 +139,9 @@ void request_to_shard(struct request *r, void (*run)(struct shard *s, struct req
 /* Keeps the frame's message as r->message, for a lane that reads it there; it counts as held. False: no memory, and answered. */
 bool request_keep_message(struct request *r, const struct frame *f);
 
+/* Sets an empty account of an unpacked message to the caller's, or to the cluster's own. */
+void request_default_account(const struct request *r, char **account);
+
 /* Removes the delegation from the message of a front's request and makes its user the caller.
  * Returns false, with the request refused, if it needs a delegation and has none. */
 bool request_take_delegation(struct request *r, struct frame *f);
@@ -177,6 +180,8 @@ void request_control(struct request *r, const struct frame *f);
 void request_ping(struct request *r, const struct frame *f);
 void request_invoke(struct request *r, const struct frame *f);
 void request_statement(struct request *r, const struct frame *f);
+void request_job_status(struct request *r, const struct frame *f);
+void request_job_progress(struct request *r, const struct frame *f);
 void request_work_take(struct request *r, const struct frame *f);
 void request_work_done(struct request *r, const struct frame *f);
 /* request_subscribe.c */

@@ -442,6 +442,11 @@ bool work_has_statements(const struct lane *zero)
     return zero->work != NULL && heard(zero->work, STATEMENTS, env_now_ms(zero->env));
 }
 
+bool work_has_calls(const struct lane *zero)
+{
+    return zero->work != NULL && heard(zero->work, CALLS, env_now_ms(zero->env));
+}
+
 /* Nobody is free: is there anybody at all? */
 static void lose_patience(struct work_queue *w, struct work_call *k, uint64_t now)
 {

@@ -88,6 +88,8 @@ struct work_taker {
 void work_take(struct lane *zero, struct work_taker *t);
 /* Does a worker run statements at this node? */
 bool work_has_statements(const struct lane *zero);
+/* Returns true if a worker has recently polled this node for function calls. */
+bool work_has_calls(const struct lane *zero);
 /* What came of it: the payload is taken over. What nobody waits for any more is left. */
 void work_finish(struct lane *zero, uint64_t owner, const Sluice__WorkDone *m, void *payload,
                  size_t len);

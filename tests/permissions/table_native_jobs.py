@@ -107,6 +107,21 @@ def job_entries(kind):
             lambda t: {"account": t.account, "kind": kind, "name": getattr(t, resource)},
             "settings, description, environment, tag",
         ),
+        native(
+            f"job_status.{kind}",
+            f"{action(kind, 'LIST')} *",
+            lambda t: {"account": t.account, "kind": kind, "names": [getattr(t, resource)]},
+        ),
+        native(
+            f"job_status.{kind} one",
+            f"{action(kind, 'DESCRIBE')} {resource}",
+            lambda t: {
+                "account": t.account,
+                "kind": kind,
+                "name": getattr(t, resource),
+                "shards": True,
+            },
+        ),
         native(f"job_task.{kind}", "", lambda t: task(t, kind), closed=DENIED),
         native(
             f"job_task.{kind} as-worker",
@@ -270,6 +285,7 @@ WORK = [
         lambda t: {"account": t.account, "all_accounts": True},
         "settings, description, tag",
     ),
+    native("job_status.JOB_NONE", RUN_JOBS, lambda t: {"account": t.account}, control=INVALID),
     native(
         "job_task.JOB_NONE",
         "",

@@ -28,6 +28,7 @@ struct top_application {
     bool known;             /* the fields below are: it answered */
     size_t workers, shards, held;
     struct app_lag lag;
+    const char *state;      /* of a job; NULL: the application belongs to none */
 };
 /* What was seen at one moment. Rates come from two of them. */
 struct top_look {

@@ -1,14 +1,14 @@
 /* Applications in `sluice top`: who works for them, how far they are behind, and what stands still. */
 #include <stdlib.h>
 
-#include "client/cli/jobs/delivery.h"
 #include "client/cli/cluster/top.h"
+#include "client/cli/jobs/job.h"
+#include "proto/job.h"
 
-static void take(struct cli *c, const char *name, struct top_application *out)
+static void take(struct cli *c, struct top_application *out)
 {
     struct app a;
-    snprintf(out->name, sizeof out->name, "%s", name);
-    out->known = app_ask(c, name, true, &a) == CLI_DONE;
+    out->known = app_ask(c, out->name, true, &a) == CLI_DONE;
     if (out->known) {
         out->workers = a.info->n_workers;
         out->lag = app_lag(&a);
@@ -20,6 +20,37 @@ static void take(struct cli *c, const char *name, struct top_application *out)
         }
     }
     app_free(&a);
+}
+
+/* Fills in the applications of all jobs of one kind, with one request. */
+static void add_job_states(struct cli *c, Sluice__JobKind kind, struct top_look *look)
+{
+    char **names = xcalloc(look->n_applications + 1, sizeof *names);
+    size_t *rows = xcalloc(look->n_applications + 1, sizeof *rows), n = 0;
+    for (size_t i = 0; i < look->n_applications; i++) {
+        const char *name;
+        if (job_split(look->applications[i].name, &name) == kind) {
+            names[n] = (char *)(uintptr_t)name;
+            rows[n++] = i;
+        }
+    }
+    struct cli_job_state *states = cli_job_states(c, kind, names, n, 0);
+    for (size_t i = 0; i < n; i++) {
+        struct top_application *a = &look->applications[rows[i]];
+        const Sluice__JobStatus *s = &states[i].status;
+        a->state = states[i].word;
+        a->known = states[i].known;
+        a->workers = s->workers;
+        a->shards = s->shards;
+        a->held = s->shards_held;
+        a->lag = (struct app_lag){.known = s->lag_known,
+                                  .records = s->records_behind,
+                                  .millis = s->millis_behind,
+                                  .still = s->shards_stalled};
+    }
+    free(states);
+    free(rows);
+    free(names);
 }
 
 void top_applications(struct cli *c, struct top_look *out)
@@ -35,8 +66,16 @@ void top_applications(struct cli *c, struct top_look *out)
     for (size_t i = 0; i < reply->n_streams; i++) {
         const char *group = reply->streams[i]->name;
         if (group[0] == APP_MARK) {
-            take(c, group + 1, &out->applications[out->n_applications++]);
+            struct top_application *a = &out->applications[out->n_applications++];
+            const char *job;
+            snprintf(a->name, sizeof a->name, "%s", group + 1);
+            if (job_split(a->name, &job) == SLUICE__JOB_KIND__JOB_NONE) {
+                take(c, a);
+            }
         }
+    }
+    for (Sluice__JobKind kind = SLUICE__JOB_KIND__DELIVERY; job_noun(kind)[0] != '\0'; kind++) {
+        add_job_states(c, kind, out);
     }
     cli_free(reply);
 }
@@ -44,7 +83,7 @@ void top_applications(struct cli *c, struct top_look *out)
 void top_applications_print(FILE *to, const struct top_look *now)
 {
     static const char *const names[] = {"APPLICATION",    "WORKERS",     "SHARDS",     "HELD",
-                                        "RECORDS BEHIND", "TIME BEHIND", "STAND STILL"};
+                                        "RECORDS BEHIND", "TIME BEHIND", "STAND STILL", "STATE"};
     struct cli_table t = {.columns = ARRAY_LEN(names)};
     if (now->n_applications == 0) {
         return;
@@ -57,9 +96,10 @@ void top_applications_print(FILE *to, const struct top_look *now)
         char time[32];
         cli_table_cell(&t, "%s", a->name);
         if (!a->known) {
-            for (unsigned k = 1; k < t.columns; k++) {
+            for (unsigned k = 1; k + 1 < t.columns; k++) {
                 cli_table_cell(&t, "-");
             }
+            cli_table_cell(&t, "%s", a->state != NULL ? a->state : "-");
             continue;
         }
         cli_table_cell(&t, "%zu", a->workers);
@@ -73,6 +113,7 @@ void top_applications_print(FILE *to, const struct top_look *now)
             cli_table_cell(&t, "?");
         }
         cli_table_cell(&t, "%u", a->lag.still);
+        cli_table_cell(&t, "%s", a->state != NULL ? a->state : "-");
     }
     fputc('\n', to);
     cli_table_print(&t, to);
@@ -84,6 +125,9 @@ json_t *top_applications_json(const struct top_look *now)
     for (size_t i = 0; i < now->n_applications; i++) {
         const struct top_application *a = &now->applications[i];
         json_t *o = json_pack("{s:s}", "application", a->name);
+        if (a->state != NULL) {
+            json_object_set_new(o, "state", json_string(a->state));
+        }
         if (a->known) {
             json_t *behind = json_pack("{s:I, s:I}", "records", (json_int_t)a->lag.records, "ms",
                                        (json_int_t)a->lag.millis);

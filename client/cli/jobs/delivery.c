@@ -21,21 +21,6 @@ static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s
     json_t *out = cli_job_json(job, s);
     json_object_set_new(out, "from", json_string(job->stream));
     json_object_set_new(out, "to", json_string(d != NULL ? delivery_target(d, target) : ""));
-    const struct {
-        const char *name;
-        uint64_t n;
-    } counts[] = {
-        {"records_in", s->sum.records_in},
-        {"bytes_in", s->sum.bytes_in},
-        {"records_out", s->sum.records_out},
-        {"bytes_out", s->sum.bytes_out},
-        {"records_failed", s->sum.records_failed},
-        {"records_dropped", s->sum.records_dropped},
-        {"retries", s->sum.retries},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(counts); i++) {
-        json_object_set_new(out, counts[i].name, json_integer((json_int_t)counts[i].n));
-    }
     return out;
 }
 
@@ -58,20 +43,20 @@ static void print_settings(const Sluice__Delivery *d)
     }
 }
 
-static void print_state(const struct cli_job_state *s, const struct cli_lag *lag)
+static void print_state(const struct cli_job_state *s)
 {
     char time[32];
-    if (s->shards > 0) {
+    if (s->status.started) {
         printf("records     %llu read, %llu written, %llu failed, %llu left out\n",
                (unsigned long long)s->sum.records_in, (unsigned long long)s->sum.records_out,
                (unsigned long long)s->sum.records_failed,
                (unsigned long long)s->sum.records_dropped);
     }
-    if (s->sum.delivered_ms != 0) {
-        cli_time_text(s->sum.delivered_ms, time);
+    if (s->status.written_ms != 0) {
+        cli_time_text(s->status.written_ms, time);
         printf("last write  %s\n", time);
     }
-    cli_lag_print(lag);
+    cli_job_print_lag(s);
 }
 
 /* ---- looking ---- */
@@ -98,19 +83,15 @@ static int describe(struct cli *c)
 {
     Sluice__JobListReply *reply;
     struct cli_job_state s;
-    struct cli_lag lag;
     int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
     if (status != CLI_DONE) {
         return status;
     }
     const Sluice__JobInfo *job = reply->jobs[0];
-    status = cli_job_state(c, job, &s);
-    status = status == CLI_DONE ? cli_lag_of_job(c, job, &lag) : status;
-    if (status == CLI_DONE && c->json) {
-        json_t *out = to_json(job, &s);
-        cli_lag_json(out, &lag);
-        cli_print_json(out);
-    } else if (status == CLI_DONE) {
+    cli_job_state(c, reply, &s);
+    if (c->json) {
+        cli_print_json(to_json(job, &s));
+    } else {
         printf("name        %s\n", job->name);
         cli_job_print_state(&s);
         printf("from        %s\n",
@@ -118,7 +99,7 @@ static int describe(struct cli *c)
         if (job->delivery != NULL) {
             print_settings(job->delivery);
         }
-        print_state(&s, &lag);
+        print_state(&s);
         cli_job_print_origin(job);
     }
     cli_free(reply);

@@ -24,12 +24,13 @@ static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s
         snprintf(hash + 2 * i, 3, "%02x", f->code->sha256.data[i]);
     }
     json_t *more =
-        json_pack("{s:s, s:s, s:s, s:s, s:i, s:i, s:i, s:s, s:I, s:I, s:I}", "runtime", f->runtime,
+        json_pack("{s:s, s:s, s:s, s:s, s:i, s:i, s:i, s:s, s:I, s:o, s:o}", "runtime", f->runtime,
                   "handler", f->handler, "http", f->connection, "description", f->description,
                   "timeout_ms", (int)function_timeout_ms(f), "memory_mib",
                   (int)function_memory_mib(f), "processes", (int)f->processes, "code_sha256", hash,
                   "code_bytes", f->code != NULL ? (json_int_t)f->code->size : 0, "calls",
-                  (json_int_t)s->sum.records_in, "failed", (json_int_t)s->sum.records_failed);
+                  cli_job_count_json(s, s->sum.records_in), "failed",
+                  cli_job_count_json(s, s->sum.records_failed));
     json_object_update(out, more);
     json_decref(more);
     return out;
@@ -87,15 +88,15 @@ static int describe(struct cli *c)
         return status;
     }
     const Sluice__JobInfo *job = reply->jobs[0];
-    status = cli_job_state(c, job, &s);
-    if (status == CLI_DONE && c->json) {
+    cli_job_state(c, reply, &s);
+    if (c->json) {
         json_t *out = to_json(job, &s);
         const Sluice__Function *f = job->function;
         json_object_set_new(out, "environment",
                             f != NULL ? cli_tags_json(f->environment, f->n_environment)
                                       : json_object());
         cli_print_json(out);
-    } else if (status == CLI_DONE) {
+    } else {
         cli_time_text(job->created_ms, created);
         printf("name        %s\n", job->name);
         cli_job_print_state(&s);

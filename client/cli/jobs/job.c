@@ -30,26 +30,41 @@ json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
 {
     char created[32];
     cli_time_text(job->created_ms, created);
-    return json_pack("{s:s, s:s, s:s, s:I, s:s, s:s, s:o}", "name", job->name, "state", s->word,
-                     "reason", s->reason, "version", (json_int_t)job->version, "created", created,
-                     "owner", job->owner != NULL ? job->owner->user : "", "tags",
-                     cli_tags_json(job->tags, job->n_tags));
+    json_t *out = json_pack("{s:s}", "name", job->name);
+    cli_job_state_json(out, s);
+    json_object_update_new(out, json_pack("{s:I, s:s, s:s, s:o}", "version",
+                                          (json_int_t)job->version, "created", created, "owner",
+                                          job->owner != NULL ? job->owner->user : "", "tags",
+                                          cli_tags_json(job->tags, job->n_tags)));
+    return out;
 }
 
-static void add_row(struct cli *c, const struct cli_job_list *l, const Sluice__JobInfo *job,
-                    json_t *all, struct cli_table *t)
+static void add_row(const struct cli_job_list *l, const Sluice__JobInfo *job,
+                    const struct cli_job_state *s, json_t *all, struct cli_table *t)
 {
     enum { REASON_MAX = 60 };
-    struct cli_job_state s;
-    if (cli_job_state(c, job, &s) != CLI_DONE) {
-        snprintf(s.word, sizeof s.word, "not known");
-    }
-    json_array_append_new(all, l->json(job, &s));
+    json_array_append_new(all, l->json(job, s));
     cli_table_cell(t, "%s", job->name);
     l->cells(t, job);
-    bool cut = strlen(s.reason) > REASON_MAX; /* `describe` tells all */
-    cli_table_cell(t, "%s%s%.*s%s", s.word, s.reason[0] != '\0' ? ": " : "",
-                   cut ? REASON_MAX - 3 : REASON_MAX, s.reason, cut ? "..." : "");
+    bool cut = strlen(s->reason) > REASON_MAX; /* `describe` prints all of it */
+    cli_table_cell(t, "%s%s%.*s%s", s->word, s->reason[0] != '\0' ? ": " : "",
+                   cut ? REASON_MAX - 3 : REASON_MAX, s->reason, cut ? "..." : "");
+}
+
+static void add_page(struct cli *c, const struct cli_job_list *l, const Sluice__JobListReply *page,
+                     json_t *all, struct cli_table *t)
+{
+    char **names = xcalloc(page->n_jobs + 1, sizeof *names);
+    for (size_t i = 0; i < page->n_jobs; i++) {
+        names[i] = page->jobs[i]->name;
+    }
+    struct cli_job_state *states =
+        cli_job_states(c, l->kind, names, page->n_jobs, page->map_version);
+    for (size_t i = 0; i < page->n_jobs; i++) {
+        add_row(l, page->jobs[i], &states[i], all, t);
+    }
+    free(states);
+    free(names);
 }
 
 int cli_job_list(struct cli *c, const struct cli_job_list *l)
@@ -70,9 +85,7 @@ int cli_job_list(struct cli *c, const struct cli_job_list *l)
         Sluice__JobListReply *reply;
         status = cli_job_fetch(c, l->kind, "", after, &reply);
         if (status == CLI_DONE) {
-            for (size_t i = 0; i < reply->n_jobs; i++) {
-                add_row(c, l, reply->jobs[i], all, &t);
-            }
+            add_page(c, l, reply, all, &t);
             snprintf(after, sizeof after, "%s", reply->next);
             cli_free(reply);
         }

@@ -4,17 +4,30 @@
 
 #include "client/cli/cli.h"
 
-/* ---- job_state.c: what workers tell of a job ---- */
+/* ---- job_state.c: displays the status that the cluster computes, and a job's log ---- */
+
+enum { CLI_JOB_STATES_MAX = 1000 }; /* in one request */
 
 struct cli_job_state {
-    char word[24];        /* "running", "stuck", "paused", ... */
-    char reason[600];     /* why, if it is not running */
-    Sluice__JobState sum; /* of all shards; its texts are not set */
-    size_t shards;
+    const char *word;         /* "running", "stuck", "paused", "unknown", ... */
+    char reason[640];         /* why it is not running, or a warning */
+    bool known;               /* the cluster has reported the two fields below */
+    Sluice__JobCounts sum;    /* of all shards */
+    Sluice__JobStatus status; /* only its numbers and flags are set */
 };
-/* The exit status. */
-int cli_job_state(struct cli *c, const Sluice__JobInfo *job, struct cli_job_state *out);
+/* Requests the status of the one job in `jobs`. If that fails, the state is "unknown". */
+void cli_job_state(struct cli *c, const Sluice__JobListReply *jobs, struct cli_job_state *out);
+/* Like cli_job_state(), for `n` jobs of one kind; it needs the permission to list them.
+ * `map_version` is that of the reply that named the jobs, or 0. The caller frees the result. */
+struct cli_job_state *cli_job_states(struct cli *c, Sluice__JobKind kind, char **names, size_t n,
+                                     uint64_t map_version);
+/* Returns a count as JSON, or null if the counts are unknown. */
+json_t *cli_job_count_json(const struct cli_job_state *s, uint64_t count);
+/* Adds state, reason, all counts, records_behind and ms_behind to a JSON object. */
+void cli_job_state_json(json_t *to, const struct cli_job_state *s);
 void cli_job_print_state(const struct cli_job_state *s); /* "state       running" */
+/* Prints "behind      12 records, 1.5 s", and the number of expired records if there are any. */
+void cli_job_print_lag(const struct cli_job_state *s);
 void cli_job_print_origin(
     const Sluice__JobInfo *job); /* when it was made, and whose rights it has */
 /* `sluice NOUN logs`, with its options. */
@@ -38,7 +51,7 @@ struct cli_job_list {
     json_t *(*json)(const Sluice__JobInfo *job, const struct cli_job_state *s);
 };
 int cli_job_list(struct cli *c, const struct cli_job_list *l);
-/* What all kinds have: name, state, reason, version, created, owner, tags. */
+/* What all kinds have: name, status, version, created, owner, tags. */
 json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s);
 
 /* Sends the change of the job that the command line names. The exit status, with "created delivery logs" said.
@@ -55,19 +68,8 @@ bool cli_job_time(struct cli *c, const char *option, uint64_t *ms);
 /* --start. *at: to `start` if it is given, else unchanged. */
 bool cli_job_start(struct cli *c, Sluice__Position *start, Sluice__Position **at);
 
-/* ---- app.c: how far an application or job is behind ---- */
+/* ---- app.c ---- */
 
-struct cli_lag {
-    uint64_t records, millis;
-    bool known;
-    size_t workers, shards;
-};
-int cli_lag_read(struct cli *c, const char *application, struct cli_lag *out);
-/* Nothing is known of a job that is still being created. */
-int cli_lag_of_job(struct cli *c, const Sluice__JobInfo *job, struct cli_lag *out);
-void cli_lag_json(json_t *to, const struct cli_lag *lag); /* records_behind, ms_behind */
-void cli_lag_print(
-    const struct cli_lag *lag); /* "behind      12 records, 1.5 s"; nothing if it is not known */
 const char *cli_duration(uint64_t ms, char out[32]); /* "1.5 s", "3 min", "7 h" */
 
 #endif

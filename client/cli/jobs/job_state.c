@@ -1,14 +1,15 @@
-/* job_state.c: what workers tell of a job, and the lines of its log: items of its application. */
+/* job_state.c: displays the status of jobs, and their logs. */
 #include "client/cli/jobs/job.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/job.h"
+#include "proto/job_items.h"
 #include "proto/utf8.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
-enum { PAGE = 500, TOLD_LATE_MS = 60000 };
+enum { PAGE = 500 };
 
 /* Calls `each` for the items whose keys begin so, in order. *after: where to go on; to be freed. */
 static int each_item(struct cli *c, Sluice__JobKind kind, const char *name, const char *prefix,
@@ -45,63 +46,115 @@ static int each_item(struct cli *c, Sluice__JobKind kind, const char *name, cons
 
 /* ---- states ---- */
 
-static void add_state(const Sluice__Item *item, void *arg)
+static const char *state_word(Sluice__JobStatus__State state)
 {
-    struct cli_job_state *out = arg;
-    Sluice__JobState *s = sluice__job_state__unpack(NULL, item->value.len, item->value.data);
-    if (s == NULL) {
-        return;
-    }
-    /* The worst one is told. */
-    bool worse = s->state == SLUICE__JOB_STATE__STATE__STUCK &&
-                 out->sum.state != SLUICE__JOB_STATE__STATE__STUCK;
-    if (worse || (out->reason[0] == '\0' && s->reason[0] != '\0')) {
-        snprintf(out->reason, sizeof out->reason, "%s", s->reason);
-        out->sum.since_ms = s->since_ms;
-    }
-    if (worse) {
-        out->sum.state = s->state;
-    }
-    out->shards++;
-    out->sum.told_ms = max_u64(out->sum.told_ms, s->told_ms);
-    out->sum.delivered_ms = max_u64(out->sum.delivered_ms, s->delivered_ms);
-    out->sum.records_in += s->records_in;
-    out->sum.bytes_in += s->bytes_in;
-    out->sum.records_out += s->records_out;
-    out->sum.bytes_out += s->bytes_out;
-    out->sum.records_failed += s->records_failed;
-    out->sum.records_dropped += s->records_dropped;
-    out->sum.retries += s->retries;
-    sluice__job_state__free_unpacked(s, NULL);
+    static const char *const words[] = {
+        [SLUICE__JOB_STATUS__STATE__UNKNOWN] = "unknown",
+        [SLUICE__JOB_STATUS__STATE__CREATING] = "being created",
+        [SLUICE__JOB_STATUS__STATE__DELETING] = "being deleted",
+        [SLUICE__JOB_STATUS__STATE__PAUSED] = "paused",
+        [SLUICE__JOB_STATUS__STATE__WAITING] = "waiting",
+        [SLUICE__JOB_STATUS__STATE__RUNNING] = "running",
+        [SLUICE__JOB_STATUS__STATE__STUCK] = "stuck",
+    };
+    return words[(unsigned)state < ARRAY_LEN(words) ? state : SLUICE__JOB_STATUS__STATE__UNKNOWN];
 }
 
-int cli_job_state(struct cli *c, const Sluice__JobInfo *job, struct cli_job_state *out)
+static void copy_status(const Sluice__JobStatus *status, struct cli_job_state *out)
 {
-    ProtobufCBinaryData after = {0};
-    *out = (struct cli_job_state){.sum = SLUICE__JOB_STATE__INIT};
-    int status =
-        job->ready ? each_item(c, job->kind, job->name, "j/s/", &after, add_state, out) : CLI_DONE;
-    free(after.data);
-    bool trouble = job->trouble[0] != '\0';
-    bool empty = job->function != NULL && job_has_records(job) && job->function->code == NULL;
-    const char *is = job->deleting                                       ? "being deleted"
-                     : !job->ready                                       ? "being created"
-                     : job->paused                                       ? "paused"
-                     : trouble                                           ? "stuck"
-                     : out->sum.state == SLUICE__JOB_STATE__STATE__STUCK ? "stuck"
-                     : empty || out->shards == 0                         ? "waiting"
-                                                                         : "running";
-    snprintf(out->word, sizeof out->word, "%s", is);
-    if (trouble) {
-        snprintf(out->reason, sizeof out->reason, "%s", job->trouble);
-    } else if (strcmp(is, "waiting") == 0 && empty) {
-        snprintf(out->reason, sizeof out->reason,
-                 "it has no code yet: 'sluice function update %s --zip FILE'", job->name);
-    } else if (strcmp(is, "waiting") == 0) {
-        snprintf(out->reason, sizeof out->reason,
-                 "no worker has begun yet: does sluice-worker run?");
+    *out = (struct cli_job_state){.word = state_word(status->state),
+                                  .known = status->counts != NULL,
+                                  .sum = SLUICE__JOB_COUNTS__INIT,
+                                  .status = *status};
+    snprintf(out->reason, sizeof out->reason, "%s", status->reason);
+    utf8_tame(out->reason, strlen(out->reason), "\t\n"); /* JSON needs valid UTF-8 */
+    if (out->known) {
+        out->sum = *status->counts;
     }
-    return status;
+    out->status.name = out->status.reason = NULL;
+    out->status.counts = NULL;
+}
+
+static void request_states(struct cli *c, const Sluice__JobStatusQuery *query, size_t n,
+                           struct cli_job_state *out)
+{
+    char message[SLUICE_MESSAGE_MAX];
+    Sluice__JobStatusReply *reply;
+    Sluice__JobStatus unknown = SLUICE__JOB_STATUS__INIT;
+    int code = cli_ask(c, FRAME_JOB_STATUS, &query->base, NULL, &reply, message, sizeof message);
+    /* A node that does not know a request takes it for one between nodes, and refuses it. */
+    if (code == SLUICE_E_REFUSED || code == SLUICE_E_NOT_SUPPORTED) {
+        unknown.reason = TEXT("the node is too old to report a job's status: upgrade the nodes, or "
+                              "use the command line of their version");
+    } else {
+        unknown.reason = message[0] != '\0' ? message : TEXT(sluice_error_text(code));
+    }
+    for (size_t i = 0; i < n; i++) {
+        copy_status(code == 0 && reply->n_statuses == n ? reply->statuses[i] : &unknown, &out[i]);
+    }
+    if (code == 0) {
+        cli_free(reply);
+    }
+}
+
+void cli_job_state(struct cli *c, const Sluice__JobListReply *jobs, struct cli_job_state *out)
+{
+    Sluice__JobStatusQuery query = SLUICE__JOB_STATUS_QUERY__INIT;
+    query.kind = jobs->jobs[0]->kind;
+    query.name = jobs->jobs[0]->name;
+    query.map_version = jobs->map_version;
+    request_states(c, &query, 1, out);
+}
+
+struct cli_job_state *cli_job_states(struct cli *c, Sluice__JobKind kind, char **names, size_t n,
+                                     uint64_t map_version)
+{
+    struct cli_job_state *states = xcalloc(n + 1, sizeof *states);
+    Sluice__JobStatusQuery query = SLUICE__JOB_STATUS_QUERY__INIT;
+    query.kind = kind;
+    query.map_version = map_version;
+    for (size_t at = 0; at < n; at += query.n_names) {
+        query.names = names + at;
+        query.n_names = min_u64(n - at, CLI_JOB_STATES_MAX);
+        request_states(c, &query, query.n_names, states + at);
+    }
+    return states;
+}
+
+json_t *cli_job_count_json(const struct cli_job_state *s, uint64_t count)
+{
+    return s->known ? json_integer((json_int_t)count) : json_null();
+}
+
+void cli_job_state_json(json_t *to, const struct cli_job_state *s)
+{
+    const ProtobufCMessageDescriptor *counts = &sluice__job_counts__descriptor;
+    json_object_set_new(to, "state", json_string(s->word));
+    json_object_set_new(to, "reason", json_string(s->reason));
+    for (unsigned i = 0; i < counts->n_fields; i++) {
+        uint64_t count = get_u64((const char *)&s->sum + counts->fields[i].offset);
+        json_object_set_new(to, counts->fields[i].name, cli_job_count_json(s, count));
+    }
+    bool lag = s->status.lag_known;
+    json_object_set_new(to, "records_behind",
+                        lag ? json_integer((json_int_t)s->status.records_behind) : json_null());
+    json_object_set_new(to, "ms_behind",
+                        lag ? json_integer((json_int_t)s->status.millis_behind) : json_null());
+}
+
+void cli_job_print_lag(const struct cli_job_state *s)
+{
+    char time[32];
+    if (s->sum.records_expired > 0) {
+        printf("expired     %llu records, before they were read\n",
+               (unsigned long long)s->sum.records_expired);
+    }
+    if (s->status.lag_known) {
+        printf("behind      %llu records, %s\n", (unsigned long long)s->status.records_behind,
+               cli_duration(s->status.millis_behind, time));
+    } else if (s->status.shards > 0) {
+        puts("behind      unknown");
+    }
 }
 
 void cli_job_print_state(const struct cli_job_state *s)
@@ -168,12 +221,12 @@ int cli_job_logs(struct cli *c, Sluice__JobKind kind)
         return status;
     }
     cli_free(job);
-    status = each_item(c, kind, c->words[0], "j/l/", &after, count, &there);
+    status = each_item(c, kind, c->words[0], JOB_LINE_PREFIX, &after, count, &there);
     free(after.data);
     after = (ProtobufCBinaryData){0};
     all.skip = there > wanted ? there - wanted : 0;
     while (status == CLI_DONE) {
-        status = each_item(c, kind, c->words[0], "j/l/", &after, print_line, &all);
+        status = each_item(c, kind, c->words[0], JOB_LINE_PREFIX, &after, print_line, &all);
         fflush(stdout);
         if (!cli_flag(c, "follow")) {
             break;

@@ -36,15 +36,14 @@ static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s
         json_array_append_new(filters, json_string(m->filters[i]));
     }
     json_t *more = json_pack(
-        "{s:s, s:s, s:s, s:i, s:I, s:i, s:b, s:o, s:I, s:b, s:o, s:s, s:I, s:I, s:I, s:I}", "from",
+        "{s:s, s:s, s:s, s:i, s:I, s:i, s:b, s:o, s:I, s:b, s:o, s:s, s:I, s:o}", "from",
         job->stream, "function", m->function, "consumer", m->consumer, "batch",
         m->batch_records != 0 ? (int)m->batch_records : 100, "window_ms", (json_int_t)m->window_ms,
         "parallel", m->parallel != 0 ? (int)m->parallel : 1, "bisect", (int)m->bisect, "retries",
         m->gives_up ? json_integer((json_int_t)m->retries) : json_null(), "max_age_ms",
         (json_int_t)m->age_ms, "partial", (int)m->partial, "filters", filters, "failures",
         failures_text(m->failures, failures), "tumbling_ms", (json_int_t)m->tumbling_ms,
-        "records_in", (json_int_t)s->sum.records_in, "records_failed",
-        (json_int_t)s->sum.records_failed, "records_left_out", (json_int_t)s->sum.records_dropped);
+        "records_left_out", cli_job_count_json(s, s->sum.records_dropped));
     json_object_update(out, more);
     json_decref(more);
     return out;
@@ -98,31 +97,27 @@ static int describe(struct cli *c)
 {
     Sluice__JobListReply *reply;
     struct cli_job_state s;
-    struct cli_lag lag;
     int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
     if (status != CLI_DONE) {
         return status;
     }
     const Sluice__JobInfo *job = reply->jobs[0];
-    status = cli_job_state(c, job, &s);
-    status = status == CLI_DONE ? cli_lag_of_job(c, job, &lag) : status;
-    if (status == CLI_DONE && c->json) {
-        json_t *out = to_json(job, &s);
-        cli_lag_json(out, &lag);
-        cli_print_json(out);
-    } else if (status == CLI_DONE) {
+    cli_job_state(c, reply, &s);
+    if (c->json) {
+        cli_print_json(to_json(job, &s));
+    } else {
         printf("name        %s\n", job->name);
         cli_job_print_state(&s);
         printf("from        %s\n", job->stream);
         if (job->mapping != NULL) {
             print_settings(job->mapping);
         }
-        if (s.shards > 0) {
+        if (s.status.started) {
             printf("records     %llu read, %llu failed, %llu left out by filters\n",
                    (unsigned long long)s.sum.records_in, (unsigned long long)s.sum.records_failed,
                    (unsigned long long)s.sum.records_dropped);
         }
-        cli_lag_print(&lag);
+        cli_job_print_lag(&s);
         cli_job_print_origin(job);
     }
     cli_free(reply);

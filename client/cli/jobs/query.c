@@ -58,12 +58,11 @@ static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s
         json_array_append_new(tables, json_string(q->tables[i]->name));
     }
     json_t *more = json_pack(
-        "{s:s, s:s, s:o, s:o, s:i, s:i, s:s, s:I, s:I, s:I}", "text", q->text, "dialect",
+        "{s:s, s:s, s:o, s:o, s:i, s:i, s:s, s:o}", "text", q->text, "dialect",
         q->dialect == SLUICE__QUERY__DIALECT__KINESIS ? "kinesis" : "sluice", "inputs",
         inputs_json(q), "tables", tables, "partitions", (int)q->partitions, "memory_mib",
         q->memory_mib != 0 ? (int)q->memory_mib : 512, "errors", q->errors, "rows_out",
-        (json_int_t)s->sum.records_out, "records_late", (json_int_t)s->sum.records_dropped,
-        "records_failed", (json_int_t)s->sum.records_failed);
+        cli_job_count_json(s, s->sum.records_out));
     json_object_update(out, more);
     json_decref(more);
     return out;
@@ -115,78 +114,34 @@ static void print_text(const Sluice__Query *q)
     free(text);
 }
 
-/* Of the streams that it reads, and of its partitions: how old the oldest record is that came since their states were saved. */
-struct behind {
-    struct cli_lag sources;
-    uint64_t partitions_ms;
-};
-
-static int ask_behind(struct cli *c, const Sluice__JobInfo *job, struct behind *out)
-{
-    char application[JOB_FULL_NAME_MAX + 1];
-    struct app all, part;
-    *out = (struct behind){0};
-    if (!job->ready) {
-        return CLI_DONE;
-    }
-    snprintf(application, sizeof application, "query:%.64s", job->name);
-    int status = app_ask(c, application, false, &all);
-    if (status == CLI_DONE) {
-        const Sluice__Lease **leases = xcalloc(all.n_leases + 1, sizeof *leases);
-        part = all;
-        part.leases = leases;
-        for (unsigned own = 0; own < 2; own++) {
-            part.n_leases = 0;
-            for (size_t i = 0; i < all.n_leases; i++) {
-                if ((all.leases[i]->id->stream[0] == '>') == (own == 1)) {
-                    leases[part.n_leases++] = all.leases[i];
-                }
-            }
-            struct app_lag l = app_lag(&part);
-            if (own == 1) {
-                out->partitions_ms = l.millis;
-            } else {
-                out->sources = (struct cli_lag){l.records, l.millis, l.known, all.info->n_workers,
-                                                part.n_leases};
-            }
-        }
-        free(leases);
-    }
-    app_free(&all);
-    return status;
-}
-
 static int describe(struct cli *c)
 {
     Sluice__JobListReply *reply;
     struct cli_job_state s;
-    struct behind behind;
     char time[32];
     int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
     if (status != CLI_DONE) {
         return status;
     }
     const Sluice__JobInfo *job = reply->jobs[0];
-    status = cli_job_state(c, job, &s);
-    status = status == CLI_DONE ? ask_behind(c, job, &behind) : status;
-    if (status == CLI_DONE && c->json) {
+    cli_job_state(c, reply, &s);
+    if (c->json) {
         json_t *out = to_json(job, &s);
-        cli_lag_json(out, &behind.sources);
-        json_object_set_new(out, "ms_since_saved", json_integer((json_int_t)behind.partitions_ms));
+        json_object_set_new(out, "ms_since_saved", cli_job_count_json(&s, s.status.millis_unsaved));
         cli_print_json(out);
-    } else if (status == CLI_DONE) {
+    } else {
         printf("name        %s\n", job->name);
         cli_job_print_state(&s);
         print_settings(settings(job));
-        if (s.shards > 0) {
+        if (s.status.started) {
             printf("rows        %llu written; records: %llu too late, %llu failed\n",
-                   (unsigned long long)s.sum.records_out, (unsigned long long)s.sum.records_dropped,
+                   (unsigned long long)s.sum.records_out, (unsigned long long)s.sum.records_late,
                    (unsigned long long)s.sum.records_failed);
         }
-        cli_lag_print(&behind.sources);
-        if (settings(job)->partitions > 0) {
+        cli_job_print_lag(&s);
+        if (settings(job)->partitions > 0 && s.known) {
             printf("partitions  %u, saved %s ago\n", settings(job)->partitions,
-                   cli_duration(behind.partitions_ms, time));
+                   cli_duration(s.status.millis_unsaved, time));
         }
         cli_job_print_origin(job);
         print_text(settings(job));

@@ -125,44 +125,6 @@ static json_t *names(char *const *list, size_t n)
     return all;
 }
 
-int cli_lag_read(struct cli *c, const char *application, struct cli_lag *out)
-{
-    struct app d;
-    int status = app_ask(c, application, false, &d);
-    *out = (struct cli_lag){0};
-    if (status == CLI_DONE) {
-        struct app_lag l = app_lag(&d);
-        *out = (struct cli_lag){l.records, l.millis, l.known, d.info->n_workers, d.n_leases};
-    }
-    app_free(&d);
-    return status;
-}
-
-int cli_lag_of_job(struct cli *c, const Sluice__JobInfo *job, struct cli_lag *out)
-{
-    char application[JOB_FULL_NAME_MAX + 1];
-    *out = (struct cli_lag){0};
-    snprintf(application, sizeof application, "%s:%.64s", job_noun(job->kind), job->name);
-    return job->ready ? cli_lag_read(c, application, out) : CLI_DONE;
-}
-
-void cli_lag_json(json_t *to, const struct cli_lag *lag)
-{
-    json_object_set_new(to, "records_behind",
-                        lag->known ? json_integer((json_int_t)lag->records) : json_null());
-    json_object_set_new(to, "ms_behind",
-                        lag->known ? json_integer((json_int_t)lag->millis) : json_null());
-}
-
-void cli_lag_print(const struct cli_lag *lag)
-{
-    char time[32];
-    if (lag->known && lag->shards > 0) {
-        printf("behind      %llu records, %s\n", (unsigned long long)lag->records,
-               cli_duration(lag->millis, time));
-    }
-}
-
 /* "a, b" */
 static void join(char *const *list, size_t n, char *out, size_t size)
 {

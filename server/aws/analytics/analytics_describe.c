@@ -12,12 +12,14 @@ enum { LIST_LIMIT = 50 };
 
 /* ---- one ---- */
 
+/* This API has no status for a failure, and no member for its reason. */
 static const char *status_of(const struct call *c, const Sluice__JobInfo *job)
 {
-    return job->deleting              ? "DELETING"
-           : job->paused              ? "READY"
-           : !analytics_ready(c, job) ? "STARTING"
-                                      : "RUNNING";
+    Sluice__JobStatus__State state = job_lifecycle(c->k->lane->map, job);
+    return state == JOB_STATUS(DELETING)   ? "DELETING"
+           : job->paused                   ? "READY" /* also while it is being created */
+           : state == JOB_STATUS(CREATING) ? "STARTING"
+                                           : "RUNNING";
 }
 
 static void write_summary(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job)

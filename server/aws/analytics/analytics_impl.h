@@ -19,8 +19,6 @@ enum { ANALYTICS_ARN_SIZE = 512, ANALYTICS_TYPE_SIZE = 32 };
  * more with a fresh map. */
 const Sluice__JobInfo *analytics_job(struct call *c);
 void analytics_arn(const struct call *c, const char *name, char out[ANALYTICS_ARN_SIZE]);
-/* Are the application's hidden streams there? */
-bool analytics_ready(const struct call *c, const Sluice__JobInfo *job);
 /* What came of a native request, in AWS's words. */
 void analytics_error(struct call *c, const struct sluice_result *r);
 /* The usual end: an empty answer, or the error. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "server/application/job_status.h"
 #include "server/state/access_state.h"
 
 static void *from_arena(void *arena, size_t n)
@@ -65,6 +66,42 @@ const struct access_object *call_jobs_next(const struct call *c, Sluice__JobKind
     }
     (*at)++;
     return o;
+}
+
+struct status_call {
+    struct call *call; /* held */
+    void (*done)(struct call *c, Sluice__JobStatus *const *statuses);
+};
+
+static void on_statuses(void *arg, int code, const Sluice__JobStatusReply *reply)
+{
+    (void)code; /* the statuses of a busy node are UNKNOWN, and the definitions are still valid */
+    const struct status_call *s = arg;
+    struct call *c = s->call;
+    if (!c->gone && !c->answered) {
+        s->done(c, reply->statuses);
+    }
+    call_release(c);
+}
+
+void call_job_statuses(struct call *c, const Sluice__JobInfo *const *jobs, size_t n,
+                       void (*done)(struct call *c, Sluice__JobStatus *const *statuses))
+{
+    struct status_call *s = call_room(c, sizeof *s);
+    char **names = s != NULL ? call_room(c, (n + 1) * sizeof *names) : NULL;
+    if (names == NULL) {
+        return;
+    }
+    Sluice__JobStatusQuery query = SLUICE__JOB_STATUS_QUERY__INIT;
+    query.account = c->account;
+    query.names = names;
+    for (; query.n_names < n; query.n_names++) {
+        query.kind = jobs[query.n_names]->kind;
+        names[query.n_names] = jobs[query.n_names]->name;
+    }
+    *s = (struct status_call){.call = c, .done = done};
+    call_hold(c);
+    job_status_request(c->k->lane, &c->caller, &query, on_statuses, s);
 }
 
 void call_job_init(const struct call *c, Sluice__JobInfo *job, Sluice__JobKind kind,

@@ -4,6 +4,7 @@
 #define SLUICE_KINESIS_CALL_JOBS_H
 
 #include "proto/job.h"
+#include "server/application/job_rules.h"
 #include "server/aws/endpoint/call.h"
 
 /* NULL: it cannot be read, or the arena is full. */
@@ -15,6 +16,10 @@ const Sluice__JobInfo *call_job(struct call *c, Sluice__JobKind kind, struct aws
 const struct access_object *call_jobs_next(const struct call *c, Sluice__JobKind kind,
                                            unsigned *at);
 unsigned call_jobs_from(const struct call *c, Sluice__JobKind kind, const char *name);
+/* Requests the statuses of `n` jobs of one kind for the call's user, and passes them to `done` in
+ * the same order. `done` does not run if the peer has disconnected or the call has failed. */
+void call_job_statuses(struct call *c, const Sluice__JobInfo *const *jobs, size_t n,
+                       void (*done)(struct call *c, Sluice__JobStatus *const *statuses));
 /* Puts kind, name and account into a change's job. */
 void call_job_init(const struct call *c, Sluice__JobInfo *job, Sluice__JobKind kind,
                    const char *name);

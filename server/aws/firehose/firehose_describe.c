@@ -16,11 +16,20 @@ static bool is_direct(const Sluice__JobInfo *job)
 
 /* ---- one ---- */
 
-static const char *status_of(const struct call *c, const Sluice__JobInfo *job)
+/* Firehose has no status for a delivery that fails: it stays ACTIVE and accepts records. */
+static void write_status(struct aws_writer *w, const Sluice__JobStatus *status)
 {
-    return job->deleting                                       ? "DELETING"
-           : is_direct(job) && firehose_direct(c, job) == NULL ? "CREATING"
-                                                               : "ACTIVE";
+    aws_member_write_text(w, "DeliveryStreamStatus",
+                          status->state == JOB_STATUS(DELETING)   ? "DELETING"
+                          : status->state == JOB_STATUS(CREATING) ? "CREATING"
+                                                                  : "ACTIVE");
+    if (status->state == JOB_STATUS(STUCK)) {
+        aws_write_key(w, "FailureDescription");
+        aws_write_object(w);
+        aws_member_write_text(w, "Type", "UNKNOWN_ERROR");
+        aws_member_write_text(w, "Details", status->reason);
+        aws_write_object_end(w);
+    }
 }
 
 static void write_source(struct aws_writer *w, const Sluice__JobInfo *job,
@@ -83,10 +92,10 @@ static void write_destination(struct aws_writer *w, const struct destination *d)
     aws_write_list_end(w);
 }
 
-void firehose_DescribeDeliveryStream(struct call *c)
+static void reply_description(struct call *c, Sluice__JobStatus *const *statuses)
 {
-    const Sluice__JobInfo *job = firehose_delivery(c);
-    const struct aws_value *v = job != NULL ? destination_unpack(c, job) : NULL;
+    const Sluice__JobInfo *job = c->user;
+    const struct aws_value *v = destination_unpack(c, job);
     struct destination d;
     if (v == NULL || !destination_given(c, v, &d)) {
         return;
@@ -98,7 +107,7 @@ void firehose_DescribeDeliveryStream(struct call *c)
     aws_member_write_text(w, "DeliveryStreamName", job->name);
     firehose_arn(c, job->name, text);
     aws_member_write_text(w, "DeliveryStreamARN", text);
-    aws_member_write_text(w, "DeliveryStreamStatus", status_of(c, job));
+    write_status(w, statuses[0]);
     aws_member_write_text(w, "DeliveryStreamType",
                           is_direct(job) ? "DirectPut" : "KinesisStreamAsSource");
     bool as_created = job->encryption == SLUICE__JOB_INFO__ENCRYPTION__AS_CREATED;
@@ -114,6 +123,15 @@ void firehose_DescribeDeliveryStream(struct call *c)
     aws_member_write_boolean(w, "HasMoreDestinations", false);
     aws_write_object_end(w);
     call_reply(c);
+}
+
+void firehose_DescribeDeliveryStream(struct call *c)
+{
+    const Sluice__JobInfo *job = firehose_delivery(c);
+    if (job != NULL) {
+        c->user = (void *)(uintptr_t)job;
+        call_job_statuses(c, &job, 1, reply_description);
+    }
 }
 
 /* ---- all ---- */

@@ -302,7 +302,8 @@ static void write_state(struct call *c, struct aws_writer *w, const Sluice__JobI
     bool there = job->function->connection[0] != '\0' || job->function->code != NULL;
     bool late = env_wall_ms(c->k->env) > job->updated_ms + UPLOAD_MS;
     bool failed = !there && late;
-    bool pending = change == LAMBDA_CREATED || (!there && !late) || !lambda_ready(c, job);
+    bool pending = change == LAMBDA_CREATED || (!there && !late) ||
+                   job_lifecycle(c->k->lane->map, job) == JOB_STATUS(CREATING);
     aws_member_write_text(w, "State", failed ? "Failed" : pending ? "Pending" : "Active");
     if (failed) {
         aws_member_write_text(w, "StateReason",

@@ -37,8 +37,6 @@ const Sluice__JobInfo *lambda_mapping(struct call *c);
 const Sluice__JobInfo *lambda_mapping_by_id(struct call *c, struct aws_text uuid);
 /* Its UUID: its name, if that is one, else made of its id. */
 void lambda_mapping_id(const Sluice__JobInfo *job, char out[LAMBDA_ID_SIZE]);
-/* Are the job's hidden streams there? */
-bool lambda_ready(const struct call *c, const Sluice__JobInfo *job);
 
 /* ---- pages (lambda_lookup.c) ----
  * Lists go through the account's jobs of a kind, in the order of their names. */
@@ -94,6 +92,9 @@ bool lambda_revision(struct call *c, const Sluice__JobInfo *job, uint64_t *versi
 /* state: what it is changing to, "Creating"; NULL: as it is. */
 void lambda_write_mapping(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job,
                           const char *state);
+/* Like lambda_write_mapping(), with State and LastProcessingResult according to the status. */
+void lambda_write_mapping_status(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job,
+                                 const Sluice__JobStatus *status);
 /* As lambda_settings(), of mappings. */
 Sluice__Mapping *lambda_mapping_settings(struct call *c, const Sluice__JobInfo *before);
 

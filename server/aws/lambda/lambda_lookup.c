@@ -153,26 +153,6 @@ const Sluice__JobInfo *lambda_mapping(struct call *c)
     return job != NULL && lambda_resolved_allowed(c, job) ? job : NULL;
 }
 
-/* ---- both ---- */
-
-static bool stream_there(const struct call *c, const char *name)
-{
-    const struct map_stream *s = cluster_map_stream(c->k->lane->map, c->account, name);
-    return s != NULL && stream_has_data(s);
-}
-
-bool lambda_ready(const struct call *c, const Sluice__JobInfo *job)
-{
-    char full[JOB_FULL_NAME_MAX + 1], name[NAME_MAX_LEN + 1];
-    snprintf(full, sizeof full, "%s:%s", job_noun(job->kind), job->name);
-    snprintf(name, sizeof name, "%c%s", APPLICATION_MARK, full);
-    if (!stream_there(c, name)) {
-        return false;
-    }
-    job_records_name(full, name, sizeof name);
-    return !job_has_records(job) || stream_there(c, name);
-}
-
 /* ---- pages ---- */
 
 bool lambda_page_begin(struct call *c, struct lambda_page *p, Sluice__JobKind kind, int64_t most)

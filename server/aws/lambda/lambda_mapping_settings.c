@@ -260,14 +260,6 @@ static void write_numbers(struct aws_writer *w, const Sluice__Mapping *m)
     aws_write_list_end(w);
 }
 
-static const char *state_of(const struct call *c, const Sluice__JobInfo *job)
-{
-    return job->deleting           ? "Deleting"
-           : !lambda_ready(c, job) ? "Creating"
-           : job->paused           ? "Disabled"
-                                   : "Enabled";
-}
-
 void lambda_write_mapping(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job,
                           const char *state)
 {
@@ -293,6 +285,36 @@ void lambda_write_mapping(struct call *c, struct aws_writer *w, const Sluice__Jo
         lambda_write_member(w, all, kept[i]);
     }
     aws_member_write_time(w, "LastModified", (int64_t)job->updated_ms);
-    aws_member_write_text(w, "State", state != NULL ? state : state_of(c, job));
+    aws_member_write_text(w, "State", state);
     aws_member_write_text(w, "StateTransitionReason", "User action");
+}
+
+/* AWS keeps a failing mapping "Enabled", and reports the failure in LastProcessingResult. */
+static const char *state_name(const Sluice__JobStatus *status)
+{
+    return status->state == JOB_STATUS(DELETING)   ? "Deleting"
+           : status->state == JOB_STATUS(CREATING) ? "Creating"
+           : status->state == JOB_STATUS(PAUSED)   ? "Disabled"
+                                                   : "Enabled";
+}
+
+void lambda_write_mapping_status(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job,
+                                 const Sluice__JobStatus *status)
+{
+    char result[JOB_STATUS_REASON_MAX + 16];
+    const Sluice__JobCounts *counts = status->counts;
+    if (status->state == JOB_STATUS(STUCK)) {
+        snprintf(result, sizeof result, "PROBLEM: %s", status->reason);
+    } else if (status->state == JOB_STATUS(UNKNOWN)) {
+        snprintf(result, sizeof result, "UNKNOWN: %s", status->reason);
+    } else {
+        snprintf(result, sizeof result, "%s",
+                 status->state == JOB_STATUS(CREATING) ? "No records processed"
+                 : counts == NULL                      ? "UNKNOWN"
+                 : status->last_failed                 ? "PROBLEM: Function call failed"
+                 : counts->records_out == 0            ? "No records processed"
+                                                       : "OK");
+    }
+    lambda_write_mapping(c, w, job, state_name(status));
+    aws_member_write_text(w, "LastProcessingResult", result);
 }

@@ -227,12 +227,18 @@ void lambda_DeleteEventSourceMapping(struct call *c)
 
 /* ---- telling ---- */
 
+static void reply_mapping(struct call *c, Sluice__JobStatus *const *statuses)
+{
+    lambda_write_mapping_status(c, call_writer(c), c->user, statuses[0]);
+    call_reply(c);
+}
+
 void lambda_GetEventSourceMapping(struct call *c)
 {
     const Sluice__JobInfo *job = lambda_mapping(c);
     if (job != NULL) {
-        lambda_write_mapping(c, call_writer(c), job, NULL);
-        call_reply(c);
+        c->user = (void *)(uintptr_t)job;
+        call_job_statuses(c, &job, 1, reply_mapping);
     }
 }
 
@@ -247,31 +253,52 @@ static bool wanted(const Sluice__JobInfo *job, const struct aws_arn *source,
            (f->name.p == NULL || aws_text_is(f->name, job->mapping->function));
 }
 
+struct mapping_list {
+    struct lambda_page page;
+    const Sluice__JobInfo *jobs[LIST_MAX];
+    size_t n;
+};
+
+static void reply_list(struct call *c, Sluice__JobStatus *const *statuses)
+{
+    struct mapping_list *list = c->user;
+    struct aws_writer *w = call_writer(c);
+    aws_write_key(w, "EventSourceMappings");
+    aws_write_list(w);
+    for (size_t i = 0; i < list->n; i++) {
+        aws_write_object(w);
+        lambda_write_mapping_status(c, w, list->jobs[i], statuses[i]);
+        aws_write_object_end(w);
+    }
+    aws_write_list_end(w);
+    lambda_page_end(c, &list->page);
+}
+
 void lambda_ListEventSourceMappings(struct call *c)
 {
     struct aws_text text = aws_member_text(c->input, AWS_M_EventSourceArn);
     struct aws_arn source = {.stream = {NULL, 0}};
     struct aws_function f = {.name = {NULL, 0}};
-    struct lambda_page p;
+    struct mapping_list *list = call_room(c, sizeof *list);
+    if (list == NULL) {
+        return;
+    }
     if (text.p != NULL && !aws_arn_parse(text, &source)) {
         source.stream = (struct aws_text){"", 0}; /* another service's: nothing here reads it */
     }
     if ((aws_member(c->input, AWS_M_FunctionName) != NULL && !lambda_function_name(c, &f)) ||
-        !lambda_page_begin(c, &p, SLUICE__JOB_KIND__MAPPING, LIST_MAX)) {
+        !lambda_page_begin(c, &list->page, SLUICE__JOB_KIND__MAPPING, LIST_MAX)) {
         return;
     }
-    struct aws_writer *w = call_writer(c);
     const Sluice__JobInfo *job;
-    aws_write_key(w, "EventSourceMappings");
-    aws_write_list(w);
-    while ((job = lambda_page_next(c, &p)) != NULL) {
+    list->n = 0;
+    while ((job = lambda_page_next(c, &list->page)) != NULL) {
         if (wanted(job, &source, &f)) {
-            aws_write_object(w);
-            lambda_write_mapping(c, w, job, NULL);
-            aws_write_object_end(w);
-            lambda_page_told(&p);
+            sluice_assert(list->n < LIST_MAX);
+            list->jobs[list->n++] = job;
+            lambda_page_told(&list->page);
         }
     }
-    aws_write_list_end(w);
-    lambda_page_end(c, &p);
+    c->user = list;
+    call_job_statuses(c, list->jobs, list->n, reply_list);
 }

@@ -11,10 +11,10 @@ interface Lease {
   id: { stream: string; shard: number }; worker: string; started: boolean; records_behind: number; millis_behind: number; lag_known: boolean;
   waiting: string; still_ms: number; checkpoint?: { offset: number; ended: boolean };
 }
-export interface Application { name: string; streams: string[]; workers: { name: string; leases: number; seen_ms_ago: number }[]; leases: Lease[]; notes: string[]; more: boolean }
+interface Application { name: string; streams: string[]; workers: { name: string; leases: number; seen_ms_ago: number }[]; leases: Lease[]; notes: string[]; more: boolean }
 
 const SHOWN_MAX = 100;
-export const describe = async (name: string, signal: AbortSignal): Promise<Application> =>
+const describe = async (name: string, signal: AbortSignal): Promise<Application> =>
   (await call<{ application: Application }>("application", { stream: `@${name}` }, signal)).application;
 
 /** Of all shards together, and the time of the one that is furthest behind; null: not known. */
@@ -23,11 +23,11 @@ function behind(a: Application): { records: number; ms: number } | null {
   const records = known.reduce((n, l) => n + l.records_behind, 0);
   return known.length === 0 ? null : { records, ms: records === 0 ? 0 : Math.max(...known.map((l) => l.millis_behind)) };
 }
-export function lag(a: Application): string {
+function lag(a: Application): string {
   const b = behind(a);
   return b === null ? "not known" : b.records === 0 ? "nothing" : `${plural(b.records, "record")}, ${duration(b.ms)}`;
 }
-export function lagFigure(a: Application): HTMLElement {
+function lagFigure(a: Application): HTMLElement {
   const b = behind(a);
   return b === null ? figure("–", "behind: not known") : figure(duration(b.ms), `behind, ${plural(b.records, "record")}`);
 }

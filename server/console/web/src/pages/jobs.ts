@@ -5,24 +5,22 @@ import { ago, bytes, number, time } from "../format";
 import { type Page, poll } from "../live";
 import { type Ask, may } from "../may";
 import type { PageKind, Where } from "../pages";
-import { figure, table, tag, trouble } from "../parts";
+import {
+  type JobStatus, lagFigure, lagText, reason, type ShardStatus, shardTag, stateTag, statuses,
+} from "../job_status";
+import { figure, table, trouble } from "../parts";
 import { type Sampled, samples } from "../samples";
-import { type Application, describe, lag, lagFigure } from "./applications";
 import { connections } from "./connections";
 
 interface Job {
   kind: string; name: string; version: number; created_ms: number; updated_ms: number; paused: boolean; deleting: boolean; ready: boolean;
-  stream: string; trouble: string; owner?: { user: string };
+  stream: string; owner?: { user: string };
   delivery?: { to: string; objects?: { bucket: string; prefix: string }; index?: { name: string }; table?: { name: string } };
   function?: { runtime: string; handler: string; connection: string; memory_mib: number; timeout_ms: number; description: string };
   mapping?: { function: string; batch_records: number };
   query?: { text: string; inputs: { stream: string }[]; outputs: { stream: string }[]; errors: string };
 }
-interface State {
-  stream: string; state: string; reason: string; worker: string; shard: number; told_ms: number; records_in: number; bytes_in: number; records_out: number;
-  bytes_out: number; records_failed: number; records_dropped: number; records_expired: number; retries: number; delivered_ms: number;
-}
-interface Told { states: State[]; lines: { time_ms: number; worker: string; text: string }[]; reads: Application | null }
+interface Line { time_ms: number; worker: string; text: string }
 
 interface Kind {
   noun: string;
@@ -60,56 +58,42 @@ const kinds: Kind[] = [
   },
 ];
 
-/** Nobody holds its shards. Functions have none: each worker is ready for all of them. */
-const idle = (j: Job, seen: Told): boolean => j.ready && !j.paused && !j.deleting && seen.reads !== null && seen.reads.workers.length === 0;
-
-function reasonsOf(j: Job, seen: Told): string[] {
-  const said = idle(j, seen) ? [] : seen.states.filter((s) => s.state === "STUCK").map((s) => s.reason);
-  return [...new Set([j.trouble, ...(idle(j, seen) ? ["no worker runs it: is sluice-worker up?"] : said)])].filter(Boolean);
-}
-
-function stateOf(j: Job, seen: Told): [string, "good" | "warn" | "bad" | ""] {
-  if (j.deleting) return ["being deleted", "warn"];
-  if (j.paused) return ["paused", "warn"];
-  if (reasonsOf(j, seen).length > 0) return ["stuck", "bad"];
-  return j.ready ? ["running", "good"] : ["starting", "warn"];
-}
-
-const nothing: Told = { states: [], lines: [], reads: null };
 const itself = (k: Kind, name: string): Ask => ({ request: "job_list", message: { kind: k.kind, name } });
-async function told(who: Session, k: Kind, name: string, signal: AbortSignal): Promise<Told> {
-  if (!(await may(who, { request: "application", stream: `@${k.noun}:${name}` }))[0]) return nothing; // not his to see, or it has only been made
-  const quietly = (e: ApiError): null => {
-    if (e.status !== 404) throw e;
-    return null;
-  };
-  const [seen, reads] = await Promise.all([call<Told>("job", { kind: k.noun, name }, signal).catch(quietly), k.kind === "FUNCTION" ? null : describe(`${k.noun}:${name}`, signal).catch(quietly)]);
-  return { ...nothing, ...seen, reads };
+
+/** Returns the last lines of a job's log; none if the user may not read it, or it is too new. */
+async function logOf(who: Session, k: Kind, name: string, signal: AbortSignal): Promise<Line[]> {
+  if (!(await may(who, { request: "application", stream: `@${k.noun}:${name}` }))[0]) return [];
+  try {
+    return (await call<{ lines: Line[] }>("job", { kind: k.noun, name }, signal)).lines;
+  } catch (e) {
+    if ((e as ApiError).status !== 404) throw e;
+    return [];
+  }
 }
 
-async function all(k: Kind, signal: AbortSignal): Promise<Job[]> {
-  const found: Job[] = [];
+type Row = [Job, JobStatus];
+/** Returns all jobs of a kind with their statuses, with two requests for each page. */
+async function all(k: Kind, signal: AbortSignal): Promise<Row[]> {
+  const found: Row[] = [];
   for (let after = ""; ; ) {
     const page = await call<{ jobs: Job[]; next: string }>("job_list", { kind: k.kind, after }, signal);
-    found.push(...page.jobs);
+    const names = page.jobs.map((j) => j.name);
+    const status = names.length > 0 ? await statuses({ kind: k.kind, names }, signal) : [];
+    found.push(...page.jobs.map((j, i): Row => [j, status[i]!]));
     if (page.next === "") return found;
     after = page.next;
   }
 }
-
-const TOLD_MAX = 50; // jobs whose workers are asked for
-/** With what their workers tell, as far as there are not too many. */
-const withStates = (who: Session, k: Kind, jobs: Job[], signal: AbortSignal): Promise<[Job, Told][]> =>
-  Promise.all(jobs.map(async (j, i): Promise<[Job, Told]> => [j, i < TOLD_MAX && j.ready ? await told(who, k, j.name, signal) : nothing]));
 
 export interface Stuck { name: string; href: string; reason: string }
 /** Jobs that do not go on by themselves. */
 export async function stuckJobs(who: Session, signal: AbortSignal): Promise<Stuck[]> {
   const found: Stuck[] = [];
   for (const k of kinds.filter((x) => who.may[x.action])) {
-    for (const [j, seen] of await withStates(who, k, await all(k, signal), signal)) {
-      const reason = j.paused || j.deleting ? undefined : reasonsOf(j, seen)[0];
-      if (reason) found.push({ name: `${k.noun} ${j.name}`, href: `#/${k.path}/${encodeURIComponent(j.name)}`, reason });
+    for (const [j, status] of await all(k, signal)) {
+      const href = `#/${k.path}/${encodeURIComponent(j.name)}`;
+      if (status.state !== "STUCK") continue;
+      found.push({ name: `${k.noun} ${j.name}`, href, reason: status.reason });
     }
   }
   return found;
@@ -161,13 +145,33 @@ function tryIt(name: string): HTMLElement {
   );
 }
 
-/** What a shard's worker does. One that waits has all records, or collects enough to write them together. */
-function progress(j: Job, seen: Told, s: State): HTMLElement {
-  if (j.paused || idle(j, seen)) return tag(j.paused ? "paused" : "no worker", "warn"); // what was told is old
-  if (s.state !== "WAITING") return tag(s.state.toLowerCase(), s.state === "STUCK" ? "bad" : s.state === "RUNNING" ? "good" : "");
-  const lease = seen.reads?.leases.find((l) => l.id.stream === s.stream && l.id.shard === s.shard);
-  return tag(lease?.lag_known && lease.records_behind > 0 ? "collecting" : "up to date", "good");
+function figures(k: Kind, status: JobStatus): Child {
+  const c = status.counts;
+  const reads = k.kind !== "FUNCTION";
+  return c && h(
+    "div.figures",
+    {},
+    figure(number(c.records_in), reads ? "records in" : "calls"),
+    reads && figure(number(c.records_out), `out, ${bytes(c.bytes_out)}`),
+    reads && lagFigure(status),
+    figure(number(c.records_failed), "failed"),
+    k.kind === "QUERY" && figure(number(c.records_late), "late"),
+    figure(number(c.records_expired), "expired unread"),
+    figure(number(c.retries), "retries"),
+  );
 }
+
+const shardColumns = (job: JobStatus) => [
+  {
+    name: "Stream",
+    cell: (s: ShardStatus) => (s.stream.startsWith(">") ? h("span.quiet", {}, "its own") : s.stream),
+  },
+  { name: "Shard", cell: (s: ShardStatus) => s.shard, number: true },
+  { name: "State", cell: (s: ShardStatus) => (job.state === "PAUSED" ? stateTag(job) : shardTag(s)) },
+  { name: "Worker", cell: (s: ShardStatus) => s.report?.worker ?? "" },
+  { name: "Records", cell: (s: ShardStatus) => number(s.report?.records_in ?? 0), number: true },
+  { name: "Reported", cell: (s: ShardStatus) => (s.report ? ago(s.report.told_ms) : "") },
+];
 
 function detail(k: Kind, name: string, where: Where): Page {
   const wrong = trouble();
@@ -190,7 +194,10 @@ function detail(k: Kind, name: string, where: Where): Page {
   const close = poll(
     2000,
     async (signal) => {
-      const [listed, seen] = await Promise.all([call<{ jobs: Job[] }>("job_list", { kind: k.kind, name }, signal), told(where.session, k, name, signal)]);
+      const [listed, lines] = await Promise.all([
+        call<{ jobs: Job[] }>("job_list", { kind: k.kind, name }, signal),
+        logOf(where.session, k, name, signal),
+      ]);
       const j = listed.jobs[0];
       if (!j) {
         update(body, h("p.empty", {}, `There is no ${k.noun} ${name}.`));
@@ -201,10 +208,8 @@ function detail(k: Kind, name: string, where: Where): Page {
         sampled = samples(() => touched);
         newest.append(sampled.element);
       }
-      const sum = (f: keyof State): number => seen.states.reduce((n, s) => n + Number(s[f]), 0);
-      const [text, colour] = stateOf(j, seen);
-      const reasons = reasonsOf(j, seen);
-      update(title, tag(text, colour), " ", h("span.quiet", {}, k.what(j)));
+      const status = (await statuses({ kind: k.kind, name, shards: true }, signal))[0]!;
+      update(title, stateTag(status), " ", h("span.quiet", {}, k.what(j)));
       update(
         buttons,
         allowed[0] && !j.deleting && h("button", { onclick: () => change(j.paused ? "RESUME" : "PAUSE") }, j.paused ? "Resume" : "Pause"), " ",
@@ -212,17 +217,8 @@ function detail(k: Kind, name: string, where: Where): Page {
       );
       update(
         body,
-        reasons.map((r) => h("div.verdict.bad", {}, h("b", {}, "Stuck"), h("span", {}, r))),
-        h(
-          "div.figures",
-          {},
-          figure(number(sum("records_in")), k.kind === "FUNCTION" ? "calls" : "records in"),
-          k.kind !== "FUNCTION" && figure(number(sum("records_out")), `out, ${bytes(sum("bytes_out"))}`),
-          seen.reads && lagFigure(seen.reads),
-          figure(number(sum("records_failed")), "failed"),
-          figure(number(sum("records_expired")), "expired unread"),
-          figure(number(sum("retries")), "retries"),
-        ),
+        reason(status),
+        figures(k, status),
         h(
           "div.cards",
           {},
@@ -232,24 +228,19 @@ function detail(k: Kind, name: string, where: Where): Page {
             {},
             h("h2", {}, "Shards"),
             table(
-              [
-                { name: "Stream", cell: (s: State) => (s.stream.startsWith(">") ? h("span.quiet", {}, "its own") : s.stream) },
-                { name: "Shard", cell: (s: State) => s.shard, number: true },
-                { name: "State", cell: (s: State) => progress(j, seen, s) },
-                { name: "Worker", cell: (s: State) => s.worker },
-                { name: "Records", cell: (s: State) => number(s.records_in), number: true },
-                { name: "Told", cell: (s: State) => ago(s.told_ms) },
-              ],
-              seen.states.filter((s) => s.stream !== "").sort((a, b) => a.stream.localeCompare(b.stream) || a.shard - b.shard),
-              "No worker has told anything yet.",
+              shardColumns(status),
+              status.by_shard
+                .filter((s) => s.state !== "NO_SHARD")
+                .sort((a, b) => a.stream.localeCompare(b.stream) || a.shard - b.shard),
+              status.counts ? "No worker has started it yet." : "Unknown.",
             ),
           ),
           h(
             "section.card.wide",
             {},
             h("h2", {}, "Log"),
-            seen.lines.length > 0
-              ? h("pre.log", { tabindex: 0 }, seen.lines.slice(-100).map((l) => `${time(l.time_ms)}  ${l.worker}  ${l.text}\n`).join(""))
+            lines.length > 0
+              ? h("pre.log", { tabindex: 0 }, lines.slice(-100).map((l) => `${time(l.time_ms)}  ${l.worker}  ${l.text}\n`).join(""))
               : h("p.empty", {}, "Nothing was logged."),
           ),
         ),
@@ -273,25 +264,22 @@ function list(k: Kind, where: Where): Page {
   let mine = new Set<string>(); // whose pages he may see
   const addresses = k.kind === "DELIVERY" && where.session.may["sluice:ListConnections"] ? connections() : null;
   const columns = [
-    { name: k.noun[0]!.toUpperCase() + k.noun.slice(1), cell: ([j]: [Job, Told]) => (mine.has(j.name) ? h("a", { href: `#/${k.path}/${encodeURIComponent(j.name)}` }, j.name) : j.name) },
+    { name: k.noun[0]!.toUpperCase() + k.noun.slice(1), cell: ([j]: Row) => (mine.has(j.name) ? h("a", { href: `#/${k.path}/${encodeURIComponent(j.name)}` }, j.name) : j.name) },
     {
       name: "State",
-      cell: ([j, seen]: [Job, Told]) => {
-        const [text, colour] = stateOf(j, seen);
-        return [tag(text, colour), reasonsOf(j, seen).slice(0, 1).map((r) => h("div.quiet", {}, r))];
-      },
+      cell: ([, s]: Row) => [stateTag(s), s.reason !== "" && h("div.quiet", {}, s.reason)],
     },
-    ...(k.kind === "FUNCTION" ? [] : [{ name: "Behind", cell: ([, seen]: [Job, Told]) => (seen.reads ? lag(seen.reads) : "–") }]),
-    { name: "What it does", cell: ([j]: [Job, Told]) => k.what(j) },
-    { name: "Changed", cell: ([j]: [Job, Told]) => time(j.updated_ms) },
+    ...(k.kind === "FUNCTION" ? [] : [{ name: "Behind", cell: ([, s]: Row) => lagText(s) }]),
+    { name: "What it does", cell: ([j]: Row) => k.what(j) },
+    { name: "Changed", cell: ([j]: Row) => time(j.updated_ms) },
   ];
   const close = poll(
     3000,
     async (signal) => {
       const jobs = await all(k, signal);
-      const seen = await may(where.session, ...jobs.map((j) => itself(k, j.name)));
-      mine = new Set(jobs.filter((_, i) => seen[i]).map((j) => j.name));
-      update(body, table(columns, await withStates(where.session, k, jobs, signal), `There is none yet: '${k.create}' makes one.`));
+      const seen = await may(where.session, ...jobs.map(([j]) => itself(k, j.name)));
+      mine = new Set(jobs.filter((_, i) => seen[i]).map(([j]) => j.name));
+      update(body, table(columns, jobs, `There is none yet: '${k.create}' makes one.`));
     },
     wrong.show,
   );

@@ -1,0 +1,56 @@
+/* job_items.h: the items that workers store in a job's application. Pure.
+ *
+ *   key (numbers are big-endian)                       value
+ *   "j/s/" | stream id (16) | u32 shard                JobState: the report on that shard
+ *   "j/s/" | 16 zero bytes  | JOB_REPORT_WHOLE         JobState: the report on the whole job
+ *   "j/s/" | 16 zero bytes  | JOB_REPORT_RETIRED       JobState: counts of shards that expired
+ *   "j/s/" | MD5 of a worker's name | u32 0            JobState: a function's calls on that worker
+ *   "j/l/" | u64 time in ms | u32 index | worker       JobLine: one line of the job's log
+ *   "j/v/" | u64 version                               JobInfo: a delivery's earlier settings
+ *
+ * Reports are input for the status (server/application/job_status.h). A report remains after its
+ * worker has died, so no other code may derive a job's state from it. */
+#ifndef SLUICE_PROTO_JOB_ITEMS_H
+#define SLUICE_PROTO_JOB_ITEMS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "sluice.pb-c.h"
+
+#define JOB_REPORT_PREFIX "j/s/"
+#define JOB_LINE_PREFIX "j/l/"
+#define JOB_VERSION_PREFIX "j/v/"
+#define JOB_REPORT_WHOLE UINT32_MAX
+#define JOB_REPORT_RETIRED (UINT32_MAX - 1)
+
+enum { JOB_ITEM_PREFIX_LEN = 4, JOB_REPORT_KEY_LEN = 24, JOB_ITEM_KEY_MAX = 32 };
+
+/* The counters that JobState and JobCounts share. A new one needs a field in both messages and a
+ * row here; it is then summed over workers and shards, and kept when its shard expires. */
+#define JOB_COUNTERS(X) \
+    X(records_in) \
+    X(bytes_in) \
+    X(records_out) \
+    X(bytes_out) \
+    X(records_failed) \
+    X(records_dropped) \
+    X(records_expired) \
+    X(retries)
+
+/* The stream id in the keys of reports that are on no single shard. */
+extern const uint8_t job_report_no_stream[16];
+
+/* Writes the key of a report, and returns its length. */
+size_t job_report_key(uint8_t key[JOB_REPORT_KEY_LEN], const uint8_t stream_id[16], uint32_t shard);
+/* Parses the key of a report. Returns false if it is another key. */
+bool job_report_key_parse(const void *key, size_t len, uint8_t stream_id[16], uint32_t *shard);
+/* Adds the counters of `from` to `to`, and keeps the later times of writes and failures. */
+void job_report_add(Sluice__JobState *to, const Sluice__JobState *from);
+
+/* Writes the key of a log line, and returns its length. `index` orders lines of equal time. */
+size_t job_line_key(uint8_t key[JOB_ITEM_KEY_MAX], uint64_t time_ms, uint32_t index,
+                    const char *worker);
+
+#endif

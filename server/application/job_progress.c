@@ -1,0 +1,212 @@
+/* job_progress.c: a job's progress, from its leases and its workers' reports (see job_rules.h).
+ *
+ * Counts come from all reports. A report's state and reason apply only while a live worker holds
+ * the shard: the report outlasts its worker, and the next holder replaces it. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/job_items.h"
+#include "proto/unpack.h"
+#include "server/application/job_rules.h"
+
+#define SHARD_STATUS(name) SLUICE__JOB_SHARD_STATUS__STATE__##name
+
+/* A worker that fails saves its last checkpoints at about the time of its report. */
+enum { LAST_CHECKPOINT_MS = 5000 };
+
+struct progress {
+    const struct job_progress_input *in;
+    Sluice__JobStatus *status;
+    const Sluice__JobState **by_lease; /* the report on each lease; NULL: none */
+    const Sluice__JobState *whole;     /* the report on the whole job; NULL: none */
+    const char *stuck_reason, *warning;
+    uint64_t checkpoint_ms; /* the latest of all shards */
+};
+
+static Sluice__JobState *report_copy(const Sluice__JobState *report)
+{
+    Sluice__JobState cut = *report; /* any user of the application can write a longer one */
+    cut.base.n_unknown_fields = 0;
+    cut.reason = strlen(cut.reason) < JOB_STATUS_REASON_MAX ? cut.reason : (char *)"";
+    cut.worker = strlen(cut.worker) <= LEASE_WORKER_MAX ? cut.worker : (char *)"";
+    uint8_t *packed = xmalloc(sluice__job_state__get_packed_size(&cut) + 1);
+    size_t len = sluice__job_state__pack(&cut, packed);
+    Sluice__JobState *copy = sluice__job_state__unpack(unpack_memory(), len, packed);
+    free(packed);
+    return copy;
+}
+
+/* Adds a row to by_shard. Returns NULL if rows are not requested, or the list is full. */
+static Sluice__JobShardStatus *add_row(struct progress *p, const uint8_t stream_id[16],
+                                       uint32_t shard, const Sluice__JobState *report)
+{
+    if (!p->in->shards || p->status->n_by_shard == JOB_STATUS_SHARDS_MAX) {
+        return NULL;
+    }
+    Sluice__JobShardStatus *row = xmalloc(sizeof *row);
+    sluice__job_shard_status__init(row);
+    row->stream_id = (ProtobufCBinaryData){16, memcpy(xmalloc(16), stream_id, 16)};
+    row->shard = shard;
+    row->report = report != NULL ? report_copy(report) : NULL;
+    p->status->by_shard[p->status->n_by_shard++] = row;
+    return row;
+}
+
+static void set_counts(Sluice__JobStatus *status, Sluice__JobKind kind, const Sluice__JobState *sum)
+{
+    Sluice__JobCounts *counts = xmalloc(sizeof *counts);
+    sluice__job_counts__init(counts);
+#define X(counter) counts->counter = sum->counter;
+    JOB_COUNTERS(X)
+#undef X
+    if (kind == SLUICE__JOB_KIND__QUERY) { /* a query reports its late records as dropped */
+        counts->records_late = counts->records_dropped;
+        counts->records_dropped = 0;
+    }
+    status->counts = counts;
+    status->written_ms = sum->delivered_ms;
+    /* Older workers report no failed_ms. A function has no records that it could write. */
+    status->last_failed =
+        kind != SLUICE__JOB_KIND__FUNCTION &&
+        (sum->failed_ms > sum->delivered_ms || (sum->records_failed > 0 && sum->records_out == 0));
+}
+
+static void add_reports(struct progress *p)
+{
+    const struct leases *t = p->in->leases;
+    Sluice__JobState sum = SLUICE__JOB_STATE__INIT;
+    for (size_t i = 0; i < p->in->n_reports; i++) {
+        const struct job_report *r = &p->in->reports[i];
+        const struct lease *l = leases_find(t, r->stream_id, r->shard);
+        job_report_add(&sum, r->state);
+        if (l != NULL && l->in_map != NULL) {
+            p->by_lease[l - t->v] = r->state;
+        } else {
+            add_row(p, r->stream_id, r->shard, r->state);
+        }
+        p->whole = r->shard == JOB_REPORT_WHOLE ? r->state : p->whole;
+    }
+    set_counts(p->status, p->in->kind, &sum);
+    p->status->started = p->in->n_reports > 0 || t->run != 0;
+}
+
+static Sluice__JobShardStatus__State shard_state(const struct progress *p, const struct lease *l,
+                                                 const Sluice__JobState *report)
+{
+    const struct leases *t = p->in->leases;
+    uint32_t parent;
+    if (lease_done(t, l)) {
+        return SHARD_STATUS(ENDED);
+    }
+    if (lease_waits(t, l, &parent)) {
+        return SHARD_STATUS(AFTER_PARENT);
+    }
+    if (!lease_held(t, l, p->in->now_ms) || !lease_worker_lives(t, l->worker, p->in->now_ms)) {
+        return SHARD_STATUS(NO_WORKER);
+    }
+    if (report != NULL && report->state == SLUICE__JOB_STATE__STATE__STUCK) {
+        return SHARD_STATUS(STUCK);
+    }
+    if (l->lag_known && l->records_behind == 0) {
+        return SHARD_STATUS(UP_TO_DATE);
+    }
+    return report != NULL && report->state == SLUICE__JOB_STATE__STATE__WAITING
+               ? SHARD_STATUS(COLLECTING)
+               : SHARD_STATUS(CATCHING_UP);
+}
+
+/* A query checkpoints its partitions only when it saves their state. Their distance from the
+ * checkpoint is therefore no lag: these rows have been processed. */
+static void add_lag(struct progress *p, const struct lease *l)
+{
+    const struct job_progress_input *in = p->in;
+    Sluice__JobStatus *s = p->status;
+    uint64_t millis = l->lag_known ? l->millis_behind : 0;
+    if (in->kind == SLUICE__JOB_KIND__QUERY && map_stream_hidden(l->in_map->stream)) {
+        s->millis_unsaved = max_u64(s->millis_unsaved, millis);
+        return;
+    }
+    uint64_t still_ms = lease_still_ms(in->leases, l, in->now_ms, in->wall_ms, in->still_ms);
+    s->lag_known = s->lag_known && l->lag_known;
+    s->records_behind += l->lag_known ? l->records_behind : 0;
+    s->millis_behind = max_u64(s->millis_behind, millis);
+    s->shards_stalled += still_ms != 0;
+    s->stalled_ms = max_u64(s->stalled_ms, still_ms);
+}
+
+static void add_lease(struct progress *p, const struct lease *l, const Sluice__JobState *report)
+{
+    Sluice__JobShardStatus__State state = shard_state(p, l, report);
+    bool held = state != SHARD_STATUS(ENDED) && state != SHARD_STATUS(AFTER_PARENT) &&
+                state != SHARD_STATUS(NO_WORKER);
+    p->status->shards += state != SHARD_STATUS(ENDED);
+    p->status->shards_held += held;
+    p->checkpoint_ms = max_u64(p->checkpoint_ms, l->checkpoint_ms);
+    if (state == SHARD_STATUS(STUCK)) {
+        p->status->shards_stuck++;
+        p->stuck_reason = p->stuck_reason != NULL ? p->stuck_reason : report->reason;
+    } else if (held && report != NULL && p->warning[0] == '\0') {
+        p->warning = report->reason;
+    }
+    add_lag(p, l);
+    Sluice__JobShardStatus *row = add_row(p, l->stream_id, l->shard, report);
+    if (row != NULL) {
+        row->stream = xstrdup(l->in_map->stream->name);
+        row->state = state;
+        row->lag_known = l->lag_known;
+        row->records_behind = l->lag_known ? l->records_behind : 0;
+        row->millis_behind = l->lag_known ? l->millis_behind : 0;
+    }
+}
+
+/* Any worker writes the report on the whole job, also one that then dies while the others
+ * continue. A later checkpoint of a live worker shows that the report is obsolete. */
+static bool whole_job_is_stuck(const struct progress *p)
+{
+    return p->whole != NULL && p->whole->state == SLUICE__JOB_STATE__STATE__STUCK &&
+           (p->status->workers == 0 || p->checkpoint_ms <= p->whole->since_ms + LAST_CHECKPOINT_MS);
+}
+
+static void set_state(const struct progress *p)
+{
+    const struct leases *t = p->in->leases;
+    Sluice__JobStatus *s = p->status;
+    if (whole_job_is_stuck(p)) {
+        s->shards_stuck = s->shards;
+        job_status_set(s, JOB_STATUS(STUCK), "%s", p->whole->reason);
+    } else if (p->stuck_reason != NULL) {
+        job_status_set(s, JOB_STATUS(STUCK), "%s", p->stuck_reason);
+    } else if (s->workers > 0) {
+        job_status_set(s, JOB_STATUS(RUNNING), "%s", p->warning);
+    } else if (t->run != 0 && t->n_workers > 0 && p->in->now_ms < t->since_ms + t->lease_ms) {
+        job_status_set(s, JOB_STATUS(UNKNOWN),
+                       "the job's leases have a new leader, which no worker has contacted yet");
+    } else {
+        s->state = JOB_STATUS(WAITING);
+    }
+}
+
+Sluice__JobStatus *job_progress_compute(const struct job_progress_input *in)
+{
+    const struct leases *t = in->leases;
+    struct progress p = {.in = in,
+                         .status = job_status_new(),
+                         .by_lease = xcalloc(t->n + 1, sizeof(Sluice__JobState *)),
+                         .warning = ""};
+    if (in->shards) {
+        size_t rows = min_u64(t->n + in->n_reports, JOB_STATUS_SHARDS_MAX);
+        p.status->by_shard = xcalloc(rows + 1, sizeof(Sluice__JobShardStatus *));
+    }
+    p.status->workers = leases_live(t, in->now_ms);
+    p.status->lag_known = t->run != 0; /* the first worker determines where reading starts */
+    add_reports(&p);
+    for (unsigned i = 0; i < t->n; i++) {
+        if (t->v[i].in_map != NULL) {
+            add_lease(&p, &t->v[i], p.by_lease[i]);
+        }
+    }
+    set_state(&p);
+    free(p.by_lease);
+    return p.status;
+}

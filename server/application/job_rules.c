@@ -1,0 +1,180 @@
+/* job_rules.c: applies a job's definition to its progress (see job_rules.h).
+ *
+ * The first rule that matches decides:
+ *
+ *   DELETING, CREATING, PAUSED  by the definition alone
+ *   STUCK    the owner is disabled; a source is missing, or its key cannot be used
+ *   UNKNOWN  the progress is not available
+ *   STUCK    a worker reports that
+ *   WAITING  a function has no code; a new or changed job has no worker yet
+ *   STUCK    no worker is alive; a checkpoint has stalled for longer than the settings explain
+ *   RUNNING  otherwise */
+#include "server/application/job_rules.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/error.h"
+#include "proto/job.h"
+#include "server/control/job_lookup.h"
+#include "server/state/key_state.h"
+
+enum { DELIVERY_BUFFER_MS = 300000 }; /* if the delivery sets none */
+
+Sluice__JobStatus *job_status_new(void)
+{
+    Sluice__JobStatus *status = xmalloc(sizeof *status);
+    sluice__job_status__init(status);
+    return status;
+}
+
+void job_status_free(Sluice__JobStatus *status)
+{
+    sluice__job_status__free_unpacked(status, NULL);
+}
+
+void job_status_set(Sluice__JobStatus *status, Sluice__JobStatus__State state, const char *format,
+                    ...)
+{
+    char reason[JOB_STATUS_REASON_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(reason, sizeof reason, format, args);
+    va_end(args);
+    if (status->reason != protobuf_c_empty_string) {
+        free(status->reason);
+    }
+    status->reason = xstrdup(reason);
+    status->state = state;
+}
+
+Sluice__JobStatus__State job_lifecycle(const struct cluster_map *map, const Sluice__JobInfo *job)
+{
+    return job->deleting             ? JOB_STATUS(DELETING)
+           : !job_is_ready(map, job) ? JOB_STATUS(CREATING)
+           : job->paused             ? JOB_STATUS(PAUSED)
+                                     : JOB_STATUS(RUNNING);
+}
+
+/* Marks the job as stuck and returns true if the stream cannot be read. */
+static bool check_source(Sluice__JobStatus *status, const struct job_definition *d,
+                         const char *name)
+{
+    const struct map_stream *s = cluster_map_stream(d->map, d->job->account, name);
+    static const uint8_t cluster_key[sizeof s->key];
+    if (s == NULL || s->status == STREAM_DELETING) {
+        job_status_set(status, JOB_STATUS(STUCK), "stream '%s': it does not exist", name);
+        return true;
+    }
+    if (d->map->keys == NULL || memcmp(s->key, cluster_key, sizeof s->key) == 0) {
+        return false;
+    }
+    int code = cluster_key_usable(cluster_keys_find(d->map->keys, s->key));
+    if (code != 0) {
+        char id[37];
+        key_id_text(s->key, id);
+        job_status_set(status, JOB_STATUS(STUCK), "%s%s%s cannot be read with key %s: %s",
+                       map_stream_hidden(s) ? "its direct puts" : "stream '",
+                       map_stream_hidden(s) ? "" : name, map_stream_hidden(s) ? "" : "'", id,
+                       sluice_error_text(code));
+    }
+    return code != 0;
+}
+
+/* Marks the job as stuck and returns true if one of its sources cannot be read. */
+static bool check_sources(Sluice__JobStatus *status, const struct job_definition *d)
+{
+    const Sluice__JobInfo *job = d->job;
+    for (size_t i = 0; job->query != NULL && i < job->query->n_inputs; i++) {
+        if (check_source(status, d, job->query->inputs[i]->stream)) {
+            return true;
+        }
+    }
+    if (job->delivery != NULL && job->stream[0] == '\0') {
+        char full[JOB_FULL_NAME_MAX + 1], direct[NAME_MAX_LEN + 1];
+        snprintf(full, sizeof full, "%s:%s", job_noun(job->kind), job->name);
+        job_records_name(full, direct, sizeof direct);
+        return check_source(status, d, direct);
+    }
+    return job->stream[0] != '\0' && check_source(status, d, job->stream);
+}
+
+/* Returns how long a healthy job may hold records without saving a checkpoint. */
+static uint64_t stall_limit_ms(const Sluice__JobInfo *job)
+{
+    uint64_t ms = JOB_STALL_MARGIN_MS;
+    if (job->delivery != NULL) {
+        ms += job->delivery->buffer_ms != 0 ? job->delivery->buffer_ms : DELIVERY_BUFFER_MS;
+    } else if (job->mapping != NULL) {
+        ms += job->mapping->window_ms + job->mapping->tumbling_ms + JOB_FUNCTION_CALL_MS;
+    }
+    return ms;
+}
+
+static void set_without_worker(Sluice__JobStatus *status, const struct job_definition *d)
+{
+    uint64_t age_ms = d->wall_ms - min_u64(d->job->updated_ms, d->wall_ms);
+    if (!status->started) {
+        job_status_set(status,
+                       age_ms < JOB_FIRST_START_MS ? JOB_STATUS(WAITING) : JOB_STATUS(STUCK),
+                       "no worker has begun yet: does sluice-worker run?");
+    } else if (age_ms < JOB_RESTART_MS) {
+        job_status_set(status, JOB_STATUS(WAITING),
+                       "no worker has started it since its last change");
+    } else {
+        job_status_set(status, JOB_STATUS(STUCK), "no worker runs it: is sluice-worker up?");
+    }
+    status->shards_stuck = status->shards;
+}
+
+static void set_function_state(Sluice__JobStatus *status, const struct job_definition *d)
+{
+    if (job_has_records(d->job) && d->job->function->code == NULL) {
+        job_status_set(status, JOB_STATUS(WAITING),
+                       "it has no code yet: 'sluice function update %s --zip FILE'", d->job->name);
+    } else if (!status->started || d->function_workers == JOB_CALLERS_NONE) {
+        set_without_worker(status, d);
+    } else if (d->function_workers == JOB_CALLERS_UNKNOWN) {
+        job_status_set(status, JOB_STATUS(UNKNOWN),
+                       "this node has just started, and no worker has contacted it yet");
+    } else {
+        status->state = JOB_STATUS(RUNNING);
+    }
+}
+
+static void set_active_state(Sluice__JobStatus *status, const struct job_definition *d)
+{
+    if (d->job->trouble[0] != '\0') {
+        job_status_set(status, JOB_STATUS(STUCK), "%s", d->job->trouble);
+        status->shards_stuck = status->shards;
+    } else if (!d->permitted) {
+        job_status_set(status, JOB_STATUS(UNKNOWN), "you have no permission to describe it");
+    } else if (check_sources(status, d)) {
+        status->shards_stuck = status->shards;
+    } else if (status->state == JOB_STATUS(WAITING) && d->job->function != NULL) {
+        set_function_state(status, d);
+    } else if (status->state == JOB_STATUS(WAITING)) {
+        set_without_worker(status, d);
+    } else if (status->state == JOB_STATUS(RUNNING) &&
+               status->stalled_ms > stall_limit_ms(d->job)) {
+        job_status_set(status, JOB_STATUS(STUCK),
+                       "records wait, but no checkpoint was saved for %llu minutes: see its log",
+                       (unsigned long long)(status->stalled_ms / 60000));
+        status->shards_stuck = status->shards_stalled;
+    }
+}
+
+void job_status_apply_definition(Sluice__JobStatus *status, const struct job_definition *d)
+{
+    Sluice__JobStatus__State lifecycle = job_lifecycle(d->map, d->job);
+    if (lifecycle == JOB_STATUS(RUNNING)) {
+        set_active_state(status, d);
+    } else {
+        job_status_set(status, lifecycle, "%s", d->job->trouble);
+    }
+    status->shards_stuck =
+        status->state == JOB_STATUS(STUCK) ? (uint32_t)max_u64(status->shards_stuck, 1) : 0;
+}

@@ -1,0 +1,72 @@
+// Displays the status of jobs. The cluster computes it (the request job_status).
+import { call } from "./api";
+import { type Child, h } from "./dom";
+import { duration, plural } from "./format";
+import { figure, tag } from "./parts";
+
+export interface ShardStatus {
+  stream: string;
+  shard: number;
+  state: string;
+  report?: { worker: string; records_in: number; told_ms: number };
+}
+
+export interface JobStatus {
+  state: string;
+  reason: string;
+  /** Absent if the counts are unknown. */
+  counts?: {
+    records_in: number; records_out: number; bytes_out: number; records_failed: number;
+    records_late: number; records_expired: number; retries: number;
+  };
+  lag_known: boolean;
+  records_behind: number;
+  millis_behind: number;
+  by_shard: ShardStatus[];
+}
+
+type Query = { kind: string; name: string; shards: boolean } | { kind: string; names: string[] };
+export const statuses = async (query: Query, signal: AbortSignal): Promise<JobStatus[]> =>
+  (await call<{ statuses: JobStatus[] }>("job_status", query, signal)).statuses;
+
+type Label = [text: string, color: "good" | "warn" | "bad" | ""];
+const unknown: Label = ["unknown", ""];
+const jobLabels: Record<string, Label> = {
+  CREATING: ["being created", "warn"],
+  DELETING: ["being deleted", "warn"],
+  PAUSED: ["paused", "warn"],
+  WAITING: ["waiting", "warn"],
+  RUNNING: ["running", "good"],
+  STUCK: ["stuck", "bad"],
+};
+const shardLabels: Record<string, Label> = {
+  NO_WORKER: ["no worker", "warn"],
+  AFTER_PARENT: ["waits for its parent", ""],
+  UP_TO_DATE: ["up to date", "good"],
+  COLLECTING: ["collecting", "good"],
+  CATCHING_UP: ["running", "good"],
+  STUCK: ["stuck", "bad"],
+  ENDED: ["ended", ""],
+};
+
+export const stateTag = (s: JobStatus): HTMLElement => tag(...(jobLabels[s.state] ?? unknown));
+export const shardTag = (s: ShardStatus): HTMLElement => tag(...(shardLabels[s.state] ?? unknown));
+
+/** Returns a banner with the reason for the state, or with the warning of a running job. */
+export function reason(s: JobStatus): Child {
+  const stuck = s.state === "STUCK";
+  const title = h("b", {}, stuck ? "Stuck" : s.state === "RUNNING" ? "Warning" : "Reason");
+  const banner = stuck ? "div.verdict.bad" : "div.verdict.warn";
+  return s.reason !== "" && h(banner, {}, title, h("span", {}, s.reason));
+}
+
+export function lagText(s: JobStatus): string {
+  if (!s.lag_known) return "unknown";
+  if (s.records_behind === 0) return "nothing";
+  return `${plural(s.records_behind, "record")}, ${duration(s.millis_behind)}`;
+}
+
+export function lagFigure(s: JobStatus): HTMLElement {
+  if (!s.lag_known) return figure("–", "behind: unknown");
+  return figure(duration(s.millis_behind), `behind, ${plural(s.records_behind, "record")}`);
+}
