@@ -194,6 +194,30 @@ void job_show_permitted(const struct call *call, const struct access_object *o,
     job_show(call, o, job, secrets);
 }
 
+static uint32_t count_open_shards(const struct cluster_map *map, const char *account,
+                                  const char *stream)
+{
+    const struct map_stream *s = cluster_map_stream(map, account, stream);
+    uint32_t n = 0;
+    for (unsigned i = 0; s != NULL && i < s->n_shards; i++) {
+        n += !s->shards[i].coming && !s->shards[i].closed;
+    }
+    return n;
+}
+
+/* Returns the number of open shards that the job reads, which limits how many workers it uses. */
+static uint32_t count_source_shards(const struct cluster_map *map, const struct access_object *o,
+                                    const Sluice__JobInfo *job)
+{
+    char own[NAME_MAX_LEN + 1];
+    job_records_name(o->name, own, sizeof own);
+    uint32_t n = count_open_shards(map, o->account, job->stream[0] != '\0' ? job->stream : own);
+    for (size_t i = 0; job->query != NULL && i < job->query->n_inputs; i++) {
+        n += count_open_shards(map, o->account, job->query->inputs[i]->stream);
+    }
+    return n;
+}
+
 /* Jobs in order of the state: by account, kind and name. "ACCOUNT/KIND:NAME" is a place in it. */
 static void answer_list(struct call *call, const Sluice__JobList *m)
 {
@@ -204,6 +228,8 @@ static void answer_list(struct call *call, const Sluice__JobList *m)
     Sluice__JobListReply reply = SLUICE__JOB_LIST_REPLY__INIT;
     char at[16 + JOB_FULL_NAME_MAX], next[sizeof at] = "";
     size_t bytes = 0;
+    reply.shards = xcalloc(limit, sizeof *reply.shards);
+    reply.shared_connections = m->all_accounts && map->level >= FEATURE_LEVEL_DELEGATION;
     for (unsigned i = access_state_position(s, ACCESS_JOB, "", ""); s != NULL && i < s->n; i++) {
         const struct access_object *o = &s->objects[i];
         const char *name;
@@ -223,6 +249,7 @@ static void answer_list(struct call *call, const Sluice__JobList *m)
             continue;
         }
         if (m->all_accounts) {
+            reply.shards[reply.n_shards++] = count_source_shards(map, o, job);
             job_show(call, o, job, false);
         } else {
             job_show_permitted(call, o, job, false);
@@ -237,6 +264,7 @@ static void answer_list(struct call *call, const Sluice__JobList *m)
     for (size_t i = 0; i < reply.n_jobs; i++) {
         job_free(list[i]);
     }
+    free(reply.shards);
     free(list);
 }
 

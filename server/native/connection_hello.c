@@ -50,6 +50,7 @@ static void send_reply(struct connection *c, uint64_t correlation)
     reply.lane = c->lane->number;
     reply.in_flight_max = (uint32_t)n->settings.requests_max;
     reply.features = FEATURE_LEVEL;
+    reply.jobs = c->jobs;
     reply.region = (char *)(uintptr_t)n->settings.region;
     reply.account = (char *)(uintptr_t)n->settings.account;
     size_t len = 0;
@@ -303,7 +304,7 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
         return;
     }
     int code = lane_removed(c->lane, why) ? SLUICE_E_REFUSED : identify(c, m, why);
-    if (code == 0 && m->job[0] != '\0' && c->caller.ticket_until_ms != 0) {
+    if (code == 0 && (m->job[0] != '\0' || m->jobs) && c->caller.ticket_until_ms != 0) {
         snprintf(why, sizeof why, "who reads streams for a statement acts for no job");
         code = SLUICE_E_DENIED;
     }
@@ -311,7 +312,12 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
         snprintf(why, sizeof why, "only a node may send requests on behalf of other users");
         code = SLUICE_E_DENIED;
     }
+    if (code == 0 && m->jobs && (m->front || m->job[0] != '\0')) {
+        snprintf(why, sizeof why, "a connection that jobs share cannot have another role");
+        code = SLUICE_E_INVALID;
+    }
     c->front = m->front;
+    c->jobs = m->jobs;
     code = code == 0 && m->job[0] != '\0' ? act(c, m, why) : code;
     if (code != 0) {
         connection_refuse(c, code, correlation, why);

@@ -58,6 +58,9 @@ void request_dispatch(struct connection *c, struct frame *f)
     if (c->front && !request_take_delegation(r, f)) {
         return;
     }
+    if (c->jobs && !request_take_job(r, f)) {
+        return;
+    }
     bool peers_only = f->kind >= FRAME_LINK && !request_of_clients(f->kind);
     if (peers_only && !r->from_peer) {
         request_error(r, SLUICE_E_REFUSED, "requests of this kind are taken from nodes of the cluster only", 0, 0);

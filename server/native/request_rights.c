@@ -180,6 +180,12 @@ static bool allowed_now(const struct request *r)
     char why[RIGHTS_WHY_MAX];
     bool lasting = true;
     int code = authorize_shard(r, s, consumer, &lasting, &asked, why);
+    /* A job that loses its owner or its worker does not close a connection that it shares. */
+    const struct rights rights = lane_rights(l);
+    if (code == 0 && r->delegation != NULL && !acting_still(&rights, r->caller, why)) {
+        asked = (struct rights_asked){.action = "sluice:RunJobs", .resource = "*"};
+        code = SLUICE_E_DENIED;
+    }
     if (code == SLUICE_E_DENIED) {
         lane_audit(l, &(struct audit_event){.action = asked.action, .resource = asked.resource, .caller = r->caller, .outcome = AUDIT_DENIED, .reason = why});
     }

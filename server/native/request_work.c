@@ -86,7 +86,12 @@ static void given(struct work_taker *t, const Sluice__Work *m, void *payload, si
 static void take_here(struct env_msg *msg)
 {
     struct request *r = container_of(msg, struct request, msg);
-    work_take(r->at, &r->u.taker.it);
+    struct work_taker *t = &r->u.taker.it;
+    Sluice__WorkTake *m =
+        t->look ? sluice__work_take__unpack(unpack_memory(), r->message_len, r->message) : NULL;
+    t->presence = m != NULL ? m->presence : NULL;
+    work_take(r->at, t);
+    sluice__work_take__free_unpacked(m, NULL);
 }
 
 static void done_here(struct env_msg *msg)

@@ -90,7 +90,7 @@ struct request {
     bool names_callers;           /* from_peer: it says whose requests it passes on (feature level 4) */
     uint8_t front_use;            /* enum front_use: which action of a front may permit it */
     const struct caller *caller;  /* its connection's or its delegation's; any lane may read it */
-    struct delegation *delegation; /* owned; NULL unless a front sent the request for a user */
+    struct delegation *delegation; /* owned; NULL unless sent for a user or for a job */
     uint64_t access_version, map_version; /* home's: that it was allowed by; 0: nobody was asked */
     uint64_t correlation;
     uint64_t arrived_ns;
@@ -145,6 +145,9 @@ void request_default_account(const struct request *r, char **account);
 /* Removes the delegation from the message of a front's request and makes its user the caller.
  * Returns false, with the request refused, if it needs a delegation and has none. */
 bool request_take_delegation(struct request *r, struct frame *f);
+/* Removes the job's name from a request on a connection that jobs share, and makes the job's owner
+ * the caller. Returns false, with the request refused, if the worker may not act for that job. */
+bool request_take_job(struct request *r, struct frame *f);
 /* request_rights.c: on home. May the caller do this? Otherwise it was answered. */
 bool request_allowed(struct request *r);
 /* The same for a request that is about no shard, by its message, whose account is set. */

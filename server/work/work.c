@@ -14,6 +14,7 @@
 #include "proto/error.h"
 #include "proto/unpack.h"
 #include "server/lane/lane.h"
+#include "server/work/presence.h"
 #include "server/work/work_impl.h"
 
 enum { DOUBT_MS = 1500, ENDED_MAX = 1000 };
@@ -37,6 +38,7 @@ struct work_queue {
         uint64_t worker, id;
     } ended[ENDED_MAX];
     size_t n_ended;
+    struct presence presence;
     bool closed;
 };
 
@@ -150,6 +152,12 @@ static void give(struct lane *zero, struct work_taker *t, struct work_call *k, u
     m.nodes = list;
     m.n_nodes = list_nodes(zero, addresses, list);
     m.ended = ended;
+    if (t->look && t->presence != NULL) {
+        struct presence *p = &zero->work->presence;
+        presence_announce(p, t->presence, env_now_ms(zero->env));
+        m.workers = p->workers;
+        m.n_workers = p->n;
+    }
     TAILQ_REMOVE(&zero->work->takers, t, others);
     t->give(t, &m, payload, len);
 }
@@ -500,6 +508,7 @@ void work_close(struct lane *zero)
     struct work_taker *t;
     struct work_call *k;
     w->closed = true;
+    presence_clear(&w->presence);
     while ((t = TAILQ_FIRST(&w->takers)) != NULL) {
         TAILQ_REMOVE(&w->takers, t, others);
         t->give(t, NULL, NULL, 0);

@@ -81,6 +81,7 @@ struct work_taker {
     TAILQ_ENTRY(work_taker) others;
     uint64_t owner, since_ms;
     bool look;              /* it only wants to know the nodes */
+    const Sluice__WorkerPresence *presence; /* with `look`; valid in work_take(); may be NULL */
     bool calls, statements; /* what it does; checks of queries are with statements */
     /* payload: malloc'ed, the taker's. m NULL: its connection is gone, or the node ends. */
     void (*give)(struct work_taker *t, const Sluice__Work *m, void *payload, size_t len);

@@ -87,7 +87,7 @@ class Checker:
     def run_closed(self, entry):
         """Checks an operation that is refused regardless of policies."""
         roles = ["nobody", "outsider", "worker", "everything"]
-        for role in roles + (["job", "forger"] if entry.front == "native" else []):
+        for role in roles + (["job", "shared job", "forger"] if entry.front == "native" else []):
             request = entry.build(self.world.victim)
             expected = {entry.closed, DENIED}
             if role == "outsider" and not self.names_account(entry, request):
@@ -179,6 +179,7 @@ class Checker:
             columns["forger"] = "forger"
             if not any("RunJobs" in need.actions[0] for need in needs):
                 columns["job"] = "job"
+                columns["shared job"] = "shared job"
         for column, role in columns.items():
             # To a request's own validation, the forger's prefix is an unknown field.
             expected = {DENIED, INVALID} if role == "forger" else {DENIED}

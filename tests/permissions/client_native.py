@@ -111,7 +111,7 @@ def connection_of(user, node, job=""):
     """Returns the user's connection to a node. It stays open, so that it outlives revocations."""
     key = ("native", node, job)
     if key not in user.connections:
-        connection = Connection(user, node, {"job": job})
+        connection = Connection(user, node, {"job": job, "jobs": user.shared})
         if connection.hello.outcome != OK:
             connection.close()
             return connection

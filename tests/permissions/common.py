@@ -36,6 +36,7 @@ class User:
     secret: str = ""
     job: str = ""  # KIND/NAME for which native connections act
     prefix: bytes = b""  # precedes each native message but the Hello
+    shared: bool = False  # native connections are of the kind that jobs share
     connections: dict = field(default_factory=dict)
     cookies: dict = field(default_factory=dict)
 

@@ -103,10 +103,18 @@ def run_job_connection(checker, case, settings, connection):
     entry = Entry("native", f"job_task.DELIVERY {case}", "", None, "connection secret, address")
     world.grant(ALLOW_ALL)
     checker.cell(entry, "control", world.users["worker"], request, {OK}, ["scratch", "cluster"])
+    job, plain = request["acting_for"], {k: v for k, v in request.items() if k != "acting_for"}
+    shared = world.share_connection(world.users["worker"], job)
+    checker.cell(entry, "control (shared job)", shared, plain, {OK}, ["scratch", "cluster"])
+    for role, named in ("nobody", job), ("worker", ""), ("worker", "function/scratch-idle"):
+        other = world.share_connection(world.users[role], named)
+        checker.cell(entry, "shared job", other, plain, {DENIED})
     (need,) = parse_needs(f"sluice:UseConnection ={connection}")
     world.grant([*ALLOW_ALL, allow(need.actions, need.arn(None)) | {"Effect": "Deny"}])
     checker.turn -= 1
     checker.cell(entry, "denied (the job's owner)", world.users["worker"], request, {DENIED})
+    checker.turn -= 1
+    checker.cell(entry, "denied (the job's owner)", shared, plain, {DENIED})
     if case != "default-connection":  # the default needs no Allow
         world.grant([])
         checker.cell(entry, "revoked (the job's owner)", world.users["worker"], request, {DENIED})

@@ -138,6 +138,13 @@ class World:
         worker = self.users["worker"]
         credentials = worker.access_key, worker.secret
         self.users["job"] = User(worker.name, ACCOUNT, *credentials, "function/scratch-idle")
+        self.users["shared job"] = self.share_connection(worker, "function/scratch-idle")
+
+    def share_connection(self, user, job):
+        """Returns `user` as a caller whose requests each name the job, on a shared connection."""
+        named = {"delegation": {"job": job, "job_account": ACCOUNT}}
+        prefix = wire.encode("DelegationPrefix", named) if job else b""
+        return User(user.name, ACCOUNT, user.access_key, user.secret, prefix=prefix, shared=True)
 
     def remove_used_resources(self):
         """Deletes the jobs and streams that controls have used up, to keep the cluster small."""
