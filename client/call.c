@@ -167,7 +167,7 @@ static void call_answered(struct request *r, const struct answer *a)
     }
     uint64_t ms = a->retry_after_ms;
     if (ms == 0) {
-        bool try_others = retry == SLUICE_RETRY_ELSEWHERE && k->attempts < k->client->n_nodes;
+        bool try_others = retry == SLUICE_RETRY_ELSEWHERE && k->attempts < k->client->owner->n_nodes;
         ms = try_others ? 0 : backoff_ms(k->client->env, k->attempts, WAIT_MIN_MS, WAIT_BASE_MS, WAIT_CAP_MS);
     }
     call_wait(k, ms);
@@ -303,7 +303,7 @@ int client_call_for(struct sluice_client *c, struct blob *prefix, enum frame_kin
     }
     k->request.kind = (uint8_t)kind;
     k->request.done = call_answered;
-    k->request.prefix = blob_ref(prefix);
+    k->request.prefix = client_ref_prefix(c, prefix);
     if (o->payload_len > 0) {
         void *payload = xmalloc(o->payload_len);
         memcpy(payload, o->payload, o->payload_len);

@@ -90,6 +90,7 @@ static void add_seed(void *arg, const char *host, uint16_t port)
 static void client_free(struct sluice_client *c)
 {
     client_tls_close(c);
+    blob_release(c->prefix);
     free((char *)(uintptr_t)c->options.agent);
     free((char *)(uintptr_t)c->options.account);
     free((char *)(uintptr_t)c->options.access_key);
@@ -106,6 +107,7 @@ int sluice_client_open(struct env *env, const struct sluice_client_options *opti
 {
     struct sluice_client *c = xcalloc(1, sizeof *c);
     c->env = env;
+    c->owner = c;
     if (options != NULL) {
         c->options = *options;
     }
@@ -201,6 +203,7 @@ void sluice_client_stats(const struct sluice_client *c, struct sluice_client_sta
 bool client_slept(struct sluice_client *c, uint64_t due_ns)
 {
     enum { LATE_MS = 200 };
+    c = c->owner;
     uint64_t now = env_now_ns(c->env), noticed_ns = max_u64(due_ns, c->woke_ns); /* several timers notice the same sleep */
     if (due_ns == 0 || now <= due_ns + LATE_MS * 1000000u) {
         return false;

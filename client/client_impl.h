@@ -99,6 +99,7 @@ struct node {
     struct node *first;      /* a further connection to the node `first`; NULL: it is in the client's list itself */
     struct node *further;    /* the first one's further connections, at most one more than there are lanes; kept, also those that are not connected */
     struct node *further_next;
+    bool polls;              /* a further connection for the long polls of jobs (job_client.c) */
     unsigned seeks;          /* further connections begun in vain, in a row */
     uint64_t seek_at_ns;     /* the next one not before */
     struct node_puts puts;
@@ -117,6 +118,12 @@ struct node *node_via(struct node *n, unsigned lane);
 /* The connection of n, a node's first one, or of its further ones but `but`, that is open and with that lane; or NULL. */
 struct node *node_via_ready(struct node *n, unsigned lane, const struct node *but);
 bool node_connect(struct node *n); /* false: could not even begin */
+
+/* job_client.c */
+/* Returns a connection to n's node that has capacity for another long poll or subscription. */
+struct node *node_for_polls(struct node *n);
+/* node.c: returns the number of requests that are queued or in flight on the connection. */
+unsigned node_count_requests(const struct node *n);
 
 /* hello.c */
 /* Who we are, for this connection alone; malloc'ed. */
@@ -242,6 +249,10 @@ struct sluice_client {
     struct env *env;
     struct sluice_client_options options; /* strings owned; tls: a reference, also if ca was given; NULL: plain text */
     bool front;        /* see client_open_front() */
+    bool jobs;         /* its connections are shared by jobs (job_client.h) */
+    /* The client whose nodes, connections and clock this one uses: itself, unless it is a job's. */
+    struct sluice_client *owner;
+    struct blob *prefix; /* names the job in each request; NULL: the connections are its own */
     bool nodes_only;   /* the other sides must have nodes' certificates, whatever their addresses */
     uint8_t files[32]; /* digest of ca, cert and key as they are used */
     uint64_t files_ns; /* when they were looked at last */
@@ -260,10 +271,16 @@ struct sluice_client {
     uint64_t slept_ns, woke_ns; /* for how long this process did not run, in all; when that was last noticed */
 };
 
+/* Returns a new reference to `prefix`, or to the client's own prefix if that is NULL. */
+static inline struct blob *client_ref_prefix(const struct sluice_client *c, struct blob *prefix)
+{
+    return blob_ref(prefix != NULL ? prefix : c->prefix);
+}
+
 /* Something was to run at due_ns (0: nothing was), and runs now. True: it is so late that this process was stopped meanwhile, or slept. */
 bool client_slept(struct sluice_client *c, uint64_t due_ns);
 /* Time without what client_slept() noticed: deadlines go by it, since nobody could answer a process that did not run. */
-static inline uint64_t client_now_ns(const struct sluice_client *c) { return env_now_ns(c->env) - c->slept_ns; }
+static inline uint64_t client_now_ns(const struct sluice_client *c) { return env_now_ns(c->env) - c->owner->slept_ns; }
 /* How much of it has passed since client_now_ns() was then_ns. None, if a sleep was noticed only after that: the same turn may have read answers before. */
 static inline uint64_t client_since_ns(const struct sluice_client *c, uint64_t then_ns) { return client_now_ns(c) - min_u64(then_ns, client_now_ns(c)); }
 

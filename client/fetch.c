@@ -320,7 +320,7 @@ int client_fetch_for(struct sluice_client *c, struct blob *prefix, const char *s
     f->options.wait_ms = (uint32_t)min_u64(o->wait_ms, WAIT_MS_MAX);
     f->timeout_ms = (o->timeout_ms != 0 ? o->timeout_ms : c->options.call_timeout_ms) + f->options.wait_ms;
     f->request = (struct request){.kind = FRAME_FETCH, .long_poll = f->options.wait_ms > 0, .done = fetch_answered};
-    f->request.prefix = blob_ref(prefix);
+    f->request.prefix = client_ref_prefix(c, prefix);
     f->target.turn = shard;
     LIST_INSERT_HEAD(&c->fetches, f, others);
     f->stream = stream_get(c, stream);

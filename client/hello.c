@@ -26,6 +26,7 @@ uint8_t *hello_pack(const struct sluice_client *c, const struct env_conn *conn, 
         hello.proof = (ProtobufCBinaryData){.len = sizeof proof, .data = proof};
     }
     hello.front = c->front;
+    hello.jobs = c->jobs;
     if (o->job != NULL) {
         hello.job = (char *)(uintptr_t)o->job;
         hello.job_account = o->job_account != NULL ? (char *)(uintptr_t)o->job_account : hello.job_account;
@@ -37,6 +38,7 @@ bool hello_taken(struct node *n, const struct answer *a)
 {
     Sluice__HelloReply *reply = (Sluice__HelloReply *)answer_unpack(&sluice__hello_reply__descriptor, a->frame);
     bool ok = reply != NULL && a->frame->kind == FRAME_HELLO_REPLY;
+    ok = ok && reply->jobs == n->client->jobs; /* an older node would ignore the jobs' names */
     if (ok) {
         n->id = reply->node_id;
         n->in_flight_max = reply->in_flight_max;

@@ -107,6 +107,11 @@ static void slot_free(struct wire *w, struct request *r)
 
 static bool wire_busy(const struct wire *w) { return w->sent.n > 0 || w->subscribed.n > 0; }
 
+unsigned node_count_requests(const struct node *n)
+{
+    return n->waiting.n + (n->wire != NULL ? n->wire->sent.n + n->wire->subscribed.n : 0);
+}
+
 static void count_unanswered_from(struct wire *w, uint64_t now)
 {
     w->answered_ns = now;
@@ -226,29 +231,11 @@ static void note_trouble(struct node *n, const struct trouble *why)
     }
 }
 
-static void set_address(struct node *n, const char *host, uint16_t port)
-{
-    snprintf(n->host, sizeof n->host, "%s", host);
-    n->port = port;
-    snprintf(n->address, sizeof n->address, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", n->host, port);
-}
-
-void node_readdress(struct node *n, const char *host, uint16_t port)
-{
-    for (struct node *f = n; f != NULL; f = f == n ? n->further : f->further_next) {
-        sluice_assert(f->wire == NULL);
-        set_address(f, host, port);
-        f->state = NODE_IDLE;
-        f->failures = f->refusals = 0;
-        f->retry_at_ns = f->silent_until_ns = 0;
-    }
-}
-
 struct node *node_make(struct sluice_client *c, const char *host, uint16_t port)
 {
     struct node *n = xcalloc(1, sizeof *n);
     n->client = c;
-    set_address(n, host, port);
+    node_readdress(n, host, port);
     env_timer_init(c->env, &n->timer, tick);
     TAILQ_INIT(&n->puts.line);
     return n;
@@ -310,7 +297,7 @@ static void hello_done(struct request *r, const struct answer *a)
     n->failures = 0;
     n->refusals = 0;
     n->client->stats.connects++;
-    if (n->first != NULL && node_via_ready(n->first, n->lane, n) != NULL) {
+    if (n->first != NULL && !n->polls && node_via_ready(n->first, n->lane, n) != NULL) {
         n->first->seeks++;
         wire_end(w); /* the lane has one already */
         n->state = NODE_IDLE;
@@ -646,6 +633,9 @@ int request_send(struct node *n, struct request *r)
 {
     sluice_assert(r->node == NULL);
     struct sluice_client *c = n->client;
+    if (c->jobs && !c->closing && (r->long_poll || r->subscribes)) {
+        n = node_for_polls(n);
+    }
     if (c->closing || !node_usable(n)) {
         return SLUICE_E_NO_CONNECTION;
     }

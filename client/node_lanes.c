@@ -9,7 +9,7 @@ struct node *node_via_ready(struct node *n, unsigned lane, const struct node *bu
         return n;
     }
     for (struct node *f = n->further; f != NULL; f = f->further_next) {
-        if (f != but && f->state == NODE_READY && f->lane == lane) {
+        if (f != but && !f->polls && f->state == NODE_READY && f->lane == lane) {
             return f;
         }
     }
@@ -26,6 +26,9 @@ static void seek(struct node *n)
     unsigned count = 0;
     struct node *idle = NULL;
     for (struct node *f = n->further; f != NULL; f = f->further_next) {
+        if (f->polls) {
+            continue;
+        }
         if (f->state == NODE_CONNECTING || f->state == NODE_HELLO) {
             return;
         }

@@ -17,6 +17,24 @@ static struct node *node_find(struct sluice_client *c, const char *host, uint16_
     return NULL;
 }
 
+static void set_address(struct node *n, const char *host, uint16_t port)
+{
+    snprintf(n->host, sizeof n->host, "%s", host);
+    n->port = port;
+    snprintf(n->address, sizeof n->address, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", n->host, port);
+}
+
+void node_readdress(struct node *n, const char *host, uint16_t port)
+{
+    for (struct node *f = n; f != NULL; f = f == n ? n->further : f->further_next) {
+        sluice_assert(f->wire == NULL);
+        set_address(f, host, port);
+        f->state = NODE_IDLE;
+        f->failures = f->refusals = 0;
+        f->retry_at_ns = f->silent_until_ns = 0;
+    }
+}
+
 void node_add(struct sluice_client *c, const char *host, uint16_t port)
 {
     if (node_find(c, host, port) != NULL) {
@@ -67,14 +85,14 @@ static void told_one(void *arg, const char *host, uint16_t port)
 
 struct node *node_told(struct sluice_client *c, uint32_t id, const char *address)
 {
-    struct moving m = {.client = c, .id = id};
+    struct moving m = {.client = c->owner, .id = id};
     return sluice_endpoints_each(address, told_one, &m) == 0 ? m.node : NULL;
 }
 
 struct node *node_by_id(struct sluice_client *c, uint32_t id)
 {
     struct node *best = NULL;
-    for (struct node *n = c->nodes; id != 0 && n != NULL; n = n->next) {
+    for (struct node *n = c->owner->nodes; id != 0 && n != NULL; n = n->next) {
         /* A connected one first: the same node may be known by two addresses. Else the latest told. */
         if (n->id == id && (best == NULL || n->state == NODE_READY || (best->state != NODE_READY && n->state != NODE_BACKOFF))) {
             best = n;
@@ -102,6 +120,7 @@ void node_vouched(struct node *n)
 struct node *node_in_turn(struct sluice_client *c, unsigned *turn, const struct node *avoid)
 {
     struct node *second = NULL;
+    c = c->owner;
     for (unsigned i = 0; i < c->n_nodes; i++) {
         unsigned at = (*turn + i) % c->n_nodes;
         struct node *n = c->nodes;
@@ -124,6 +143,7 @@ struct node *node_in_turn(struct sluice_client *c, unsigned *turn, const struct 
 void nodes_out_of_reach(const struct sluice_client *c, char *out, size_t size)
 {
     size_t at = 0;
+    c = c->owner;
     out[0] = '\0';
     for (unsigned cause = 0; cause < TROUBLES; cause++) {
         for (const struct node *n = c->nodes; n != NULL; n = n->next) {

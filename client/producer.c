@@ -34,7 +34,7 @@ int client_producer_open_for(struct sluice_client *c, struct blob *prefix, const
     }
     struct sluice_producer *p = xcalloc(1, sizeof *p);
     p->client = c;
-    p->prefix = blob_ref(prefix);
+    p->prefix = client_ref_prefix(c, prefix);
     if (o != NULL) {
         p->options = *o;
     }
@@ -409,7 +409,7 @@ int producer_add(struct sluice_producer *p, struct queue *q, const struct sluice
 
 uint32_t producer_record_max(const struct sluice_producer *p)
 {
-    uint32_t max = p->options.record_max != 0 ? p->options.record_max : p->stream->record_max != 0 ? p->stream->record_max : p->client->record_max;
+    uint32_t max = p->options.record_max != 0 ? p->options.record_max : p->stream->record_max != 0 ? p->stream->record_max : p->client->owner->record_max;
     return max != 0 && max < BATCH_RECORD_BYTES_MAX ? max : BATCH_RECORD_BYTES_MAX;
 }
 

@@ -548,7 +548,7 @@ int client_subscription_open_for(struct sluice_client *c, struct blob *prefix, c
     }
     struct sluice_subscription *s = xcalloc(1, sizeof *s);
     *s = (struct sluice_subscription){.client = c, .options = *o, .shard = shard, .position = *position, .consumer_id = o->consumer_id, .map_version = o->map_version};
-    s->prefix = blob_ref(prefix);
+    s->prefix = client_ref_prefix(c, prefix);
     s->consumer = o->consumer != NULL ? xstrdup(o->consumer) : NULL;
     s->sequence = by_sequence ? xstrdup(position->sequence) : NULL;
     s->options.credit = o->credit != 0 ? o->credit : CREDIT_DEFAULT;

@@ -165,6 +165,7 @@ static void request(struct part *p)
     p->request = (struct request){.kind = p->batch != NULL ? FRAME_PUT : FRAME_FENCE,
                                   .packed = p->packed,
                                   .packed_len = p->request.packed_len,
+                                  .prefix = w->options.client->prefix,
                                   .payload = p->batch,
                                   .timeout_ms = w->options.client->options.request_timeout_ms,
                                   .done = answered};
