@@ -1,5 +1,6 @@
 # Three nodes and a worker on one machine: docker compose -f deploy/container/compose.yaml up -d
-# The first start makes certificates in the volume `certificates`. The AWS endpoint is https://localhost:4567.
+# The first start creates certificates in the volume `certificates`. The AWS endpoint is
+# https://localhost:4567.
 name: sluice
 x-node: &node
   image: sluice

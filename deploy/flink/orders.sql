@@ -1,4 +1,4 @@
--- Counts the orders of each region in windows of 10 seconds, and writes the counts to another stream.
+-- Counts the orders per region in 10-second windows, and writes the counts to another stream.
 SET 'parallelism.default' = '4';
 SET 'table.exec.source.idle-timeout' = '1 min';
 SET 'table.optimizer.agg-phase-strategy' = 'ONE_PHASE';

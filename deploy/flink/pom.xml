@@ -1,4 +1,4 @@
-<!-- Flink's connector for Kinesis with what it needs and Flink does not bring: install copies these jars into Flink's lib/. -->
+<!-- Flink's Kinesis connector and its dependencies. `install` copies the jars to Flink's lib/. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>sluice</groupId>

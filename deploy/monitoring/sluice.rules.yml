@@ -1,4 +1,5 @@
-# Alerts for Prometheus (rule_files), made by deploy/manual/generate. Their source is server/node/metrics_manual.c.
+# Prometheus alerts (rule_files). deploy/manual/generate creates this file from
+# server/node/metrics_manual.c.
 groups:
   - name: sluice
     rules:

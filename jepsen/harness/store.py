@@ -1,4 +1,7 @@
-"""Where W7's deliveries write to: a server that takes objects as S3 does, and requests as Amazon Data Firehose sends them to HTTP endpoints. It has moods."""
+"""The destination of W7's deliveries: a server that injects faults.
+
+It accepts objects like S3, and requests like an HTTP endpoint of Amazon Data Firehose.
+"""
 
 import base64
 import gzip
@@ -12,21 +15,21 @@ from dataclasses import dataclass
 
 from .cluster import CLIENT
 
-MOODS = (
+MODES = (
     'well', 'well', 'well',
-    'slow',  # answers late
-    'busy',  # answers 503
-    'cut',   # takes what it is sent, and cuts the connection: the other side cannot know
-    'deaf',  # cuts the connection and takes nothing
+    'slow',  # responds after a delay
+    'busy',  # responds with 503
+    'cut',   # stores the data, then disconnects: the sender cannot know the outcome
+    'deaf',  # disconnects without storing the data
 )  # fmt: skip
-MOOD_S, SLOW_S = (0.3, 4), (0.1, 2)
+MODE_S, SLOW_S = (0.3, 4), (0.1, 2)
 
 
 @dataclass
 class Object:
-    """Under one name, whatever came there last. `records`: one behind another."""
+    """The last version written under a name. `records` holds the concatenated records."""
 
-    place: str
+    bucket: str
     name: str
     records: bytes
     at: int
@@ -35,44 +38,47 @@ class Object:
 
 
 def failed_records(content: bytes) -> bytes:
-    """Of an object with lines for records that could not be written."""
+    """Returns the concatenated records of an object that lists failed records as JSON lines."""
     return b''.join(base64.b64decode(json.loads(line)['rawData']) for line in content.splitlines())
 
 
 class Store:
-    """`moods` may be changed at any time by calm()."""
+    """An in-memory object store that switches among MODES at random until stop_faults()."""
 
     def __init__(self, seed: int) -> None:
         self._rng, self._lock = random.Random(f'store {seed}'), threading.Lock()
-        self._mood, self._until, self._calm = 'cut', 0.0, False  # so each run has something that is sent again
+        # Starting in 'cut' gives every run at least one retry.
+        self._mode, self._until, self._faults_stopped = 'cut', 0.0, False
         self._objects: dict[tuple[str, str], Object] = {}
-        self._server = http.server.ThreadingHTTPServer((CLIENT, 0), type('Bound', (Handler,), {'store': self}))
+        self._server = http.server.ThreadingHTTPServer(
+            (CLIENT, 0), type('Bound', (Handler,), {'store': self})
+        )
         self._server.daemon_threads = True
         self.address = f'http://{CLIENT}:{self._server.server_port}'
         threading.Thread(target=self._server.serve_forever, daemon=True).start()
 
-    def calm(self) -> None:
-        """From now on it is well."""
-        self._calm = True
+    def stop_faults(self) -> None:
+        """Makes the server behave correctly from now on."""
+        self._faults_stopped = True
 
-    def mood(self) -> tuple[str, float]:
-        """Of this moment, and how long an answer takes."""
+    def mode(self) -> tuple[str, float]:
+        """Returns the current fault mode and the response delay in seconds."""
         with self._lock:
             now = time.monotonic()
-            if self._calm:
+            if self._faults_stopped:
                 return 'well', 0
             if self._until == 0 or now > self._until:
-                self._mood = self._rng.choice(MOODS) if self._until != 0 else self._mood
-                self._until = now + self._rng.uniform(*MOOD_S)
-            return self._mood, self._rng.uniform(*SLOW_S) if self._mood == 'slow' else 0
+                self._mode = self._rng.choice(MODES) if self._until != 0 else self._mode
+                self._until = now + self._rng.uniform(*MODE_S)
+            return self._mode, self._rng.uniform(*SLOW_S) if self._mode == 'slow' else 0
 
-    def take(self, place: str, name: str, records: bytes) -> None:
+    def put_object(self, bucket: str, name: str, records: bytes) -> None:
         with self._lock:
-            new = Object(place, name, records, time.monotonic_ns())
-            old = self._objects.get((place, name))
+            new = Object(bucket, name, records, time.monotonic_ns())
+            old = self._objects.get((bucket, name))
             if old:
                 new.writes, new.changed = old.writes + 1, old.changed or old.records != records
-            self._objects[place, name] = new
+            self._objects[bucket, name] = new
 
     def objects(self) -> list[Object]:
         with self._lock:
@@ -84,40 +90,44 @@ class Store:
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-    """PUT /BUCKET/KEY; POST /NAME. Failures are told by their keys."""
+    """Serves PUT /BUCKET/KEY and POST /NAME. A key with 'failed/' marks failed records."""
 
     store: Store
     protocol_version = 'HTTP/1.1'
 
     def _serve(self) -> None:
-        mood, seconds = self.store.mood()
+        mode, seconds = self.store.mode()
         body = self.rfile.read(int(self.headers['Content-Length']))
-        answer = b'{"message": "not now"}'
+        response = b'{"message": "not now"}'
         time.sleep(seconds)
-        if mood not in ('busy', 'deaf'):
-            answer = self._take(body)
-        if mood in ('cut', 'deaf'):
+        if mode not in ('busy', 'deaf'):
+            response = self._store_body(body)
+        if mode in ('cut', 'deaf'):
             self.close_connection = True
             return
-        self.send_response(503 if mood == 'busy' else 200)
-        self.send_header('Content-Length', str(len(answer)))
+        self.send_response(503 if mode == 'busy' else 200)
+        self.send_header('Content-Length', str(len(response)))
         self.end_headers()
-        self.wfile.write(answer)
+        self.wfile.write(response)
 
-    def _take(self, body: bytes) -> bytes:
-        place, _, key = urllib.parse.unquote(self.path).lstrip('/').partition('/')
+    def _store_body(self, body: bytes) -> bytes:
+        bucket, _, key = urllib.parse.unquote(self.path).lstrip('/').partition('/')
         if key.endswith('.gz') or self.headers['Content-Encoding'] == 'gzip':
             body = gzip.decompress(body)
         if self.command == 'PUT':
-            self.store.take(place, key, failed_records(body) if 'failed/' in key else body)
+            self.store.put_object(bucket, key, failed_records(body) if 'failed/' in key else body)
             return b''
         request = json.loads(body)
-        self.store.take(place, request['requestId'], b''.join(base64.b64decode(record['data']) for record in request['records']))
-        return json.dumps({'requestId': request['requestId'], 'timestamp': request['timestamp']}).encode()
+        self.store.put_object(
+            bucket,
+            request['requestId'],
+            b''.join(base64.b64decode(record['data']) for record in request['records']),
+        )
+        return json.dumps(
+            {'requestId': request['requestId'], 'timestamp': request['timestamp']}
+        ).encode()
 
     do_PUT = do_POST = _serve
 
     def log_message(self, format: str, *args: object) -> None:
         pass
-
-

@@ -1,4 +1,4 @@
-"""Programs that write and read streams of Sluice.
+"""Python client for Sluice streams.
 
     with sluice.Producer() as producer:
         producer.put("orders", "alice", b"one espresso")
@@ -9,8 +9,8 @@
 
     sluice.transform("shouter", "orders", "loud-orders", lambda record: record.data.upper())
 
-Addresses and credentials come from the environment, as for the command ``sluice``: SLUICE_ENDPOINTS, SLUICE_CA,
-SLUICE_CERT, SLUICE_KEY, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY.
+Endpoints and credentials come from the environment, as for the ``sluice`` command:
+SLUICE_ENDPOINTS, SLUICE_CA, SLUICE_CERT, SLUICE_KEY, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY.
 """
 
 from ._errors import Error

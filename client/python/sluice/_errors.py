@@ -1,4 +1,4 @@
-"""The one exception of the package, and the positions that several parts read."""
+"""The package's exception type, and argument conversions that several modules share."""
 
 from __future__ import annotations
 
@@ -13,21 +13,21 @@ _TRIM_HORIZON, _LATEST, _AFTER_SEQUENCE, _AT_TIME = 0, 1, 3, 4
 
 
 class Error(Exception):
-    """A request failed. ``name`` is one of the manual's table of errors, such as "NOT_FOUND"."""
+    """A failed request. ``name`` is listed in the manual's error table, such as "NOT_FOUND"."""
 
     def __init__(self, code: int, name: str, message: str, unknown: bool = False) -> None:
         super().__init__(f"{message} ({name})")
         self.code = code
         self.name = name
         self.unknown = unknown
-        """The request may have had its effect all the same. Otherwise surely nothing happened."""
+        """True if the request may have taken effect; False if it certainly did not."""
 
 
 _native.set_error(Error)
 
 
 def position(start: Start, after: str | None = None) -> tuple[int, str | None, int]:
-    """A place to read from, as the C library has it."""
+    """Converts a start position to the C library's (kind, sequence number, time in ms)."""
     if after is not None:
         return _AFTER_SEQUENCE, after, 0
     if isinstance(start, datetime):

@@ -1,4 +1,4 @@
-"""The C half. Handles are opaque."""
+"""Type stubs for the C extension module. Handles are opaque."""
 
 from collections.abc import Callable
 from typing import Any, NewType, TypeAlias
@@ -33,13 +33,20 @@ def set_error(error: type[Exception], /) -> None: ...
 def error_name(code: int, /) -> tuple[str, str]: ...
 def client_open(endpoints: str | None, /) -> ClientHandle: ...
 def client_close(client: ClientHandle, /) -> None: ...
-def stream_create(client: ClientHandle, name: str, shards: int, on_demand: bool, retention_hours: int, /) -> None: ...
+def stream_create(
+    client: ClientHandle, name: str, shards: int, on_demand: bool, retention_hours: int, /
+) -> None: ...
 def stream_delete(client: ClientHandle, name: str, /) -> None: ...
 def stream_describe(client: ClientHandle, name: str, /) -> StreamTuple: ...
 def stream_list(client: ClientHandle, after: str, /) -> tuple[list[StreamTuple], bool]: ...
 def client_put(client: ClientHandle, stream: str, key: bytes, data: bytes, /) -> str: ...
 def client_read(
-    client: ClientHandle, stream: str, shard: int, start: Position, each: Callable[[list[Record]], bool], /
+    client: ClientHandle,
+    stream: str,
+    shard: int,
+    start: Position,
+    each: Callable[[list[Record]], bool],
+    /,
 ) -> None: ...
 def producer_open(
     endpoints: str | None,
@@ -52,7 +59,13 @@ def producer_open(
     /,
 ) -> ProducerHandle: ...
 def producer_put(
-    producer: ProducerHandle, stream: str, key: bytes, data: bytes, hash_key: bytes | None, future: object, /
+    producer: ProducerHandle,
+    stream: str,
+    key: bytes,
+    data: bytes,
+    hash_key: bytes | None,
+    future: object,
+    /,
 ) -> None: ...
 def producer_results(
     producer: ProducerHandle, wait_ms: int, /

@@ -1,4 +1,4 @@
-"""Streams, and their records for simple programs."""
+"""Stream management, and blocking puts and reads for simple programs."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ if TYPE_CHECKING:
 class ShardInfo(NamedTuple):
     shard: int
     open: bool
-    """It takes records. A closed one was split or merged, and is read until its records expire."""
+    """True if the shard accepts records. A closed shard was split or merged, and remains readable
+    until its records expire.
+    """
     first_hash_key: int
     last_hash_key: int
     parents: tuple[int, ...]
@@ -31,13 +33,13 @@ class StreamInfo(NamedTuple):
     open_shards: int
     created_ms: int
     shards: list[ShardInfo]
-    """Empty in lists."""
+    """The stream's shards. Empty in the result of ``list_streams``."""
 
 
 class Client:
-    """Makes and looks at streams, and reads from them. Any thread may use it; calls come one after another.
+    """Manages streams, and puts and reads records. Thread-safe; calls are serialized.
 
-    To put many records, take a Producer. To process a stream, take a Consumer: it remembers how far it is.
+    To put many records, use a Producer. To process a stream with checkpoints, use a Consumer.
     """
 
     def __init__(self, endpoints: str | None = None) -> None:
@@ -52,10 +54,12 @@ class Client:
         retention_hours: int = 0,
         exists_ok: bool = False,
     ) -> None:
-        """Without ``shards`` the stream is on demand: the cluster chooses their number."""
+        """Creates a stream. Without ``shards`` it is on demand: the cluster scales it."""
         try:
             with self._lock:
-                _native.stream_create(self._native, name, shards or 0, shards is None, retention_hours)
+                _native.stream_create(
+                    self._native, name, shards or 0, shards is None, retention_hours
+                )
         except Error as e:
             if not exists_ok or e.name != "EXISTS":
                 raise
@@ -79,7 +83,7 @@ class Client:
         return streams
 
     def put(self, stream: str, key: str | bytes, data: bytes) -> str:
-        """Stores one record, and returns its sequence number when a majority has it on disk."""
+        """Stores one record. Returns its sequence number once a majority has it on disk."""
         with self._lock:
             return _native.client_put(self._native, stream, key_bytes(key), data)
 
@@ -92,9 +96,10 @@ class Client:
         after: str | None = None,
         limit: int = 10_000,
     ) -> list[_native.Record]:
-        """Up to ``limit`` records that are there now: of one shard, or of all of them, parents before their children.
+        """Returns up to ``limit`` records that are currently available.
 
-        ``after`` is a sequence number. To read on, give that of the last record, and its shard.
+        Reads one shard, or all shards with parents before their children. ``after`` is a sequence
+        number. To resume, pass the sequence number and the shard of the last record.
         """
         found: list[_native.Record] = []
 
@@ -104,7 +109,13 @@ class Client:
 
         if limit > 0:
             with self._lock:
-                _native.client_read(self._native, stream, -1 if shard is None else shard, position(start, after), each)
+                _native.client_read(
+                    self._native,
+                    stream,
+                    -1 if shard is None else shard,
+                    position(start, after),
+                    each,
+                )
         return found
 
     def close(self) -> None:
@@ -115,16 +126,23 @@ class Client:
         return self
 
     def __exit__(
-        self, kind: type[BaseException] | None, value: BaseException | None, trace: TracebackType | None
+        self,
+        kind: type[BaseException] | None,
+        value: BaseException | None,
+        trace: TracebackType | None,
     ) -> None:
         self.close()
 
 
 def _info(s: _native.StreamTuple) -> StreamInfo:
     name, status, on_demand, retention_hours, open_shards, created_ms, shards = s
-    return StreamInfo(name, status, on_demand, retention_hours, open_shards, created_ms, [*map(_shard, shards)])
+    return StreamInfo(
+        name, status, on_demand, retention_hours, open_shards, created_ms, [*map(_shard, shards)]
+    )
 
 
 def _shard(s: _native.ShardTuple) -> ShardInfo:
     shard, is_open, first, last, parents = s
-    return ShardInfo(shard, is_open, int.from_bytes(first, "big"), int.from_bytes(last, "big"), parents)
+    return ShardInfo(
+        shard, is_open, int.from_bytes(first, "big"), int.from_bytes(last, "big"), parents
+    )

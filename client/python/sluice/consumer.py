@@ -1,4 +1,4 @@
-"""Programs that share the records of streams, and remember how far they are."""
+"""Consumers that share the shards of streams and checkpoint their progress."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _log = logging.getLogger("sluice")
 
 
 class Shard:
-    """A shard, as long as this worker has it."""
+    """A shard that is leased to this consumer instance."""
 
     def __init__(self, stream: str, number: int, native: _native.ShardHandle) -> None:
         self.stream = stream
@@ -30,14 +30,15 @@ class Shard:
         self._native: _native.ShardHandle | None = native
 
     def checkpoint(self, record: _native.Record | None = None) -> None:
-        """Saves that this record and everything before it is processed; without one, all that was given so far.
+        """Marks ``record`` and all earlier records as processed.
 
-        Only within the processor's methods for this shard.
+        Without ``record``, marks all records delivered so far. Call it only from the processor's
+        methods for this shard.
         """
         _native.shard_checkpoint(self._handle(), record)
 
     def held(self) -> bool:
-        """False: the lease has run out, so another worker may have the shard."""
+        """Returns False if the lease has expired, so that another instance may own the shard."""
         return self._native is not None and _native.shard_holds(self._native)
 
     def _handle(self) -> _native.ShardHandle:
@@ -53,26 +54,35 @@ _SUPERSEDED = 37, "SUPERSEDED", "this worker has the shard no more"
 
 
 class Processor:
-    """Processes one shard. Methods of one shard never run at the same time; those of different shards do, in threads.
+    """Callbacks that process one shard.
 
-    An exception is logged, and the same call comes again after a pause.
+    Calls for one shard are serialized; calls for different shards run concurrently on threads. An
+    exception is logged, and the call is retried after a pause.
     """
 
     def initialize(self, shard: Shard) -> None:
-        """This worker has the shard now."""
+        """Called when this instance has acquired the shard's lease."""
 
-    def process_records(self, shard: Shard, records: Sequence[_native.Record], millis_behind: int) -> None:
-        """Records in their order. ``millis_behind``: how far the last one is behind the newest of the shard."""
+    def process_records(
+        self, shard: Shard, records: Sequence[_native.Record], millis_behind: int
+    ) -> None:
+        """Processes a batch of records, which are in shard order.
+
+        ``millis_behind`` is the lag of the last record behind the newest record of the shard.
+        """
         raise NotImplementedError
 
     def lease_lost(self, shard: Shard) -> None:
-        """Another worker may have the shard. Nothing can be checkpointed any more."""
+        """Called when the lease is lost. Checkpoints are no longer possible."""
 
     def shard_ended(self, shard: Shard) -> None:
-        """The shard was split or merged, and all its records are processed. With manual checkpoints its children wait for one."""
+        """Called after the last record of a shard that was split or merged.
+
+        With manual checkpoints, the child shards are not read until this shard is checkpointed.
+        """
 
     def shutdown_requested(self, shard: Shard) -> None:
-        """The shard is about to be given back: the last chance to checkpoint."""
+        """Called before the shard is released. This is the last chance to checkpoint."""
 
 
 def names(streams: str | Iterable[str]) -> str:
@@ -80,7 +90,7 @@ def names(streams: str | Iterable[str]) -> str:
 
 
 class Worker:
-    """What consumers and transformations share: how they begin and end."""
+    """Base class of Consumer and Transform that implements startup and shutdown."""
 
     _options: tuple[Any, ...]
 
@@ -89,11 +99,11 @@ class Worker:
         self._handler: Handler | None = None
 
     def close(self) -> None:
-        """Lets running calls end, saves how far they are, and gives the shards to the others."""
+        """Waits for running callbacks, saves the checkpoints and releases the shards."""
         native, self._native = self._native, None
         if self._handler is not None:
             self._handler.stopping = True
-        self._let_go()
+        self._unblock_callbacks()
         if native is not None:
             try:
                 _native.consumer_stop(native)
@@ -101,14 +111,17 @@ class Worker:
                 self._raise_if_ended()
                 raise
 
-    def _let_go(self) -> None:
-        """Ends calls that wait for the program."""
+    def _unblock_callbacks(self) -> None:
+        """Unblocks callbacks that are waiting for the application."""
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(
-        self, kind: type[BaseException] | None, value: BaseException | None, trace: TracebackType | None
+        self,
+        kind: type[BaseException] | None,
+        value: BaseException | None,
+        trace: TracebackType | None,
     ) -> None:
         self.close()
 
@@ -123,32 +136,32 @@ class Worker:
         self._native = _native.consumer_start(handler, *self._options)
 
     def _run(self, handler: Callable[[Callable[[], None]], Handler]) -> None:
-        """Until a signal comes, or the handler says that it is over."""
-        over = threading.Event()
+        """Runs until SIGINT or SIGTERM arrives, or the handler reports a fatal error."""
+        stopped = threading.Event()
 
         def stop(number: int, frame: FrameType | None) -> None:
-            over.set()
+            stopped.set()
 
-        before = {s: signal.signal(s, stop) for s in (signal.SIGINT, signal.SIGTERM)}
+        previous = {s: signal.signal(s, stop) for s in (signal.SIGINT, signal.SIGTERM)}
         try:
-            self._begin(handler(over.set))
-            over.wait()
+            self._begin(handler(stopped.set))
+            stopped.wait()
         finally:
-            for number, former in before.items():
+            for number, former in previous.items():
                 signal.signal(number, former)
             self.close()
 
 
 class Consumer(Worker):
-    """A worker of an application. All workers of that name share the streams' shards.
+    """A consumer instance. All instances of an application (consumer group) share the shards.
 
         with sluice.Consumer("billing", "orders") as consumer:
             for record in consumer:
                 print(record.data)
 
-    A record counts as processed when the next one is asked for. If the program ends before that is saved, the record
-    comes again, here or at another worker. Use ``async for`` in asyncio, or ``run`` with a Processor to process shards
-    in parallel and to checkpoint by yourself.
+    A record counts as processed when the next one is requested. If the program exits before that is
+    checkpointed, the record is delivered again, to this or another instance. Use ``async for`` in
+    asyncio, or ``run`` with a Processor to process shards in parallel and to checkpoint manually.
     """
 
     def __init__(
@@ -168,59 +181,70 @@ class Consumer(Worker):
         threads: int = 0,
         worker: str | None = None,
     ) -> None:
-        """
-        start        where a new application begins
-        push         nodes push new records, instead of being asked for them
-        checkpoints  "timed": by itself every ``checkpoint_s``; "each": after each call; "manual": by the processor alone
-        threads      shards that are processed at the same time
-        worker       what the worker is called in `sluice app leases` (default: the name of this machine)
-        Numbers that are 0 mean the C library's defaults.
+        """Creates a consumer. For numeric options, 0 selects the C library's default.
+
+        start        initial position of a new application
+        push         nodes push new records instead of being polled
+        checkpoints  "timed": every ``checkpoint_s``; "each": after each callback; "manual": only
+                     when the processor requests one
+        threads      number of shards that are processed concurrently
+        worker       name of this instance in `sluice app leases` (default: the host name)
         """
         super().__init__()
         kinds = {"timed": 0, "each": 1, "manual": 2}
         if checkpoints not in kinds:
             raise ValueError(f'checkpoints is "timed", "each" or "manual", not {checkpoints!r}')
         self._options = (
-            *(endpoints, application, names(streams), position(start), kinds[checkpoints], int(checkpoint_s * 1000)),
+            *(
+                endpoints,
+                application,
+                names(streams),
+                position(start),
+                kinds[checkpoints],
+                int(checkpoint_s * 1000),
+            ),
             *(push, prefetch_bytes, records_max, leases_max, int(lease_s * 1000), threads),
             *(worker or socket.gethostname(), None),
         )
         self._manual = checkpoints == "manual"
-        self._hand_over: _HandOver | None = None
+        self._handoff: _BatchHandoff | None = None
 
     # ---- a processor per shard ----
 
     def start(self, processor: Callable[[], Processor]) -> None:
-        """Works in the background. ``processor`` makes one for each shard: usually it is the class itself."""
+        """Starts processing in the background.
+
+        ``processor`` is called to create a Processor for each shard; usually it is the class.
+        """
         self._begin(Handler(processor))
 
     def run(self, processor: Callable[[], Processor]) -> None:
-        """Works until SIGINT or SIGTERM, then gives the shards back. In the main thread."""
-        self._run(lambda over: Handler(processor, over))
+        """Runs until SIGINT or SIGTERM, then releases the shards. Call it in the main thread."""
+        self._run(lambda on_end: Handler(processor, on_end))
 
-    def _let_go(self) -> None:
-        if self._hand_over is not None:
-            self._hand_over.close()
+    def _unblock_callbacks(self) -> None:
+        if self._handoff is not None:
+            self._handoff.close()
 
-    # ---- one record after another ----
+    # ---- iteration over records ----
 
     def __iter__(self) -> Iterator[_native.Record]:
-        arrived: queue.SimpleQueue[_Batch | None] = queue.SimpleQueue()
-        self._begin_iteration(arrived.put)
-        while (batch := arrived.get()) is not None:
+        batches: queue.SimpleQueue[_Batch | None] = queue.SimpleQueue()
+        self._begin_iteration(batches.put)
+        while (batch := batches.get()) is not None:
             yield from batch.each()
         self._raise_if_ended()
 
     async def __aiter__(self) -> AsyncIterator[_native.Record]:
-        arrived: asyncio.Queue[_Batch | None] = asyncio.Queue()
+        batches: asyncio.Queue[_Batch | None] = asyncio.Queue()
         loop = asyncio.get_running_loop()
 
         def put(batch: _Batch | None) -> None:
             if not loop.is_closed():
-                loop.call_soon_threadsafe(arrived.put_nowait, batch)
+                loop.call_soon_threadsafe(batches.put_nowait, batch)
 
         self._begin_iteration(put)
-        while (batch := await arrived.get()) is not None:
+        while (batch := await batches.get()) is not None:
             for record in batch.each():
                 yield record
         self._raise_if_ended()
@@ -228,28 +252,36 @@ class Consumer(Worker):
     def _begin_iteration(self, put: Callable[[_Batch | None], None]) -> None:
         if self._manual:
             raise ValueError("manual checkpoints need a processor")
-        hand_over = _HandOver(put)
-        self._begin(Handler(lambda: _Iterated(hand_over), hand_over.close))
-        self._hand_over = hand_over
+        handoff = _BatchHandoff(put)
+        self._begin(Handler(lambda: _IteratorProcessor(handoff), handoff.close))
+        self._handoff = handoff
 
 
 class Handler:
-    """What the C half calls, on its own threads."""
+    """Callbacks that the C extension invokes on its own threads."""
 
-    def __init__(self, processor: Callable[[], Processor], over: Callable[[], None] | None = None) -> None:
+    def __init__(
+        self, processor: Callable[[], Processor], on_end: Callable[[], None] | None = None
+    ) -> None:
         self._processor = processor
-        self._over = over
+        self._on_end = on_end
         self.stopping = False
         self.error: BaseException | None = None
 
-    def initialize(self, stream: str, number: int, native: _native.ShardHandle) -> tuple[Shard, Processor]:
+    def initialize(
+        self, stream: str, number: int, native: _native.ShardHandle
+    ) -> tuple[Shard, Processor]:
         shard = Shard(stream, number, native)
         processor = self._processor()
         processor.initialize(shard)
         return shard, processor
 
     def process_records(
-        self, state: tuple[Shard, Processor], records: list[_native.Record], millis_behind: int, expired: int
+        self,
+        state: tuple[Shard, Processor],
+        records: list[_native.Record],
+        millis_behind: int,
+        expired: int,
     ) -> None:
         shard, processor = state
         self.warn_expired(shard, expired)
@@ -277,10 +309,10 @@ class Handler:
             _log.error("the processor failed, and is called again", exc_info=error)
 
     def ended(self, error: BaseException) -> None:
-        """The application cannot be worked for: nothing comes any more."""
+        """Records a fatal error of the application. No more records are delivered."""
         self.error = error
-        if self._over is not None:
-            self._over()
+        if self._on_end is not None:
+            self._on_end()
 
     def trouble(self, text: str) -> None:
         if not self.stopping:
@@ -288,14 +320,14 @@ class Handler:
 
 
 class _Stopped(Exception):
-    """The iteration ended within a batch."""
+    """Raised when the iteration stops in the middle of a batch."""
 
 
 class _Batch:
     def __init__(self, records: Sequence[_native.Record]) -> None:
         self.records = records
         self.done = 0
-        self.over = threading.Event()
+        self.finished = threading.Event()
 
     def each(self) -> Iterator[_native.Record]:
         try:
@@ -303,11 +335,11 @@ class _Batch:
                 yield record
                 self.done += 1
         finally:
-            self.over.set()
+            self.finished.set()
 
 
-class _HandOver:
-    """Between the C half's threads and the one that iterates."""
+class _BatchHandoff:
+    """Passes batches from the C extension's threads to the iterating thread."""
 
     def __init__(self, put: Callable[[_Batch | None], None]) -> None:
         self._put = put
@@ -315,14 +347,14 @@ class _HandOver:
         self._waiting: set[_Batch] = set()
         self._closed = False
 
-    def give(self, batch: _Batch) -> None:
+    def submit_and_wait(self, batch: _Batch) -> None:
         with self._lock:
             if self._closed:
-                batch.over.set()
+                batch.finished.set()
                 return
             self._waiting.add(batch)
         self._put(batch)
-        batch.over.wait()
+        batch.finished.wait()
         with self._lock:
             self._waiting.discard(batch)
 
@@ -330,17 +362,17 @@ class _HandOver:
         with self._lock:
             self._closed = True
             for batch in self._waiting:
-                batch.over.set()
+                batch.finished.set()
         self._put(None)
 
 
-class _Iterated(Processor):
-    def __init__(self, hand_over: _HandOver) -> None:
-        self._hand_over = hand_over
+class _IteratorProcessor(Processor):
+    def __init__(self, handoff: _BatchHandoff) -> None:
+        self._handoff = handoff
 
     def process_records(self, shard: Shard, records: Sequence[Any], millis_behind: int) -> None:
         batch = _Batch(records)
-        self._hand_over.give(batch)
+        self._handoff.submit_and_wait(batch)
         if batch.done < len(records):
             if batch.done > 0:
                 shard.checkpoint(records[batch.done - 1])

@@ -1,4 +1,4 @@
-"""Programs that make records of records, and write each of them exactly once."""
+"""Stream-to-stream transformations with exactly-once output."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ class Output(NamedTuple):
 
     data: bytes
     key: str | bytes | None = None
-    """None: that of the record that it is made of."""
+    """The partition key. None: the key of the input record."""
     explicit_hash_key: int | None = None
-    """Decides the shard instead of the key, 0 to 2**128 - 1."""
+    """Selects the shard instead of the key; 0 to 2**128 - 1."""
 
 
 Outputs: TypeAlias = bytes | Output | Iterable[bytes | Output] | None
@@ -29,20 +29,21 @@ Function: TypeAlias = Callable[[_native.Record], Outputs]
 
 
 class Transform(Worker):
-    """A worker that writes what a function makes of a stream's records to another stream, the target.
+    """A consumer instance that applies a function to records and writes the results to a stream.
 
         def shout(record):
             return record.data.upper()
 
         with sluice.Transform("shouter", "orders", "loud-orders", shout):
-            ...  # it works in the background
+            ...  # runs in the background
 
-    The function gets a Record. It returns the data of a new one, an ``Output`` to choose its key as well, several of
-    these (or yields them), or None for nothing. Each output is in the target exactly once, whatever fails, if the same
-    record always gives the same outputs. An exception is logged, and the records come again after a pause.
+    The function receives a Record. It returns the data of a new record, an ``Output`` to set the
+    key as well, several of these (it may yield them), or None for no output. If the function is
+    deterministic, each output is written to the target exactly once, regardless of failures. An
+    exception is logged, and the records are retried after a pause.
 
-    All workers of an application share the streams' shards. The function is called for different shards in different
-    threads at the same time.
+    All instances of an application share the streams' shards. The function is called concurrently
+    for different shards, on different threads.
     """
 
     def __init__(
@@ -62,7 +63,7 @@ class Transform(Worker):
         threads: int = 0,
         worker: str | None = None,
     ) -> None:
-        """The options are those of a Consumer."""
+        """Creates a transformation. See Consumer for the options."""
         super().__init__()
         self._options = (
             *(endpoints, application, names(streams), position(start), 0, 0, push),
@@ -72,12 +73,12 @@ class Transform(Worker):
         self._function = function
 
     def start(self) -> None:
-        """Works in the background."""
+        """Starts processing in the background."""
         self._begin(_Handler(self._function))
 
     def run(self) -> None:
-        """Works until SIGINT or SIGTERM, then gives the shards back. In the main thread."""
-        self._run(lambda over: _Handler(self._function, over))
+        """Runs until SIGINT or SIGTERM, then releases the shards. Call it in the main thread."""
+        self._run(lambda on_end: _Handler(self._function, on_end))
         self._raise_if_ended()
 
     def __enter__(self) -> Self:
@@ -86,7 +87,7 @@ class Transform(Worker):
 
 
 class Options(TypedDict, total=False):
-    """Those of a Transform."""
+    """Keyword options of a Transform."""
 
     endpoints: str | None
     start: Start
@@ -100,26 +101,38 @@ class Options(TypedDict, total=False):
 
 
 def transform(
-    application: str, streams: str | Iterable[str], target: str, function: Function, **options: Unpack[Options]
+    application: str,
+    streams: str | Iterable[str],
+    target: str,
+    function: Function,
+    **options: Unpack[Options],
 ) -> None:
-    """Writes what ``function`` makes of the streams' records to ``target``, until SIGINT or SIGTERM. See Transform."""
+    """Writes the outputs of ``function`` to ``target`` until SIGINT or SIGTERM. See Transform."""
     Transform(application, streams, target, function, **options).run()
 
 
 class _Handler(Handler):
-    def __init__(self, function: Function, over: Callable[[], None] | None = None) -> None:
-        super().__init__(Processor, over)
+    def __init__(self, function: Function, on_end: Callable[[], None] | None = None) -> None:
+        super().__init__(Processor, on_end)
         self._function = function
 
     def transform(
-        self, state: tuple[Shard, Processor], records: list[_native.Record], millis_behind: int, expired: int
+        self,
+        state: tuple[Shard, Processor],
+        records: list[_native.Record],
+        millis_behind: int,
+        expired: int,
     ) -> list[tuple[int, bytes | None, bytes, bytes | None]]:
-        """What becomes of each record, by its number."""
+        """Returns the outputs as (index of the input record, key, data, explicit hash key)."""
         self.warn_expired(state[0], expired)
-        return [(i, *made) for i, record in enumerate(records) for made in _each(self._function(record))]
+        return [
+            (i, *output)
+            for i, record in enumerate(records)
+            for output in _normalize_outputs(self._function(record))
+        ]
 
 
-def _each(outputs: Outputs) -> Iterator[tuple[bytes | None, bytes, bytes | None]]:
+def _normalize_outputs(outputs: Outputs) -> Iterator[tuple[bytes | None, bytes, bytes | None]]:
     if outputs is None:
         return
     for one in (outputs,) if isinstance(outputs, (bytes, str, Output)) else outputs:
@@ -128,4 +141,8 @@ def _each(outputs: Outputs) -> Iterator[tuple[bytes | None, bytes, bytes | None]
         data, key, at = one if isinstance(one, Output) else Output(one)
         if not isinstance(data, bytes):
             raise TypeError(f"an output's data is bytes, not {type(data).__name__}")
-        yield None if key is None else key_bytes(key), data, None if at is None else at.to_bytes(16, "big")
+        yield (
+            None if key is None else key_bytes(key),
+            data,
+            None if at is None else at.to_bytes(16, "big"),
+        )

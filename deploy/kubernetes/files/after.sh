@@ -1,10 +1,12 @@
-# After Helm has changed everything: removes the nodes that files/before.sh has drained, and makes the access key with which Prometheus asks for metrics.
+# Helm post-install and post-upgrade hook: removes the nodes that files/before.sh drained, and
+# creates the access key with which Prometheus scrapes metrics.
 . /scripts/lib.sh
 certificate user admin --account "$ACCOUNT"
 until sluice cluster status >"$run/cluster" 2>/dev/null; do
     sleep 1
 done
-# Only now, as Services send clients to all that run, and a removed node refuses them.
+# Nodes are removed only now, because Services route clients to every running pod and a removed node
+# refuses them.
 for n in $(sed -n 's/^- node \([0-9]*\) is drained.*/\1/p' "$run/cluster"); do
     [ "$n" -le "$REPLICAS" ] || sluice node remove "$n" >&2
 done
@@ -12,7 +14,9 @@ done
 [ "$METRICS" = true ] || exit 0
 ! api GET "/api/v1/namespaces/$NAMESPACE/secrets/$NAME-metrics" >/dev/null || exit 0
 sluice user describe metrics >/dev/null 2>&1 || sluice user create metrics >&2
-echo '{"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "sluice:GetMetrics", "Resource": "*"}}' | sluice policy set read-metrics - >&2
+echo '{"Version": "2012-10-17",' \
+    '"Statement": {"Effect": "Allow", "Action": "sluice:GetMetrics", "Resource": "*"}}' |
+    sluice policy set read-metrics - >&2
 sluice policy attach read-metrics --user metrics >&2
 sluice user key create metrics >"$run/key"
 sed -n 's/^AWS_ACCESS_KEY_ID=//p' "$run/key" | tr -d '\n' >"$run/username"

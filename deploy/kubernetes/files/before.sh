@@ -1,13 +1,15 @@
-# Before Helm changes anything: makes the authorities, and empties the nodes that are about to go. If they cannot go, nothing is changed.
+# Helm pre-install and pre-upgrade hook: creates the CAs, and drains the nodes that a scale-down
+# will remove. If they cannot be drained, nothing is changed.
 . /scripts/lib.sh
 if [ -n "$AUTHORITIES" ] && ! [ -e /authorities/ca.key ]; then
     sluice cert authority "$run" >&2
     create_secret "$AUTHORITIES" ca.pem ca.key clients-ca.pem clients-ca.key
-    exit 0 # no cluster without them
+    exit 0 # without CAs, no cluster exists yet
 fi
-if ! api GET "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$NAME/scale?pretty=true" >"$run/scale"; then
+if ! api GET "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$NAME/scale?pretty=true" \
+    >"$run/scale"; then
     [ "$(cat "$run/status")" = 404 ] && exit 0
-    say "Kubernetes does not say how many nodes there are: $(cat "$run/answer")"
+    log "Kubernetes does not say how many nodes there are: $(cat "$run/answer")"
     exit 1
 fi
 present=$(sed -n '/"spec"/,/}/s/.*"replicas": *\([0-9]*\).*/\1/p' "$run/scale" | head -n 1)
@@ -18,7 +20,8 @@ leaving=
 trap 'for n in $leaving; do sluice node undrain "$n" >&2 || true; done; exit 1' TERM
 n=$present
 while [ "$n" -gt "$REPLICAS" ]; do
-    state=$(state_of "$n") || { say "the cluster does not answer: nothing is changed"; exit 1; }
+    state=$(state_of "$n") ||
+        { log "the cluster does not answer: nothing is changed"; exit 1; }
     if [ "$state" != unknown ]; then
         sluice node drain "$n" >&2
         leaving="$leaving $n"
@@ -26,11 +29,11 @@ while [ "$n" -gt "$REPLICAS" ]; do
     n=$((n - 1))
 done
 for n in $leaving; do
-    said=
-    until case $said in *"is drained"*) ;; *) false ;; esac; do
+    last_status=
+    until case $last_status in *"is drained"*) ;; *) false ;; esac; do
         sleep 1
         now=$(sluice cluster status 2>&1 | grep "^- node $n ") || continue
-        [ "$now" = "$said" ] || say "$now"
-        said=$now
+        [ "$now" = "$last_status" ] || log "$now"
+        last_status=$now
     done
 done

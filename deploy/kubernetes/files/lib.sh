@@ -1,27 +1,32 @@
-# What the scripts of the pods share; sourced. /authorities has the secret of the authorities, and /run/sluice is the pod's own folder in memory.
+# Shared functions, sourced by the pods' scripts. The CA secret is mounted at /authorities, and
+# /run/sluice is the pod's private in-memory directory.
 set -eu
 umask 077
 run=/run/sluice
 account=/var/run/secrets/kubernetes.io/serviceaccount
 
-say() { printf '%s\n' "$*" >&2; }
+log() { printf '%s\n' "$*" >&2; }
 
-# api METHOD PATH [FILE]: asks Kubernetes. Fails if it refuses, and leaves the status in $run/status.
+# api METHOD PATH [FILE]: calls the Kubernetes API and prints the response. Fails unless the HTTP
+# status is 2xx. Stores the status in $run/status.
 api() {
-    curl -sS -o "$run/answer" -w '%{http_code}' --retry 5 --cacert "$account/ca.crt" -H "Authorization: Bearer $(cat "$account/token")" \
-        -H 'Content-Type: application/json' -X "$1" ${3:+--data-binary "@$3"} "https://kubernetes.default.svc$2" >"$run/status" || return 1
+    curl -sS -o "$run/answer" -w '%{http_code}' --retry 5 --cacert "$account/ca.crt" \
+        -H "Authorization: Bearer $(cat "$account/token")" \
+        -H 'Content-Type: application/json' -X "$1" ${3:+--data-binary "@$3"} \
+        "https://kubernetes.default.svc$2" >"$run/status" || return 1
     case $(cat "$run/status") in
     2??) cat "$run/answer" ;;
     *) return 1 ;;
     esac
 }
 
-# create_secret NAME FILE...: of files in $run. One that is there already stays.
+# create_secret NAME FILE...: creates a secret from files in $run. An existing secret is kept.
 create_secret() {
     name=$1
     shift
     {
-        printf '{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "%s", "labels": {"app.kubernetes.io/instance": "%s"}}, "data": {' "$name" "$RELEASE"
+        printf '{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "%s", ' "$name"
+        printf '"labels": {"app.kubernetes.io/instance": "%s"}}, "data": {' "$RELEASE"
         comma=
         for file; do
             printf '%s"%s": "%s"' "$comma" "$file" "$(base64 -w 0 "$run/$file")"
@@ -29,14 +34,16 @@ create_secret() {
         done
         printf '}}'
     } >"$run/secret.json"
-    if ! api POST "/api/v1/namespaces/$NAMESPACE/secrets" "$run/secret.json" >/dev/null && [ "$(cat "$run/status")" != 409 ]; then
-        say "the secret $name cannot be made: $(cat "$run/answer")"
+    if ! api POST "/api/v1/namespaces/$NAMESPACE/secrets" "$run/secret.json" >/dev/null &&
+        [ "$(cat "$run/status")" != 409 ]; then
+        log "the secret $name cannot be made: $(cat "$run/answer")"
         return 1
     fi
     rm -f "$run/secret.json"
 }
 
-# certificate KIND ARGUMENT...: as `sluice cert KIND` makes it, in $run. The authorities' keys do not stay there.
+# certificate KIND ARGUMENT...: runs `sluice cert KIND` and leaves the certificate in $run, without
+# the CAs' private keys.
 certificate() {
     [ "$TLS" = true ] || return 0
     kind=$1
@@ -51,7 +58,8 @@ certificate() {
     mv "$run/authorities"/* "$run/"
 }
 
-# The state of a node in the cluster's list; "unknown" if it is not there. Fails if no cluster answers in time.
+# state_of NODE [TIMEOUT_S]: prints the node's state, or "unknown" if the cluster does not list it.
+# Fails if the cluster does not respond in time.
 state_of() {
     timeout "${2:-10}" sluice node list >"$run/nodes" 2>/dev/null || return 1
     found=unknown

@@ -14,6 +14,7 @@ fi
 zone=$(cat "$run/zone") || zone=
 export SLUICE_NODE_ID="$number" SLUICE_CLUSTER="${cluster#,}" SLUICE_ZONE="$zone"
 if [ "$TLS" = true ]; then
-    export SLUICE_TLS_CERT="$run/node-$number.pem" SLUICE_TLS_KEY="$run/node-$number.key" SLUICE_TLS_CA="$run/ca.pem" SLUICE_TLS_CLIENTS_CA="$run/clients-ca.pem"
+    export SLUICE_TLS_CERT="$run/node-$number.pem" SLUICE_TLS_KEY="$run/node-$number.key"
+    export SLUICE_TLS_CA="$run/ca.pem" SLUICE_TLS_CLIENTS_CA="$run/clients-ca.pem"
 fi
 exec sluiced

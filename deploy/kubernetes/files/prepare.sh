@@ -1,4 +1,5 @@
-# Before a node starts: its certificate, its zone, and its place in the cluster.
+# Init container of a node: creates its certificate, determines its zone, and adds it to the
+# cluster.
 . /scripts/lib.sh
 number=$((${POD_NAME##*-} + 1))
 address=$POD_NAME.$HEADLESS:4570
@@ -9,18 +10,20 @@ certificate user admin --account "$ACCOUNT"
 : >"$run/zone"
 if [ -n "$ZONE_LABEL" ]; then
     if ! api GET "/api/v1/nodes/$KUBERNETES_NODE?pretty=true" >"$run/labels"; then
-        say "the zone of $KUBERNETES_NODE is unknown: $(cat "$run/answer")"
+        log "the zone of $KUBERNETES_NODE is unknown: $(cat "$run/answer")"
         exit 1
     fi
     sed -n "s|^ *\"$ZONE_LABEL\": \"\([^\"]*\)\".*|\1|p" "$run/labels" | head -n 1 >"$run/zone"
 fi
 
-# A node that the cluster does not list is new, or was removed. The cluster lets only nodes go that hold no replicas, so what such a one has left on its volume is worth
-# nothing, and would keep it from coming back. Data of another cluster stays: the node refuses to start with it.
+# A node that the cluster does not list is new or was removed. Only nodes without replicas can be
+# removed, so any data left on the volume is obsolete and would prevent the node from rejoining.
+# Data of another cluster is kept; the node refuses to start with it.
 data=/var/lib/sluice/data
 if state=$(state_of "$number" 5) && [ "$state" = unknown ]; then
     cluster=$(sluice cluster status | sed -n 's/^cluster  *//p')
-    if [ -e "$data/identity" ] && [ "$(od -An -tx1 -j 16 -N 16 "$data/identity" | tr -d ' \n')" = "$cluster" ]; then
+    if [ -e "$data/identity" ] &&
+        [ "$(od -An -tx1 -j 16 -N 16 "$data/identity" | tr -d ' \n')" = "$cluster" ]; then
         rm -rf "$data"
     fi
     sluice node add "$number" "$address" >&2

@@ -1,11 +1,13 @@
-# Before a worker starts: its user, with the right to run jobs, and its certificate.
+# Init container of a worker: creates its user, with permission to run jobs, and its certificate.
 . /scripts/lib.sh
 certificate user admin --account "$ACCOUNT"
 until sluice cluster status >/dev/null 2>&1; do
     sleep 1
 done
 sluice user describe worker >/dev/null 2>&1 || sluice user create worker >&2
-echo '{"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "sluice:RunJobs", "Resource": "*"}}' | sluice policy set run-jobs - >&2
+echo '{"Version": "2012-10-17",' \
+    '"Statement": {"Effect": "Allow", "Action": "sluice:RunJobs", "Resource": "*"}}' |
+    sluice policy set run-jobs - >&2
 sluice policy attach run-jobs --user worker >&2
 rm -f "$run"/user-admin.*
 certificate user worker --account "$ACCOUNT"

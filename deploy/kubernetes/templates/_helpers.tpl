@@ -18,22 +18,22 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{ include "sluice.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{/* The nodes that form the cluster. Later ones join it. */}}
+{{/* Number of nodes that bootstrap the cluster. Later nodes join it. */}}
 {{- define "sluice.founders" -}}
 {{ min 3 .Values.replicaCount }}
 {{- end }}
 
-{{/* An amount of seconds that is longer than the node waits for others to lead its shards. */}}
+{{/* Termination grace period in seconds. It exceeds the node's timeout for leader transfers. */}}
 {{- define "sluice.grace" -}}
 {{ add 35 (div (int64 (index .Values.settings "stop-timeout-ms" | default 10000)) 1000) }}
 {{- end }}
 
-{{/* A value as text. Numbers of a file are floating ones: 1e+12 is no account. */}}
+{{/* Quotes a value. YAML numbers are floats, and an account id must not become 1e+12. */}}
 {{- define "sluice.text" -}}
 {{ kindIs "float64" . | ternary (int64 .) . | toString | quote }}
 {{- end }}
 
-{{/* Settings as variables: (list PREFIX SETTINGS). */}}
+{{/* Renders settings as environment variables: (list PREFIX SETTINGS). */}}
 {{- define "sluice.settings" -}}
 {{- $prefix := index . 0 }}
 {{- range $name, $value := index . 1 }}
@@ -42,7 +42,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 {{- end }}
 
-{{/* What the command sluice needs, and what files/lib.sh knows. */}}
+{{/* Environment variables for the sluice command and files/lib.sh. */}}
 {{- define "sluice.env" -}}
 - {name: NAME, value: {{ include "sluice.name" . | quote }}}
 - {name: RELEASE, value: {{ .Release.Name | quote }}}
@@ -71,7 +71,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 {{- end }}
 
-{{/* Volumes of all pods with scripts: (list ROOT CONFIGMAP). */}}
+{{/* Volumes of every pod that runs scripts: (list ROOT CONFIGMAP). */}}
 {{- define "sluice.volumes" -}}
 {{- $root := index . 0 }}
 {{- $name := include "sluice.name" $root }}
@@ -116,7 +116,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 {{- end }}
 
-{{/* The authority of the nodes, for those who check it. */}}
+{{/* Secret and key of the nodes' CA certificate, for clients that verify the nodes. */}}
 {{- define "sluice.authority" -}}
 {{- $name := include "sluice.name" . }}
 {{- if .Values.tls.certManager.enabled }}{name: {{ $name }}-ca, key: tls.crt}

@@ -7,7 +7,7 @@ metadata:
 automountServiceAccountToken: false
 {{- if .Values.rackAwareness.enabled }}
 ---
-# The labels of Kubernetes' nodes tell the zones.
+# Permission to read Kubernetes nodes, whose labels name the zones.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,4 +1,4 @@
-# Evictions take one node at a time.
+# Allows only one node to be evicted at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

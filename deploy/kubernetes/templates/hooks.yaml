@@ -1,4 +1,5 @@
-{{- /* Before Helm changes anything: makes the authorities, drains nodes that are about to go. After it: removes those, makes the key for metrics. */}}
+{{- /* The "before" hook creates the CAs and drains the nodes that will be removed. The "after" hook
+removes those nodes and creates the access key for metrics. */}}
 {{- $name := include "sluice.name" . }}
 {{- $metrics := and .Values.metrics.serviceMonitor.enabled .Values.tls.enabled }}
 {{- range $job, $when := dict "before" "pre-install,pre-upgrade" "after" ($metrics | ternary "post-install,post-upgrade" "post-upgrade") }}
@@ -69,7 +70,7 @@ spec:
           command: [sh, /scripts/{{ $job }}.sh]
           securityContext: {{ include "sluice.security" . }}
           env:
-            {{- /* Where the chart makes no secret, there is no name. */}}
+            {{- /* AUTHORITIES is empty unless the chart creates the CA secret. */}}
             - {name: AUTHORITIES, value: {{ and .Values.tls.enabled (not .Values.tls.existingSecret) (not .Values.tls.certManager.enabled) | ternary (printf "%s-authorities" $name) "" | quote }}}
             - {name: REPLICAS, value: {{ .Values.replicaCount | quote }}}
             - {name: METRICS, value: {{ $metrics | quote }}}

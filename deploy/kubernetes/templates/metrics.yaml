@@ -24,7 +24,7 @@ spec:
         password: {name: {{ $name }}-metrics, key: password}
       {{- end }}
 ---
-# Workers have the job of their cluster, as alerts and dashboard want it.
+# Workers get the same `job` label as their cluster, as the alerts and the dashboard expect.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

@@ -1,5 +1,5 @@
 {{- $name := include "sluice.name" . }}
-# For clients.
+# The Service that clients connect to.
 apiVersion: v1
 kind: Service
 metadata:
@@ -17,7 +17,7 @@ spec:
     - {name: kinesis, port: 4567, targetPort: kinesis}
     - {name: admin, port: 4571, targetPort: admin}
 ---
-# Gives each node an address that stays.
+# Gives each node a stable DNS name.
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,7 +26,7 @@ metadata:
     app.kubernetes.io/component: nodes
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # nodes meet before they are ready
+  publishNotReadyAddresses: true # nodes must reach each other before they are ready
   selector: {{- include "sluice.selector" . | nindent 4 }}
     app.kubernetes.io/component: node
   ports:

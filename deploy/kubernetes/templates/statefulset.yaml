@@ -8,7 +8,7 @@ metadata:
 spec:
   replicas: {{ .Values.replicaCount }}
   serviceName: {{ $name }}-headless
-  podManagementPolicy: Parallel # the first nodes need each other; updates still go one by one
+  podManagementPolicy: Parallel # bootstrap needs a quorum; updates are still rolling
   selector:
     matchLabels: {{- include "sluice.selector" . | nindent 6 }}
       app.kubernetes.io/component: node
@@ -92,13 +92,13 @@ spec:
             httpGet: {path: /health/ready, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 3
-          livenessProbe: # a node that is merely slow is not killed: only one that has not answered for two minutes
+          livenessProbe: # tolerates a slow node: restarts it only after two minutes of failures
             httpGet: {path: /health/live, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 12
           lifecycle:
-            preStop: # Services send nobody here any more; then SIGTERM makes the node hand its shards over
+            preStop: # lets Services drop the pod before SIGTERM starts the leader transfers
               exec: {command: [sleep, "5"]}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:

@@ -46,7 +46,7 @@ spec:
             - {name: SLUICE_WORKER_CERT, value: /run/sluice/user-worker.pem}
             - {name: SLUICE_WORKER_KEY, value: /run/sluice/user-worker.key}
             {{- end }}
-            {{- /* Processes for functions need rights that no container of this chart has. */}}
+            {{- /* Functions need privileges that no container of this chart has. */}}
             {{- include "sluice.settings" (list "SLUICE_WORKER_" (merge (dict) .Values.worker.settings (dict "functions" "off"))) | nindent 12 }}
           ports:
             - {name: metrics, containerPort: 4573}

@@ -1,4 +1,5 @@
-// Writes the files of the console as C, compressed. Usage: node embed.js FOLDER HTML ICON [--check]
+// Embeds the console's files, compressed, in a C file.
+// Usage: node embed.js DIR HTML ICON [--check]
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -16,7 +17,7 @@ const files = [
 });
 
 if (check === "--check") {
-  // The compressed bytes depend on the version of zlib, what is in them does not.
+  // Compare the decompressed contents, because the compressed bytes depend on the zlib version.
   const text = readFileSync(target, "utf8");
   const arrays = [...text.matchAll(/\] = \{([^}]*)\}/g)].map((m) => Buffer.from(m[1].match(/\d+/g).map(Number)));
   for (const [i, f] of files.entries()) {
