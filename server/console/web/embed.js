@@ -19,15 +19,24 @@ const files = [
 if (check === "--check") {
   // Compare the decompressed contents, because the compressed bytes depend on the zlib version.
   const text = readFileSync(target, "utf8");
-  const arrays = [...text.matchAll(/\] = \{([^}]*)\}/g)].map((m) => Buffer.from(m[1].match(/\d+/g).map(Number)));
+  const arrays = [...text.matchAll(/\] = \{([^}]*)\}/g)].map((m) =>
+    Buffer.from(m[1].match(/\d+/g).map(Number)),
+  );
   for (const [i, f] of files.entries()) {
     if (!arrays[i] || !gunzipSync(arrays[i]).equals(f.bytes)) {
-      console.error(`console_files.c is not what web/ gives now (${f.path}): run server/console/web/build`);
+      console.error(
+        `console_files.c is not what web/ gives now (${f.path}): run server/console/web/build`,
+      );
       process.exit(1);
     }
   }
 } else {
-  const lines = ["/* Made by web/build. */", "/* clang-format off */", '#include "server/console/console_impl.h"', ""];
+  const lines = [
+    "/* Made by web/build. */",
+    "/* clang-format off */",
+    '#include "server/console/console_impl.h"',
+    "",
+  ];
   files.forEach((f, i) => {
     lines.push(`static const unsigned char file_${i}[] = {`);
     const zipped = [...gzipSync(f.bytes, { level: 9 })];
@@ -37,7 +46,13 @@ if (check === "--check") {
     lines.push("};");
   });
   lines.push("", "const struct console_file console_files[] = {");
-  files.forEach((f, i) => lines.push(`    {"${f.path}", "${f.type}", file_${i}, sizeof file_${i}, "\\"${f.tag}\\""},`));
-  lines.push("};", "const size_t n_console_files = sizeof console_files / sizeof console_files[0];", "");
+  files.forEach((f, i) =>
+    lines.push(`    {"${f.path}", "${f.type}", file_${i}, sizeof file_${i}, "\\"${f.tag}\\""},`),
+  );
+  lines.push(
+    "};",
+    "const size_t n_console_files = sizeof console_files / sizeof console_files[0];",
+    "",
+  );
   writeFileSync(target, lines.join("\n"));
 }

@@ -1,62 +1,97 @@
-// The frame around all pages: who is signed in, where one can go, which page is shown, and whether this node is still there.
+// The application frame: sign-in, navigation, routing, and the alert for an unreachable node.
 import { ApiError, type Session, session, signIn, signOut } from "./api";
-import { cluster, consoleOf, hear, watch } from "./cluster";
+import { cluster, consoleOf, subscribe, watch } from "./cluster";
 import { fill, h, update } from "./dom";
 import type { Page } from "./live";
 import { type PageKind, pages } from "./pages";
 
 const root = document.getElementById("app")!;
-let who: Session;
+let currentSession: Session;
 let shown: Page | null = null;
 let unwatch = (): void => undefined;
 
 function signInPage(): void {
   unwatch();
-  const trouble = h("p.trouble", { role: "alert" });
+  const errorText = h("p.trouble", { role: "alert" });
   const key = h("input", { name: "access_key", autocomplete: "username", required: true });
-  const secret = h("input", { name: "secret", type: "password", autocomplete: "current-password", required: true });
+  const secret = h("input", {
+    name: "secret",
+    type: "password",
+    autocomplete: "current-password",
+    required: true,
+  });
   const form = h(
     "form.card.sign-in",
     {
       onsubmit: (e: SubmitEvent) => {
         e.preventDefault();
-        signIn(key.value.trim(), secret.value.trim()).then(frame, (error: ApiError) => fill(trouble, error.message));
+        signIn(key.value.trim(), secret.value.trim()).then(frame, (error: ApiError) =>
+          fill(errorText, error.message),
+        );
       },
     },
     h("h1.brand", {}, h("img", { src: "/icon.svg", alt: "" }), "Sluice"),
     h("label", {}, "Access key", key),
     h("label", {}, "Secret", secret),
-    trouble,
+    errorText,
     h("button.main", { type: "submit" }, "Sign in"),
-    h("p.quiet", {}, "The first administrator's key is in the file ", h("code", {}, "administrator"), " of the first node's data folder."),
+    h(
+      "p.quiet",
+      {},
+      "The first administrator's key is in the file ",
+      h("code", {}, "administrator"),
+      " of the first node's data folder.",
+    ),
   );
   document.title = "Sign in: Sluice";
   fill(root, h("main", {}, form));
   key.focus();
 }
 
-/** "#/streams/orders?tab=records" */
+/** Parses the URL fragment, such as "#/streams/orders?tab=records". */
 function route(): { path: string[]; query: URLSearchParams } {
   const [path = "", query = ""] = location.hash.replace(/^#\/?/, "").split("?");
-  return { path: path.split("/").filter(Boolean).map(decodeURIComponent), query: new URLSearchParams(query) };
+  return {
+    path: path.split("/").filter(Boolean).map(decodeURIComponent),
+    query: new URLSearchParams(query),
+  };
 }
 
-/** Shown above every page when this node is gone. */
-function lost(): HTMLElement | null {
-  if (!cluster.lost) return cluster.trouble ? h("div.verdict.warn", {}, h("b", {}, "What you see of the cluster is old"), h("span", {}, cluster.trouble)) : null;
-  const others = (cluster.status?.nodes ?? []).filter((n) => n.id !== who.node && n.state !== "DEAD").map((n) => ({ n, at: consoleOf(n) }));
-  const links = others.filter((o) => o.at !== null).map((o) => h("a", { href: o.at }, `node ${o.n.id}`));
+/** Returns the banner for an unreachable node or a stale cluster status, or null. */
+function connectionAlert(): HTMLElement | null {
+  if (!cluster.lost)
+    return cluster.error
+      ? h(
+          "div.verdict.warn",
+          {},
+          h("b", {}, "What you see of the cluster is old"),
+          h("span", {}, cluster.error),
+        )
+      : null;
+  const others = (cluster.status?.nodes ?? [])
+    .filter((n) => n.id !== currentSession.node && n.state !== "DEAD")
+    .map((n) => ({ n, at: consoleOf(n) }));
+  const links = others
+    .filter((o) => o.at !== null)
+    .map((o) => h("a", { href: o.at }, `node ${o.n.id}`));
   return h(
     "div.verdict.bad",
     {},
-    h("b", {}, `This page's node, ${who.node}, does not answer`),
-    h("span", {}, "What you see is old. ", links.length > 0 ? ["Open the console of ", links.map((l, i) => [i > 0 && " or ", l]), "."] : "The console of another node shows the cluster."),
+    h("b", {}, `This page's node, ${currentSession.node}, does not answer`),
+    h(
+      "span",
+      {},
+      "What you see is old. ",
+      links.length > 0
+        ? ["Open the console of ", links.map((l, i) => [i > 0 && " or ", l]), "."]
+        : "The console of another node shows the cluster.",
+    ),
   );
 }
 
 function frame(s: Session): void {
-  who = s;
-  const allowed = pages.filter((p) => p.action === null || who.may[p.action]);
+  currentSession = s;
+  const allowed = pages.filter((p) => p.action === null || currentSession.may[p.action]);
   const nav = h("nav", { "aria-label": "Pages" });
   const alarm = h("div", { role: "alert" });
   const main = h("main", { id: "main", tabindex: "-1" });
@@ -65,14 +100,22 @@ function frame(s: Session): void {
     const down = (cluster.status?.nodes ?? []).filter((n) => n.state === "DEAD").length;
     update(
       nav,
-      allowed.map((p) => h("a", { href: `#/${p.path}`, "aria-current": p === page ? "page" : null }, p.name, p.path === "" && down > 0 && h("span.tag.bad", {}, `${down} down`))),
+      allowed.map((p) =>
+        h(
+          "a",
+          { href: `#/${p.path}`, "aria-current": p === page ? "page" : null },
+          p.name,
+          p.path === "" && down > 0 && h("span.tag.bad", {}, `${down} down`),
+        ),
+      ),
     );
-    update(alarm, lost());
+    update(alarm, connectionAlert());
   };
-  /** On a phone the page's name in the menu may be out of sight. */
+  /** Scrolls the menu to the current page's entry, which may be off screen on a phone. */
   const reveal = (): void => {
     const here = nav.querySelector<HTMLElement>("[aria-current]");
-    if (here) nav.scrollLeft = here.offsetLeft - nav.offsetLeft - (nav.clientWidth - here.offsetWidth) / 2;
+    if (here)
+      nav.scrollLeft = here.offsetLeft - nav.offsetLeft - (nav.clientWidth - here.offsetWidth) / 2;
   };
   const show = (): void => {
     const { path, query } = route();
@@ -83,17 +126,37 @@ function frame(s: Session): void {
     shown = null;
     menu();
     if (page === undefined) {
-      fill(main, alarm, h("p.empty", {}, `${who.user} may not see this page: it needs the right `, h("code", {}, wanted?.action), ". An administrator can attach a policy that gives it: 'sluice policy attach'."));
+      fill(
+        main,
+        alarm,
+        h(
+          "p.empty",
+          {},
+          `${currentSession.user} may not see this page: it needs the right `,
+          h("code", {}, wanted?.action),
+          ". An administrator can attach a policy that gives it: 'sluice policy attach'.",
+        ),
+      );
       return;
     }
     reveal();
-    shown = page.open({ path: path.slice(1), query, session: who });
+    shown = page.open({ path: path.slice(1), query, session: currentSession });
     document.title = `${[...path.slice(1), page.name].join(" – ")}: Sluice`;
     fill(main, alarm, shown.element);
   };
   fill(
     root,
-    h("a.skip", { href: "#main", onclick: (e: MouseEvent) => { e.preventDefault(); main.focus(); } }, "To the page"),
+    h(
+      "a.skip",
+      {
+        href: "#main",
+        onclick: (e: MouseEvent) => {
+          e.preventDefault();
+          main.focus();
+        },
+      },
+      "To the page",
+    ),
     h(
       "div.frame",
       {},
@@ -105,9 +168,17 @@ function frame(s: Session): void {
         h(
           "div.who",
           {},
-          who.auth ? [who.user || "signed in", !who.certificate && [" · ", h("a", { href: "#/", onclick: leave }, "Sign out")]] : "nobody signs in here (auth is off)",
-          who.read_only && h("div", {}, "read-only"),
-          h("div", {}, `node ${who.node} · ${who.version}`),
+          currentSession.auth
+            ? [
+                currentSession.user || "signed in",
+                !currentSession.certificate && [
+                  " · ",
+                  h("a", { href: "#/", onclick: handleSignOut }, "Sign out"),
+                ],
+              ]
+            : "nobody signs in here (auth is off)",
+          currentSession.read_only && h("div", {}, "read-only"),
+          h("div", {}, `node ${currentSession.node} · ${currentSession.version}`),
         ),
       ),
       main,
@@ -120,18 +191,18 @@ function frame(s: Session): void {
   show();
   window.onresize = reveal;
   unwatch();
-  const ends = [watch(who), hear(menu)];
-  unwatch = () => ends.forEach((end) => end());
+  const stops = [watch(currentSession), subscribe(menu)];
+  unwatch = () => stops.forEach((stop) => stop());
 }
 
-function leave(e: MouseEvent): void {
+function handleSignOut(e: MouseEvent): void {
   e.preventDefault();
   shown?.close();
   shown = null;
   void signOut().finally(signInPage);
 }
 
-/** A page's request was refused since the session has ended. */
+/** Shows the sign-in page when a request was refused because the session has expired. */
 window.addEventListener("signed-out", () => {
   shown?.close();
   shown = null;
@@ -142,6 +213,15 @@ session().then(frame, (e: ApiError) => {
   if (e.status === 401) {
     signInPage();
   } else {
-    fill(root, h("main", {}, h("h1", {}, "Sluice"), h("p.trouble", { role: "alert" }, `${e.message}. ${e.hint}`), h("button", { onclick: () => location.reload() }, "Try again")));
+    fill(
+      root,
+      h(
+        "main",
+        {},
+        h("h1", {}, "Sluice"),
+        h("p.trouble", { role: "alert" }, `${e.message}. ${e.hint}`),
+        h("button", { onclick: () => location.reload() }, "Try again"),
+      ),
+    );
   }
 });

@@ -1,17 +1,17 @@
-// Lines over time, in the page's colours.
+// Time series charts in the colors of the page's theme.
 import uPlot from "uplot";
 import { fill, h } from "./dom";
 import { time } from "./format";
 
 export interface Line {
   name: string;
-  /** A variable of style.css. */
+  /** Name of a color variable in style.css. */
   colour: string;
   values: (number | null)[];
 }
 export interface Chart {
   element: HTMLElement;
-  /** times: seconds since 1970, one for each value of each line. */
+  /** Draws the lines. `times` has the Unix time, in seconds, of each of their values. */
   show(times: number[], lines: Line[]): void;
   close(): void;
 }
@@ -20,12 +20,12 @@ const HEIGHT = 170;
 const DAY_S = 86400;
 const powers = Array.from({ length: 50 }, (_, i) => 2 ** i);
 
-/** binary: the axis has round numbers of KiB and MiB. */
+/** Creates a chart. With `binary`, the y axis has ticks at round numbers of KiB and MiB. */
 export function chart(title: string, text: (n: number) => string, binary = false): Chart {
-  const place = h("div.plot");
-  const words = h("p.quiet");
+  const container = h("div.plot");
+  const summary = h("p.quiet");
   const probe = h("span", { hidden: true });
-  const element = h("section.card", {}, h("h2", {}, title), place, words, probe);
+  const element = h("section.card", {}, h("h2", {}, title), container, summary, probe);
   const dark = window.matchMedia("(prefers-color-scheme: dark)");
   let plot: uPlot | null = null;
   let shown: { times: number[]; lines: Line[] } | null = null;
@@ -37,36 +37,64 @@ export function chart(title: string, text: (n: number) => string, binary = false
   const draw = (): void => {
     plot?.destroy();
     plot = null;
-    if (shown === null || place.clientWidth === 0) return;
-    const axis = { stroke: colour("--quiet"), grid: { stroke: colour("--line"), width: 1 }, ticks: { show: false }, font: "12px system-ui, sans-serif" };
+    if (shown === null || container.clientWidth === 0) return;
+    const axis = {
+      stroke: colour("--quiet"),
+      grid: { stroke: colour("--line"), width: 1 },
+      ticks: { show: false },
+      font: "12px system-ui, sans-serif",
+    };
     plot = new uPlot(
       {
-        width: place.clientWidth,
+        width: container.clientWidth,
         height: HEIGHT,
         tzDate: (s) => uPlot.tzDate(new Date(s * 1000), "Etc/UTC"),
         cursor: { y: false, points: { size: 6 } },
         scales: { y: { range: (_, __, most) => [0, Math.max(most * 1.1, 1)] } },
         axes: [
-          { ...axis, size: 28, values: (_, ticks, __, ___, step) => ticks.map((s) => (step >= DAY_S || s % DAY_S === 0 ? time(s * 1000).slice(5, 10) : time(s * 1000).slice(11, 16))) },
-          { ...axis, size: 70, space: 26, values: (_, ticks) => ticks.map(text), ...(binary ? { incrs: powers } : {}) },
+          {
+            ...axis,
+            size: 28,
+            values: (_, ticks, __, ___, step) =>
+              ticks.map((s) =>
+                step >= DAY_S || s % DAY_S === 0
+                  ? time(s * 1000).slice(5, 10)
+                  : time(s * 1000).slice(11, 16),
+              ),
+          },
+          {
+            ...axis,
+            size: 70,
+            space: 26,
+            values: (_, ticks) => ticks.map(text),
+            ...(binary ? { incrs: powers } : {}),
+          },
         ],
         series: [
           { value: "{YYYY}-{MM}-{DD} {HH}:{mm}", label: "UTC" },
           ...shown.lines.map((l) => {
             const stroke = colour(l.colour);
-            return { label: l.name, stroke, width: 2, fill: stroke.replace("rgb(", "rgba(").replace(")", ", 0.1)"), points: { show: false }, value: (_: uPlot, v: number | null) => (v === null ? "–" : text(v)) };
+            return {
+              label: l.name,
+              stroke,
+              width: 2,
+              fill: stroke.replace("rgb(", "rgba(").replace(")", ", 0.1)"),
+              points: { show: false },
+              value: (_: uPlot, v: number | null) => (v === null ? "–" : text(v)),
+            };
           }),
         ],
       },
       [shown.times, ...shown.lines.map((l) => l.values)],
-      place,
+      container,
     );
   };
   const resized = new ResizeObserver(() => {
     if (plot === null) draw();
-    else if (plot.width !== place.clientWidth && place.clientWidth > 0) plot.setSize({ width: place.clientWidth, height: HEIGHT });
+    else if (plot.width !== container.clientWidth && container.clientWidth > 0)
+      plot.setSize({ width: container.clientWidth, height: HEIGHT });
   });
-  resized.observe(place);
+  resized.observe(container);
   dark.addEventListener("change", draw);
 
   return {
@@ -76,9 +104,16 @@ export function chart(title: string, text: (n: number) => string, binary = false
       shown = { times, lines };
       if (same) plot!.setData([times, ...lines.map((l) => l.values)]);
       else draw();
-      // For who sees no picture, and for who wants the figures.
+      // A text summary, for screen readers and for exact values.
       const nothing = lines.every((l) => l.values.every((v) => !v));
-      fill(words, nothing ? "Nothing was measured in this time. New figures come once a minute." : lines.map((l) => `${l.name}: at most ${text(Math.max(0, ...l.values.map((v) => v ?? 0)))}`).join(" · "));
+      fill(
+        summary,
+        nothing
+          ? "Nothing was measured in this time. New figures come once a minute."
+          : lines
+              .map((l) => `${l.name}: at most ${text(Math.max(0, ...l.values.map((v) => v ?? 0)))}`)
+              .join(" · "),
+      );
     },
     close(): void {
       resized.disconnect();

@@ -1,94 +1,110 @@
-// What every page knows of the cluster: whether this node answers, and how the nodes are.
+// Cluster state that all pages share: whether this node responds, and the status of all nodes.
 import { call, type Session } from "./api";
 import { poll } from "./live";
-import type { Happened } from "./events";
+import type { TimelineEvent } from "./events";
 import type { ClusterStatus, NodeInfo } from "./types";
 
-const LOOK_MS = 1000;
-const ANSWER_MS = 1500;
-const FAILED_MAX = 3; // one after another, then it is told
+const POLL_MS = 1000;
+const HEALTH_TIMEOUT_MS = 1500;
+const FAILED_MAX = 3; // consecutive failures before the error is shown
 
 export const cluster = {
   status: null as ClusterStatus | null,
-  /** This node does not answer. */
+  /** True if the node that serves the console does not respond. */
   lost: false,
-  /** Why nothing newer is known of the cluster; "": it is. */
-  trouble: "",
-  /** What was seen to change since somebody signed in, the newest first. */
-  seen: [] as Happened[],
+  /** The error that keeps `status` from being refreshed; "" if it is current. */
+  error: "",
+  /** Cluster changes observed since sign-in, newest first. */
+  seen: [] as TimelineEvent[],
 };
 const SEEN_MAX = 50;
 
-function compare(was: ClusterStatus | null, is: ClusterStatus): void {
-  if (was === null) return;
+function recordChanges(previous: ClusterStatus | null, current: ClusterStatus): void {
+  if (previous === null) return;
   const note = (text: string): void => {
     cluster.seen = [{ ms: Date.now(), text }, ...cluster.seen].slice(0, SEEN_MAX);
   };
-  const before = new Map(was.nodes.map((n) => [n.id, n.state]));
-  for (const n of is.nodes) {
+  const before = new Map(previous.nodes.map((n) => [n.id, n.state]));
+  for (const n of current.nodes) {
     const old = before.get(n.id);
     if (old === n.state) continue;
-    note(old === undefined ? `node ${n.id} is new` : n.state === "DEAD" ? `node ${n.id} went down` : old === "DEAD" ? `node ${n.id} is back` : `node ${n.id} is ${n.state.toLowerCase()}`);
+    note(
+      old === undefined
+        ? `node ${n.id} is new`
+        : n.state === "DEAD"
+          ? `node ${n.id} went down`
+          : old === "DEAD"
+            ? `node ${n.id} is back`
+            : `node ${n.id} is ${n.state.toLowerCase()}`,
+    );
   }
-  for (const id of before.keys()) if (!is.nodes.some((n) => n.id === id)) note(`node ${id} was removed`);
-  if (is.controller_leader !== was.controller_leader) note(is.controller_leader ? `node ${is.controller_leader} leads the controller` : "the controller lost its leader");
+  for (const id of before.keys())
+    if (!current.nodes.some((n) => n.id === id)) note(`node ${id} was removed`);
+  if (current.controller_leader !== previous.controller_leader)
+    note(
+      current.controller_leader
+        ? `node ${current.controller_leader} leads the controller`
+        : "the controller lost its leader",
+    );
 }
-const hearers = new Set<() => void>();
+const subscribers = new Set<() => void>();
 
-/** f runs when something was heard, and at once. Returns its end. */
-export function hear(f: () => void): () => void {
-  hearers.add(f);
+/** Calls `f` now and after every update of `cluster`. Returns a function that unsubscribes. */
+export function subscribe(f: () => void): () => void {
+  subscribers.add(f);
   f();
-  return () => void hearers.delete(f);
+  return () => void subscribers.delete(f);
 }
-const tell = (): void => hearers.forEach((f) => f());
+const notifySubscribers = (): void => subscribers.forEach((f) => f());
 
-/** While somebody is signed in. */
+/** Polls this node's health and the cluster status. Returns a function that stops polling. */
 export function watch(who: Session): () => void {
-  const ends = [
+  const stops = [
     poll(
-      LOOK_MS,
+      POLL_MS,
       async (signal) => {
-        await fetch("/health/live", { signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]) });
+        await fetch("/health/live", {
+          signal: AbortSignal.any([signal, AbortSignal.timeout(HEALTH_TIMEOUT_MS)]),
+        });
         const back = cluster.lost;
         cluster.lost = false;
-        if (back) tell();
+        if (back) notifySubscribers();
       },
       (e) => {
         if (e === null || cluster.lost) return;
         cluster.lost = true;
-        tell();
+        notifySubscribers();
       },
     ),
   ];
   let failed = 0;
   if (who.may["sluice:GetClusterStatus"]) {
-    ends.push(
+    stops.push(
       poll(
-        LOOK_MS,
+        POLL_MS,
         async (signal) => {
           const status = await call<ClusterStatus>("cluster_status", {}, signal);
-          compare(cluster.status, status);
+          recordChanges(cluster.status, status);
           cluster.status = status;
-          tell();
+          notifySubscribers();
         },
         (e) => {
           if (e?.status === 401) window.dispatchEvent(new Event("signed-out"));
           failed = e === null ? 0 : failed + 1;
-          const trouble = failed >= FAILED_MAX ? (e?.message ?? "") : "";
-          if (trouble === cluster.trouble) return;
-          cluster.trouble = trouble;
-          tell();
+          const error = failed >= FAILED_MAX ? (e?.message ?? "") : "";
+          if (error === cluster.error) return;
+          cluster.error = error;
+          notifySubscribers();
         },
       ),
     );
   }
-  return () => ends.forEach((end) => end());
+  return () => stops.forEach((stop) => stop());
 }
 
 const loopback = (host: string): boolean => /^(127\.|localhost$|\[::1\]$)/.test(host);
 
-/** Where a node's console is; null: it has none, or none that can be reached from here. */
+/** Returns the URL of a node's console, or null if it has none that the browser can reach. */
 export function consoleOf(n: NodeInfo): string | null {
   const at = n.admin.lastIndexOf(":");
   if (at < 0) return null;

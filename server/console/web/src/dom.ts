@@ -1,7 +1,10 @@
-// Elements from code. Texts are only ever set as text, so what users stored stays text.
+// DOM construction. Strings are only inserted as text nodes, so user data cannot inject markup.
 
 export type Child = Node | string | number | null | undefined | false | Child[];
-type Attributes = Record<string, string | number | boolean | null | undefined | ((event: never) => void)>;
+type Attributes = Record<
+  string,
+  string | number | boolean | null | undefined | ((event: never) => void)
+>;
 
 function append(parent: Node, child: Child): void {
   if (Array.isArray(child)) {
@@ -13,7 +16,10 @@ function append(parent: Node, child: Child): void {
   }
 }
 
-/** h("a.quiet", { href: "#/x", onclick: f }, "text", otherElement). Functions are listeners. */
+/**
+ * Creates an element: h("a.quiet", { href: "#/x", onclick: f }, "text", otherElement). Attributes
+ * that are functions become event listeners.
+ */
 export function h<K extends keyof HTMLElementTagNameMap>(
   what: K | `${K}.${string}`,
   attributes: Attributes = {},
@@ -27,7 +33,7 @@ export function h<K extends keyof HTMLElementTagNameMap>(
   return e;
 }
 
-/** The same for drawings. */
+/** Creates an SVG element, with attributes and children as in h(). */
 export function svg(tag: string, attributes: Attributes = {}, ...children: Child[]): SVGElement {
   const e = document.createElementNS("http://www.w3.org/2000/svg", tag);
   set(e, attributes);
@@ -38,9 +44,11 @@ export function svg(tag: string, attributes: Attributes = {}, ...children: Child
 function set(e: Element, attributes: Attributes): void {
   for (const [name, value] of Object.entries(attributes)) {
     if (typeof value === "function") {
-      (e as unknown as Record<string, unknown>)[name] = value; // a property, so that update() can hand it on
+      // Set as a property, so that update() can copy it.
+      (e as unknown as Record<string, unknown>)[name] = value;
     } else if (name === "style" && value) {
-      (e as HTMLElement).style.cssText = String(value); // as an attribute the page's own policy forbids it
+      // The content security policy forbids the style attribute.
+      (e as HTMLElement).style.cssText = String(value);
     } else if (value === true) {
       e.setAttribute(name, "");
     } else if (value !== null && value !== undefined && value !== false) {
@@ -54,29 +62,38 @@ export function fill(parent: Element, ...children: Child[]): void {
   append(parent, children);
 }
 
-const listeners = ["onclick", "onchange", "oninput", "onsubmit", "onpointerover", "onpointerleave"] as const;
+const listeners = [
+  "onclick",
+  "onchange",
+  "oninput",
+  "onsubmit",
+  "onpointerover",
+  "onpointerleave",
+] as const;
 
-function alike(now: Element, wanted: Element): void {
+function syncAttributes(current: Element, wanted: Element): void {
   for (const { name, value } of [...wanted.attributes]) {
-    if (name !== "style" && now.getAttribute(name) !== value) now.setAttribute(name, value);
+    if (name !== "style" && current.getAttribute(name) !== value) current.setAttribute(name, value);
   }
-  for (const { name } of [...now.attributes]) {
-    if (name !== "style" && name !== "open" && !wanted.hasAttribute(name)) now.removeAttribute(name); // open: of what the user unfolded
+  for (const { name } of [...current.attributes]) {
+    // Keep `open`, so that what the user expanded stays expanded.
+    if (name !== "style" && name !== "open" && !wanted.hasAttribute(name))
+      current.removeAttribute(name);
   }
-  const [a, b] = [(now as HTMLElement).style, (wanted as HTMLElement).style];
+  const [a, b] = [(current as HTMLElement).style, (wanted as HTMLElement).style];
   if (a.cssText !== b.cssText) a.cssText = b.cssText;
-  for (const l of listeners) (now as HTMLElement)[l] = (wanted as HTMLElement)[l] as null;
+  for (const l of listeners) (current as HTMLElement)[l] = (wanted as HTMLElement)[l] as null;
 }
 
-function patch(now: Element, wanted: Element): void {
-  const old = [...now.childNodes];
+function patch(current: Element, wanted: Element): void {
+  const old = [...current.childNodes];
   const next = [...wanted.childNodes];
   next.forEach((w, i) => {
     const o = old[i];
     if (o === undefined) {
-      now.appendChild(w);
+      current.appendChild(w);
     } else if (o instanceof Element && w instanceof Element && o.tagName === w.tagName) {
-      alike(o, w);
+      syncAttributes(o, w);
       patch(o, w);
     } else if (o instanceof Text && w instanceof Text) {
       if (o.data !== w.data) o.data = w.data;
@@ -87,8 +104,11 @@ function patch(now: Element, wanted: Element): void {
   for (const o of old.slice(next.length)) o.remove();
 }
 
-/** As fill(), but what stays the same is not touched, so focus, selection and scrolling stay, and screen readers hear only
- * what is new. The children must be new ones that nobody else keeps. */
+/**
+ * Replaces the children like fill(), but leaves unchanged nodes in place. This preserves focus,
+ * selection and scroll position, and screen readers announce only changes. The children must be new
+ * nodes that the caller does not keep.
+ */
 export function update(parent: Element, ...children: Child[]): void {
   const wanted = document.createElement("div");
   append(wanted, children);

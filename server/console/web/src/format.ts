@@ -1,4 +1,4 @@
-// Numbers, sizes and times as people read them.
+// Human-readable formatting of numbers, sizes and times.
 
 const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 
@@ -11,11 +11,13 @@ export function bytes(n: number): string {
   return `${n >= 100 || i === 0 ? Math.round(n) : Number(n.toPrecision(3))} ${units[i]}`;
 }
 
-export const number = (n: number): string => n.toLocaleString("en-US", { maximumFractionDigits: n < 10 ? 2 : n < 100 ? 1 : 0 });
+export const number = (n: number): string =>
+  n.toLocaleString("en-US", { maximumFractionDigits: n < 10 ? 2 : n < 100 ? 1 : 0 });
 export const percent = (part: number): string => `${(part * 100).toFixed(part < 0.1 ? 1 : 0)} %`;
-export const plural = (n: number, one: string, many = `${one}s`): string => `${number(n)} ${n === 1 ? one : many}`;
+export const plural = (n: number, one: string, many = `${one}s`): string =>
+  `${number(n)} ${n === 1 ? one : many}`;
 
-/** "3 min" */
+/** Formats a duration in a single unit, such as "3 min". */
 export function duration(ms: number): string {
   const s = ms / 1000;
   if (s < 1) return `${Math.round(ms)} ms`;
@@ -25,17 +27,30 @@ export function duration(ms: number): string {
   return `${Math.round(s / 86400)} days`;
 }
 
-export const time = (ms: number): string => (ms > 0 ? new Date(ms).toISOString().replace("T", " ").replace(/\.\d+Z$/, "") : "");
-/** With milliseconds, for records. */
-export const instant = (ms: number): string => new Date(ms).toISOString().replace("T", " ").replace("Z", "");
-export const ago = (ms: number): string => (ms > 0 ? `${duration(Math.max(0, Date.now() - ms))} ago` : "never");
+export const time = (ms: number): string =>
+  ms > 0
+    ? new Date(ms)
+        .toISOString()
+        .replace("T", " ")
+        .replace(/\.\d+Z$/, "")
+    : "";
+/** Formats a UTC time with milliseconds, as shown for records. */
+export const instant = (ms: number): string =>
+  new Date(ms).toISOString().replace("T", " ").replace("Z", "");
+export const ago = (ms: number): string =>
+  ms > 0 ? `${duration(Math.max(0, Date.now() - ms))} ago` : "never";
 
-/** What a stream is to people: hidden ones are a job's, as the cluster's notes call them, too. */
+/** Returns a stream's display name. A hidden stream is named after its job or application. */
 export function streamTitle(name: string): string {
   if (!/^[>@]/.test(name)) return name;
-  const [, noun, of] = /^(delivery|function|mapping|query):(.*)/.exec(name.slice(1)) ?? [null, name.startsWith(">") ? "delivery" : "application", name.slice(1)];
+  const [, noun, of] = /^(delivery|function|mapping|query):(.*)/.exec(name.slice(1)) ?? [
+    null,
+    name.startsWith(">") ? "delivery" : "application",
+    name.slice(1),
+  ];
   return `${noun} ${of}`;
 }
 
-/** Where a hash key of 32 hexadecimal digits lies in the whole range, from 0 to 1. */
-export const place = (hash: string): number => parseInt(hash.slice(0, 12).padEnd(12, "0"), 16) / 2 ** 48;
+/** Returns the position of a hash key (32 hex digits) in the hash key range, from 0 to 1. */
+export const hashFraction = (hash: string): number =>
+  parseInt(hash.slice(0, 12).padEnd(12, "0"), 16) / 2 ** 48;

@@ -16,8 +16,13 @@ export interface JobStatus {
   reason: string;
   /** Absent if the counts are unknown. */
   counts?: {
-    records_in: number; records_out: number; bytes_out: number; records_failed: number;
-    records_late: number; records_expired: number; retries: number;
+    records_in: number;
+    records_out: number;
+    bytes_out: number;
+    records_failed: number;
+    records_late: number;
+    records_expired: number;
+    retries: number;
   };
   lag_known: boolean;
   records_behind: number;

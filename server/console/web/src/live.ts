@@ -1,60 +1,79 @@
-// Something that is asked again and again while its page is shown.
+// Polling and retries for the page that is shown.
 import { ApiError } from "./api";
 
 export interface Page {
   element: HTMLElement;
-  /** Ends timers and requests. */
+  /** Cancels the page's timers and requests. */
   close(): void;
 }
 
-/** Nobody looks: nothing is asked. */
+/** Resolves once the browser tab is visible, so that a hidden tab sends no requests. */
 const visible = (): Promise<void> =>
   new Promise((resolve) => {
     if (!document.hidden) return resolve();
     document.addEventListener("visibilitychange", () => resolve(), { once: true });
   });
 
-const SHARE = 5; // a large cluster is not kept busy by its watchers: they wait five times as long as an answer takes
-const LONGEST_MS = 3000; // what a node that was slow once has told is soon replaced
-const REFUSED_MS = 60000; // the audit log tells of each time
-const AGAIN_MS = 2000;
+// A poll waits this many times its response time, to limit the load on a large cluster.
+const DELAY_FACTOR = 5;
+const DELAY_MAX_MS = 3000; // limit on that delay, so one slow response does not leave stale data
+const REFUSED_MS = 60000; // delay after a 403, since each one is written to the audit log
+const RETRY_MS = 2000;
 
-/** Asks until there is an answer, and tells meanwhile what is wrong; null: it is over. Errors that do not pass are thrown. */
-export async function insist<T>(signal: AbortSignal, ask: (failed: boolean) => Promise<T>, told: (e: ApiError | null) => void): Promise<T> {
+/**
+ * Repeats `request` until it succeeds, and returns its result. Calls `onError` with each retryable
+ * error, and with null on recovery. Throws other errors.
+ */
+export async function retry<T>(
+  signal: AbortSignal,
+  request: (failed: boolean) => Promise<T>,
+  onError: (e: ApiError | null) => void,
+): Promise<T> {
   for (let failed = false; ; failed = true) {
     try {
-      const answer = await ask(failed);
-      if (failed) told(null);
-      return answer;
+      const result = await request(failed);
+      if (failed) onError(null);
+      return result;
     } catch (e) {
-      if (signal.aborted || !(e instanceof ApiError) || !e.passing) throw e;
-      told(e);
+      if (signal.aborted || !(e instanceof ApiError) || !e.retryable) throw e;
+      onError(e);
     }
-    await new Promise((go) => window.setTimeout(go, AGAIN_MS));
+    await new Promise((resolve) => window.setTimeout(resolve, RETRY_MS));
     signal.throwIfAborted();
   }
 }
 
-/** Asks at once, then `ms` after each answer or later, and tells what went wrong. Returns its end. */
-export function poll(ms: number, ask: (signal: AbortSignal) => Promise<void>, failed: (e: ApiError | null) => void): () => void {
+/**
+ * Calls `request` now, and again at least `ms` after each response. Calls `failed` with the error,
+ * or with null after a success. Returns a function that stops polling.
+ */
+export function poll(
+  ms: number,
+  request: (signal: AbortSignal) => Promise<void>,
+  failed: (e: ApiError | null) => void,
+): () => void {
   const abort = new AbortController();
   let timer = 0;
-  const turn = async (): Promise<void> => {
+  const pollOnce = async (): Promise<void> => {
     await visible();
     if (abort.signal.aborted) return;
     const from = performance.now();
-    let least = ms;
+    let minDelay = ms;
     try {
-      await ask(abort.signal);
+      await request(abort.signal);
       if (!abort.signal.aborted) failed(null);
     } catch (e) {
       if (abort.signal.aborted) return;
-      if (e instanceof ApiError && e.status === 403) least = REFUSED_MS;
+      if (e instanceof ApiError && e.status === 403) minDelay = REFUSED_MS;
       failed(e instanceof ApiError ? e : new ApiError("INTERNAL", String(e), "", 0));
     }
-    if (!abort.signal.aborted) timer = window.setTimeout(() => void turn(), Math.max(least, Math.min(LONGEST_MS, SHARE * (performance.now() - from))));
+    if (!abort.signal.aborted)
+      timer = window.setTimeout(
+        () => void pollOnce(),
+        Math.max(minDelay, Math.min(DELAY_MAX_MS, DELAY_FACTOR * (performance.now() - from))),
+      );
   };
-  void turn();
+  void pollOnce();
   return () => {
     abort.abort();
     window.clearTimeout(timer);

@@ -1,30 +1,35 @@
-// What the user's policies allow, so that no page shows a button that can only fail, and none asks again and again for what
-// is refused: the audit log would tell of each time.
+// Permission checks. Pages use them to hide buttons that would fail, and to avoid polling with
+// denied requests, each of which would be written to the audit log.
 import { call, type Session } from "./api";
 
-export interface Ask {
+export interface PermissionCheck {
   request: string;
   message?: object;
-  /** Of requests about shards, in place of the message. */
+  /** The stream of a request about shards; used instead of `message`. */
   stream?: string;
 }
 
-const ASKS_MAX = 100; // at once
-const YES_MS = 60000; // so long an answer holds;
-const NO_MS = 3000; // what is not there yet may not be seen either
-const known = new WeakMap<Session, Map<string, { yes: boolean; until: number }>>();
+const CHECKS_MAX = 100; // per request
+const ALLOWED_TTL_MS = 60000; // cache lifetime of a positive result
+const DENIED_TTL_MS = 3000; // short, since a resource that does not exist yet is also denied
+const cache = new WeakMap<Session, Map<string, { yes: boolean; until: number }>>();
 
-/** One answer for each. */
-export async function may(who: Session, ...asks: Ask[]): Promise<boolean[]> {
+/** Returns, for each request, whether the user is permitted to send it. Results are cached. */
+export async function may(who: Session, ...asks: PermissionCheck[]): Promise<boolean[]> {
   if (!who.auth && !who.read_only) return asks.map(() => true);
-  const answers = known.get(who) ?? new Map<string, { yes: boolean; until: number }>();
-  known.set(who, answers);
+  const results = cache.get(who) ?? new Map<string, { yes: boolean; until: number }>();
+  cache.set(who, results);
   const now = Date.now();
-  const open = asks.filter((a) => (answers.get(JSON.stringify(a))?.until ?? 0) <= now);
-  for (let at = 0; at < open.length; at += ASKS_MAX) {
-    const part = open.slice(at, at + ASKS_MAX);
-    const told = (await call<{ may: boolean[] }>("may", { asks: part })).may;
-    part.forEach((a, i) => answers.set(JSON.stringify(a), { yes: told[i]!, until: now + (told[i] ? YES_MS : NO_MS) }));
+  const uncached = asks.filter((a) => (results.get(JSON.stringify(a))?.until ?? 0) <= now);
+  for (let at = 0; at < uncached.length; at += CHECKS_MAX) {
+    const part = uncached.slice(at, at + CHECKS_MAX);
+    const allowed = (await call<{ may: boolean[] }>("may", { asks: part })).may;
+    part.forEach((a, i) =>
+      results.set(JSON.stringify(a), {
+        yes: allowed[i]!,
+        until: now + (allowed[i] ? ALLOWED_TTL_MS : DENIED_TTL_MS),
+      }),
+    );
   }
-  return asks.map((a) => answers.get(JSON.stringify(a))!.yes);
+  return asks.map((a) => results.get(JSON.stringify(a))!.yes);
 }

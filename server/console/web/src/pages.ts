@@ -18,7 +18,7 @@ export interface Where {
 export interface PageKind {
   path: string;
   name: string;
-  /** What one must be allowed to do to see it; null: everybody sees it. */
+  /** The IAM action that is required to see the page; null if everyone may see it. */
   action: string | null;
   open(where: Where): Page;
 }

@@ -1,16 +1,37 @@
-// Pieces that several pages have.
+// UI components that several pages share.
 import type { ApiError } from "./api";
 import { type Child, fill, h } from "./dom";
 
-/** part: how much of what there could be, from 0 to 1. */
+/** Renders a key metric with its caption. `part`, from 0 to 1, adds a utilization bar. */
 export const figure = (value: Child, what: string, part?: number): HTMLElement =>
-  h("div.figure", {}, h("b", {}, value), h("span", {}, what), part !== undefined && h("i.meter", { style: `--part: ${Math.min(1, part) * 100}%; --fill: ${part >= 0.8 ? "var(--hot)" : part >= 0.5 ? "var(--warm)" : "var(--accent)"}` }));
-export const tag = (text: string, kind: "" | "good" | "warn" | "bad" = ""): HTMLElement => h(kind ? `span.tag.${kind}` : "span.tag", {}, text);
-export const card = (title: string, ...children: Child[]): HTMLElement => h("section.card", {}, h("h2", {}, title), children);
+  h(
+    "div.figure",
+    {},
+    h("b", {}, value),
+    h("span", {}, what),
+    part !== undefined &&
+      h("i.meter", {
+        style: `--part: ${Math.min(1, part) * 100}%; --fill: ${part >= 0.8 ? "var(--hot)" : part >= 0.5 ? "var(--warm)" : "var(--accent)"}`,
+      }),
+  );
+export const tag = (text: string, kind: "" | "good" | "warn" | "bad" = ""): HTMLElement =>
+  h(kind ? `span.tag.${kind}` : "span.tag", {}, text);
+export const card = (title: string, ...children: Child[]): HTMLElement =>
+  h("section.card", {}, h("h2", {}, title), children);
 
-/** Fields in a row, with a button that does it. */
-export const form = (does: string, go: () => void, ...fields: Child[]): HTMLElement =>
-  h("form.row", { onsubmit: (e: SubmitEvent) => { e.preventDefault(); go(); } }, fields, h("button", { type: "submit" }, does));
+/** Renders a one-row form of `fields` with a submit button. */
+export const form = (label: string, onSubmit: () => void, ...fields: Child[]): HTMLElement =>
+  h(
+    "form.row",
+    {
+      onsubmit: (e: SubmitEvent) => {
+        e.preventDefault();
+        onSubmit();
+      },
+    },
+    fields,
+    h("button", { type: "submit" }, label),
+  );
 
 export interface Column<T> {
   name: string;
@@ -20,10 +41,14 @@ export interface Column<T> {
 const times = /^\d{4}-\d\d-\d\d[ T]/;
 function cellOf<T>(c: Column<T>, row: T): HTMLElement {
   const value = c.cell(row);
-  return h(c.number ? "td.n" : typeof value === "string" && times.test(value) ? "td.time" : "td", {}, value);
+  return h(
+    c.number ? "td.n" : typeof value === "string" && times.test(value) ? "td.time" : "td",
+    {},
+    value,
+  );
 }
 
-/** A table, or a sentence if there are no rows. */
+/** Renders a table, or the message `empty` if there are no rows. */
 export function table<T>(columns: Column<T>[], rows: T[], empty: string): HTMLElement {
   if (rows.length === 0) return h("p.empty", {}, empty);
   return h(
@@ -32,20 +57,42 @@ export function table<T>(columns: Column<T>[], rows: T[], empty: string): HTMLEl
     h(
       "table",
       {},
-      h("thead", {}, h("tr", {}, columns.map((c) => h(c.number ? "th.n" : "th", { scope: "col" }, c.name)))),
-      h("tbody", {}, rows.map((r) => h("tr", {}, columns.map((c) => cellOf(c, r))))),
+      h(
+        "thead",
+        {},
+        h(
+          "tr",
+          {},
+          columns.map((c) => h(c.number ? "th.n" : "th", { scope: "col" }, c.name)),
+        ),
+      ),
+      h(
+        "tbody",
+        {},
+        rows.map((r) =>
+          h(
+            "tr",
+            {},
+            columns.map((c) => cellOf(c, r)),
+          ),
+        ),
+      ),
     ),
   );
 }
 
-/** Shows what went wrong above a page, and takes it away again. */
-export function trouble(): { element: HTMLElement; show(e: ApiError | null): void } {
+/** Creates an error banner. show(null) clears it, and a 401 error signs the user out. */
+export function errorBanner(): { element: HTMLElement; show(e: ApiError | null): void } {
   const element = h("div", { role: "alert" });
   return {
     element,
     show(e): void {
       if (e?.status === 401) window.dispatchEvent(new Event("signed-out"));
-      if (e) fill(element, h("div.verdict.bad", {}, h("b", {}, e.message), e.hint && h("span", {}, e.hint)));
+      if (e)
+        fill(
+          element,
+          h("div.verdict.bad", {}, h("b", {}, e.message), e.hint && h("span", {}, e.hint)),
+        );
       else fill(element);
     },
   };

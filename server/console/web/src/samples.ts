@@ -1,4 +1,4 @@
-// The newest records of some streams, beside what reads or writes them.
+// Previews of the newest records in the streams that a job reads or writes.
 import { ApiError, call } from "./api";
 import { type Child, h, update } from "./dom";
 import { ago } from "./format";
@@ -9,20 +9,32 @@ import type { Row } from "./types";
 const SHOWN = 5;
 const STREAMS_MAX = 6;
 
-export interface Sampled { stream: string; what: string }
+export interface Sampled {
+  stream: string;
+  what: string;
+}
 
 const text = (r: Row): string => (r.data ?? `0x${r.data_hex ?? ""}`).slice(0, 300);
 
-/** which: asked again each time, as it may not be known at first. */
+/** Shows the newest records of the streams that `which` returns; it is called on every poll. */
 export function samples(which: () => Sampled[]): Page {
   const element = h("div");
   const one = async ({ stream, what }: Sampled, signal: AbortSignal): Promise<Child> => {
     try {
-      const rows = (await call<{ records: Row[] }>("records", { stream, limit: 20 }, signal)).records.slice(-SHOWN).reverse();
+      const rows = (
+        await call<{ records: Row[] }>("records", { stream, limit: 20 }, signal)
+      ).records
+        .slice(-SHOWN)
+        .reverse();
       return h(
         "section.card.spaced",
         {},
-        h("h2", {}, `${what} `, h("a", { href: `#/streams/${encodeURIComponent(stream)}?tab=records` }, stream)),
+        h(
+          "h2",
+          {},
+          `${what} `,
+          h("a", { href: `#/streams/${encodeURIComponent(stream)}?tab=records` }, stream),
+        ),
         table(
           [
             { name: "Arrived", cell: (r: Row) => h("span.quiet", {}, ago(r.time_ms)) },
@@ -34,14 +46,19 @@ export function samples(which: () => Sampled[]): Page {
         ),
       );
     } catch (e) {
-      if (e instanceof ApiError && e.status >= 400 && e.status < 500) return null; // not his to see, or no stream
+      // Access is denied, or the stream does not exist.
+      if (e instanceof ApiError && e.status >= 400 && e.status < 500) return null;
       throw e;
     }
   };
   const close = poll(
     5000,
     async (signal) => {
-      const seen = await Promise.all(which().slice(0, STREAMS_MAX).map((s) => one(s, signal)));
+      const seen = await Promise.all(
+        which()
+          .slice(0, STREAMS_MAX)
+          .map((s) => one(s, signal)),
+      );
       update(element, seen);
     },
     () => undefined,

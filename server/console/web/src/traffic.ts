@@ -1,27 +1,55 @@
-// What was written to streams and read from them, by the history that the cluster keeps (request `metrics`).
+// Charts of stream writes and reads, from the cluster's metric history (request `metrics`).
 import { call, nodeTime } from "./api";
 import { chart, type Line } from "./chart";
 import { h } from "./dom";
 import { bytes, number } from "./format";
 import { type Page, poll } from "./live";
-import { trouble } from "./parts";
+import { errorBanner } from "./parts";
 
-interface Rows { rows: { from_ms: number; sum: number }[] }
+interface Rows {
+  rows: { from_ms: number; sum: number }[];
+}
 
-const spans: [number, string][] = [[0.25, "15 minutes"], [1, "the last hour"], [3, "3 hours"], [24, "24 hours"], [168, "7 days"], [720, "30 days"]];
-const metrics = ["IncomingBytes", "OutgoingBytes", "IncomingRecords", "OutgoingRecords", "WriteProvisionedThroughputExceeded"];
+const spans: [number, string][] = [
+  [0.25, "15 minutes"],
+  [1, "the last hour"],
+  [3, "3 hours"],
+  [24, "24 hours"],
+  [168, "7 days"],
+  [720, "30 days"],
+];
+const metrics = [
+  "IncomingBytes",
+  "OutgoingBytes",
+  "IncomingRecords",
+  "OutgoingRecords",
+  "WriteProvisionedThroughputExceeded",
+];
 
-/** By metric, the rate in each period of all the streams together. */
-async function history(streams: string[], hours: number, signal: AbortSignal): Promise<{ times: number[]; rates: (number | null)[][] }> {
-  const period = hours <= 3 ? 60 : hours <= 48 ? 300 : 3600; // as long as each is kept
+/** Returns, for each metric, the per-second rate in each period, summed over `streams`. */
+async function history(
+  streams: string[],
+  hours: number,
+  signal: AbortSignal,
+): Promise<{ times: number[]; rates: (number | null)[][] }> {
+  // The finest resolution that is retained for this span.
+  const period = hours <= 3 ? 60 : hours <= 48 ? 300 : 3600;
   const to = Math.floor(nodeTime() / 1000 / period) * period; // whole periods
   const n = (hours * 3600) / period;
   const from = to - n * period;
   const times = Array.from({ length: n }, (_, i) => from + i * period);
   const queries = metrics.flatMap((metric) =>
-    streams.map((value) => ({ name: { name_space: "AWS/Kinesis", metric, dimensions: [{ name: "StreamName", value }] }, from_ms: from * 1000, to_ms: to * 1000, period_s: period })),
+    streams.map((value) => ({
+      name: { name_space: "AWS/Kinesis", metric, dimensions: [{ name: "StreamName", value }] },
+      from_ms: from * 1000,
+      to_ms: to * 1000,
+      period_s: period,
+    })),
   );
-  const results = queries.length > 0 ? (await call<{ results: Rows[] }>("metrics", { queries }, signal)).results : [];
+  const results =
+    queries.length > 0
+      ? (await call<{ results: Rows[] }>("metrics", { queries }, signal)).results
+      : [];
   const rates = metrics.map(() => new Array<number>(n).fill(0));
   results.forEach((r, i) => {
     const rate = rates[Math.floor(i / streams.length)]!;
@@ -30,15 +58,22 @@ async function history(streams: string[], hours: number, signal: AbortSignal): P
       if (at >= 0 && at < n) rate[at]! += row.sum / period;
     }
   });
-  // Each node tells once a minute: of the last one only some have told.
-  return { times, rates: rates.map((r) => r.map((v, i) => (period === 60 && i === n - 1 ? null : v))) };
+  // Nodes report once a minute, so the last minute is incomplete and is omitted.
+  return {
+    times,
+    rates: rates.map((r) => r.map((v, i) => (period === 60 && i === n - 1 ? null : v))),
+  };
 }
 
 export function traffic(streams: (signal: AbortSignal) => Promise<string[]>, about = ""): Page {
-  const wrong = trouble();
+  const errorView = errorBanner();
   const volume = chart("Bytes per second", bytes, true);
   const records = chart("Records per second", number);
-  const span = h("select", { name: "span", onchange: () => restart() }, spans.map(([n, t]) => h("option", { value: n, selected: n === 1 }, t)));
+  const span = h(
+    "select",
+    { name: "span", onchange: () => restart() },
+    spans.map(([n, t]) => h("option", { value: n, selected: n === 1 }, t)),
+  );
   let close = (): void => undefined;
   const restart = (): void => {
     close();
@@ -46,16 +81,36 @@ export function traffic(streams: (signal: AbortSignal) => Promise<string[]>, abo
       15000,
       async (signal) => {
         const { times, rates } = await history(await streams(signal), Number(span.value), signal);
-        const line = (name: string, colour: string, i: number): Line => ({ name, colour, values: rates[i]! });
+        const line = (name: string, colour: string, i: number): Line => ({
+          name,
+          colour,
+          values: rates[i]!,
+        });
         volume.show(times, [line("written", "--accent", 0), line("read", "--second", 1)]);
-        records.show(times, [line("written", "--accent", 2), line("read", "--second", 3), line("throttled", "--bad", 4)]);
+        records.show(times, [
+          line("written", "--accent", 2),
+          line("read", "--second", 3),
+          line("throttled", "--bad", 4),
+        ]);
       },
-      wrong.show,
+      errorView.show,
     );
   };
   restart();
   return {
-    element: h("div", {}, h("div.head.small", {}, h("h2", {}, "Traffic"), h("label.line", {}, "of", span), about && h("span.quiet", {}, about)), wrong.element, h("div.cards.two", {}, volume.element, records.element)),
+    element: h(
+      "div",
+      {},
+      h(
+        "div.head.small",
+        {},
+        h("h2", {}, "Traffic"),
+        h("label.line", {}, "of", span),
+        about && h("span.quiet", {}, about),
+      ),
+      errorView.element,
+      h("div.cards.two", {}, volume.element, records.element),
+    ),
     close(): void {
       close();
       volume.close();

@@ -1,37 +1,126 @@
-// Messages of proto/sluice.proto, as far as the pages use them.
+// The messages of proto/sluice.proto, with only the fields that the pages use.
 
-export interface NodeInfo { id: number; address: string; zone: string; state: string; leaders: number; replicas: number; kinesis: string; admin: string; version: string; drain: string;
-  disk_free: number; disk_full: boolean; bytes_per_s: number; records_per_s: number;
+export interface NodeInfo {
+  id: number;
+  address: string;
+  zone: string;
+  state: string;
+  leaders: number;
+  replicas: number;
+  kinesis: string;
+  admin: string;
+  version: string;
+  drain: string;
+  disk_free: number;
+  disk_full: boolean;
+  bytes_per_s: number;
+  records_per_s: number;
 }
 export interface ClusterStatus {
-  cluster_id: string; controller_leader: number; nodes: NodeInfo[]; streams: number; shards: number;
-  shards_without_leader: number; under_replicated: number; answering_node: number; notes: string[];
+  cluster_id: string;
+  controller_leader: number;
+  nodes: NodeInfo[];
+  streams: number;
+  shards: number;
+  shards_without_leader: number;
+  under_replicated: number;
+  answering_node: number;
+  notes: string[];
 }
 export interface ShardInfo {
-  shard: number; hash_first: string; hash_last: string; parents: number[]; children: number[]; open: boolean; leader: number;
-  replicas: number[]; created_s: number; first_offset: number; end_offset: number; ended_ms: number; damage: number;
+  shard: number;
+  hash_first: string;
+  hash_last: string;
+  parents: number[];
+  children: number[];
+  open: boolean;
+  leader: number;
+  replicas: number[];
+  created_s: number;
+  first_offset: number;
+  end_offset: number;
+  ended_ms: number;
+  damage: number;
 }
 export interface StreamInfo {
-  name: string; id: string; status: string; retention_hours: number; replicas: number; created_ms: number; limits_off: boolean;
-  on_demand: boolean; shards: ShardInfo[]; shard_count: number; target_shards: number; record_max: number;
-  tags: { key: string; value: string }[]; warm_mibps: number; consumers: number; key: string; spread: boolean;
+  name: string;
+  id: string;
+  status: string;
+  retention_hours: number;
+  replicas: number;
+  created_ms: number;
+  limits_off: boolean;
+  on_demand: boolean;
+  shards: ShardInfo[];
+  shard_count: number;
+  target_shards: number;
+  record_max: number;
+  tags: { key: string; value: string }[];
+  warm_mibps: number;
+  consumers: number;
+  key: string;
+  spread: boolean;
 }
-export interface HotKey { hash: string; name: string; permille: number }
+export interface HotKey {
+  hash: string;
+  name: string;
+  permille: number;
+}
 export interface ShardHeat {
-  bytes_per_s: number; records_per_s: number; refused_bytes_per_s: number; refused_records_per_s: number; load_permille: number; full: boolean; keys: HotKey[];
+  bytes_per_s: number;
+  records_per_s: number;
+  refused_bytes_per_s: number;
+  refused_records_per_s: number;
+  load_permille: number;
+  full: boolean;
+  keys: HotKey[];
 }
-export interface ShardLoad { shard: number; hash_first: string; hash_last: string; known: boolean; heat?: ShardHeat }
+export interface ShardLoad {
+  shard: number;
+  hash_first: string;
+  hash_last: string;
+  known: boolean;
+  heat?: ShardHeat;
+}
 export interface StreamLoad {
-  shards: ShardLoad[]; on_demand: boolean; capacity_mibps: number; wanted_shards: number; warm_mibps: number;
+  shards: ShardLoad[];
+  on_demand: boolean;
+  capacity_mibps: number;
+  wanted_shards: number;
+  warm_mibps: number;
   decisions: { ms: number; reason: string; shards: number[]; merge: boolean }[];
   next: { ms: number; reason: string; shards: number[]; merge: boolean }[];
   events: { ms: number; kind: string; shard: number; from: number; to: number; key?: HotKey }[];
-  shard_bytes_per_s: number; shard_records_per_s: number; now_ms: number;
+  shard_bytes_per_s: number;
+  shard_records_per_s: number;
+  now_ms: number;
 }
 export interface Row {
-  shard: number; sequence: string; offset: number; time_ms: number; size: number; key?: string; key_hex?: string;
-  data?: string; data_hex?: string; sub?: number; subs?: number;
+  shard: number;
+  sequence: string;
+  offset: number;
+  time_ms: number;
+  size: number;
+  key?: string;
+  key_hex?: string;
+  data?: string;
+  data_hex?: string;
+  sub?: number;
+  subs?: number;
 }
-/** Of a look at a shard: where it began and where it goes on, with the times of the first and last record there, and up to where it
- * was asked for; the shard's own oldest record and end. */
-export interface Place { shard: number; from: number; offset: number; until?: number; from_ms: number; to_ms: number; first: number; end: number; closed: boolean }
+/**
+ * The result of reading one shard. The range [from, offset) was read, and `from_ms` and `to_ms` are
+ * the times of its first and last record. `until` is the requested end. `first` and `end` are the
+ * shard's oldest offset and its end.
+ */
+export interface ShardPosition {
+  shard: number;
+  from: number;
+  offset: number;
+  until?: number;
+  from_ms: number;
+  to_ms: number;
+  first: number;
+  end: number;
+  closed: boolean;
+}

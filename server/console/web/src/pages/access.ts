@@ -1,48 +1,98 @@
-// Who may do what: users and policies; and the keys that seal records.
+// The Access page: users, policies and encryption keys.
 import { type ApiError, call } from "../api";
 import { fill, h, update } from "../dom";
 import { plural, time } from "../format";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { form, table, tag, trouble } from "../parts";
+import { form, table, tag, errorBanner } from "../parts";
 import { policy, policyForm } from "./access_policy";
 import { type User, user } from "./access_user";
 
-interface Policy { name: string }
-interface Key { id: string; status: string; own: boolean; created_ms: number; rotate_days: number; versions: unknown[]; aliases: string[]; description: string }
+interface Policy {
+  name: string;
+}
+interface Key {
+  id: string;
+  status: string;
+  own: boolean;
+  created_ms: number;
+  rotate_days: number;
+  versions: unknown[];
+  aliases: string[];
+  description: string;
+}
 
 export function access(where: Where): Page {
-  if (where.path[0] === "policy" && where.path[1] !== undefined) return policy(where, where.path[1]);
+  if (where.path[0] === "policy" && where.path[1] !== undefined)
+    return policy(where, where.path[1]);
   if (where.path[0] === "user" && where.path[1] !== undefined) return user(where, where.path[1]);
-  const wrong = trouble();
+  const errorView = errorBanner();
   const users = h("section.card.spaced");
   const policies = h("section.card");
   const keys = h("section.card");
-  const makers = h("div");
+  const createForms = h("div");
   const name = h("input", { name: "user", required: true, maxlength: 64, size: 20 });
-  const makeUser = (): void => void call("access_change", { kind: "USER_CREATE", user: name.value }).then(() => { location.hash = `#/access/user/${encodeURIComponent(name.value)}`; }, wrong.show);
-  void may(where.session, { request: "access_change", message: { kind: "USER_CREATE", user: "x" } }, { request: "access_change", message: { kind: "POLICY_SET", policy: "x" } }).then(
+  const createUser = (): void =>
+    void call("access_change", { kind: "USER_CREATE", user: name.value }).then(() => {
+      location.hash = `#/access/user/${encodeURIComponent(name.value)}`;
+    }, errorView.show);
+  void may(
+    where.session,
+    { request: "access_change", message: { kind: "USER_CREATE", user: "x" } },
+    { request: "access_change", message: { kind: "POLICY_SET", policy: "x" } },
+  ).then(
     ([a, b]) =>
       fill(
-        makers,
-        a && h("details.card.spaced", {}, h("summary", {}, "Make a user"), form("Make it", makeUser, h("label", {}, "Name", name))),
-        b && h("details.card.spaced", {}, h("summary", {}, "Write a policy"), policyForm((p) => { location.hash = `#/access/policy/${encodeURIComponent(p)}`; })),
+        createForms,
+        a &&
+          h(
+            "details.card.spaced",
+            {},
+            h("summary", {}, "Make a user"),
+            form("Make it", createUser, h("label", {}, "Name", name)),
+          ),
+        b &&
+          h(
+            "details.card.spaced",
+            {},
+            h("summary", {}, "Write a policy"),
+            policyForm((p) => {
+              location.hash = `#/access/policy/${encodeURIComponent(p)}`;
+            }),
+          ),
       ),
-    (e: ApiError) => wrong.show(e),
+    (e: ApiError) => errorView.show(e),
   );
-  const link = (p: string): HTMLElement => h("a", { href: `#/access/policy/${encodeURIComponent(p)}` }, p);
+  const link = (p: string): HTMLElement =>
+    h("a", { href: `#/access/policy/${encodeURIComponent(p)}` }, p);
   const close = poll(
     10000,
     async (signal) => {
-      const listed = await call<{ users: User[]; policies: Policy[]; next: string }>("access_list", {}, signal);
+      const listed = await call<{ users: User[]; policies: Policy[]; next: string }>(
+        "access_list",
+        {},
+        signal,
+      );
       update(
         users,
         h("h2", {}, "Users"),
         table(
           [
-            { name: "User", cell: (u: User) => [h("a", { href: `#/access/user/${encodeURIComponent(u.name)}` }, u.name), u.disabled && [" ", tag("disabled", "warn")]] },
-            { name: "Access keys", cell: (u: User) => u.keys.map((k) => h("div", {}, h("code", {}, k.id), k.disabled && [" ", tag("disabled", "warn")])) },
+            {
+              name: "User",
+              cell: (u: User) => [
+                h("a", { href: `#/access/user/${encodeURIComponent(u.name)}` }, u.name),
+                u.disabled && [" ", tag("disabled", "warn")],
+              ],
+            },
+            {
+              name: "Access keys",
+              cell: (u: User) =>
+                u.keys.map((k) =>
+                  h("div", {}, h("code", {}, k.id), k.disabled && [" ", tag("disabled", "warn")]),
+                ),
+            },
             { name: "Policies", cell: (u: User) => u.policies.map((p) => h("div", {}, link(p))) },
             { name: "Made", cell: (u: User) => time(u.created_ms) },
           ],
@@ -51,7 +101,15 @@ export function access(where: Where): Page {
         ),
         listed.next !== "" && h("p.quiet", {}, "There are more: 'sluice user list' shows all."),
       );
-      update(policies, h("h2", {}, "Policies"), table([{ name: "Policy", cell: (p: Policy) => link(p.name) }], listed.policies, "There are none."));
+      update(
+        policies,
+        h("h2", {}, "Policies"),
+        table(
+          [{ name: "Policy", cell: (p: Policy) => link(p.name) }],
+          listed.policies,
+          "There are none.",
+        ),
+      );
       if (!where.session.may["kms:ListKeys"]) return;
       const found = await call<{ keys: Key[]; trouble: string }>("key_list", {}, signal);
       update(
@@ -60,16 +118,47 @@ export function access(where: Where): Page {
         found.trouble !== "" && h("p.trouble", {}, found.trouble),
         table(
           [
-            { name: "Key", cell: (k: Key) => [k.own ? "the cluster's own" : k.aliases.join(", ") || h("code", {}, k.id), k.description && h("div.quiet", {}, k.description)] },
-            { name: "State", cell: (k: Key) => tag(k.status.toLowerCase().replaceAll("_", " "), k.status === "ENABLED" ? "good" : "warn") },
-            { name: "Versions", cell: (k: Key) => [k.versions.length, k.rotate_days > 0 && h("div.quiet", {}, `a new one every ${plural(k.rotate_days, "day")}`)] },
+            {
+              name: "Key",
+              cell: (k: Key) => [
+                k.own ? "the cluster's own" : k.aliases.join(", ") || h("code", {}, k.id),
+                k.description && h("div.quiet", {}, k.description),
+              ],
+            },
+            {
+              name: "State",
+              cell: (k: Key) =>
+                tag(
+                  k.status.toLowerCase().replaceAll("_", " "),
+                  k.status === "ENABLED" ? "good" : "warn",
+                ),
+            },
+            {
+              name: "Versions",
+              cell: (k: Key) => [
+                k.versions.length,
+                k.rotate_days > 0 &&
+                  h("div.quiet", {}, `a new one every ${plural(k.rotate_days, "day")}`),
+              ],
+            },
           ],
           found.keys,
           "There are none: records lie on the disks as they are.",
         ),
       );
     },
-    wrong.show,
+    errorView.show,
   );
-  return { element: h("div", {}, h("div.head", {}, h("h1", {}, "Access")), wrong.element, makers, users, h("div.cards", {}, policies, keys)), close };
+  return {
+    element: h(
+      "div",
+      {},
+      h("div.head", {}, h("h1", {}, "Access")),
+      errorView.element,
+      createForms,
+      users,
+      h("div.cards", {}, policies, keys),
+    ),
+    close,
+  };
 }

@@ -1,61 +1,139 @@
-// A user: his access keys and policies.
+// The page of one user, with their access keys and policies.
 import { type ApiError, call } from "../api";
 import { fill, h, update } from "../dom";
 import { time } from "../format";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { card, form, table, tag, trouble } from "../parts";
+import { card, form, table, tag, errorBanner } from "../parts";
 
-export interface AccessKey { id: string; disabled: boolean; created_ms: number; secret?: string }
-export interface User { name: string; disabled: boolean; created_ms: number; keys: AccessKey[]; policies: string[] }
-interface Change { user: User; key?: AccessKey }
+export interface AccessKey {
+  id: string;
+  disabled: boolean;
+  created_ms: number;
+  secret?: string;
+}
+export interface User {
+  name: string;
+  disabled: boolean;
+  created_ms: number;
+  keys: AccessKey[];
+  policies: string[];
+}
+interface Change {
+  user: User;
+  key?: AccessKey;
+}
 
-const kinds = ["USER_ENABLE", "USER_DISABLE", "USER_DELETE", "KEY_CREATE", "KEY_ENABLE", "KEY_DISABLE", "KEY_DELETE", "ATTACH", "DETACH"] as const;
+const kinds = [
+  "USER_ENABLE",
+  "USER_DISABLE",
+  "USER_DELETE",
+  "KEY_CREATE",
+  "KEY_ENABLE",
+  "KEY_DISABLE",
+  "KEY_DELETE",
+  "ATTACH",
+  "DETACH",
+] as const;
 type Kind = (typeof kinds)[number];
 
 export function user(where: Where, name: string): Page {
-  const wrong = trouble();
+  const errorView = errorBanner();
   const title = h("span");
   const buttons = h("span");
   const keys = h("section.card");
   const policies = h("section.card");
-  const news = h("div", { role: "status" });
-  const adders = h("div.cards");
+  const newKey = h("div", { role: "status" });
+  const addForms = h("div.cards");
   let allowed = new Set<Kind>();
   const change = async (kind: Kind, more: object = {}): Promise<Change | null> => {
     try {
       const done = await call<Change>("access_change", { kind, user: name, ...more });
-      wrong.show(null);
+      errorView.show(null);
       if (kind !== "USER_DELETE") draw(done.user);
       return done;
     } catch (e) {
-      wrong.show(e as ApiError);
+      errorView.show(e as ApiError);
       return null;
     }
   };
-  const button = (kind: Kind, text: string, of: string, more: object = {}, question = ""): HTMLElement | false =>
-    allowed.has(kind) && h("button.small", { "aria-label": `${text} ${of}`, onclick: () => { if (question === "" || window.confirm(question)) void change(kind, more); } }, text);
+  const button = (
+    kind: Kind,
+    text: string,
+    of: string,
+    more: object = {},
+    question = "",
+  ): HTMLElement | false =>
+    allowed.has(kind) &&
+    h(
+      "button.small",
+      {
+        "aria-label": `${text} ${of}`,
+        onclick: () => {
+          if (question === "" || window.confirm(question)) void change(kind, more);
+        },
+      },
+      text,
+    );
 
   const draw = (u: User): void => {
-    update(title, u.disabled ? tag("disabled", "warn") : tag("enabled", "good"), " ", h("span.quiet", {}, `user, made ${time(u.created_ms)}`));
+    update(
+      title,
+      u.disabled ? tag("disabled", "warn") : tag("enabled", "good"),
+      " ",
+      h("span.quiet", {}, `user, made ${time(u.created_ms)}`),
+    );
     update(
       buttons,
-      allowed.has(u.disabled ? "USER_ENABLE" : "USER_DISABLE") && h("button", { onclick: () => void change(u.disabled ? "USER_ENABLE" : "USER_DISABLE") }, u.disabled ? "Enable" : "Disable"), " ",
-      allowed.has("USER_DELETE") && h("button", { onclick: () => { if (window.confirm(`Delete user ${name} with all access keys?`)) void change("USER_DELETE").then((done) => { if (done) location.hash = "#/access"; }); } }, "Delete"),
+      allowed.has(u.disabled ? "USER_ENABLE" : "USER_DISABLE") &&
+        h(
+          "button",
+          { onclick: () => void change(u.disabled ? "USER_ENABLE" : "USER_DISABLE") },
+          u.disabled ? "Enable" : "Disable",
+        ),
+      " ",
+      allowed.has("USER_DELETE") &&
+        h(
+          "button",
+          {
+            onclick: () => {
+              if (window.confirm(`Delete user ${name} with all access keys?`))
+                void change("USER_DELETE").then((done) => {
+                  if (done) location.hash = "#/access";
+                });
+            },
+          },
+          "Delete",
+        ),
     );
     update(
       keys,
       h("h2", {}, "Access keys"),
       table(
         [
-          { name: "Key", cell: (k: AccessKey) => [h("code", {}, k.id), k.disabled && [" ", tag("disabled", "warn")]] },
+          {
+            name: "Key",
+            cell: (k: AccessKey) => [
+              h("code", {}, k.id),
+              k.disabled && [" ", tag("disabled", "warn")],
+            ],
+          },
           { name: "Made", cell: (k) => time(k.created_ms) },
           {
             name: "",
             cell: (k) => [
-              k.disabled ? button("KEY_ENABLE", "Enable", k.id, { access_key: k.id }) : button("KEY_DISABLE", "Disable", k.id, { access_key: k.id }), " ",
-              button("KEY_DELETE", "Delete", k.id, { access_key: k.id }, `Delete the access key ${k.id}?`),
+              k.disabled
+                ? button("KEY_ENABLE", "Enable", k.id, { access_key: k.id })
+                : button("KEY_DISABLE", "Disable", k.id, { access_key: k.id }),
+              " ",
+              button(
+                "KEY_DELETE",
+                "Delete",
+                k.id,
+                { access_key: k.id },
+                `Delete the access key ${k.id}?`,
+              ),
             ],
           },
         ],
@@ -68,7 +146,10 @@ export function user(where: Where, name: string): Page {
       h("h2", {}, "Policies"),
       table(
         [
-          { name: "Policy", cell: (p: string) => h("a", { href: `#/access/policy/${encodeURIComponent(p)}` }, p) },
+          {
+            name: "Policy",
+            cell: (p: string) => h("a", { href: `#/access/policy/${encodeURIComponent(p)}` }, p),
+          },
           { name: "", cell: (p) => button("DETACH", "Detach", p, { policy: p }) },
         ],
         u.policies,
@@ -77,29 +158,58 @@ export function user(where: Where, name: string): Page {
     );
   };
 
-  const makeKey = async (): Promise<void> => {
-    const made = (await change("KEY_CREATE"))?.key;
-    if (made) {
+  const createKey = async (): Promise<void> => {
+    const created = (await change("KEY_CREATE"))?.key;
+    if (created) {
       fill(
-        news,
-        h("section.card.spaced", {}, h("h2", {}, "The new access key"), h("p", {}, "Copy the secret now: it is not shown again."), h("pre", { tabindex: 0 }, `AWS_ACCESS_KEY_ID=${made.id}\nAWS_SECRET_ACCESS_KEY=${made.secret ?? ""}`)),
+        newKey,
+        h(
+          "section.card.spaced",
+          {},
+          h("h2", {}, "The new access key"),
+          h("p", {}, "Copy the secret now: it is not shown again."),
+          h(
+            "pre",
+            { tabindex: 0 },
+            `AWS_ACCESS_KEY_ID=${created.id}\nAWS_SECRET_ACCESS_KEY=${created.secret ?? ""}`,
+          ),
+        ),
       );
     }
   };
-  const offer = async (): Promise<void> => {
-    const yes = await may(where.session, ...kinds.map((kind) => ({ request: "access_change", message: { kind, user: name } })));
+  const showActions = async (): Promise<void> => {
+    const yes = await may(
+      where.session,
+      ...kinds.map((kind) => ({ request: "access_change", message: { kind, user: name } })),
+    );
     allowed = new Set(kinds.filter((_, i) => yes[i]));
     const policy = h("input", { name: "policy", required: true, size: 18, list: "policies" });
     const known = h("datalist", { id: "policies" });
     fill(
-      adders,
-      allowed.has("KEY_CREATE") && card("Another access key", form("Make it", () => void makeKey())),
-      allowed.has("ATTACH") && card("Attach a policy", form("Attach", () => void change("ATTACH", { policy: policy.value }), h("label", {}, "Policy", policy)), known),
+      addForms,
+      allowed.has("KEY_CREATE") &&
+        card(
+          "Another access key",
+          form("Make it", () => void createKey()),
+        ),
+      allowed.has("ATTACH") &&
+        card(
+          "Attach a policy",
+          form(
+            "Attach",
+            () => void change("ATTACH", { policy: policy.value }),
+            h("label", {}, "Policy", policy),
+          ),
+          known,
+        ),
     );
     const { policies } = await call<{ policies: { name: string }[] }>("access_list");
-    fill(known, policies.map((p) => h("option", { value: p.name })));
+    fill(
+      known,
+      policies.map((p) => h("option", { value: p.name })),
+    );
   };
-  const ready = offer().catch(wrong.show);
+  const ready = showActions().catch(errorView.show);
   const close = poll(
     5000,
     async (signal) => {
@@ -108,10 +218,20 @@ export function user(where: Where, name: string): Page {
       if (u) draw(u);
       else update(keys, h("p.empty", {}, `There is no user ${name}.`));
     },
-    (e) => { if (e) wrong.show(e); },
+    (e) => {
+      if (e) errorView.show(e);
+    },
   );
   return {
-    element: h("div", {}, h("div.head", {}, h("h1", {}, name), title, h("span.grow"), buttons), wrong.element, news, h("div.cards", {}, keys, policies), adders),
+    element: h(
+      "div",
+      {},
+      h("div.head", {}, h("h1", {}, name), title, h("span.grow"), buttons),
+      errorView.element,
+      newKey,
+      h("div.cards", {}, keys, policies),
+      addForms,
+    ),
     close,
   };
 }

@@ -1,39 +1,62 @@
-// Who reads, and how far behind: also applications whose workers are gone.
+// The Applications page: consumer groups and their lag, including those with no running instance.
 import { call } from "../api";
 import { h, update } from "../dom";
 import { duration, number, plural } from "../format";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { card, figure, table, tag, trouble } from "../parts";
+import { card, figure, table, tag, errorBanner } from "../parts";
 
 interface Lease {
-  id: { stream: string; shard: number }; worker: string; started: boolean; records_behind: number; millis_behind: number; lag_known: boolean;
-  waiting: string; still_ms: number; checkpoint?: { offset: number; ended: boolean };
+  id: { stream: string; shard: number };
+  worker: string;
+  started: boolean;
+  records_behind: number;
+  millis_behind: number;
+  lag_known: boolean;
+  waiting: string;
+  still_ms: number;
+  checkpoint?: { offset: number; ended: boolean };
 }
-interface Application { name: string; streams: string[]; workers: { name: string; leases: number; seen_ms_ago: number }[]; leases: Lease[]; notes: string[]; more: boolean }
+interface Application {
+  name: string;
+  streams: string[];
+  workers: { name: string; leases: number; seen_ms_ago: number }[];
+  leases: Lease[];
+  notes: string[];
+  more: boolean;
+}
 
 const SHOWN_MAX = 100;
 const describe = async (name: string, signal: AbortSignal): Promise<Application> =>
-  (await call<{ application: Application }>("application", { stream: `@${name}` }, signal)).application;
+  (await call<{ application: Application }>("application", { stream: `@${name}` }, signal))
+    .application;
 
-/** Of all shards together, and the time of the one that is furthest behind; null: not known. */
+/** Returns the total lag in records and the largest lag in time, or null if unknown. */
 function behind(a: Application): { records: number; ms: number } | null {
   const known = a.leases.filter((l) => l.lag_known);
   const records = known.reduce((n, l) => n + l.records_behind, 0);
-  return known.length === 0 ? null : { records, ms: records === 0 ? 0 : Math.max(...known.map((l) => l.millis_behind)) };
+  return known.length === 0
+    ? null
+    : { records, ms: records === 0 ? 0 : Math.max(...known.map((l) => l.millis_behind)) };
 }
 function lag(a: Application): string {
   const b = behind(a);
-  return b === null ? "not known" : b.records === 0 ? "nothing" : `${plural(b.records, "record")}, ${duration(b.ms)}`;
+  return b === null
+    ? "not known"
+    : b.records === 0
+      ? "nothing"
+      : `${plural(b.records, "record")}, ${duration(b.ms)}`;
 }
 function lagFigure(a: Application): HTMLElement {
   const b = behind(a);
-  return b === null ? figure("–", "behind: not known") : figure(duration(b.ms), `behind, ${plural(b.records, "record")}`);
+  return b === null
+    ? figure("–", "behind: not known")
+    : figure(duration(b.ms), `behind, ${plural(b.records, "record")}`);
 }
 
 function detail(name: string): Page {
-  const wrong = trouble();
+  const errorView = errorBanner();
   const body = h("div");
   const close = poll(
     2000,
@@ -41,7 +64,14 @@ function detail(name: string): Page {
       const a = await describe(name, signal);
       update(
         body,
-        h("div.figures", {}, lagFigure(a), figure(a.workers.length, "workers"), figure(a.leases.length, "shards"), figure(a.streams.join(", "), "reads")),
+        h(
+          "div.figures",
+          {},
+          lagFigure(a),
+          figure(a.workers.length, "workers"),
+          figure(a.leases.length, "shards"),
+          figure(a.streams.join(", "), "reads"),
+        ),
         a.notes.map((n) => h("div.verdict.warn", {}, n)),
         card(
           "Leases",
@@ -49,10 +79,27 @@ function detail(name: string): Page {
             [
               { name: "Stream", cell: (l: Lease) => l.id.stream },
               { name: "Shard", cell: (l: Lease) => l.id.shard, number: true },
-              { name: "Worker", cell: (l: Lease) => l.worker || h("span.quiet", {}, l.checkpoint?.ended ? "done" : l.waiting || "nobody") },
-              { name: "Records behind", cell: (l: Lease) => (l.lag_known ? number(l.records_behind) : "–"), number: true },
-              { name: "Time behind", cell: (l: Lease) => (l.lag_known && l.records_behind > 0 ? duration(l.millis_behind) : "–") },
-              { name: "", cell: (l: Lease) => l.still_ms > 0 && tag(`has not moved for ${duration(l.still_ms)}`, "bad") },
+              {
+                name: "Worker",
+                cell: (l: Lease) =>
+                  l.worker ||
+                  h("span.quiet", {}, l.checkpoint?.ended ? "done" : l.waiting || "nobody"),
+              },
+              {
+                name: "Records behind",
+                cell: (l: Lease) => (l.lag_known ? number(l.records_behind) : "–"),
+                number: true,
+              },
+              {
+                name: "Time behind",
+                cell: (l: Lease) =>
+                  l.lag_known && l.records_behind > 0 ? duration(l.millis_behind) : "–",
+              },
+              {
+                name: "",
+                cell: (l: Lease) =>
+                  l.still_ms > 0 && tag(`has not moved for ${duration(l.still_ms)}`, "bad"),
+              },
             ],
             a.leases,
             "No shard was ever read.",
@@ -60,45 +107,89 @@ function detail(name: string): Page {
         ),
       );
     },
-    wrong.show,
+    errorView.show,
   );
-  return { element: h("div", {}, h("div.head", {}, h("h1", {}, name), h("span.quiet", {}, "application")), wrong.element, body), close };
+  return {
+    element: h(
+      "div",
+      {},
+      h("div.head", {}, h("h1", {}, name), h("span.quiet", {}, "application")),
+      errorView.element,
+      body,
+    ),
+    close,
+  };
 }
 
 export function applications(where: Where): Page {
   if (where.path[0] !== undefined) return detail(where.path[0]);
-  const wrong = trouble();
+  const errorView = errorBanner();
   const body = h("section.card");
   const close = poll(
     4000,
     async (signal) => {
       const names: string[] = [];
-      for (let after = ""; ; ) {
-        const page = await call<{ streams: { name: string }[]; more: boolean }>("stream_list", { applications: true, after }, signal);
+      for (let after = ""; ;) {
+        const page = await call<{ streams: { name: string }[]; more: boolean }>(
+          "stream_list",
+          { applications: true, after },
+          signal,
+        );
         names.push(...page.streams.map((s) => s.name.slice(1)));
         after = page.streams.at(-1)?.name ?? "";
         if (!page.more || after === "") break;
       }
-      const own = names.filter((n) => !n.includes(":")); // those of jobs have their own pages
-      const seen = await may(where.session, ...own.map((n) => ({ request: "application", stream: `@${n}` })));
+      // Applications of jobs are shown on the jobs' pages.
+      const own = names.filter((n) => !n.includes(":"));
+      const seen = await may(
+        where.session,
+        ...own.map((n) => ({ request: "application", stream: `@${n}` })),
+      );
       const shown = own.filter((_, i) => seen[i]).slice(0, SHOWN_MAX);
       const all = await Promise.all(shown.map((n) => describe(n, signal)));
       update(
         body,
-        (shown.length > 0 || own.length === 0) && table(
-          [
-            { name: "Application", cell: (a: Application) => h("a", { href: `#/applications/${encodeURIComponent(a.name.replace(/^@/, ""))}` }, a.name.replace(/^@/, "")) },
-            { name: "Reads", cell: (a: Application) => a.streams.join(", ") },
-            { name: "Workers", cell: (a: Application) => a.workers.length || tag("none", "warn") },
-            { name: "Behind", cell: lag },
-          ],
-          all,
-          "No application reads here yet.",
-        ),
-        shown.length < own.length && h("p.quiet", {}, "Others: ", own.filter((n) => !shown.includes(n)).join(", ")),
+        (shown.length > 0 || own.length === 0) &&
+          table(
+            [
+              {
+                name: "Application",
+                cell: (a: Application) =>
+                  h(
+                    "a",
+                    { href: `#/applications/${encodeURIComponent(a.name.replace(/^@/, ""))}` },
+                    a.name.replace(/^@/, ""),
+                  ),
+              },
+              { name: "Reads", cell: (a: Application) => a.streams.join(", ") },
+              {
+                name: "Workers",
+                cell: (a: Application) => a.workers.length || tag("none", "warn"),
+              },
+              { name: "Behind", cell: lag },
+            ],
+            all,
+            "No application reads here yet.",
+          ),
+        shown.length < own.length &&
+          h("p.quiet", {}, "Others: ", own.filter((n) => !shown.includes(n)).join(", ")),
       );
     },
-    wrong.show,
+    errorView.show,
   );
-  return { element: h("div", {}, h("div.head", {}, h("h1", {}, "Applications"), h("span.quiet", {}, "Programs that share streams, and how far behind they are.")), wrong.element, body), close };
+  return {
+    element: h(
+      "div",
+      {},
+      h(
+        "div.head",
+        {},
+        h("h1", {}, "Applications"),
+        h("span.quiet", {}, "Programs that share streams, and how far behind they are."),
+      ),
+      errorView.element,
+      body,
+    ),
+    close,
+  };
 }

@@ -1,24 +1,38 @@
-// Who changed what, and who was refused: the audit log of the node that serves this page.
+// The Audit page: changes and refused requests in the audit log of the node that serves it.
 import { call } from "../api";
 import { cluster, consoleOf } from "../cluster";
 import { h, update } from "../dom";
 import { number, time } from "../format";
 import { type Page, poll } from "../live";
 import type { Where } from "../pages";
-import { table, tag, trouble } from "../parts";
+import { table, tag, errorBanner } from "../parts";
 
 interface Line {
-  number: number; time: string; outcome: string; action: string; resource?: string; detail?: string; reason?: string; count?: number;
+  number: number;
+  time: string;
+  outcome: string;
+  action: string;
+  resource?: string;
+  detail?: string;
+  reason?: string;
+  count?: number;
   caller?: { kind?: string; account?: string; user?: string; source?: string; node?: number };
 }
 
-const colours: Record<string, "good" | "warn" | "bad"> = { done: "good", failed: "warn", denied: "bad", unauthenticated: "bad" };
-const who = (c: Line["caller"]): string => c?.user || (c?.node ? `node ${c.node}` : (c?.kind ?? "the node"));
-/** "stream/orders" of arn:aws:kinesis:us-east-1:000000000000:stream/orders */
-const short = (arn: string): string => (arn.startsWith("arn:") ? arn.split(":").slice(5).join(":") : arn === "*" ? "" : arn);
+const colours: Record<string, "good" | "warn" | "bad"> = {
+  done: "good",
+  failed: "warn",
+  denied: "bad",
+  unauthenticated: "bad",
+};
+const who = (c: Line["caller"]): string =>
+  c?.user || (c?.node ? `node ${c.node}` : (c?.kind ?? "the node"));
+/** Shortens arn:aws:kinesis:us-east-1:000000000000:stream/orders to "stream/orders". */
+const short = (arn: string): string =>
+  arn.startsWith("arn:") ? arn.split(":").slice(5).join(":") : arn === "*" ? "" : arn;
 
 export function audit(where: Where): Page {
-  const wrong = trouble();
+  const errorView = errorBanner();
   const body = h("div");
   const text = h("input", { name: "text", type: "search", size: 20, onchange: () => restart() });
   const refused = h("input", { name: "refused", type: "checkbox", onchange: () => restart() });
@@ -28,35 +42,94 @@ export function audit(where: Where): Page {
     close = poll(
       5000,
       async (signal) => {
-        const { lines, more } = await call<{ lines: Line[]; more: boolean }>("audit", { lines: 200, text: text.value, refused: refused.checked }, signal);
+        const { lines, more } = await call<{ lines: Line[]; more: boolean }>(
+          "audit",
+          { lines: 200, text: text.value, refused: refused.checked },
+          signal,
+        );
         update(
           body,
           table(
             [
               { name: "Time (UTC)", cell: (l: Line) => time(Date.parse(l.time)) },
-              { name: "Who", cell: (l) => [who(l.caller), l.caller?.source && h("div.quiet", {}, l.caller.source)] },
+              {
+                name: "Who",
+                cell: (l) => [
+                  who(l.caller),
+                  l.caller?.source && h("div.quiet", {}, l.caller.source),
+                ],
+              },
               { name: "Outcome", cell: (l) => tag(l.outcome, colours[l.outcome] ?? "") },
-              { name: "What", cell: (l) => [h("code", {}, l.action), l.count && ` ${number(l.count)} times`, l.reason && h("div.quiet", {}, l.reason)] },
-              { name: "On", cell: (l) => [short(l.resource ?? ""), l.detail && h("div.quiet", {}, l.detail)] },
+              {
+                name: "What",
+                cell: (l) => [
+                  h("code", {}, l.action),
+                  l.count && ` ${number(l.count)} times`,
+                  l.reason && h("div.quiet", {}, l.reason),
+                ],
+              },
+              {
+                name: "On",
+                cell: (l) => [short(l.resource ?? ""), l.detail && h("div.quiet", {}, l.detail)],
+              },
             ],
             lines.reverse(),
             "No line fits.",
           ),
-          more && h("p.quiet", {}, "These are the newest. All are in the folder ", h("code", {}, "audit"), " of the node's data: ", h("code", {}, "sluice audit show"), "."),
+          more &&
+            h(
+              "p.quiet",
+              {},
+              "These are the newest. All are in the folder ",
+              h("code", {}, "audit"),
+              " of the node's data: ",
+              h("code", {}, "sluice audit show"),
+              ".",
+            ),
         );
       },
-      wrong.show,
+      errorView.show,
     );
   };
   restart();
-  const others = (cluster.status?.nodes ?? []).filter((n) => n.id !== where.session.node && n.state !== "DEAD").map((n) => ({ id: n.id, at: consoleOf(n) })).filter((n) => n.at !== null);
+  const others = (cluster.status?.nodes ?? [])
+    .filter((n) => n.id !== where.session.node && n.state !== "DEAD")
+    .map((n) => ({ id: n.id, at: consoleOf(n) }))
+    .filter((n) => n.at !== null);
   return {
     element: h(
       "div",
       {},
-      h("div.head", {}, h("h1", {}, "Audit"), h("span.quiet", {}, `Changes and refused requests that came by node ${where.session.node}.`, others.length > 0 && [" The others have their own: ", others.map((n, i) => [i > 0 && ", ", h("a", { href: `${n.at}#/audit` }, `node ${n.id}`)]), "."])),
-      wrong.element,
-      h("section.card", {}, h("div.row.first", {}, h("label.line", {}, "Contains", text), h("label.line", {}, refused, "Only what was refused")), body),
+      h(
+        "div.head",
+        {},
+        h("h1", {}, "Audit"),
+        h(
+          "span.quiet",
+          {},
+          `Changes and refused requests that came by node ${where.session.node}.`,
+          others.length > 0 && [
+            " The others have their own: ",
+            others.map((n, i) => [
+              i > 0 && ", ",
+              h("a", { href: `${n.at}#/audit` }, `node ${n.id}`),
+            ]),
+            ".",
+          ],
+        ),
+      ),
+      errorView.element,
+      h(
+        "section.card",
+        {},
+        h(
+          "div.row.first",
+          {},
+          h("label.line", {}, "Contains", text),
+          h("label.line", {}, refused, "Only what was refused"),
+        ),
+        body,
+      ),
     ),
     close: () => close(),
   };

@@ -1,4 +1,5 @@
-// Addresses with their secrets, which deliveries and functions name. No secret is ever told.
+// Lists connections: the addresses and credentials that deliveries and functions refer to. The API
+// never returns their secrets.
 import { call } from "../api";
 import { h, update } from "../dom";
 import { time } from "../format";
@@ -27,13 +28,20 @@ export function connections(): Page {
   const close = poll(
     10000,
     async (signal) => {
-      const { connections: all } = await call<{ connections: Connection[] }>("connection_list", {}, signal);
+      const { connections: all } = await call<{ connections: Connection[] }>(
+        "connection_list",
+        {},
+        signal,
+      );
       update(
         element,
         h("h2", {}, "Connections"),
         table(
           [
-            { name: "Connection", cell: (c: Connection) => [c.name, c.by_default && [" ", tag("default")]] },
+            {
+              name: "Connection",
+              cell: (c: Connection) => [c.name, c.by_default && [" ", tag("default")]],
+            },
             { name: "Kind", cell: (c) => c.kind.toLowerCase() },
             { name: "Address", cell: address },
             { name: "User", cell: (c) => c.user || "–" },

@@ -1,14 +1,15 @@
-// What workers run for users: deliveries, functions, mappings and queries. All have a state, a log, and the same life.
+// Pages for jobs: deliveries, functions, mappings and queries. Every kind has a state, a log and
+// the same life cycle.
 import { type ApiError, call, type Session } from "../api";
 import { type Child, fill, h, update } from "../dom";
 import { ago, bytes, number, time } from "../format";
 import { type Page, poll } from "../live";
-import { type Ask, may } from "../may";
+import { type PermissionCheck, may } from "../may";
 import type { PageKind, Where } from "../pages";
 import {
   type JobStatus, lagFigure, lagText, reason, type ShardStatus, shardTag, stateTag, statuses,
 } from "../job_status";
-import { figure, table, trouble } from "../parts";
+import { figure, table, errorBanner } from "../parts";
 import { type Sampled, samples } from "../samples";
 import { connections } from "./connections";
 
@@ -58,7 +59,7 @@ const kinds: Kind[] = [
   },
 ];
 
-const itself = (k: Kind, name: string): Ask => ({ request: "job_list", message: { kind: k.kind, name } });
+const itself = (k: Kind, name: string): PermissionCheck => ({ request: "job_list", message: { kind: k.kind, name } });
 
 /** Returns the last lines of a job's log; none if the user may not read it, or it is too new. */
 async function logOf(who: Session, k: Kind, name: string, signal: AbortSignal): Promise<Line[]> {
@@ -86,7 +87,7 @@ async function all(k: Kind, signal: AbortSignal): Promise<Row[]> {
 }
 
 export interface Stuck { name: string; href: string; reason: string }
-/** Jobs that do not go on by themselves. */
+/** Returns the jobs that are stuck and need attention. */
 export async function stuckJobs(who: Session, signal: AbortSignal): Promise<Stuck[]> {
   const found: Stuck[] = [];
   for (const k of kinds.filter((x) => who.may[x.action])) {
@@ -99,7 +100,7 @@ export async function stuckJobs(who: Session, signal: AbortSignal): Promise<Stuc
   return found;
 }
 
-/** The streams that it reads, and those that it writes. */
+/** Returns the streams that a job reads and writes. */
 function streamsOf(j: Job): Sampled[] {
   const out = j.query?.outputs.map((o) => o.stream) ?? [];
   for (const m of (j.query?.text ?? "").matchAll(/\bINSERT\s+INTO\s+(?:"([^"]+)"|([\w.-]+))/gi)) out.push(m[1] ?? m[2]!);
@@ -113,11 +114,11 @@ function streamsOf(j: Job): Sampled[] {
 
 const unhex = (text: string): string => new TextDecoder().decode(Uint8Array.from(text.match(/../g) ?? [], (x) => parseInt(x, 16)));
 
-/** Calls a function with an event that somebody wrote. */
-function tryIt(name: string): HTMLElement {
+/** Renders a form that invokes a function with an event that the user enters. */
+function invokeForm(name: string): HTMLElement {
   const event = h("textarea", { name: "event", rows: 3, spellcheck: false });
   event.value = '{"hello": "world"}';
-  const said = h("div", { role: "status" });
+  const result = h("div", { role: "status" });
   const button = h("button.main", { type: "submit" }, "Call");
   return h(
     "details.card.spaced",
@@ -129,11 +130,11 @@ function tryIt(name: string): HTMLElement {
         onsubmit: (e: SubmitEvent) => {
           e.preventDefault();
           button.disabled = true;
-          fill(said, h("p.quiet", {}, "It runs …"));
+          fill(result, h("p.quiet", {}, "It runs …"));
           call<{ error: string; tail: string; payload?: string }>("invoke", { function: name, tail: true, payload: event.value })
             .then(
-              (r) => fill(said, h(r.error ? "p.trouble" : "p.quiet", {}, r.error ? `It failed: ${r.error}` : "It answered:"), h("pre", {}, r.payload ?? ""), r.tail && [h("p.quiet", {}, "It printed:"), h("pre", {}, unhex(r.tail))]),
-              (error: ApiError) => fill(said, h("p.trouble", {}, error.message)),
+              (r) => fill(result, h(r.error ? "p.trouble" : "p.quiet", {}, r.error ? `It failed: ${r.error}` : "It answered:"), h("pre", {}, r.payload ?? ""), r.tail && [h("p.quiet", {}, "It printed:"), h("pre", {}, unhex(r.tail))]),
+              (error: ApiError) => fill(result, h("p.trouble", {}, error.message)),
             )
             .finally(() => { button.disabled = false; });
         },
@@ -141,7 +142,7 @@ function tryIt(name: string): HTMLElement {
       h("label.full", {}, "Event", event),
       button,
     ),
-    said,
+    result,
   );
 }
 
@@ -174,23 +175,23 @@ const shardColumns = (job: JobStatus) => [
 ];
 
 function detail(k: Kind, name: string, where: Where): Page {
-  const wrong = trouble();
+  const errorView = errorBanner();
   const title = h("span");
   const buttons = h("span");
   const body = h("div");
   const change = (what: string): void => {
     void call("job_change", { change: what, job: { kind: k.kind, name } }).then(
       () => { if (what === "DELETE") location.hash = `#/${k.path}`; },
-      (e: ApiError) => wrong.show(e),
+      (e: ApiError) => errorView.show(e),
     );
   };
   let allowed = [false, false];
   let touched: Sampled[] = [];
   const newest = h("div");
-  let sampled: Page | null = null; // when it is known which streams those are
+  let sampled: Page | null = null; // created once the job's streams are known
   const calls = h("div");
-  if (k.kind === "FUNCTION") void may(where.session, { request: "invoke", message: { function: name } }).then(([yes]) => yes && fill(calls, tryIt(name)), wrong.show);
-  void may(where.session, ...["PAUSE", "DELETE"].map((c) => ({ request: "job_change", message: { change: c, job: { kind: k.kind, name } } }))).then((a) => { allowed = a; }, wrong.show);
+  if (k.kind === "FUNCTION") void may(where.session, { request: "invoke", message: { function: name } }).then(([yes]) => yes && fill(calls, invokeForm(name)), errorView.show);
+  void may(where.session, ...["PAUSE", "DELETE"].map((c) => ({ request: "job_change", message: { change: c, job: { kind: k.kind, name } } }))).then((a) => { allowed = a; }, errorView.show);
   const close = poll(
     2000,
     async (signal) => {
@@ -247,10 +248,10 @@ function detail(k: Kind, name: string, where: Where): Page {
         h("p.quiet", {}, `Made ${time(j.created_ms)}, version ${j.version}, with the rights of ${j.owner?.user || "its maker"}.`),
       );
     },
-    wrong.show,
+    errorView.show,
   );
   return {
-    element: h("div", {}, h("div.head", {}, h("h1", {}, name), title, h("span.grow"), buttons), wrong.element, calls, body, newest),
+    element: h("div", {}, h("div.head", {}, h("h1", {}, name), title, h("span.grow"), buttons), errorView.element, calls, body, newest),
     close(): void {
       close();
       sampled?.close();
@@ -259,9 +260,9 @@ function detail(k: Kind, name: string, where: Where): Page {
 }
 
 function list(k: Kind, where: Where): Page {
-  const wrong = trouble();
+  const errorView = errorBanner();
   const body = h("section.card.spaced");
-  let mine = new Set<string>(); // whose pages he may see
+  let mine = new Set<string>(); // jobs whose pages the user may open
   const addresses = k.kind === "DELIVERY" && where.session.may["sluice:ListConnections"] ? connections() : null;
   const columns = [
     { name: k.noun[0]!.toUpperCase() + k.noun.slice(1), cell: ([j]: Row) => (mine.has(j.name) ? h("a", { href: `#/${k.path}/${encodeURIComponent(j.name)}` }, j.name) : j.name) },
@@ -281,9 +282,9 @@ function list(k: Kind, where: Where): Page {
       mine = new Set(jobs.filter((_, i) => seen[i]).map(([j]) => j.name));
       update(body, table(columns, jobs, `There is none yet: '${k.create}' makes one.`));
     },
-    wrong.show,
+    errorView.show,
   );
-  return { element: h("div", {}, h("div.head", {}, h("h1", {}, k.many), h("span.quiet", {}, k.about)), wrong.element, body, addresses?.element), close: () => { close(); addresses?.close(); } };
+  return { element: h("div", {}, h("div.head", {}, h("h1", {}, k.many), h("span.quiet", {}, k.about)), errorView.element, body, addresses?.element), close: () => { close(); addresses?.close(); } };
 }
 
 export const jobPages: PageKind[] = kinds.map((k) => ({

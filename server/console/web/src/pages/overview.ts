@@ -1,21 +1,22 @@
-// Is all well? If not, what is the cluster doing about it?
+// The Overview page: cluster health, nodes, and recovery in progress.
 import { ApiError, call } from "../api";
-import { cluster, consoleOf, hear } from "../cluster";
+import { cluster, consoleOf, subscribe } from "../cluster";
 import { h, update } from "../dom";
-import { events, happened, type Happened } from "../events";
+import { events, timeline, type TimelineEvent } from "../events";
 import { bytes, number, plural } from "../format";
 import { type Page, poll } from "../live";
 import { may as allowed } from "../may";
 import type { Where } from "../pages";
-import { type Column, figure, table, tag, trouble } from "../parts";
+import { type Column, figure, table, tag, errorBanner } from "../parts";
 import { traffic } from "../traffic";
 import type { ClusterStatus, NodeInfo, ShardInfo, StreamInfo, StreamLoad } from "../types";
 import { type Stuck, stuckJobs } from "./jobs";
 
 const STREAMS_MAX = 100; // in the charts
-const LOOKED_AT = 20; // streams whose events and troubles are looked up: those with the most shards,
-const SHARDS_MAX = 500; // but not the largest, which take long to describe
-const DISK_LOW = 5 * 2 ** 30; // as the manual's alarm has it
+// Streams checked for events and degraded shards; those with the most shards first.
+const INSPECTED_MAX = 20;
+const SHARDS_MAX = 500; // larger streams are skipped, as they are slow to describe
+const DISK_LOW = 5 * 2 ** 30; // the threshold of the alert SluiceDiskFillsUp
 
 interface Verdict {
   kind: "good" | "warn" | "bad";
@@ -26,34 +27,65 @@ interface Verdict {
 const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
 const names = (nodes: NodeInfo[]): string => nodes.map((n) => `node ${n.id}`).join(" and ");
 
-/** The worst thing first. */
-function judge(s: ClusterStatus, stuck: number): Verdict {
+/** Returns the cluster's health summary, which names the most severe problem. */
+function evaluateHealth(s: ClusterStatus, stuck: number): Verdict {
   const dead = s.nodes.filter((n) => n.state === "DEAD");
   const full = s.nodes.filter((n) => n.disk_full);
   const low = s.nodes.filter((n) => n.disk_free > 0 && n.disk_free < DISK_LOW);
-  const down = dead.length > 0 ? capital(`${names(dead)} ${dead.length === 1 ? "is" : "are"} down`) : "";
+  const down =
+    dead.length > 0 ? capital(`${names(dead)} ${dead.length === 1 ? "is" : "are"} down`) : "";
   const without = s.shards_without_leader;
   const waits = `${without > 1 && without === s.shards ? `All ${number(without)} shards wait` : plural(without, "shard waits", "shards wait")} for a leader, and so do writes to ${without === 1 ? "it" : "them"}.`;
-  const copies = s.under_replicated > 0 ? `${plural(s.under_replicated, "shard has", "shards have")} fewer replicas than wanted.` : "";
+  const copies =
+    s.under_replicated > 0
+      ? `${plural(s.under_replicated, "shard has", "shards have")} fewer replicas than wanted.`
+      : "";
   if (s.controller_leader === 0) {
-    return { kind: "bad", text: down || "The controller has no leader", more: `${without > 0 ? waits : "Records are still taken and read."} Streams, users and jobs cannot be changed until most nodes are up.` };
+    return {
+      kind: "bad",
+      text: down || "The controller has no leader",
+      more: `${without > 0 ? waits : "Records are still taken and read."} Streams, users and jobs cannot be changed until most nodes are up.`,
+    };
   }
   if (without > 0) return { kind: "bad", text: down || "Some shards have no leader", more: waits };
-  if (full.length > 0) return { kind: "bad", text: `The disk of ${names(full)} is full`, more: "Records for shards that it leads are refused." };
-  if (down) return { kind: "warn", text: down, more: `All shards are served by the others. ${copies}` };
-  if (low.length > 0) return { kind: "warn", text: `The disk of ${names(low)} is almost full`, more: "Free space, or add a node." };
-  if (s.under_replicated > 0) return { kind: "warn", text: "Replicas are being made", more: copies };
+  if (full.length > 0)
+    return {
+      kind: "bad",
+      text: `The disk of ${names(full)} is full`,
+      more: "Records for shards that it leads are refused.",
+    };
+  if (down)
+    return { kind: "warn", text: down, more: `All shards are served by the others. ${copies}` };
+  if (low.length > 0)
+    return {
+      kind: "warn",
+      text: `The disk of ${names(low)} is almost full`,
+      more: "Free space, or add a node.",
+    };
+  if (s.under_replicated > 0)
+    return { kind: "warn", text: "Replicas are being made", more: copies };
   const well = `${plural(s.nodes.length, "node")}, and every shard has its leader and all replicas.`;
-  return stuck > 0 ? { kind: "warn", text: `The cluster is well, but ${plural(stuck, "job is", "jobs are")} stuck`, more: well } : { kind: "good", text: "All is well", more: well };
+  return stuck > 0
+    ? {
+        kind: "warn",
+        text: `The cluster is well, but ${plural(stuck, "job is", "jobs are")} stuck`,
+        more: well,
+      }
+    : { kind: "good", text: "All is well", more: well };
 }
 
-const states: Record<string, "good" | "warn" | "bad" | ""> = { ALIVE: "good", DEAD: "bad", DRAINING: "warn", JOINING: "warn" };
+const states: Record<string, "good" | "warn" | "bad" | ""> = {
+  ALIVE: "good",
+  DEAD: "bad",
+  DRAINING: "warn",
+  JOINING: "warn",
+};
 const rate = (n: NodeInfo): string => (n.state === "DEAD" ? "–" : `${bytes(n.bytes_per_s ?? 0)}/s`);
 
-/** What the user may do to nodes; null: nothing. */
-type Hand = ((n: NodeInfo, kind: "DRAIN" | "UNDRAIN") => void) | null;
+/** Drains or undrains a node; null if the user lacks the permission. */
+type NodeAction = ((n: NodeInfo, kind: "DRAIN" | "UNDRAIN") => void) | null;
 
-const columns = (s: ClusterStatus, own: number, hand: Hand): Column<NodeInfo>[] => [
+const columns = (s: ClusterStatus, own: number, nodeAction: NodeAction): Column<NodeInfo>[] => [
   {
     name: "Node",
     cell: (n) => {
@@ -61,59 +93,144 @@ const columns = (s: ClusterStatus, own: number, hand: Hand): Column<NodeInfo>[] 
       return at ? h("a", { href: at, title: `the console of node ${n.id}` }, n.id) : n.id;
     },
   },
-  { name: "State", cell: (n) => [tag(n.state.toLowerCase(), states[n.state] ?? ""), n.id === s.controller_leader && [" ", tag("leads the controller")], n.drain && h("div.quiet", {}, n.drain)] },
+  {
+    name: "State",
+    cell: (n) => [
+      tag(n.state.toLowerCase(), states[n.state] ?? ""),
+      n.id === s.controller_leader && [" ", tag("leads the controller")],
+      n.drain && h("div.quiet", {}, n.drain),
+    ],
+  },
   { name: "Address", cell: (n) => h("code", {}, n.address) },
   ...(s.nodes.some((n) => n.zone) ? [{ name: "Zone", cell: (n: NodeInfo) => n.zone || "–" }] : []),
   { name: "Written", cell: rate, number: true },
   { name: "Shards led", cell: (n) => number(n.leaders), number: true },
   { name: "Replicas", cell: (n) => number(n.replicas), number: true },
-  { name: "Disk free", cell: (n) => (n.disk_full ? tag("full", "bad") : n.disk_free ? bytes(n.disk_free) : "–"), number: true },
+  {
+    name: "Disk free",
+    cell: (n) => (n.disk_full ? tag("full", "bad") : n.disk_free ? bytes(n.disk_free) : "–"),
+    number: true,
+  },
   { name: "Version", cell: (n) => n.version },
-  ...(hand && s.nodes.length > 1
-    ? [{
-        name: "",
-        cell: (n: NodeInfo) =>
-          n.state === "DRAINING" ? h("button.small", { "aria-label": `Stop draining node ${n.id}`, onclick: () => hand(n, "UNDRAIN") }, "Keep") : n.state !== "JOINING" && h("button.small", { "aria-label": `Drain node ${n.id}`, onclick: () => hand(n, "DRAIN") }, "Drain"),
-      }]
+  ...(nodeAction && s.nodes.length > 1
+    ? [
+        {
+          name: "",
+          cell: (n: NodeInfo) =>
+            n.state === "DRAINING"
+              ? h(
+                  "button.small",
+                  {
+                    "aria-label": `Stop draining node ${n.id}`,
+                    onclick: () => nodeAction(n, "UNDRAIN"),
+                  },
+                  "Keep",
+                )
+              : n.state !== "JOINING" &&
+                h(
+                  "button.small",
+                  { "aria-label": `Drain node ${n.id}`, onclick: () => nodeAction(n, "DRAIN") },
+                  "Drain",
+                ),
+        },
+      ]
     : []),
 ];
 
-interface Unwell { stream: string; led: number[]; copied: number[] }
+interface DegradedShards {
+  stream: string;
+  leaderless: number[];
+  underReplicated: number[];
+}
 
-const few = (shards: number[]): string => `${shards.slice(0, 12).join(", ")}${shards.length > 12 ? ` and ${shards.length - 12} more` : ""}`;
+const few = (shards: number[]): string =>
+  `${shards.slice(0, 12).join(", ")}${shards.length > 12 ? ` and ${shards.length - 12} more` : ""}`;
 
-/** Which shards wait for a leader or a replica. */
-async function unwell(s: ClusterStatus, streams: StreamInfo[], signal: AbortSignal): Promise<Unwell[]> {
+/** Returns, by stream, the shards that lack a leader or a replica. */
+async function degraded(
+  s: ClusterStatus,
+  streams: StreamInfo[],
+  signal: AbortSignal,
+): Promise<DegradedShards[]> {
   if (s.shards_without_leader + s.under_replicated === 0) return [];
   const up = new Set(s.nodes.filter((n) => n.state !== "DEAD").map((n) => n.id));
   const found = await Promise.all(
-    streams.map(async ({ name }): Promise<Unwell> => {
-      const { stream } = await call<{ stream: StreamInfo }>("stream_describe", { name, leaders: true }, signal);
-      const those = (f: (x: ShardInfo) => boolean): number[] => stream.shards.filter(f).map((x) => x.shard);
-      return { stream: name, led: those((x) => !up.has(x.leader)), copied: those((x) => x.replicas.filter((n) => up.has(n)).length < stream.replicas) };
+    streams.map(async ({ name }): Promise<DegradedShards> => {
+      const { stream } = await call<{ stream: StreamInfo }>(
+        "stream_describe",
+        { name, leaders: true },
+        signal,
+      );
+      const shardsWhere = (f: (x: ShardInfo) => boolean): number[] =>
+        stream.shards.filter(f).map((x) => x.shard);
+      return {
+        stream: name,
+        leaderless: shardsWhere((x) => !up.has(x.leader)),
+        underReplicated: shardsWhere(
+          (x) => x.replicas.filter((n) => up.has(n)).length < stream.replicas,
+        ),
+      };
     }),
   );
-  return found.filter((u) => u.led.length + u.copied.length > 0);
+  return found.filter((u) => u.leaderless.length + u.underReplicated.length > 0);
 }
 
-interface Known { stuck: Stuck[]; unwell: Unwell[] }
+interface Known {
+  stuck: Stuck[];
+  degraded: DegradedShards[];
+}
 
-function body(s: ClusterStatus, own: number, hand: Hand, { stuck, unwell }: Known): HTMLElement {
-  const v = judge(s, stuck.length);
-  const sum = (f: "bytes_per_s" | "records_per_s"): number => s.nodes.reduce((n, x) => n + (x[f] ?? 0), 0);
+function body(
+  s: ClusterStatus,
+  own: number,
+  nodeAction: NodeAction,
+  { stuck, degraded }: Known,
+): HTMLElement {
+  const v = evaluateHealth(s, stuck.length);
+  const sum = (f: "bytes_per_s" | "records_per_s"): number =>
+    s.nodes.reduce((n, x) => n + (x[f] ?? 0), 0);
   return h(
     "div",
     {},
     h(`div.verdict.${v.kind}`, { role: "status" }, h("b", {}, v.text), h("span", {}, v.more)),
-    s.notes.length > 0 && h("section.card.spaced", {}, h("h2", {}, "What the cluster does now"), h("ul", {}, s.notes.map((n) => h("li", {}, n)))),
-    stuck.length > 0 && h("section.card.spaced", {}, h("h2", {}, "Waits for you"), h("ul", {}, stuck.map((j) => h("li", {}, h("a", { href: j.href }, j.name), `: ${j.reason}`)))),
+    s.notes.length > 0 &&
+      h(
+        "section.card.spaced",
+        {},
+        h("h2", {}, "What the cluster does now"),
+        h(
+          "ul",
+          {},
+          s.notes.map((n) => h("li", {}, n)),
+        ),
+      ),
+    stuck.length > 0 &&
+      h(
+        "section.card.spaced",
+        {},
+        h("h2", {}, "Waits for you"),
+        h(
+          "ul",
+          {},
+          stuck.map((j) => h("li", {}, h("a", { href: j.href }, j.name), `: ${j.reason}`)),
+        ),
+      ),
     h(
       "div.figures",
       {},
-      figure(`${bytes(sum("bytes_per_s"))}/s`, `written, ${plural(sum("records_per_s"), "record")}/s, with those of jobs`),
-      figure(`${s.nodes.filter((n) => n.state !== "DEAD").length} of ${s.nodes.length}`, "nodes up"),
+      figure(
+        `${bytes(sum("bytes_per_s"))}/s`,
+        `written, ${plural(sum("records_per_s"), "record")}/s, with those of jobs`,
+      ),
+      figure(
+        `${s.nodes.filter((n) => n.state !== "DEAD").length} of ${s.nodes.length}`,
+        "nodes up",
+      ),
       figure(number(s.streams), s.streams === 1 ? "stream" : "streams"),
-      figure(number(s.shards), `${s.shards === 1 ? "shard" : "shards"}, with those of jobs and applications`),
+      figure(
+        number(s.shards),
+        `${s.shards === 1 ? "shard" : "shards"}, with those of jobs and applications`,
+      ),
       figure(number(s.shards_without_leader), "without a leader"),
       figure(number(s.under_replicated), "under-replicated"),
     ),
@@ -122,92 +239,148 @@ function body(s: ClusterStatus, own: number, hand: Hand, { stuck, unwell }: Know
         "section.card.spaced",
         {},
         h("h2", {}, "First steps"),
-        h("p", {}, h("a", { href: "#/streams" }, "Make a stream"), ", then put records into it: on its page, by the command line, or by any client of Kinesis."),
+        h(
+          "p",
+          {},
+          h("a", { href: "#/streams" }, "Make a stream"),
+          ", then put records into it: on its page, by the command line, or by any client of Kinesis.",
+        ),
         h("pre", {}, 'sluice stream create orders --shards 4\necho "hello" | sluice put orders'),
       ),
-    h("section.card.spaced", {}, h("h2", {}, "Nodes"), table(columns(s, own, hand), s.nodes, "No node is known yet.")),
-    s.shards_without_leader + s.under_replicated > 0 && unwell.length > 0 &&
+    h(
+      "section.card.spaced",
+      {},
+      h("h2", {}, "Nodes"),
+      table(columns(s, own, nodeAction), s.nodes, "No node is known yet."),
+    ),
+    s.shards_without_leader + s.under_replicated > 0 &&
+      degraded.length > 0 &&
       h(
         "section.card.spaced",
         {},
         h("h2", {}, "Shards that wait"),
         table(
           [
-            { name: "Stream", cell: (u: Unwell) => h("a", { href: `#/streams/${encodeURIComponent(u.stream)}` }, u.stream) },
-            { name: "For a leader", cell: (u) => few(u.led) || "–" },
-            { name: "For a replica", cell: (u) => few(u.copied) || "–" },
+            {
+              name: "Stream",
+              cell: (u: DegradedShards) =>
+                h("a", { href: `#/streams/${encodeURIComponent(u.stream)}` }, u.stream),
+            },
+            { name: "For a leader", cell: (u) => few(u.leaderless) || "–" },
+            { name: "For a replica", cell: (u) => few(u.underReplicated) || "–" },
           ],
-          unwell,
+          degraded,
           "",
         ),
       ),
   );
 }
 
-/** Why a drain could not end as things are: a node has one replica of a shard at most. Not all streams are listed, but the replicas
- * of all are counted. */
-function endless(s: ClusterStatus, n: NodeInfo, streams: StreamInfo[]): string {
+/**
+ * Returns a warning if too few nodes would remain for a drain of `n` to finish, or else "". A node
+ * holds at most one replica of a shard. `streams` may be incomplete, so the cluster's average
+ * number of replicas is considered as well.
+ */
+function drainWarning(s: ClusterStatus, n: NodeInfo, streams: StreamInfo[]): string {
   const others = s.nodes.filter((x) => x.id !== n.id && x.state === "ALIVE").length;
-  const replicas = Math.max(Math.ceil(s.nodes.reduce((sum, x) => sum + x.replicas, 0) / Math.max(1, s.shards)), ...streams.map((x) => x.replicas));
-  return replicas <= others ? "" : `\n\nThis cannot end now: there are streams with ${plural(replicas, "replica")}, and only ${plural(others, "other node")} can hold them. Add a node first.`;
+  const replicas = Math.max(
+    Math.ceil(s.nodes.reduce((sum, x) => sum + x.replicas, 0) / Math.max(1, s.shards)),
+    ...streams.map((x) => x.replicas),
+  );
+  return replicas <= others
+    ? ""
+    : `\n\nThis cannot end now: there are streams with ${plural(replicas, "replica")}, and only ${plural(others, "other node")} can hold them. Add a node first.`;
 }
 
 const largest = async (signal?: AbortSignal): Promise<StreamInfo[]> =>
-  (await call<{ streams: StreamInfo[] }>("stream_list", {}, signal)).streams.sort((a, b) => b.shard_count - a.shard_count);
+  (await call<{ streams: StreamInfo[] }>("stream_list", {}, signal)).streams.sort(
+    (a, b) => b.shard_count - a.shard_count,
+  );
 
-/** What was done for the load of streams. */
-const eventsOf = async (streams: StreamInfo[], signal: AbortSignal): Promise<Happened[]> =>
+/** Returns the scaling and balancing events of the given streams. */
+const eventsOf = async (streams: StreamInfo[], signal: AbortSignal): Promise<TimelineEvent[]> =>
   (
     await Promise.all(
       streams.map(async ({ name }) =>
-        events(await call<StreamLoad>("stream_load", { name }, signal)).map((e) => ({ ms: e.ms, text: [h("a", { href: `#/streams/${encodeURIComponent(name)}` }, name), ": ", e.text] })),
+        events(await call<StreamLoad>("stream_load", { name }, signal)).map((e) => ({
+          ms: e.ms,
+          text: [h("a", { href: `#/streams/${encodeURIComponent(name)}` }, name), ": ", e.text],
+        })),
       ),
     )
   ).flat();
 
 export function overview(where: Where): Page {
-  const place = h("div", {}, h("p.quiet", {}, "Looking …"));
+  const content = h("div", {}, h("p.quiet", {}, "Looking …"));
   const past = h("div");
-  const known: Known = { stuck: [], unwell: [] };
-  let scaled: Happened[] = [];
+  const known: Known = { stuck: [], degraded: [] };
+  let scaled: TimelineEvent[] = [];
   const draw = (): void => {
     const newest = [...cluster.seen, ...scaled].sort((a, b) => b.ms - a.ms).slice(0, 12);
-    update(past, newest.length > 0 && h("section.card", {}, h("h2", {}, "What happened"), happened(newest)));
-    if (cluster.status) update(place, body(cluster.status, where.session.node, hand, known));
+    update(
+      past,
+      newest.length > 0 && h("section.card", {}, h("h2", {}, "What happened"), timeline(newest)),
+    );
+    if (cluster.status)
+      update(content, body(cluster.status, where.session.node, nodeAction, known));
   };
-  const wrong = trouble();
+  const errorView = errorBanner();
   const change = async (n: NodeInfo, kind: "DRAIN" | "UNDRAIN"): Promise<void> => {
-    const doubt = kind === "DRAIN" && cluster.status ? endless(cluster.status, n, may["kinesis:ListStreams"] ? await largest() : []) : "";
-    if (kind === "DRAIN" && !window.confirm(`Move all replicas of node ${n.id} to other nodes? It can be stopped or removed then.${doubt}`)) return;
+    const warning =
+      kind === "DRAIN" && cluster.status
+        ? drainWarning(cluster.status, n, may["kinesis:ListStreams"] ? await largest() : [])
+        : "";
+    if (
+      kind === "DRAIN" &&
+      !window.confirm(
+        `Move all replicas of node ${n.id} to other nodes? It can be stopped or removed then.${warning}`,
+      )
+    )
+      return;
     await call("node_change", { kind, node: n.id });
   };
-  let hand: Hand = null;
-  void allowed(where.session, { request: "node_change", message: { kind: "DRAIN", node: 1 } }).then(([yes]) => {
-    if (!yes) return;
-    hand = (n, kind) => void change(n, kind).then(() => wrong.show(null), wrong.show);
-  }, wrong.show);
+  let nodeAction: NodeAction = null;
+  void allowed(where.session, { request: "node_change", message: { kind: "DRAIN", node: 1 } }).then(
+    ([yes]) => {
+      if (!yes) return;
+      nodeAction = (n, kind) =>
+        void change(n, kind).then(() => errorView.show(null), errorView.show);
+    },
+    errorView.show,
+  );
   const may = where.session.may;
-  const charts = may["kinesis:ListStreams"] && may["cloudwatch:GetMetricData"] ? traffic(async (signal) => (await largest(signal)).slice(0, STREAMS_MAX).map((s) => s.name), "Of your streams alone, without what jobs keep.") : null;
-  const quietly = (e: ApiError | null): void => { if (e) console.warn(e.message); };
+  const charts =
+    may["kinesis:ListStreams"] && may["cloudwatch:GetMetricData"]
+      ? traffic(
+          async (signal) => (await largest(signal)).slice(0, STREAMS_MAX).map((s) => s.name),
+          "Of your streams alone, without what jobs keep.",
+        )
+      : null;
+  const logError = (e: ApiError | null): void => {
+    if (e) console.warn(e.message);
+  };
   const streams = async (signal: AbortSignal): Promise<StreamInfo[]> =>
-    may["kinesis:ListStreams"] ? (await largest(signal)).filter((s) => s.shard_count <= SHARDS_MAX).slice(0, LOOKED_AT) : [];
-  const ends = [
-    hear(draw),
+    may["kinesis:ListStreams"]
+      ? (await largest(signal)).filter((s) => s.shard_count <= SHARDS_MAX).slice(0, INSPECTED_MAX)
+      : [];
+  const stops = [
+    subscribe(draw),
     poll(
       15000,
       async (signal) => {
         known.stuck = await stuckJobs(where.session, signal);
         draw();
       },
-      quietly,
+      logError,
     ),
     poll(
       5000,
       async (signal) => {
-        if (cluster.status) known.unwell = await unwell(cluster.status, await streams(signal), signal);
+        if (cluster.status)
+          known.degraded = await degraded(cluster.status, await streams(signal), signal);
         draw();
       },
-      quietly,
+      logError,
     ),
     poll(
       15000,
@@ -215,13 +388,21 @@ export function overview(where: Where): Page {
         scaled = await eventsOf(await streams(signal), signal);
         draw();
       },
-      quietly,
+      logError,
     ),
   ];
   return {
-    element: h("div", {}, h("div.head", {}, h("h1", {}, "Cluster")), wrong.element, place, charts?.element, past),
+    element: h(
+      "div",
+      {},
+      h("div.head", {}, h("h1", {}, "Cluster")),
+      errorView.element,
+      content,
+      charts?.element,
+      past,
+    ),
     close(): void {
-      ends.forEach((end) => end());
+      stops.forEach((stop) => stop());
       charts?.close();
     },
   };

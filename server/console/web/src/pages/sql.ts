@@ -1,4 +1,4 @@
-// A place to write SQL and watch the answer change. Workers run it.
+// The SQL page: an editor and a result table that can refresh itself. Workers run the statements.
 import { type ApiError, call, session } from "../api";
 import { fill, h, update } from "../dom";
 import { duration, plural } from "../format";
@@ -7,16 +7,29 @@ import type { Where } from "../pages";
 import { table } from "../parts";
 import { allStreams } from "./streams";
 
-interface Answer { columns: { name: string; type: string }[]; rows: number; cut: string; took_ms: number; read_records: number; misfit: string; payload?: string }
+interface StatementResult {
+  columns: { name: string; type: string }[];
+  rows: number;
+  cut: string;
+  took_ms: number;
+  read_records: number;
+  misfit: string;
+  payload?: string;
+}
 type Row = Record<string, unknown>;
 
-const AGAIN_MS = 2000;
-const cell = (v: unknown): string => (v === null || v === undefined ? "" : typeof v === "object" ? JSON.stringify(v) : String(v));
+const RERUN_MS = 2000;
+const cell = (v: unknown): string =>
+  v === null || v === undefined ? "" : typeof v === "object" ? JSON.stringify(v) : String(v);
 const numeric = /INT|DOUBLE|DECIMAL|FLOAT/;
-const quoted = (name: string): string => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`);
+const quoted = (name: string): string =>
+  /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
 const shell = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 
-/** A continuous query is made where its columns can be looked up, which is the command line; this writes the command. */
+/**
+ * Renders the CLI commands that turn the statement into a continuous query. The console cannot
+ * create the query itself, because only the CLI can resolve its columns.
+ */
 function keepRunning(statement: () => string): HTMLElement {
   const name = h("input", { name: "query", value: "my-query", size: 14, oninput: () => write() });
   const into = h("input", { name: "into", value: "results", size: 14, oninput: () => write() });
@@ -29,8 +42,26 @@ function keepRunning(statement: () => string): HTMLElement {
     "details.card.spaced",
     {},
     h("summary", {}, "Keep it running"),
-    h("p", {}, "A continuous query writes each new result to a stream. What groups, sorts or joins needs a window: ", h("code", {}, "FROM tumble(orders, INTERVAL 1 MINUTE)"), " in place of ", h("code", {}, "FROM orders"), "."),
-    h("div.row", {}, h("label", {}, "Name", name), h("label", {}, "Into the stream", into), h("button", { onclick: () => void navigator.clipboard?.writeText(command.textContent ?? "") }, "Copy")),
+    h(
+      "p",
+      {},
+      "A continuous query writes each new result to a stream. What groups, sorts or joins needs a window: ",
+      h("code", {}, "FROM tumble(orders, INTERVAL 1 MINUTE)"),
+      " in place of ",
+      h("code", {}, "FROM orders"),
+      ".",
+    ),
+    h(
+      "div.row",
+      {},
+      h("label", {}, "Name", name),
+      h("label", {}, "Into the stream", into),
+      h(
+        "button",
+        { onclick: () => void navigator.clipboard?.writeText(command.textContent ?? "") },
+        "Copy",
+      ),
+    ),
     command,
   );
   element.addEventListener("toggle", write);
@@ -43,17 +74,35 @@ export function sql(where: Where): Page {
   let before = new Set<string>();
   const text = h("textarea", { "aria-label": "Statement", spellcheck: false, rows: 6 });
   text.value = where.query.get("q") ?? "";
-  const again = h("input", { type: "checkbox", name: "again", onchange: () => { if (again.checked) void run(); else window.clearTimeout(timer); } });
+  const again = h("input", {
+    type: "checkbox",
+    name: "again",
+    onchange: () => {
+      if (again.checked) void run();
+      else window.clearTimeout(timer);
+    },
+  });
   const note = h("p.quiet", { role: "status" });
-  const wrong = h("pre.trouble", { role: "alert" });
+  const errorView = h("pre.trouble", { role: "alert" });
   const rows = h("section.card", { hidden: true });
   const names = h("p.quiet");
 
-  const show = (a: Answer, fresh: boolean): void => {
+  const show = (a: StatementResult, fresh: boolean): void => {
     const lines = (a.payload ?? "").split("\n").filter(Boolean);
     const found = lines.map((l) => JSON.parse(l) as Row);
-    const element = table(a.columns.map((c) => ({ name: c.name, cell: (r: Row) => cell(r[c.name]), number: numeric.test(c.type) })), found, "No rows.");
-    if (fresh) element.querySelectorAll("tbody tr").forEach((tr, i) => tr.classList.toggle("fresh", !before.has(lines[i] ?? "")));
+    const element = table(
+      a.columns.map((c) => ({
+        name: c.name,
+        cell: (r: Row) => cell(r[c.name]),
+        number: numeric.test(c.type),
+      })),
+      found,
+      "No rows.",
+    );
+    if (fresh)
+      element
+        .querySelectorAll("tbody tr")
+        .forEach((tr, i) => tr.classList.toggle("fresh", !before.has(lines[i] ?? "")));
     before = new Set(lines);
     fill(rows, element);
     rows.hidden = false;
@@ -66,35 +115,79 @@ export function sql(where: Where): Page {
     window.clearTimeout(timer);
     if (!again.checked) fill(note, "Running …");
     try {
-      const a = await call<Answer>("statement", { text: text.value, format: "JSON", rows: 1000 }, signal);
-      fill(wrong);
+      const a = await call<StatementResult>(
+        "statement",
+        { text: text.value, format: "JSON", rows: 1000 },
+        signal,
+      );
+      fill(errorView);
       show(a, again.checked);
-      fill(note, `${plural(a.rows, "row")}${a.cut === "WHOLE" ? "" : ", and there are more"}; ${plural(a.read_records, "record")} read in ${duration(a.took_ms)}.${a.misfit ? ` ${a.misfit}` : ""}`);
+      fill(
+        note,
+        `${plural(a.rows, "row")}${a.cut === "WHOLE" ? "" : ", and there are more"}; ${plural(a.read_records, "record")} read in ${duration(a.took_ms)}.${a.misfit ? ` ${a.misfit}` : ""}`,
+      );
     } catch (e) {
       if (signal.aborted) return;
       const error = e as ApiError;
       if (error.status === 401) window.dispatchEvent(new Event("signed-out"));
       fill(note);
-      fill(rows); // of another statement
+      fill(rows); // the rows belong to an earlier statement
       rows.hidden = true;
       before = new Set();
-      fill(wrong, error.message, error.hint && `\n${error.hint}`);
+      fill(errorView, error.message, error.hint && `\n${error.hint}`);
       again.checked = false;
     }
-    if (again.checked && !signal.aborted) timer = window.setTimeout(() => void run(), AGAIN_MS);
+    if (again.checked && !signal.aborted) timer = window.setTimeout(() => void run(), RERUN_MS);
   };
 
-  const nobody = h("div", { role: "status" });
-  const close = poll(5000, async () => {
-    const { sql: served } = await session();
-    update(nobody, !served && h("div.verdict.warn", {}, h("b", {}, "No worker runs SQL at this node"), h("span", {}, "Start ", h("code", {}, "sluice-worker"), ", with the package sluice-query beside it.")));
-  }, () => undefined);
+  const noWorkerWarning = h("div", { role: "status" });
+  const close = poll(
+    5000,
+    async () => {
+      const { sql: served } = await session();
+      update(
+        noWorkerWarning,
+        !served &&
+          h(
+            "div.verdict.warn",
+            {},
+            h("b", {}, "No worker runs SQL at this node"),
+            h(
+              "span",
+              {},
+              "Start ",
+              h("code", {}, "sluice-worker"),
+              ", with the package sluice-query beside it.",
+            ),
+          ),
+      );
+    },
+    () => undefined,
+  );
 
-  const newest = (stream: string): string => `SELECT *\nFROM ${quoted(stream)}\nORDER BY approximate_arrival_time DESC\nLIMIT 20`;
+  const newest = (stream: string): string =>
+    `SELECT *\nFROM ${quoted(stream)}\nORDER BY approximate_arrival_time DESC\nLIMIT 20`;
   allStreams(abort.signal).then(
     (all) => {
       if (text.value === "" && all[0]) text.value = newest(all[0].name);
-      fill(names, all.length > 0 ? "Tables: " : "There is no stream to ask yet.", all.slice(0, 30).map((s) => [h("button.small", { onclick: () => { text.value = newest(s.name); void run(); } }, s.name), " "]), all.length > 30 && `and ${all.length - 30} more`);
+      fill(
+        names,
+        all.length > 0 ? "Tables: " : "There is no stream to ask yet.",
+        all.slice(0, 30).map((s) => [
+          h(
+            "button.small",
+            {
+              onclick: () => {
+                text.value = newest(s.name);
+                void run();
+              },
+            },
+            s.name,
+          ),
+          " ",
+        ]),
+        all.length > 30 && `and ${all.length - 30} more`,
+      );
     },
     () => undefined,
   );
@@ -105,16 +198,36 @@ export function sql(where: Where): Page {
     element: h(
       "div",
       {},
-      h("div.head", {}, h("h1", {}, "SQL"), h("span.quiet", {}, "Each stream is a table, and the members of its JSON records are the columns.")),
-      nobody,
+      h(
+        "div.head",
+        {},
+        h("h1", {}, "SQL"),
+        h(
+          "span.quiet",
+          {},
+          "Each stream is a table, and the members of its JSON records are the columns.",
+        ),
+      ),
+      noWorkerWarning,
       h(
         "form.card.spaced",
-        { onsubmit: (e: SubmitEvent) => { e.preventDefault(); void run(); } },
+        {
+          onsubmit: (e: SubmitEvent) => {
+            e.preventDefault();
+            void run();
+          },
+        },
         text,
-        h("div.row", {}, h("button.main", { type: "submit" }, "Run"), h("label.line", {}, again, "Watch rows arrive"), h("span.quiet", {}, "Ctrl+Enter runs it, too.")),
+        h(
+          "div.row",
+          {},
+          h("button.main", { type: "submit" }, "Run"),
+          h("label.line", {}, again, "Watch rows arrive"),
+          h("span.quiet", {}, "Ctrl+Enter runs it, too."),
+        ),
       ),
       names,
-      wrong,
+      errorView,
       note,
       rows,
       h("br"),

@@ -1,12 +1,12 @@
 // One stream: its shards, their load and lineage, its traffic, records and settings.
 import { type ApiError, call } from "../api";
 import { type Child, h, update } from "../dom";
-import { events, happened, key } from "../events";
+import { events, timeline, key } from "../events";
 import { bytes, duration, number, percent, plural, time } from "../format";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
-import { card, figure, table, tag, trouble } from "../parts";
+import { card, figure, table, tag, errorBanner } from "../parts";
 import { records } from "../records";
 import { colour, heat, legend, lineage, rangeBar } from "../shards";
 import { traffic } from "../traffic";
@@ -15,17 +15,34 @@ import { settings } from "./stream_settings";
 
 const SHARDS_LISTED = 50;
 const KEYS_LISTED = 6;
-const FAMILY_LISTED = 200;
-/** A part as a bar with its figure. */
-const level = (part: number, felt = part): HTMLElement => h("span.load", { style: `--part: ${Math.min(100, part * 100)}%; --fill: ${colour(felt)}` }, percent(part));
+const LINEAGE_LISTED = 200;
+/** Renders the fraction `part` as a bar with a percentage, colored by `shardLoad`. */
+const level = (part: number, shardLoad = part): HTMLElement =>
+  h(
+    "span.load",
+    { style: `--part: ${Math.min(100, part * 100)}%; --fill: ${colour(shardLoad)}` },
+    percent(part),
+  );
 
-interface Hand { split: boolean; merge: boolean; act(message: object, question: string): void }
+interface ReshardActions {
+  split: boolean;
+  merge: boolean;
+  act(message: object, question: string): void;
+}
 
-const recordsOf = (stream: string, shard: number): HTMLElement => h("a", { href: `#/streams/${encodeURIComponent(stream)}?tab=records&shard=${shard}`, title: `records of shard ${shard}` }, shard);
+const recordsOf = (stream: string, shard: number): HTMLElement =>
+  h(
+    "a",
+    {
+      href: `#/streams/${encodeURIComponent(stream)}?tab=records&shard=${shard}`,
+      title: `records of shard ${shard}`,
+    },
+    shard,
+  );
 
-/** The lineage for those who cannot see or point at the drawing. */
-function family(s: StreamInfo): HTMLElement {
-  const newest = [...s.shards].sort((a, b) => b.shard - a.shard).slice(0, FAMILY_LISTED);
+/** Renders the lineage as a table, for users who cannot see or point at the diagram. */
+function lineageTable(s: StreamInfo): HTMLElement {
+  const newest = [...s.shards].sort((a, b) => b.shard - a.shard).slice(0, LINEAGE_LISTED);
   return h(
     "details",
     {},
@@ -44,33 +61,78 @@ function family(s: StreamInfo): HTMLElement {
   );
 }
 
-function list(s: StreamInfo, load: StreamLoad, hand: Hand): HTMLElement {
+function list(s: StreamInfo, load: StreamLoad, actions: ReshardActions): HTMLElement {
   const by = new Map(load.shards.map((l) => [l.shard, l]));
-  const ordered = s.shards.filter((x) => x.open).sort((a, b) => a.hash_first.localeCompare(b.hash_first));
+  const ordered = s.shards
+    .filter((x) => x.open)
+    .sort((a, b) => a.hash_first.localeCompare(b.hash_first));
   const next = new Map(ordered.map((x, i) => [x.shard, ordered[i + 1]?.shard]));
-  const shown = ordered.length <= SHARDS_LISTED ? ordered : [...ordered].sort((a, b) => heat(by.get(b.shard)) - heat(by.get(a.shard))).slice(0, SHARDS_LISTED);
-  const rate = (x: ShardInfo, f: "records_per_s" | "refused_records_per_s"): string => number(by.get(x.shard)?.heat?.[f] ?? 0);
+  const shown =
+    ordered.length <= SHARDS_LISTED
+      ? ordered
+      : [...ordered]
+          .sort((a, b) => heat(by.get(b.shard)) - heat(by.get(a.shard)))
+          .slice(0, SHARDS_LISTED);
+  const rate = (x: ShardInfo, f: "records_per_s" | "refused_records_per_s"): string =>
+    number(by.get(x.shard)?.heat?.[f] ?? 0);
   return h(
     "section.card.spaced",
     {},
-    h("h2", {}, shown.length < ordered.length ? `The ${SHARDS_LISTED} shards with the most to do` : "Open shards"),
+    h(
+      "h2",
+      {},
+      shown.length < ordered.length
+        ? `The ${SHARDS_LISTED} shards with the most to do`
+        : "Open shards",
+    ),
     table<ShardInfo>(
       [
         { name: "Shard", cell: (x) => recordsOf(s.name, x.shard) },
         { name: "Load", cell: (x) => level(heat(by.get(x.shard))) },
-        { name: "Written", cell: (x) => `${bytes(by.get(x.shard)?.heat?.bytes_per_s ?? 0)}/s`, number: true },
+        {
+          name: "Written",
+          cell: (x) => `${bytes(by.get(x.shard)?.heat?.bytes_per_s ?? 0)}/s`,
+          number: true,
+        },
         { name: "Records/s", cell: (x) => rate(x, "records_per_s"), number: true },
         { name: "Throttled/s", cell: (x) => rate(x, "refused_records_per_s"), number: true },
         { name: "Leader", cell: (x) => (x.leader ? `node ${x.leader}` : tag("none", "bad")) },
-        ...(hand.split || hand.merge
-          ? [{
-              name: "",
-              cell: (x: ShardInfo) => [
-                hand.split && h("button.small", { "aria-label": `Split shard ${x.shard}`, onclick: () => hand.act({ kind: "SPLIT", shard: x.shard }, `Split shard ${x.shard} into two?`) }, "Split"), " ",
-                hand.merge && next.get(x.shard) !== undefined &&
-                  h("button.small", { "aria-label": `Merge with ${next.get(x.shard)}: shard ${x.shard}`, onclick: () => hand.act({ kind: "MERGE", shard: x.shard, adjacent: next.get(x.shard) }, `Merge shards ${x.shard} and ${next.get(x.shard)} into one?`) }, `Merge with ${next.get(x.shard)}`),
-              ],
-            }]
+        ...(actions.split || actions.merge
+          ? [
+              {
+                name: "",
+                cell: (x: ShardInfo) => [
+                  actions.split &&
+                    h(
+                      "button.small",
+                      {
+                        "aria-label": `Split shard ${x.shard}`,
+                        onclick: () =>
+                          actions.act(
+                            { kind: "SPLIT", shard: x.shard },
+                            `Split shard ${x.shard} into two?`,
+                          ),
+                      },
+                      "Split",
+                    ),
+                  " ",
+                  actions.merge &&
+                    next.get(x.shard) !== undefined &&
+                    h(
+                      "button.small",
+                      {
+                        "aria-label": `Merge with ${next.get(x.shard)}: shard ${x.shard}`,
+                        onclick: () =>
+                          actions.act(
+                            { kind: "MERGE", shard: x.shard, adjacent: next.get(x.shard) },
+                            `Merge shards ${x.shard} and ${next.get(x.shard)} into one?`,
+                          ),
+                      },
+                      `Merge with ${next.get(x.shard)}`,
+                    ),
+                ],
+              },
+            ]
           : []),
       ],
       shown,
@@ -79,12 +141,20 @@ function list(s: StreamInfo, load: StreamLoad, hand: Hand): HTMLElement {
   );
 }
 
-function shape(s: StreamInfo, load: StreamLoad, width: number, hand: Hand): Child {
+function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardActions): Child {
   const open = s.shards.filter((x) => x.open).length;
-  const sum = (f: "bytes_per_s" | "records_per_s" | "refused_records_per_s"): number => load.shards.reduce((n, x) => n + (x.heat?.[f] ?? 0), 0);
+  const sum = (f: "bytes_per_s" | "records_per_s" | "refused_records_per_s"): number =>
+    load.shards.reduce((n, x) => n + (x.heat?.[f] ?? 0), 0);
   const hot = load.shards
-    .flatMap((x) => (x.heat?.keys ?? []).map((k) => ({ ...k, shard: x.shard, felt: (k.permille / 1000) * heat(x) }))) // felt: part of what the shard may take
-    .sort((a, b) => b.felt - a.felt)
+    // shardLoad: the key's share of the shard's write limit.
+    .flatMap((x) =>
+      (x.heat?.keys ?? []).map((k) => ({
+        ...k,
+        shard: x.shard,
+        shardLoad: (k.permille / 1000) * heat(x),
+      })),
+    )
+    .sort((a, b) => b.shardLoad - a.shardLoad)
     .slice(0, KEYS_LISTED);
   const refused = sum("refused_records_per_s");
   const done = events(load);
@@ -94,17 +164,50 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, hand: Hand): Chil
         "div.verdict.warn",
         {},
         h("b", {}, `${number(refused)} records/s are throttled`),
-        h("span", {}, hot[0] && hot[0].permille > 500 ? ["One key makes most of the load: ", key(hot[0]), ". More shards do not help it."] : s.on_demand ? "The stream gets more shards by itself." : "Split the hottest shards, or let the stream scale on demand."),
+        h(
+          "span",
+          {},
+          hot[0] && hot[0].permille > 500
+            ? ["One key makes most of the load: ", key(hot[0]), ". More shards do not help it."]
+            : s.on_demand
+              ? "The stream gets more shards by itself."
+              : "Split the hottest shards, or let the stream scale on demand.",
+        ),
       ),
     h(
       "div.figures",
       {},
-      figure(`${bytes(sum("bytes_per_s") - load.shards.reduce((n, x) => n + (x.heat?.refused_bytes_per_s ?? 0), 0))}/s`, load.shard_bytes_per_s > 0 ? `written, of ${bytes(open * load.shard_bytes_per_s)}/s` : "written, without a limit", load.shard_bytes_per_s > 0 ? sum("bytes_per_s") / Math.max(1, open * load.shard_bytes_per_s) : undefined),
-      figure(`${number(sum("records_per_s") - refused)}/s`, load.shard_records_per_s > 0 ? `records, of ${number(open * load.shard_records_per_s)}/s` : "records", load.shard_records_per_s > 0 ? sum("records_per_s") / Math.max(1, open * load.shard_records_per_s) : undefined),
+      figure(
+        `${bytes(sum("bytes_per_s") - load.shards.reduce((n, x) => n + (x.heat?.refused_bytes_per_s ?? 0), 0))}/s`,
+        load.shard_bytes_per_s > 0
+          ? `written, of ${bytes(open * load.shard_bytes_per_s)}/s`
+          : "written, without a limit",
+        load.shard_bytes_per_s > 0
+          ? sum("bytes_per_s") / Math.max(1, open * load.shard_bytes_per_s)
+          : undefined,
+      ),
+      figure(
+        `${number(sum("records_per_s") - refused)}/s`,
+        load.shard_records_per_s > 0
+          ? `records, of ${number(open * load.shard_records_per_s)}/s`
+          : "records",
+        load.shard_records_per_s > 0
+          ? sum("records_per_s") / Math.max(1, open * load.shard_records_per_s)
+          : undefined,
+      ),
       figure(`${number(refused)}/s`, "throttled"),
       figure(open, open === 1 ? "open shard" : "open shards"),
     ),
-    h("section.card.spaced", {}, h("h2", {}, "Shards"), rangeBar(s.shards, load.shards, width), legend(), h("h2", {}, "How they came to be"), lineage(s.shards, load.shards, Date.now(), width), family(s)),
+    h(
+      "section.card.spaced",
+      {},
+      h("h2", {}, "Shards"),
+      rangeBar(s.shards, load.shards, width),
+      legend(),
+      h("h2", {}, "How they came to be"),
+      lineage(s.shards, load.shards, Date.now(), width),
+      lineageTable(s),
+    ),
     (hot.length > 0 || done.length > 0) &&
       h(
         "div.cards",
@@ -116,41 +219,68 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, hand: Hand): Chil
               [
                 { name: "Key", cell: (k: (typeof hot)[0]) => key(k) },
                 { name: "Shard", cell: (k) => k.shard, number: true },
-                { name: "Part of its load", cell: (k) => level(k.permille / 1000, k.felt), number: true },
+                {
+                  name: "Part of its load",
+                  cell: (k) => level(k.permille / 1000, k.shardLoad),
+                  number: true,
+                },
               ],
               hot,
               "",
             ),
           ),
-        done.length > 0 && card("What was done for its load", happened(done)),
+        done.length > 0 && card("What was done for its load", timeline(done)),
       ),
-    list(s, load, hand),
+    list(s, load, actions),
   ];
 }
 
 const describe = (s: StreamInfo): string =>
   `${s.on_demand ? "on demand" : "provisioned"}, ${plural(s.replicas, "replica")}, kept for ${duration(s.retention_hours * 3600000)}${s.target_shards > 0 ? `, on its way to ${plural(s.target_shards, "shard")}` : ""}`;
 
-function shards(where: Where, name: string, told: (s: StreamInfo) => void, wrong: (e: ApiError | null) => void): Page {
+function shards(
+  where: Where,
+  name: string,
+  onDescribed: (s: StreamInfo) => void,
+  errorView: (e: ApiError | null) => void,
+): Page {
   const body = h("div");
-  const hand: Hand = {
+  const actions: ReshardActions = {
     split: false,
     merge: false,
     act(message, question): void {
-      if (window.confirm(question)) void call("stream_reshard", { name, ...message }).then(() => wrong(null), wrong);
+      if (window.confirm(question))
+        void call("stream_reshard", { name, ...message }).then(() => errorView(null), errorView);
     },
   };
-  void may(where.session, { request: "stream_reshard", message: { name, kind: "SPLIT" } }, { request: "stream_reshard", message: { name, kind: "MERGE" } }).then(([split, merge]) => Object.assign(hand, { split, merge }), wrong);
-  const charts = where.session.may["cloudwatch:GetMetricData"] ? traffic(() => Promise.resolve([name])) : null;
+  void may(
+    where.session,
+    { request: "stream_reshard", message: { name, kind: "SPLIT" } },
+    { request: "stream_reshard", message: { name, kind: "MERGE" } },
+  ).then(([split, merge]) => Object.assign(actions, { split, merge }), errorView);
+  const charts = where.session.may["cloudwatch:GetMetricData"]
+    ? traffic(() => Promise.resolve([name]))
+    : null;
   const close = poll(
     2000,
     async (signal) => {
-      const [described, load] = await Promise.all([call<{ stream: StreamInfo }>("stream_describe", { name, leaders: true }, signal), call<StreamLoad>("stream_load", { name }, signal)]);
+      const [described, load] = await Promise.all([
+        call<{ stream: StreamInfo }>("stream_describe", { name, leaders: true }, signal),
+        call<StreamLoad>("stream_load", { name }, signal),
+      ]);
       const s = described.stream;
-      told(s);
-      update(body, shape(s, load, Math.max(220, body.clientWidth - 38), s.on_demand ? { ...hand, split: false, merge: false } : hand));
+      onDescribed(s);
+      update(
+        body,
+        shape(
+          s,
+          load,
+          Math.max(220, body.clientWidth - 38),
+          s.on_demand ? { ...actions, split: false, merge: false } : actions,
+        ),
+      );
     },
-    wrong,
+    errorView,
   );
   return {
     element: h("div", {}, body, charts?.element),
@@ -168,18 +298,42 @@ const tabs = [
 ] as const;
 
 export function stream(where: Where, name: string): Page {
-  const wrong = trouble();
+  const errorView = errorBanner();
   const tab = where.query.get("tab") ?? "shape";
   const title = h("span");
-  const told = (s: StreamInfo): void => update(title, tag(s.status.toLowerCase(), s.status === "ACTIVE" ? "good" : "warn"), " ", h("span.quiet", {}, describe(s)));
-  const part = tab === "records" ? records(name, where) : tab === "settings" ? settings(where, name, told, wrong.show) : shards(where, name, told, wrong.show);
+  const onDescribed = (s: StreamInfo): void =>
+    update(
+      title,
+      tag(s.status.toLowerCase(), s.status === "ACTIVE" ? "good" : "warn"),
+      " ",
+      h("span.quiet", {}, describe(s)),
+    );
+  const part =
+    tab === "records"
+      ? records(name, where)
+      : tab === "settings"
+        ? settings(where, name, onDescribed, errorView.show)
+        : shards(where, name, onDescribed, errorView.show);
   return {
     element: h(
       "div",
       {},
       h("div.head", {}, h("h1", {}, name), title),
-      h("nav.tabs", { "aria-label": "Parts of the stream" }, tabs.map(([id, text]) => h("a", { href: `#/streams/${encodeURIComponent(name)}?tab=${id}`, "aria-current": tab === id ? "page" : null }, text))),
-      wrong.element,
+      h(
+        "nav.tabs",
+        { "aria-label": "Parts of the stream" },
+        tabs.map(([id, text]) =>
+          h(
+            "a",
+            {
+              href: `#/streams/${encodeURIComponent(name)}?tab=${id}`,
+              "aria-current": tab === id ? "page" : null,
+            },
+            text,
+          ),
+        ),
+      ),
+      errorView.element,
       part.element,
     ),
     close: part.close,

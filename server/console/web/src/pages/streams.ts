@@ -1,16 +1,22 @@
-// All streams, or one of them.
+// The Streams page: the list of streams, or the stream that the path names.
 import { type ApiError, call } from "../api";
 import { fill, h, update } from "../dom";
 import { duration, number, time } from "../format";
 import { type Page, poll } from "../live";
 import type { Where } from "../pages";
-import { form, table, tag, trouble } from "../parts";
+import { form, table, tag, errorBanner } from "../parts";
 import type { StreamInfo } from "../types";
 import { stream } from "./stream";
 
 const columns = [
-  { name: "Stream", cell: (s: StreamInfo) => h("a", { href: `#/streams/${encodeURIComponent(s.name)}` }, s.name) },
-  { name: "State", cell: (s: StreamInfo) => tag(s.status.toLowerCase(), s.status === "ACTIVE" ? "good" : "warn") },
+  {
+    name: "Stream",
+    cell: (s: StreamInfo) => h("a", { href: `#/streams/${encodeURIComponent(s.name)}` }, s.name),
+  },
+  {
+    name: "State",
+    cell: (s: StreamInfo) => tag(s.status.toLowerCase(), s.status === "ACTIVE" ? "good" : "warn"),
+  },
   { name: "Shards", cell: (s: StreamInfo) => number(s.shard_count), number: true },
   { name: "Scaling", cell: (s: StreamInfo) => (s.on_demand ? "on demand" : "provisioned") },
   { name: "Kept", cell: (s: StreamInfo) => duration(s.retention_hours * 3600000) },
@@ -19,8 +25,12 @@ const columns = [
 
 export async function allStreams(signal?: AbortSignal): Promise<StreamInfo[]> {
   const found: StreamInfo[] = [];
-  for (let more = true; more && found.length < 10000; ) {
-    const page = await call<{ streams: StreamInfo[]; more: boolean }>("stream_list", { after: found.at(-1)?.name ?? "" }, signal);
+  for (let more = true; more && found.length < 10000;) {
+    const page = await call<{ streams: StreamInfo[]; more: boolean }>(
+      "stream_list",
+      { after: found.at(-1)?.name ?? "" },
+      signal,
+    );
     found.push(...page.streams);
     more = page.more && page.streams.length > 0;
   }
@@ -28,10 +38,33 @@ export async function allStreams(signal?: AbortSignal): Promise<StreamInfo[]> {
 }
 
 function createForm(): HTMLElement {
-  const name = h("input", { name: "name", required: true, pattern: "[a-zA-Z0-9_.\\-]+", maxlength: 128, size: 20 });
-  const mode = h("select", { name: "mode", onchange: () => { shards.disabled = mode.value === "on"; } }, h("option", { value: "off" }, "as many shards as I say"), h("option", { value: "on" }, "on demand"));
-  const shards = h("input", { name: "shards", type: "number", min: 1, max: 10000, value: 4, required: true });
-  const wrong = h("p.trouble", { role: "alert" });
+  const name = h("input", {
+    name: "name",
+    required: true,
+    pattern: "[a-zA-Z0-9_.\\-]+",
+    maxlength: 128,
+    size: 20,
+  });
+  const mode = h(
+    "select",
+    {
+      name: "mode",
+      onchange: () => {
+        shards.disabled = mode.value === "on";
+      },
+    },
+    h("option", { value: "off" }, "as many shards as I say"),
+    h("option", { value: "on" }, "on demand"),
+  );
+  const shards = h("input", {
+    name: "shards",
+    type: "number",
+    min: 1,
+    max: 10000,
+    value: 4,
+    required: true,
+  });
+  const errorView = h("p.trouble", { role: "alert" });
   return h(
     "details.card.spaced",
     {},
@@ -41,9 +74,14 @@ function createForm(): HTMLElement {
       {
         onsubmit: (e: SubmitEvent) => {
           e.preventDefault();
-          call("stream_create", { name: name.value, ...(mode.value === "on" ? { on_demand: true } : { shards: Number(shards.value) }) }).then(
-            () => { location.hash = `#/streams/${encodeURIComponent(name.value)}`; },
-            (error: ApiError) => fill(wrong, error.message),
+          call("stream_create", {
+            name: name.value,
+            ...(mode.value === "on" ? { on_demand: true } : { shards: Number(shards.value) }),
+          }).then(
+            () => {
+              location.hash = `#/streams/${encodeURIComponent(name.value)}`;
+            },
+            (error: ApiError) => fill(errorView, error.message),
           );
         },
       },
@@ -52,31 +90,50 @@ function createForm(): HTMLElement {
       h("label", {}, "Shards", shards),
       h("button.main", { type: "submit" }, "Make it"),
     ),
-    wrong,
+    errorView,
   );
 }
 
-/** For who may not list them, but has rights to some. */
+/** Renders a form that opens a stream by name, for users who may not list streams. */
 function byName(): HTMLElement {
   const name = h("input", { name: "stream", required: true, size: 20 });
   return h(
     "section.card.spaced",
     {},
-    h("p", {}, "The list of streams needs the right ", h("code", {}, "kinesis:ListStreams"), ", which you do not have. A stream that you have rights to opens by its name."),
-    form("Open", () => { location.hash = `#/streams/${encodeURIComponent(name.value.trim())}`; }, h("label", {}, "Stream", name)),
+    h(
+      "p",
+      {},
+      "The list of streams needs the right ",
+      h("code", {}, "kinesis:ListStreams"),
+      ", which you do not have. A stream that you have rights to opens by its name.",
+    ),
+    form(
+      "Open",
+      () => {
+        location.hash = `#/streams/${encodeURIComponent(name.value.trim())}`;
+      },
+      h("label", {}, "Stream", name),
+    ),
   );
 }
 
 export function streams(where: Where): Page {
   if (where.path[0] !== undefined) return stream(where, where.path[0]);
-  const create = where.session.may["kinesis:CreateStream"] && !where.session.read_only && createForm();
+  const create =
+    where.session.may["kinesis:CreateStream"] && !where.session.read_only && createForm();
   const head = h("div.head", {}, h("h1", {}, "Streams"));
-  if (!where.session.may["kinesis:ListStreams"]) return { element: h("div", {}, head, create, byName()), close: () => undefined };
-  const wrong = trouble();
+  if (!where.session.may["kinesis:ListStreams"])
+    return { element: h("div", {}, head, create, byName()), close: () => undefined };
+  const errorView = errorBanner();
   const body = h("section.card");
-  const close = poll(5000, async (signal) => update(body, table(columns, await allStreams(signal), "There is no stream yet.")), wrong.show);
+  const close = poll(
+    5000,
+    async (signal) =>
+      update(body, table(columns, await allStreams(signal), "There is no stream yet.")),
+    errorView.show,
+  );
   return {
-    element: h("div", {}, head, wrong.element, create, body),
+    element: h("div", {}, head, errorView.element, create, body),
     close,
   };
 }
