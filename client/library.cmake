@@ -1,8 +1,14 @@
-# What programs outside the tree link with: one archive, the headers as the tree has them below include/sluice, and flags for pkg-config and CMake. `sluice::sluice` is the same
-# target after find_package(sluice) and where the tree is part of another project (FetchContent).
-set(headers client/sluice.h client/consumer/consumer.h client/publisher/publisher.h client/transform/transform.h proto/batch.h proto/error.h proto/frame.h proto/requests.h proto/seqno.h storage/env.h storage/env_points.h storage/env_tls.h storage/env_uv.h)
-set(objects $<TARGET_OBJECTS:sluice_client> $<TARGET_OBJECTS:sluice_env_uv> $<TARGET_OBJECTS:sluice_env_tls> $<TARGET_OBJECTS:sluice_proto>)
-pkg_check_modules(SLUICE_NEEDS REQUIRED IMPORTED_TARGET GLOBAL libprotobuf-c libuv liblz4 libssl libcrypto) # sluice.pc.in and sluice-config.cmake name the same
+# The client library for external programs: one archive, the public headers under include/sluice in
+# the source tree's layout, and pkg-config and CMake files. The target is `sluice::sluice`, both
+# after find_package(sluice) and when the tree is a subproject (FetchContent).
+set(headers client/sluice.h client/consumer/consumer.h client/publisher/publisher.h
+    client/transform/transform.h proto/batch.h proto/error.h proto/frame.h proto/requests.h
+    proto/seqno.h storage/env.h storage/env_points.h storage/env_tls.h storage/env_uv.h)
+set(objects $<TARGET_OBJECTS:sluice_client> $<TARGET_OBJECTS:sluice_env_uv>
+    $<TARGET_OBJECTS:sluice_env_tls> $<TARGET_OBJECTS:sluice_proto>)
+# sluice.pc.in and sluice-config.cmake list the same dependencies.
+pkg_check_modules(SLUICE_NEEDS REQUIRED IMPORTED_TARGET GLOBAL libprotobuf-c libuv liblz4 libssl
+    libcrypto)
 
 list(TRANSFORM headers PREPEND ${PROJECT_SOURCE_DIR}/ OUTPUT_VARIABLE header_paths)
 list(APPEND header_paths ${PROJECT_BINARY_DIR}/proto/sluice.pb-c.h)
@@ -21,8 +27,10 @@ if(NOT PROJECT_IS_TOP_LEVEL) # objcopy cannot edit the objects of link-time opti
 endif()
 add_library(sluice_archive STATIC ${public_object})
 add_library(sluice::sluice ALIAS sluice_archive)
-set_target_properties(sluice_archive PROPERTIES OUTPUT_NAME sluice EXPORT_NAME sluice LINKER_LANGUAGE C)
-target_include_directories(sluice_archive INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/proto>
+set_target_properties(sluice_archive PROPERTIES OUTPUT_NAME sluice EXPORT_NAME sluice
+    LINKER_LANGUAGE C)
+target_include_directories(sluice_archive INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>
+    $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/proto>
     $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/sluice>)
 target_link_libraries(sluice_archive INTERFACE PkgConfig::SLUICE_NEEDS pthread m)
 if(NOT PROJECT_IS_TOP_LEVEL)
@@ -31,26 +39,35 @@ endif()
 
 foreach(header ${headers})
     get_filename_component(folder ${header} DIRECTORY)
-    install(FILES ${PROJECT_SOURCE_DIR}/${header} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/sluice/${folder} COMPONENT libsluice-dev)
+    install(FILES ${PROJECT_SOURCE_DIR}/${header}
+        DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/sluice/${folder} COMPONENT libsluice-dev)
 endforeach()
-install(FILES ${PROJECT_BINARY_DIR}/proto/sluice.pb-c.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/sluice COMPONENT libsluice-dev)
-install(TARGETS sluice_archive EXPORT sluice ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT libsluice-dev)
+install(FILES ${PROJECT_BINARY_DIR}/proto/sluice.pb-c.h
+    DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/sluice COMPONENT libsluice-dev)
+install(TARGETS sluice_archive EXPORT sluice ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR}
+    COMPONENT libsluice-dev)
 
-file(RELATIVE_PATH SLUICE_PC_PREFIX "/prefix/${CMAKE_INSTALL_LIBDIR}/pkgconfig" /prefix) # wherever it is installed to
+# A relative prefix makes the .pc file relocatable.
+file(RELATIVE_PATH SLUICE_PC_PREFIX "/prefix/${CMAKE_INSTALL_LIBDIR}/pkgconfig" /prefix)
 configure_file(sluice.pc.in sluice.pc @ONLY)
-install(FILES ${CMAKE_CURRENT_BINARY_DIR}/sluice.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT libsluice-dev)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/sluice.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig
+    COMPONENT libsluice-dev)
 
-# The shared library is for the Debian packages and for programs in other languages: `cmake --install` leaves it out, so that -lsluice goes on meaning the archive there.
+# The shared library is for the Debian packages and for bindings in other languages. `cmake
+# --install` omits it, so that -lsluice still selects the archive.
 #
-# Its structures grow with the protocol, and a program hands them over by address: it can only work with the library whose headers it was compiled with. So the soname names the
-# interface, by a digest of all that the headers declare. A program for another interface does not start, and says why, instead of reading what is not there.
+# Its structs grow with the protocol and callers pass them by pointer, so a program works only with
+# the library whose headers it was compiled against. The soname therefore contains a digest of the
+# headers' declarations. A program built for another interface fails to load instead of misreading
+# memory.
 set(interface "")
 foreach(file ${headers} proto/sluice.proto)
-    if(NOT file STREQUAL storage/env_points.h) # places where tests of faults end a node
-        set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${file})
+    if(NOT file STREQUAL storage/env_points.h) # crash points for fault injection tests
+        set_property(DIRECTORY APPEND PROPERTY
+            CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${file})
         file(READ ${PROJECT_SOURCE_DIR}/${file} text)
         string(REGEX REPLACE "/\\*([^*]|\\*+[^*/])*\\*+/|//[^\n]*" "" text "${text}")
-        string(REGEX REPLACE "\"[^\"\n]*\"" "\"\"" text "${text}") # help and messages may change
+        string(REGEX REPLACE "\"[^\"\n]*\"" "\"\"" text "${text}") # help texts may change
         string(REGEX REPLACE "[ \t\n]+" " " text "${text}")
         string(APPEND interface "${text}")
     endif()
@@ -60,12 +77,18 @@ string(SUBSTRING ${interface} 0 8 interface)
 set(SLUICE_INTERFACE ${PROJECT_VERSION_MAJOR}.${interface})
 set(SLUICE_INTERFACE ${SLUICE_INTERFACE} PARENT_SCOPE)
 add_library(sluice_shared SHARED ${objects})
-set_target_properties(sluice_shared PROPERTIES OUTPUT_NAME sluice SOVERSION ${SLUICE_INTERFACE} LINKER_LANGUAGE C LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/libsluice.map)
+set_target_properties(sluice_shared PROPERTIES OUTPUT_NAME sluice SOVERSION ${SLUICE_INTERFACE}
+    LINKER_LANGUAGE C LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/libsluice.map)
 target_link_libraries(sluice_shared PRIVATE PkgConfig::SLUICE_NEEDS Threads::Threads m)
-target_link_options(sluice_shared PRIVATE -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/libsluice.map -Wl,-Bsymbolic-functions -Wl,--as-needed)
-install(TARGETS sluice_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT libsluice NAMELINK_COMPONENT libsluice-dev EXCLUDE_FROM_ALL)
+target_link_options(sluice_shared
+    PRIVATE -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/libsluice.map -Wl,-Bsymbolic-functions
+    -Wl,--as-needed)
+install(TARGETS sluice_shared LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT libsluice
+    NAMELINK_COMPONENT libsluice-dev EXCLUDE_FROM_ALL)
 
 include(CMakePackageConfigHelpers)
 write_basic_package_version_file(sluice-config-version.cmake COMPATIBILITY SameMajorVersion)
-install(FILES sluice-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/sluice-config-version.cmake DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/sluice COMPONENT libsluice-dev)
-install(EXPORT sluice NAMESPACE sluice:: FILE sluice-targets.cmake DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/sluice COMPONENT libsluice-dev)
+install(FILES sluice-config.cmake ${CMAKE_CURRENT_BINARY_DIR}/sluice-config-version.cmake
+    DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/sluice COMPONENT libsluice-dev)
+install(EXPORT sluice NAMESPACE sluice:: FILE sluice-targets.cmake
+    DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/sluice COMPONENT libsluice-dev)

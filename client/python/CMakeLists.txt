@@ -1,4 +1,5 @@
-# The Python package's C half: libsluice and a thin layer above it, in one file that every CPython from 3.10 on loads.
+# The Python package's C extension: libsluice and a thin binding layer, in one module for the stable
+# ABI of CPython 3.10 and later.
 cmake_minimum_required(VERSION 3.22)
 project(sluice-python LANGUAGES C)
 find_package(Python REQUIRED COMPONENTS Interpreter Development.Module)
@@ -8,7 +9,8 @@ add_subdirectory(../.. sluice EXCLUDE_FROM_ALL)
 file(GLOB sources CONFIGURE_DEPENDS src/*.c)
 add_library(native MODULE ${sources})
 set_target_properties(native PROPERTIES PREFIX "" OUTPUT_NAME _native SUFFIX .abi3.so)
-target_compile_definitions(native PRIVATE Py_LIMITED_API=0x030A0000 SLUICE_VERSION="${SKBUILD_PROJECT_VERSION}")
+target_compile_definitions(native PRIVATE Py_LIMITED_API=0x030A0000
+    SLUICE_VERSION="${SKBUILD_PROJECT_VERSION}")
 target_include_directories(native PRIVATE ${Python_INCLUDE_DIRS})
 target_link_libraries(native PRIVATE sluice::sluice)
 target_compile_options(native PRIVATE -Wall -Wextra -Werror=implicit-function-declaration)

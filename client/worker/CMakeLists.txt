@@ -1,11 +1,11 @@
-# sluice-worker: what runs jobs beside the nodes.
-#   libarchive   objects as gzip, Zstandard and ZIP by one interface (client/worker/delivery/pack.c)
-#   snappy       the same as Snappy
-#   ICU          times in objects' names by the patterns of Java, which Firehose takes, in any time zone (client/worker/delivery/names.c)
-#   jq           users' queries that sort records, in a process of its own (client/worker/delivery/partition.h); libseccomp confines that
-#   libmicrohttpd  the port for Prometheus (client/worker/metrics.c), on a thread of its own; and Lambda's runtime API (client/worker/functions/runtime.c), where it runs on
-#                whichever thread calls the function. It takes what runtime clients send, chunks included
-#   libpq        PostgreSQL and Redshift, by the makers' own client
+# sluice-worker: the process that runs jobs, separately from the nodes.
+#   libarchive     compresses objects as gzip, Zstandard and ZIP through one interface
+#   snappy         compresses objects as Snappy
+#   ICU            formats times in object names with Firehose's Java patterns, in any time zone
+#   jq             runs users' partitioning queries, in a process that libseccomp confines
+#   libmicrohttpd  serves Prometheus metrics on its own thread, and Lambda's runtime API on the
+#                  thread that invokes the function; it accepts runtime clients' chunked requests
+#   libpq          the official client for PostgreSQL, also used for Redshift
 pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(PQ REQUIRED IMPORTED_TARGET GLOBAL libpq)
 pkg_check_modules(SNAPPY REQUIRED IMPORTED_TARGET GLOBAL snappy)
@@ -14,19 +14,23 @@ find_library(JQ_LIBRARY jq REQUIRED)
 file(GLOB WORKER_SOURCES CONFIGURE_DEPENDS *.c delivery/*.c functions/*.c queries/*.c)
 list(FILTER WORKER_SOURCES EXCLUDE REGEX "/worker/main\\.c$")
 add_library(sluice_worker STATIC ${WORKER_SOURCES})
-target_link_libraries(sluice_worker PUBLIC sluice_common sluice_remote sluice_filter sluice_block PkgConfig::JANSSON
-    PRIVATE PkgConfig::PQ PkgConfig::ARCHIVE PkgConfig::SNAPPY PkgConfig::ICU PkgConfig::SECCOMP PkgConfig::MICROHTTPD ${JQ_LIBRARY} Threads::Threads)
+target_link_libraries(sluice_worker PUBLIC sluice_common sluice_remote sluice_filter sluice_block
+    PkgConfig::JANSSON
+    PRIVATE PkgConfig::PQ PkgConfig::ARCHIVE PkgConfig::SNAPPY PkgConfig::ICU PkgConfig::SECCOMP
+    PkgConfig::MICROHTTPD ${JQ_LIBRARY} Threads::Threads)
 add_executable(sluice-worker main.c)
 target_link_libraries(sluice-worker PRIVATE sluice_worker)
 install(TARGETS sluice-worker RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-worker)
 
-# The launcher of functions and SQL. It is small, since it is root.
-#   libseccomp   which system calls a function may make
+# The launcher of functions and SQL. It is kept small because it runs as root.
+#   libseccomp  restricts the system calls of a function
 file(GLOB CELL_SOURCES CONFIGURE_DEPENDS functions/cell/*.c)
 add_executable(sluice-function ${CELL_SOURCES} launch_request.c settings.c sql_program.c)
 target_link_libraries(sluice-function PRIVATE sluice_proto PkgConfig::SECCOMP)
 add_dependencies(sluice-worker sluice-function)
 install(TARGETS sluice-function RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-worker)
-file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/functions/sluice-runtime ${PROJECT_BINARY_DIR}/sluice-runtime SYMBOLIC)
+file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/functions/sluice-runtime
+    ${PROJECT_BINARY_DIR}/sluice-runtime SYMBOLIC)
 install(DIRECTORY functions/runtimes DESTINATION share/sluice COMPONENT sluice-worker)
-install(PROGRAMS functions/sluice-runtime DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-worker)
+install(PROGRAMS functions/sluice-runtime DESTINATION ${CMAKE_INSTALL_BINDIR}
+    COMPONENT sluice-worker)

@@ -1,15 +1,20 @@
-# `cmake --build build --target deb` puts the packages into build/deb. A program that comes later adds its install rules under a COMPONENT,
-# that name to `packages`, and its description and section below; everything else holds for all.
+# `cmake --build build --target deb` builds the packages in build/deb. To add a package, give its
+# install rules a COMPONENT, add that name to `packages`, and set its description and section below.
+# All other settings are shared.
 set(packages sluice sluice-worker libsluice libsluice-dev sluice-agent)
-# sluice-query holds DuckDB's library, which comes by npm (client/query/library). Where there is no npm, the package is left out.
+# sluice-query contains DuckDB's library, which is fetched from npm (client/query/library). Without
+# npm, that package is not built.
 find_program(NPM npm)
 if(NPM)
     list(APPEND packages sluice-query)
-    set(fetch_library COMMAND ${PROJECT_SOURCE_DIR}/client/query/library ${PROJECT_BINARY_DIR}/duckdb)
-    install(FILES ${PROJECT_BINARY_DIR}/duckdb/libduckdb.so DESTINATION lib/sluice COMPONENT sluice-query EXCLUDE_FROM_ALL)
+    set(fetch_library COMMAND ${PROJECT_SOURCE_DIR}/client/query/library
+        ${PROJECT_BINARY_DIR}/duckdb)
+    install(FILES ${PROJECT_BINARY_DIR}/duckdb/libduckdb.so DESTINATION lib/sluice
+        COMPONENT sluice-query EXCLUDE_FROM_ALL)
 endif()
-# By default nobody: mail to this address stays on the machine.
-set(SLUICE_MAINTAINER "Sluice <sluice@sluice.localhost>" CACHE STRING "who answers for the Debian packages: Name <address>")
+# The default maintainer is a placeholder: mail to this address does not leave the machine.
+set(SLUICE_MAINTAINER "Sluice <sluice@sluice.localhost>" CACHE
+    STRING "who answers for the Debian packages: Name <address>")
 
 set(SLUICE_CHANGES "" CACHE FILEPATH "what the packages' changelog says (deploy/release writes it)")
 set(changes "  * Built from the source tree of this version.")
@@ -17,7 +22,8 @@ if(SLUICE_CHANGES)
     file(READ ${SLUICE_CHANGES} changes)
 endif()
 
-# A later commit is a later version. A tree without history, as a release is, has the project's version alone.
+# The version increases with every commit. A tree without git history, such as a release archive,
+# gets the plain project version.
 set(version ${PROJECT_VERSION})
 set(date "Thu, 01 Jan 2026 00:00:00 +0000")
 if(DEFINED ENV{SOURCE_DATE_EPOCH})
@@ -25,8 +31,10 @@ if(DEFINED ENV{SOURCE_DATE_EPOCH})
 endif()
 find_package(Git QUIET)
 if(GIT_FOUND)
-    execute_process(COMMAND ${CMAKE_COMMAND} -E env TZ=UTC0 ${GIT_EXECUTABLE} log -1 --date=format-local:%Y%m%d%H%M%S "--format=%cd.%h;%cD"
-        WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE commit OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+    execute_process(COMMAND ${CMAKE_COMMAND} -E env TZ=UTC0 ${GIT_EXECUTABLE} log -1
+        --date=format-local:%Y%m%d%H%M%S "--format=%cd.%h;%cD"
+        WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE commit
+        OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
     if(commit)
         list(GET commit 0 number)
         list(GET commit 1 date)
@@ -37,16 +45,22 @@ endif()
 configure_file(changelog.in changelog @ONLY)
 configure_file(shlibs.in shlibs @ONLY)
 foreach(package ${packages})
-    install(FILES copyright ${CMAKE_CURRENT_BINARY_DIR}/changelog DESTINATION share/doc/${package} COMPONENT ${package} EXCLUDE_FROM_ALL)
+    install(FILES copyright ${CMAKE_CURRENT_BINARY_DIR}/changelog DESTINATION share/doc/${package}
+        COMPONENT ${package} EXCLUDE_FROM_ALL)
 endforeach()
-# Short, so that it stays as it is when settings are added: dpkg asks at an upgrade about a file that both sides have changed.
+# The installed sluice.conf is minimal, so that new settings do not change it: dpkg prompts at an
+# upgrade if both the user and the package have changed a conffile.
 install(FILES sluice.conf DESTINATION /etc/sluice COMPONENT sluice EXCLUDE_FROM_ALL)
-install(DIRECTORY DESTINATION /etc/sluice COMPONENT sluice-agent EXCLUDE_FROM_ALL) # for its configuration
-install(FILES user.conf DESTINATION lib/systemd/system/sluice.service.d COMPONENT sluice EXCLUDE_FROM_ALL)
+# Directory for the agent's configuration.
+install(DIRECTORY DESTINATION /etc/sluice COMPONENT sluice-agent EXCLUDE_FROM_ALL)
+install(FILES user.conf DESTINATION lib/systemd/system/sluice.service.d COMPONENT sluice
+    EXCLUDE_FROM_ALL)
 install(FILES README.Debian DESTINATION share/doc/sluice COMPONENT sluice EXCLUDE_FROM_ALL)
-install(FILES libsluice.lintian-overrides DESTINATION share/lintian/overrides RENAME libsluice COMPONENT libsluice EXCLUDE_FROM_ALL)
+install(FILES libsluice.lintian-overrides DESTINATION share/lintian/overrides RENAME libsluice
+    COMPONENT libsluice EXCLUDE_FROM_ALL)
 foreach(package ${packages})
-    install(SCRIPT finish.cmake COMPONENT ${package} EXCLUDE_FROM_ALL) # the last rule of each
+    # Must be the last install rule of each package.
+    install(SCRIPT finish.cmake COMPONENT ${package} EXCLUDE_FROM_ALL)
 endforeach()
 
 set(CPACK_GENERATOR DEB)
@@ -56,7 +70,8 @@ set(CPACK_PACKAGE_CONTACT ${SLUICE_MAINTAINER})
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON) # for /etc
 set(CPACK_STRIP_FILES ON)
-set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ
+    GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
 set(CPACK_COMPONENTS_ALL ${packages})
 set(CPACK_COMPONENTS_GROUPING IGNORE)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
@@ -79,9 +94,11 @@ This package has the node (sluiced) with its service, and the command sluice.")
 set(CPACK_DEBIAN_SLUICE_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_SLUICE_PACKAGE_DEPENDS adduser)
 set(CPACK_DEBIAN_SLUICE_PACKAGE_RECOMMENDS ca-certificates)
-set(CPACK_DEBIAN_SLUICE_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/conffiles ${CMAKE_CURRENT_SOURCE_DIR}/postinst ${CMAKE_CURRENT_SOURCE_DIR}/prerm ${CMAKE_CURRENT_SOURCE_DIR}/postrm)
+set(CPACK_DEBIAN_SLUICE_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/conffiles
+    ${CMAKE_CURRENT_SOURCE_DIR}/postinst ${CMAKE_CURRENT_SOURCE_DIR}/prerm
+    ${CMAKE_CURRENT_SOURCE_DIR}/postrm)
 
-# A package of its own: a node needs none of the libraries for stores and formats.
+# The worker is a separate package, because a node needs none of its store and format libraries.
 set(CPACK_COMPONENT_SLUICE-WORKER_DESCRIPTION "deliveries and functions of the record-stream platform Sluice
 Writes streams of a Sluice cluster to object stores, databases and HTTP
 endpoints, as the cluster's deliveries say, and runs users' functions.
@@ -93,7 +110,8 @@ set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_DEPENDS "adduser, bubblewrap")
 # The worker uses commands of sluice-query that older versions lack.
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_BREAKS "sluice-query (<< ${version})")
 set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_RECOMMENDS ca-certificates)
-set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/worker/postinst ${CMAKE_CURRENT_SOURCE_DIR}/worker/prerm ${CMAKE_CURRENT_SOURCE_DIR}/worker/postrm)
+set(CPACK_DEBIAN_SLUICE-WORKER_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/worker/postinst
+    ${CMAKE_CURRENT_SOURCE_DIR}/worker/prerm ${CMAKE_CURRENT_SOURCE_DIR}/worker/postrm)
 
 set(CPACK_COMPONENT_LIBSLUICE_DESCRIPTION "client library of the record-stream platform Sluice
 Puts records into streams of a Sluice cluster and reads them.
@@ -101,7 +119,8 @@ Puts records into streams of a Sluice cluster and reads them.
 This package has the shared library.")
 set(CPACK_DEBIAN_LIBSLUICE_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_LIBSLUICE_PACKAGE_PROVIDES libsluice-${SLUICE_INTERFACE})
-set(CPACK_DEBIAN_LIBSLUICE_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_BINARY_DIR}/shlibs ${CMAKE_CURRENT_SOURCE_DIR}/triggers)
+set(CPACK_DEBIAN_LIBSLUICE_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_BINARY_DIR}/shlibs
+    ${CMAKE_CURRENT_SOURCE_DIR}/triggers)
 
 set(CPACK_COMPONENT_LIBSLUICE-DEV_DESCRIPTION "client library of the record-stream platform Sluice, for programmers
 Puts records into streams of a Sluice cluster and reads them.
@@ -109,7 +128,8 @@ Puts records into streams of a Sluice cluster and reads them.
 This package has the headers, the static library, and the flags for pkg-config
 and CMake.")
 set(CPACK_DEBIAN_LIBSLUICE-DEV_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_LIBSLUICE-DEV_PACKAGE_DEPENDS "libsluice (= ${version}), libprotobuf-c-dev, libuv1-dev, liblz4-dev, libssl-dev")
+set(CPACK_DEBIAN_LIBSLUICE-DEV_PACKAGE_DEPENDS
+    "libsluice (= ${version}), libprotobuf-c-dev, libuv1-dev, liblz4-dev, libssl-dev")
 
 set(CPACK_COMPONENT_SLUICE-AGENT_DESCRIPTION "puts log files into streams of the record-stream platform Sluice
 Follows log files through every way of rotating them, and puts each line into
@@ -117,7 +137,8 @@ a stream. Takes the configuration of the Kinesis Agent.
 .
 This package has the agent with its service.")
 set(CPACK_DEBIAN_SLUICE-AGENT_PACKAGE_SECTION admin)
-set(CPACK_DEBIAN_SLUICE-AGENT_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/agent/postinst ${CMAKE_CURRENT_SOURCE_DIR}/agent/prerm ${CMAKE_CURRENT_SOURCE_DIR}/agent/postrm)
+set(CPACK_DEBIAN_SLUICE-AGENT_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/agent/postinst
+    ${CMAKE_CURRENT_SOURCE_DIR}/agent/prerm ${CMAKE_CURRENT_SOURCE_DIR}/agent/postrm)
 
 set(CPACK_COMPONENT_SLUICE-QUERY_DESCRIPTION "SQL over streams of the record-stream platform Sluice
 Answers the questions of 'sluice sql', and lets sluice-worker write objects
@@ -125,5 +146,7 @@ in Apache Parquet. It has 70 MB, because the library DuckDB comes with it.")
 set(CPACK_DEBIAN_SLUICE-QUERY_PACKAGE_SECTION database)
 include(CPack)
 
-add_custom_target(deb ${fetch_library} COMMAND ${CMAKE_COMMAND} -E rm -rf ${CPACK_PACKAGE_DIRECTORY} COMMAND ${CMAKE_CPACK_COMMAND} --config ${PROJECT_BINARY_DIR}/CPackConfig.cmake
-    DEPENDS sluiced sluice sluice-agent sluice-worker sluice-query sluice_archive sluice_shared WORKING_DIRECTORY ${PROJECT_BINARY_DIR} USES_TERMINAL)
+add_custom_target(deb ${fetch_library} COMMAND ${CMAKE_COMMAND} -E rm -rf ${CPACK_PACKAGE_DIRECTORY}
+    COMMAND ${CMAKE_CPACK_COMMAND} --config ${PROJECT_BINARY_DIR}/CPackConfig.cmake
+    DEPENDS sluiced sluice sluice-agent sluice-worker sluice-query sluice_archive sluice_shared
+    WORKING_DIRECTORY ${PROJECT_BINARY_DIR} USES_TERMINAL)

@@ -1,14 +1,18 @@
-# The last step of each package: its texts compressed as Debian's policy wants, and the archive without debugging information.
+# The last install step of each package: compresses the changelog and man pages as Debian policy
+# requires, and strips the libraries.
 set(root "$ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}")
-foreach(text share/doc/${CMAKE_INSTALL_COMPONENT}/changelog share/man/man1/sluice.1 share/man/man8/sluiced.8 share/man/man8/sluice-agent.8 share/man/man8/sluice-worker.8)
+foreach(text share/doc/${CMAKE_INSTALL_COMPONENT}/changelog share/man/man1/sluice.1
+    share/man/man8/sluiced.8 share/man/man8/sluice-agent.8 share/man/man8/sluice-worker.8)
     if(EXISTS "${root}/${text}")
         execute_process(COMMAND gzip -9nf "${root}/${text}" COMMAND_ERROR_IS_FATAL ANY)
     endif()
 endforeach()
 if(EXISTS "${root}/lib/sluice/libduckdb.so")
-    execute_process(COMMAND strip --strip-unneeded "${root}/lib/sluice/libduckdb.so" COMMAND_ERROR_IS_FATAL ANY)
+    execute_process(COMMAND strip --strip-unneeded "${root}/lib/sluice/libduckdb.so"
+        COMMAND_ERROR_IS_FATAL ANY)
 endif()
 file(GLOB_RECURSE archives "${root}/lib/libsluice.a")
 foreach(archive ${archives})
-    execute_process(COMMAND strip --strip-debug --enable-deterministic-archives "${archive}" COMMAND_ERROR_IS_FATAL ANY)
+    execute_process(COMMAND strip --strip-debug --enable-deterministic-archives "${archive}"
+        COMMAND_ERROR_IS_FATAL ANY)
 endforeach()
