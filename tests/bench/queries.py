@@ -1,7 +1,10 @@
-"""The engine of continuous queries alone, over its pipes: queries.py PROGRAM [--records N] [--partitions N] [--sql TEXT]
+"""Measures the continuous query engine alone, through its pipes.
 
-A count for each of 1,000 keys in windows of ten seconds, over records of some 150 bytes in JSON. Prints rows for each second of the engine's processor time:
-of reading the shard, of the partitions, and in all. {"rows_per_cpu_second": ...}
+Usage: queries.py PROGRAM [--records N] [--partitions N] [--sql TEXT]
+
+Counts 1,000 keys in ten-second windows, over JSON records of about 150 bytes. Prints rows per
+second of the engine's CPU time for the shard reader, for the partitions, and in total:
+{"rows_per_cpu_second": ...}
 """
 
 from __future__ import annotations
@@ -17,7 +20,7 @@ from query_engine import HIDDEN, OPEN_TASK, OUTPUT, RECORD, RUN, TASK, TOP, Engi
 
 SQL = "INSERT INTO counts SELECT window_start, customer, count(*) AS n FROM tumble(orders, INTERVAL 10 SECOND) GROUP BY window_start, customer;"
 COLUMNS = (("id", "BIGINT"), ("customer", "VARCHAR"), ("text", "VARCHAR"), ("total", "DOUBLE"))
-PORTION, RATE_MS = 50_000, 100  # as a worker has them; records that arrive in a millisecond
+PORTION, RATE_MS = 50_000, 100  # a worker's batch size; records per millisecond
 TEXT = "an order of some things that somebody wanted to have, and got within a few days"
 
 
@@ -26,7 +29,7 @@ def order(i: int) -> bytes:
 
 
 class Measured(Engine):
-    """Counts its processor time, in seconds."""
+    """An engine that tracks its CPU time, in seconds."""
 
     def cpu(self) -> float:
         with open(f"/proc/{self._process.pid}/stat", encoding="utf-8") as f:
@@ -42,7 +45,13 @@ def main() -> None:
     p.add_argument("--sql", default=SQL)
     o = p.parse_args()
     columns = [(5, message((1, name), (2, kind))) for name, kind in COLUMNS]
-    engine = Measured(o.program, message((1, o.sql), (3, message((1, "orders"), (2, "orders"), *columns)), (6, o.partitions)), o.partitions)
+    engine = Measured(
+        o.program,
+        message(
+            (1, o.sql), (3, message((1, "orders"), (2, "orders"), *columns)), (6, o.partitions)
+        ),
+        o.partitions,
+    )
     everything = (0).to_bytes(16, "big"), TOP.to_bytes(16, "big")
     engine.call(OPEN_TASK, 1, body=TASK.pack(b"s" * 16, *everything, 1, 0, 0) + b"orders")
     for i in range(o.partitions):
@@ -54,7 +63,10 @@ def main() -> None:
 
     def run(task: int, records: list[bytes], offset: int, times: list[int], tip: int) -> float:
         nonlocal results, block_bytes
-        body = b"".join(RECORD.pack(offset + i, t, 0, 1, len(x), 0) + b"k" + x for i, (x, t) in enumerate(zip(records, times)))
+        body = b"".join(
+            RECORD.pack(offset + i, t, 0, 1, len(x), 0) + b"k" + x
+            for i, (x, t) in enumerate(zip(records, times))
+        )
         before = engine.cpu()
         head, answer = engine.call(RUN, task, n=len(records), a=tip, body=body)
         took, at = engine.cpu() - before, 0

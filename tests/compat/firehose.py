@@ -1,4 +1,9 @@
-"""Amazon Data Firehose on the Kinesis port: boto3 makes, describes, changes, fills and deletes delivery streams, through the nodes in turn. tests/integration/delivery.sh has the workers that deliver."""
+"""Tests Amazon Data Firehose on the Kinesis port.
+
+boto3 creates, describes, updates, writes to and deletes delivery streams through each node in turn.
+tests/stores/delivery.sh tests the workers that deliver.
+"""
+
 import itertools
 import os
 import subprocess
@@ -11,8 +16,12 @@ from fixture import account, arn as stream_arn, create, drop
 from harness import check, equal, matches, run, soon, until
 from wire import endpoints, region
 
-config = Config(retries={"total_max_attempts": 3, "mode": "standard"}, connect_timeout=5, read_timeout=30)
-clients = [boto3.client("firehose", endpoint_url=e, region_name=region, config=config) for e in endpoints]
+config = Config(
+    retries={"total_max_attempts": 3, "mode": "standard"}, connect_timeout=5, read_timeout=30
+)
+clients = [
+    boto3.client("firehose", endpoint_url=e, region_name=region, config=config) for e in endpoints
+]
 turn = itertools.count()
 program = os.environ["COMPAT_SLUICE"]
 ROLE = "arn:aws:iam::%s:role/firehose" % account
@@ -24,7 +33,9 @@ def f():
 
 
 def sluice(*words, **environment):
-    subprocess.run([program, *words], check=True, stdout=subprocess.DEVNULL, env={**os.environ, **environment})
+    subprocess.run(
+        [program, *words], check=True, stdout=subprocess.DEVNULL, env={**os.environ, **environment}
+    )
 
 
 def refused(what, name, call, words=None, **input):
@@ -41,7 +52,16 @@ def described(name):
 
 
 def ready(name):
-    return until(30, lambda: all(c.describe_delivery_stream(DeliveryStreamName=name)["DeliveryStreamDescription"]["DeliveryStreamStatus"] == "ACTIVE" for c in clients))
+    return until(
+        30,
+        lambda: all(
+            c.describe_delivery_stream(DeliveryStreamName=name)["DeliveryStreamDescription"][
+                "DeliveryStreamStatus"
+            ]
+            == "ACTIVE"
+            for c in clients
+        ),
+    )
 
 
 def gone(name):
@@ -51,113 +71,344 @@ def gone(name):
             return False
         except ClientError as e:
             return e.response["Error"]["Code"] == "ResourceNotFoundException"
+
     return until(30, nowhere)
 
 
 def connections():
-    refused("a bucket without a connection", "InvalidArgumentException", f().create_delivery_stream, "sluice connection create", DeliveryStreamName="logs",
-            ExtendedS3DestinationConfiguration={"RoleARN": ROLE, "BucketARN": BUCKET})
-    sluice("connection", "create", "store", "--kind", "s3", "--address", "http://127.0.0.1:9", "--user", "u", "--default", SLUICE_SECRET="secret")
-    sluice("connection", "create", "search", "--kind", "opensearch", "--address", "http://127.0.0.1:9", "--default", SLUICE_SECRET="")
+    refused(
+        "a bucket without a connection",
+        "InvalidArgumentException",
+        f().create_delivery_stream,
+        "sluice connection create",
+        DeliveryStreamName="logs",
+        ExtendedS3DestinationConfiguration={"RoleARN": ROLE, "BucketARN": BUCKET},
+    )
+    sluice(
+        "connection",
+        "create",
+        "store",
+        "--kind",
+        "s3",
+        "--address",
+        "http://127.0.0.1:9",
+        "--user",
+        "u",
+        "--default",
+        SLUICE_SECRET="secret",
+    )
+    sluice(
+        "connection",
+        "create",
+        "search",
+        "--kind",
+        "opensearch",
+        "--address",
+        "http://127.0.0.1:9",
+        "--default",
+        SLUICE_SECRET="",
+    )
 
 
 def direct():
     configuration = {
-        "RoleARN": ROLE, "BucketARN": BUCKET, "Prefix": "in/!{partitionKeyFromQuery:customer}/", "ErrorOutputPrefix": "failed/!{firehose:error-output-type}/",
-        "BufferingHints": {"SizeInMBs": 64, "IntervalInSeconds": 60}, "CompressionFormat": "GZIP", "CloudWatchLoggingOptions": {"Enabled": True, "LogGroupName": "g", "LogStreamName": "s"},
-        "ProcessingConfiguration": {"Enabled": True, "Processors": [
-            {"Type": "MetadataExtraction", "Parameters": [{"ParameterName": "MetadataExtractionQuery", "ParameterValue": "{customer: .customer}"}, {"ParameterName": "JsonParsingEngine", "ParameterValue": "JQ-1.6"}]},
-            {"Type": "AppendDelimiterToRecord", "Parameters": [{"ParameterName": "Delimiter", "ParameterValue": "\\n"}]}]},
-        "DynamicPartitioningConfiguration": {"Enabled": True}}
-    made = f().create_delivery_stream(DeliveryStreamName="logs", DeliveryStreamType="DirectPut", ExtendedS3DestinationConfiguration=configuration, Tags=[{"Key": "team", "Value": "a b"}])
-    equal("its ARN", made["DeliveryStreamARN"], "arn:aws:firehose:%s:%s:deliverystream/logs" % (region, account))
+        "RoleARN": ROLE,
+        "BucketARN": BUCKET,
+        "Prefix": "in/!{partitionKeyFromQuery:customer}/",
+        "ErrorOutputPrefix": "failed/!{firehose:error-output-type}/",
+        "BufferingHints": {"SizeInMBs": 64, "IntervalInSeconds": 60},
+        "CompressionFormat": "GZIP",
+        "CloudWatchLoggingOptions": {"Enabled": True, "LogGroupName": "g", "LogStreamName": "s"},
+        "ProcessingConfiguration": {
+            "Enabled": True,
+            "Processors": [
+                {
+                    "Type": "MetadataExtraction",
+                    "Parameters": [
+                        {
+                            "ParameterName": "MetadataExtractionQuery",
+                            "ParameterValue": "{customer: .customer}",
+                        },
+                        {"ParameterName": "JsonParsingEngine", "ParameterValue": "JQ-1.6"},
+                    ],
+                },
+                {
+                    "Type": "AppendDelimiterToRecord",
+                    "Parameters": [{"ParameterName": "Delimiter", "ParameterValue": "\\n"}],
+                },
+            ],
+        },
+        "DynamicPartitioningConfiguration": {"Enabled": True},
+    }
+    made = f().create_delivery_stream(
+        DeliveryStreamName="logs",
+        DeliveryStreamType="DirectPut",
+        ExtendedS3DestinationConfiguration=configuration,
+        Tags=[{"Key": "team", "Value": "a b"}],
+    )
+    equal(
+        "its ARN",
+        made["DeliveryStreamARN"],
+        "arn:aws:firehose:%s:%s:deliverystream/logs" % (region, account),
+    )
     check("ACTIVE on every node", ready("logs"))
     d = described("logs")
-    equal("type and version", (d["DeliveryStreamType"], d["VersionId"], d["HasMoreDestinations"]), ("DirectPut", "1", False))
+    equal(
+        "type and version",
+        (d["DeliveryStreamType"], d["VersionId"], d["HasMoreDestinations"]),
+        ("DirectPut", "1", False),
+    )
     told = d["Destinations"][0]["ExtendedS3DestinationDescription"]
     equal("what was said is told again", {k: told.get(k) for k in configuration}, configuration)
-    equal("and what AWS adds", (told["S3BackupMode"], told["EncryptionConfiguration"]), ("Disabled", {"NoEncryptionConfig": "NoEncryption"}))
-    refused("the name again", "ResourceInUseException", f().create_delivery_stream, DeliveryStreamName="logs", S3DestinationConfiguration={"RoleARN": ROLE, "BucketARN": BUCKET})
+    equal(
+        "and what AWS adds",
+        (told["S3BackupMode"], told["EncryptionConfiguration"]),
+        ("Disabled", {"NoEncryptionConfig": "NoEncryption"}),
+    )
+    refused(
+        "the name again",
+        "ResourceInUseException",
+        f().create_delivery_stream,
+        DeliveryStreamName="logs",
+        S3DestinationConfiguration={"RoleARN": ROLE, "BucketARN": BUCKET},
+    )
 
-    equal("a record", len(f().put_record(DeliveryStreamName="logs", Record={"Data": b"x"})["RecordId"]) > 20, True)
-    answer = f().put_record_batch(DeliveryStreamName="logs", Records=[{"Data": b"%d" % i} for i in range(500)])
-    equal("a batch", (answer["FailedPutCount"], len({r["RecordId"] for r in answer["RequestResponses"]})), (0, 500))
-    refused("a batch above 4 MiB", "InvalidArgumentException", f().put_record_batch, "4 MB", DeliveryStreamName="logs", Records=[{"Data": bytes(1000000)}] * 5)
-    refused("a delivery that is not there", "ResourceNotFoundException", f().put_record, DeliveryStreamName="other", Record={"Data": b"x"})
+    equal(
+        "a record",
+        len(f().put_record(DeliveryStreamName="logs", Record={"Data": b"x"})["RecordId"]) > 20,
+        True,
+    )
+    answer = f().put_record_batch(
+        DeliveryStreamName="logs", Records=[{"Data": b"%d" % i} for i in range(500)]
+    )
+    equal(
+        "a batch",
+        (answer["FailedPutCount"], len({r["RecordId"] for r in answer["RequestResponses"]})),
+        (0, 500),
+    )
+    refused(
+        "a batch above 4 MiB",
+        "InvalidArgumentException",
+        f().put_record_batch,
+        "4 MB",
+        DeliveryStreamName="logs",
+        Records=[{"Data": bytes(1000000)}] * 5,
+    )
+    refused(
+        "a delivery that is not there",
+        "ResourceNotFoundException",
+        f().put_record,
+        DeliveryStreamName="other",
+        Record={"Data": b"x"},
+    )
 
-    refused("an old version", "ConcurrentModificationException", f().update_destination, DeliveryStreamName="logs", CurrentDeliveryStreamVersionId="7",
-            DestinationId=d["Destinations"][0]["DestinationId"], ExtendedS3DestinationUpdate={"Prefix": "x/"})
-    f().update_destination(DeliveryStreamName="logs", CurrentDeliveryStreamVersionId="1", DestinationId=d["Destinations"][0]["DestinationId"],
-                           ExtendedS3DestinationUpdate={"CompressionFormat": "Snappy", "BufferingHints": {"SizeInMBs": 5, "IntervalInSeconds": 90}})
+    refused(
+        "an old version",
+        "ConcurrentModificationException",
+        f().update_destination,
+        DeliveryStreamName="logs",
+        CurrentDeliveryStreamVersionId="7",
+        DestinationId=d["Destinations"][0]["DestinationId"],
+        ExtendedS3DestinationUpdate={"Prefix": "x/"},
+    )
+    f().update_destination(
+        DeliveryStreamName="logs",
+        CurrentDeliveryStreamVersionId="1",
+        DestinationId=d["Destinations"][0]["DestinationId"],
+        ExtendedS3DestinationUpdate={
+            "CompressionFormat": "Snappy",
+            "BufferingHints": {"SizeInMBs": 5, "IntervalInSeconds": 90},
+        },
+    )
 
     def updated():
         told = described("logs")["Destinations"][0]["ExtendedS3DestinationDescription"]
-        return told["CompressionFormat"], told["Prefix"], told["BufferingHints"]["IntervalInSeconds"]
+        return (
+            told["CompressionFormat"],
+            told["Prefix"],
+            told["BufferingHints"]["IntervalInSeconds"],
+        )
+
     soon("an update changes what it names", updated, ("Snappy", configuration["Prefix"], 90))
 
     f().tag_delivery_stream(DeliveryStreamName="logs", Tags=[{"Key": "cost", "Value": "7"}])
     f().untag_delivery_stream(DeliveryStreamName="logs", TagKeys=["team"])
-    soon("tags", lambda: f().list_tags_for_delivery_stream(DeliveryStreamName="logs")["Tags"], [{"Key": "cost", "Value": "7"}])
+    soon(
+        "tags",
+        lambda: f().list_tags_for_delivery_stream(DeliveryStreamName="logs")["Tags"],
+        [{"Key": "cost", "Value": "7"}],
+    )
 
 
 def from_a_stream():
     create("orders")
-    f().create_delivery_stream(DeliveryStreamName="orders-to-search", DeliveryStreamType="KinesisStreamAsSource", KinesisStreamSourceConfiguration={"KinesisStreamARN": stream_arn("orders"), "RoleARN": ROLE},
-                               AmazonopensearchserviceDestinationConfiguration={"RoleARN": ROLE, "ClusterEndpoint": "https://search", "IndexName": "orders", "S3Configuration": {"RoleARN": ROLE, "BucketARN": BUCKET}})
+    f().create_delivery_stream(
+        DeliveryStreamName="orders-to-search",
+        DeliveryStreamType="KinesisStreamAsSource",
+        KinesisStreamSourceConfiguration={
+            "KinesisStreamARN": stream_arn("orders"),
+            "RoleARN": ROLE,
+        },
+        AmazonopensearchserviceDestinationConfiguration={
+            "RoleARN": ROLE,
+            "ClusterEndpoint": "https://search",
+            "IndexName": "orders",
+            "S3Configuration": {"RoleARN": ROLE, "BucketARN": BUCKET},
+        },
+    )
     check("ACTIVE", ready("orders-to-search"))
     d = described("orders-to-search")
-    equal("its source", d["Source"]["KinesisStreamSourceDescription"]["KinesisStreamARN"], stream_arn("orders"))
-    equal("its destination", d["Destinations"][0]["AmazonopensearchserviceDestinationDescription"]["IndexName"], "orders")
-    refused("records are put to the stream", "InvalidArgumentException", f().put_record, "KinesisStreamAsSource", DeliveryStreamName="orders-to-search", Record={"Data": b"x"})
+    equal(
+        "its source",
+        d["Source"]["KinesisStreamSourceDescription"]["KinesisStreamARN"],
+        stream_arn("orders"),
+    )
+    equal(
+        "its destination",
+        d["Destinations"][0]["AmazonopensearchserviceDestinationDescription"]["IndexName"],
+        "orders",
+    )
+    refused(
+        "records are put to the stream",
+        "InvalidArgumentException",
+        f().put_record,
+        "KinesisStreamAsSource",
+        DeliveryStreamName="orders-to-search",
+        Record={"Data": b"x"},
+    )
 
 
 def to_an_endpoint():
-    f().create_delivery_stream(DeliveryStreamName="http", HttpEndpointDestinationConfiguration={
-        "EndpointConfiguration": {"Url": "https://collector.example/firehose", "Name": "collector", "AccessKey": "hidden"}, "S3Configuration": {"RoleARN": ROLE, "BucketARN": BUCKET},
-        "RequestConfiguration": {"ContentEncoding": "GZIP", "CommonAttributes": [{"AttributeName": "env", "AttributeValue": "test"}]}})
+    f().create_delivery_stream(
+        DeliveryStreamName="http",
+        HttpEndpointDestinationConfiguration={
+            "EndpointConfiguration": {
+                "Url": "https://collector.example/firehose",
+                "Name": "collector",
+                "AccessKey": "hidden",
+            },
+            "S3Configuration": {"RoleARN": ROLE, "BucketARN": BUCKET},
+            "RequestConfiguration": {
+                "ContentEncoding": "GZIP",
+                "CommonAttributes": [{"AttributeName": "env", "AttributeValue": "test"}],
+            },
+        },
+    )
     check("ACTIVE", ready("http"))
     told = described("http")["Destinations"][0]["HttpEndpointDestinationDescription"]
-    equal("the address is told, its key is not", told["EndpointConfiguration"], {"Url": "https://collector.example/firehose", "Name": "collector"})
-    refused("a destination that is not there", "InvalidArgumentException", f().create_delivery_stream, "Splunk", DeliveryStreamName="s", SplunkDestinationConfiguration={
-        "HECEndpoint": "https://splunk", "HECEndpointType": "Raw", "HECToken": "t", "S3Configuration": {"RoleARN": ROLE, "BucketARN": BUCKET}})
+    equal(
+        "the address is told, its key is not",
+        told["EndpointConfiguration"],
+        {"Url": "https://collector.example/firehose", "Name": "collector"},
+    )
+    refused(
+        "a destination that is not there",
+        "InvalidArgumentException",
+        f().create_delivery_stream,
+        "Splunk",
+        DeliveryStreamName="s",
+        SplunkDestinationConfiguration={
+            "HECEndpoint": "https://splunk",
+            "HECEndpointType": "Raw",
+            "HECToken": "t",
+            "S3Configuration": {"RoleARN": ROLE, "BucketARN": BUCKET},
+        },
+    )
 
 
 def natively():
-    sluice("delivery", "create", "native", "--from", "orders", "--to", "s3://archive/raw/", "--connection", "store", "--gzip")
+    sluice(
+        "delivery",
+        "create",
+        "native",
+        "--from",
+        "orders",
+        "--to",
+        "s3://archive/raw/",
+        "--connection",
+        "store",
+        "--gzip",
+    )
     told = described("native")["Destinations"][0]["ExtendedS3DestinationDescription"]
-    equal("what the command line made", (told["BucketARN"], told["Prefix"], told["CompressionFormat"]), ("arn:aws:s3:::archive", "raw/", "GZIP"))
+    equal(
+        "what the command line made",
+        (told["BucketARN"], told["Prefix"], told["CompressionFormat"]),
+        ("arn:aws:s3:::archive", "raw/", "GZIP"),
+    )
 
 
 def as_terraform_does():
-    """The calls of its resource aws_kinesis_firehose_delivery_stream, with the members that it always sends."""
+    """Replays the calls of Terraform's aws_kinesis_firehose_delivery_stream resource.
+
+    The calls include the fields that Terraform always sends.
+    """
+
     def encryption():
         return described("tf")["DeliveryStreamEncryptionConfiguration"]["Status"]
-    bucket = {"RoleARN": ROLE, "BucketARN": BUCKET, "BufferingHints": {"IntervalInSeconds": 300, "SizeInMBs": 5}, "CompressionFormat": "UNCOMPRESSED", "CustomTimeZone": "UTC", "FileExtension": "",
-              "DataFormatConversionConfiguration": {"Enabled": False}, "EncryptionConfiguration": {"NoEncryptionConfig": "NoEncryption"}, "ProcessingConfiguration": {"Enabled": False, "Processors": []},
-              "DynamicPartitioningConfiguration": {"Enabled": False}, "CloudWatchLoggingOptions": {"Enabled": False}, "S3BackupMode": "Disabled"}
-    known = f().meta.service_model.shape_for("ExtendedS3DestinationConfiguration").members  # of this boto3, which may be older
+
+    bucket = {
+        "RoleARN": ROLE,
+        "BucketARN": BUCKET,
+        "BufferingHints": {"IntervalInSeconds": 300, "SizeInMBs": 5},
+        "CompressionFormat": "UNCOMPRESSED",
+        "CustomTimeZone": "UTC",
+        "FileExtension": "",
+        "DataFormatConversionConfiguration": {"Enabled": False},
+        "EncryptionConfiguration": {"NoEncryptionConfig": "NoEncryption"},
+        "ProcessingConfiguration": {"Enabled": False, "Processors": []},
+        "DynamicPartitioningConfiguration": {"Enabled": False},
+        "CloudWatchLoggingOptions": {"Enabled": False},
+        "S3BackupMode": "Disabled",
+    }
+    # the fields that the installed boto3 supports; it may be old
+    known = f().meta.service_model.shape_for("ExtendedS3DestinationConfiguration").members
     bucket = {name: value for name, value in bucket.items() if name in known}
-    f().create_delivery_stream(DeliveryStreamName="tf", DeliveryStreamType="DirectPut", ExtendedS3DestinationConfiguration=bucket)
+    f().create_delivery_stream(
+        DeliveryStreamName="tf",
+        DeliveryStreamType="DirectPut",
+        ExtendedS3DestinationConfiguration=bucket,
+    )
     check("created", ready("tf"))
-    f().start_delivery_stream_encryption(DeliveryStreamName="tf", DeliveryStreamEncryptionConfigurationInput={"KeyType": "AWS_OWNED_CMK"})
+    f().start_delivery_stream_encryption(
+        DeliveryStreamName="tf",
+        DeliveryStreamEncryptionConfigurationInput={"KeyType": "AWS_OWNED_CMK"},
+    )
     soon("encryption is enabled", encryption, "ENABLED")
     read = described("tf")
     told = read["Destinations"][0]["ExtendedS3DestinationDescription"]
-    equal("no difference between what is wanted and what is there", {k: told.get(k) for k in bucket}, bucket)
+    equal(
+        "no difference between what is wanted and what is there",
+        {k: told.get(k) for k in bucket},
+        bucket,
+    )
     equal("nor in tags", f().list_tags_for_delivery_stream(DeliveryStreamName="tf")["Tags"], [])
-    f().update_destination(DeliveryStreamName="tf", CurrentDeliveryStreamVersionId=read["VersionId"], DestinationId=read["Destinations"][0]["DestinationId"],
-                           ExtendedS3DestinationUpdate={**bucket, "Prefix": "new/", "ErrorOutputPrefix": ""})
+    f().update_destination(
+        DeliveryStreamName="tf",
+        CurrentDeliveryStreamVersionId=read["VersionId"],
+        DestinationId=read["Destinations"][0]["DestinationId"],
+        ExtendedS3DestinationUpdate={**bucket, "Prefix": "new/", "ErrorOutputPrefix": ""},
+    )
     f().stop_delivery_stream_encryption(DeliveryStreamName="tf")
     soon("encryption is disabled", encryption, "DISABLED")
-    soon("the update stays", lambda: described("tf")["Destinations"][0]["ExtendedS3DestinationDescription"]["Prefix"], "new/")
+    soon(
+        "the update stays",
+        lambda: described("tf")["Destinations"][0]["ExtendedS3DestinationDescription"]["Prefix"],
+        "new/",
+    )
     f().delete_delivery_stream(DeliveryStreamName="tf")
     check("deleted", gone("tf"))
 
 
 def listed():
     names = ["http", "logs", "native", "orders-to-search"]
-    soon("all, in order", lambda: f().list_delivery_streams(Limit=100)["DeliveryStreamNames"], names)
-    equal("by type", f().list_delivery_streams(DeliveryStreamType="DirectPut")["DeliveryStreamNames"], ["http", "logs"])
+    soon(
+        "all, in order", lambda: f().list_delivery_streams(Limit=100)["DeliveryStreamNames"], names
+    )
+    equal(
+        "by type",
+        f().list_delivery_streams(DeliveryStreamType="DirectPut")["DeliveryStreamNames"],
+        ["http", "logs"],
+    )
     found, last = [], {}
     while len(found) < 9:
         page = f().list_delivery_streams(Limit=1, **last)
@@ -166,18 +417,40 @@ def listed():
         if not page["HasMoreDeliveryStreams"]:
             break
     equal("page by page", found, names)
-    equal("their hidden streams are not listed", boto3.client("kinesis", endpoint_url=endpoints[0], region_name=region).list_streams()["StreamNames"], ["orders"])
+    equal(
+        "their hidden streams are not listed",
+        boto3.client("kinesis", endpoint_url=endpoints[0], region_name=region).list_streams()[
+            "StreamNames"
+        ],
+        ["orders"],
+    )
 
 
 def deleted():
     for name in ("http", "logs", "native", "orders-to-search"):
         f().delete_delivery_stream(DeliveryStreamName=name)
     check("deleted", all([gone(name) for name in ("http", "logs", "native", "orders-to-search")]))
-    left = subprocess.run([program, "-o", "json", "connection", "list"], check=True, capture_output=True, text=True).stdout
-    check("the endpoint's address went with its delivery", "firehose.http" not in left and "store" in left, left)
+    left = subprocess.run(
+        [program, "-o", "json", "connection", "list"], check=True, capture_output=True, text=True
+    ).stdout
+    check(
+        "the endpoint's address went with its delivery",
+        "firehose.http" not in left and "store" in left,
+        left,
+    )
     for name in ("store", "search"):
         sluice("connection", "delete", name)
     drop("orders")
 
 
-run("firehose", connections, direct, from_a_stream, to_an_endpoint, natively, as_terraform_does, listed, deleted)
+run(
+    "firehose",
+    connections,
+    direct,
+    from_a_stream,
+    to_an_endpoint,
+    natively,
+    as_terraform_does,
+    listed,
+    deleted,
+)

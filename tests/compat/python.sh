@@ -1,9 +1,11 @@
 #!/bin/bash
-# The Python package: built as a wheel, its types and style checked, installed where nothing else is, used against three nodes of which one dies, and the manual's examples.
+# Tests the Python package: builds the wheel, checks types and style, installs it in an empty
+# environment, uses it against three nodes of which one is killed, and runs the manual's examples.
 . "$(dirname "${BASH_SOURCE[0]}")/compat.bash"
 
 tools=$repo/build-python/tools/bin
-wheel=$("$repo/client/python/wheel") # without a registry, once its tools are installed: tests/run does that before
+# needs no registry once its tools are installed, which tests/run does first
+wheel=$("$repo/client/python/wheel")
 must "there is a wheel" [ -f "$wheel" ]
 check "types" exits 0 "$tools/mypy" --strict --cache-dir "$work/mypy" "$repo/client/python/sluice"
 check "style" exits 0 "$tools/ruff" check --no-cache --config "$repo/client/python/pyproject.toml" "$repo/client/python" "$compat/python_package.py"

@@ -1,4 +1,4 @@
-"""The package `sluice` as its users meet it."""
+"""Tests the public API of the `sluice` package."""
 
 import asyncio
 import collections
@@ -16,7 +16,11 @@ RECORDS = 20000
 
 
 def cluster(*args):
-    subprocess.run([os.environ["SLUICE_CLUSTER"], *args, "--dir", os.environ["SLUICE_CLUSTER_DIR"]], check=True, capture_output=True)
+    subprocess.run(
+        [os.environ["SLUICE_CLUSTER"], *args, "--dir", os.environ["SLUICE_CLUSTER_DIR"]],
+        check=True,
+        capture_output=True,
+    )
 
 
 def streams():
@@ -29,12 +33,31 @@ def calls(client):
     client.create_stream("orders", 3, exists_ok=True)
     equal("the stream is listed", [s.name for s in client.list_streams()], ["orders"])
     info = client.describe_stream("orders")
-    equal("its shards hold every key", (info.open_shards, info.shards[0].first_hash_key, info.shards[-1].last_hash_key), (3, 0, 2**128 - 1))
+    equal(
+        "its shards hold every key",
+        (info.open_shards, info.shards[0].first_hash_key, info.shards[-1].last_hash_key),
+        (3, 0, 2**128 - 1),
+    )
     for what, call, name, words in (
-        ("a stream that exists", lambda: client.create_stream("orders", 3), "EXISTS", "stream 'orders' exists already"),
-        ("a stream that does not", lambda: client.describe_stream("none"), "NOT_FOUND", "there is no stream 'none'"),
+        (
+            "a stream that exists",
+            lambda: client.create_stream("orders", 3),
+            "EXISTS",
+            "stream 'orders' exists already",
+        ),
+        (
+            "a stream that does not",
+            lambda: client.describe_stream("none"),
+            "NOT_FOUND",
+            "there is no stream 'none'",
+        ),
         ("to read none", lambda: client.read("none"), "NOT_FOUND", "there is no stream 'none'"),
-        ("a name that cannot be", lambda: client.create_stream("a b", 1), "INVALID", "a stream's name has"),
+        (
+            "a name that cannot be",
+            lambda: client.create_stream("a b", 1),
+            "INVALID",
+            "a stream's name has",
+        ),
     ):
         try:
             call()
@@ -44,13 +67,18 @@ def calls(client):
 
 
 def puts():
-    """From four threads, while a node dies. Each record is stored once, and those of a key in their order."""
+    """Puts from four threads while a node is killed.
+
+    Each record is stored once, and per-key order is preserved.
+    """
     with sluice.Producer() as producer:
         futures = collections.defaultdict(list)
 
         def put(thread):
             for i in range(RECORDS // 4):
-                futures[thread].append(producer.put("orders", f"key {thread}", b"%d %d" % (thread, i)))
+                futures[thread].append(
+                    producer.put("orders", f"key {thread}", b"%d %d" % (thread, i))
+                )
 
         threads = [threading.Thread(target=put, args=(t,)) for t in range(4)]
         for t in threads:
@@ -65,7 +93,10 @@ def puts():
         check("the metrics count them", f"sluice_publisher_records_total {RECORDS}\n" in text, text)
         at = producer.put("orders", "any", b"last", explicit_hash_key=2**128 - 1).result(30)
         equal("an explicit hash key decides the shard", at.shard, 2)
-        for what, args, error in (("text as data", ("orders", "k", "text"), TypeError), ("an empty key", ("orders", "", b""), sluice.Error)):
+        for what, args, error in (
+            ("text as data", ("orders", "k", "text"), TypeError),
+            ("an empty key", ("orders", "", b""), sluice.Error),
+        ):
             try:
                 producer.put(*args).result(30)
                 check(what + " is refused", False)
@@ -88,11 +119,13 @@ def reads(client):
         check("in their order", mine == [b"%d %d" % (t, i) for i in range(RECORDS // 4)], mine[:5])
     some = records[7]
     after = client.read("orders", shard=some.shard, after=some.sequence_number, limit=1)
-    check("reading goes on behind a record", int(after[0].sequence_number) > int(some.sequence_number))
+    check(
+        "reading goes on behind a record", int(after[0].sequence_number) > int(some.sequence_number)
+    )
 
 
 def iterates():
-    """A worker that stops within a batch, and one in asyncio that goes on."""
+    """One consumer stops in the middle of a batch, and an asyncio consumer resumes."""
     seen = []
     with sluice.Consumer("loop", "orders") as consumer:
         for record in consumer:
@@ -111,11 +144,15 @@ def iterates():
 
     asyncio.run(asyncio.wait_for(rest(), 60 * PATIENCE))
     equal("every record came", len(set(seen)), RECORDS + 1)
-    check("and only the last of the first worker again", len(seen) <= RECORDS + 2, f"{len(seen)} records, {first} at first")
+    check(
+        "and only the last of the first worker again",
+        len(seen) <= RECORDS + 2,
+        f"{len(seen)} records, {first} at first",
+    )
 
 
 def refused(work):
-    """What the worker of an application that cannot begin is told. In a thread: it must not wait for ever."""
+    """Returns the errors of a consumer that cannot start. Uses a thread, in case it hangs."""
     told = []
 
     def begin():
@@ -161,17 +198,21 @@ class Counting(sluice.Processor):
 
 
 def processes():
-    """A processor for each shard. One that fails gets the same records again."""
+    """Each shard has its own processor. A processor that fails gets the same records again."""
     consumer = sluice.Consumer("counts", ["orders"], checkpoints="manual", push=True)
     consumer.start(Counting)
     until(60, lambda: len(Counting.seen) == RECORDS + 1)
     consumer.close()
-    equal("every record came once", (len(Counting.seen), sum(Counting.seen.values())), (RECORDS + 1, RECORDS + 1))
+    equal(
+        "every record came once",
+        (len(Counting.seen), sum(Counting.seen.values())),
+        (RECORDS + 1, RECORDS + 1),
+    )
     check("after a failure", Counting.failed)
 
 
 def transforms():
-    """What a function makes of the records is in another stream once, though it fails first."""
+    """A function's output reaches the target stream exactly once, although it fails at first."""
     failed = []
 
     def twice(record):
@@ -186,28 +227,48 @@ def transforms():
         with sluice.Transform("doubler", "orders", "twice", twice):
             until(60, lambda: len(client.read("twice", limit=10 * RECORDS)) >= 2 * RECORDS + 2)
         records = client.read("twice", limit=10 * RECORDS)
-        original = collections.Counter((r.partition_key, r.data) for r in client.read("orders", limit=10 * RECORDS))
+        original = collections.Counter(
+            (r.partition_key, r.data) for r in client.read("orders", limit=10 * RECORDS)
+        )
         second = [r for r in records if r.partition_key == "second"]
-        equal("each is there once, with its key", collections.Counter((r.partition_key, r.data) for r in records if r not in second), original)
-        equal("and so is the second one", collections.Counter(r.data for r in second), collections.Counter(data for _, data in original.elements()))
+        equal(
+            "each is there once, with its key",
+            collections.Counter((r.partition_key, r.data) for r in records if r not in second),
+            original,
+        )
+        equal(
+            "and so is the second one",
+            collections.Counter(r.data for r in second),
+            collections.Counter(data for _, data in original.elements()),
+        )
         equal("in the shard of its hash key", {r.shard for r in second}, {1})
     try:
         sluice.transform("early", "orders", "nosuch", twice)
         check("a target that is missing is told", False)
     except sluice.Error as e:
-        check("a target that is missing is told", "stream 'nosuch': there is no such stream" in str(e), str(e))
+        check(
+            "a target that is missing is told",
+            "stream 'nosuch': there is no such stream" in str(e),
+            str(e),
+        )
 
 
 def manual():
-    """The examples run as they stand, one after another."""
+    """Runs the manual's examples unchanged, in order."""
     with sluice.Client() as client:
         client.delete_stream("orders")
     with open(os.environ["SLUICE_PAGE"], encoding="utf-8") as f:
         blocks = re.findall(r"```python\n(.*?)```", f.read(), re.DOTALL)
     check("the manual has examples", len(blocks) >= 5)
     for i, block in enumerate(blocks):
-        done = subprocess.run([sys.executable, "-c", block], capture_output=True, text=True, timeout=300, check=False)
-        check(f"example {i + 1} of the manual runs", done.returncode == 0 and "Error" not in done.stderr, done.stderr + done.stdout)
+        done = subprocess.run(
+            [sys.executable, "-c", block], capture_output=True, text=True, timeout=300, check=False
+        )
+        check(
+            f"example {i + 1} of the manual runs",
+            done.returncode == 0 and "Error" not in done.stderr,
+            done.stderr + done.stdout,
+        )
 
 
 run("the Python package", streams, puts, iterates, ends, processes, transforms, manual)

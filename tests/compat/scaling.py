@@ -1,6 +1,12 @@
-"""Streams on demand, step by step: DescribeStreamSummary and ListShards of boto3 and of the AWS CLI while shards come and go under load, warm throughput, both modes, and a key that is too hot.
+"""Tests on-demand streams step by step.
 
-Needs a cluster with limits and time-scale 100000. Loads go on beside the steps; each record that was refused is put again, and none may fail."""
+Covers DescribeStreamSummary and ListShards in boto3 and the AWS CLI while shards split and merge
+under load, warm throughput, both capacity modes, and a hot key.
+
+Needs a cluster with limits and time-scale 100000. Load runs in the background. Rejected records are
+retried, and none may fail.
+"""
+
 import collections
 import datetime
 import json
@@ -19,17 +25,34 @@ from wire import endpoints, region
 
 FOUR = ["shardId-%012d" % n for n in range(4)]
 config = Config(retries={"total_max_attempts": 5, "mode": "standard"})
-clients = [boto3.client("kinesis", endpoint_url=e, region_name=region, config=config) for e in endpoints]
+clients = [
+    boto3.client("kinesis", endpoint_url=e, region_name=region, config=config) for e in endpoints
+]
 k = clients[0]
 
 
 class Load(threading.Thread):
-    """Puts so many records a second, 10 times a second, until it is stopped. Throttled ones are put again or, if `again` is False, dropped."""
+    """Puts records at a fixed rate, in 10 batches per second, until it is stopped.
+
+    Throttled records are retried, or dropped if `again` is False.
+    """
 
     def __init__(self, stream, rate, size=20, key=None, again=True):
         super().__init__(daemon=True)
-        self.stream, self.count, self.data, self.key, self.again = stream, rate // 10, b"x" * size, key, again
-        self.client, self.stopped, self.acknowledged, self.throttled, self.failed = clients[1], False, collections.Counter(), collections.Counter(), None
+        self.stream, self.count, self.data, self.key, self.again = (
+            stream,
+            rate // 10,
+            b"x" * size,
+            key,
+            again,
+        )
+        self.client, self.stopped, self.acknowledged, self.throttled, self.failed = (
+            clients[1],
+            False,
+            collections.Counter(),
+            collections.Counter(),
+            None,
+        )
         self.start()
 
     def put(self, records):
@@ -37,7 +60,10 @@ class Load(threading.Thread):
             answer = self.client.put_records(StreamName=self.stream, Records=records)["Records"]
             self.acknowledged.update(r["ShardId"] for r in answer if "ShardId" in r)
             refused = [record for record, r in zip(records, answer) if "ShardId" not in r]
-            self.throttled.update(r["ErrorMessage"].split()[4] for r in answer if "ShardId" not in r)  # "Rate exceeded for shard S in"
+            # "Rate exceeded for shard S in"
+            self.throttled.update(
+                r["ErrorMessage"].split()[4] for r in answer if "ShardId" not in r
+            )
             if not refused or not self.again:
                 return
             records = refused
@@ -48,11 +74,16 @@ class Load(threading.Thread):
         number, due = 0, time.monotonic()
         try:
             while not self.stopped:
-                self.put([{"Data": self.data, "PartitionKey": self.key or "key-%d" % (number + n)} for n in range(self.count)])
+                self.put(
+                    [
+                        {"Data": self.data, "PartitionKey": self.key or "key-%d" % (number + n)}
+                        for n in range(self.count)
+                    ]
+                )
                 number += self.count
                 due = max(due + 0.1, time.monotonic() - 1)
                 time.sleep(max(0, due - time.monotonic()))
-        except Exception as e:  # whatever it is, it is a failed put
+        except Exception as e:  # any exception counts as a failed put
             self.failed = repr(e)
 
     def end(self):
@@ -62,20 +93,27 @@ class Load(threading.Thread):
 
 
 class Feed(threading.Thread):
-    """The same by `sluice put`, which costs less processor time: 2.5 MiB/s of 900 keys in turn."""
+    """Generates load with `sluice put`, which needs less CPU: 2.5 MiB/s over 900 keys."""
 
     def __init__(self, stream):
         super().__init__(daemon=True)
         self.stream, self.stopped = stream, False
-        self.command = subprocess.Popen([os.environ["SLUICE"], "put", stream, "--key-regex", "^([^ ]+) "], stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.command = subprocess.Popen(
+            [os.environ["SLUICE"], "put", stream, "--key-regex", "^([^ ]+) "],
+            stdin=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
         self.start()
 
     def run(self):
         due = time.monotonic()
-        for number in range(10 ** 9):
+        for number in range(10**9):
             if self.stopped:
                 return
-            self.command.stdin.write("".join("key-%d %s\n" % ((number * 9 + n) % 900, "x" * 29000) for n in range(9)))
+            self.command.stdin.write(
+                "".join("key-%d %s\n" % ((number * 9 + n) % 900, "x" * 29000) for n in range(9))
+            )
             self.command.stdin.flush()
             due = max(due + 0.1, time.monotonic() - 1)
             time.sleep(max(0, due - time.monotonic()))
@@ -85,16 +123,30 @@ class Feed(threading.Thread):
         self.join()
         said = self.command.communicate(timeout=300)[1]
         equal("every line was put to %s" % self.stream, self.command.returncode, 0)
-        self.acknowledged = collections.Counter(lines=int(said.split(" lines acknowledged")[0].split("\n")[-1]))
+        self.acknowledged = collections.Counter(
+            lines=int(said.split(" lines acknowledged")[0].split("\n")[-1])
+        )
 
 
 def sluice(*words):
-    return subprocess.run([os.environ["SLUICE"], *words], check=True, capture_output=True, text=True).stdout
+    return subprocess.run(
+        [os.environ["SLUICE"], *words], check=True, capture_output=True, text=True
+    ).stdout
 
 
 def cli(operation, **input):
-    """The answer of the AWS CLI, by another node than boto3's."""
-    command = ["/usr/bin/aws", "--endpoint-url", endpoints[2], "--output", "json", "kinesis", operation, "--cli-input-json", json.dumps(input)]
+    """Returns the response of the AWS CLI, which uses a different node than boto3."""
+    command = [
+        "/usr/bin/aws",
+        "--endpoint-url",
+        endpoints[2],
+        "--output",
+        "json",
+        "kinesis",
+        operation,
+        "--cli-input-json",
+        json.dumps(input),
+    ]
     done = subprocess.run(command, capture_output=True, text=True)
     return json.loads(done.stdout) if done.returncode == 0 else done.stderr.strip()
 
@@ -112,27 +164,40 @@ def ids(found):
 
 
 def told(what, stream, **wanted):
-    """This is what boto3 says of a stream that is at rest."""
+    """Checks boto3's description of a stream that is not scaling."""
     seen = summary(stream)
     equal("%s: boto3" % what, {m: seen.get(m) for m in wanted}, wanted)
 
 
 def both(what, stream, **wanted):
-    """So does the AWS CLI, which takes longer."""
+    """Checks the description in both boto3 and the AWS CLI, which is slower."""
     told(what, stream, **wanted)
-    same = until(5, lambda: {m: cli("describe-stream-summary", StreamName=stream)["StreamDescriptionSummary"].get(m) for m in wanted} == wanted)
+    same = until(
+        5,
+        lambda: (
+            {
+                m: cli("describe-stream-summary", StreamName=stream)[
+                    "StreamDescriptionSummary"
+                ].get(m)
+                for m in wanted
+            }
+            == wanted
+        ),
+    )
     check("%s: the AWS CLI" % what, same, wanted)
 
 
 def create(stream):
     k.create_stream(StreamName=stream, StreamModeDetails={"StreamMode": "ON_DEMAND"})
-    k.get_waiter("stream_exists").wait(StreamName=stream, WaiterConfig={"Delay": 1, "MaxAttempts": 20})
+    k.get_waiter("stream_exists").wait(
+        StreamName=stream, WaiterConfig={"Delay": 1, "MaxAttempts": 20}
+    )
     k.increase_stream_retention_period(StreamName=stream, RetentionPeriodHours=8760)
-    expires[stream] = time.monotonic() + 300  # of five minutes and a quarter
+    expires[stream] = time.monotonic() + 300  # the retention is 5.25 minutes
 
 
 def lineage(stream):
-    """Each closed shard ends, each child begins behind its parents and shares their keys."""
+    """Each closed shard has an end. Each child starts after its parents and covers their keys."""
     known = {s["ShardId"]: s for s in shards(stream)}
     wrong = []
     for s in known.values():
@@ -140,7 +205,12 @@ def lineage(stream):
         low, high = range_of(s)
         for p in parents:
             end = p["SequenceNumberRange"].get("EndingSequenceNumber")
-            if end is None or int(s["SequenceNumberRange"]["StartingSequenceNumber"]) <= int(end) or range_of(p)[1] < low or range_of(p)[0] > high:
+            if (
+                end is None
+                or int(s["SequenceNumberRange"]["StartingSequenceNumber"]) <= int(end)
+                or range_of(p)[1] < low
+                or range_of(p)[0] > high
+            ):
                 wrong.append((s, p))
     check("%s: children follow their parents" % stream, not wrong, wrong[:1])
     check("%s: the open shards have each key once" % stream, tile(open_shards(stream)))
@@ -153,12 +223,20 @@ loads, expires = {}, {}
 def new():
     for stream in ("grown", "hot", "modes"):
         create(stream)
-    told("a new stream", "grown", StreamStatus="ACTIVE", OpenShardCount=4, ConsumerCount=0, StreamModeDetails={"StreamMode": "ON_DEMAND"}, WarmThroughput=None)
+    told(
+        "a new stream",
+        "grown",
+        StreamStatus="ACTIVE",
+        OpenShardCount=4,
+        ConsumerCount=0,
+        StreamModeDetails={"StreamMode": "ON_DEMAND"},
+        WarmThroughput=None,
+    )
     loads["grown"] = Feed("grown")
 
 
 def grows():
-    """More than 2 MiB/s need more than four shards: twice the load."""
+    """A load above 2 MiB/s needs more than four shards, because capacity is twice the load."""
     before = datetime.datetime.now(datetime.timezone.utc)
     states, deadline = set(), time.monotonic() + 120 * PATIENCE
     while time.monotonic() < deadline:
@@ -172,43 +250,88 @@ def grows():
     loads["grown"].end()
     equal("the stream stays ACTIVE", states, {"ACTIVE"})
     both("a grown stream", "grown", StreamStatus="ACTIVE", OpenShardCount=6)
-    equal("its shards in the AWS CLI", cli("list-shards", StreamName="grown")["Shards"], shards("grown"))
+    equal(
+        "its shards in the AWS CLI",
+        cli("list-shards", StreamName="grown")["Shards"],
+        shards("grown"),
+    )
     known = lineage("grown")
     children = [s for s in known if s not in FOUR]
-    of_splits = [s for s in children if "AdjacentParentShardId" not in known[s]]  # a day is soon over here: some may be merged again
-    equal("a split has two children", len(of_splits), 2 * len({known[s]["ParentShardId"] for s in of_splits}))
+    # a day passes quickly here, so some may already be merged again
+    of_splits = [s for s in children if "AdjacentParentShardId" not in known[s]]
+    equal(
+        "a split has two children",
+        len(of_splits),
+        2 * len({known[s]["ParentShardId"] for s in of_splits}),
+    )
     equal("AT_TRIM_HORIZON", ids(shards("grown", Type="AT_TRIM_HORIZON")), FOUR)
     equal("FROM_TRIM_HORIZON", ids(shards("grown", Type="FROM_TRIM_HORIZON")), sorted(known))
-    equal("AT_TIMESTAMP before the splits", ids(shards("grown", Type="AT_TIMESTAMP", Timestamp=before)), FOUR)
-    equal("FROM_TIMESTAMP before the splits", ids(shards("grown", Type="FROM_TIMESTAMP", Timestamp=before)), sorted(known))
+    equal(
+        "AT_TIMESTAMP before the splits",
+        ids(shards("grown", Type="AT_TIMESTAMP", Timestamp=before)),
+        FOUR,
+    )
+    equal(
+        "FROM_TIMESTAMP before the splits",
+        ids(shards("grown", Type="FROM_TIMESTAMP", Timestamp=before)),
+        sorted(known),
+    )
     now = datetime.datetime.now(datetime.timezone.utc)
     now_open = ids(open_shards("grown"))
     equal("AT_TIMESTAMP now", ids(shards("grown", Type="AT_TIMESTAMP", Timestamp=now)), now_open)
-    equal("FROM_TIMESTAMP now", ids(shards("grown", Type="FROM_TIMESTAMP", Timestamp=now)), now_open)
+    equal(
+        "FROM_TIMESTAMP now", ids(shards("grown", Type="FROM_TIMESTAMP", Timestamp=now)), now_open
+    )
     equal("AFTER_SHARD_ID", ids(shards("grown", Type="AFTER_SHARD_ID", ShardId=FOUR[3])), children)
 
 
 def hot_key():
-    """One key with three times what a shard takes: it is named, and soon it has a shard of its own, which alone throttles."""
+    """One key has three times a shard's capacity.
+
+    The key is reported and soon gets its own shard, which is the only one that throttles.
+    """
     loads["hot"] = Load("hot", 100, size=30000, key="noisy", again=False)  # 3 MB/s
     loads["others"] = Load("hot", 200)
 
     def named():
         heat = json.loads(sluice("-o", "json", "shard", "heat", "hot"))
-        return [s for s in heat if s["load"] > 2 and any(key["name"] == "noisy" and key["share"] > 0.9 for key in s["hot_keys"])]
+        return [
+            s
+            for s in heat
+            if s["load"] > 2
+            and any(key["name"] == "noisy" and key["share"] > 0.9 for key in s["hot_keys"])
+        ]
 
     found = until(120, named)
     equal("sluice shard heat names the key of one shard", len(found), 1)
-    matches("sluice stream explain names it, too", sluice("stream", "explain", "hot"), f"The partition key 'noisy' makes 9[0-9] % of the load of shard {found[0]['shard']}\\.")
-    alone = until(120, lambda: [s["ShardId"] for s in open_shards("hot") if len(set(range_of(s))) == 1])
+    matches(
+        "sluice stream explain names it, too",
+        sluice("stream", "explain", "hot"),
+        f"The partition key 'noisy' makes 9[0-9] % of the load of shard {found[0]['shard']}\\.",
+    )
+    alone = until(
+        120, lambda: [s["ShardId"] for s in open_shards("hot") if len(set(range_of(s))) == 1]
+    )
     equal("the other keys get shards without it", len(alone), 1)
     before, acknowledged = loads["others"].throttled.total(), loads["others"].acknowledged.total()
-    check("they are written", until(30, lambda: loads["others"].acknowledged.total() > acknowledged + 400), loads["others"].acknowledged)
+    check(
+        "they are written",
+        until(30, lambda: loads["others"].acknowledged.total() > acknowledged + 400),
+        loads["others"].acknowledged,
+    )
     for load in ("hot", "others"):
         loads[load].end()
     equal("and throttled no more", loads["others"].throttled.total(), before)
-    check("the key is throttled", loads["hot"].throttled.total() > loads["hot"].acknowledged.total() > 0, (loads["hot"].throttled, loads["hot"].acknowledged))
-    check("its shards alone are", set(loads["others"].throttled) <= set(loads["hot"].throttled), (loads["others"].throttled, loads["hot"].throttled))
+    check(
+        "the key is throttled",
+        loads["hot"].throttled.total() > loads["hot"].acknowledged.total() > 0,
+        (loads["hot"].throttled, loads["hot"].acknowledged),
+    )
+    check(
+        "its shards alone are",
+        set(loads["others"].throttled) <= set(loads["hot"].throttled),
+        (loads["others"].throttled, loads["hot"].throttled),
+    )
 
 
 def refused(what, f, **input):
@@ -217,51 +340,143 @@ def refused(what, f, **input):
         check(what, False, "it was done")
     except ClientError as e:
         equal(what, e.response["Error"]["Code"], "ValidationException")
-        matches(what, e.response["Error"]["Message"], r"^Request is invalid\. Stream modes under account \d{12} is in On-Demand mode\.$")
+        matches(
+            what,
+            e.response["Error"]["Message"],
+            r"^Request is invalid\. Stream modes under account \d{12} is in On-Demand mode\.$",
+        )
 
 
 def warm():
-    """UPDATING until the stream can take what was asked for, and never more is told than there is."""
+    """The stream is UPDATING until it has the requested capacity, and never overstates it."""
     loads["modes"] = Load("modes", 500)
-    refused("UpdateShardCount on demand", k.update_shard_count, TargetShardCount=8, ScalingType="UNIFORM_SCALING")
+    refused(
+        "UpdateShardCount on demand",
+        k.update_shard_count,
+        TargetShardCount=8,
+        ScalingType="UNIFORM_SCALING",
+    )
     refused("SplitShard on demand", k.split_shard, ShardToSplit=FOUR[0], NewStartingHashKey="1000")
-    refused("MergeShards on demand", k.merge_shards, ShardToMerge=FOUR[0], AdjacentShardToMerge=FOUR[1])
+    refused(
+        "MergeShards on demand", k.merge_shards, ShardToMerge=FOUR[0], AdjacentShardToMerge=FOUR[1]
+    )
     answer = cli("update-stream-warm-throughput", StreamName="modes", WarmThroughputMiBps=12)
-    equal("what the AWS CLI hears", answer, {"StreamARN": arn("modes"), "StreamName": "modes", "WarmThroughput": {"TargetMiBps": 12, "CurrentMiBps": 4}})
+    equal(
+        "what the AWS CLI hears",
+        answer,
+        {
+            "StreamARN": arn("modes"),
+            "StreamName": "modes",
+            "WarmThroughput": {"TargetMiBps": 12, "CurrentMiBps": 4},
+        },
+    )
     states, deadline = [], time.monotonic() + 120 * PATIENCE
-    while time.monotonic() < deadline and (not states or states[-1][0] != "ACTIVE" or states[-1][1]["TargetMiBps"] != 12):
+    while time.monotonic() < deadline and (
+        not states or states[-1][0] != "ACTIVE" or states[-1][1]["TargetMiBps"] != 12
+    ):
         seen = summary("modes")
-        states.append((seen["StreamStatus"], seen.get("WarmThroughput", {"TargetMiBps": 0, "CurrentMiBps": 0}), seen["OpenShardCount"]))
+        states.append(
+            (
+                seen["StreamStatus"],
+                seen.get("WarmThroughput", {"TargetMiBps": 0, "CurrentMiBps": 0}),
+                seen["OpenShardCount"],
+            )
+        )
         time.sleep(0.02)
-    check("UPDATING on the way", any(status == "UPDATING" for status, _, _ in states) or states[0][2] == 12, states)  # or it was there before the first look
-    check("it never tells more than there are shards", all(w["CurrentMiBps"] <= n for _, w, n in states), states)
-    check("and it never goes back", all(a[1]["CurrentMiBps"] <= b[1]["CurrentMiBps"] for a, b in zip(states, states[1:])), states)
-    both("warm", "modes", StreamStatus="ACTIVE", OpenShardCount=12, WarmThroughput={"TargetMiBps": 12, "CurrentMiBps": 12})
+    # or it finished before the first poll
+    check(
+        "UPDATING on the way",
+        any(status == "UPDATING" for status, _, _ in states) or states[0][2] == 12,
+        states,
+    )
+    check(
+        "it never tells more than there are shards",
+        all(w["CurrentMiBps"] <= n for _, w, n in states),
+        states,
+    )
+    check(
+        "and it never goes back",
+        all(a[1]["CurrentMiBps"] <= b[1]["CurrentMiBps"] for a, b in zip(states, states[1:])),
+        states,
+    )
+    both(
+        "warm",
+        "modes",
+        StreamStatus="ACTIVE",
+        OpenShardCount=12,
+        WarmThroughput={"TargetMiBps": 12, "CurrentMiBps": 12},
+    )
 
 
 def modes():
-    """Both ways under load: the shards are kept, and who may change them is another."""
+    """Switches the mode both ways under load. The shards stay; only who may reshard changes."""
     k.register_stream_consumer(StreamARN=arn("modes"), ConsumerName="reader")
     k.update_stream_mode(StreamARN=arn("modes"), StreamModeDetails={"StreamMode": "PROVISIONED"})
-    told("provisioned", "modes", StreamStatus="ACTIVE", OpenShardCount=12, ConsumerCount=1, StreamModeDetails={"StreamMode": "PROVISIONED"}, WarmThroughput=None)
+    told(
+        "provisioned",
+        "modes",
+        StreamStatus="ACTIVE",
+        OpenShardCount=12,
+        ConsumerCount=1,
+        StreamModeDetails={"StreamMode": "PROVISIONED"},
+        WarmThroughput=None,
+    )
     k.update_shard_count(StreamName="modes", TargetShardCount=6, ScalingType="UNIFORM_SCALING")
-    check("its shards are the caller's", until(30, lambda: (lambda s: s["StreamStatus"] == "ACTIVE" and s["OpenShardCount"] == 6)(summary("modes"))), summary("modes"))
-    k.update_stream_mode(StreamARN=arn("modes"), StreamModeDetails={"StreamMode": "ON_DEMAND"}, WarmThroughputMiBps=6)
-    told("on demand again", "modes", StreamStatus="ACTIVE", OpenShardCount=6, ConsumerCount=1, StreamModeDetails={"StreamMode": "ON_DEMAND"}, WarmThroughput={"TargetMiBps": 6, "CurrentMiBps": 6})
+    check(
+        "its shards are the caller's",
+        until(
+            30,
+            lambda: (lambda s: s["StreamStatus"] == "ACTIVE" and s["OpenShardCount"] == 6)(
+                summary("modes")
+            ),
+        ),
+        summary("modes"),
+    )
+    k.update_stream_mode(
+        StreamARN=arn("modes"), StreamModeDetails={"StreamMode": "ON_DEMAND"}, WarmThroughputMiBps=6
+    )
+    told(
+        "on demand again",
+        "modes",
+        StreamStatus="ACTIVE",
+        OpenShardCount=6,
+        ConsumerCount=1,
+        StreamModeDetails={"StreamMode": "ON_DEMAND"},
+        WarmThroughput={"TargetMiBps": 6, "CurrentMiBps": 6},
+    )
     lineage("modes")
     loads["modes"].end()
 
 
 def shrinks():
-    """30 days after the load there are four shards again, and every record is still there."""
-    check("four open shards again", until(90, lambda: summary("grown")["OpenShardCount"] == 4), summary("grown"))
-    both("a stream at rest", "grown", StreamStatus="ACTIVE", OpenShardCount=4, StreamModeDetails={"StreamMode": "ON_DEMAND"})
+    """30 days after the load the stream has four shards again, and no record is lost."""
+    check(
+        "four open shards again",
+        until(90, lambda: summary("grown")["OpenShardCount"] == 4),
+        summary("grown"),
+    )
+    both(
+        "a stream at rest",
+        "grown",
+        StreamStatus="ACTIVE",
+        OpenShardCount=4,
+        StreamModeDetails={"StreamMode": "ON_DEMAND"},
+    )
     known = lineage("grown")
-    check("merged shards name both parents", any("AdjacentParentShardId" in s for s in known.values()), known)
+    check(
+        "merged shards name both parents",
+        any("AdjacentParentShardId" in s for s in known.values()),
+        known,
+    )
     for stream in ("grown", "modes"):
         found = len(sluice("get", stream).splitlines())
-        if time.monotonic() < expires[stream]:  # a slow machine may need longer for all this than records are kept
-            equal("every record put to %s is there once" % stream, found, loads[stream].acknowledged.total())
+        # on a slow machine the test may outlast the retention period
+        if time.monotonic() < expires[stream]:
+            equal(
+                "every record put to %s is there once" % stream,
+                found,
+                loads[stream].acknowledged.total(),
+            )
 
 
 if __name__ == "__main__":

@@ -1,8 +1,10 @@
 #!/bin/bash
-# Streams on demand as boto3 and the AWS CLI see them grow, change their mode and shrink; and one partition key that no number of shards can take. 30 days pass in 26 s.
+# Tests with boto3 and the AWS CLI how on-demand streams grow, change mode and shrink, and a
+# partition key that is too hot for any number of shards. 30 days pass in 26 s.
 . "$(dirname "${BASH_SOURCE[0]}")/compat.bash"
 
-export AWS_DATA_PATH=$compat/models # what Debian's clients don't know yet of these operations
+# the parts of these operations that Debian's clients do not support yet
+export AWS_DATA_PATH=$compat/models
 export SLUICE=$sluice
 dir=$work/scaling
 must "three nodes start, with limits" cluster_up "$dir" --nodes 3 --set tls=off --set time-scale=100000

@@ -1,4 +1,5 @@
-// Drives Chromium through the console of a cluster that console.sh has made. Each check waits for what it wants to see.
+// Drives Chromium through the console of the cluster that console.sh has started. Each check waits
+// for its expected content.
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -11,7 +12,9 @@ const nodes = env.ADMIN_ENDPOINTS.split(",");
 const looker = JSON.parse(readFileSync(env.CONSOLE_LOOKER, "utf8"));
 const writer = JSON.parse(readFileSync(env.CONSOLE_WRITER, "utf8"));
 const WAIT_MS = 30000;
-const PATIENCE = 5; // as in common.bash: a busy machine is slower, and the bounds are those of a quiet one
+// Timeout factor, as in common.bash: the timeouts are for an idle machine, and a busy one is
+// slower.
+const PATIENCE = 5;
 
 let failures = 0;
 async function check(what, f) {
@@ -31,7 +34,7 @@ const browser = await chromium.launch({
   args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-sandbox"],
 });
 
-/** A page of its own, which notes what must never happen. */
+/** Opens a new page that records events which must never occur. */
 async function open(at, options = {}) {
   const context = await browser.newContext({ viewport: { width: 1280, height: 860 }, ...options });
   context.setDefaultTimeout(WAIT_MS);
@@ -57,7 +60,7 @@ const clean = (page) => must(page.wrong.length === 0, page.wrong.join("; "));
 
 const put = (stream, key, lines) => execFileSync(env.CONSOLE_SLUICE, ["put", stream, "--key", key], { input: `${lines}\n`, stdio: ["pipe", "ignore", "ignore"] });
 
-/** Nothing that axe calls serious; in the dark only colours differ. */
+/** Checks that axe finds no serious violation. In dark mode only the colors differ. */
 async function accessible(page, dark = false) {
   await page.evaluate(`window.axe ?? (() => { ${axe} })()`);
   const found = await page.evaluate((d) => window.axe.run(document, { resultTypes: ["violations"], ...(d ? { runOnly: ["color-contrast", "link-in-text-block"] } : {}) }), dark);
@@ -65,7 +68,10 @@ async function accessible(page, dark = false) {
   must(serious.length === 0, serious.map((v) => `${v.id}: ${v.nodes.slice(0, 2).map((n) => `${n.html.slice(0, 120)} ${n.any[0]?.message ?? ""}`).join(", ")}`).join("; "));
 }
 
-/** Each page, and what only real data puts there. Some are looked at in the dark, too: together they have all parts that there are. */
+/**
+ * Each page, with content that only real data produces. Some are also checked in dark mode;
+ * together those cover all components.
+ */
 const pages = [
   ["#/", "3 of 3", "dark"],
   ["#/streams", "orders"],
@@ -341,7 +347,8 @@ await check("while most nodes are away the page says that a record may have been
     await button.click();
     await see(other, "Putting it");
     must(await button.isDisabled(), "it can be put twice");
-    const { outcome } = await (await answered).json(); // on a slow machine no leader may be left that could take it
+    // on a slow machine there may be no leader left to accept the record
+    const { outcome } = await (await answered).json();
     await see(other, outcome === "unknown" ? "It may have been stored all the same" : "It was not stored");
     await see(other, "New ones appear as soon as they can be read again");
   } finally {
@@ -354,7 +361,7 @@ await check("while most nodes are away the page says that a record may have been
 });
 
 const kill = (n) => execFileSync(env.CONSOLE_CLUSTER, ["kill", String(n), "--dir", env.CONSOLE_DIR]);
-/** Within three seconds. */
+/** Runs the action and expects the text within three seconds. */
 async function soon(act, text) {
   act();
   const from = Date.now();

@@ -1,6 +1,7 @@
 #!/bin/bash
-# The web console in a browser, against three real nodes: signing in, each page with real data, a user with few rights, a console that changes nothing, and nodes that die.
-#   tests/console/console.sh --pictures   also renews the pictures of deploy/manual/console.md
+# Tests the web console in a browser against three real nodes: sign-in, each page with real data, a
+# user with few permissions, a read-only console, and node failures.
+#   tests/console/console.sh --pictures   also updates the screenshots in deploy/manual/console.md
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/../integration/common.bash"
 
@@ -40,30 +41,30 @@ must "a function" "$sluice" function create echo --runtime provided.al2023 --han
 "$sluice" consume billing orders >/dev/null 2>&1 &
 started_pids+=("$!")
 
-# Somebody who may look at streams, and learns of jobs only that they are there.
+# A user who may view streams, but may only list jobs.
 "$sluice" policy set look - <<<'{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["kinesis:List*", "kinesis:Describe*", "kinesis:Get*", "sluice:GetStreamLoad", "firehose:List*", "kinesisanalytics:List*"], "Resource": "*"}]}' >/dev/null
 must "a user with few rights" "$sluice" user create looker >/dev/null
 "$sluice" policy attach look --user looker >/dev/null
 "$sluice" -o json user key create looker >"$work/looker"
 
-# And somebody who may put into one stream, as the manual's page security.md has it.
+# A user who may put into one stream, as in the manual's security.md.
 "$sluice" policy set writers - <<<'{"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": ["kinesis:Put*", "kinesis:ListShards"], "Resource": "arn:aws:kinesis:us-east-1:000000000000:stream/orders"}}' >/dev/null
 must "a user with one stream" "$sluice" user create writer >/dev/null
 "$sluice" policy attach writers --user writer >/dev/null
 "$sluice" -o json user key create writer >"$work/writer"
 
-# A user's certificate needs no key. Who has none that counts is served all the same, as nobody.
+# A user certificate needs no access key. A client without a valid one is served as anonymous.
 session() { curl -sS --cacert "$SLUICE_CA" "$@" "$(sed 's/,.*//; s/^http:/https:/' <<<"$ADMIN_ENDPOINTS")/api/session"; }
 check "a certificate signs in" jq -e '.user == "admin" and .certificate' <(session --cert "$SLUICE_CERT" --key "$SLUICE_KEY")
 openssl req -x509 -newkey ed25519 -nodes -keyout "$work/stranger.key" -out "$work/stranger.pem" -subj /CN=stranger -days 2 2>/dev/null
 check "a stranger's does not" jq -e '.error == "UNAUTHENTICATED"' <(session --cert "$work/stranger.pem" --key "$work/stranger.key")
 
-# The third node's console only looks.
+# The third node's console is read-only.
 "$cluster" stop 3 --dir "$dir"
 echo "console = read-only" >>"$dir/node-3/config"
 must "the third node comes back" "$cluster" start 3 --dir "$dir"
 
-if [ ${#pictures[@]} -gt 0 ]; then # lines over time need some minutes of traffic
+if [ ${#pictures[@]} -gt 0 ]; then # the charts need a few minutes of traffic
     "$sluice" delivery pause archive
     "$sluice" stream create visits --on-demand
     say "writing records for three minutes"

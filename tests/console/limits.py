@@ -83,7 +83,7 @@ def calls():
 
 
 def connections():
-    """Connections that are silent, stop in the head, or stop in the body."""
+    """Opens connections that send nothing, or stall in the headers or the body."""
     head = b"POST /api/session HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n"
     for start in (b"", head, head + b"\r\n{"):
         held = []
@@ -102,7 +102,7 @@ def sign_ins():
     for key in (ADMIN, ANN, BOB):
         assert (sign_in(key).status, api_status(basic(key)), metrics_status(key)) == (200,) * 3
 
-    # The administrator's secret is short. Its guesses count together, whichever way they come.
+    # The administrator's secret is short. Guesses through all interfaces share one limit.
     guess = (ADMIN[0], "wrong")
     for _ in range(9):
         assert (metrics_status(guess), api_status(basic(guess))) == (401, 401)

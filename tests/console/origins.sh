@@ -71,7 +71,7 @@ check "pages in a browser" env CONSOLE_MODULES="$modules" CONSOLE_CHROMIUM="$chr
     "$(jq -n "{aws: $aws, admin: $admin, private: $private, worker: $worker, pages: $pages,
                tunnel: $tunnel}")"
 
-# What a browser does not send to a plain port, or does not show to the page.
+# Cases that a browser does not send to a plaintext port, or does not expose to the page.
 foreign=(-H 'Origin: https://foreign.test')
 for port in "$aws" "$admin" "$private"; do
     check "HTTP/2 is guarded on port $port" \

@@ -1,5 +1,6 @@
 #!/bin/bash
-# sluice-agent follows logs into a stream and a delivery, and logs in by certificate. While the node is away reading stops at a bound, and goes on afterwards. SIGTERM ends it in order.
+# sluice-agent tails logs into a stream and a delivery, and authenticates by certificate. While the
+# node is down, reading pauses at a limit and resumes afterwards. SIGTERM shuts it down cleanly.
 network=own . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 agent=$build/sluice-agent
@@ -40,7 +41,7 @@ started_pids+=("$none_pid")
 check "a delivery that does not exist is named" until_ok 10 grep -q "^the delivery none does not take .* there is no delivery 'none' that records can be put to" "$work/none.log"
 kill -KILL "$none_pid"
 
-# ---- without a node ---------------------------------------------------------------------------------------------------------------------
+# ---- without a node ------------------------------------------------------------------------------
 must "another stream" exits 0 "$sluice" stream create away
 kill -TERM "$agent_pid"
 check "SIGTERM ends it well" ends_with 0 15 "$agent_pid"

@@ -1,8 +1,10 @@
-"""Programs that write logs at a steady rate, and rotate them in one way each.
+"""Simulated programs that write logs at a steady rate, each with its own rotation scheme.
 
-A line is "NAME NUMBER" and dots, LINE bytes in all, so that a position in a file tells the number of a line. A log
-knows where each of its contents began (`begins`), and which lines no reader can be sure to see (`gone`).
+A line is "NAME NUMBER" padded with dots to LINE bytes, so a file offset determines the line number.
+A log records the first line of each of its files (`begins`), and the lines that no reader is
+guaranteed to see (`gone`).
 """
+
 import hashlib
 import itertools
 import os
@@ -12,7 +14,7 @@ import subprocess
 import time
 
 LINE = 64
-KEPT = 30  # old files of a log
+KEPT = 30  # rotated files kept per log
 
 
 def text(name: str, first: int, end: int) -> bytes:
@@ -21,7 +23,11 @@ def text(name: str, first: int, end: int) -> bytes:
 
 
 class Log:
-    """A program and what rotates its log. Lines are counted before they are written: whoever has read one finds it counted."""
+    """A program and its log rotation.
+
+    Lines are counted before they are written, so the count includes every line that was read.
+    """
+
     pause = 0.3, 1.5  # seconds between two rotations
 
     def __init__(self, folder: str, rate: float) -> None:
@@ -47,13 +53,13 @@ class Log:
         self.file = os.open(self.path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
         self.begins.append(self.n)
 
-    # ---- lines ------------------------------------------------------------------------------------------------------------
+    # ---- lines -----------------------------------------------------------------------------------
 
     def flush(self) -> bool:
-        """False: the disk is full, and the rest waits."""
+        """Writes the pending data. Returns False if the disk is full; the rest stays pending."""
         try:
             while self.rest:
-                self.rest = self.rest[os.write(self.file, self.rest):]
+                self.rest = self.rest[os.write(self.file, self.rest) :]
         except OSError:
             return False
         return True
@@ -63,7 +69,7 @@ class Log:
         self.rest += text(self.name, first, self.n)
 
     def write(self) -> None:
-        """What is due by now; the end of the last line may come a moment later."""
+        """Writes the lines that are due. The end of the last line may follow later."""
         if not self.flush():
             return
         self.add(max(0, int((time.monotonic() - self.began) * self.rate) - self.n))
@@ -76,11 +82,11 @@ class Log:
             self.flush()
 
     def end(self) -> None:
-        """All that was begun is written."""
+        """Writes all pending data."""
         while not self.flush():
             self.write()
 
-    # ---- rotation -----------------------------------------------------------------------------------------------------------
+    # ---- rotation --------------------------------------------------------------------------------
 
     def may_rotate(self) -> bool:
         return self.packing is None or self.packing.poll() is not None
@@ -98,7 +104,7 @@ class Log:
         raise NotImplementedError
 
     def shift(self) -> None:
-        """app.log.1 becomes app.log.2 and so on, as logrotate does it."""
+        """Renames app.log.1 to app.log.2 and so on, as logrotate does."""
         for i in range(KEPT, 0, -1):
             for end in ("", ".gz"):
                 if os.path.exists(f"{self.path}.{i}{end}"):
@@ -109,23 +115,27 @@ class Log:
             self.packing = subprocess.Popen(["gzip", "-1", path])
 
     def reopen(self) -> None:
-        """What its program has begun to write in the old file ends there."""
+        """Reopens the log. A partly written line is completed in the old file."""
         self.late = not self.flush()
         if not self.late:
             os.close(self.file)
             self.open()
 
     def copy(self, path: str) -> bool:
-        """copytruncate. What is written between the copy and the cut is lost to all who have not read it by then."""
+        """Rotates by copytruncate.
+
+        Lines written between the copy and the truncation are lost unless they were already read.
+        """
         if not self.flush():
             return False
         try:
             shutil.copyfile(self.path, path)
-        except OSError: # the disk is full: nothing is cut then
+        except OSError:  # the disk is full, so the log is not truncated
             os.unlink(path)
             return False
         copied, cut_at = self.n, time.monotonic()
-        if os.path.getsize(path) >= 1024: # a shorter copy cannot be told from another file: its lines may come twice
+        # a shorter copy is indistinguishable from another file, so its lines may be duplicated
+        if os.path.getsize(path) >= 1024:
             cut_at += random.choice((0, random.uniform(0, 0.3)))
         while time.monotonic() < cut_at:
             self.write()
@@ -136,10 +146,10 @@ class Log:
         self.begins.append(self.n)
         return True
 
-    # ---- what a checkpoint says -----------------------------------------------------------------------------------------------
+    # ---- checkpoints -----------------------------------------------------------------------------
 
     def begin_of(self, size: int, wanted: int) -> int | None:
-        """The first line of the content whose first bytes have that hash."""
+        """Returns the first line number of the file whose first bytes have this hash."""
         for begin in self.begins:
             if (begin, size) not in self.heads:
                 head = text(self.name, begin, begin + size // LINE + 1)[:size]
@@ -153,12 +163,13 @@ class Renamed(Log):
     def rotate(self) -> None:
         self.shift()
         os.rename(self.path, self.path + ".1")
-        self.write() # it writes on there until it is told to open the new one
+        self.write()  # the program writes to the old file until it is signaled to reopen
         self.reopen()
 
 
 class Packed(Renamed):
-    """Compressed at once, or at the next rotation."""
+    """Compresses the rotated file, immediately or at the next rotation."""
+
     def rotate(self) -> None:
         super().rotate()
         self.pack(self.path + random.choice((".1", ".2")))
@@ -167,7 +178,7 @@ class Packed(Renamed):
 class Copied(Log):
     @property
     def pattern(self) -> str:
-        return self.path + "*"  # which finds the copies, too, as the Kinesis Agent needs it
+        return self.path + "*"  # also matches the copies, as the Kinesis Agent requires
 
     def rotate(self) -> None:
         self.shift()
@@ -181,17 +192,21 @@ class CopiedPacked(Copied):
 
 
 class Dated(Log):
-    """A date at the end, or before the last part of the name."""
+    """Adds a date to the name, at the end or before the extension."""
+
     days = itertools.count(20260101)
 
     def rotate(self) -> None:
         day = next(self.days)
-        os.rename(self.path, random.choice((f"{self.path}-{day}", f"{self.folder}/{self.name}-{day}.log")))
+        os.rename(
+            self.path, random.choice((f"{self.path}-{day}", f"{self.folder}/{self.name}-{day}.log"))
+        )
         self.reopen()
 
 
 class Daily(Log):
-    """Each file has a name of its own from the beginning."""
+    """Creates each file under its final name."""
+
     days = itertools.count(20260101)
 
     @property
@@ -207,11 +222,15 @@ class Daily(Log):
 
 
 class Linked(Daily):
-    """Read by a link alone, which names the newest file."""
+    """The agent reads only a symlink that points to the newest file."""
+
     pause = 4.0, 5.0
 
     def may_rotate(self) -> bool:
-        """Nothing tells of a file that the link named while nobody looked: so it moves when the agent has noted the last one."""
+        """Allows a rotation only after the agent has checkpointed the current file.
+
+        The agent cannot discover a file that the link pointed to only between two scans.
+        """
         for path in (f"{self.folder}/checkpoints", f"{self.folder}/../small/checkpoints"):
             if os.path.exists(path):
                 with open(path, encoding="utf-8") as file:
@@ -229,7 +248,8 @@ class Linked(Daily):
 
 
 class Replaced(Log):
-    """Another file, which is longer or shorter, takes its place; its old one has another name, too."""
+    """Replaces the log with a longer or shorter file. The old file remains under another name."""
+
     def rotate(self) -> None:
         self.shift()
         self.flush()
@@ -244,7 +264,8 @@ class Replaced(Log):
 
 
 class Rewritten(Log):
-    """It is copied, and written anew at once: longer or shorter."""
+    """Copies the log and immediately rewrites it, longer or shorter."""
+
     def rotate(self) -> None:
         self.shift()
         if self.copy(self.path + ".1"):
@@ -253,7 +274,8 @@ class Rewritten(Log):
 
 
 class Full(Renamed, Copied):
-    """Its disk is full at times."""
+    """A log whose disk is sometimes full."""
+
     pattern = Log.pattern
     ballast = 0.0
 
@@ -262,7 +284,11 @@ class Full(Renamed, Copied):
 
     def write(self) -> None:
         path = f"{self.folder}/ballast"
-        if self.ballast == 0.0 and random.random() < 0.001 and os.path.exists(f"{self.folder}/checkpoints.new"):
+        if (
+            self.ballast == 0.0
+            and random.random() < 0.001
+            and os.path.exists(f"{self.folder}/checkpoints.new")
+        ):
             self.ballast = time.monotonic() + random.uniform(0.2, 1.5)
             with open(path, "wb", buffering=0) as file:
                 try:
@@ -281,5 +307,18 @@ class Full(Renamed, Copied):
         super().end()
 
 
-WAYS: dict[str, type[Log]] = {kind.__name__.lower(): kind for kind in
-                              (Renamed, Packed, Copied, CopiedPacked, Dated, Daily, Linked, Replaced, Rewritten, Full)}
+WAYS: dict[str, type[Log]] = {
+    kind.__name__.lower(): kind
+    for kind in (
+        Renamed,
+        Packed,
+        Copied,
+        CopiedPacked,
+        Dated,
+        Daily,
+        Linked,
+        Replaced,
+        Rewritten,
+        Full,
+    )
+}

@@ -1,8 +1,15 @@
-"""sluice-agent follows logs that are rotated, and is killed at random. Every line must come, and twice only what no checkpoint had yet.
+"""sluice-agent tails rotating logs and is killed at random.
 
-agent_rotation.py FOLDER SMALL SECONDS RATE WAY...: writes RATE lines a second in all, into a log for each WAY: below FOLDER, or for the way `full` below SMALL, a disk
-that it fills. AGENT and SLUICE in the environment name the programs, SEED the run. Prints a line for each way, which agent_rotation.sh explains; exit status 1 if one is bad.
+Every line must arrive. Only lines that were not yet checkpointed may arrive twice.
+
+Usage: agent_rotation.py DIRECTORY SMALL SECONDS RATE SCHEME...
+
+Writes RATE lines per second in total, to one log per rotation SCHEME in DIRECTORY. The scheme
+`full` uses SMALL, a disk that it fills. The environment variables AGENT and SLUICE name the
+executables, and SEED selects the run. Prints a line per scheme (see agent_rotation.sh). Exits with
+status 1 if one fails.
 """
+
 import json
 import os
 import random
@@ -20,7 +27,8 @@ checkpoints = f"{small if 'full' in names else folder}/checkpoints"
 
 
 class Kill:
-    """What the checkpoints have now, as the agent was killed."""
+    """The state of the checkpoints when the agent was killed."""
+
     def __init__(self, logs: list[Log]) -> None:
         self.written = {log.name: log.n for log in logs}
         self.ms = time.monotonic_ns() // 1000000
@@ -31,11 +39,14 @@ class Kill:
             self.files = []
 
     def open_lines(self, log: Log) -> bytearray:
-        """A byte for each line that was written: 1 if it was not noted yet."""
+        """Returns a byte per written line: 1 if the line was not yet checkpointed."""
         lines = bytearray(b"\1") * self.written[log.name]
         for file in self.files:
             size, head = file["head"].split(":")
-            if os.path.basename(file["name"]).partition(".")[0].partition("-")[0] == log.name and int(size) > 0:
+            if (
+                os.path.basename(file["name"]).partition(".")[0].partition("-")[0] == log.name
+                and int(size) > 0
+            ):
                 begin = log.begin_of(int(size), int(head, 16))
                 if begin is not None:
                     end = min(begin + file["position"] // LINE, len(lines))
@@ -44,7 +55,7 @@ class Kill:
 
 
 def first_open(log: Log) -> int:
-    """The first line that is not noted yet; -1: all are."""
+    """Returns the first line that is not yet checkpointed, or -1 if all are."""
     lines = Kill([log]).open_lines(log)
     for first, end in log.gone:
         lines[first:end] = bytes(end - first)
@@ -52,12 +63,14 @@ def first_open(log: Log) -> int:
 
 
 class Agent:
-    """Runs, is killed at random, and runs again."""
+    """An agent process that is killed at random and restarted."""
+
     def __init__(self, logs: list[Log]) -> None:
         self.logs, self.kills, self.memory, self.ticks = logs, list[Kill](), 0, 0
         self.over = threading.Event()
         self.start()
-        while not os.path.exists(checkpoints): # what was rotated before its first look is nobody's business
+        # files rotated before the agent's first scan need not be read
+        while not os.path.exists(checkpoints):
             if self.process.poll() is not None:
                 sys.exit(f"the agent ended; {folder}/agent.log says why")
             time.sleep(0.01)
@@ -68,11 +81,15 @@ class Agent:
 
     def start(self) -> None:
         with open(f"{folder}/agent.log", "ab") as log:
-            self.process = subprocess.Popen([os.environ["AGENT"], "--config", f"{folder}/agent.json"], stderr=log)
+            self.process = subprocess.Popen(
+                [os.environ["AGENT"], "--config", f"{folder}/agent.json"], stderr=log
+            )
 
     def measure(self) -> None:
         with open(f"/proc/{self.process.pid}/status", encoding="utf-8") as file:
-            self.memory = max([self.memory] + [int(line.split()[1]) for line in file if line.startswith("VmHWM")])
+            self.memory = max(
+                [self.memory] + [int(line.split()[1]) for line in file if line.startswith("VmHWM")]
+            )
         with open(f"/proc/{self.process.pid}/stat", encoding="utf-8") as file:
             self.ticks += sum(map(int, file.read().split()[13:15]))
 
@@ -92,13 +109,17 @@ class Agent:
 
 
 def counted(logs: list[Log], torn: list[bytes]) -> dict[str, bytearray]:
-    """How often each line is in the stream; and what is none."""
+    """Returns how often each line is in the stream. Adds malformed records to `torn`."""
     seen = {log.name: bytearray(log.n) for log in logs}
     with subprocess.Popen([os.environ["SLUICE"], "get", "logs"], stdout=subprocess.PIPE) as get:
         assert get.stdout is not None
         for line in get.stdout:
             name, _, rest = line.partition(b" ")
-            if len(line) == LINE and rest[:10].isdigit() and int(rest[:10]) < len(seen.get(name.decode(), b"")):
+            if (
+                len(line) == LINE
+                and rest[:10].isdigit()
+                and int(rest[:10]) < len(seen.get(name.decode(), b""))
+            ):
                 seen[name.decode()][int(rest[:10])] += 1
             else:
                 torn.append(line)
@@ -106,7 +127,10 @@ def counted(logs: list[Log], torn: list[bytes]) -> dict[str, bytearray]:
 
 
 def stretch(again: list[int]) -> int:
-    """The longest one: what came again after a kill. There are gaps in it, since the shards were not equally far."""
+    """Returns the length of the longest run of lines that were resent after a kill.
+
+    A run has gaps, because the shards had progressed differently.
+    """
     longest = begin = 0
     for i, number in enumerate(again):
         if i == 0 or number - again[i - 1] > 2000:
@@ -127,8 +151,11 @@ def judge(log: Log, seen: bytearray, kills: list[Kill]) -> bool:
     lost = [i for i, n in enumerate(seen) if n == 0 and i not in gone]
     again = [i for i, n in enumerate(seen) if n > 1]
     wrong = [i for i in again if seen[i] > allowed[i]]
-    print(f"{log.name:12} {log.n / seconds:8.0f} {log.rotations:9} {len(kills):5} {log.n:9} {sum(seen[i] == 0 for i in gone):7} {len(lost):5} "
-          f"{len(again):7} {stretch(again):7} {len(wrong):6}", flush=True)
+    print(
+        f"{log.name:12} {log.n / seconds:8.0f} {log.rotations:9} {len(kills):5} {log.n:9} {sum(seen[i] == 0 for i in gone):7} {len(lost):5} "
+        f"{len(again):7} {stretch(again):7} {len(wrong):6}",
+        flush=True,
+    )
     for what, some in (("lost", lost), ("twice though noted", wrong)):
         if some:
             print(f"  {what}: {some[:3]}..{some[-1]}; the files began with {log.begins}")
@@ -139,7 +166,15 @@ def main() -> int:
     seed = int(os.environ.get("SEED", "1"))
     random.seed(seed)
     logs = [WAYS[name](small if name == "full" else folder, rate / len(names)) for name in names]
-    flows = [{"filePattern": log.pattern, "kinesisStream": "logs", "initialPosition": "START_OF_FILE", "lineEnds": "DROP"} for log in logs]
+    flows = [
+        {
+            "filePattern": log.pattern,
+            "kinesisStream": "logs",
+            "initialPosition": "START_OF_FILE",
+            "lineEnds": "DROP",
+        }
+        for log in logs
+    ]
     with open(f"{folder}/agent.json", "w", encoding="utf-8") as file:
         json.dump({"checkpointFile": checkpoints, "flows": flows}, file)
     agent = Agent(logs)
@@ -157,20 +192,26 @@ def main() -> int:
         time.sleep(0.2)
     for log in logs:
         if first_open(log) >= 0:
-            print(f"{log.name}: line {first_open(log)} is not noted; the files began with {log.begins}, {Kill([log]).files}")
+            print(
+                f"{log.name}: line {first_open(log)} is not noted; the files began with {log.begins}, {Kill([log]).files}"
+            )
     late = time.monotonic() - ended
     status = agent.end()
-    print(f"{'way':12} {'lines/s':>8} {'rotations':>9} {'kills':>5} {'lines':>9} {'cut off':>7} {'lost':>5} {'twice':>7} {'stretch':>7} {'wrong':>6}")
+    print(
+        f"{'way':12} {'lines/s':>8} {'rotations':>9} {'kills':>5} {'lines':>9} {'cut off':>7} {'lost':>5} {'twice':>7} {'stretch':>7} {'wrong':>6}"
+    )
     torn = list[bytes]()
     seen = counted(logs, torn)
     good = [judge(log, seen[log.name], agent.kills) for log in logs]
-    print(f"seed {seed}: the agent had all {late:.1f} s after the end, used {agent.ticks / os.sysconf('SC_CLK_TCK') / seconds:.2f} processors and "
-          f"{agent.memory / 1024:.1f} MiB at most; exit status {status}")
+    print(
+        f"seed {seed}: the agent had all {late:.1f} s after the end, used {agent.ticks / os.sysconf('SC_CLK_TCK') / seconds:.2f} processors and "
+        f"{agent.memory / 1024:.1f} MiB at most; exit status {status}"
+    )
     for line in torn[:10]:
         print(f"no line that was written: {line!r}")
     if all(good) and not torn and status == 0:
         return 0
-    with open(f"{folder}/kills.json", "w", encoding="utf-8") as file: # to find out why
+    with open(f"{folder}/kills.json", "w", encoding="utf-8") as file:  # for debugging
         json.dump([vars(kill) for kill in agent.kills], file, indent=1)
     return 1
 

@@ -1,12 +1,20 @@
 #!/bin/bash
-# sluice-agent loses no line while logs are rotated in every way and it is killed (kill -9) at random: tests/integration/agent_rotation.sh [SECONDS [WAY...]]
-# Without arguments all ways at once, with 20,000 lines/s in all. With SECONDS each way for so long, with 20,000 lines/s each; WAY names single ones: renamed packed copied
-# copiedpacked dated daily linked replaced rewritten full. RATE and SEED in the environment choose other rates and another run.
+# sluice-agent loses no line under any rotation scheme while it is killed (kill -9) at random.
 #
-# A line for each way: lines/s, rotations, kills, lines written; `cut off`: what copytruncate itself lost between copy and cut; `lost`: what else is missing; `twice`: lines that
-# came more than once, and the longest stretch of them; `wrong`: those among them that a checkpoint had before the kill. `lost` and `wrong` must be 0.
+# Usage: tests/integration/agent_rotation.sh [SECONDS [SCHEME...]]
+#
+# Without arguments, runs all schemes at once, at 20,000 lines/s in total. With SECONDS, runs each
+# scheme for that long at 20,000 lines/s. SCHEME selects from: renamed packed copied copiedpacked
+# dated daily linked replaced rewritten full. The environment variables RATE and SEED select another
+# rate and another run.
+#
+# Prints a line per scheme with lines/s, rotations, kills, lines written, and:
+#   cut off  lines that copytruncate itself lost between the copy and the truncation
+#   lost     other missing lines; must be 0
+#   twice    duplicated lines, and the longest run of them
+#   wrong    duplicated lines that were checkpointed before the kill; must be 0
 if [ -z "${own_mounts:-}" ] && unshare --mount true 2>/dev/null; then
-    own_mounts=yes exec unshare --mount "$0" "$@" # a small disk, which is filled
+    own_mounts=yes exec unshare --mount "$0" "$@" # to mount a small disk and fill it
 fi
 network=own . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
@@ -22,7 +30,7 @@ ways=("${all[@]}")
 
 must "a node starts" cluster_up "$work/cluster" --nodes 1 --workers 0 --set limits=off
 export AGENT=$build/sluice-agent SLUICE=$sluice
-follow() { # WAY...
+follow() { # SCHEME...
     mkdir "$work/logs"
     must "a stream is created" exits 0 "$sluice" stream create logs --shards 4
     check "no line is lost, and none comes twice that was noted: $*" python3 "$repo/tests/integration/agent_rotation.py" "$work/logs" "$work/small" "$seconds" "${RATE:-20000}" "$@"
@@ -38,5 +46,5 @@ else
     done
 fi
 check "checkpoints are written on a full disk, too" noted_always
-[ "$failures" -eq 0 ] || cp -r "$work/small" "$work/small-kept" # it goes with its mount
+[ "$failures" -eq 0 ] || cp -r "$work/small" "$work/small-kept" # the data disappears with the mount
 [ -z "${own_mounts:-}" ] || umount "$work/small"

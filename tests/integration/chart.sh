@@ -1,13 +1,15 @@
 #!/bin/bash
-# The Helm chart: what it renders with many values fits the schemas of Kubernetes, wrong values are refused, and a change of scale restarts no node.
+# Tests the Helm chart: its output for many values matches the Kubernetes schemas, invalid values
+# are rejected, and scaling restarts no node.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 tools=$("$repo/tests/integration/helm") || { say "$tools"; trap - EXIT; rm -rf "$work"; exit 77; }
 helm=$tools/bin/helm chart=$repo/deploy/kubernetes
 release=sluice
 render() { "$helm" template "$release" "$chart" "$@" >"$work/rendered.yaml" 2>"$work/err" || { cat "$work/err"; return 1; }; }
-operators='cert-manager.io|monitoring.coreos.com' # their kinds are in no schema of Kubernetes
+# the Kubernetes schemas do not cover these API groups
+operators='cert-manager.io|monitoring.coreos.com'
 
-# fits WHAT OPTION...
+# fits LABEL OPTION...
 fits() {
     local what=$1 version
     shift
@@ -15,7 +17,8 @@ fits() {
     /usr/bin/python3 - "$work/rendered.yaml" "$operators" >"$work/core.yaml" <<'END'
 import re, sys, yaml
 manifests = [m for m in yaml.safe_load_all(open(sys.argv[1])) if m]
-longest = {"Service": 63, "Job": 63, "StatefulSet": 52} # Kubernetes makes labels of them, that of a StatefulSet with 11 characters more
+# Kubernetes derives labels from these names, and adds 11 characters for a StatefulSet
+longest = {"Service": 63, "Job": 63, "StatefulSet": 52}
 for m in manifests:
     assert len(m["metadata"]["name"]) <= longest.get(m["kind"], 253), m["metadata"]["name"]
 print(yaml.safe_dump_all(m for m in manifests if not re.match(sys.argv[2], m["apiVersion"])))
@@ -62,7 +65,7 @@ check "one of workers" refused --set worker.settings.statments=3
 check "a setting that is the chart's own" refused --set settings.node-id=3
 check "and half a node" refused --set replicaCount=2.5
 
-# nodes OPTION...: the StatefulSet but for its size.
+# nodes OPTION...: prints the StatefulSet without its replica count.
 nodes() { "$helm" template sluice "$chart" -s templates/statefulset.yaml "$@" 2>/dev/null | grep -v '^  replicas:'; }
 check "a change of scale restarts no node" cmp -s <(nodes --set replicaCount=3) <(nodes --set replicaCount=9)
 check "the chart has the version of the program" grep -q "^appVersion: \"$("$sluiced" --version | cut -d ' ' -f 2)\"" "$chart/Chart.yaml"

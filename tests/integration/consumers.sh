@@ -1,6 +1,7 @@
 #!/bin/bash
-# Three nodes, and three programs that share the shards of a stream under load; one is killed, a node is killed, a shard is split. Each line is processed, the lines of a key in their
-# order, and whoever comes next begins after the last checkpoint.
+# Three consumers share the shards of a stream on three nodes under load. A consumer and a node are
+# killed, and a shard is split. Every line is processed in per-key order, and a successor resumes
+# after the last checkpoint.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 dir=$work/cluster
@@ -8,7 +9,7 @@ lines=30000
 must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off
 must "a stream is created" exits 0 "$sluice" stream create s --shards 6
 
-# Each portion becomes a file when it is complete. Their names tell the order.
+# Each completed batch becomes a file. The file names give the order.
 mkdir "$work/done"
 cat >"$work/take" <<'END'
 #!/bin/bash
@@ -27,7 +28,8 @@ awk -v n=$lines 'BEGIN { for (i = 0; i < n; i++) { printf "k%d %d\n", i % 50, i 
 writer=$!
 started_pids+=("$writer")
 
-# judged LINES: all of them are processed; says how many came again. A line that comes before its forerunner ends the test.
+# judged LINES: checks that all lines were processed, and prints the number of duplicates. A line
+# that precedes its predecessor fails the test.
 cat >"$work/judge" <<'END'
 import collections, pathlib, sys
 seen, again = collections.Counter(), 0

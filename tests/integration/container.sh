@@ -1,5 +1,6 @@
 #!/bin/bash
-# The container images as deploy/container/image makes them, and three nodes and a worker of deploy/container/compose.yaml, run by podman.
+# Tests the images that deploy/container/image builds, by running the three nodes and the worker of
+# deploy/container/compose.yaml with podman.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 skip() { say "skipped: $*"; trap - EXIT; rm -rf "$work"; exit 77; }
 
@@ -9,10 +10,11 @@ if [ "${1:-}" != engine ]; then
         command -v $program >/dev/null || skip "$program is missing: deploy/packages test long"
     done
     unshare --net ip link add pods type bridge 2>/dev/null || skip "networks of one's own, with a bridge, are forbidden"
-    if [ -z "$(find "$build/deb" -name 'sluice-worker_*.deb' -newer "$sluiced" -newer "$build/sluice-worker" 2>/dev/null)" ]; then # packages.sh may have made them
+    # packages.sh may already have built the packages
+    if [ -z "$(find "$build/deb" -name 'sluice-worker_*.deb' -newer "$sluiced" -newer "$build/sluice-worker" 2>/dev/null)" ]; then
         must "the packages are built" exits 0 cmake --build "$build" --target deb
     fi
-    # One file system for both: that of the worker has the node, too.
+    # Both images use one file system, because the worker's also contains the node.
     for kind in worker node; do
         status=0
         "$repo/deploy/container/image" $kind "$work/$kind.tar" --packages "$build/deb" --root "$work/root.tar" 2>"$work/err" || status=$?
@@ -26,7 +28,7 @@ if [ "${1:-}" != engine ]; then
     exit
 fi
 
-# ---- with a network, mounts and processes of its own -----------------------------------------------------------------------------------
+# ---- in separate network, mount and PID namespaces -----------------------------------------------
 
 images=$2
 ip link set lo up

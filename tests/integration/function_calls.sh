@@ -1,6 +1,7 @@
 #!/bin/bash
-# Functions on three real nodes, called through each of them while workers and nodes are killed. Every call is answered, or fails with a reason: none is forgotten, and none that a lost worker had is
-# carried out twice.
+# Invokes functions through each of three real nodes while workers and nodes are killed. Every call
+# returns a result or an error with a reason. No call is dropped, and no call on a lost worker runs
+# twice.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
@@ -8,7 +9,7 @@ dir=$work/cluster
 must "three nodes start" cluster_up "$dir" --nodes 3 --workers 0
 IFS=, read -r -a endpoints <<<"$SLUICE_ENDPOINTS"
 
-# The function: it counts its calls, by the number that each brings, and may take a while.
+# The function counts its calls by the number in each request, and can delay its response.
 cat >"$work/service.py" <<'PY'
 import http.server, json, sys, time
 class Service(http.server.BaseHTTPRequestHandler):
@@ -49,7 +50,7 @@ for node in 0 1 2; do
     check "through node $((node + 1))" until_ok 15 call $node $((10 + node))
 done
 
-# A worker dies while it waits for the answer: whoever called hears that nobody knows.
+# A worker is killed during a call: the caller gets an error that the outcome is unknown.
 call 0 100 20 &
 caller=$!
 until_ok 15 grep -qx 100 "$work/calls"
@@ -59,7 +60,7 @@ check "truly" grep -q 'not known whether it was carried out' "$work/call.100"
 check "it was called once" test "$(grep -cx 100 "$work/calls")" = 1
 worker two
 
-# A node dies: the others go on.
+# A node is killed: the others continue.
 must "another worker takes calls" until_ok 30 call 1 2
 kill -KILL "$(node_pid "$dir" 1)"
 check "through a node that is left" until_ok 20 call 1 20

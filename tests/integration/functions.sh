@@ -1,5 +1,7 @@
 #!/bin/bash
-# A function written for AWS Lambda runs on AWS's own runtime client for Python, locked up. One that hangs, forks, fills its disk, takes all memory, prints without end or dies harms nothing, and the next call is answered.
+# A function written for AWS Lambda runs in the sandbox on AWS's Python runtime client. A function
+# that hangs, forks, fills its disk, exhausts memory, prints endlessly or crashes does no harm, and
+# the next call succeeds.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 dir=$work/cluster

@@ -52,7 +52,7 @@ class Sluice:
         self.program = program
 
     def run(self, *words, user=ADMIN, text="", secret=None):
-        """Returns the exit status and everything that was printed."""
+        """Returns the exit status and all output."""
         env = {k: v for k, v in os.environ.items() if k not in ("SLUICE_CERT", "SLUICE_KEY")}
         env.update(AWS_ACCESS_KEY_ID=user[0], AWS_SECRET_ACCESS_KEY=user[1])
         env.update(SLUICE_SECRET=secret or "")

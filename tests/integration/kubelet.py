@@ -1,9 +1,9 @@
-"""As much of Kubernetes as the Helm chart needs, on one machine, without containers' images.
+"""Emulates as much of Kubernetes as the Helm chart needs, on one machine and without images.
 
-A pod has a network and an address of its own, its volumes at their paths, a root file system that is read-only, the
-chart's user and no capabilities. It gets a new address each time; names follow in a hosts file, which stands for DNS
-and for Services (one ready pod at a time). The API answers what the chart's scripts ask, if their roles allow it.
-Needs root and a network namespace of its own.
+A pod has its own network namespace and address, its volumes at their paths, a read-only root file
+system, the chart's user and no capabilities. It gets a new address at each start. A hosts file
+replaces DNS and Services (one ready pod at a time). The API serves the requests of the chart's
+scripts if their roles allow them. Needs root and its own network namespace.
 """
 
 from __future__ import annotations
@@ -32,11 +32,19 @@ USER = 570
 
 
 def run(*command: object, **options: Any) -> str:
-    return str(subprocess.run([str(word) for word in command], check=True, stdout=subprocess.PIPE, text=True, **options).stdout)
+    return str(
+        subprocess.run(
+            [str(word) for word in command],
+            check=True,
+            stdout=subprocess.PIPE,
+            text=True,
+            **options,
+        ).stdout
+    )
 
 
 def until(what: str, seconds: float, test: Callable[[], bool]) -> None:
-    end = time.monotonic() + 5 * seconds  # the limit is that of a quiet machine
+    end = time.monotonic() + 5 * seconds  # the timeout is for an idle machine
     while not test():
         if time.monotonic() > end:
             raise AssertionError(f"waited in vain: {what}")
@@ -44,7 +52,7 @@ def until(what: str, seconds: float, test: Callable[[], bool]) -> None:
 
 
 def open_network() -> None:
-    """In a network namespace of one's own: 10.9.0.1 is this process's."""
+    """Sets up this process's network namespace, in which it has the address 10.9.0.1."""
     run("ip", "link", "set", "lo", "up")
     run("ip", "link", "add", "pods", "type", "bridge")
     run("ip", "addr", "add", "10.9.0.1/16", "dev", "pods")
@@ -52,19 +60,47 @@ def open_network() -> None:
 
 
 def join_network(number: int) -> tuple[subprocess.Popen[bytes], str]:
-    """A process that holds one more network namespace, and its address."""
+    """Returns a process that holds a new network namespace, and the namespace's address."""
     holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
     own = os.readlink("/proc/self/ns/net")
     until("a network", 5, lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != own)
     address = f"10.9.{number // 200}.{number % 200 + 10}"
-    run("ip", "link", "add", f"pod{number}", "type", "veth", "peer", "name", "eth0", "netns", holder.pid)
+    run(
+        "ip",
+        "link",
+        "add",
+        f"pod{number}",
+        "type",
+        "veth",
+        "peer",
+        "name",
+        "eth0",
+        "netns",
+        holder.pid,
+    )
     run("ip", "link", "set", f"pod{number}", "master", "pods", "up")
-    run("nsenter", "-t", holder.pid, "--net", "sh", "-c", f"ip link set lo up; ip addr add {address}/16 dev eth0; ip link set eth0 up")
+    run(
+        "nsenter",
+        "-t",
+        holder.pid,
+        "--net",
+        "sh",
+        "-c",
+        f"ip link set lo up; ip addr add {address}/16 dev eth0; ip link set eth0 up",
+    )
     return holder, address
 
 
 class Pod:
-    def __init__(self, kube: Kubernetes, name: str, spec: Manifest, labels: dict[str, str], node: str, claims: dict[str, Path]) -> None:
+    def __init__(
+        self,
+        kube: Kubernetes,
+        name: str,
+        spec: Manifest,
+        labels: dict[str, str],
+        node: str,
+        claims: dict[str, Path],
+    ) -> None:
         self.kube, self.name, self.spec, self.labels, self.node = kube, name, spec, labels, node
         self.ready = self.leaving = False
         self.process: subprocess.Popen[bytes] | None = None
@@ -77,7 +113,7 @@ class Pod:
         kube.write_names()
 
     def volume(self, volume: Manifest) -> Path:
-        """Files as the kubelet would put them there."""
+        """Creates a volume's files as the kubelet would."""
         folder: Path = self.folder / volume["name"]
         folder.mkdir()
         account = self.spec.get("serviceAccountName", "default")
@@ -93,7 +129,11 @@ class Pod:
                     raise AssertionError(f"{self.name} needs the secret {name}")
                 files = self.kube.secrets.get(name, {})
                 if "items" in source["secret"]:
-                    files = {item["path"]: files[item["key"]] for item in source["secret"]["items"] if files}
+                    files = {
+                        item["path"]: files[item["key"]]
+                        for item in source["secret"]["items"]
+                        if files
+                    }
             for name, content in files.items():
                 (folder / name).write_bytes(content)
         run("chown", "-R", f"{USER}:{USER}", folder)
@@ -101,27 +141,95 @@ class Pod:
 
     def command(self, container: Manifest, command: list[str]) -> list[str]:
         mounts = {mount["mountPath"]: mount for mount in container["volumeMounts"]}
-        words = ["nsenter", "-t", str(self.holder.pid), "--net", "bwrap", "--unshare-pid", "--as-pid-1", "--ro-bind", "/usr", "/usr"]
-        words += ["--symlink", "usr/bin", "/bin", "--symlink", "usr/lib", "/lib", "--symlink", "usr/lib64", "/lib64", "--proc", "/proc", "--dev", "/dev"]
-        words += ["--tmpfs", "/usr/local", "--dir", "/usr/local/bin", "--dir", "/etc", "--ro-bind", str(self.kube.names), "/etc/hosts"]
+        words = [
+            "nsenter",
+            "-t",
+            str(self.holder.pid),
+            "--net",
+            "bwrap",
+            "--unshare-pid",
+            "--as-pid-1",
+            "--ro-bind",
+            "/usr",
+            "/usr",
+        ]
+        words += [
+            "--symlink",
+            "usr/bin",
+            "/bin",
+            "--symlink",
+            "usr/lib",
+            "/lib",
+            "--symlink",
+            "usr/lib64",
+            "/lib64",
+            "--proc",
+            "/proc",
+            "--dev",
+            "/dev",
+        ]
+        words += [
+            "--tmpfs",
+            "/usr/local",
+            "--dir",
+            "/usr/local/bin",
+            "--dir",
+            "/etc",
+            "--ro-bind",
+            str(self.kube.names),
+            "/etc/hosts",
+        ]
         for program in ("sluiced", "sluice", "sluice-worker"):
             words += ["--ro-bind", str(self.kube.build / program), f"/usr/local/bin/{program}"]
         for path in sorted(mounts):
             for parent in reversed(Path(path).parents[:-1]):
                 words += ["--dir", str(parent)]
-            words += ["--ro-bind" if mounts[path].get("readOnly") else "--bind", str(self.volumes[mounts[path]["name"]]), path]
-        words += ["--clearenv", "--setenv", "PATH", "/usr/local/bin:/usr/bin", "--setenv", "HOSTNAME", self.name]
+            words += [
+                "--ro-bind" if mounts[path].get("readOnly") else "--bind",
+                str(self.volumes[mounts[path]["name"]]),
+                path,
+            ]
+        words += [
+            "--clearenv",
+            "--setenv",
+            "PATH",
+            "/usr/local/bin:/usr/bin",
+            "--setenv",
+            "HOSTNAME",
+            self.name,
+        ]
         fields = {"metadata.name": self.name, "spec.nodeName": self.node}
         for variable in container.get("env", []):
-            words += ["--setenv", variable["name"], variable["value"] if "value" in variable else fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]]
-        words += ["--remount-ro", "/", "setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "--no-new-privs", "--bounding-set=-all", "--inh-caps=-all"]
+            words += [
+                "--setenv",
+                variable["name"],
+                variable["value"]
+                if "value" in variable
+                else fields[variable["valueFrom"]["fieldRef"]["fieldPath"]],
+            ]
+        words += [
+            "--remount-ro",
+            "/",
+            "setpriv",
+            f"--reuid={USER}",
+            f"--regid={USER}",
+            "--clear-groups",
+            "--no-new-privs",
+            "--bounding-set=-all",
+            "--inh-caps=-all",
+        ]
         return [*words, *command]
 
     def start(self) -> None:
-        """Init containers one after another, then the one that stays."""
+        """Runs the init containers in order, then starts the main container."""
         for container in self.spec.get("initContainers", []):
             with self.log(container) as log:
-                subprocess.run(self.command(container, container["command"]), check=True, stdout=log, stderr=log)
+                subprocess.run(
+                    self.command(container, container["command"]),
+                    check=True,
+                    stdout=log,
+                    stderr=log,
+                )
         container = self.spec["containers"][0]
         reader, writer = os.pipe()
         words = self.command(container, container["command"])
@@ -136,16 +244,27 @@ class Pod:
         return (self.kube.work / "logs" / f"{self.name}.{container['name']}").open("ab")
 
     def exec(self, *command: str, **options: Any) -> subprocess.CompletedProcess[str]:
-        """As `kubectl exec`."""
-        return subprocess.run(self.command(self.spec["containers"][0], list(command)), text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False, **options)
+        """Runs a command like `kubectl exec`."""
+        return subprocess.run(
+            self.command(self.spec["containers"][0], list(command)),
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            check=False,
+            **options,
+        )
 
     def probe(self, kind: str) -> bool:
         container = self.spec["containers"][0]
         get = container[kind]["httpGet"]
-        port = next(port["containerPort"] for port in container["ports"] if port["name"] == get["port"])
+        port = next(
+            port["containerPort"] for port in container["ports"] if port["name"] == get["port"]
+        )
         try:
             if get["scheme"] == "HTTPS":
-                connection: http.client.HTTPConnection = http.client.HTTPSConnection(self.address, port, timeout=3, context=ssl._create_unverified_context())
+                connection: http.client.HTTPConnection = http.client.HTTPSConnection(
+                    self.address, port, timeout=3, context=ssl._create_unverified_context()
+                )
             else:
                 connection = http.client.HTTPConnection(self.address, port, timeout=3)
             connection.request("GET", get["path"])
@@ -154,7 +273,7 @@ class Pod:
             return False
 
     def stop(self) -> None:
-        """preStop and SIGTERM, within the grace period. The node must end well, by itself."""
+        """Runs preStop and sends SIGTERM. The node must exit cleanly within the grace period."""
         assert self.process is not None
         self.leaving = True
         self.kube.write_names()
@@ -169,7 +288,7 @@ class Pod:
         self.remove()
 
     def kill(self) -> None:
-        """Its machine is gone."""
+        """Simulates the loss of the pod's machine."""
         assert self.process is not None
         os.kill(self.pid, signal.SIGKILL)
         self.process.wait()
@@ -184,7 +303,7 @@ class Pod:
 
 
 class Kubernetes:
-    """zones: the nodes of Kubernetes with their labels."""
+    """The emulated cluster. `zones` has the Kubernetes nodes and their labels."""
 
     def __init__(self, work: Path, build: Path, nodes: dict[str, dict[str, str]]) -> None:
         self.work, self.build, self.nodes = work, build, nodes
@@ -207,28 +326,35 @@ class Kubernetes:
             self.number += 1
             return self.number
 
-    # ---- names ----
+    # ---- names -----------------------------------------------------------------------------------
 
     def write_names(self) -> None:
-        """In one write of the same length, so that nobody reads half of it."""
+        """Updates the hosts file in one write of constant length, so no reader sees a part."""
         with self.lock:
             lines = ["127.0.0.1 localhost", "10.9.0.1 kubernetes.default.svc"]
             pods = list(self.pods.values())
             for (kind, name), service in self.manifests.items():
                 if kind != "Service":
                     continue
-                chosen = [pod for pod in pods if service["spec"]["selector"].items() <= pod.labels.items()]
+                chosen = [
+                    pod for pod in pods if service["spec"]["selector"].items() <= pod.labels.items()
+                ]
                 if service["spec"].get("clusterIP") == "None":
-                    lines += [f"{pod.address} {pod.name}.{name}.default.svc.cluster.local" for pod in chosen]
+                    lines += [
+                        f"{pod.address} {pod.name}.{name}.default.svc.cluster.local"
+                        for pod in chosen
+                    ]
                     continue
                 ready = [pod for pod in chosen if pod.ready and not pod.leaving]
                 if ready:
-                    lines.append(f"{random.choice(ready).address} {name} {name}.default.svc.cluster.local")
+                    lines.append(
+                        f"{random.choice(ready).address} {name} {name}.default.svc.cluster.local"
+                    )
             with self.names.open("r+b") as file:
                 os.pwrite(file.fileno(), "\n".join(lines).encode().ljust(4000, b"\n"), 0)
 
     def watch(self) -> None:
-        """Readiness probes, more often than the manifests say."""
+        """Runs the readiness probes, more often than the manifests specify."""
         while True:
             for pod in list(self.pods.values()):
                 if pod.process is not None and "readinessProbe" in pod.spec["containers"][0]:
@@ -236,15 +362,21 @@ class Kubernetes:
             self.write_names()
             time.sleep(0.2)
 
-    # ---- the API ----
+    # ---- the API ---------------------------------------------------------------------------------
 
     def allowed(self, account: str, verb: str, resource: str, name: str) -> bool:
         for (kind, _), binding in list(self.manifests.items()):
-            if kind not in ("RoleBinding", "ClusterRoleBinding") or all(subject["name"] != account for subject in binding["subjects"]):
+            if kind not in ("RoleBinding", "ClusterRoleBinding") or all(
+                subject["name"] != account for subject in binding["subjects"]
+            ):
                 continue
             role = self.manifests[binding["roleRef"]["kind"], binding["roleRef"]["name"]]
             for rule in role["rules"]:
-                if verb in rule["verbs"] and resource in rule["resources"] and name in rule.get("resourceNames", [name]):
+                if (
+                    verb in rule["verbs"]
+                    and resource in rule["resources"]
+                    and name in rule.get("resourceNames", [name])
+                ):
                     return True
         return False
 
@@ -252,11 +384,27 @@ class Kubernetes:
         words = path.split("?")[0].strip("/").split("/")
         found: Manifest
         if words[:3] == ["api", "v1", "nodes"]:
-            resource, name, found = "nodes", words[3], {"metadata": {"name": words[3], "labels": self.nodes.get(words[3])}}
+            resource, name, found = (
+                "nodes",
+                words[3],
+                {"metadata": {"name": words[3], "labels": self.nodes.get(words[3])}},
+            )
         elif words[-1] == "scale":
             resource, name = "statefulsets/scale", words[-2]
-            size = sum(pod.labels.get("app.kubernetes.io/component") == "node" for pod in self.pods.values())
-            found = {"kind": "Scale", "metadata": {"name": name}, "spec": {"replicas": size}, "status": {"replicas": size}} if size else {}
+            size = sum(
+                pod.labels.get("app.kubernetes.io/component") == "node"
+                for pod in self.pods.values()
+            )
+            found = (
+                {
+                    "kind": "Scale",
+                    "metadata": {"name": name},
+                    "spec": {"replicas": size},
+                    "status": {"replicas": size},
+                }
+                if size
+                else {}
+            )
         elif "secrets" in words:
             resource, name = "secrets", "" if words[-1] == "secrets" else words[-1]
             found = {"metadata": {"name": name}} if name in self.secrets else {}
@@ -268,7 +416,9 @@ class Kubernetes:
             secret = json.loads(body)
             if secret["metadata"]["name"] in self.secrets:
                 return 409, {}
-            self.secrets[secret["metadata"]["name"]] = {key: base64.b64decode(value) for key, value in secret["data"].items()}
+            self.secrets[secret["metadata"]["name"]] = {
+                key: base64.b64decode(value) for key, value in secret["data"].items()
+            }
             return 201, secret
         return (200, found) if found else (404, {"message": "not found"})
 
@@ -278,7 +428,12 @@ class Kubernetes:
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                status, found = kube.answer(self.command, self.path, self.headers["Authorization"].removeprefix("Bearer "), body)
+                status, found = kube.answer(
+                    self.command,
+                    self.path,
+                    self.headers["Authorization"].removeprefix("Bearer "),
+                    body,
+                )
                 text = json.dumps(found, indent=2).encode()
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(text)))
@@ -294,21 +449,33 @@ class Kubernetes:
         certs = self.work / "api"
         run(self.build / "sluice", "cert", "authority", certs)
         run(self.build / "sluice", "cert", "node", certs, 1, "kubernetes.default.svc")
-        self.config_maps["kube-root-ca.crt"] = {"ca.crt": re.sub(rb"-----BEGIN X509 CRL.*?END X509 CRL-----\n", b"", (certs / "ca.pem").read_bytes(), flags=re.DOTALL)}
+        self.config_maps["kube-root-ca.crt"] = {
+            "ca.crt": re.sub(
+                rb"-----BEGIN X509 CRL.*?END X509 CRL-----\n",
+                b"",
+                (certs / "ca.pem").read_bytes(),
+                flags=re.DOTALL,
+            )
+        }
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(certs / "node-1.pem", certs / "node-1.key")
         server = http.server.ThreadingHTTPServer(("10.9.0.1", 443), Handler)
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
 
-    # ---- what Helm and the controllers do ----
+    # ---- Helm and the controllers ----------------------------------------------------------------
 
     def apply(self, rendered: str, change: Callable[[], None] = lambda: None) -> None:
-        """Hooks before, everything else, hooks after. `change` does what the controllers do then; pods are the caller's."""
+        """Applies the pre-hooks, the other manifests, and the post-hooks.
+
+        `change` acts for the controllers before the post-hooks. The caller manages the pods.
+        """
         event = "upgrade" if any(kind == "StatefulSet" for kind, _ in self.manifests) else "install"
         phases: dict[str, list[Manifest]] = {f"pre-{event}": [], "": [], f"post-{event}": []}
         for manifest in filter(None, yaml.safe_load_all(rendered)):
-            for phase in manifest["metadata"].get("annotations", {}).get("helm.sh/hook", "").split(","):
+            for phase in (
+                manifest["metadata"].get("annotations", {}).get("helm.sh/hook", "").split(",")
+            ):
                 if phase in phases:
                     phases[phase].append(manifest)
         for phase, manifests in phases.items():
@@ -318,10 +485,19 @@ class Kubernetes:
                 name = manifest["metadata"]["name"]
                 self.manifests[manifest["kind"], name] = manifest
                 if manifest["kind"] == "ConfigMap":
-                    self.config_maps[name] = {key: value.encode() for key, value in manifest["data"].items()}
+                    self.config_maps[name] = {
+                        key: value.encode() for key, value in manifest["data"].items()
+                    }
             for job in (manifest for manifest in manifests if manifest["kind"] == "Job"):
                 template = job["spec"]["template"]
-                pod = Pod(self, job["metadata"]["name"], template["spec"], template["metadata"]["labels"], next(iter(self.nodes)), {})
+                pod = Pod(
+                    self,
+                    job["metadata"]["name"],
+                    template["spec"],
+                    template["metadata"]["labels"],
+                    next(iter(self.nodes)),
+                    {},
+                )
                 pod.start()
                 assert pod.process is not None
                 status = pod.process.wait()
@@ -329,7 +505,7 @@ class Kubernetes:
                 assert status == 0, f"the job {pod.name} ended with {status}"
 
     def create(self, kind: str, name: str, ordinal: int) -> Pod:
-        """A pod of a StatefulSet or a Deployment, which starts meanwhile."""
+        """Creates a pod of a StatefulSet or Deployment, which starts in the background."""
         spec = self.manifests[kind, name]["spec"]
         template = spec["template"]
         claims: dict[str, Path] = {}
@@ -339,6 +515,13 @@ class Kubernetes:
             shutil.chown(folder, USER, USER)
             claims[claim["metadata"]["name"]] = folder
         nodes = sorted(self.nodes)
-        pod = Pod(self, f"{name}-{ordinal}", template["spec"], template["metadata"]["labels"], nodes[ordinal % len(nodes)], claims)
+        pod = Pod(
+            self,
+            f"{name}-{ordinal}",
+            template["spec"],
+            template["metadata"]["labels"],
+            nodes[ordinal % len(nodes)],
+            claims,
+        )
         threading.Thread(target=pod.start, daemon=True).start()
         return pod

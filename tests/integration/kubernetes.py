@@ -1,7 +1,10 @@
-"""The life of a cluster under the Helm chart, played by tests/integration/kubernetes.sh: BUILD CHART HELM WORK.
+"""Tests the lifecycle of a cluster under the Helm chart. Run by tests/integration/kubernetes.sh.
 
-Installed, restarted node by node, grown to five, robbed of a zone, shrunk to three, grown again. Records are put all
-the while, by one producer that stays and by calls that come and go: each is there once, and no call has failed.
+Usage: kubernetes.py BUILD CHART HELM WORK
+
+The cluster is installed, restarted node by node, scaled to five, loses a zone, is scaled to three,
+and grows again. One long-lived producer and many short-lived calls put records throughout. Each
+record must be stored once, and no call may fail.
 """
 
 import collections
@@ -14,7 +17,14 @@ from pathlib import Path
 from kubelet import Kubernetes, Pod, run, until
 
 build, chart, helm, work = Path(sys.argv[1]), sys.argv[2], sys.argv[3], Path(sys.argv[4])
-kube = Kubernetes(work, build, {name: {"topology.kubernetes.io/zone": f"zone-{name[-1]}", "kubernetes.io/hostname": name} for name in ("host-a", "host-b", "host-c")})
+kube = Kubernetes(
+    work,
+    build,
+    {
+        name: {"topology.kubernetes.io/zone": f"zone-{name[-1]}", "kubernetes.io/hostname": name}
+        for name in ("host-a", "host-b", "host-c")
+    },
+)
 began = time.monotonic()
 
 
@@ -23,7 +33,15 @@ def ok(what: str) -> None:
 
 
 def render(replicas: int) -> str:
-    return run(helm, "template", "sluice", chart, "--set", f"replicaCount={replicas},settings.replace-after-s=3600", stderr=subprocess.DEVNULL)
+    return run(
+        helm,
+        "template",
+        "sluice",
+        chart,
+        "--set",
+        f"replicaCount={replicas},settings.replace-after-s=3600",
+        stderr=subprocess.DEVNULL,
+    )
 
 
 def node(ordinal: int) -> Pod:
@@ -37,7 +55,7 @@ def sluice(*words: str) -> str:
 
 
 def start(ordinals: range) -> None:
-    """All at once, as podManagementPolicy says."""
+    """Starts the pods in parallel, as podManagementPolicy specifies."""
     for ordinal in ordinals:
         kube.create("StatefulSet", "sluice", ordinal)
     until("all nodes are ready", 30, lambda: all(node(ordinal).ready for ordinal in ordinals))
@@ -46,25 +64,45 @@ def start(ordinals: range) -> None:
 kube.apply(render(3))
 start(range(3))
 states = {line.split()[0]: line.split()[1:4] for line in sluice("node", "list").splitlines()[1:]}
-assert {number: state[0] for number, state in states.items()} == {"1": "alive", "2": "alive", "3": "alive"}, states
+assert {number: state[0] for number, state in states.items()} == {
+    "1": "alive",
+    "2": "alive",
+    "3": "alive",
+}, states
 assert sorted(state[2] for state in states.values()) == ["zone-a", "zone-b", "zone-c"], states
 ok("three nodes form a cluster, each in the zone of its host")
 kube.create("Deployment", "sluice-worker", 0)
 sluice("stream", "create", "orders", "--shards", "6")
 
-# ---- producers, in a pod of their own ----
+# ---- producers, in a pod of their own ------------------------------------------------------------
 
 template = kube.manifests["StatefulSet", "sluice"]["spec"]["template"]["spec"]
-container = {"name": "client", "env": [v for v in template["containers"][0]["env"] if "value" in v], "volumeMounts": [{"name": "run", "mountPath": "/run/sluice"}]}
-client = Pod(kube, "client", {"containers": [container], "volumes": []}, {}, "host-a", {"run": node(0).volumes["run"]})
+container = {
+    "name": "client",
+    "env": [v for v in template["containers"][0]["env"] if "value" in v],
+    "volumeMounts": [{"name": "run", "mountPath": "/run/sluice"}],
+}
+client = Pod(
+    kube,
+    "client",
+    {"containers": [container], "volumes": []},
+    {},
+    "host-a",
+    {"run": node(0).volumes["run"]},
+)
 put: list[str] = []
 failures: list[str] = []
 over = threading.Event()
 
 
 def produce() -> None:
-    """A producer that stays."""
-    with subprocess.Popen(client.command(container, ["sluice", "put", "orders"]), stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+    """Runs the long-lived producer."""
+    with subprocess.Popen(
+        client.command(container, ["sluice", "put", "orders"]),
+        stdin=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    ) as process:
         assert process.stdin is not None and process.stderr is not None
         number = 0
         while not over.is_set():
@@ -80,7 +118,7 @@ def produce() -> None:
 
 
 def call() -> None:
-    """A new connection for each record, through the Service."""
+    """Puts each record over a new connection, through the Service."""
     number = 0
     while not over.is_set():
         put.append(f"call {number}")
@@ -95,7 +133,7 @@ producers = [threading.Thread(target=target, daemon=True) for target in (produce
 for producer in producers:
     producer.start()
 
-# ---- the life of the cluster ----
+# ---- cluster lifecycle ---------------------------------------------------------------------------
 
 for ordinal in (2, 1, 0):
     node(ordinal).stop()
@@ -105,10 +143,18 @@ ok("restarted one by one, from the last to the first")
 kube.apply(render(5))
 start(range(3, 5))
 sluice("stream", "create", "later", "--shards", "10")
-until("new nodes have replicas", 20, lambda: all(line.split()[-1] != "0" for line in sluice("node", "list").splitlines()[1:]))
+until(
+    "new nodes have replicas",
+    20,
+    lambda: all(line.split()[-1] != "0" for line in sluice("node", "list").splitlines()[1:]),
+)
 ok("five nodes, and the new ones have replicas")
 
-lost = [pod for pod in kube.pods.values() if pod.node == "host-b" and pod.name.startswith("sluice-") and pod.name[-1].isdigit()]
+lost = [
+    pod
+    for pod in kube.pods.values()
+    if pod.node == "host-b" and pod.name.startswith("sluice-") and pod.name[-1].isdigit()
+]
 for pod in lost:
     pod.kill()
 before = len(put)
@@ -117,6 +163,7 @@ ok(f"the zone of {len(lost)} nodes is gone, and records are still put")
 for pod in lost:
     kube.create("StatefulSet", "sluice", int(pod.name[-1]))
 until("the zone is back", 30, lambda: all(kube.pods[pod.name].ready for pod in lost))
+
 
 def shrink() -> None:
     for ordinal in (4, 3):
@@ -131,7 +178,7 @@ kube.apply(render(4))
 start(range(3, 4))
 ok("the fourth is back on its old volume")
 
-# ---- the end ----
+# ---- final checks --------------------------------------------------------------------------------
 
 over.set()
 for producer in producers:
@@ -139,5 +186,7 @@ for producer in producers:
 assert not failures, f"{len(failures)} calls failed, such as: {failures[0]}"
 read = collections.Counter(sluice("get", "orders").splitlines())
 missing = [line for line in put if read[line] != 1]
-assert not missing, f"{len(missing)} of {len(put)} records are not there once, such as {missing[0]}: {read[missing[0]]} times"
+assert not missing, (
+    f"{len(missing)} of {len(put)} records are not there once, such as {missing[0]}: {read[missing[0]]} times"
+)
 ok(f"all {len(put)} records are there once, and no call has failed")

@@ -1,5 +1,6 @@
 #!/bin/bash
-# The life of a cluster under the Helm chart: real nodes, started, probed and stopped in a StatefulSet's order by what the chart says. kubernetes.py tells the story.
+# Tests the lifecycle of a cluster under the Helm chart. Real nodes are started, probed and stopped
+# in StatefulSet order, as the chart specifies. kubernetes.py has the steps.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 skip() { say "skipped: $*"; trap - EXIT; rm -rf "$work"; exit 77; }
 tools=$("$repo/tests/integration/helm") || skip "${tools#skipped: }"

@@ -83,34 +83,65 @@ def requests(work, uid):
     idle = connect(work / "socket", uid)
 
     def function(*more, **changes):
-        fields = {"open": 0, "code": cache / "good", "program": "/var/task/bootstrap",
-                  "memory": 131072, "files": 1024, **changes}
+        fields = {
+            "open": 0,
+            "code": cache / "good",
+            "program": "/var/task/bootstrap",
+            "memory": 131072,
+            "files": 1024,
+            **changes,
+        }
         return pack([*fields.items(), *more])
 
     def refused(what, cause, text, *args, via="socket", user=uid, **options):
         result = launch(work / via, user, text, *args, **options)
-        check(f"refused: {what}", result[0] == REFUSED and cause in result[1] and
-              result[2:] == (None, ""), result)
+        check(
+            f"refused: {what}",
+            result[0] == REFUSED and cause in result[1] and result[2:] == (None, ""),
+            result,
+        )
 
     def runs(what, marker, text):
         result = word, _, user, output = launch(work / "socket", uid, text)
-        check(what, word == ENDED and user in range(1900000000, 1900004096) and
-              output == f"{marker} {user}\n", result)
+        check(
+            what,
+            word == ENDED
+            and user in range(1900000000, 1900004096)
+            and output == f"{marker} {user}\n",
+            result,
+        )
 
     runs("a function runs under a user of its own", "good", function())
-    runs("so does a runtime", "runtime",
-         function(runtime=runtimes / "good", program="/var/runtime/bootstrap"))
+    runs(
+        "so does a runtime",
+        "runtime",
+        function(runtime=runtimes / "good", program="/var/runtime/bootstrap"),
+    )
     result = launch(work / "socket", uid, function(("env", "LD_DEBUG=files")))
-    check("variables reach the function, and nothing that runs as root",
-          "needed by /bin/sh" in result[3] and "bwrap" not in result[3] and
-          "sluice-function" not in result[3], result)
+    check(
+        "variables reach the function, and nothing that runs as root",
+        "needed by /bin/sh" in result[3]
+        and "bwrap" not in result[3]
+        and "sluice-function" not in result[3],
+        result,
+    )
 
     refused("no sandbox", "unprotected", function(open=1, program=cache / "good/bootstrap"))
     for program in "/usr/bin/id", "/var/task/../../usr/bin/id", "/var/runtime/bootstrap":
         refused(f"program {program}", "must be the bootstrap", function(program=program))
     for field, base in ("code", cache), ("runtime", runtimes):
-        for path in (hidden / "code", "/", base, f"{base}/", f"{base}/..", f"{base}/.",
-                     f"{base}/../hidden/code", f"{base}/good/nested", f"{base}-sibling", ""):
+        for path in (
+            hidden / "code",
+            "/",
+            base,
+            f"{base}/",
+            f"{base}/..",
+            f"{base}/.",
+            f"{base}/../hidden/code",
+            f"{base}/good/nested",
+            f"{base}-sibling",
+            "",
+        ):
             refused(f"{field} {path}", "not in the launcher's", function(**{field: path}))
         refused(f"{field} by a link", "symbolic link", function(**{field: base / "link"}))
     refused("root's link in the cache", "symbolic link", function(code=cache / "root-link"))
@@ -137,8 +168,9 @@ def requests(work, uid):
         refused(f"{what} as output", "descriptors", function(), lambda out: [fd])
     for other in 0, uid + 1, 1900000000:
         refused(f"uid {other}", "serves uid", function(), user=other)
-    refused("settings that the worker can change", "not in the launcher's", function(),
-            via="writable")
+    refused(
+        "settings that the worker can change", "not in the launcher's", function(), via="writable"
+    )
     refused("functions that are off", "are off", function(), via="off")
 
     def sql(command, *more, memory=65536):
@@ -150,12 +182,21 @@ def requests(work, uid):
     for command, mib in ("engine", 1024), ("statement", 1024), ("plan", 256), ("convert", 1024):
         result = launch(work / "socket", uid, sql(command), pipes)
         started = [p.read_text() for p in (work / "started").glob(f"{command}.*")]
-        check(f"{command} runs under a user of its own",
-              result[0] == ENDED and result[2] in range(1900004096, 1900008192) and
-              len(started) == 1 and started[0].startswith(f"uid={result[2]} "), result)
+        check(
+            f"{command} runs under a user of its own",
+            result[0] == ENDED
+            and result[2] in range(1900004096, 1900008192)
+            and len(started) == 1
+            and started[0].startswith(f"uid={result[2]} "),
+            result,
+        )
         refused(f"{command}: memory", "exceeds", sql(command, memory=(mib << 10) + 1), pipes)
-        refused(f"{command}: a directory", "descriptors", sql(command),
-                lambda out: [empty, out, out, directory])
+        refused(
+            f"{command}: a directory",
+            "descriptors",
+            sql(command),
+            lambda out: [empty, out, out, directory],
+        )
     for command in "sql", "parquet", "engine unprotected", "":
         refused(f"command '{command}'", "malformed", sql(command), pipes)
     for field in ("open", 1), ("env", "LD_PRELOAD=x"), ("program", "/usr/bin/id"), ("code", "/"):
@@ -175,8 +216,11 @@ def requests(work, uid):
     outputs = [launch(work / "socket", uid, function())[3] for _ in range(60)]
     done.set()
     swapper.join()
-    check("a directory that is replaced after its check is not used",
-          not any("hidden" in output for output in outputs), outputs)
+    check(
+        "a directory that is replaced after its check is not used",
+        not any("hidden" in output for output in outputs),
+        outputs,
+    )
     check("an idle connection is closed", idle.recv(1) == b"", "it got a reply")
     return 1 if failures else 0
 

@@ -17,7 +17,7 @@ helper=$repo/tests/integration/launcher.py
 uid=61234
 unprivileged=(setpriv --reuid "$uid" --regid "$uid" --clear-groups)
 
-# ---- an installation ----
+# ---- an installation -----------------------------------------------------------------------------
 umask 022
 chmod 755 "$work"
 mkdir -p "$work"/{bin,real,runtimes,private} "$work/started"
@@ -34,7 +34,7 @@ echo "uid=\$UID groups=\$(id -G) threads=\$(ulimit -u) data=\$(ulimit -d)" \\
 exec "$work/real/sluice-query" "\$@"
 END
 chmod 755 "$work/bin/sluice-query"
-# As systemd lays out a cache: a link of root's to a directory of the worker's.
+# systemd's cache layout: a symlink owned by root points to a directory owned by the worker.
 install -d -o $uid "$work/private/cache" "$work/keys"
 ln -s private/cache "$work/cache"
 
@@ -67,11 +67,11 @@ must "one whose file the worker owns" launcher_start writable "$work/keys/worker
 printf 'functions = off\nqueries = off\nstatements = 0\n' >"$work/off.conf"
 must "one with everything off" launcher_start off "$work/off.conf"
 
-# ---- requests ----
+# ---- requests ------------------------------------------------------------------------------------
 check "bad requests are refused" /usr/bin/python3 "$helper" requests "$work" $uid
 rm -f "$work/started"/*
 
-# ---- a worker ----
+# ---- a worker ------------------------------------------------------------------------------------
 worker_start() { # [VARIABLE=VALUE]...
     env -u SLUICE_DUCKDB WORKER_SECRET=1 "$@" "${unprivileged[@]}" "$work/bin/sluice-worker" \
         --config "$work/worker.conf" >>"$work/worker.log" 2>&1 &
@@ -79,7 +79,8 @@ worker_start() { # [VARIABLE=VALUE]...
     started_pids+=("$worker")
 }
 worker_stop() { kill "$worker" && ends_with 0 30 "$worker"; }
-# Every process of a command had a user of its own, limits, and nothing of the worker's.
+# Checks that every process of a command had its own user and limits, and inherited nothing from the
+# worker.
 isolated() { # COMMAND DESCRIPTORS
     local expected="^uid=(190000[4-8][0-9]{3}) groups=\\1 threads=64 data=[0-9]+ fds=$2 .* env=0$"
     compgen -G "$work/started/$1.*" >/dev/null && ! grep -vE "$expected" "$work/started/$1".*
@@ -157,7 +158,7 @@ kill -KILL "$worker"
 check "it ends when the worker is killed" until_ok 10 none_running statement
 check "and so does the engine" until_ok 10 none_running engine
 
-# ---- a worker without a working launcher ----
+# ---- a worker without a working launcher ---------------------------------------------------------
 must "the query is deleted" exits 0 "$sluice" query delete copy
 must "the delivery is deleted" exits 0 "$sluice" delivery delete archive
 rm -f "$work/started"/*

@@ -1,7 +1,15 @@
-"""The function of mappings.sh, over HTTP as Lambda's Invoke: PORT FILE. It writes a line for each record that it has processed, fails with
-every fifth batch that is new to it, and never takes number 13 of the keys k10 to k13. Or: judge FILE LINES says whether the file has all others,
-each key's in their order. At /windows it counts records in a state, and writes what it has at a window's end to FILE.windows;
-windows FILE says how many that are."""
+"""The function and the checkers of mappings.sh.
+
+mappings.py PORT FILE
+    Serves the function over HTTP, like Lambda's Invoke, and writes a line per processed record. It
+    fails every fifth new batch, and always rejects number 13 of the keys k10 to k13. At /windows it
+    counts records in the window state, and writes the count to FILE.windows when a window ends.
+mappings.py judge FILE LINES
+    Checks that FILE has all other records, in per-key order.
+mappings.py windows FILE
+    Prints the total of the window counts.
+"""
+
 import base64
 import collections
 import http.server
@@ -21,7 +29,9 @@ class Function(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         with self.lock:
-            status, answer = ("", self.count(event)) if self.path == "/windows" else self.call(event["Records"])
+            status, answer = (
+                ("", self.count(event)) if self.path == "/windows" else self.call(event["Records"])
+            )
         body = json.dumps(answer).encode()
         self.send_response(200)
         if status != "":
@@ -40,7 +50,11 @@ class Function(http.server.BaseHTTPRequestHandler):
             for record in records:
                 line = base64.b64decode(record["kinesis"]["data"]).decode().rstrip("\n")
                 if line in POISON:
-                    return "", {"batchItemFailures": [{"itemIdentifier": record["kinesis"]["sequenceNumber"]}]}
+                    return "", {
+                        "batchItemFailures": [
+                            {"itemIdentifier": record["kinesis"]["sequenceNumber"]}
+                        ]
+                    }
                 out.write(line + "\n")
         return "", {"batchItemFailures": []}
 
@@ -71,8 +85,10 @@ def judge(path: str, lines: int) -> None:
     sys.exit(processed != lines)
 
 
-if sys.argv[1] == "windows":  # the last call of one may come again when a worker died
-    print(sum(int(line.split()[2]) for line in set(open(sys.argv[2] + ".windows", encoding="ascii"))))
+if sys.argv[1] == "windows":  # a window's final call may be repeated after a worker was killed
+    print(
+        sum(int(line.split()[2]) for line in set(open(sys.argv[2] + ".windows", encoding="ascii")))
+    )
 elif sys.argv[1] == "judge":
     judge(sys.argv[2], int(sys.argv[3]))
 else:

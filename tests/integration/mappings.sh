@@ -1,6 +1,8 @@
 #!/bin/bash
-# Three nodes, two workers, and a function that fails at times and cannot process some records. A worker and a node are killed, a shard is split. Each line reaches the function, those of a
-# key in their order, or is told to the stream for failures. Another mapping counts them in windows: each once.
+# Three nodes and two workers run a function that sometimes fails and cannot process some records. A
+# worker and a node are killed, and a shard is split. Each line reaches the function in per-key
+# order, or is reported to the on-failure stream. A second mapping counts each line exactly once in
+# windows.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 lines=4000
@@ -20,7 +22,7 @@ must "which counts" exits 0 "$sluice" function create windows --http windows
 must "in windows" exits 0 "$sluice" mapping create windows --from orders --function windows --batch 50 --tumbling 2s
 
 workers=()
-worker() { # N: another one in its place
+worker() { # N: starts or replaces worker N
     "$build/sluice-worker" --endpoints "$SLUICE_ENDPOINTS" --ca "$SLUICE_CA" --name "w$1" --metrics '' >>"$work/worker-$1" 2>&1 &
     workers[$1]=$!
     started_pids+=("$!")

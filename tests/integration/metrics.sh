@@ -1,11 +1,14 @@
 #!/bin/bash
-# The history of metrics on three real nodes: each tells the whole cluster's, in CloudWatch's words, and it outlives the node that measured it. Needs python3 with boto3; the AWS CLI if there is one.
+# Tests the metric history on three real nodes. Each node serves the whole cluster's metrics through
+# the CloudWatch API, and metrics survive the node that collected them. Needs python3 with boto3,
+# and uses the AWS CLI if it is installed.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 python3 -c 'import boto3' 2>/dev/null || { say "skipped: python3 has no boto3"; exit 77; }
 dir=$work/cluster
-must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off --set time-scale=60 # nodes tell every second
+# nodes report every second
+must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off --set time-scale=60
 export AWS_EC2_METADATA_DISABLED=true
 metrics() { python3 "$repo/tests/integration/metrics.py" "$@"; }
 

@@ -1,6 +1,7 @@
 #!/bin/bash
-# The Debian packages in a fresh Debian 12: installed, upgraded, removed and purged as an administrator does it. Data and settings survive the upgrade, purge says what it deletes,
-# and lintian finds no errors.
+# Installs, upgrades, removes and purges the Debian packages in a fresh Debian 12, as an
+# administrator would. Data and settings survive the upgrade, purge reports what it deletes, and
+# lintian finds no errors.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 quiet() { "$@" >"$work/said" 2>&1 || { tail -n 20 "$work/said"; return 1; }; }
 
@@ -26,20 +27,21 @@ if [ $status = 77 ]; then
 fi
 must "a fresh Debian 12 with what the packages depend on" [ $status = 0 ]
 
-# inside COMMAND...: in that Debian, with processes and a network of its own: nothing else is reached, and nothing is left.
+# inside COMMAND...: runs the command in the Debian root. Separate PID and network namespaces
+# isolate it and leave no process running.
 inside() {
     unshare --mount --net --pid --fork --kill-child bash -c 'ip link set lo up; mount -t proc proc "$0/proc"; exec chroot "$0" /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C DEBIAN_FRONTEND=noninteractive "$@"' "$debian" "$@"
 }
-# The service's own command line, by its user, since there is no systemd.
+# There is no systemd, so run the service's command line as the service's user.
 start=$(sed -n 's/^ExecStart=//p' "$repo/deploy/sluice.service")
-node() { # COMMAND: with a node that runs
+node() { # COMMAND: runs it while a node is up
     inside bash -c "runuser -u sluice -- $start 2>/tmp/log & node=\$!
         for i in \$(seq 200); do grep -q 'is ready' /tmp/log && break; sleep 0.1; done
         $1
         status=\$?; kill \$node; wait \$node; [ \$status = 0 ] || tail -n 5 /tmp/log; exit \$status"
 }
 
-# ---- an older version -----------------------------------------------------------------------------------------------------------------
+# ---- an older version ----------------------------------------------------------------------------
 mkdir "$debian/old" "$debian/new"
 cp "${debs[@]}" "$debian/new/"
 for deb in "${debs[@]}"; do
@@ -55,7 +57,8 @@ check "the service is enabled" [ -L "$debian/etc/systemd/system/multi-user.targe
 check "the agent reads its configuration" inside sh -c 'echo "{\"files\": {\"/a\": \"b\"}}" >/tmp/agent.json && sluice-agent --check /tmp/agent.json'
 check "the node serves with the settings that came with it" node 'sluice stream create orders --shards 2 && seq 1000 | sluice put orders'
 
-# A program that names every function of the headers, linked with the shared library. (env_points.h is for tests of faults.)
+# A program that references every function in the headers, linked with the shared library.
+# env_points.h is only for fault injection tests.
 usr=$debian/usr
 includes=$(cd "$usr/include/sluice" && printf '#include "%s"\n' client/sluice.h storage/env_uv.h storage/env_tls.h)
 cc -I"$usr/include/sluice" -aux-info "$work/functions" -fsyntax-only -x c - <<<"$includes"
@@ -73,7 +76,7 @@ must "the shared library has all of them" quiet cc -I"$usr/include/sluice" "$wor
 check "the program finds it" [ "$(inside /all)" = OK ]
 echo 'replace-after-s = 77' >>"$debian/etc/sluice/sluice.conf"
 
-# ---- upgrade, remove, purge -----------------------------------------------------------------------------------------------------------
+# ---- upgrade, remove, purge ----------------------------------------------------------------------
 must "upgraded, without a question" quiet inside sh -c 'apt-get install -y /new/*.deb </dev/null'
 check "all of them" [ "$(inside dpkg-query -W -f '${Version}\n' "${packages[@]}" | sort -u)" = "$(dpkg-deb -f "${debs[0]}" Version)" ]
 check "the settings are as they were changed" grep -qx 'replace-after-s = 77' "$debian/etc/sluice/sluice.conf"

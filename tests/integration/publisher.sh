@@ -1,13 +1,16 @@
 #!/bin/bash
-# Three real nodes go away for a while under programs that put through `sluice produce`, plain and in aggregates, and a shard is split: no more records wait than may, each has one
-# outcome, in the order of the input, and is there once, in the order of its key. Then threads put through the library's publisher.
+# Three real nodes go down for a while under producers that use `sluice produce`, with and without
+# aggregation, and a shard is split. Pending records stay within the limit. Each record gets one
+# outcome, in input order, and is stored once, in per-key order. Then several threads put through
+# the library's publisher.
 network=own . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 dir=$work/cluster
 lines=60000 unanswered=4000
 must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off
 
-# Numbered lines of 1 KB with one of 20 keys, and how many were written. Each quarter waits for its file, so that something is left for each act, however fast the machine.
+# Writes numbered 1 KB lines with one of 20 keys, and records how many it wrote. Each quarter waits
+# for a trigger file, so every phase has input left even on a fast machine.
 cat >"$work/feed.py" <<'E2'
 import os, sys, time
 
@@ -44,7 +47,8 @@ for n in 1 2 3; do
 done
 touch "$work/away"
 
-# The feeder stands still: what it wrote beyond the answers is in the command's bound, or in the blocks that it reads ahead (3 MiB at most, and the pipe).
+# The feeder stalls. Its unacknowledged lines are within the command's limit or in the read-ahead
+# blocks (at most 3 MiB, plus the pipe).
 rests() { local before; before=$(cat "$work/$1.fed"); sleep 0.5; [ "$before" = "$(cat "$work/$1.fed")" ]; }
 bounded() { [ "$(cat "$work/$1.fed")" -le $(($(told "$1") + unanswered + 3300)) ]; }
 declare -A before
@@ -53,7 +57,7 @@ for s in plain packed; do
     check "$s: at the bound" bounded "$s"
     before[$s]=$(told "$s")
 done
-for n in 1 2 3; do # none is ready without another
+for n in 1 2 3; do # no node becomes ready without a second one
     "$cluster" start "$n" --dir "$dir" >/dev/null 2>&1 &
 done
 for s in plain packed; do
@@ -68,7 +72,7 @@ for pid in "${producers[@]}"; do
     check "a producer ends well" ends_with 0 120 "$pid"
 done
 
-# What readers get is each line once, and the numbers of each key rise.
+# Checks that readers get each line once, with increasing numbers per key.
 whole() {
     "$sluice" get "$1" --deaggregate | awk -v lines="$lines" '
         { key = $1 % 20; n += !($1 in seen); seen[$1] = 1; if (key in last && $1 <= last[key]) bad++; last[key] = $1 }

@@ -1,6 +1,7 @@
 #!/bin/bash
-# Three nodes, three workers, and two continuous queries over records of several producers: one counts them by key in windows, the other joins each with a table. Workers and a node are killed, a
-# shard is split, a query pauses: each record is counted once and joined once.
+# Three nodes and three workers run two continuous queries over records of several producers. One
+# counts them by key in windows, and the other joins each with a table. Workers and a node are
+# killed, a shard is split, and a query is paused. Each record is counted once and joined once.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }
@@ -17,14 +18,14 @@ must "another one joins a table" exits 0 "$sluice" query create named --partitio
     'INSERT INTO named SELECT o.key, o.number, r.region FROM orders o JOIN regions r ON r.key = o.key'
 
 workers=()
-worker() { # N: another one in its place
+worker() { # N: starts or replaces worker N
     "$build/sluice-worker" --endpoints "$SLUICE_ENDPOINTS" --ca "$SLUICE_CA" --name "w$1" --metrics '' >>"$work/worker-$1" 2>&1 &
     workers[$1]=$!
     started_pids+=("$!")
 }
 for i in 1 2 3; do worker $i; done
 
-# Each record once, of whichever producer.
+# Checks that each record of every producer appears exactly once.
 cat >"$work/judge" <<'PYTHON'
 import json, sys
 what, records = sys.argv[1], int(sys.argv[2])

@@ -1,11 +1,12 @@
 #!/bin/bash
-# The clock of a node was ahead and is set right: windows wait until it gets there again, as a shard's time never goes back. The query's state says until when, and then they close.
+# A node's clock was ahead and is corrected. A shard's time never decreases, so windows stay open
+# until the clock catches up. The query's status shows until when, and then they close.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }
 export SLUICE_DUCKDB
 must "ports are free" free_ports
-clock() { # SECONDS: so far the node's clock is ahead. The first call makes the file that tells it
+clock() { # SECONDS: sets how far the node's clock is ahead. The first call creates the offset file.
     PYTHONPATH=$repo/jepsen python3 - "$work/clock" "$1" <<'PYTHON'
 import os, sys
 from harness.inject import Control

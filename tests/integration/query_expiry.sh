@@ -1,6 +1,7 @@
 #!/bin/bash
-# While a query pauses, a shard that it reads is split and expires. Nobody tells the query its end, and yet later windows close. Nor does the trouble that it had with such a shard stay for ever. A day
-# lasts 8.6 s here.
+# While a query is paused, one of its source shards is split and expires. The query never sees the
+# shard's end, but later windows still close, and the error about that shard is eventually cleared.
+# A day lasts 8.6 s here.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }

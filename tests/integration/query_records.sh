@@ -1,5 +1,6 @@
 #!/bin/bash
-# A cluster that takes records of 64 KiB at most, and a continuous query whose rows, table and state are larger together: they lie in several records, also for the next worker.
+# The cluster limits records to 64 KiB, and a continuous query's rows, table and state exceed that.
+# They are split across several records, which the next worker can also read.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }
@@ -10,7 +11,7 @@ must "its records have columns" exits 0 "$sluice" stream columns orders 'id BIGI
 {
     echo id,name
     for ((i = 1; i <= 501; i++)); do printf '%03d,%0120d\n' "$i" "$i"; done
-    printf '502,%02897d' 502 # as much as a file may have
+    printf '502,%02897d' 502 # fills the file to its maximum size
 } >"$work/names.csv"
 must "a query counts" exits 0 "$sluice" query create counts --partitions 1 --table "names=$work/names.csv" \
     'INSERT INTO counts SELECT count(DISTINCT o.text) AS texts, count(DISTINCT n.name) AS names, window_end

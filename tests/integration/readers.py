@@ -1,5 +1,11 @@
-"""Helpers of readers.sh. serve PORT FOLDER: a function over HTTP, as Lambda's Invoke, at /function, and an HTTP endpoint of deliveries at /endpoint. kinesis STREAM FILE: a consumer by
-AWS's own client, which reads each shard from its first record, and children after their parents. Each writes the data of what it is given to a file of its own, a line each."""
+"""Helpers of readers.sh. Each writes the records that it receives to its own file, one per line.
+
+readers.py serve PORT DIRECTORY
+    Serves a function (like Lambda's Invoke) at /function, and a delivery endpoint at /endpoint.
+readers.py kinesis STREAM FILE
+    Reads each shard from its start with AWS's client, parents before children.
+"""
+
 from __future__ import annotations
 
 import base64
@@ -21,7 +27,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.path == "/function":
             data, answer = [r["kinesis"]["data"] for r in event["Records"]], {}
         else:
-            data, answer = [r["data"] for r in event["records"]], {"requestId": event["requestId"], "timestamp": event["timestamp"]}
+            data, answer = (
+                [r["data"] for r in event["records"]],
+                {"requestId": event["requestId"], "timestamp": event["timestamp"]},
+            )
         with self.lock, open(self.folder + self.path, "ab") as out:
             out.writelines(base64.b64decode(one) + b"\n" for one in data)
         body = json.dumps(answer).encode()
@@ -40,11 +49,21 @@ def consume(stream: str, path: str) -> None:
 
     kinesis = boto3.client("kinesis", endpoint_url=os.environ["AWS_ENDPOINT_URL_KINESIS"])
     shards = {s["ShardId"]: s for s in kinesis.list_shards(StreamName=stream)["Shards"]}
-    places = {name: "" for name in shards}  # iterators; "": none yet
+    places = {name: "" for name in shards}  # shard iterators; "" means none yet
     with open(path, "ab", buffering=0) as out:
         while True:
-            for name in [n for n, s in shards.items() if n in places and not {s.get("ParentShardId"), s.get("AdjacentParentShardId")} & set(places)]:
-                at = places[name] or kinesis.get_shard_iterator(StreamName=stream, ShardId=name, ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
+            for name in [
+                n
+                for n, s in shards.items()
+                if n in places
+                and not {s.get("ParentShardId"), s.get("AdjacentParentShardId")} & set(places)
+            ]:
+                at = (
+                    places[name]
+                    or kinesis.get_shard_iterator(
+                        StreamName=stream, ShardId=name, ShardIteratorType="TRIM_HORIZON"
+                    )["ShardIterator"]
+                )
                 got = kinesis.get_records(ShardIterator=at, Limit=1000)
                 out.writelines(r["Data"] + b"\n" for r in got["Records"])
                 places[name] = got.get("NextShardIterator") or ""

@@ -1,6 +1,7 @@
 #!/bin/bash
-# A function, a continuous query, a delivery, a consumer of the library and one by AWS's client read one stream at once, which is split meanwhile. Each gets all of it; the query writes each
-# record once. tests/registries readers: AWS's KCL reads beside them.
+# A function, a continuous query, a delivery, a library consumer and an AWS client read one stream
+# concurrently while it is split. Each gets all records, and the query writes each exactly once.
+# `tests/registries readers` adds AWS's KCL.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 lines=6000
@@ -44,7 +45,7 @@ must "records are read" until_ok 30 read_some
 check "a shard is split" exits 0 "$sluice" shard split orders 0
 must "all lines are acknowledged" wait "$writer"
 
-# Who may get a record twice, must get it; the query must write it once.
+# At-least-once readers must get every record. The query must write each exactly once.
 has_all() { # READER
     case $1 in
     copies) "$sluice" get copies 2>/dev/null | sort | cmp -s - <(sort "$work/lines") ;;

@@ -1,34 +1,38 @@
-# released.bash: what the tests of upgrades share. Sourced before anything else: `. "$(dirname "$0")/released.bash"`; it brings common.bash with it, and skips the script where the released version cannot be built.
+# released.bash: shared code of the upgrade tests. Source it before anything else:
+#   . "$(dirname "$0")/released.bash"
+# It sources common.bash, and skips the test if the released version cannot be built.
 #
-# $released is its tree, $old its folder of programs, $old_cluster its deploy/cluster. `fill` stores one of everything through the command and the API of whichever version $sluice is; `look` writes
-# down all that can be read back, and `same_as` compares two such looks.
+# $released is that version's tree, $old its directory of executables, and $old_cluster its
+# deploy/cluster. `fill` stores one object of every kind through the CLI and API of the version in
+# $sluice. `look` takes a snapshot of everything readable, and `same_as` compares two snapshots.
 released=$("$(dirname "${BASH_SOURCE[0]}")/released") || exit
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 old=$released/build
 old_cluster=$released/deploy/cluster
 new=$build
 
-# did COMMAND...: a step without which the rest makes no sense. What it said is in $work/did.
+# did COMMAND...: runs a required step and exits if it fails. The output is in $work/did.
 did() {
     "$@" >"$work/did" 2>&1 </dev/null || { failed "$*: $(tail -n 3 "$work/did")"; exit 1; }
 }
 
-api() { # kinesis|kms OPERATION JSON [QUERY]: one call of the Kinesis endpoint
+api() { # kinesis|kms OPERATION JSON [QUERY]: calls the Kinesis endpoint
     local target=Kinesis_20131202.$2
     [ "$1" = kinesis ] || target=TrentService.$2
     curl -sS --fail-with-body --max-time 20 --aws-sigv4 "aws:amz:$AWS_DEFAULT_REGION:$1" --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H 'Content-Type: application/x-amz-json-1.1' -H "X-Amz-Target: $target" \
         -d "$3" "$KINESIS_ENDPOINT/${4:-}"
 }
 
-allow() { # ACTION RESOURCE [PRINCIPAL]: a policy
+allow() { # ACTION RESOURCE [PRINCIPAL]: prints a policy
     printf '{"Version":"2012-10-17","Statement":[{"Effect":"Allow",%s"Action":"%s","Resource":"%s"}]}' "${3:+\"Principal\":{\"AWS\":\"$3\"\},}" "$1" "$2"
 }
 
-# ---- one of everything --------------------------------------------------------------------------------------------------------
+# ---- one object of every kind --------------------------------------------------------------------
 
 fill_streams() {
     seq -f 'a line that compresses well, number %04.0f' 300 >"$work/text"
-    head -c 15000 /dev/urandom | base64 -w 75 >"$work/random" # saves nothing, so it is stored as it is
+    # incompressible, so it is stored uncompressed
+    head -c 15000 /dev/urandom | base64 -w 75 >"$work/random"
     did "$sluice" stream create orders --shards 2 --tags team=a,cost=b --retention-hours 48
     did "$sluice" put orders --key-regex '[0-9]*$' "$work/text"
     did "$sluice" put orders "$work/random"
@@ -52,7 +56,7 @@ fill_streams() {
     did "$sluice" stream delete dropped --keep-if-consumers
 }
 
-fill_reshards() { # records before, between and after
+fill_reshards() { # puts records before, between and after the reshards
     did "$sluice" stream create cut --shards 2
     did "$sluice" put cut --key-regex '[0-9]*$' "$work/text"
     did "$sluice" shard split cut 0
@@ -108,7 +112,7 @@ fill() {
     fill_users
 }
 
-# more NAME: writes to what `fill` left, beside and into the streams that were there.
+# more NAME: makes further changes after `fill`, to new and existing objects.
 more() {
     did "$sluice" put orders "$work/text"
     did "$sluice" put sealed "$work/random"
@@ -122,8 +126,9 @@ more() {
     did "$sluice" user create "$1"
 }
 
-# Kinds of log entries, records and snapshots. released_single.sh has those that need time, no encryption or a long log, released_cluster.sh all others; two come of ten seconds without a majority, and of a node
-# that lacks memory.
+# Kinds of log entries, records and snapshots. released_single.sh covers those that need elapsed
+# time, no encryption or a long log. released_cluster.sh covers the rest, except for two that need
+# ten seconds without a quorum or a node that is out of memory.
 of_single='BATCH_LZ4_CLEAR BATCH_PLAIN_CLEAR KEY_CHANGE_DESTROY RESHARD_STEP_GONE SHARD_ENTRY_TRIM SNAPSHOT_OF_CONTROLLER SNAPSHOT_OF_SHARD'
 of_nobody='RESHARD_STEP_UNDO SHARD_ENTRY_TICK'
 missing() { python3 "$repo/tests/integration/released_entries.py" "$released" "$@" 2>"$work/kinds" | sort; }
@@ -133,13 +138,14 @@ has_those_of_single() { ! missing "$@" | comm -12 - <(sorted $of_single) | grep 
 # shellcheck disable=SC2086
 has_all_others() { diff <(missing "$@" | comm -23 - <(sorted $of_single)) <(sorted $of_nobody); }
 
-# ---- all that can be read back ------------------------------------------------------------------------------------------------
+# ---- snapshots of everything readable ------------------------------------------------------------
 
-# look FILE: a line per question: its words, a tab, the answer as JSON. Not asked is what the stream `flow` has, which is written to meanwhile.
+# look FILE: writes a line per request: its arguments, a tab, and the JSON response. Skips the
+# contents of the stream `flow`, which is being written.
 look() {
     local look=$1 stream name asked=()
     rm -rf "$look.parts" && mkdir "$look.parts"
-    ask() { # COMMAND...: several at a time
+    ask() { # COMMAND...: several run concurrently
         { printf '%s\t' "$*" && "$sluice" -o json "$@" | jq -c .; } >"$look.parts/${#asked[@]}" &
         asked+=($!)
     }
@@ -165,5 +171,5 @@ look() {
     rm -r "$look.parts"
 }
 
-# same_as OLD NEW: every answer of the old look is in the new one; fields may have come.
+# same_as OLD NEW: checks that every response in OLD is also in NEW. New fields are allowed.
 same_as() { python3 "$repo/tests/integration/released_same.py" "$1" "$2"; }

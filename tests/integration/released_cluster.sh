@@ -1,6 +1,7 @@
 #!/bin/bash
-# Three nodes of the released version, with TLS, users and encryption, and every kind of entry in their logs, are upgraded one after another: nodes of both versions serve in one cluster, either of them leads,
-# and meanwhile nothing that is put is lost, doubled or out of order. Then the feature level rises, and all that was stored is there.
+# Upgrades three nodes of the released version one at a time. They have TLS, users, encryption, and
+# every kind of log entry. Both versions serve and lead in the mixed cluster, and no record is lost,
+# duplicated or reordered. Then the feature level rises, and all stored data is still present.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/released.bash"
 
@@ -9,7 +10,8 @@ sluice=$old/sluice
 must "three nodes of the released version start" eval 'cluster=$old_cluster cluster_up "$dir" --nodes 3 --set limits=off --set replace-after-s=1'
 fill
 quiet() { "$@" >"$work/said" 2>&1; }
-# Nodes that come and go: a fourth one joins and takes the place of the third, which comes back with a blank disk; then the second is removed.
+# Membership changes: a fourth node joins and replaces the third, which returns with an empty disk.
+# Then the second is removed.
 must "a fourth one joins" quiet "$old_cluster" add --dir "$dir"
 must "the third one stops" "$old_cluster" stop 3 --dir "$dir"
 rm -r "$dir/node-3/data"
@@ -23,10 +25,10 @@ set -a
 . "$dir.endpoints"
 set +a
 
-# ---- writers and readers, from now until all nodes are new --------------------------------------------------------------------------
-# Lines "KEY NUMBER", the numbers of a key rising by one.
+# ---- writers and readers, which run until all nodes are upgraded ---------------------------------
+# Lines are "KEY NUMBER", with consecutive numbers per key.
 did "$sluice" stream create flow --shards 3
-lines() { # FIRST KEY; until $work/enough is there
+lines() { # FIRST KEY: prints lines until $work/enough exists
     local i key
     for ((i = 1; ; i++)); do
         for ((key = $1; key < $1 + 10; key++)); do
@@ -47,12 +49,13 @@ flow old "$old" 10
 flow new "$new" 20
 started_pids+=("${writers[@]}" "${readers[@]}")
 
-# ---- one node after another ---------------------------------------------------------------------------------------------------------
+# ---- rolling upgrade -----------------------------------------------------------------------------
 upgrade() { "$old_cluster" stop "$1" --dir "$dir" && "$cluster" start "$1" --dir "$dir"; }
 controller() { "$sluice" -o json cluster status | jq -r .controller_leader; }
 leads() { "$sluice" -o json shard list flow | jq -e ".[$2].leader == $1" >/dev/null; }
-given() { quiet "$sluice" shard transfer flow "$2" --to "$1" && until_ok 10 leads "$1" "$2"; } # NODE SHARD
-as_before() { # the other version's command finds all that this one's found before, as far as both know it
+# given NODE SHARD
+given() { quiet "$sluice" shard transfer flow "$2" --to "$1" && until_ok 10 leads "$1" "$2"; }
+as_before() { # checks that the other version's CLI returns the same data, as far as both support it
     if [ "$sluice" = "$old/sluice" ]; then
         sluice=$new/sluice
         look "$work/after"
@@ -63,7 +66,7 @@ as_before() { # the other version's command finds all that this one's found befo
         same_as "$work/after" "$work/before"
     fi
 }
-changed() { # NAME: by both versions' commands
+changed() { # NAME: writes more data with the CLI of each version
     sluice=$old/sluice
     more "$1-old"
     sluice=$new/sluice
@@ -98,7 +101,7 @@ level=$(sed -n 's/.*[ ,]FEATURE_LEVEL = \([0-9]*\).*/\1/p' "$repo/server/state/c
 risen() { missing "$dir"/node-*/data >/dev/null && grep -qw "LEVEL_$level=." "$work/kinds"; }
 check "the feature level is today's, $level" until_ok 15 risen
 
-# ---- the records that were put meanwhile --------------------------------------------------------------------------------------------
+# ---- records put during the upgrade --------------------------------------------------------------
 touch "$work/enough"
 for i in 0 1; do
     check "the writer ends well" wait "${writers[i]}"

@@ -1,6 +1,11 @@
-"""released_entries.py TREE DATA...: the kinds of log entries that the released version knows and none of these data folders has.
+"""Prints the released version's kinds of log entries that no data directory has, one per line.
 
-TREE is the released version's source: its enumerations say which kinds there are. The folders are read by the format of that version, on purpose without any code of the product. Prints a name per line."""
+Usage: released_entries.py TREE DATA...
+
+TREE is the released version's source, whose enums define the kinds. The directories are parsed in
+that version's format, deliberately without any product code.
+"""
+
 import collections
 import pathlib
 import re
@@ -13,13 +18,13 @@ tree, folders = pathlib.Path(sys.argv[1]), sys.argv[2:]
 
 
 def numbers(header, pattern):
-    """{number: name} of the constants of an enumeration."""
+    """Returns {number: name} for the constants of an enum."""
     text = (tree / header).read_text()
     return {int(number): name for name, number in re.findall(rf"\b({pattern})\b\s*=\s*(\d+)", text)}
 
 
 def records(path):
-    """(kind, group, bytes) of the entries and snapshots in a segment file."""
+    """Reads (kind, group, bytes) for the entries and snapshots in a segment file."""
     data = path.read_bytes()
     if data[:8] != b"SLICESEG":
         return
@@ -36,19 +41,36 @@ def records(path):
 
 controller = numbers("server/controller_entry.h", "CONTROLLER_(?!ENTRY_)[A-Z_]+")
 shard = {1: "ENTRY_BATCH", **numbers("server/shard_entry.h", "SHARD_ENTRY_(?!HEADER)[A-Z]+")}
-# One kind carries several changes; the byte of the body that says which, and their names.
+# Entry kinds with subtypes: the offset of the subtype byte in the body, and the subtype names.
 parts = {
     "CONTROLLER_RESHARD_STEP": (16, numbers("server/controller_entry.h", "RESHARD_STEP_[A-Z]+")),
     "CONTROLLER_REPLICA": (8, numbers("server/controller_entry.h", "REPLICA_OP_[A-Z]+")),
-    "CONTROLLER_ACCESS": (16, numbers("server/access/access_state.h", "ACCESS_(?:USER|POLICY|ENDPOINT)")),
-    "CONTROLLER_KEY_CHANGE": (16, dict(enumerate(re.findall(r"\bKEY_CHANGE_[A-Z_]+(?=,|\s*/\*|\n)", (tree / "server/keys/key_state.h").read_text())))),
+    "CONTROLLER_ACCESS": (
+        16,
+        numbers("server/access/access_state.h", "ACCESS_(?:USER|POLICY|ENDPOINT)"),
+    ),
+    "CONTROLLER_KEY_CHANGE": (
+        16,
+        dict(
+            enumerate(
+                re.findall(
+                    r"\bKEY_CHANGE_[A-Z_]+(?=,|\s*/\*|\n)",
+                    (tree / "server/keys/key_state.h").read_text(),
+                )
+            )
+        ),
+    ),
 }
-batches = {(codec, cipher): f"BATCH{codec_name}{cipher_name}" for codec, codec_name in enumerate(("_PLAIN", "_LZ4")) for cipher, cipher_name in enumerate(("_CLEAR", "_SEALED"))}
+batches = {
+    (codec, cipher): f"BATCH{codec_name}{cipher_name}"
+    for codec, codec_name in enumerate(("_PLAIN", "_LZ4"))
+    for cipher, cipher_name in enumerate(("_CLEAR", "_SEALED"))
+}
 snapshots = ("SNAPSHOT_OF_CONTROLLER", "SNAPSHOT_OF_SHARD")
 
 
 def names_of(what, group, data):
-    """What a record counts as."""
+    """Determines the kinds that a record covers."""
     if what == SNAPSHOT:
         yield snapshots[group != CONTROLLER_GROUP]
     elif group != CONTROLLER_GROUP:
@@ -70,6 +92,12 @@ for folder in folders:
     for path in pathlib.Path(folder).glob("lane-*/**/seg-*"):
         for record in records(path):
             found.update(names_of(*record))
-known = {*controller.values(), *shard.values(), *batches.values(), *snapshots, *(name for _, names in parts.values() for name in names.values())}
+known = {
+    *controller.values(),
+    *shard.values(),
+    *batches.values(),
+    *snapshots,
+    *(name for _, names in parts.values() for name in names.values()),
+}
 print(*sorted(known - set(found)), sep="\n")
 print(*(f"{name}={n}" for name, n in sorted(found.items())), file=sys.stderr)

@@ -1,10 +1,15 @@
-"""What clients saw in a rolling upgrade.
+"""Reports what clients observed during a rolling upgrade.
 
-  released_load.py probe FILE                  writes a few bytes to FILE again and again, and prints each write that took long: when it began and ended
-  released_load.py HISTORY PROBE NAME=NS...    the moments at which each part began, by the history's clock; the last one is the end
+released_load.py probe FILE
+    Repeatedly writes a few bytes to FILE, and prints the start and end of each slow write.
+released_load.py HISTORY PROBE NAME=NS...
+    Prints the report. NS is the start of a phase on the history's clock; the last is the end.
 
-For each part: the puts that were begun, those without an acknowledgement, and the longest time that any shard was without one. Nodes and clients share the machine's disk and processors with
-whatever else runs. So the last figure leaves out the times in which the disk took long for the probe, and those in which the clients, who begin puts every few milliseconds, began none."""
+For each phase, the report has the puts started, the unacknowledged puts, and the longest time that
+any shard had no acknowledgement. Nodes and clients share the disk and CPUs with other processes.
+The last value therefore excludes periods in which the probe's writes were slow, or in which the
+clients, which normally put every few milliseconds, started no put.
+"""
 
 import json
 import os
@@ -30,7 +35,7 @@ def probe(path: str) -> None:
 
 
 def left(start: int, end: int, stalls: list[tuple[int, int]]) -> int:
-    """How much of that time no stall covers. They are in order."""
+    """Returns how much of the interval no stall covers. `stalls` must be sorted."""
     free, at = 0, start
     for a, b in stalls:
         if b > at and a < end:
@@ -55,13 +60,25 @@ def main() -> None:
                     failed.append(put["s"])
     begun.sort()
     with open(sys.argv[2], encoding="utf-8") as slow:
-        stalls = sorted([(int(a), int(b)) for a, b in map(str.split, slow)] + [(a, b) for a, b in pairwise(begun) if b - a > LONG_NS])
-    gaps = [(a, b) for times in map(sorted, acknowledged.values()) for a, b in pairwise(times) if b - a > LONG_NS]
-    print(f"{'':8} {'puts':>7} {'unacknowledged':>15} {'longest gap of a shard, ms':>27} {'without stalls of the machine':>30}")
+        stalls = sorted(
+            [(int(a), int(b)) for a, b in map(str.split, slow)]
+            + [(a, b) for a, b in pairwise(begun) if b - a > LONG_NS]
+        )
+    gaps = [
+        (a, b)
+        for times in map(sorted, acknowledged.values())
+        for a, b in pairwise(times)
+        if b - a > LONG_NS
+    ]
+    print(
+        f"{'':8} {'puts':>7} {'unacknowledged':>15} {'longest gap of a shard, ms':>27} {'without stalls of the machine':>30}"
+    )
     for (name, start), (_, end) in pairwise(moments):
         here = [(b - a, left(a, b, stalls)) for a, b in gaps if start <= b and a < end] or [(0, 0)]
         puts = bisect_left(begun, end) - bisect_left(begun, start)
-        print(f"{name:8} {puts:7} {sum(start <= s < end for s in failed):15} {max(whole for whole, _ in here) / 1e6:27.0f} {max(rest for _, rest in here) / 1e6:30.0f}")
+        print(
+            f"{name:8} {puts:7} {sum(start <= s < end for s in failed):15} {max(whole for whole, _ in here) / 1e6:27.0f} {max(rest for _, rest in here) / 1e6:30.0f}"
+        )
 
 
 if __name__ == "__main__":

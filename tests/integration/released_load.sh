@@ -1,10 +1,15 @@
 #!/bin/bash
-# A rolling upgrade under load, by the steps of the manual: [DOWN=SECONDS] [RATE=PUTS] released_load.sh [COMMIT]
-#   COMMIT  the version before, by its full hash (default: the released one)
-#   DOWN    how long each node stays down (default 0: it starts again at once); RATE: records per second (default 1200)
-# Three nodes end by SIGTERM and start with today's program, one after another, while producers and readers go on, natively and over the Kinesis API. No call fails that may be sent
-# again, and no record is lost, doubled or out of order. A table tells how long shards were without acknowledgements, and how much of that the machine caused:
-# its figures fail nothing.
+# Runs a rolling upgrade under load, following the manual.
+#
+# Usage: [DOWN=SECONDS] [RATE=PUTS] released_load.sh [COMMIT]
+#   COMMIT  full hash of the previous version (default: the released one)
+#   DOWN    how long each node stays down (default 0: it restarts immediately)
+#   RATE    records per second (default 1200)
+#
+# Three nodes are stopped with SIGTERM and restarted with the current version, one at a time, while
+# producers and readers use the native and Kinesis APIs. No retryable call may fail, and no record
+# may be lost, duplicated or reordered. A table shows how long shards had no acknowledgements, and
+# how much of that the machine caused. Those values never fail the test.
 past=$("$(dirname "${BASH_SOURCE[0]}")/released" "$@") || exit
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
@@ -13,7 +18,7 @@ dir=$work/three history=$work/history stream=flow
 report=$repo/tests/integration/released_load.py
 python3 "$report" probe "$work/probed" >"$work/stalls" &
 started_pids+=($!)
-disown # it ends by SIGKILL, of which the shell needs to say nothing
+disown # suppresses the shell's message when the process is killed
 start() { cluster=$past/deploy/cluster cluster_up "$dir" --nodes 3 --set limits=off; }
 must "three nodes of the version before start" start
 "$build/sluice-workload" run --workload W1 --endpoints "$SLUICE_ENDPOINTS" --kinesis "$KINESIS_ENDPOINTS" --stream $stream --shards 6 --rate "${RATE:-1200}" --history "$history" \
@@ -25,7 +30,7 @@ must "each shard acknowledges something" until_ok 30 grep -qsx ready "$work/work
 moments=()
 moment() { moments+=("$1=$("$build/sluice-workload" clock)"); }
 acknowledged() { grep -c '"r":"ok".*"val"' "$history"; }
-go_on() { # until so many more are acknowledged
+go_on() { # waits for a number of further acknowledgements
     local from
     from=$(acknowledged)
     more() { [ "$(acknowledged)" -ge $((from + 3000)) ]; }
@@ -36,7 +41,7 @@ evenly() { "$sluice" -o json shard list $stream | jq -e '[.[].leader] | unique |
 check "every node leads shards" until_ok 60 evenly
 moment before
 must "producers and readers work" go_on
-for node in 1 2 3; do # the next one as soon as this one is ready
+for node in 1 2 3; do # each node follows as soon as the previous one is ready
     moment "node-$node"
     must "node $node ends" "$past/deploy/cluster" stop $node --dir "$dir"
     sleep "${DOWN:-0}"
@@ -49,7 +54,9 @@ moment end
 kill -TERM "$workload"
 check "every outcome is told, and everything read" ends_with 0 70 "$workload"
 cat "$work/workload.err"
-# May not be sent again: what one producer in four puts, which is not idempotent. Is not sent again here, but by AWS's clients: a call of the Kinesis API that was under way at a node that stops.
+# Two kinds of failure are allowed. One producer in four is not idempotent, so its puts cannot be
+# retried. A Kinesis API call in flight on a stopping node is retried by AWS's clients, but not
+# here.
 failed_calls() { grep '"op":"put"' "$history" | grep -v '"r":"ok"' | jq -c 'select(.tries != 1 and (.r != "info" or .via != "kinesis"))'; }
 no_call_fails() { ! failed_calls | head -n 5 | grep .; }
 check "no call that may be sent again fails" no_call_fails

@@ -1,19 +1,21 @@
 #!/bin/bash
-# What was written against the released version goes on working: settings, commands, metrics, fields and C declarations are all still there; the released version's own tests of the command pass with its
-# command against today's nodes, and with today's command against its nodes; a C program compiles, links and runs unchanged.
+# Tests backward compatibility with the released version. All settings, commands, metrics, fields
+# and C declarations still exist. The released CLI tests pass with the old CLI against new nodes,
+# and with the new CLI against old nodes. A C program compiles, links and runs unchanged.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/released.bash"
 
-# What differs on purpose, as the released version was wrong: patterns for lines of the lists, and for what the old tests say.
+# Intentional differences that fix errors of the released version: patterns for lines of the name
+# lists and of the old tests' output.
 corrected=(
     '^setting (shard|push)-bytes-per-s NUMBER \(default: [12]000000\)$' # AWS's MB are MiB
-    '^setting in-flight SIZE \(default: 1048576\)$'                     # a bound that held back single shards
-    '^FAILED: nothing was put: '                                        # the message names the stream
+    '^setting in-flight SIZE \(default: 1048576\)$' # this limit throttled individual shards
+    '^FAILED: nothing was put: ' # the message names the stream
 )
 quiet() { "$@" >"$work/said" 2>&1 || { tail -n 5 "$work/said"; return 1; }; }
 unexcused() { grep -vE "$(IFS='|'; echo "${corrected[*]}")"; }
 
-# ---- the names of things ------------------------------------------------------------------------------------------------------------
+# ---- released names ------------------------------------------------------------------------------
 export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test AWS_DEFAULT_REGION=us-east-1
 commands() { # PROGRAMS: each command with its options
     local command
@@ -23,7 +25,7 @@ commands() { # PROGRAMS: each command with its options
         echo "command $command"
     done
 }
-fields() { # PROTO FILE: of the native protocol
+fields() { # PROTO FILE: prints the native protocol's fields
     perl -ne 's{//.*}{};
         while (/\b(?:message|enum|oneof)\s+(\w+)\s*\{|(\})|((?:repeated\s+)?[\w.]+)\s+\w+\s*=\s*(\d+)\s*;|(\w+)\s*=\s*(\d+)\s*;/g) {
             if ($1) { push @in, $1 } elsif ($2) { pop @in } else { print "field ", join(".", @in), " ", $4 // $6, " ", $3 // $5, "\n" }
@@ -33,7 +35,7 @@ node_up() { # PROGRAMS NAME
     sluiced=$1/sluiced sluice=$1/sluice
     free_ports && single_start "$work/$2" --limits off && until_ok 20 single_ready
 }
-names() { # PROGRAMS TREE: after `node_up`
+names() { # PROGRAMS TREE: call after `node_up`
     "$1/sluiced" --help | sed -nE 's/^  --([a-z-]+) +(TEXT|NUMBER|SIZE|true\|false) .*(\(default: .*\))$/setting \1 \2 \3/p'
     commands "$1"
     fields "$2/proto/sluice.proto"
@@ -49,9 +51,10 @@ done
 nothing() { [ -z "$(tee /dev/stderr)" ]; }
 check "all of them are there, as they were" nothing < <(comm -23 "$work/old.names" "$work/new.names" | unexcused)
 said() { "$new/sluiced" --config <(sed -E 's/^#([a-z-]+ =)/\1/' "$released/deploy/sluice.conf") --replicas 0 2>&1; }
-check "the released version's configuration is taken, with every setting said" grep -q 'setting replicas: 0 is not' < <(said) # what is refused is the flag
+# only the flag is rejected
+check "the released version's configuration is taken, with every setting said" grep -q 'setting replicas: 0 is not' < <(said)
 
-# ---- C programs ---------------------------------------------------------------------------------------------------------------------
+# ---- C programs ----------------------------------------------------------------------------------
 must "the library is as new as its headers" quiet cmake --build "$new" --target sluice_archive
 must "today's version is installed" quiet cmake --install "$new" --prefix "$work/usr"
 check "all that the headers declared is there" python3 "$repo/tests/integration/released_headers.py" "$released/usr/include/sluice" "$work/usr/include/sluice"
@@ -65,15 +68,18 @@ for usr in "$released/usr" "$work/usr"; do
 done
 check "it says the same with either library" diff "$work/client.1" "$work/client.2"
 
-# ---- the released version's own tests of its command ----------------------------------------------------------------------------------
-# Each has nodes of its own. What messages say may be said better today: statuses, data and lists count.
+# ---- the released version's CLI tests ------------------------------------------------------------
+# Each starts its own nodes. Messages may have been reworded; exit statuses, data and lists must
+# match.
 mkdir -p "$work/spec/tests"
 cp -r "$released/tests/"{script,compat,integration} "$work/spec/tests/"
 ln -s "$released"/{client,deploy,jepsen,proto,raft,server,storage,CMakeLists.txt} "$work/spec/"
-sed -i '/^status "refused" 1 /d' "$work/spec/tests/script/cli_tail.sh" # today a second reader waits for its place instead of ending
+# a second reader now waits for its turn instead of exiting
+sed -i '/^status "refused" 1 /d' "$work/spec/tests/script/cli_tail.sh"
 sed -i '/^same "within two seconds" /d' "$work/spec/tests/script/cli_tail.sh"
 echo 'told() { ok; }' >>"$work/spec/tests/script/checks.bash"
-sed -i "s/ \\* 1000))\$/ * 1000 * $patience))/" "$work/spec/tests/integration/common.bash" # its limits were those of a quiet machine
+# the old timeouts assumed an idle machine
+sed -i "s/ \\* 1000))\$/ * 1000 * $patience))/" "$work/spec/tests/integration/common.bash"
 sed -i "s/^program \\([0-9]*\\)/program \$((\\1 * $patience))/" "$work/spec/tests/compat/smoke.sh"
 runs=() names=()
 run() { # NAME SLUICE SLUICED SCRIPT

@@ -1,8 +1,15 @@
-"""released_same.py OLD NEW: does the second look (released.bash) tell all that the first one tells? New questions and new fields are fine; a changed or missing answer is not. Prints the first differences."""
+"""Checks that snapshot NEW (see `look` in released.bash) contains everything in snapshot OLD.
+
+Usage: released_same.py OLD NEW
+
+New requests and fields are allowed; changed or missing responses are not. Prints the first
+differences.
+"""
+
 import json
 import sys
 
-MOVES = {"leader", "replicas"}  # the cluster may change them at any moment
+MOVES = {"leader", "replicas"}  # the cluster may change these fields at any time
 
 
 def differences(old, new, where):
@@ -21,11 +28,22 @@ def differences(old, new, where):
 
 def look(path):
     with open(path, encoding="utf-8") as file:
-        return {question: json.loads(answer or "null") for question, answer in (line.rstrip("\n").split("\t", 1) for line in file)}
+        return {
+            question: json.loads(answer or "null")
+            for question, answer in (line.rstrip("\n").split("\t", 1) for line in file)
+        }
 
 
 old, new = look(sys.argv[1]), look(sys.argv[2])
-found = [line for question in old for line in (differences(old[question], new[question], question) if question in new else [f"{question}: no answer any more"])]
+found = [
+    line
+    for question in old
+    for line in (
+        differences(old[question], new[question], question)
+        if question in new
+        else [f"{question}: no answer any more"]
+    )
+]
 for line in found[:10]:
     print(line)
 sys.exit(bool(found) or not old)

@@ -1,9 +1,11 @@
 #!/bin/bash
-# What the released version stored on one node, without encryption, opens whole in today's. Everything is read back, written to, and still there after another restart.
+# The current version opens all data that the released version stored on one node without
+# encryption. Everything is read back, written to, and still present after another restart.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/released.bash"
 
-# The node began eight days ago, by a bent clock: so what time brings has happened when today's version comes, trims, shards and keys that are gone.
+# The node's clock starts eight days in the past, so that trims and the expiry of shards and keys
+# have happened before the upgrade.
 one=$work/one
 must "there are free ports" free_ports
 export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test AWS_DEFAULT_REGION=us-east-1 KINESIS_ENDPOINT=http://127.0.0.1:$((ports_base + 1))
@@ -14,7 +16,7 @@ Control(*sys.argv[1:]).clock.advance(-8 * 86400)' "$work/clock" "$one/sluice-dat
 printf '#!/bin/sh\nLD_PRELOAD=%q SLUICE_INJECT=%q exec %q "$@"\n' "$old/libsluice-inject.so" "$work/clock" "$old/sluiced" >"$work/past"
 chmod +x "$work/past"
 
-node_up() { # NODE COMMAND: which programs
+node_up() { # NODE COMMAND: the executables to use
     sluiced=$1 sluice=$2
     single_start "$one" --encryption false --limits off
     until_ok 20 single_ready
@@ -29,7 +31,8 @@ did "$sluice" shard split early 0
 did "$sluice" put early "$work/early"
 did "$sluice" key create --alias alias/early
 did "$sluice" key delete alias/early --days 7
-# Snapshots of the controller and of a shard come after 4 MiB of log. They come first: what time brings must not lie in a segment that they make superfluous.
+# The controller and a shard take snapshots after 4 MiB of log. Trigger them first, so that the
+# time-driven entries are not in a segment that the snapshots make obsolete.
 allow 'kinesis:GetRecords' 'arn:aws:kinesis:us-east-1:000000000000:stream/early' 111122223333 >"$work/policy"
 jq -n --rawfile policy "$work/policy" '{ResourceARN: "arn:aws:kinesis:us-east-1:000000000000:stream/early", Policy: ($policy + " " * 20000)}' >"$work/long"
 did api kinesis PutResourcePolicy "@$work/long" '?[1-210]'

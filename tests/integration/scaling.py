@@ -1,6 +1,11 @@
-"""Puts to the streams s1 to sN by boto3 until a file is there: scaling.py N FILE. Prints each acknowledged record, and at the end on stderr how long the slowest put took.
+"""Puts to the streams s1 to sN with boto3 until FILE exists.
 
-What a node does not take is put again through the next one. Exit status 1 if a put is refused for good, or for a minute."""
+Usage: scaling.py N FILE
+
+Prints each acknowledged record, and finally the slowest put's duration on stderr. Rejected records
+are retried on the next node. Exits with status 1 if a put fails permanently or for a minute.
+"""
+
 import os
 import sys
 import threading
@@ -12,27 +17,39 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 THREADS, RECORDS, PATIENCE_S = 4, 4, 60
 streams, end = int(sys.argv[1]), sys.argv[2]
-config = Config(retries={"total_max_attempts": 1}, connect_timeout=2, read_timeout=20, max_pool_connections=THREADS)
-clients = [boto3.client("kinesis", endpoint_url=e, region_name="us-east-1", config=config) for e in os.environ["KINESIS_ENDPOINTS"].split(",")]
+config = Config(
+    retries={"total_max_attempts": 1},
+    connect_timeout=2,
+    read_timeout=20,
+    max_pool_connections=THREADS,
+)
+clients = [
+    boto3.client("kinesis", endpoint_url=e, region_name="us-east-1", config=config)
+    for e in os.environ["KINESIS_ENDPOINTS"].split(",")
+]
 slowest, failed = [0.0] * THREADS, []
 stdout_lock = threading.Lock()  # concurrent writes can corrupt a text stream's buffer
 
 
 def put(stream, lines, turn):
-    """Until all lines are acknowledged; the seconds that it took."""
+    """Retries until all lines are acknowledged. Returns the elapsed seconds."""
     began, seen = time.monotonic(), None
     while lines:
         if time.monotonic() > began + PATIENCE_S:
-            raise TimeoutError("%s: %s is not taken for %d s: %s" % (stream, lines, PATIENCE_S, seen))
+            raise TimeoutError(
+                "%s: %s is not taken for %d s: %s" % (stream, lines, PATIENCE_S, seen)
+            )
         turn += 1
         try:
-            answer = clients[turn % len(clients)].put_records(StreamName=stream, Records=[{"Data": line, "PartitionKey": line} for line in lines])["Records"]
+            answer = clients[turn % len(clients)].put_records(
+                StreamName=stream, Records=[{"Data": line, "PartitionKey": line} for line in lines]
+            )["Records"]
             seen = [r.get("ErrorMessage") for r in answer]
         except ClientError as e:
             if e.response["ResponseMetadata"]["HTTPStatusCode"] < 500:
                 raise
             answer, seen = [{}] * len(lines), e
-        except BotoCoreError as e:  # the node is not there
+        except BotoCoreError as e:  # the node is unreachable
             answer, seen = [{}] * len(lines), e
         done = [line for line, r in zip(lines, answer) if "SequenceNumber" in r]
         if done:
@@ -50,7 +67,10 @@ def work(thread):
         while not os.path.exists(end):
             for n in range(1 + thread, streams + 1, THREADS):
                 turn += 1
-                slowest[thread] = max(slowest[thread], put("s%d" % n, ["s%d-%d-%d" % (n, turn, r) for r in range(RECORDS)], turn))
+                slowest[thread] = max(
+                    slowest[thread],
+                    put("s%d" % n, ["s%d-%d-%d" % (n, turn, r) for r in range(RECORDS)], turn),
+                )
                 time.sleep(0.02)
     except Exception as e:  # noqa: BLE001 whatever it is, the put failed
         failed.append(repr(e))

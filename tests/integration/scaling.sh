@@ -1,13 +1,15 @@
 #!/bin/bash
-# Many streams on demand, half of which grow and shrink, while the controller's leader is killed and another node drained: every split and merge ends or is undone, and no put fails.
-# scaling.sh [STREAMS] (default 16; 200 take some minutes)
+# Half of many on-demand streams grow and shrink while the controller's leader is killed and another
+# node is drained. Every split and merge completes or is rolled back, and no put fails.
+# Usage: scaling.sh [STREAMS] (default 16; 200 take a few minutes)
 . "$(dirname "$0")/common.bash"
 
 dir=$work/cluster streams=${1:-16}
 scaling=$((streams / 2))
-must "four nodes start" cluster_up "$dir" --nodes 4 --set tls=off --set time-scale=10000 # a cool-down of 15 minutes passes in 90 ms
+# a cool-down of 15 minutes passes in 90 ms
+must "four nodes start" cluster_up "$dir" --nodes 4 --set tls=off --set time-scale=10000
 
-each() { # LAST COMMAND...: for the streams s1 to sLAST, four at a time; {} is the stream
+each() { # LAST COMMAND...: runs for the streams s1 to sLAST, four at a time; {} is the stream
     seq "$1" | sed 's/^/s/' | xargs -P 4 -I '{}' "${@:2}" >"$work/out" 2>&1 || { tail -n 5 "$work/out"; return 1; }
 }
 must "$streams streams are created" each "$streams" "$sluice" stream create '{}' --on-demand --retention-hours 8760
@@ -15,8 +17,9 @@ must "$streams streams are created" each "$streams" "$sluice" stream create '{}'
 putter=$!
 started_pids+=("$putter")
 
-# The first half has so many open shards, the others four, and each has a leader: no split or merge goes on.
-settled() { # SHARDS OF THE FIRST HALF
+# Checks that streams in the first half have SHARDS open shards and the others four, that each shard
+# has a leader, and that no split or merge is in progress.
+settled() { # SHARDS
     local i
     for ((i = 1; i <= streams; i++)); do
         "$sluice" -o json shard list "s$i" | jq -e --argjson n "$([ "$i" -le "$scaling" ] && echo "$1" || echo 4)" 'map(select(.open)) | length == $n and all(.leader != null)' >/dev/null || return 1

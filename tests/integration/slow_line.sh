@@ -1,5 +1,6 @@
 #!/bin/bash
-# Clients on a line of 3 Mbit/s, and stored batches from a quick one. A batch or an answer must get through before its node is taken for silent; else it is sent again and again, in vain.
+# Tests clients on a 3 Mbit/s link, with stored batches that were put over a fast one. A batch or
+# response must get through before the node times out, or it would be retried forever.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 [ -n "${own_network:-}" ] || { say "no network of its own is allowed here"; exit 77; }

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Three nodes, and three programs that make records of a stream's records and write them to another one, under load. Programs and a node are killed, and both streams are split and merged.
-# Each output is there once, those of a key in their order.
+# Three programs transform a stream into another one, on three nodes under load. Programs and a node
+# are killed, and both streams are split and merged. Each output is stored once, in per-key order.
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 dir=$work/cluster
@@ -9,7 +9,7 @@ must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off
 must "a stream is created" exits 0 "$sluice" stream create orders --shards 4
 must "and the one that is written to" exits 0 "$sluice" stream create greetings --shards 3
 
-# Two outputs for each line, and none for each tenth.
+# Emits two outputs per line, and none for every tenth line.
 cat >"$work/greet" <<'END'
 import json, sys
 for line in sys.stdin:
@@ -30,7 +30,7 @@ awk -v n=$lines 'BEGIN { for (i = 0; i < n; i++) { printf "k%d %d\n", i % 50, i 
 writer=$!
 started_pids+=("$writer")
 
-# All that shall be made of the lines is there, once.
+# Checks that every expected output is present exactly once.
 cat >"$work/judge" <<'END'
 import sys
 lines, last, found = int(sys.argv[1]), {}, 0

@@ -1,4 +1,7 @@
-"""Puts, reads and subscribes over the Kinesis API, and prints what the ledger of usage must say of it. Run by usage.sh."""
+"""Puts, reads and subscribes through the Kinesis API, and prints the expected usage.
+
+Run by usage.sh.
+"""
 
 import os
 import random
@@ -20,7 +23,9 @@ def main() -> None:
     kinesis.create_stream(StreamName="api", ShardCount=2)
     kinesis.get_waiter("stream_exists").wait(StreamName="api")
     arn = kinesis.describe_stream_summary(StreamName="api")["StreamDescriptionSummary"]["StreamARN"]
-    consumer = kinesis.register_stream_consumer(StreamARN=arn, ConsumerName="fan")["Consumer"]["ConsumerARN"]
+    consumer = kinesis.register_stream_consumer(StreamARN=arn, ConsumerName="fan")["Consumer"][
+        "ConsumerARN"
+    ]
 
     random.seed(1)
     sizes = []
@@ -40,9 +45,13 @@ def main() -> None:
     read = size = 0
     shards = kinesis.list_shards(StreamName="api")["Shards"]
     for shard in shards:
-        iterator = kinesis.get_shard_iterator(StreamName="api", ShardId=shard["ShardId"], ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
+        iterator = kinesis.get_shard_iterator(
+            StreamName="api", ShardId=shard["ShardId"], ShardIteratorType="TRIM_HORIZON"
+        )["ShardIterator"]
         while True:
-            answer = random.choice(clients).get_records(ShardIterator=iterator, Limit=random.choice([1, 7, 100, 10000]))
+            answer = random.choice(clients).get_records(
+                ShardIterator=iterator, Limit=random.choice([1, 7, 100, 10000])
+            )
             iterator = answer["NextShardIterator"]
             read += len(answer["Records"])
             size += sum(len(r["PartitionKey"]) + len(r["Data"]) for r in answer["Records"])
@@ -53,7 +62,9 @@ def main() -> None:
     pushed = 0
     for shard in shards:
         position = {"Type": "TRIM_HORIZON"}
-        stream = kinesis.subscribe_to_shard(ConsumerARN=consumer, ShardId=shard["ShardId"], StartingPosition=position)["EventStream"]
+        stream = kinesis.subscribe_to_shard(
+            ConsumerARN=consumer, ShardId=shard["ShardId"], StartingPosition=position
+        )["EventStream"]
         end = time.monotonic() + 60
         for event in stream:
             records = event.get("SubscribeToShardEvent", {})

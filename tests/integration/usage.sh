@@ -1,15 +1,17 @@
 #!/bin/bash
-# The ledger of usage on three real nodes: what was put and read over both protocols and pushed to a consumer is there to the byte, and stays so when nodes stop. Needs python3 with boto3.
+# Tests the usage ledger on three real nodes. Puts and reads in both protocols and pushes to a
+# consumer are counted to the byte, and the counts survive node restarts. Needs python3 with boto3.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/common.bash"
 
 python3 -c 'import boto3' 2>/dev/null || { say "skipped: python3 has no boto3"; exit 77; }
 dir=$work/cluster
-must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off --set time-scale=60 # an hour is a minute, and nodes tell every second
+# an hour lasts a minute, and nodes report every second
+must "three nodes start" cluster_up "$dir" --nodes 3 --set limits=off --set time-scale=60
 export AWS_EC2_METADATA_DISABLED=true
 cluster_verb() { "$cluster" "$1" "$2" --dir "$dir" >/dev/null; }
 
-# used STREAM CONSUMER: the six counters, as CSV has them
+# used STREAM CONSUMER: prints the six counters from the CSV output
 used() {
     "$sluice" usage "$1" -o csv --from -1d | awk -F, -v consumer="$2" '
         NR == 1 { for (i = 1; i <= NF; i++) column[$i] = i; next }
@@ -33,7 +35,7 @@ say "expected of the Kinesis API: $expected; pushed: $pushed"
 check "records of the Kinesis API are counted" until_ok 30 is_used "$stream" "" "$expected"
 check "and what SubscribeToShard gave" until_ok 30 is_used "$stream" "$consumer" "$pushed"
 
-# Each node stops in order right after it has counted something, and comes again.
+# Each node shuts down cleanly right after counting some usage, and restarts.
 for n in 1 2 3; do
     "$sluice" put native "$work/lines" --key "k$n" 2>/dev/null
     cluster_verb stop "$n"

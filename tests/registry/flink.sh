@@ -1,5 +1,7 @@
 #!/bin/bash
-# tests/registries flink: deploy/flink/orders.sql on a real Flink, which reads by polling and by fan-out. Older records and new ones: each is counted once, in its window, by a user who has no more rights than policy.json. Some three minutes.
+# tests/registries flink: runs deploy/flink/orders.sql on a real Flink, with polling and with
+# fan-out, as a user with only the permissions in policy.json. Each existing and new record is
+# counted once, in its window. Takes about three minutes.
 . "$(dirname "${BASH_SOURCE[0]}")/../integration/common.bash"
 
 installed=$repo/build-flink
@@ -11,7 +13,7 @@ fi
 bin=$installed/bin
 must "three nodes start" cluster_up "$work/cluster" --nodes 3
 
-# put_orders NUMBER: a hundred a second at most.
+# put_orders NUMBER: puts at most 100 orders per second.
 put_orders() {
     local i regions=(us eu eu)
     for ((i = 0; i < $1; i++)); do
@@ -22,7 +24,7 @@ put_orders() {
 must "a stream of orders" exits 0 "$sluice" stream create orders --shards 4
 must "orders that are older than Flink" put_orders 1500
 
-# Flink as it was installed, but for its ports, its folders and the certificate authority.
+# Flink keeps its default configuration, except for ports, directories and the CA certificate.
 must "free ports" free_ports
 export FLINK_CONF_DIR=$work/conf FLINK_LOG_DIR=$work/log FLINK_PID_DIR=$work/pids
 cp -r "$installed/conf" "$FLINK_CONF_DIR"
@@ -47,7 +49,8 @@ must "Flink starts" exits 0 "$bin/start-cluster.sh"
 mapfile -t -O "${#started_pids[@]}" started_pids < <(cat "$FLINK_PID_DIR"/*.pid)
 must "it is ready" until_ok 60 has_slots
 
-# submit RESULTS [OPTION]: the example as it stands, with this cluster's address; its results go to the stream RESULTS, and the source has one more option.
+# submit RESULTS [OPTION]: submits the example with this cluster's address. Results go to the stream
+# RESULTS, and OPTION is added to the source.
 submit() {
     sed -e "s|http://127.0.0.1:4567|$AWS_ENDPOINT_URL_KINESIS|" -e "s|'stream' = 'regions'|'stream' = '$1'|" -e "s|'scan.shard-assigner'|${2:-}&|" "$repo/deploy/flink/orders.sql" >"$work/$1.sql"
     exits 0 "$sluice" stream create "$1" --shards 1 && exits 0 "$bin/sql-client.sh" -hist "$work/history" -f "$work/$1.sql" && says 'Job ID'
@@ -55,7 +58,8 @@ submit() {
 must "a job that polls" submit regions
 must "a job that is pushed to" submit regions-pushed "'scan.stream.recordpublisher' = 'EFO', 'scan.stream.efo.consumername' = 'flink', "
 
-# Both jobs have read so many orders. The connector reads new shards beside those that were split: whoever lags then counts too few.
+# Checks that both jobs have read the given number of orders. The connector reads child shards
+# concurrently with their parents, so a lagging job would undercount.
 have_read() {
     local job source
     for job in $(flink_api jobs | jq -r '.jobs[].id'); do
@@ -72,7 +76,8 @@ sleep 3
 check "a shard is split meanwhile" exits 0 "$sluice" shard split orders 1
 must "orders that are newer than Flink" wait "$new_orders"
 
-# What the windows have by the stream's own times. Flink writes a window when records have come to each shard that are 20 seconds younger than its end.
+# The expected windows, computed from the stream's timestamps. Flink emits a window once every shard
+# has a record 20 seconds after the window's end.
 "$sluice" get orders --format json |
     jq -cs 'map({since: (.time_ms / 10000 | floor * 10), order: (.data | fromjson)}) | group_by([.since, .order.region])[]
         | {since: .[0].since | todate, region: .[0].order.region, orders: length, total: (map(.order.price) | add)}' >"$work/expected"

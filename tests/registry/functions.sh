@@ -1,5 +1,6 @@
 #!/bin/bash
-# Functions for AWS Lambda in JavaScript and in Go, unmodified, on AWS's own runtime clients: they answer, their errors are told, and after a panic the next call is answered.
+# Runs unmodified AWS Lambda functions in JavaScript and Go on AWS's runtime clients. They return
+# results, their errors are reported, and the call after a panic succeeds.
 . "$(dirname "${BASH_SOURCE[0]}")/../integration/common.bash"
 
 dir=$work/cluster

@@ -1,5 +1,7 @@
 #!/bin/bash
-# tests/registries kcl [newest|older|oldest]: AWS's KCL in Java, versions 3.5.1 (pushed to), 2.7.2 and 1.15.3 (polling): two workers that have no server but Sluice. Some six minutes, most of them KCL's waiting.
+# tests/registries kcl [newest|older|oldest]: runs two workers of AWS's KCL in Java with Sluice as
+# the only server, in version 3.5.1 (fan-out), 2.7.2 or 1.15.3 (polling). Takes about six minutes,
+# mostly in KCL's waits.
 . "$(dirname "${BASH_SOURCE[0]}")/../compat/compat.bash"
 
 COMPAT_KCL=$("$repo/tests/registry/kcl/build")

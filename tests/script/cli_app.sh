@@ -1,12 +1,14 @@
 #!/bin/bash
-# `sluice app` on a real node: what it tells of an application with and without workers, a reset, a deletion. Usage: cli_app.sh [BUILD FOLDER]
+# Tests `sluice app` on a real node: an application's status with and without consumers, reset and
+# deletion.
+# Usage: cli_app.sh [BUILD_DIRECTORY]
 root=$(cd "$(dirname "$0")/../.." && pwd)
 [ $# = 0 ] || export SLUICE_BUILD=$1
 . "$root/tests/script/node.bash"
-node_start --time-scale 100 # so a checkpoint that stands still is told after 0.6 s
+node_start --time-scale 100 # a stalled checkpoint is reported after 0.6 s
 
 app() { "$sluice" -o json app "$@" 2>"$work/err"; }
-# soon TEXT WANTED COMMAND...: the command prints that in the end
+# soon LABEL EXPECTED COMMAND...: checks that the command eventually prints EXPECTED
 soon() {
     local text=$1 wanted=$2 got
     shift 2
@@ -44,7 +46,7 @@ told "the time is named" "2999-01-01T00:00:00Z lies in the future"
 status "a new application from a time to come" 2 timeout 30 "$sluice" consume early orders --from 2999-01-01
 same "neither was begun" '["billing"]' "$(app list | jq -c 'map(.name)')"
 
-# Its streams are changed while a worker runs.
+# The application's streams change while a consumer runs.
 streams() { app leases billing | jq -c '[.[] | select(.worker != "") | .stream] | unique'; }
 "$sluice" stream create payments --shards 2 >/dev/null 2>&1
 seq 701 800 | "$sluice" put payments 2>/dev/null
@@ -70,7 +72,7 @@ same "of each shard" 10 "$(app lag billing | jq '[.[].behind.records] | add')"
 "$sluice" app reset billing --to latest 2>/dev/null
 soon "what is there is passed over" 0 behind
 
-# A program that hangs: the nodes' minute is 0.6 s here.
+# A consumer that hangs. A minute on the node lasts 0.6 s here.
 stands_still() { app describe billing | jq '.still > 0'; }
 seq 311 320 | "$sluice" put orders 2>/dev/null
 "$sluice" consume billing orders --gather 0 -- sh -c "echo \$\$ >>'$work/hanging'; exec sleep 600" 2>/dev/null &

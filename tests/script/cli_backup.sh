@@ -1,7 +1,9 @@
 #!/bin/bash
-# `sluice cluster backup` and `restore`, from one node to another that asks who clients are: the user signs in with his old access key, the KMS key opens
-# what it encrypted before, the encrypted stream takes and gives records, the delivery comes with its connection. Damaged files, wrong passphrases and
-# clusters with something in them are refused. Usage: cli_backup.sh [BUILD FOLDER]
+# Tests `sluice cluster backup` and `restore` from one node to another with authentication. The
+# user's old access key works, the KMS key decrypts old ciphertexts, the encrypted stream can be
+# written and read, and the delivery is restored with its connection. Corrupt files, wrong
+# passphrases and non-empty clusters are rejected.
+# Usage: cli_backup.sh [BUILD_DIRECTORY]
 root=$(cd "$(dirname "$0")/../.." && pwd)
 [ $# = 0 ] || export SLUICE_BUILD=$1
 . "$root/tests/script/node.bash"
@@ -15,7 +17,7 @@ analytics() { # OPERATION JSON
     curl -sS --aws-sigv4 aws:amz:us-east-1:kinesisanalytics --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H "X-Amz-Target: KinesisAnalytics_20150814.$1" \
         -H 'Content-Type: application/x-amz-json-1.1' -d "$2" "http://${admin%:*}:$((${admin##*:} + 1))/"
 }
-as() { # FILE WITH "KEY SECRET"
+as() { # FILE, which contains "KEY SECRET"
     read -r AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY <"$1"
     export AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
 }
@@ -48,7 +50,7 @@ status "a function" 0 "$sluice" function create echo --runtime python3.12 --hand
 code=$(json function describe echo | jq -r .code_sha256)
 status "a mapping" 0 "$sluice" mapping create calls --from orders --function echo
 
-text=$(printf -- '-- %050000d' 0) # longer than other jobs may be
+text=$(printf -- '-- %050000d' 0) # above the size limit of other jobs
 same "a query" sums "$(analytics CreateApplication "{\"ApplicationName\":\"sums\",\"ApplicationCode\":\"$text\"}" | jq -r .ApplicationSummary.ApplicationName)"
 
 echo 'correct horse battery' >"$work/phrase"
@@ -107,7 +109,7 @@ same "the record is there" fresh "$("$sluice" get orders 2>"$work/err")"
 same "the key opens what it encrypted" hello "$(kms Decrypt "{\"CiphertextBlob\":\"$before\"}" | jq -r .Plaintext | base64 -d)"
 same "by its second version, too" again "$(kms Decrypt "{\"CiphertextBlob\":\"$after\"}" | jq -r .Plaintext | base64 -d)"
 
-# As if the restore had ended before the user was there.
+# Simulate a restore that was interrupted before it created the user.
 as "$work/data/administrator"
 mark=restore-$(tail -c 32 "$file" | head -c 8 | od -An -tx1 | tr -d ' \n')
 status "the mark of a restore" 0 "$sluice" policy set "$mark" "$work/policy"

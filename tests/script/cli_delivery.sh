@@ -1,6 +1,8 @@
 #!/bin/bash
-# `sluice connection` and `sluice delivery` on a real node: secrets come from files, the environment or a pipe and are never told; what
-# cannot be carried out is refused with its range; names, states and rights as people see them. Usage: cli_delivery.sh [BUILD FOLDER]
+# Tests `sluice connection` and `sluice delivery` on a real node. Secrets come from files, the
+# environment or a pipe, and are never printed. Invalid values are rejected with the allowed range.
+# Also checks how names, states and permissions are shown.
+# Usage: cli_delivery.sh [BUILD_DIRECTORY]
 root=$(cd "$(dirname "$0")/../.." && pwd)
 [ $# = 0 ] || export SLUICE_BUILD=$1
 . "$root/tests/script/node.bash"
@@ -22,7 +24,7 @@ same "no connection yet" "[]" "$(connection list)"
 status "without a secret" 2 "$sluice" connection create store "${store[@]}" </dev/null
 told "where it may stand" "--secret-file"
 status "a password within the address" 2 env SLUICE_SECRET=x "$sluice" connection create store --kind s3 --address http://me:pass@host:1 --user key
-printf '\xef\xbb\xbfpress-no-button\r\n' >"$work/secret" # as an editor of Windows writes it
+printf '\xef\xbb\xbfpress-no-button\r\n' >"$work/secret" # as a Windows editor saves it
 status "the secret in a file" 0 "$sluice" connection create store "${store[@]}" --secret-file "$work/secret"
 status "once" 1 "$sluice" connection create store "${store[@]}" --secret-file "$work/secret"
 status "in the environment" 0 env SLUICE_SECRET=press-no-button "$sluice" connection create other "${store[@]}"

@@ -1,13 +1,15 @@
 #!/bin/bash
-# Files as people, Windows and other programs leave them give the same records and policies as clean ones, or a message that names the cause; and put says what slows it
-# down and where to go on. Usage: cli_files.sh (programs of $SLUICE_BUILD, default build/)
+# Files written by hand, on Windows or by other programs give the same records and policies as clean
+# files, or an error that names the cause. `sluice put` reports what throttles it and where to
+# resume.
+# Usage: cli_files.sh (executables from $SLUICE_BUILD, default build/)
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 . "$root/tests/script/node.bash"
 
 node_start
 
-# stored WHAT EXPECTED: what the stream s has, which is made anew after it.
+# stored LABEL EXPECTED: checks the contents of the stream s, then recreates it.
 stored() {
     same "$1" "$2" "$("$sluice" get s | od -An -c | tr -s ' \n' ' ')"
     "$sluice" stream delete s 2>/dev/null
@@ -35,7 +37,7 @@ printf 'x\xef\xbb\xbf\n\xff\xfe\n\0\n' >"$work/bytes"
 status "marks elsewhere" 0 "$sluice" put s "$work/bytes"
 stored "are data" " x 357 273 277 \n 377 376 \n \0 \n "
 
-# Lines that end in CR LF: one user has one key.
+# CR LF line endings do not change the partition key.
 printf 'user=ann\r\nuser=ann\n' >"$work/windows"
 status "CR LF" 0 "$sluice" put s --key-regex 'user=(.*)$' "$work/windows"
 told "is told" "--crlf leaves it out"
@@ -44,7 +46,7 @@ stored "but in the data" " u s e r = a n n \r \n u s e r = a n n \n "
 status "CR LF ends a line" 0 "$sluice" put s --crlf "$work/windows"
 stored "and is no data" " u s e r = a n n \n u s e r = a n n \n "
 
-# Pipes that another program left non-blocking: they are waited for.
+# The command waits on pipes that another program left non-blocking.
 seq 1 100000 >"$work/many"
 "$sluice" stream update s --limits off 2>/dev/null
 cat >"$work/nonblocking.py" <<'END'
@@ -59,7 +61,7 @@ r, w = pipe()
 put = subprocess.Popen([command, "put", "s"], stdin=r, stderr=subprocess.DEVNULL)
 os.close(r)
 fcntl.fcntl(w, fcntl.F_SETFL, 0)
-time.sleep(0.3)  # it finds nothing at first
+time.sleep(0.3)  # the first read finds no data
 try:
     with os.fdopen(w, "wb") as f:
         f.write(given)
@@ -70,14 +72,14 @@ r, w = pipe()
 get = subprocess.Popen([command, "get", "s"], stdout=w)
 os.close(w)
 fcntl.fcntl(r, fcntl.F_SETFL, 0)
-time.sleep(0.3)  # it finds no room soon
+time.sleep(0.3)  # the pipe fills up
 while data := os.read(r, 1 << 16):
     back += data
 print("get", get.wait(), back == given)
 END
 same "non-blocking pipes" "put 0 get 0 True" "$(timeout 60 python3 "$work/nonblocking.py" "$sluice" "$work/many" | tr '\n' ' ' | sed 's/ $//')"
 
-# What is typed on a terminal is not drawn over.
+# Output does not overwrite what the user types on a terminal.
 cat >"$work/typing.py" <<'END'
 import os, pty, sys, time
 pid, terminal = pty.fork()
@@ -95,7 +97,7 @@ END
 same "typed lines" "False True" "$(timeout 30 python3 "$work/typing.py" "$sluice")"
 same "are put" 1 "$("$sluice" get s | grep -c '^half a line$')"
 
-# Policies: where a file stops being JSON.
+# Policies: the error shows the position of invalid JSON.
 printf '\xef\xbb\xbf{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":"*","Action":"kinesis:*","Resource":"*"}}\r\n' >"$work/policy"
 status "a policy with a byte order mark" 0 "$sluice" stream policy s --set "$work/policy"
 iconv -f UTF-8 -t UTF-16LE <"$work/policy" >"$work/wide"
@@ -109,7 +111,7 @@ status "with a comma too many" 1 "$sluice" policy set p "$work/policy"
 told "the line" "line 3"
 told "the cause" "no comma"
 
-# The limits of a stream, by their name, and streams without them.
+# A throttled put names the stream's limits, which can be turned off.
 status "a stream without limits" 0 "$sluice" stream create free --limits off
 same "has none" off "$("$sluice" -o json stream describe free | grep -o '"limits":"[^"]*"' | cut -d '"' -f 4)"
 status "limits of another kind" 2 "$sluice" stream create other --limits none
@@ -118,7 +120,8 @@ status "more than a shard's limit" 0 "$sluice" -o json put slow < <(seq 1 5000)
 told "the way out" "stream update slow --limits off"
 same "it is counted" yes "$(python3 -c 'import json, sys; print("yes" if json.load(sys.stdin)["throttled"] > 0 else "no")' <"$work/out")"
 
-# A put that gives up leaves what is missing, no line more or less, whichever shards went on. The lines are long: a second's worth of them is few.
+# A put that gives up leaves exactly the missing lines, whichever shards made progress. The lines
+# are long, so only a few fit into one second.
 "$sluice" stream create part --shards 4 2>/dev/null
 python3 -c 'for i in range(1, 301): print(i, "x" * 100000)' >"$work/numbers"
 status "some lines of many" 1 "$sluice" put part --timeout 1 "$work/numbers"

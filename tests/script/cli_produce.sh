@@ -1,13 +1,14 @@
 #!/bin/bash
-# `sluice produce` on one real node: lines, keys and frames; an outcome for each record, in the order of the input; exit statuses.
-# Usage: cli_produce.sh (programs of $SLUICE_BUILD, default build/)
+# Tests `sluice produce` on one real node: lines, keys and frames; one outcome per record, in input
+# order; and exit statuses.
+# Usage: cli_produce.sh (executables from $SLUICE_BUILD, default build/)
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 . "$root/tests/script/node.bash"
 
 node_start --limits off
 "$sluice" stream create s --shards 3 >/dev/null
-# Words of the outcomes: the shard's number and the sequence number vary.
+# Counts the outcomes by status, ignoring shard and sequence numbers, which vary.
 words() { awk '{ print $1, $2 ~ /^[A-Z_]+$/ ? $2 : "" }' "$work/out" | sort | uniq -c | sed 's/^ *//; s/ *$//' | tr '\n' ';'; }
 
 status "lines" 0 "$sluice" produce s < <(seq 3000)
@@ -16,7 +17,8 @@ same "and is there" "$(seq 3000 | md5sum)" "$("$sluice" get s | sort -n | md5sum
 status "no input" 0 "$sluice" produce s </dev/null
 same "no outcome" "" "$(cat "$work/out")"
 
-# With one key the sequence numbers rise, so the outcomes stand in the order of the input. Each names its record.
+# With one key the sequence numbers increase, which shows that the outcomes are in input order. Each
+# outcome identifies its record.
 "$sluice" stream create keyed --shards 2 >/dev/null
 status "lines with a key" 0 "$sluice" produce keyed --keyed < <(seq 500 | sed 's/^/k\t/')
 same "their outcomes rise" "$(cut -d' ' -f3 "$work/out" | md5sum)" "$("$sluice" get keyed --format json | jq -r .sequence | md5sum)"
@@ -25,7 +27,7 @@ status "a line without a tab" 1 "$sluice" produce keyed --keyed < <(printf 'k\tg
 told "is named" "line 2 has no tab"
 same "what stands before it is stored" 501 "$("$sluice" get keyed | wc -l)"
 
-# Frames hold any bytes. The file says how many, and may cut the last one.
+# Frames hold arbitrary bytes. The script's argument is the number of bytes to cut from the end.
 cat >"$work/frames.py" <<'PYTHON'
 import struct, sys
 
@@ -51,7 +53,7 @@ told "is asked for" "STREAM is empty"
 status "a record that is too large" 1 "$sluice" produce s < <(echo small; head -c 2000000 /dev/zero | tr '\0' x; echo; echo small)
 same "is rejected among others" "done rejected done" "$(cut -d' ' -f1 "$work/out" | tr '\n' ' ' | sed 's/ $//')"
 
-# Nobody reads the outcomes any more: the command ends, however much there is to put.
+# When the reader of the outcomes exits, the command exits too, even with input left.
 yes | timeout 60 "$sluice" produce s 2>/dev/null | head -n 1 >/dev/null
 same "a command whose reader has gone ends" 1 "${PIPESTATUS[1]}"
 

@@ -1,8 +1,8 @@
-"""A restore is killed after each of its requests, on one node and on three.
+"""Kills a restore after each of its requests, on one node and on three.
 
-After every interruption, all that exists must be as protected as in the backup and have what it
-needs. The repeated command must reach the state of an uninterrupted one. Unrelated things of the
-same name must stay unchanged and unused.
+After every interruption, each existing object must be as protected as in the backup and have its
+dependencies. Repeating the command must reach the state of an uninterrupted restore. Unrelated
+objects of the same name must stay unchanged and unused.
 
 Usage: cli_restore.py BUILD BUILD_THAT_MAKES_THE_BACKUP
 """
@@ -247,7 +247,7 @@ def read_frame(connection):
 
 
 def restore_and_kill(c, replies):
-    """Restores through a proxy, and kills the command in place of passing on that many replies.
+    """Restores through a proxy, and kills the command instead of forwarding reply `replies`.
 
     Returns the command's exit status, which is negative if it was killed.
     """
@@ -376,7 +376,7 @@ def test_unrelated_names(uninterrupted):
         c.do("policy attach reads --user admin")  # the mapping's owner is now another admin
         check_held_back(c, ["store", *jobs], [("connection", "other"), ("user", "admin")])
 
-        # What was changed after it was restored stays changed, and is no failure.
+        # Objects modified after their restore keep the change, and do not count as failures.
         c.do("connection delete other")
         c.do("policy detach reads --user admin")
         c.do("key drop-material alias/imported")

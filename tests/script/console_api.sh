@@ -1,6 +1,7 @@
 #!/bin/bash
-# The console's JSON API on one node that asks who clients are: signing in and out, what other sites' pages cannot do, rights that policies give, requests by their names, and records.
-# Usage: console_api.sh [BUILD FOLDER]
+# Tests the console's JSON API on one node with authentication: sign-in and sign-out, cross-site
+# protection, policy permissions, requests by name, and records.
+# Usage: console_api.sh [BUILD_DIRECTORY]
 root=$(cd "$(dirname "$0")/../.." && pwd)
 [ $# = 0 ] || export SLUICE_BUILD=$1
 . "$root/tests/script/node.bash"
@@ -9,14 +10,15 @@ node_start --auth on
 read -r AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY <"$work/data/administrator"
 export AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
 
-# api WHO METHOD NAME [JSON] [CURL'S OPTION...]: the status, and the answer in $work/out. WHO: a file of cookies, or KEY:SECRET.
+# api CALLER METHOD NAME [JSON] [CURL_OPTION...]: prints the status and writes the response to
+# $work/out. CALLER is a cookie file or KEY:SECRET.
 api() {
     local who=(-b "$1" -c "$1") method=$2 name=$3 body=${4:-}
     [[ $1 != *:* ]] || who=(-u "$1")
     shift $(($# < 4 ? $# : 4))
     curl -sS "${who[@]}" -o "$work/out" -D "$work/head" -w '%{http_code}' -X "$method" -H 'X-Sluice: 1' "$@" ${body:+-d "$body"} "http://$admin/api/$name"
 }
-# gives STATUS JQ-FILTER WHAT api's arguments...
+# gives STATUS JQ_FILTER LABEL API_ARGUMENT...
 gives() {
     local status=$1 filter=$2 what=$3 got
     shift 3
@@ -42,7 +44,7 @@ gives 400 '.message | test("no .shard. in a StreamCreate")' "a misspelt member" 
 gives 400 '.message | test("line 1")' "no JSON" "$me" POST stream_create '{"name":'
 gives 404 '.error == "NOT_FOUND"' "no such request" "$me" POST work_take '{}'
 gives 409 '.error == "EXISTS"' "it exists" "$me" POST stream_create '{"name":"orders","shards":2}'
-for _ in $(seq 100); do # until its shards have leaders
+for _ in $(seq 100); do # waits until the stream's shards have leaders
     [ "$(api "$me" POST put '{"stream":"orders","key":"k","data":"<b>hello</b>"}')" != 200 ] || break
     sleep 0.1
 done
@@ -53,7 +55,7 @@ gives 400 '.message | test("newest, oldest")' "from nowhere" "$me" POST records 
 gives 200 '.records | length == 2' "from where an answer was" "$me" POST records "$(api "$me" POST records '{"stream":"orders","from":"oldest"}' >/dev/null; jq '{stream: "orders", shards: [.shards[] | .offset = 0]}' "$work/out")"
 gives 200 '.nodes[0].disk_free > 0 and .shards == 2' "the cluster" "$admin_key" POST cluster_status
 
-# What a request does not know, or cannot be, is refused, and nothing is done.
+# Requests with unknown fields or invalid values are rejected and have no effect.
 wrong() { gives 400 ".error == \"INVALID\" and (.message | test(\"$2\"))" "$1 with $3" "$me" POST "$1" "$3"; }
 wrong records "no 'limitt'" '{"stream":"orders","limitt":1}'
 wrong records "'limit' must be a whole number from 1 to 1000" '{"stream":"orders","limit":"ten"}'
@@ -84,7 +86,7 @@ gives 200 '.records | length == 2' "nothing was put" "$me" POST records '{"strea
 gives 404 '.message | test("no such application or job")' "a kind as job_list has it" "$me" POST job '{"kind":"DELIVERY","name":"x"}'
 gives 405 '.error == "INVALID" and (.message | test("by POST"))' "a GET" "$me" GET stream_list
 
-# A user who may only look at orders.
+# A user with read-only access to the stream orders.
 "$sluice" user create ann >/dev/null
 ann=$("$sluice" -o json user key create ann | jq -r '.access_key + ":" + .secret')
 cat >"$work/policy" <<'E2'
@@ -100,7 +102,8 @@ gives 200 '.may == [true, true, false, false, false]' "what she may is told" "$a
 gives 200 '.may == [true, true]' "the administrator may all" "$me" POST may '{"asks":[{"request":"put","stream":"orders"},{"request":"stream_delete","message":{"name":"orders"}}]}'
 gives 400 '.error' "no list" "$me" POST may '{"asks":1}'
 
-# The audit log tells her no names that the list of streams would not: not by its lines, and not by which lines have a text.
+# The audit log reveals no names that the stream list hides from this user, either in its lines or
+# through which lines match a search.
 cat >"$work/policy" <<'E2'
 {"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Action": "sluice:GetAuditLog", "Resource": "*"}}
 E2

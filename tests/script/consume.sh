@@ -1,11 +1,13 @@
 #!/bin/bash
-# `sluice consume` on a real node: records printed, given to a program, and to a record processor for AWS's MultiLangDaemon; checkpoints that last. Usage: consume.sh [BUILD FOLDER]
+# Tests `sluice consume` on a real node: printing records, passing them to a program or to a record
+# processor for AWS's MultiLangDaemon, and durable checkpoints.
+# Usage: consume.sh [BUILD_DIRECTORY]
 root=$(cd "$(dirname "$0")/../.." && pwd)
 [ $# = 0 ] || export SLUICE_BUILD=$1
 . "$root/tests/script/node.bash"
 node_start
 
-# lines FILE N: waits until it has so many
+# lines FILE N: waits until FILE has N lines
 lines() {
     for _ in $(seq 300); do
         [ "$(cat "$1" 2>/dev/null | wc -l)" -ge "$2" ] && return 0
@@ -13,7 +15,7 @@ lines() {
     done
     return 1
 }
-# consume FILE N OPTION...: until the file has so many lines, then it is stopped
+# consume FILE N OPTION...: consumes until FILE has N lines, then stops the command
 consume() {
     local file=$1 n=$2 pid
     shift 2
@@ -72,7 +74,7 @@ same "each record is imported once" "$(seq 1 1000)" "$(sort -n "$work/imported")
 same "the program knows what it works on" "import orders" "$(sort -u "$work/environment")"
 grep -q "/import' ended with status 3" "$work/err" && grep -q 'process_records failed; it is called again' "$work/err" && ok || fail "the failure is not told: $(cat "$work/err")"
 
-# A program that hangs keeps the command from its end, which is told.
+# A hanging program blocks the command's shutdown, and the command reports that.
 "$sluice" consume hanging orders -- sh -c "echo \$\$ >>'$work/hanging'; exec sleep 600" >/dev/null 2>"$work/hung" &
 pid=$!
 lines "$work/hanging" 3 || fail "no program was started"
@@ -84,7 +86,8 @@ wait $pid
 same "the second signal" 143 $?
 xargs kill <"$work/hanging"
 
-# The MultiLangDaemon's protocol, by a processor that does what PyPI's amazon_kclpy does. It dies once, with work that it has not saved.
+# Tests the MultiLangDaemon protocol with a processor that behaves like PyPI's amazon_kclpy. It
+# crashes once, with work that it has not checkpointed.
 cat >"$work/processor.py" <<'END'
 import base64, json, os, pathlib, sys
 
@@ -142,7 +145,7 @@ same "each record is processed once, parents and children" "$(seq 1 2000)" "$(so
 same "the processors' actions" "initialize leaseLost processRecords shardEnded shutdownRequested" "$(sort -u "$work/actions" | tr '\n' ' ' | sed 's/ $//')"
 same "a shard's last action" "4 4 1" "$(for a in leaseLost shutdownRequested shardEnded; do grep -c $a "$work/actions"; done | tr '\n' ' ' | sed 's/ $//')"
 
-# One that asks for a checkpoint that is refused, again and again, is given up.
+# The command gives up on a processor that keeps requesting an invalid checkpoint.
 cat >"$work/stubborn.py" <<'END'
 import json, sys
 

@@ -9,7 +9,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 . "$root/tests/script/checks.bash"
 
-# ---- DuckDB's checksum ----
+# ---- DuckDB's checksum ---------------------------------------------------------------------------
 mkdir -p "$work/stubs" "$work/archive/package"
 echo 'another library' >"$work/archive/package/libduckdb.so"
 printf '#!/bin/sh\ntar czf fetched.tgz -C "%s" package\n' "$work/archive" >"$work/stubs/npm"
@@ -27,7 +27,7 @@ sed -n 's/^version=//p' "$source_tree/client/query/library" >"$work/cached/.duck
 status "a cached library is verified, too" 1 fetch x86_64 "$work/cached"
 same "and removed" "" "$(ls -A "$work/cached")"
 
-# ---- DuckDB's version ----
+# ---- DuckDB's version ----------------------------------------------------------------------------
 load() { # VERSION: loads a library that has nothing but this version
     echo "const char *duckdb_library_version(void) { return \"$1\"; }" |
         cc -shared -fPIC -x c -o "$work/version.so" - &&
@@ -42,7 +42,7 @@ for version in v1.5.6 v1.5.10; do
     told "but not by its version" 'lacks duckdb_'
 done
 
-# ---- the runtime clients of functions ----
+# ---- the runtime clients of functions ------------------------------------------------------------
 pins=$source_tree/client/worker/functions/runtimes
 same "each npm package has a checksum" true "$(jq '.packages | del(.[""]) |
     length > 0 and all(.[]; .integrity | startswith("sha512-"))' "$pins/package-lock.json")"

@@ -1,8 +1,9 @@
 #!/bin/bash
-# New C files are laid out by .clang-format; those from before the rule are left as they are. `clang-format -i FILE` does it.
+# Checks that new C files follow .clang-format. Files older than that rule are exempt. To fix a
+# file, run `clang-format -i FILE`.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-since=b40977b # the last commit without the rule
+since=b40977b # the last commit before the rule
 if ! git -c safe.directory='*' cat-file -e "$since^{commit}" 2>/dev/null; then
     echo "skipped: no git history, so new files cannot be told from old ones"
     exit 77

@@ -1,6 +1,7 @@
 #!/bin/bash
-# Real file systems without room: three nodes share a small ext4 until it is full of their records, then of somebody else's, then has no inode left; and a leader runs out of descriptors.
-# Usage: full_disk.sh (programs of $SLUICE_BUILD, default build/)
+# Tests full file systems. Three nodes share a small ext4, which fills up with their records, then
+# with other files, and then runs out of inodes. Finally a leader runs out of file descriptors.
+# Usage: full_disk.sh (executables from $SLUICE_BUILD, default build/)
 set -u
 if [ "${1:-}" != inside ]; then
     unshare -n -m true 2>/dev/null || { echo "no namespaces here"; exit 77; }
@@ -23,13 +24,13 @@ mkdir "$disk"
 mkfs.ext4 -q -m 0 -N 600 "$work/image" 2>/dev/null && mount -o loop "$work/image" "$disk" 2>/dev/null || { echo "no loop mounts here"; exit 77; }
 
 reserve=$((64 << 20))
-start() { # N: in a folder of the small disk
+start() { # N: starts node N in a directory on the small disk
     "$build/sluiced" --node-id "$1" --data "$disk/$1" --listen 127.0.0.1:4${1}70 --admin 127.0.0.1:4${1}71 --kinesis 127.0.0.1:4${1}72 --lanes 1 --disk-reserve $reserve \
         --cluster 1=127.0.0.1:4170,2=127.0.0.1:4270,3=127.0.0.1:4370 >>"$work/log-$1" 2>&1 &
     node[$1]=$!
 }
 health() { curl -s -m 5 "http://127.0.0.1:4${1}71/health/ready"; }
-# until WHAT COMMAND...: a generous bound for what comes by itself
+# until_ok LABEL COMMAND...: retries the command, with a generous timeout
 until_ok() {
     local what=$1
     shift
@@ -38,7 +39,7 @@ until_ok() {
 }
 is_ready() { health "$1" | grep -q ^ready; }
 lives() { for n in 1 2 3; do kill -0 "${node[$n]}" 2>/dev/null || { fail "$1: node $n has ended: $(tail -n 2 "$work/log-$n")"; return; }; done; ok; }
-again() { # all nodes die and start
+again() { # kills and restarts all nodes
     kill -9 "${node[@]}"
     wait "${node[@]}" 2>/dev/null
     for n in 1 2 3; do start $n; done
@@ -54,7 +55,7 @@ status "a stream" 0 "$sluice" stream create orders --shards 2 --limits off
 status "another one" 0 "$sluice" stream create wanted --shards 1 --limits off
 echo kept | status "a record" 0 "$sluice" put wanted
 
-# Full of records: the reserve stays, though three nodes write to one disk.
+# The disk fills with records. The reserve stays free, although three nodes share the disk.
 head -c 150000000 /dev/urandom | base64 -w 1000 | status "more than the disk takes" 1 "$sluice" put orders --timeout 3
 lives "the disk is full of records"
 [ "$(left)" -gt $((reserve / 4)) ] && ok || fail "the reserve: $(left) bytes are left"
@@ -63,7 +64,7 @@ status "so does the status" 0 grep -q "disk is full" <("$sluice" cluster status 
 status "and the log" 0 grep -q "records are refused.*$disk" "$work/log-1" "$work/log-2" "$work/log-3"
 status "it is read" 0 "$sluice" get orders --limit 1000
 
-# Full of somebody else's file, to the last byte.
+# Another program's file fills the disk to the last byte.
 dd if=/dev/zero of="$disk/other" bs=64K >/dev/null 2>&1
 dd if=/dev/zero of="$disk/more" bs=4K >/dev/null 2>&1
 again "no byte is free"
@@ -82,7 +83,7 @@ status "it is read without inodes" 0 "$sluice" get wanted --limit 1
 rm -r "$disk/files"
 until_ok "records are taken when there are inodes" sh -c "echo again | $sluice put wanted --timeout 2"
 
-# The leader can open nothing any more, not even a connection.
+# The leader has no file descriptor left, not even for a connection.
 leader() { "$sluice" --endpoint "$1" -o json shard list wanted 2>/dev/null | grep -o '"leader": *[0-9]*' | grep -o '[0-9]*$'; }
 led=$(leader "$SLUICE_ENDPOINTS")
 [ -n "$led" ] || { fail "no leader is told"; checked full_disk; }

@@ -1,11 +1,13 @@
 #!/bin/bash
-# The C library from another project: pkg-config, find_package(sluice) and FetchContent from a git URL each give a program that works, in C and in C++; and what
-# deploy/quickstart has built can be installed at once. (install.sh has the programs of deploy/manual/c-library.md in C.) Usage: library.sh [BUILD FOLDER]
+# Uses the C library from another project. pkg-config, find_package(sluice) and FetchContent from a
+# git URL each produce a working program in C and C++, and the build of deploy/quickstart can be
+# installed directly. install.sh covers the C programs in deploy/manual/c-library.md.
+# Usage: library.sh [BUILD_DIRECTORY]
 root=$(cd "$(dirname "$0")/../.." && pwd)
 [ $# = 0 ] || export SLUICE_BUILD=$1
 . "$root/tests/script/node.bash"
 
-# What the quickstart does to a build folder that has no library yet.
+# Repeat the quickstart's build in a build directory that has no library yet.
 rm -f "$build/client/libsluice.a"
 status "the quickstart's build" 0 cmake --build "$build" --target sluiced --target sluice
 status "it can be installed" 0 cmake --install "$build" --prefix "$work/usr"
@@ -48,7 +50,7 @@ status "the server and the library do not" 0 "${configure[@]}" -B "$work/server"
     -DSLUICE_{CLI,WORKER,AGENT,SQL}=OFF
 status "and have their targets" 0 ninja -C "$work/server" -t commands sluiced sluice_archive
 
-# project NAME HOW-IT-FINDS-SLUICE: another project in $work/NAME, with the program in C++ and one in C
+# project NAME HOW-IT-FINDS-SLUICE: creates a project in $work/NAME with a C++ and a C program
 project() {
     mkdir "$work/$1"
     cp "$work/read.cc" "$work/$1/"
@@ -70,7 +72,7 @@ target_link_libraries(version PRIVATE sluice::sluice)"
 }
 project installed 'find_package(sluice 0.1 REQUIRED)'
 
-# The tree as it is now, as a repository of one commit.
+# Copy the working tree into a repository with a single commit.
 mkdir "$work/clone"
 tar -C "$root" --exclude='./build*' --exclude=./.git --exclude=./sluice-data -c . | tar -C "$work/clone" -x
 git=(git -C "$work/clone" -c user.name=test -c user.email=test@example.org)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Every link between the documents leads to a file that is there, and to a heading that it has.
+# Checks that every link between the documents points to an existing file and heading.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 python3 - <<'PYTHON'

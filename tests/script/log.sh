@@ -1,10 +1,12 @@
 #!/bin/bash
-# What a node says of itself. It serves though nothing takes its log, and tells later what was lost; with log-format = json each line is JSON, from the first one on. A changed account or region is told, and so is a SIGHUP that finds no certificates.
+# Tests a node's log. The node keeps serving while its log is blocked, and later reports the dropped
+# lines. With log-format = json, every line is JSON, including the first. A changed account or
+# region is logged, as is a SIGHUP that finds no certificates.
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 . "$root/tests/script/node.bash"
 
-# A node whose log goes to descriptor 9; its ports may be taken by others.
+# Starts a node that logs to descriptor 9. Its ports may already be in use.
 silent_start() {
     local port
     for _ in 1 2 3 4; do
@@ -26,7 +28,7 @@ silent_start() {
     exit 1
 }
 
-# A pipe that is full from the start, as that of a log reader which has stopped.
+# The pipe is full from the start, as if the log reader had stopped.
 mkfifo "$work/pipe"
 exec 9<>"$work/pipe"
 echo hello >"$work/record"
@@ -42,7 +44,7 @@ EOF
 silent_start
 status "it makes a stream" 0 "$sluice" stream create orders
 status "it takes a record" 0 "$sluice" put orders <"$work/record"
-cat <&9 >"$work/read" & # the reader is back
+cat <&9 >"$work/read" & # the reader resumes
 reader=$!
 for _ in $(seq 50); do grep -q 'is ready' "$work/read" && break; sleep 0.1; done
 status "its lines were kept" 0 grep -q 'sluiced: node 1 is ready' "$work/read"
@@ -78,7 +80,7 @@ node_start --region eu-central-1
 status "once" 1 grep -q 'the region was changed' "$work/log"
 kill $node && wait $node
 node=
-port=${SLUICE_ENDPOINTS#*:} # where the node was that has just ended
+port=${SLUICE_ENDPOINTS#*:} # the port of the node that has just stopped
 node_start --cluster "1=127.0.0.1:$port,2=127.0.0.1:$((port + 1)),3=127.0.0.1:$((port + 2))"
 status "a node that was alone before it was told of others says that it still is" 0 grep -q "this node is a cluster of its own and does not join the others" "$work/log"
 kill $node && wait $node

@@ -1,5 +1,6 @@
 #!/bin/bash
-# The tables of deploy/manual that come from the programs are what these programs print now. Usage: manual.sh [BUILD FOLDER]
+# Checks that the generated tables in deploy/manual match the programs' current output.
+# Usage: manual.sh [BUILD_DIRECTORY]
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build=${1:-${SLUICE_BUILD:-$root/build}}

@@ -1,5 +1,7 @@
 #!/bin/bash
-# Alert rules and dashboard: as their sources have them, accepted by Prometheus's promtool, and the alerts come when they should. What nodes and workers really tell is compared in tests/stores/monitoring.sh.
+# Checks that the alert rules and the dashboard match their sources and pass Prometheus's promtool,
+# and that alerts fire when they should. tests/stores/monitoring.sh compares them with the metrics
+# of real nodes and workers.
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 command -v promtool >/dev/null || { echo "skipped: there is no promtool (Debian's package prometheus)"; exit 77; }
@@ -12,7 +14,7 @@ fail() { echo "FAILED: $*"; failed=1; }
 promtool check rules --lint-fatal "$root/deploy/monitoring/sluice.rules.yml" || fail "the alert rules"
 promtool test rules "$root/tests/script/monitoring.yml" || fail "the alerts"
 
-# Each expression of the dashboard as a rule, with a value for each variable.
+# Convert each dashboard expression into a rule, with a value for each variable.
 python3 - "$root/deploy/monitoring/sluice.dashboard.json" >"$work/dashboard.yml" <<'PYTHON' || fail "the dashboard cannot be read"
 import json, sys
 board = json.load(open(sys.argv[1]))

@@ -1,5 +1,11 @@
-"""A name server for tests. Usage: name_server.py TABLE ADDRESS SILENT: answers on ADDRESS, port 53, by the lines "name address..." of TABLE, which is read for each question; takes questions on SILENT and
-never answers them. Prints "ready"."""
+"""A DNS server for tests.
+
+Usage: name_server.py TABLE ADDRESS SILENT
+
+Responds on ADDRESS, port 53, from the "name address..." lines of TABLE, which is reread for each
+query. Accepts queries on SILENT but never responds. Prints "ready".
+"""
+
 import socket
 import struct
 import sys
@@ -19,13 +25,19 @@ def addresses_of(name):
 def answer(question):
     labels, at = [], 12
     while question[at]:
-        labels.append(question[at + 1:at + 1 + question[at]].decode("ascii"))
+        labels.append(question[at + 1 : at + 1 + question[at]].decode("ascii"))
         at += 1 + question[at]
-    kind, = struct.unpack(">H", question[at + 1:at + 3])
+    (kind,) = struct.unpack(">H", question[at + 1 : at + 3])
     found = addresses_of(".".join(labels).lower())
     records = [socket.inet_aton(a) for a in found or []] if kind == 1 else []
-    head = question[:2] + struct.pack(">HHHHH", 0x8180 if found is not None else 0x8183, 1, len(records), 0, 0)
-    return head + question[12:at + 5] + b"".join(struct.pack(">HHHIH", 0xC00C, 1, 1, 0, 4) + r for r in records)
+    head = question[:2] + struct.pack(
+        ">HHHHH", 0x8180 if found is not None else 0x8183, 1, len(records), 0, 0
+    )
+    return (
+        head
+        + question[12 : at + 5]
+        + b"".join(struct.pack(">HHHIH", 0xC00C, 1, 1, 0, 4) + r for r in records)
+    )
 
 
 deaf = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)

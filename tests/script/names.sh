@@ -1,7 +1,8 @@
 #!/bin/bash
-# Hosts by name, against real nodes in a network of their own: a first name server that never answers, a name whose first address swallows packets, names that lead elsewhere from one day to the next,
-# and `localhost`, which is two addresses.
-# Usage: names.sh (programs of $SLUICE_BUILD, default build/)
+# Tests host names against real nodes in a separate network namespace: an unresponsive first name
+# server, a name whose first address drops packets, names whose addresses change, and `localhost`,
+# which has two addresses.
+# Usage: names.sh (executables from $SLUICE_BUILD, default build/)
 set -u
 if [ "${1:-}" != inside ]; then
     unshare -n -m true 2>/dev/null || { echo "no namespaces here"; exit 77; }
@@ -18,10 +19,11 @@ finish() { { kill -9 "${pids[@]}"; wait; } 2>/dev/null; rm -rf "$work"; }
 trap finish EXIT
 
 ip link set lo up
-ip route add 10.9.9.0/24 dev lo # nobody has an address of that range: what goes there is gone
+ip route add 10.9.9.0/24 dev lo # no host has an address in this range, so packets to it are dropped
 printf 'nameserver 127.0.0.2\nnameserver 127.0.0.1\noptions timeout:2 attempts:1\n' >"$work/resolv.conf"
 printf 'hosts: files dns\n' >"$work/nsswitch.conf"
-printf 'precedence ::ffff:10.9.9.0/120 100\nprecedence ::/0 40\nprecedence ::ffff:0:0/96 10\n' >"$work/gai.conf" # the void first
+# sorts the unreachable range first
+printf 'precedence ::ffff:10.9.9.0/120 100\nprecedence ::/0 40\nprecedence ::ffff:0:0/96 10\n' >"$work/gai.conf"
 for file in resolv.conf nsswitch.conf gai.conf; do
     [ -e /etc/$file ] || { echo "there is no /etc/$file to put another in the place of"; exit 77; }
     mount --bind "$work/$file" /etc/$file || exit 77
@@ -30,9 +32,9 @@ python3 "$root/tests/script/name_server.py" "$work/names" 127.0.0.1 127.0.0.2 >"
 pids+=($!)
 for _ in $(seq 50); do grep -q ready "$work/server" && break; sleep 0.1; done
 
-# points N LAST: the name of node N leads to 127.0.1.LAST
+# points N LAST: makes the name of node N resolve to 127.0.1.LAST
 points() { sed -i "/^node-$1\./d" "$work/names"; echo "node-$1.test 127.0.1.$2" >>"$work/names"; }
-# start N LAST: node N, which listens there
+# start N LAST: starts node N on 127.0.1.LAST
 start() {
     "$build/sluiced" --node-id "$1" --data "$work/$1" --listen "127.0.1.$2:4570" --admin "127.0.1.$2:4571" --kinesis "" --lanes 1 --cluster 1=node-1.test:4570,2=node-2.test:4570,3=node-3.test:4570 \
         >>"$work/log-$1" 2>&1 &

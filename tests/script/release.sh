@@ -1,6 +1,7 @@
 #!/bin/bash
-# deploy/release: notes have each change of the product once, in its group, since the last release; the folder has what was built from the commit, with checksums that hold; --check changes nothing;
-# what makes no sense is refused. In a small repository of its own, whose package is its changelog.
+# Tests deploy/release in a small repository whose package is its changelog. The notes list each
+# product change since the last release once, in its group. The output directory has the commit's
+# artifacts with valid checksums. --check changes nothing, and invalid requests are rejected.
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 for program in git cmake ninja; do
@@ -12,7 +13,7 @@ export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1 GIT_AUTHOR_NAME=a GIT_A
 unset GIT_DIR GIT_WORK_TREE
 work=$top/tree said=$top/said
 failed=0
-check() { # WHAT COMMAND...
+check() { # LABEL COMMAND...
     local what=$1
     shift
     "$@" || { echo "FAILED: $what"; sed 's/^/    | /' "$said"; failed=1; }

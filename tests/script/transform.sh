@@ -1,5 +1,7 @@
 #!/bin/bash
-# `sluice transform` on a real node: the examples of deploy/manual/transform.md, and commands that answer too little, too much, late or not at all. Usage: transform.sh [BUILD FOLDER]
+# Tests `sluice transform` on a real node: the examples in deploy/manual/transform.md, and commands
+# that respond with too little, too much, late or not at all.
+# Usage: transform.sh [BUILD_DIRECTORY]
 root=$(cd "$(dirname "$0")/../.." && pwd)
 [ $# = 0 ] || export SLUICE_BUILD=$1
 . "$root/tests/script/node.bash"
@@ -7,7 +9,7 @@ node_start
 export PATH=$build:$PATH
 
 written() { sluice get "$1" | sort >"$work/written"; }
-# transform TARGET N COMMAND...: runs until the target has so many records, then it is stopped
+# transform TARGET N COMMAND...: runs until TARGET has N records, then stops the command
 transform() {
     local target=$1 n=$2 pid
     shift 2
@@ -23,7 +25,7 @@ transform() {
     same "$*: exit status" 0 $?
     written "$target"
 }
-# The manual's example that has this name
+# example NAME: prints the manual's example with this name
 example() { sed -n "s/^sluice transform $1 /&/p" "$root/deploy/manual/transform.md"; }
 
 for s in orders:3 orders-copy:2 loud-orders:1 large-orders:1 many:1 late:1; do sluice stream create ${s%:*} --shards ${s#*:} >/dev/null; done

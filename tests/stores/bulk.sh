@@ -1,5 +1,6 @@
 #!/bin/bash
-# Deliveries to OpenSearch, with a stand-in that is busy, full of errors, or refuses the password. tests/registry/opensearch.sh has a real one.
+# Tests deliveries to a mock OpenSearch that is busy, returns errors, or rejects the password.
+# tests/registry/opensearch.sh uses a real one.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 port=$(free_port)

@@ -60,7 +60,7 @@ untrusted='certificate verify failed|unable to get local issuer'
 misnamed='does not match|no alternative certificate subject name'
 kinds=(s3 opensearch http postgres redshift)
 
-# ---- the server's CA is unknown to the worker's machine ----
+# ---- the server's CA is unknown to the worker's machine ------------------------------------------
 for kind in "${kinds[@]}"; do
     deliver "$kind" ca 127.0.0.1 --ca "$work/ca.pem"
     deliver "$kind" unknown 127.0.0.1
@@ -84,7 +84,7 @@ check "the worker's password is not used" rejects anonymous 'no password supplie
 check "describe shows the state" [ "$(for c in ca unknown optout prefer; do
     tls_of "postgres_$c"; done | xargs)" = "verified verified unverified optional" ]
 
-# ---- the worker's machine trusts the CA; the worker has an unreadable client certificate ----
+# ---- the worker's machine trusts the CA; the worker has an unreadable client certificate ---------
 if unshare --mount true 2>/dev/null; then
     kill "$worker"
     await_end "$worker" 20
@@ -106,7 +106,7 @@ if unshare --mount true 2>/dev/null; then
     check "sslmode=verify-ca verifies the host name" rejects postgres_chain "$misnamed"
 fi
 
-# ---- changes ----
+# ---- changes -------------------------------------------------------------------------------------
 needs_secret() { exits 1 "$sluice" connection update "$@" && says 'the secret once more'; }
 for name in http_ca postgres_ca; do
     check "$name: another CA needs the secret" needs_secret $name --ca "$work/other.pem"

@@ -1,6 +1,8 @@
 #!/bin/bash
-# Three nodes, S3, and workers that deliver a stream: one is killed, a shard is split, the store is away for a while, a worker is replaced. Every record is in the store exactly once.
-# A prefix that changes amid a batch changes nothing of that. Then records are sorted by their values and sent through a function, and what fails has its place.
+# Workers deliver a stream from three nodes to S3. A worker is killed, a shard is split, the store
+# is down for a while, and a worker is replaced. Every record is stored exactly once, even if the
+# prefix changes during a batch. Also tests partitioning by record values, transformation by a
+# function, and the destination of failed records.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 must "S3 runs" s3_start
@@ -14,7 +16,7 @@ must "a connection is made" exits 0 "$sluice" connection create store --kind s3 
 must "a delivery is made" exits 0 "$sluice" delivery create all --from orders --to s3://out/all/ --format lines --every 2s --buffer 1m --gzip
 
 workers=()
-worker() { # N: another one in its place
+worker() { # N: starts or replaces worker N
     "$build/sluice-worker" --endpoints "$SLUICE_ENDPOINTS" --ca "$SLUICE_CA" --name "w$1" --metrics '' >>"$work/worker-$1" 2>&1 &
     workers[$1]=$!
     started_pids+=("$!")
@@ -34,7 +36,7 @@ kill -9 "${workers[1]}"
 check "a shard is split" exits 0 "$sluice" shard split orders 0
 kill -STOP "$s3"
 worker 3
-sleep 3 # what is under way must fail or wait
+sleep 3 # in-flight requests must fail or wait
 kill -CONT "$s3"
 kill "${workers[2]}"
 check "a worker that is told to end ends well" wait "${workers[2]}"
@@ -52,7 +54,7 @@ check "the delivery's state tells of them" until_ok 10 counted
 check "its log tells of its workers" exits 0 "$sluice" delivery logs all
 says 'started with version 1' || failed "the log lacks the start"
 
-# ---- sorted, transformed, failed ---------------------------------------------------------------------------------------------
+# ---- partitioning, transformation and failures ---------------------------------------------------
 
 port=$(free_port)
 /usr/bin/python3 "$stores/function.py" "$port" >"$work/function.log" 2>&1 &
@@ -74,7 +76,7 @@ check "what fails has its place" until_ok 30 failures_there
 check "with its reason and its data" [ "$(jq -r '.errorCode + " " + (.rawData | @base64d)' "$work/lines" | sort | paste -sd ,)" = \
     'DynamicPartitioning.MetadataExtractionFailed NOT JSON,DynamicPartitioning.MetadataExtractionFailed {"N":"NO REGION"},Lambda.ProcessingFailedStatus fail' ]
 
-# ---- stuck ---------------------------------------------------------------------------------------------------------------------
+# ---- a stuck delivery ----------------------------------------------------------------------------
 
 must "a delivery to no bucket is made" exits 0 "$sluice" delivery create lost --from events --to s3://nowhere/ --every 1s
 is_stuck() { exits 0 "$sluice" delivery describe lost && says "nowhere" >/dev/null && grep -q stuck "$work/out"; }
@@ -82,14 +84,14 @@ check "it says what is wrong" until_ok 30 is_stuck
 must "the bucket is made" s3 make nowhere
 check "and it goes on by itself" until_ok 60 eval 's3 list nowhere "" | grep -q lost-1-'
 
-# ---- changed amid a batch ------------------------------------------------------------------------------------------------------
+# ---- a change during a batch ---------------------------------------------------------------------
 
 must "a stream is made" exits 0 "$sluice" stream create moves
 must "a delivery is made" exits 0 "$sluice" delivery create moved --from moves --to s3://out/moved/before/ --format lines --every 1s
 seq 100 >"$work/expected"
 kill -STOP "$s3"
 "$sluice" put moves "$work/expected" >"$work/put" 2>&1
-sleep 3 # it is planned, and lies in the store's socket
+sleep 3 # the batch is planned, and waits in the store's socket buffer
 kill -9 "${workers[2]}" "${workers[3]}"
 must "its prefix is changed" exits 0 "$sluice" delivery update moved --to s3://out/moved/after/
 worker 4

@@ -1,15 +1,16 @@
 #!/bin/bash
-# The examples of deploy/manual/destinations.md: a node, a worker, and each kind of store with what it gets of the same stream.
+# Runs the examples in deploy/manual/destinations.md with a node and a worker, and checks what each
+# kind of store receives from the same stream.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
-# server SCRIPT ARGUMENT...: a server in Python on a port of its own, which is $port
+# server SCRIPT ARGUMENT...: starts a Python server on a free port, and sets $port
 server() {
     port=$(free_port)
     /usr/bin/python3 "$stores/$1.py" "$port" "${@:2}" >"$work/$1.log" 2>&1 &
     started_pids+=($!)
     until (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do sleep 0.1; done
 }
-# soon WHAT EXPECTED COMMAND...: prints that in the end
+# soon LABEL EXPECTED COMMAND...: checks that the command eventually prints EXPECTED
 soon() {
     local what=$1 expected=$2 got
     shift 2
@@ -53,7 +54,7 @@ connection search --kind opensearch --address "http://127.0.0.1:$opensearch" --u
 connection warehouse --kind postgres --address "127.0.0.1:$postgres_port/postgres" --user postgres
 connection redshift --kind redshift --address "127.0.0.1:$redshift/postgres" --user postgres
 SLUICE_SECRET=$STORE_SECRET connection store --kind s3 --address "$STORE_S3" --user "$STORE_KEY" --region us-east-1
-bucket() { # EXPRESSION of the client `s3`, which is printed
+bucket() { # EXPRESSION: prints its value; `s3` is the client
     AWS_ACCESS_KEY_ID=$STORE_KEY AWS_SECRET_ACCESS_KEY=$STORE_SECRET /usr/bin/python3 -c '
 import boto3, sys
 s3 = boto3.client("s3", endpoint_url=sys.argv[1], region_name="us-east-1")

@@ -1,9 +1,17 @@
-"""An endpoint for Firehose's HTTP requests, which looks at each as the published format has it.
+"""An HTTP endpoint that validates Firehose requests against the published format.
 
-The path says how it behaves: / takes everything; /busy answers 503 with Retry-After to every first request; /small takes
-bodies of up to 2,000 bytes; /wrong answers 200 as a web page would; /moved redirects; /hang never answers. GET / gives what was taken, as JSON.
-With a certificate and its key behind the port it speaks TLS.
+The path selects the behavior:
+  /       accepts everything
+  /busy   returns 503 with Retry-After for each first attempt
+  /small  accepts bodies of up to 2,000 bytes
+  /wrong  returns 200 as a web page would
+  /moved  redirects
+  /hang   never responds
+
+GET / returns the accepted records as JSON. With a certificate and its key as arguments after the
+port, the server uses TLS.
 """
+
 import base64
 import gzip
 import http.server
@@ -42,19 +50,27 @@ class Endpoint(http.server.BaseHTTPRequestHandler):
         request = json.loads(body)
         name = request["requestId"]
         for ok, what in (
-            (str(uuid.UUID(name)) == name == self.headers["X-Amz-Firehose-Request-Id"], "requestId"),
+            (
+                str(uuid.UUID(name)) == name == self.headers["X-Amz-Firehose-Request-Id"],
+                "requestId",
+            ),
             (isinstance(request["timestamp"], int) and request["timestamp"] > 1e12, "timestamp"),
             (set(request) == {"requestId", "timestamp", "records"}, "members"),
             (all(set(record) == {"data"} for record in request["records"]), "records"),
             (self.headers["X-Amz-Firehose-Protocol-Version"] == "1.0", "version"),
             (self.headers["Content-Type"] == "application/json", "type"),
-            ((self.headers["X-Amz-Firehose-Source-Arn"] or "").startswith("arn:aws:firehose:"), "source"),
+            (
+                (self.headers["X-Amz-Firehose-Source-Arn"] or "").startswith("arn:aws:firehose:"),
+                "source",
+            ),
         ):
             if not ok:
                 wrong.append(what)
         headers.update(self.headers)
         answer = json.dumps({"requestId": name, "timestamp": int(time.time() * 1000)}).encode()
-        failure = json.dumps({"requestId": name, "timestamp": 1, "errorMessage": "not now"}).encode()
+        failure = json.dumps(
+            {"requestId": name, "timestamp": 1, "errorMessage": "not now"}
+        ).encode()
         if self.path == "/hang":
             time.sleep(60)
         elif self.path == "/wrong":
@@ -69,7 +85,10 @@ class Endpoint(http.server.BaseHTTPRequestHandler):
         elif self.path == "/key?a=b" and self.headers["X-Amz-Firehose-Access-Key"] != "open sesame":
             self.answer(401, failure)
         else:
-            taken[name] = [base64.b64decode(record["data"], validate=True).decode() for record in request["records"]]
+            taken[name] = [
+                base64.b64decode(record["data"], validate=True).decode()
+                for record in request["records"]
+            ]
             self.answer(200, answer)
 
     def log_message(self, format: str, *args: object) -> None:

@@ -1,4 +1,7 @@
-"""A transformation: makes text upper-case, leaves out 'drop', fails for 'fail'. Each third call fails as a whole."""
+"""A transformation that converts text to upper case, drops 'drop', and fails for 'fail'.
+
+Every third call fails as a whole.
+"""
 
 import base64
 import http.server

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Deliveries to HTTP endpoints: one that checks the format which Firehose publishes.
+# Tests deliveries to an HTTP endpoint that validates Firehose's published format.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 port=$(free_port)

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Applications of Kinesis Data Analytics for SQL give the results that AWS's documentation tells, also when other workers take their partitions over.
+# Applications of Kinesis Data Analytics for SQL produce the results in AWS's documentation, even
+# when other workers take over their partitions.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }

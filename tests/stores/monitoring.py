@@ -1,6 +1,10 @@
-"""Whether metrics have every name and label that rules and dashboards use. Run by monitoring.sh.
+"""Checks that the metrics have every name and label that the rules and the dashboard use.
 
-monitoring.py METRICS RULES DASHBOARD: the text for Prometheus, rules.yml, dashboard.json. Prints what is missing; exit status 1 if anything is."""
+Usage: monitoring.py METRICS RULES DASHBOARD (run by monitoring.sh)
+
+The arguments are the Prometheus metrics text, rules.yml and dashboard.json. Prints what is missing,
+and exits with status 1 if anything is.
+"""
 
 import json
 import re
@@ -13,7 +17,7 @@ OF_PROMETHEUS = {"job", "instance"}
 
 
 def told(path: str) -> dict[str, set[str]]:
-    """{metric: its labels}"""
+    """Returns {metric: labels}."""
     found: dict[str, set[str]] = defaultdict(set)
     with open(path, encoding="utf-8") as text:
         for line in text:
@@ -26,13 +30,18 @@ def told(path: str) -> dict[str, set[str]]:
 
 
 def expressions(rules: str, dashboard: str) -> list[tuple[str, set[str]]]:
-    """(expression, labels that are used beside it)"""
+    """Returns a list of (expression, labels that are used with it)."""
     with open(rules, encoding="utf-8") as text:
-        found = [(line.partition("expr: ")[2].strip(), set[str]()) for line in text if "expr: " in line]
+        found = [
+            (line.partition("expr: ")[2].strip(), set[str]()) for line in text if "expr: " in line
+        ]
     with open(dashboard, encoding="utf-8") as text:
         board = json.load(text)
     for panel in board["panels"]:
-        found += [(t["expr"], set(re.findall(r"\{\{(\w+)\}\}", t["legendFormat"]))) for t in panel.get("targets", [])]
+        found += [
+            (t["expr"], set(re.findall(r"\{\{(\w+)\}\}", t["legendFormat"])))
+            for t in panel.get("targets", [])
+        ]
     for variable in board["templating"]["list"]:
         values = re.fullmatch(r"label_values\((.*), (\w+)\)", variable.get("definition", ""))
         if values:
@@ -52,7 +61,10 @@ def main() -> int:
             if name not in metrics:
                 missing.add(f"{name}: nobody tells it")
             else:
-                missing |= {f"{name}: has no label {label}" for label in (labels | set(LABEL.findall(selector))) - metrics[name]}
+                missing |= {
+                    f"{name}: has no label {label}"
+                    for label in (labels | set(LABEL.findall(selector))) - metrics[name]
+                }
     print("\n".join(sorted(missing)) or f"{len(names)} metrics are there")
     return len(missing) > 0 or len(names) < 40
 

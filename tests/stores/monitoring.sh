@@ -1,5 +1,6 @@
 #!/bin/bash
-# Every metric and label that the alert rules and the dashboard name is told by real nodes and a real worker with a continuous query.
+# Checks that real nodes and a real worker with a continuous query export every metric and label
+# that the alert rules and the dashboard use.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/../integration/common.bash"
 

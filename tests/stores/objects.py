@@ -1,4 +1,10 @@
-"""Objects of STORE_S3: make BUCKET, list BUCKET PREFIX (their names), lines BUCKET PREFIX (what stands in them), save BUCKET PREFIX FOLDER (as files)."""
+"""Accesses the objects in STORE_S3.
+
+make BUCKET                   creates the bucket
+list BUCKET PREFIX            prints the object names
+lines BUCKET PREFIX           prints the object contents
+save BUCKET PREFIX DIRECTORY  saves the objects as files
+"""
 
 import gzip
 import os

@@ -1,4 +1,5 @@
-// Compares the rows of a folder's files, as hyparquet reads them, with those that another reader found: MODULES FOLDER ROWS
+// Compares the rows that hyparquet reads from a directory's files with those of another reader.
+// Usage: parquet.mjs MODULES DIRECTORY ROWS
 import { readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

@@ -1,4 +1,4 @@
-"""Rows of all files of Parquet in a folder, by Apache Arrow: one a line as JSON, in order of their ids."""
+"""Prints the rows of a directory's Parquet files as JSON lines by id, using Apache Arrow."""
 
 import datetime
 import decimal
@@ -15,6 +15,14 @@ def plain(value: object) -> object:
     return str(value) if isinstance(value, decimal.Decimal) else value
 
 
-rows = [row for file in pathlib.Path(sys.argv[1]).iterdir() for row in pyarrow.parquet.read_table(file).to_pylist()]
+rows = [
+    row
+    for file in pathlib.Path(sys.argv[1]).iterdir()
+    for row in pyarrow.parquet.read_table(file).to_pylist()
+]
 for row in sorted(rows, key=lambda row: row["id"]):
-    print(json.dumps({name: plain(value) for name, value in row.items()}, sort_keys=True, ensure_ascii=False))
+    print(
+        json.dumps(
+            {name: plain(value) for name, value in row.items()}, sort_keys=True, ensure_ascii=False
+        )
+    )

@@ -1,5 +1,6 @@
 #!/bin/bash
-# A delivery writes Parquet: two readers that are not ours (Apache Arrow, hyparquet) find the same rows, with the columns' types. What does not fit them goes where failures go.
+# A delivery writes Parquet, and two independent readers (Apache Arrow and hyparquet) find the same
+# rows and column types. Records that do not fit the columns go to the failure destination.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }

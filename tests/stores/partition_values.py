@@ -2,15 +2,28 @@
 
 Usage: partition_values.py records | check DELIVERY LOG
 """
+
 import base64
 import json
 import sys
 import urllib.parse
 
 ORDINARY = ["eu", "a b", "München", "12:30", "a=b", "2026/12/23", "50%", "a..b", "CORP\\ann"]
-UNSAFE = ["..", ".", "../../other", "a/../b", "a/.", "/a", "a/", "https://a.example/x", " .. ",
-          "..\\..\\x", "%2E%2E", "a\x7fb"]
-CONTROL = ["a\nb"]  # fails as a query's result; is escaped as a function's
+UNSAFE = [
+    "..",
+    ".",
+    "../../other",
+    "a/../b",
+    "a/.",
+    "/a",
+    "a/",
+    "https://a.example/x",
+    " .. ",
+    "..\\..\\x",
+    "%2E%2E",
+    "a\x7fb",
+]
+CONTROL = ["a\nb"]  # fails as a query result, but is escaped as a function result
 FAILING = ["", "x" * 300, "x" * 600, "/" * 200]
 
 

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Texts of continuous queries: plans have the results of the user's SELECT, in whatever portions and partitions records come; wrong texts are told with their place.
+# Tests the planning of continuous queries. Plans give the results of the user's SELECT for any
+# batching and partitioning, and errors in the SQL are reported with their position.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Continuous queries say what PostgreSQL says of the same rows, whatever happens to workers and shards meanwhile: SEEDS=n plays more.
+# Continuous queries give the same results as PostgreSQL on the same rows, despite worker failures
+# and resharding. SEEDS=n runs more seeds.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Continuous queries as people use them, on three nodes: the examples of the manual run as they stand there, results arrive, and go on after a pause and the loss of a node.
+# Tests continuous queries end to end on three nodes. The manual's examples run unchanged, and
+# results arrive and continue after a pause and the loss of a node.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }
@@ -8,15 +9,15 @@ page=$repo/deploy/manual/queries.md
 must "three nodes start" cluster_up "$work/cluster"
 cd "$work" || exit
 
-# block KIND NUMBER: what stands in the manual's blocks of that kind
+# block KIND NUMBER: prints the manual's code block with that language and number
 block() { awk -v kind="\`\`\`$1" -v wanted="$2" '$0 == "```" { inside = 0 } inside { print } $0 == kind { inside = ++n == wanted }' "$page"; }
 example() { block sh "$1" >example.sh && [ -s example.sh ] && bash -e example.sh >said 2>&1 || { cat said; return 1; }; }
 
 must "the manual's first query is made" example 1
-# records REGION N: of now
+# records REGION N: puts N records into the stream orders
 records() { for ((i = 0; i < $2; i++)); do printf '{"customer": %d, "region": "%s", "price": %d}\n' "$i" "$1" "$((i * 10))"; done | sluice put orders; }
 put_some() { exits 0 records "$@"; }
-# total STREAM MEMBER: the sum of a member over all records
+# total STREAM FIELD: prints the sum of a field over all records
 total() { sluice get "$1" 2>/dev/null | /usr/bin/python3 -c 'import json, sys; print(sum(json.loads(line)[sys.argv[1]] for line in sys.stdin))' "$2"; }
 sums_to() { [ "$(total "$1" "$2")" = "$3" ]; }
 running() { sluice query describe "$1" | grep -q '^state  *running'; }
@@ -52,7 +53,8 @@ must "a table is as a spreadsheet saves it" exits 0 sluice query create european
 european() { sluice get european | grep -qF '{"manager":"Ada","since":"31/01/2026","share":"0,5"}'; }
 check "its columns are found, and nothing is guessed" until_ok 90 european
 must "that query is deleted" exits 0 sluice query delete european
-printf 'sep=|\r\nregion|manager\r  \r\neu|Zoe\r\n' >excel.csv # and one line ends as on old Macs
+# one line ends with a bare CR, as on old Macs
+printf 'sep=|\r\nregion|manager\r  \r\neu|Zoe\r\n' >excel.csv
 must "a table may begin with a line for Excel" exits 0 sluice query create european --table m=excel.csv \
     "INSERT INTO european SELECT m.manager AS manager FROM orders o JOIN m ON o.region = m.region WHERE o.customer = 1"
 excel() { sluice get european | grep -qF '{"manager":"Zoe"}'; }

@@ -1,8 +1,14 @@
-"""Continuous queries against PostgreSQL: query_differential.py PROGRAM [--seeds 1-20] [--statements N] [--only N] [--alone] [--verbose]
+"""Compares continuous queries with PostgreSQL.
 
-Each seed is a query with many statements about two streams. Its records arrive in some order, shards are split, tasks are lost and taken over (query_engine.py).
-What the windows say in the end is what PostgreSQL says of the same rows (query_grammar.py). PROGRAM is sluice-query; psql finds its server by the environment.
-With --alone there is no PostgreSQL: the answers must be those of the same queries when nothing is lost.
+Usage: query_differential.py PROGRAM [--seeds 1-20] [--statements N] [--only N] [--alone]
+                             [--verbose]
+
+Each seed is a query with many statements over two streams. Records arrive in random order, shards
+are split, and tasks are lost and taken over (query_engine.py). The final window results must equal
+PostgreSQL's results for the same rows (query_grammar.py).
+
+PROGRAM is sluice-query. psql finds its server through the environment. With --alone, PostgreSQL is
+not used, and the results must equal those of a run without faults.
 """
 
 from __future__ import annotations
@@ -33,28 +39,32 @@ CREATE TEMP TABLE names(k text, label text, f bigint);
 
 @dataclass
 class Case:
-    """What came of a seed."""
+    """The outcome of one seed."""
 
     seed: int
     statements: list[grammar.Statement]
     rows: list[grammar.Row]
-    answers: dict[int, list[list[object]]]  # of the engine, by statement
+    answers: dict[int, list[list[object]]]  # the engine's results, by statement
     refused: dict[int, str]
-    trouble: str = ""  # it came to no end
+    trouble: str = ""  # the error, if the run did not finish
     complaint: str = ""
     losses: int = 0
     runs: int = 0
 
 
-# ---- the engine's side --------------------------------------------------------------------------------------------------
+# ---- engine --------------------------------------------------------------------------------------
 
 
 def streams_of(rng: random.Random) -> tuple[list[Stream], list[grammar.Row]]:
-    """With their records. Those of customers come first."""
+    """Generates the streams and their rows. The customers' records come first."""
     streams, rows = [], []
     for number, name in enumerate(STREAMS):
         stream = Stream(name, rng.randrange(1, 6))
-        begin = grammar.BEGIN_MS - 150_000 if name == "customers" else grammar.BEGIN_MS + rng.randrange(3000)
+        begin = (
+            grammar.BEGIN_MS - 150_000
+            if name == "customers"
+            else grammar.BEGIN_MS + rng.randrange(3000)
+        )
         mine = grammar.rows_of(rng, name, rng.choice((30, 100, 200)), number * 1_000_000, begin)
         split_at = rng.randrange(len(mine) * 2)
         for i, row in enumerate(mine):
@@ -67,22 +77,42 @@ def streams_of(rng: random.Random) -> tuple[list[Stream], list[grammar.Row]]:
 
 
 def names_table() -> bytes:
-    return "".join(json.dumps({"k": k, "label": label, "f": f}) + "\n" for k, label, f in grammar.NAMES).encode()
+    return "".join(
+        json.dumps({"k": k, "label": label, "f": f}) + "\n" for k, label, f in grammar.NAMES
+    ).encode()
 
 
 def query_of(statements: dict[int, grammar.Statement], partitions: int) -> bytes:
-    """sluice.Query; a statement for each line."""
+    """Returns an encoded sluice.Query with one statement per line."""
     text = "\n".join(s.text.format(out=f"out{i}") for i, s in statements.items())
-    columns = [(5, message((1, name), (2, grammar.TYPES[kind]))) for name, kind in grammar.COLUMNS.items()]
-    table = message((1, "names"), (6, names_table()), *((9, message((1, name), (2, kind))) for name, kind in (("k", "VARCHAR"), ("label", "VARCHAR"), ("f", "BIGINT"))))
-    return message((1, text), *((3, message((1, s), (2, s), *columns)) for s in STREAMS), (5, table), (6, partitions))
+    columns = [
+        (5, message((1, name), (2, grammar.TYPES[kind]))) for name, kind in grammar.COLUMNS.items()
+    ]
+    table = message(
+        (1, "names"),
+        (6, names_table()),
+        *(
+            (9, message((1, name), (2, kind)))
+            for name, kind in (("k", "VARCHAR"), ("label", "VARCHAR"), ("f", "BIGINT"))
+        ),
+    )
+    return message(
+        (1, text),
+        *((3, message((1, s), (2, s), *columns)) for s in STREAMS),
+        (5, table),
+        (6, partitions),
+    )
 
 
 def value_of(value: object, kind: str) -> object:
-    """As the engine writes it in JSON; times become microseconds."""
+    """Converts a value from the engine's JSON output. Times become microseconds."""
     if kind == "time" and isinstance(value, str):
-        at = datetime.datetime.fromisoformat(re.sub(r"([+-]\d\d)$", r"\1:00", value.replace("Z", "+00:00")))
-        return (at.replace(tzinfo=at.tzinfo or datetime.timezone.utc) - grammar.EPOCH) // datetime.timedelta(microseconds=1)
+        at = datetime.datetime.fromisoformat(
+            re.sub(r"([+-]\d\d)$", r"\1:00", value.replace("Z", "+00:00"))
+        )
+        return (
+            at.replace(tzinfo=at.tzinfo or datetime.timezone.utc) - grammar.EPOCH
+        ) // datetime.timedelta(microseconds=1)
     if kind in ("decimal", "float") and isinstance(value, str):
         return Decimal(value)
     return value
@@ -96,7 +126,15 @@ def play(program: str, seed: int, count: int, only: int | None, faults: float) -
     left = {i: s for i, s in enumerate(case.statements) if only in (None, i)}
     while left:
         try:
-            player = Play(program, query_of(left, partitions), partitions, streams, [names_table()], random.Random(seed), faults)
+            player = Play(
+                program,
+                query_of(left, partitions),
+                partitions,
+                streams,
+                [names_table()],
+                random.Random(seed),
+                faults,
+            )
             break
         except EngineFailed as error:
             found = re.match(r"(?:line )?(\d+):", str(error))
@@ -111,20 +149,29 @@ def play(program: str, seed: int, count: int, only: int | None, faults: float) -
         player.run()
     except EngineFailed as error:
         case.trouble = str(error)
-        if len(left) > 1:  # which of them is it?
+        if len(left) > 1:  # find the statement that failed
             alone = {i: play(program, seed, count, i, faults).trouble for i in left}
-            case.trouble += "".join(f"\n    statement {i} alone: {why}\n        {left[i].text.format(out='out')}" for i, why in alone.items() if why)
+            case.trouble += "".join(
+                f"\n    statement {i} alone: {why}\n        {left[i].text.format(out='out')}"
+                for i, why in alone.items()
+                if why
+            )
     case.losses, case.runs = player.losses, player.runs
     if player.late or player.failed:
-        case.complaint = f"{player.late} records were late, and {player.failed} failed: {player.log[:3]}"
+        case.complaint = (
+            f"{player.late} records were late, and {player.failed} failed: {player.log[:3]}"
+        )
     for number, target in enumerate(player.targets):
         i = int(target.removeprefix("stream out"))
         answers = [json.loads(data, parse_float=Decimal) for _, data in player.results[number]]
-        case.answers[i] = [[value_of(a.get(f"c{n}"), kind) for n, kind in enumerate(case.statements[i].kinds)] for a in answers]
+        case.answers[i] = [
+            [value_of(a.get(f"c{n}"), kind) for n, kind in enumerate(case.statements[i].kinds)]
+            for a in answers
+        ]
     return case
 
 
-# ---- PostgreSQL's side --------------------------------------------------------------------------------------------------
+# ---- PostgreSQL ----------------------------------------------------------------------------------
 
 
 def copied(value: object) -> str:
@@ -134,21 +181,38 @@ def copied(value: object) -> str:
 
 
 def postgres(cases: list[Case]) -> dict[tuple[int, int], list[list[object]] | str]:
-    """All answers in one go; a text is an error."""
+    """Returns the results of all cases from one psql run. A string result is an error."""
     at = lambda us: (grammar.EPOCH + datetime.timedelta(microseconds=us)).isoformat()
     script = [TABLES, "COPY rows FROM stdin;"]
     for case in cases:
         for row in case.rows:
             v = row.values
-            values = [case.seed, row.stream, *(v[c] for c in "id k g n d x b".split()), at(v["t"]), at(row.arrived_ms * 1000), row.key]
+            values = [
+                case.seed,
+                row.stream,
+                *(v[c] for c in "id k g n d x b".split()),
+                at(v["t"]),
+                at(row.arrived_ms * 1000),
+                row.key,
+            ]
             script.append("\t".join(map(copied, values)))
-    script += ["\\.", "COPY names FROM stdin;", *("\t".join(map(copied, n)) for n in grammar.NAMES), "\\.", "CREATE INDEX ON rows(c); ANALYZE rows;"]
+    script += [
+        "\\.",
+        "COPY names FROM stdin;",
+        *("\t".join(map(copied, n)) for n in grammar.NAMES),
+        "\\.",
+        "CREATE INDEX ON rows(c); ANALYZE rows;",
+    ]
     for case in cases:
         for i, s in enumerate(case.statements):
             if i in case.answers:
-                table = s.table.replace("{rows}", f"(SELECT * FROM rows WHERE c = {case.seed}) rows")
+                table = s.table.replace(
+                    "{rows}", f"(SELECT * FROM rows WHERE c = {case.seed}) rows"
+                )
                 script += [f"\\echo {case.seed} {i}", table + ";"]
-    done = subprocess.run(["psql", "-XqAt"], input="\n".join(script), capture_output=True, text=True)
+    done = subprocess.run(
+        ["psql", "-XqAt"], input="\n".join(script), capture_output=True, text=True
+    )
     answers: dict[tuple[int, int], list[list[object]] | str] = {}
     here: list[list[object]] = []
     for line in done.stdout.splitlines():
@@ -164,10 +228,14 @@ def postgres(cases: list[Case]) -> dict[tuple[int, int], list[list[object]] | st
 
 
 def undisturbed(program: str, cases: list[Case]) -> dict[tuple[int, int], list[list[object]]]:
-    return {(c.seed, i): rows for c in cases for i, rows in play(program, c.seed, len(c.statements), None, 0).answers.items()}
+    return {
+        (c.seed, i): rows
+        for c in cases
+        for i, rows in play(program, c.seed, len(c.statements), None, 0).answers.items()
+    }
 
 
-# ---- the verdict ----------------------------------------------------------------------------------------------------------
+# ---- comparison ----------------------------------------------------------------------------------
 
 
 def close(a: object, b: object) -> bool:
@@ -177,22 +245,39 @@ def close(a: object, b: object) -> bool:
 
 
 def same(kinds: list[str], answers: list[list[object]], wanted: list[list[object]]) -> bool:
-    """The same rows, in whatever order."""
+    """Returns whether both results have the same rows, in any order."""
     if len(answers) != len(wanted):
         return False
     exact = [i for i, kind in enumerate(kinds) if kind != "float"]
     rough = [i for i, kind in enumerate(kinds) if kind == "float"]
-    key = lambda row: ([(row[i] is None, str(type(row[i]) is bool), row[i] if row[i] is not None else 0) for i in exact], [(row[i] is None, round(float(row[i] or 0), 4)) for i in rough])
+    key = lambda row: (
+        [
+            (row[i] is None, str(type(row[i]) is bool), row[i] if row[i] is not None else 0)
+            for i in exact
+        ],
+        [(row[i] is None, round(float(row[i] or 0), 4)) for i in rough],
+    )
     try:
         pairs = zip(sorted(answers, key=key), sorted(wanted, key=key))
-        return all(all(a[i] == b[i] and (type(a[i]) is bool) == (type(b[i]) is bool) for i in exact) and all(close(a[i], b[i]) for i in rough) for a, b in pairs)
-    except TypeError:  # of different types
+        return all(
+            all(a[i] == b[i] and (type(a[i]) is bool) == (type(b[i]) is bool) for i in exact)
+            and all(close(a[i], b[i]) for i in rough)
+            for a, b in pairs
+        )
+    except TypeError:  # the values have different types
         return False
 
 
 def tell(case: Case, i: int, wanted: list[list[object]]) -> str:
-    plain = lambda x, kind: f"{float(x):.6g}" if kind in ("float", "decimal") and x is not None else x
-    show = lambda rows: [json.dumps([plain(x, kind) for x, kind in zip(r, case.statements[i].kinds)], ensure_ascii=False) for r in rows]
+    plain = lambda x, kind: (
+        f"{float(x):.6g}" if kind in ("float", "decimal") and x is not None else x
+    )
+    show = lambda rows: [
+        json.dumps(
+            [plain(x, kind) for x, kind in zip(r, case.statements[i].kinds)], ensure_ascii=False
+        )
+        for r in rows
+    ]
     said, right = collections.Counter(show(case.answers[i])), collections.Counter(show(wanted))
     lines = [f"seed {case.seed}, statement {i}: {case.statements[i].text.format(out='out')}"]
     lines += [f"    engine only: {row} x{n}" for row, n in list((said - right).items())[:6]]
@@ -202,7 +287,10 @@ def tell(case: Case, i: int, wanted: list[list[object]]) -> str:
 
 def judge(case: Case, answers: dict[tuple[int, int], list[list[object]] | str]) -> list[str]:
     wrong = [f"seed {case.seed}: {why}" for why in (case.trouble, case.complaint) if why]
-    wrong += [f"seed {case.seed}, statement {i} is refused: {why}\n    {case.statements[i].text.format(out='out')}" for i, why in case.refused.items()]
+    wrong += [
+        f"seed {case.seed}, statement {i} is refused: {why}\n    {case.statements[i].text.format(out='out')}"
+        for i, why in case.refused.items()
+    ]
     if case.trouble:
         return wrong
     for i, rows in case.answers.items():
@@ -229,12 +317,22 @@ def main() -> None:
     for seed in range(int(first), int(last or first) + 1):
         cases.append(play(o.program, seed, o.statements, o.only, o.faults))
         if o.verbose:
-            print(f"seed {seed}: {cases[-1].runs} runs, {cases[-1].losses} losses, {time.monotonic() - began:.1f} s", flush=True)
-    wrong = [text for answers in [undisturbed(o.program, cases) if o.alone else postgres(cases)] for case in cases for text in judge(case, answers)]
+            print(
+                f"seed {seed}: {cases[-1].runs} runs, {cases[-1].losses} losses, {time.monotonic() - began:.1f} s",
+                flush=True,
+            )
+    wrong = [
+        text
+        for answers in [undisturbed(o.program, cases) if o.alone else postgres(cases)]
+        for case in cases
+        for text in judge(case, answers)
+    ]
     print("\n".join(wrong))
     compared = sum(len(c.answers) for c in cases if not c.trouble)
     rows = sum(len(a) for c in cases for a in c.answers.values())
-    print(f"{compared} statements compared, {rows} results, {sum(c.runs for c in cases)} portions, {sum(c.losses for c in cases)} losses: {len(wrong)} wrong")
+    print(
+        f"{compared} statements compared, {rows} results, {sum(c.runs for c in cases)} portions, {sum(c.losses for c in cases)} losses: {len(wrong)} wrong"
+    )
     sys.exit(bool(wrong) or compared == 0)
 
 

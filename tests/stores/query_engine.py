@@ -1,7 +1,9 @@
-"""A query without a cluster: plays the workers and the streams around `sluice-query engine`, and what can befall them.
+"""Runs a query without a cluster, simulating workers, streams and faults.
 
-Tasks read their shards in portions of any size. At times a task is lost while its outputs are half written, or the whole engine is: the next one begins at
-the last checkpoint, with the state that was saved there. The streams take each output once, by its position, as client/transform/README.md has it.
+Drives `sluice-query engine`. Tasks read their shards in batches of any size. Sometimes a task is
+lost with its outputs half written, or the whole engine is lost. The successor resumes at the last
+checkpoint, with the state saved there. The streams deduplicate outputs by position, as
+client/transform/README.md describes.
 """
 
 from __future__ import annotations
@@ -20,20 +22,20 @@ OUTPUT = struct.Struct("=QiIII")
 OPEN, OPEN_TASK, RESTORE, RUN, SAVE, CLOSE, FAILED = range(1, 8)
 HIDDEN, ERRORS, LOG = -1, -2, -3
 OF_NO_RECORD = 2**64 - 1
-BEHIND = 2**40  # numbers of outputs that time has made: behind those of any record
+BEHIND = 2**40  # outputs triggered by time are numbered after those of any record
 
 TOP = 2**128 - 1
 DAY_MS = 86_400_000
 TARGET_SHARDS = 2
-RUNS_MAX = 20_000  # of one query: more means that it will never be done
+RUNS_MAX = 20_000  # per query; more runs mean that it will never finish
 
 
 class EngineFailed(Exception):
-    """What the engine said."""
+    """An error that the engine reported."""
 
 
 def message(*fields: tuple[int, int | str | bytes]) -> bytes:
-    """A message of Protocol Buffers."""
+    """Encodes a Protocol Buffers message."""
 
     def number(n: int) -> bytes:
         out = bytearray()
@@ -53,10 +55,19 @@ def message(*fields: tuple[int, int | str | bytes]) -> bytes:
 
 
 class Engine:
-    """The process. plan: the number that blocks of this query carry."""
+    """The engine process. `plan` is the number that this query's blocks carry."""
 
-    def __init__(self, program: str, query: bytes, partitions: int, memory: int = 512 << 20, record_max: int = 0) -> None:
-        self._process = subprocess.Popen([program, "engine"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    def __init__(
+        self,
+        program: str,
+        query: bytes,
+        partitions: int,
+        memory: int = 512 << 20,
+        record_max: int = 0,
+    ) -> None:
+        self._process = subprocess.Popen(
+            [program, "engine"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
         self.tasks = 0
         try:
             head, targets = self.call(OPEN, a=partitions, b=memory, c=record_max, body=query)
@@ -65,7 +76,17 @@ class Engine:
             self.kill()
             raise
 
-    def call(self, kind: int, task: int = 0, flags: int = 0, n: int = 0, a: int = 0, b: int = 0, c: int = 0, body: bytes = b"") -> tuple[tuple[int, ...], bytes]:
+    def call(
+        self,
+        kind: int,
+        task: int = 0,
+        flags: int = 0,
+        n: int = 0,
+        a: int = 0,
+        b: int = 0,
+        c: int = 0,
+        body: bytes = b"",
+    ) -> tuple[tuple[int, ...], bytes]:
         stdin, stdout = self._process.stdin, self._process.stdout
         assert stdin and stdout
         try:
@@ -102,7 +123,7 @@ class Record:
 
 @dataclass
 class Shard:
-    """Of a stream, or a partition of the query's hidden stream."""
+    """A shard of a stream, or a partition of the query's hidden stream."""
 
     stream: str
     number: int
@@ -139,39 +160,64 @@ class Stream:
 
 @dataclass
 class Reader:
-    """Whoever has a shard now, and what the last one left."""
+    """The current reader of a shard, and the state that the previous one left."""
 
     shard: Shard
     checkpoint: int = 0
     state: list[bytes] = field(default_factory=list)
-    reached: dict[tuple[int, int], tuple[int, int]] = field(default_factory=dict)  # place -> position of the last output there
-    said: dict[tuple[int, int], tuple[int, bytes, bytes]] = field(default_factory=dict)  # partitions: position -> output to a target
-    task: int = 0  # of the engine; 0: nobody has it
+    # destination -> position of its last output
+    reached: dict[tuple[int, int], tuple[int, int]] = field(default_factory=dict)
+    # for partitions: position -> output to a target
+    said: dict[tuple[int, int], tuple[int, bytes, bytes]] = field(default_factory=dict)
+    task: int = 0  # the engine's task number; 0 if unassigned
     at: int = 0
     kept: int = 0
     time_outputs: int = 0
-    told: int = 0  # the latest time that it was given
+    told: int = 0  # the latest time passed to the task
     ended: bool = False
 
 
 class Play:
-    """One query, from the first record to the last window."""
+    """Runs one query from the first record to the last window."""
 
-    def __init__(self, program: str, query: bytes, partitions: int, streams: list[Stream], tables: list[bytes], rng: random.Random, faults: float) -> None:
-        """tables: the contents of reference tables. faults: how likely each portion is disturbed."""
+    def __init__(
+        self,
+        program: str,
+        query: bytes,
+        partitions: int,
+        streams: list[Stream],
+        tables: list[bytes],
+        rng: random.Random,
+        faults: float,
+    ) -> None:
+        """`tables` has the reference tables' contents, `faults` the fault probability per batch."""
         self._program, self._query, self._rng, self._faults = program, query, rng, faults
         self._streams = streams
         self._partitions = [Shard(">query:q", i, partition=True) for i in range(partitions)]
         self._engine = Engine(program, query, partitions)
         self.targets = self._engine.targets
-        self.results: dict[int, list[tuple[bytes, bytes]]] = {i: [] for i in range(len(self.targets))}
+        self.results: dict[int, list[tuple[bytes, bytes]]] = {
+            i: [] for i in range(len(self.targets))
+        }
         self.log: list[str] = []
         self.late = self.failed = self.runs = self.losses = 0
-        self._now = min((s.records[0].time_ms for x in streams for s in x.shards if s.records), default=1) - 1
-        self._readers = {(s.stream, s.number): Reader(s) for s in [*(s for x in streams for s in x.shards), *self._partitions]}
+        self._now = (
+            min((s.records[0].time_ms for x in streams for s in x.shards if s.records), default=1)
+            - 1
+        )
+        self._readers = {
+            (s.stream, s.number): Reader(s)
+            for s in [*(s for x in streams for s in x.shards), *self._partitions]
+        }
         for number, data in enumerate(tables):  # client/query/engine/block.h
             for partition in self._partitions:
-                partition.records.append(Record(b"t", struct.pack("<BBIIQII", 1, 2, self._engine.plan, number, 1, 0, 1) + data, self._now))
+                partition.records.append(
+                    Record(
+                        b"t",
+                        struct.pack("<BBIIQII", 1, 2, self._engine.plan, number, 1, 0, 1) + data,
+                        self._now,
+                    )
+                )
 
     def run(self) -> None:
         try:
@@ -179,22 +225,27 @@ class Play:
         finally:
             self._engine.kill()
 
-    # ---- who reads what next
+    # ---- read scheduling -------------------------------------------------------------------------
 
     def _read(self) -> None:
-        """All records; then two days pass without any."""
+        """Reads all records, then lets two days pass without any."""
         sources = [r for r in self._readers.values() if not r.shard.partition]
-        last = max((r.shard.records[-1].time_ms for r in sources if r.shard.records), default=self._now)
+        last = max(
+            (r.shard.records[-1].time_ms for r in sources if r.shard.records), default=self._now
+        )
         while True:
             ready = [r for r in self._readers.values() if self._has_more(r)]
-            ready = [r for r in ready if r.shard.stream == "customers"] or ready  # what others are joined with is there first
+            # the lookup side of joins is read first
+            ready = [r for r in ready if r.shard.stream == "customers"] or ready
             if self._now < last and (not ready or self._rng.random() < 0.3):
                 self._now = min(last, self._now + self._rng.randrange(1, 8000))
             elif ready:
                 self._step(self._rng.choice(ready))
             elif waiting := [r for r in sources if not r.ended and r.told <= self._now]:
                 self._step(self._rng.choice(waiting))
-            elif self._now < last + 2 * DAY_MS:  # twice, as a shard that has never had a record is not silent at once
+            elif self._now < last + 2 * DAY_MS:
+                # two days, because a shard that never had a record does not count as idle
+                # immediately
                 self._now += DAY_MS
             else:
                 return
@@ -208,7 +259,7 @@ class Play:
     def _portion(self, r: Reader, at: int, n: int) -> list[Record]:
         return [x for x in r.shard.records[at : at + n] if x.time_ms <= self._now]
 
-    # ---- one portion
+    # ---- one batch -------------------------------------------------------------------------------
 
     def _step(self, r: Reader) -> None:
         self.runs += 1
@@ -218,13 +269,25 @@ class Play:
             self._take(r)
         records = self._portion(r, r.at, self._rng.choice((1, 3, 10, 30, 100)))
         through = r.at + len(records) == len(r.shard.records)
-        tip = self._now + 1 if not r.shard.partition and not self._portion(r, r.at + len(records), 1) else 0
+        tip = (
+            self._now + 1
+            if not r.shard.partition and not self._portion(r, r.at + len(records), 1)
+            else 0
+        )
         ended = r.shard.closed and through
-        cuts = sorted({offset for (target, _), (offset, _) in r.reached.items() if target == HIDDEN and r.at <= offset < r.at + len(records)})
+        cuts = sorted(
+            {
+                offset
+                for (target, _), (offset, _) in r.reached.items()
+                if target == HIDDEN and r.at <= offset < r.at + len(records)
+            }
+        )
         body = struct.pack(f"={len(cuts)}Q", *cuts)
         for i, x in enumerate(records, r.at):
             body += RECORD.pack(i, x.time_ms, 0, len(x.key), len(x.data), 0) + x.key + x.data
-        head, answer = self._engine.call(RUN, r.task, flags=int(ended), n=len(records), a=tip, b=len(cuts), body=body)
+        head, answer = self._engine.call(
+            RUN, r.task, flags=int(ended), n=len(records), a=tip, b=len(cuts), body=body
+        )
         r.kept = head[7]
         disturbed = self._rng.random() < self._faults
         if not self._write(r, records, answer, head[3], disturbed):
@@ -240,8 +303,13 @@ class Play:
         if disturbed and not r.ended:
             self._lose(r)
 
-    def _write(self, r: Reader, records: list[Record], answer: bytes, n: int, disturbed: bool) -> bool:
-        """Each place takes what it does not have yet. Disturbed: some take less than they are sent; False if there was such a one."""
+    def _write(
+        self, r: Reader, records: list[Record], answer: bytes, n: int, disturbed: bool
+    ) -> bool:
+        """Writes the outputs that each destination does not have yet.
+
+        If `disturbed`, some destinations accept only a part. Returns False if that happened.
+        """
         left: dict[tuple[int, int], int] = {}
         at = count = 0
         of, complete = None, True
@@ -266,7 +334,12 @@ class Play:
             self._same(r, position, (target, key, data))
             if position <= r.reached.get(place, (-1, 0)):
                 continue
-            if left.setdefault(place, self._rng.randrange(3) if disturbed and self._rng.random() < 0.5 else n) == 0:
+            if (
+                left.setdefault(
+                    place, self._rng.randrange(3) if disturbed and self._rng.random() < 0.5 else n
+                )
+                == 0
+            ):
                 complete = False
                 continue
             left[place] -= 1
@@ -279,11 +352,18 @@ class Play:
         return complete
 
     def _same(self, r: Reader, position: tuple[int, int], output: tuple[int, bytes, bytes]) -> None:
-        """A partition says the same each time that it is given a record."""
-        if r.shard.partition and output[0] != HIDDEN and position[1] < BEHIND and r.said.setdefault(position, output) != output:
-            raise EngineFailed(f"partition {r.shard.number} said of record {position} first {r.said[position]}, then {output}")
+        """Checks that a partition produces the same output each time it gets a record."""
+        if (
+            r.shard.partition
+            and output[0] != HIDDEN
+            and position[1] < BEHIND
+            and r.said.setdefault(position, output) != output
+        ):
+            raise EngineFailed(
+                f"partition {r.shard.number} said of record {position} first {r.said[position]}, then {output}"
+            )
 
-    # ---- taking over
+    # ---- takeover --------------------------------------------------------------------------------
 
     def _take(self, r: Reader) -> None:
         self._engine.tasks += 1
@@ -291,12 +371,17 @@ class Play:
         s = r.shard
         ends = (x.to_bytes(16, "big") for x in (s.first, s.last))
         name = hashlib.md5(s.stream.encode()).digest()
-        self._engine.call(OPEN_TASK, r.task, body=TASK.pack(name, *ends, 1_700_000_000, s.number, int(s.partition)) + s.stream.encode())
+        self._engine.call(
+            OPEN_TASK,
+            r.task,
+            body=TASK.pack(name, *ends, 1_700_000_000, s.number, int(s.partition))
+            + s.stream.encode(),
+        )
         for piece in r.state:
             self._engine.call(RESTORE, r.task, body=piece)
 
     def _save(self, r: Reader) -> list[bytes]:
-        """Nothing is asked for where the engine says that nothing is kept."""
+        """Saves the task's state. Skips the request if the engine reports no state."""
         if not r.shard.partition or r.kept == 0:
             return []
         head, answer = self._engine.call(SAVE, r.task)
@@ -310,7 +395,7 @@ class Play:
 
     def _lose(self, r: Reader) -> None:
         self.losses += 1
-        if self._rng.random() < 0.05:  # the worker, with all that it had
+        if self._rng.random() < 0.05:  # the whole worker is lost, with all its tasks
             self._engine.kill()
             self._engine = Engine(self._program, self._query, len(self._partitions))
             for other in self._readers.values():

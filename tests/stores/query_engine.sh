@@ -1,5 +1,6 @@
 #!/bin/bash
-# The engine of continuous queries on records that do not fit, on too many of them, and on what it has kept; and beside DuckDB over the same rows.
+# Tests the continuous query engine with malformed records, too many records and saved state, and
+# compares it with DuckDB on the same rows.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }

@@ -1,6 +1,7 @@
-"""Random streams, and random statements about them: in the words of continuous queries, and as PostgreSQL answers them over the same rows as a table.
+"""Generates random streams and statements, as continuous queries and as PostgreSQL queries.
 
-In PostgreSQL a statement runs for one window after another (LATERAL) over the rows of that window: which is what the manual says of windows, word for word.
+PostgreSQL has the same rows in a table, and runs a statement once per window (LATERAL) over that
+window's rows. This is exactly how the manual defines windows.
 """
 
 from __future__ import annotations
@@ -14,13 +15,54 @@ SPAN_MS, DELAY_MS = 60_000, 5_000
 BEGIN_MS = 1_767_225_600_000  # 2026-01-01
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
 
-COLUMNS = {"id": "int", "k": "text", "g": "int", "n": "big", "d": "decimal", "x": "float", "b": "bool", "t": "time"}
-TYPES = {"int": "BIGINT", "text": "VARCHAR", "big": "BIGINT", "decimal": "DECIMAL(18,4)", "float": "DOUBLE", "bool": "BOOLEAN", "time": "TIMESTAMPTZ"}
-TEXTS = ("a", "b", "Ab", "", " ", "ä", "a\u0308", "日本", "🦆", "it's", 'a "b"', "back\\slash", "tab\there", "NULL", "0")
-NAMES = (("a", "one", 1), ("b", "two", 2), ("ä", "drei", 3), ("", "none", None), ("🦆", None, 5), ("zz", "never", 6))  # the reference table: k, label, f
+COLUMNS = {
+    "id": "int",
+    "k": "text",
+    "g": "int",
+    "n": "big",
+    "d": "decimal",
+    "x": "float",
+    "b": "bool",
+    "t": "time",
+}
+TYPES = {
+    "int": "BIGINT",
+    "text": "VARCHAR",
+    "big": "BIGINT",
+    "decimal": "DECIMAL(18,4)",
+    "float": "DOUBLE",
+    "bool": "BOOLEAN",
+    "time": "TIMESTAMPTZ",
+}
+TEXTS = (
+    "a",
+    "b",
+    "Ab",
+    "",
+    " ",
+    "ä",
+    "a\u0308",
+    "日本",
+    "🦆",
+    "it's",
+    'a "b"',
+    "back\\slash",
+    "tab\there",
+    "NULL",
+    "0",
+)
+# the reference table: k, label, f
+NAMES = (
+    ("a", "one", 1),
+    ("b", "two", 2),
+    ("ä", "drei", 3),
+    ("", "none", None),
+    ("🦆", None, 5),
+    ("zz", "never", 6),
+)
 
 
-# ---- rows -----------------------------------------------------------------------------------------------------------
+# ---- rows ----------------------------------------------------------------------------------------
 
 
 @dataclass
@@ -31,36 +73,44 @@ class Row:
     values: dict[str, object]
 
     def json(self, rng: random.Random) -> bytes:
-        """As somebody may write it."""
+        """Encodes the row as JSON, with the variations that producers may use."""
         out = {}
         for name, value in self.values.items():
             if value is None and rng.random() < 0.5:
                 continue
             if name == "t":
                 at = EPOCH + datetime.timedelta(microseconds=value)  # type: ignore[arg-type]
-                value = at.strftime("%Y-%m-%dT%H:%M:%S.%fZ") if rng.random() < 0.7 else at.astimezone(datetime.timezone(datetime.timedelta(hours=2))).isoformat()
+                value = (
+                    at.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+                    if rng.random() < 0.7
+                    else at.astimezone(datetime.timezone(datetime.timedelta(hours=2))).isoformat()
+                )
             out[name] = value
         if rng.random() < 0.2:
             out["other"] = {"k": "not this", "list": [1, "}", None]}
         text = json.dumps(out, ensure_ascii=rng.random() < 0.5)
         if isinstance(self.values["d"], str):  # a number with all its digits
-            text = text.replace(json.dumps({"d": self.values["d"]})[1:-1], f'"d": {self.values["d"]}')
+            text = text.replace(
+                json.dumps({"d": self.values["d"]})[1:-1], f'"d": {self.values["d"]}'
+            )
         return text.encode()
 
 
 def rows_of(rng: random.Random, stream: str, n: int, first_id: int, begin_ms: int) -> list[Row]:
-    """In the order of their arrival. Their own times are up to the delay older than that."""
+    """Generates rows in arrival order. Event times precede arrival by at most the delay."""
     texts = rng.sample(TEXTS, rng.randrange(1, 7))
     out, arrived = [], begin_ms
     for i in range(n):
-        arrived += rng.choice((0, 1, rng.randrange(2 * SPAN_MS // n), rng.randrange(4 * SPAN_MS // n)))
+        arrived += rng.choice(
+            (0, 1, rng.randrange(2 * SPAN_MS // n), rng.randrange(4 * SPAN_MS // n))
+        )
         age_us = rng.choice((0, rng.randrange(DELAY_MS * 1000)))
         values: dict[str, object] = {
             "id": first_id + i,
             "k": rng.choice(texts),
             "g": rng.choice((rng.randrange(-3, 4), rng.randrange(1000))),
             "n": rng.choice((rng.randrange(100), rng.randrange(-(2**63), 2**63))),
-            "d": f"{rng.randrange(-(10**rng.randrange(1, 14)), 10**13) / 10**4:.4f}",
+            "d": f"{rng.randrange(-(10 ** rng.randrange(1, 14)), 10**13) / 10**4:.4f}",
             "x": rng.choice((rng.uniform(-1000, 1000), float(rng.randrange(10)))),
             "b": rng.random() < 0.5,
         }
@@ -72,7 +122,7 @@ def rows_of(rng: random.Random, stream: str, n: int, first_id: int, begin_ms: in
     return out
 
 
-# ---- expressions ------------------------------------------------------------------------------------------------------
+# ---- expressions ---------------------------------------------------------------------------------
 
 
 def condition(r: random.Random, a: str, depth: int = 1) -> str:
@@ -98,7 +148,7 @@ def condition(r: random.Random, a: str, depth: int = 1) -> str:
 
 
 def scalar(r: random.Random, a: str) -> tuple[str, str]:
-    """An expression of one row, and its kind."""
+    """Returns a random scalar expression and its type."""
     return r.choice((
         (f"{a}k", "text"), (f"{a}g", "int"), (f"{a}n", "big"), (f"{a}d", "decimal"), (f"{a}x", "float"), (f"{a}b", "bool"), (f"{a}t", "time"),
         (f"{a}g + 1", "int"), (f"{a}g % 3", "int"), (f"-{a}g * 2", "int"), (f"length({a}k)", "int"), (f"coalesce({a}g, 0)", "int"), (f"{a}d + {a}g", "decimal"), (f"{a}d * 2", "decimal"),
@@ -109,7 +159,10 @@ def scalar(r: random.Random, a: str) -> tuple[str, str]:
 
 
 def aggregate(r: random.Random, a: str, unique: bool) -> tuple[str, str]:
-    """unique: no two rows have the same id, so that an order by it is one."""
+    """Returns a random aggregate and its type.
+
+    `unique` means that no two rows share an id, so ordering by id is total.
+    """
     column = r.choice(("k", "g", "n", "d", "x", "t"))
     choices = [
         ("count(*)", "int"), ("count(*)", "int"), (f"count({a}{column})", "int"), (f"count(DISTINCT {a}{r.choice('kgd')})", "int"),
@@ -128,7 +181,7 @@ def aggregate(r: random.Random, a: str, unique: bool) -> tuple[str, str]:
     return text, kind
 
 
-# ---- windows ----------------------------------------------------------------------------------------------------------
+# ---- windows -------------------------------------------------------------------------------------
 
 
 @dataclass
@@ -140,7 +193,9 @@ class Window:
     event_time: bool = False
 
     def words(self, of: str) -> str:
-        interval = lambda ms: f"INTERVAL {ms // 1000} SECOND" if ms % 1000 == 0 else f"INTERVAL {ms} MILLISECOND"
+        interval = lambda ms: (
+            f"INTERVAL {ms // 1000} SECOND" if ms % 1000 == 0 else f"INTERVAL {ms} MILLISECOND"
+        )
         words = [of]
         if self.kind == "hop":
             words.append(interval(self.slide_ms))
@@ -152,8 +207,14 @@ class Window:
         return f"{self.kind}({', '.join(words)})"
 
     def table(self, name: str, of: str) -> str:
-        """Definitions for WITH: the rows of `of`, which have a time `tm`, as `name` with their windows. sk: the key that windows are of."""
-        size, slide = f"interval '{self.size_ms} ms'", f"interval '{self.slide_ms or self.size_ms} ms'"
+        """Returns WITH definitions of `name`: the rows of `of` with their windows.
+
+        The rows have their time in `tm`. `sk` is the key that the windows are partitioned by.
+        """
+        size, slide = (
+            f"interval '{self.size_ms} ms'",
+            f"interval '{self.slide_ms or self.size_ms} ms'",
+        )
         if self.kind in ("tumble", "hop"):
             more = -(-self.size_ms // (self.slide_ms or self.size_ms)) - 1
             return (
@@ -167,7 +228,7 @@ class Window:
                 f" {name}_b AS (SELECT *, sum(fresh) OVER (PARTITION BY sk ORDER BY tm) AS nth FROM {name}_a),"
                 f" {name} AS MATERIALIZED (SELECT *, min(tm) OVER (PARTITION BY sk, nth) AS window_start, max(tm) OVER (PARTITION BY sk, nth) + {size} AS window_end FROM {name}_b)"
             )
-        return (  # stagger: each begins with the first row behind the end of the one before
+        return (  # stagger: each window starts at the first row after the end of the previous one
             f"{name}_a AS (SELECT *, {key} AS sk FROM {of} q),"
             f" {name}_b(sk, ws) AS (SELECT sk, min(tm) FROM {name}_a GROUP BY sk UNION ALL"
             f" SELECT sk, (SELECT min(tm) FROM {name}_a a WHERE a.sk IS NOT DISTINCT FROM b.sk AND tm >= b.ws + {size}) FROM {name}_b b WHERE b.ws IS NOT NULL),"
@@ -175,48 +236,75 @@ class Window:
         )
 
 
-def window(r: random.Random, event_time: bool, kinds: tuple[str, ...] = ("tumble", "tumble", "hop", "session", "stagger")) -> Window:
+def window(
+    r: random.Random,
+    event_time: bool,
+    kinds: tuple[str, ...] = ("tumble", "tumble", "hop", "session", "stagger"),
+) -> Window:
     kind = r.choice(kinds)
     size = r.choice((1500, 5000, 10_000, 20_000))
     key = r.choice(("k", "k", "g")) if kind in ("session", "stagger") else ""
     if kind == "hop":
-        return Window(kind, r.choice((2, 3, 5)) * 2000, 2000 * r.choice((1, 1, 2)), event_time=event_time)
+        return Window(
+            kind, r.choice((2, 3, 5)) * 2000, 2000 * r.choice((1, 1, 2)), event_time=event_time
+        )
     return Window(kind, size, key=key, event_time=event_time)
 
 
-# ---- statements -------------------------------------------------------------------------------------------------------
+# ---- statements ----------------------------------------------------------------------------------
 
 
 @dataclass
 class Statement:
-    """text: what the query says, {out} being the target. table: PostgreSQL's SELECT of JSON arrays with `kinds`; {rows} has the streams' rows."""
+    """A statement in both dialects.
+
+    `text` is the continuous query, with {out} as the target. `table` is PostgreSQL's SELECT of JSON
+    arrays with the types `kinds`, in which {rows} has the streams' rows.
+    """
 
     text: str
     table: str
     kinds: list[str]
-    alone: bool = False  # a result for all rows, c0 being their number: where there are none, it may be missing
+    # one result over all rows, with their count in c0; may be missing if there are no rows
+    alone: bool = False
 
 
 @dataclass
 class Select:
-    """{f0}, {f1}: what FROM names."""
+    """A SELECT in which {f0} and {f1} are the tables in FROM."""
 
     items: list[tuple[str, str]]
-    rest: str  # behind the list
-    grouped: int = 0  # the first items are group keys
+    rest: str  # the clauses after the select list
+    grouped: int = 0  # number of leading items that are group keys
     having: str = ""
     alone: bool = False
 
     def words(self, sources: dict[str, str], all_words: bool) -> str:
-        out = "SELECT " + ", ".join(f"{text} AS c{i}" for i, (text, _) in enumerate(self.items)) + " " + self.rest.format(**sources)
+        out = (
+            "SELECT "
+            + ", ".join(f"{text} AS c{i}" for i, (text, _) in enumerate(self.items))
+            + " "
+            + self.rest.format(**sources)
+        )
         if self.grouped:
-            out += " GROUP BY ALL" if all_words else " GROUP BY " + ", ".join(str(i + 1) for i in range(self.grouped))
+            out += (
+                " GROUP BY ALL"
+                if all_words
+                else " GROUP BY " + ", ".join(str(i + 1) for i in range(self.grouped))
+            )
         return out + self.having
 
 
 def arrays(kinds: list[str]) -> str:
-    """The columns c0, c1 and so on as an array in JSON; times are microseconds."""
-    return "json_build_array(" + ", ".join(f"(extract(epoch FROM c{i}) * 1000000)::bigint" if kind == "time" else f"c{i}" for i, kind in enumerate(kinds)) + ")"
+    """Returns SQL for the columns c0, c1, ... as a JSON array. Times are in microseconds."""
+    return (
+        "json_build_array("
+        + ", ".join(
+            f"(extract(epoch FROM c{i}) * 1000000)::bigint" if kind == "time" else f"c{i}"
+            for i, kind in enumerate(kinds)
+        )
+        + ")"
+    )
 
 
 def of_stream(stream: str, event_time: bool) -> str:
@@ -224,7 +312,7 @@ def of_stream(stream: str, event_time: bool) -> str:
 
 
 def select(r: random.Random, aliases: list[str], rest: str, windowed: bool, key: str) -> Select:
-    """key: that of sessions."""
+    """Returns a random SELECT. `key` is the session key."""
     unique = len(aliases) == 1
     any_of = lambda: r.choice(aliases)
     if windowed and r.random() < 0.85:
@@ -233,17 +321,44 @@ def select(r: random.Random, aliases: list[str], rest: str, windowed: bool, key:
         if key:
             keys.append((aliases[0] + key, COLUMNS[key]))
         if r.random() < 0.6:
-            keys += [(f"{aliases[0]}{x}", "time") for x in r.sample(("window_start", "window_end"), r.randrange(1, 3))]
-        items = (keys or [("count(*)", "int")]) + [aggregate(r, any_of(), unique) for _ in range(r.randrange(1, 4))]
-        having = f" HAVING {r.choice(('count(*) > 1', f'count({aliases[0]}k) > 0', f'max({aliases[0]}g) > 2'))}" if keys and r.random() < 0.25 else ""
+            keys += [
+                (f"{aliases[0]}{x}", "time")
+                for x in r.sample(("window_start", "window_end"), r.randrange(1, 3))
+            ]
+        items = (keys or [("count(*)", "int")]) + [
+            aggregate(r, any_of(), unique) for _ in range(r.randrange(1, 4))
+        ]
+        having = (
+            f" HAVING {r.choice(('count(*) > 1', f'count({aliases[0]}k) > 0', f'max({aliases[0]}g) > 2'))}"
+            if keys and r.random() < 0.25
+            else ""
+        )
         return Select(items, rest, len(keys), having, not keys)
-    items = [(f"{a}id", "int") for a in aliases] + [scalar(r, any_of()) for _ in range(r.randrange(1, 4))]
+    items = [(f"{a}id", "int") for a in aliases] + [
+        scalar(r, any_of()) for _ in range(r.randrange(1, 4))
+    ]
     return Select(items, rest)
 
 
 def statement(r: random.Random) -> Statement:
     event_time = r.random() < 0.6
-    kind = r.choice(("each", "each", "window", "window", "window", "window", "window", "join", "join", "table", "slide", "latest", "steps"))
+    kind = r.choice(
+        (
+            "each",
+            "each",
+            "window",
+            "window",
+            "window",
+            "window",
+            "window",
+            "join",
+            "join",
+            "table",
+            "slide",
+            "latest",
+            "steps",
+        )
+    )
     stream = r.choice(("orders", "payments"))
     where = f" WHERE {condition(r, 'o.')}" if r.random() < 0.5 else ""
     if kind == "each":
@@ -255,78 +370,172 @@ def statement(r: random.Random) -> Statement:
         return newest(r, stream, event_time, where)
     if kind == "table":
         if r.random() < 0.5:
-            s = select(r, ["o."], "FROM {f0} o " + r.choice(("JOIN", "LEFT JOIN")) + " {f1} m ON o.k = m.k" + where, False, "")
+            s = select(
+                r,
+                ["o."],
+                "FROM {f0} o " + r.choice(("JOIN", "LEFT JOIN")) + " {f1} m ON o.k = m.k" + where,
+                False,
+                "",
+            )
             s.items.append(r.choice((("m.label", "text"), ("m.f", "int"))))
-            return finish(r, s, {"f0": stream, "f1": "names"}, {"f0": of_stream(stream, False), "f1": "names"}, [], "")
+            return finish(
+                r,
+                s,
+                {"f0": stream, "f1": "names"},
+                {"f0": of_stream(stream, False), "f1": "names"},
+                [],
+                "",
+            )
         w = window(r, event_time, ("tumble", "hop"))
         s = select(r, ["o."], "FROM {f0} o JOIN {f1} m ON o.k = m.k" + where, True, "")
-        return finish(r, s, {"f0": w.words(stream), "f1": "names"}, {"f0": seen("w0"), "f1": "names"}, [w.table("w0", of_stream(stream, event_time))], "w0")
+        return finish(
+            r,
+            s,
+            {"f0": w.words(stream), "f1": "names"},
+            {"f0": seen("w0"), "f1": "names"},
+            [w.table("w0", of_stream(stream, event_time))],
+            "w0",
+        )
     if kind == "join":
         w = window(r, event_time, ("tumble", "hop"))
         join = r.choice(("JOIN", "JOIN", "LEFT JOIN", "FULL JOIN"))
         rest = f"FROM {{f0}} o {join} {{f1}} p ON o.{(c := r.choice('kg'))} = p.{c}" + where
         s = select(r, ["o.", "p."], rest, True, "")
-        tables = [w.table("w0", of_stream("orders", event_time)), w.table("w1", of_stream("payments", event_time))]
-        return finish(r, s, {"f0": w.words("orders"), "f1": w.words("payments")}, {"f0": seen("w0"), "f1": seen("w1")}, tables, "w0 w1")
+        tables = [
+            w.table("w0", of_stream("orders", event_time)),
+            w.table("w1", of_stream("payments", event_time)),
+        ]
+        return finish(
+            r,
+            s,
+            {"f0": w.words("orders"), "f1": w.words("payments")},
+            {"f0": seen("w0"), "f1": seen("w1")},
+            tables,
+            "w0 w1",
+        )
     if kind == "steps":
         return steps(r, stream, event_time, where)
     w = window(r, event_time)
     s = select(r, ["o."], "FROM {f0} o" + where, True, w.key)
     if not s.grouped and w.kind == "tumble" and r.random() < 0.3 and s.items[0][0] == "o.id":
         s.having = f" ORDER BY o.id LIMIT {r.randrange(1, 4)}"
-    return finish(r, s, {"f0": w.words(stream)}, {"f0": seen("w0")}, [w.table("w0", of_stream(stream, event_time))], "w0")
+    return finish(
+        r,
+        s,
+        {"f0": w.words(stream)},
+        {"f0": seen("w0")},
+        [w.table("w0", of_stream(stream, event_time))],
+        "w0",
+    )
 
 
 def seen(name: str) -> str:
-    """The rows of the present window."""
+    """Returns SQL for the rows of the current window."""
     return f"(SELECT * FROM {name} WHERE {name}.window_start = w.window_start AND {name}.window_end = w.window_end AND {name}.sk IS NOT DISTINCT FROM w.sk)"
 
 
 def windows(names: str) -> str:
-    return "(" + " UNION ".join(f"SELECT DISTINCT window_start, window_end, sk FROM {name}" for name in names.split()) + ") w"
+    return (
+        "("
+        + " UNION ".join(
+            f"SELECT DISTINCT window_start, window_end, sk FROM {name}" for name in names.split()
+        )
+        + ") w"
+    )
 
 
-def finish(r: random.Random, s: Select, text: dict[str, str], table: dict[str, str], tables: list[str], of: str) -> Statement:
+def finish(
+    r: random.Random,
+    s: Select,
+    text: dict[str, str],
+    table: dict[str, str],
+    tables: list[str],
+    of: str,
+) -> Statement:
     kinds = [kind for _, kind in s.items]
     inner = s.words(table, False)
     source = f"{windows(of)}, LATERAL ({inner}) r" if of else f"({inner}) r"
     recursive = "WITH RECURSIVE " + ", ".join(tables) + " " if tables else ""
-    return Statement(f"INSERT INTO {{out}} {s.words(text, r.random() < 0.3)};", f"{recursive}SELECT {arrays(kinds)} FROM {source}", kinds, s.alone)
+    return Statement(
+        f"INSERT INTO {{out}} {s.words(text, r.random() < 0.3)};",
+        f"{recursive}SELECT {arrays(kinds)} FROM {source}",
+        kinds,
+        s.alone,
+    )
 
 
 def slide(r: random.Random, stream: str, event_time: bool, where: str) -> Statement:
-    """A result for each row, of those of its key in the time before it."""
-    w, key = Window("slide", r.choice((3000, 10_000)), event_time=event_time), r.choice(("k", "g", ""))
+    """Returns a sliding window statement: a result per row, over its key's preceding rows."""
+    w, key = (
+        Window("slide", r.choice((3000, 10_000)), event_time=event_time),
+        r.choice(("k", "g", "")),
+    )
     keys = [(f"o.{key}", COLUMNS[key])] if key else []
-    s = Select(keys + [aggregate(r, "o.", False) for _ in range(r.randrange(1, 4))], "FROM {f0} o" + where, len(keys))
+    s = Select(
+        keys + [aggregate(r, "o.", False) for _ in range(r.randrange(1, 4))],
+        "FROM {f0} o" + where,
+        len(keys),
+    )
     rows = of_stream(stream, event_time)
-    seen_now = f"(SELECT * FROM {rows} x WHERE tm BETWEEN cur.tm - interval '{w.size_ms} ms' AND cur.tm" + (f" AND {key} IS NOT DISTINCT FROM cur.{key})" if key else ")")
+    seen_now = (
+        f"(SELECT * FROM {rows} x WHERE tm BETWEEN cur.tm - interval '{w.size_ms} ms' AND cur.tm"
+        + (f" AND {key} IS NOT DISTINCT FROM cur.{key})" if key else ")")
+    )
     kinds = [kind for _, kind in s.items]
     table = f"SELECT {arrays(kinds)} FROM (SELECT * FROM {rows} o{where}) cur, LATERAL ({s.words({'f0': seen_now}, False)}) r"
-    return Statement(f"INSERT INTO {{out}} {s.words({'f0': w.words(stream)}, False)};", table, kinds)
+    return Statement(
+        f"INSERT INTO {{out}} {s.words({'f0': w.words(stream)}, False)};", table, kinds
+    )
 
 
 def newest(r: random.Random, stream: str, event_time: bool, where: str) -> Statement:
-    """With the newest record of each partition key."""
+    """Returns a join with the newest record of each partition key."""
     customers = "(SELECT DISTINCT ON (pkey) * FROM {rows} WHERE stream = 'customers' ORDER BY pkey, id DESC)"
     rest = "FROM {f0} o " + r.choice(("JOIN", "LEFT JOIN")) + " {f1} m ON o.k = m.k" + where
     if r.random() < 0.5:
         s = select(r, ["o."], rest, False, "")
         s.items.append(scalar(r, "m."))
-        return finish(r, s, {"f0": stream, "f1": "latest(customers)"}, {"f0": of_stream(stream, False), "f1": customers}, [], "")
+        return finish(
+            r,
+            s,
+            {"f0": stream, "f1": "latest(customers)"},
+            {"f0": of_stream(stream, False), "f1": customers},
+            [],
+            "",
+        )
     w = window(r, event_time, ("tumble", "hop"))
     s = select(r, ["o."], rest, True, "")
     s.items.append(("count(DISTINCT m.id)", "int") if s.grouped or s.alone else ("m.id", "int"))
-    return finish(r, s, {"f0": w.words(stream), "f1": "latest(customers)"}, {"f0": seen("w0"), "f1": customers}, [w.table("w0", of_stream(stream, event_time))], "w0")
+    return finish(
+        r,
+        s,
+        {"f0": w.words(stream), "f1": "latest(customers)"},
+        {"f0": seen("w0"), "f1": customers},
+        [w.table("w0", of_stream(stream, event_time))],
+        "w0",
+    )
 
 
 def steps(r: random.Random, stream: str, event_time: bool, where: str) -> Statement:
-    """Counts of windows, then windows of these."""
+    """Returns a two-stage statement: counts per window, then windows over those counts."""
     w = window(r, event_time)
     key = r.choice("kg") if not w.key else w.key
-    first = Select([(f"o.{key}", COLUMNS[key]), ("count(*)", "int"), ("max(o.g)", "int")], "FROM {f0} o" + where, 1)
+    first = Select(
+        [(f"o.{key}", COLUMNS[key]), ("count(*)", "int"), ("max(o.g)", "int")],
+        "FROM {f0} o" + where,
+        1,
+    )
     second = replace(window(r, False, ("tumble", "hop")), event_time=False)
-    s = Select([r.choice((("c0", COLUMNS[key]), ("c1 % 2", "int"))), ("sum(c1)", "int"), ("max(c2)", "int"), ("count(*)", "int")], "FROM {f0} o", 1)
+    s = Select(
+        [
+            r.choice((("c0", COLUMNS[key]), ("c1 % 2", "int"))),
+            ("sum(c1)", "int"),
+            ("max(c2)", "int"),
+            ("count(*)", "int"),
+        ],
+        "FROM {f0} o",
+        1,
+    )
     tables = [
         w.table("w0", of_stream(stream, event_time)),
         f"inner_rows AS MATERIALIZED (SELECT r.*, w.window_end - interval '1 microsecond' AS tm FROM {windows('w0')}, LATERAL ({first.words({'f0': seen('w0')}, False)}) r)",

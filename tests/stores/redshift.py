@@ -1,8 +1,12 @@
-"""A stand-in for Amazon Redshift: PostgreSQL, with a COPY that reads S3. redshift.py PORT POSTGRES-PORT S3-ADDRESS
+"""A mock of Amazon Redshift: PostgreSQL with a COPY that reads from S3.
 
-It passes the protocol on, byte for byte, but for the one statement that PostgreSQL does not have: COPY ... FROM 's3://...' becomes an INSERT of the
-object's lines, read with the credentials of the statement. What Redshift's own parser, types and locks do differently is not seen here.
+Usage: redshift.py PORT POSTGRES-PORT S3-ADDRESS
+
+Proxies the protocol unchanged, except for the one statement that PostgreSQL lacks: COPY ... FROM
+'s3://...' becomes an INSERT of the object's lines, read with the statement's credentials.
+Differences in Redshift's parser, types and locks are not covered.
 """
+
 import gzip
 import json
 import re
@@ -24,7 +28,13 @@ def load(statement: str) -> str:
     if found is None:
         return f"SELECT 'no statement of Redshift'::int /* {statement.split(' FROM ')[0]} */"
     table, columns, bucket, key, access_key, secret, region, packed = found.groups()
-    s3 = boto3.client("s3", endpoint_url=sys.argv[3], aws_access_key_id=access_key, aws_secret_access_key=secret, region_name=region)
+    s3 = boto3.client(
+        "s3",
+        endpoint_url=sys.argv[3],
+        aws_access_key_id=access_key,
+        aws_secret_access_key=secret,
+        region_name=region,
+    )
     body = s3.get_object(Bucket=bucket, Key=key.replace("''", "'"))["Body"].read()
     text = (gzip.decompress(body) if packed else body).decode()
     rows = json.dumps([json.loads(line) for line in text.splitlines()]).replace("'", "''")
@@ -52,7 +62,8 @@ def answers(server: socket.socket, client: socket.socket) -> None:
 
 def requests(client: socket.socket, server: socket.socket) -> None:
     try:
-        while True:  # first messages have no kind: demands for encryption, which are refused, then the start
+        # the first messages have no type byte: encryption requests, which are refused, then startup
+        while True:
             head = receive(client, 8)
             length, code = struct.unpack("!II", head)
             if code >> 16 == 3:

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Deliveries to Redshift, with PostgreSQL and S3 as a stand-in: see redshift.py for what that cannot show.
+# Tests deliveries to Redshift, mocked by PostgreSQL and S3. See redshift.py for the limitations.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 must "PostgreSQL runs" postgres_start

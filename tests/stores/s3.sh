@@ -1,5 +1,5 @@
 #!/bin/bash
-# Objects in S3, as moto has them: it checks signatures.
+# Tests S3 objects against moto, which verifies signatures.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 must "S3 runs" s3_start

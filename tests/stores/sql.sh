@@ -1,5 +1,6 @@
 #!/bin/bash
-# Questions in SQL about streams: what comes out is what was put, whatever the records look like; results go on while records arrive, through a split and the loss of a node.
+# Tests SQL queries on streams. Results match what was put, for any record format. With --follow
+# they continue as records arrive, across a split and the loss of a node.
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }
@@ -17,7 +18,7 @@ print('{"id": 1')
 PYTHON
 must "records are put" exits 0 "$sluice" put orders "$work/rows"
 
-# asks WANTED STATEMENT [OPTION]...: the answer as CSV, lines joined by a blank
+# asks EXPECTED STATEMENT [OPTION]...: checks the CSV result, with lines joined by spaces
 asks() {
     local wanted=$1 said
     shift
@@ -55,7 +56,7 @@ check "in one statement they cannot be told apart" exits 1 "$sluice" sql 'SELECT
 check "a name in another case is no name of a stream" exits 1 "$sluice" sql 'SELECT count(*) FROM orders; SELECT count(*) FROM Orders'
 check "a stream that is not there is told" exits 1 "$sluice" sql 'SELECT 1 FROM nowhere'
 
-# Columns that were declared.
+# Declared columns.
 must "another stream" exits 0 "$sluice" stream create typed --shards 1
 check "a type that is none is told" exits 1 "$sluice" stream columns typed 'id BIGNIT'
 check "a name that the stream has itself is told" exits 1 "$sluice" stream columns typed 'data JSON'
@@ -71,7 +72,7 @@ check "the newest records tell new ones" inferred
 must "they are not declared any more" exits 0 "$sluice" stream columns typed --clear
 check "the newest records tell them" asks 'type VARCHAR' "SELECT DISTINCT typeof(id) AS type FROM typed"
 
-# Results that go on.
+# Continuous results with --follow.
 check "they end with who reads them" exits 0 timeout 60 bash -c "'$sluice' sql --follow --format csv 'SELECT id FROM orders' | head -n 1"
 "$sluice" sql --follow --format csv "SELECT region, count(*) AS n FROM orders WHERE id >= 1 GROUP BY region ORDER BY region" >"$work/counts" 2>&1 &
 started_pids+=("$!")

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Statements of SQL that a worker runs for somebody else, sent through each of three nodes: with the rights of who sent them and nobody else's, within their bounds, while callers and workers go.
+# Tests remote SQL statements that a worker runs, sent through each of three nodes. They run with
+# exactly the caller's permissions and within their limits, while callers and workers disconnect.
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
@@ -24,7 +25,7 @@ worker() { # NAME [STATEMENTS]
 }
 worker one
 
-# answers WANTED STATEMENT [OPTION]...: its result as CSV, lines joined by a blank
+# answers EXPECTED STATEMENT [OPTION]...: checks the CSV result, with lines joined by spaces
 answers() {
     local wanted=$1 said
     shift
@@ -40,8 +41,8 @@ done
 through=()
 check "JSON" [ "$("$sluice" sql --remote --format json "SELECT 1 AS a, 'ü' AS b")" = '{"a":1,"b":"ü"}' ]
 
-# ---- whose rights ----
-# person NAME STREAM ACTION: who may read a stream, and do that
+# ---- permissions ---------------------------------------------------------------------------------
+# person NAME STREAM ACTION: creates a user who may read STREAM and perform ACTION
 person() {
     jq -n --arg to "arn:aws:kinesis:*:*:stream/$2" --arg may "$3" \
         '{Version: "2012-10-17", Statement: [{Effect: "Allow", Action: "kinesis:*", Resource: $to}, {Effect: "Allow", Action: $may, Resource: "*"}]}' >"$work/$1.json"
@@ -75,10 +76,10 @@ must "ann's policy is taken away" exits 0 "$sluice" policy detach of-ann --user 
 refused() { as ann exits 1 "$sluice" sql --remote 'SELECT count(*) FROM a' >/dev/null; }
 check "she reads no more" until_ok 10 refused
 
-# ---- continuous queries: nodes have them checked ----
+# ---- continuous queries: nodes have workers validate them ----------------------------------------
 PATH=$build:$PATH stories work
 
-# ---- bounds ----
+# ---- limits --------------------------------------------------------------------------------------
 endless='SELECT count(*) FROM range(100000000000) a(x) WHERE hash(x) = 1'
 check "rows are cut off" answers 'id 1 2 3' --rows 3 'SELECT id FROM a ORDER BY id'
 check "as is told" grep -q 'more than these 3 rows' "$work/complaint"
@@ -95,7 +96,7 @@ check "so are names that are too long for an answer" exits 1 "$sluice" sql --rem
 check "in words" says 'too many columns'
 check "one at a time" exits 1 "$sluice" sql --remote 'SELECT 1; SELECT 2'
 
-# ---- who goes ----
+# ---- disconnects ---------------------------------------------------------------------------------
 child() { pgrep -P "${workers[-1]}" -f 'sluice-query statement' >/dev/null; }
 childless() { ! child; }
 "$sluice" sql --remote --timeout 300 "$endless" >"$work/gone" 2>&1 &
@@ -116,7 +117,7 @@ check "its process ends with it" until_ok 10 ended
 worker two 1
 must "another worker takes the next one" until_ok 30 answers 'n 1000' 'SELECT count(*) AS n FROM a'
 
-# This one runs a single statement at a time.
+# This worker runs one statement at a time.
 "$sluice" sql --remote --timeout 300 "$endless" >"$work/first" 2>&1 &
 first=$!
 must "it is busy" until_ok 10 child

@@ -1,4 +1,8 @@
-"""Types into `sluice sql`: a statement that is given up, and one with letters that ASCII lacks: sql_typing.py PROGRAM"""
+"""Types a canceled statement and one with non-ASCII characters into `sluice sql`.
+
+Usage: sql_typing.py PROGRAM
+"""
+
 import os
 import pty
 import sys

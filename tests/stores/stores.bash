@@ -1,11 +1,13 @@
-# stores.bash: servers that deliveries write to, on loopback. Sourced, never run, on top of tests/integration/common.bash.
+# stores.bash: delivery destinations on loopback. Source it after tests/integration/common.bash; do
+# not run it.
 . "$(dirname "${BASH_SOURCE[0]}")/../integration/common.bash"
 stores=$repo/tests/stores
 
-# free_port: one that nothing listens on now
+# free_port: prints a port that is currently unused
 free_port() { /usr/bin/python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
 
-# certificates: of an authority (STORE_CA, the text of its PEM), of a server on 127.0.0.1 (server.pem, server.key), and of an authority of others (STORE_OTHER_CA)
+# certificates: creates a CA (PEM text in STORE_CA), a server certificate for 127.0.0.1 (server.pem,
+# server.key), and an unrelated CA (STORE_OTHER_CA)
 certificates() {
     local name
     for name in ca other; do
@@ -18,13 +20,14 @@ certificates() {
     export STORE_CA STORE_OTHER_CA
 }
 
-# s3_start: moto, which checks signatures. Sets STORE_S3, STORE_KEY and STORE_SECRET; its pid is $s3.
+# s3_start: starts moto, which verifies signatures. Sets STORE_S3, STORE_KEY and STORE_SECRET, and
+# $s3 to its pid.
 s3_start() {
     local folder port action
     folder=$("$stores/moto") || return 1
     port=$(free_port)
     export STORE_S3=http://127.0.0.1:$port
-    # The first three calls are not checked: they make the key.
+    # The first three calls are unauthenticated: they create the access key.
     INITIAL_NO_AUTH_ACTION_COUNT=3 "$folder/tools/bin/moto_server" -H 127.0.0.1 -p "$port" >"$work/s3.log" 2>&1 &
     s3=$!
     started_pids+=("$s3")
@@ -40,16 +43,17 @@ s3_start() {
     [ -n "$STORE_SECRET" ]
 }
 
-# postgres_start: a PostgreSQL of the script's own, with TLS for who wants it. Sets STORE_POSTGRES, host:port/database; its user is postgres, with the password "open sesame".
+# postgres_start: starts a private PostgreSQL with optional TLS. Sets STORE_POSTGRES to
+# host:port/database. The user is postgres, with the password "open sesame".
 postgres_start() {
     local programs folder as=() port
     programs=$(pg_config --bindir) || return 1
     port=$(free_port)
     [ -e "$work/server.pem" ] || certificates || return 1
-    folder=$(mktemp -d /tmp/sluice-postgres.XXXXXX) # $work may lie where only root comes
+    folder=$(mktemp -d /tmp/sluice-postgres.XXXXXX) # $work may be accessible only to root
     cp "$work/server.key" "$work/server.pem" "$folder"
     echo 'open sesame' >"$folder/password"
-    if [ "$(id -u)" -eq 0 ]; then # which PostgreSQL refuses
+    if [ "$(id -u)" -eq 0 ]; then # PostgreSQL refuses to run as root
         as=(setpriv --reuid postgres --regid postgres --clear-groups)
         chown -R postgres: "$folder"
     fi
@@ -66,10 +70,11 @@ postgres_start() {
         kill -0 "$starter" || { cat "$work/postgres.log"; return 1; }
         sleep 0.1
     done
-    started_pids+=("$(head -n 1 "$folder/data/postmaster.pid")") # the folder goes when it ends
+    # the directory is deleted when the server exits
+    started_pids+=("$(head -n 1 "$folder/data/postmaster.pid")")
 }
 
-# stories NAME: plays a program of this folder
+# stories NAME: runs a test program from this directory
 stories() {
     local status=0
     timeout -k 5 300 "$build/stores/$1" >"$work/said" 2>&1 </dev/null || status=$?

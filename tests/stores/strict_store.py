@@ -5,6 +5,7 @@ Usage: strict_store.py PORT LOG [CERTIFICATE KEY]
 Every accepted request appends a line of JSON to LOG. Like MinIO, it rejects keys with a segment
 that is empty, "." or "..", or longer than 255 bytes. The bucket "lenient" accepts every key.
 """
+
 import base64
 import http.server
 import json

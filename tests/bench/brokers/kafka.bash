@@ -1,4 +1,5 @@
-# kafka.bash: three nodes of Apache Kafka, each broker and controller. The row kafka-synced has topics of its own on the same nodes. Sourced by tests/bench/peers.
+# kafka.bash: three Apache Kafka nodes, each both broker and controller. The row kafka-synced uses
+# separate topics on the same nodes. Sourced by tests/bench/peers.
 # shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
 kafka_version=4.4.0
@@ -27,7 +28,7 @@ kafka_up() { # ROW
     local at=$dir/kafka n broker=() controller=() java
     local other=kafka
     [ "$1" != kafka ] || other='kafka-synced'
-    depth[$1]=32768 # several producers, whose batches have up to 1 MB
+    depth[$1]=32768 # several producers, with batches of up to 1 MB
     if [ -e "$at" ]; then
         [ -n "${ports[$other]:-}" ] || return 1
         servers[$1]=${servers[$other]} ports[$1]=${ports[$other]} version[$1]=${version[$other]}
@@ -36,7 +37,8 @@ kafka_up() { # ROW
     kafka_find || return 1
     build_load kafka -lrdkafka || return 1
     mkdir "$at"
-    # What Kafka's manual advises, with less memory. Smaller regions would make each batch a large object of its own.
+    # The JVM options that Kafka's manual recommends, with less memory. With smaller G1 regions each
+    # batch would be a humongous object.
     java=(java -Xms2g -Xmx2g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 -XX:G1HeapRegionSize=16M
         -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$kafka/libs/*")
     for n in 1 2 3; do

@@ -1,7 +1,8 @@
-# nats.bash: three nodes of NATS JetStream; the row nats-synced has nodes of its own. Sourced by tests/bench/peers.
+# nats.bash: three NATS JetStream nodes. The row nats-synced uses separate nodes. Sourced by
+# tests/bench/peers.
 # shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
-# Debian's server is too old for sync_interval, so that a newer one is built if Go is there.
+# Debian's server is too old for sync_interval, so a newer one is built if Go is installed.
 nats_version=v2.15.3
 nats_find() {
     if [ -z "$nats" ] && command -v go >/dev/null; then
@@ -43,7 +44,7 @@ END
         wait_port "${client[n]}" "$at/$n.log" || return 1
     done
     ports[$1]=${client[1]},${client[2]},${client[3]}
-    depth[$1]=8192 # a stream refuses records when 10,000 wait
+    depth[$1]=8192 # a stream rejects records when 10,000 are pending
     version[$1]=$("$nats" --version)
     version[$1]=${version[$1]##*v}
 }

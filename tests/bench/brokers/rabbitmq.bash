@@ -1,9 +1,10 @@
-# rabbitmq.bash: three nodes of RabbitMQ, whose streams have three replicas. Sourced by tests/bench/peers.
+# rabbitmq.bash: three RabbitMQ nodes with three replicas per stream. Sourced by tests/bench/peers.
 # shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
 rabbitmq_up() { # ROW
     local at=$dir/$1 epmd n amqp=() stream=()
-    local server=/usr/lib/rabbitmq/bin/rabbitmq-server # the one in the PATH changes the user
+    # the wrapper in PATH switches to another user
+    local server=/usr/lib/rabbitmq/bin/rabbitmq-server
     [ -x $server ] || { echo "RabbitMQ is missing: apt-get install rabbitmq-server" >&2; return 1; }
     build_load rabbitmq || return 1
     mkdir "$at"
@@ -11,7 +12,7 @@ rabbitmq_up() { # ROW
     (umask 077 && od -An -N16 -tx1 /dev/urandom | tr -d ' \n' >"$at/.erlang.cookie")
     next_port
     epmd=$port
-    # The nodes' names are found here. Without it the first node would start one that outlives it.
+    # epmd resolves the node names. Otherwise the first node would start an epmd that outlives it.
     run "$at/epmd.log" env ERL_EPMD_ADDRESS=127.0.0.1 "$(command -v epmd || echo /usr/lib/erlang/bin/epmd)" -port "$epmd"
     wait_port "$epmd" "$at/epmd.log" || return 1
     for n in 1 2 3; do
@@ -32,7 +33,7 @@ disk_free_limit.absolute = 1GB
 log.file.level = warning
 END
         next_port
-        # Schedulers that wait busily would take the cores from the others.
+        # Busy-waiting schedulers would take CPU time from the other processes.
         run "$at/$n.log" env HOME="$at" ERL_EPMD_PORT="$epmd" ERL_EPMD_ADDRESS=127.0.0.1 \
             RABBITMQ_NODENAME="bench$n@localhost" RABBITMQ_NODE_PORT="${amqp[n]}" RABBITMQ_DIST_PORT="$port" \
             RABBITMQ_MNESIA_BASE="$at/data$n" RABBITMQ_LOG_BASE="$at/log$n" RABBITMQ_PID_FILE="$at/$n.pid" \
@@ -41,7 +42,7 @@ END
             RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="+sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}" \
             "$server"
         servers[$1]+=" $!"
-        wait_port "${stream[n]}" "$at/$n.log" || return 1 # the next one joins it
+        wait_port "${stream[n]}" "$at/$n.log" || return 1 # the next node joins this one
     done
     ports[$1]=${stream[1]},${stream[2]},${stream[3]}
     depth[$1]=16384

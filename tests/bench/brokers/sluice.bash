@@ -1,8 +1,10 @@
-# sluice.bash: two clusters, one as it is installed and one in plain text. Sourced by tests/bench/peers.
+# sluice.bash: two clusters, one with default settings and one in plaintext. Sourced by
+# tests/bench/peers.
 # shellcheck disable=SC2034,SC2154 # the variables are those of tests/bench/peers
 
 sluice_up() { # ROW
-    local settings=(--set=limits=off --set=core-dumps=on) n # core-dumps: else only root may read what the processes wrote
+    # Without core-dumps=on, only root can read how many bytes the processes wrote.
+    local settings=(--set=limits=off --set=core-dumps=on) n
     [ "$1" = sluice ] || settings+=(--set=tls=off --set=encryption=false)
     "$repo/deploy/cluster" up --nodes 3 --workers 0 --dir "$dir/$1" "${settings[@]}" >"$work/$1.env" || return 1
     for n in 1 2 3; do
@@ -14,7 +16,7 @@ sluice_up() { # ROW
 
 sluice_down() { "$repo/deploy/cluster" down --dir "$dir/$1" >/dev/null 2>&1; }
 
-sluice_client() ( # ROW COMMAND...: with what the cluster's clients need
+sluice_client() ( # ROW COMMAND...: runs the command in the cluster's client environment
     set -a
     # shellcheck disable=SC1090
     . "$work/$1.env"
@@ -22,7 +24,7 @@ sluice_client() ( # ROW COMMAND...: with what the cluster's clients need
     exec "$sluice" "$@"
 )
 
-sluice_change() { # ROW ARGUMENT...: says nothing if it succeeds
+sluice_change() { # ROW ARGUMENT...: prints nothing on success
     sluice_client "$@" >"$work/said" 2>&1 || { cat "$work/said" >&2; return 1; }
 }
 sluice_create() { sluice_change "$1" stream create "$2" --shards "$3"; }

@@ -22,8 +22,9 @@ import software.amazon.kinesis.retrieval.KinesisClientRecord;
 import software.amazon.kinesis.retrieval.polling.PollingConfig;
 
 /**
- * A worker of AWS's KCL: Worker APPLICATION STREAM NAME FILE (polling|pushed). It goes on until its standard input ends.
- * Endpoints, region and credentials are those of the environment. FILE gets a line for each event:
+ * A worker of AWS's KCL, which runs until its standard input is closed.
+ * Usage: Worker APPLICATION STREAM NAME FILE (polling|pushed)
+ * Endpoints, region and credentials come from the environment. FILE gets a line per event:
  *
  * <pre>
  * begin SHARD
@@ -52,7 +53,7 @@ public final class Worker {
         try {
             checkpoint.save();
         } catch (ShutdownException e) {
-            // Another worker has the lease, and reads again from the last checkpoint.
+            // Another worker has the lease, and resumes from the last checkpoint.
         } catch (InvalidStateException e) {
             throw new IllegalStateException(e);
         }
@@ -110,7 +111,7 @@ public final class Worker {
         if (args[4].equals("polling")) {
             retrieval.retrievalSpecificConfig(new PollingConfig(stream, kinesis).idleTimeBetweenReadsInMillis(200));
         }
-        // Shorter than usual, so that a test does not wait for minutes.
+        // Intervals are shorter than the defaults, so that a test does not wait for minutes.
         var coordinator = all.coordinatorConfig().parentShardPollIntervalMillis(1000);
         var leases = all.leaseManagementConfig().failoverTimeMillis(5000).shardSyncIntervalMillis(5000);
         Version.set(leases);
@@ -118,7 +119,7 @@ public final class Worker {
             new Scheduler(all.checkpointConfig(), coordinator, leases, all.lifecycleConfig(), all.metricsConfig(), all.processorConfig(), retrieval);
         new Thread(scheduler).start();
         while (System.in.read() >= 0) {
-            // the parent says nothing
+            // the parent process sends no input
         }
         System.exit(0);
     }

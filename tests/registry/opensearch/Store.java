@@ -5,7 +5,10 @@ import org.opensearch.node.InternalSettingsPreparer;
 import org.opensearch.node.Node;
 import org.opensearch.transport.Netty4Plugin;
 
-/** An OpenSearch of one node on 127.0.0.1, without any plugin but HTTP: Store FOLDER HTTP-PORT TRANSPORT-PORT. */
+/**
+ * A single-node OpenSearch on 127.0.0.1 with only the HTTP plugin.
+ * Usage: Store DIRECTORY HTTP-PORT TRANSPORT-PORT
+ */
 public class Store extends Node {
     Store(Settings settings) {
         super(InternalSettingsPreparer.prepareEnvironment(settings, Map.of(), null, () -> "store"), List.of(Netty4Plugin.class), false);

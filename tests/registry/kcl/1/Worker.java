@@ -19,7 +19,10 @@ import java.io.FileWriter;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 
-/** The same worker as ../Worker.java, of KCL 1, which always polls. This version's SDK does not know the environment's endpoints: they are given here. */
+/**
+ * The equivalent of ../Worker.java for KCL 1, which always polls. Its SDK does not read endpoints
+ * from the environment, so they are set explicitly.
+ */
 public final class Worker {
     private static FileWriter file;
 
@@ -36,7 +39,7 @@ public final class Worker {
         try {
             checkpointer.checkpoint();
         } catch (ShutdownException e) {
-            // Another worker has the lease, and reads again from the last checkpoint.
+            // Another worker has the lease, and resumes from the last checkpoint.
         } catch (InvalidStateException e) {
             throw new IllegalStateException(e);
         }
@@ -81,7 +84,7 @@ public final class Worker {
 
     public static void main(String[] args) throws Exception {
         file = new FileWriter(args[3], StandardCharsets.UTF_8, true);
-        // Shorter than usual, so that a test does not wait for minutes.
+        // Intervals are shorter than the defaults, so that a test does not wait for minutes.
         KinesisClientLibConfiguration config = new KinesisClientLibConfiguration(args[0], args[1], new DefaultAWSCredentialsProviderChain(), args[2])
             .withInitialPositionInStream(InitialPositionInStream.TRIM_HORIZON).withIdleTimeBetweenReadsInMillis(200).withFailoverTimeMillis(5000)
             .withShardSyncIntervalMillis(5000).withParentShardPollIntervalMillis(1000);
@@ -92,7 +95,7 @@ public final class Worker {
             .cloudWatchClient(AmazonCloudWatchClientBuilder.standard().withEndpointConfiguration(endpoint("CLOUDWATCH")).build()).build();
         new Thread(worker).start();
         while (System.in.read() >= 0) {
-            // the parent says nothing
+            // the parent process sends no input
         }
         System.exit(0);
     }

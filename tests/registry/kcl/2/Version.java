@@ -1,6 +1,6 @@
 import software.amazon.kinesis.leases.LeaseManagementConfig;
 
-/** What only KCL 3 has, and KCL 2 does without. */
+/** Version-specific settings. KCL 2 needs none. */
 final class Version {
     static void set(LeaseManagementConfig leases) {}
 

@@ -1,9 +1,10 @@
 import software.amazon.kinesis.leases.LeaseManagementConfig;
 
-/** What only KCL 3 has. */
+/** Settings that exist only in KCL 3. */
 final class Version {
     static void set(LeaseManagementConfig leases) {
-        leases.workerUtilizationAwareAssignmentConfig().disableWorkerMetrics(true); // else it asks EC2's metadata address
+        // otherwise KCL queries the EC2 metadata address
+        leases.workerUtilizationAwareAssignmentConfig().disableWorkerMetrics(true);
         leases.dynamoDbLockBasedLeaderLeaseDurationInMillis(10000).dynamoDbLockBasedLeaderHeartbeatPeriodInMillis(3000);
     }
 
