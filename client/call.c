@@ -167,7 +167,8 @@ static void call_answered(struct request *r, const struct answer *a)
     }
     uint64_t ms = a->retry_after_ms;
     if (ms == 0) {
-        bool try_others = retry == SLUICE_RETRY_ELSEWHERE && k->attempts < k->client->owner->n_nodes;
+        bool try_others =
+            retry == SLUICE_RETRY_ELSEWHERE && k->attempts < k->client->owner->n_nodes;
         ms = try_others ? 0 : backoff_ms(k->client->env, k->attempts, WAIT_MIN_MS, WAIT_BASE_MS, WAIT_CAP_MS);
     }
     call_wait(k, ms);

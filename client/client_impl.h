@@ -280,7 +280,10 @@ static inline struct blob *client_ref_prefix(const struct sluice_client *c, stru
 /* Something was to run at due_ns (0: nothing was), and runs now. True: it is so late that this process was stopped meanwhile, or slept. */
 bool client_slept(struct sluice_client *c, uint64_t due_ns);
 /* Time without what client_slept() noticed: deadlines go by it, since nobody could answer a process that did not run. */
-static inline uint64_t client_now_ns(const struct sluice_client *c) { return env_now_ns(c->env) - c->owner->slept_ns; }
+static inline uint64_t client_now_ns(const struct sluice_client *c)
+{
+    return env_now_ns(c->env) - c->owner->slept_ns;
+}
 /* How much of it has passed since client_now_ns() was then_ns. None, if a sleep was noticed only after that: the same turn may have read answers before. */
 static inline uint64_t client_since_ns(const struct sluice_client *c, uint64_t then_ns) { return client_now_ns(c) - min_u64(then_ns, client_now_ns(c)); }
 

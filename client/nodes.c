@@ -21,7 +21,8 @@ static void set_address(struct node *n, const char *host, uint16_t port)
 {
     snprintf(n->host, sizeof n->host, "%s", host);
     n->port = port;
-    snprintf(n->address, sizeof n->address, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", n->host, port);
+    snprintf(n->address, sizeof n->address, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u",
+             n->host, port);
 }
 
 void node_readdress(struct node *n, const char *host, uint16_t port)

@@ -292,12 +292,6 @@ int consumer_open(struct sluice_client *client, const struct sluice_consumer_opt
     return 0;
 }
 
-void consumer_push_to(struct sluice_consumer *c, const char *registered)
-{
-    free(c->registered);
-    c->registered = xstrdup(registered);
-}
-
 int sluice_consumer_open(struct sluice_client *client, const struct sluice_consumer_options *o,
                          struct sluice_consumer **out)
 {

@@ -13,7 +13,7 @@
 #include <sys/queue.h>
 
 #include "client/client_impl.h"
-#include "client/consumer/consumer.h"
+#include "client/consumer/consumer_host.h"
 
 enum {
     CONSUMER_LEASES_MAX = 1000, /* so that a heartbeat is far below a frame's limit */
@@ -180,15 +180,15 @@ struct sluice_consumer {
 
     /* Runs the function of l->step: consumer_lease_call(), on whatever thread. Returns its answer. */
     int (*run_step)(struct lease *l);
-    void *threads;                      /* of consumer_threads.c */
+    void *threads;                      /* not NULL: the steps run on other threads */
+    struct consumer_host *host;         /* NULL: none */
+    uint64_t synced_records;            /* stats.records at the previous heartbeat */
     const struct consumer_above *above; /* NULL: none */
 };
 
 /* consumer.c */
 int consumer_open(struct sluice_client *client, const struct sluice_consumer_options *o,
                   const struct consumer_above *above, struct sluice_consumer **out);
-/* With `push`: the registered consumer, if it is not named as the application. Right after the consumer was opened. */
-void consumer_push_to(struct sluice_consumer *c, const char *registered);
 void consumer_trouble(const struct sluice_consumer *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Why SLUICE_E_INVALID is the answer to these options, for people. */
@@ -216,8 +216,6 @@ void consumer_lease_close(struct lease *l); /* no call any more */
 int consumer_lease_call(struct lease *l);
 void consumer_lease_look(struct lease *l); /* now and then: does its function come to an end? */
 bool consumer_lease_held(const struct lease *l);
-/* This worker ends, or another one is to have the shard: a function that waits for room shall end. */
-bool consumer_wants_back(const struct sluice_consumer_shard *s);
 
 /* consumer_checkpoint.c */
 void consumer_checkpoint_open(struct sluice_consumer *c);

@@ -69,8 +69,9 @@ struct lease *consumer_lease_add(struct sluice_consumer *c, const Sluice__Lease 
         l->done = (struct place){.position = l->next, .end = l->over};
         place_set_note(&l->done, m->checkpoint->note.data, m->checkpoint->note.len);
         consumer_checkpoint_saved(l, &l->done);
-    } else if (strncmp(m->id->stream, ">query:", 7) == 0) {
-        l->start.kind = SLUICE_TRIM_HORIZON; /* what is there was written for this application */
+    } else if (c->host != NULL && c->host->from_horizon != NULL &&
+               strcmp(m->id->stream, c->host->from_horizon) == 0) {
+        l->start.kind = SLUICE_TRIM_HORIZON;
     } else if (m->start != NULL) {
         l->start = (struct sluice_position){.kind = (enum sluice_position_kind)m->start->kind,
                                             .time_ms = m->start->time_ms};
@@ -400,6 +401,9 @@ static size_t portion(const struct lease *l)
 static bool idles(struct lease *l)
 {
     struct sluice_consumer *c = l->consumer;
+    if (c->host != NULL && c->host->is_idle != NULL && c->host->is_idle(&l->shard)) {
+        return false;
+    }
     uint64_t now = env_now_ns(c->env), due = l->idle_ns + (uint64_t)c->options.idle_ms * 1000000u;
     if (c->options.idle_ms != 0 && now < due) {
         env_timer_start_ns(&l->timer, due - now);

@@ -148,6 +148,23 @@ static void sync_failed(struct sluice_consumer *c, const struct sluice_result *r
     sync_after(c, consumer_again_ms(c, n));
 }
 
+/* Notifies the host of a heartbeat, and returns the delay until the next one. An application's only
+ * instance uses the longest interval while it is idle, rounded so that the heartbeats of the
+ * host's consumers share network packets. */
+static uint64_t sync_notify_host(struct sluice_consumer *c, const Sluice__ApplicationSyncReply *m,
+                                 uint64_t ms)
+{
+    enum { ROUND_MS = 250 };
+    bool idle = m->workers == 1 && m->n_leases > 0 && ms >= c->lease_ms / 6 &&
+                c->stats.records == c->synced_records;
+    c->synced_records = c->stats.records;
+    if (c->host->on_heartbeat != NULL) {
+        c->host->on_heartbeat(c->host);
+    }
+    uint64_t longest = c->lease_ms / 3;
+    return idle ? longest - (env_now_ms(c->env) + longest) % ROUND_MS : ms;
+}
+
 static void sync_answered(const struct sluice_result *r, void *user)
 {
     struct sluice_consumer *c = user;
@@ -176,6 +193,7 @@ static void sync_answered(const struct sluice_result *r, void *user)
     bool again = c->sync_again;
     c->sync_again = false;
     uint64_t ms = m->sync_ms != 0 ? m->sync_ms : c->lease_ms;
+    ms = c->host != NULL ? sync_notify_host(c, m, ms) : ms;
     sync_after(c, again ? 0 : max_u64(SYNC_MIN_MS, min_u64(ms, c->lease_ms / 3)));
     consumer_left(c);
 }

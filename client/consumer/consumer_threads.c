@@ -109,11 +109,7 @@ static void worked(struct env_msg *m)
         STAILQ_REMOVE_HEAD(&all->ready, ready);
         begin(t, next);
     }
-    if (all->above != NULL && l->step == STEP_PROCESS && code == SLUICE_CONSUMER_LATER) {
-        all->above->later(l);
-    } else {
-        sluice_consumer_done(&l->shard, code);
-    }
+    consumer_step_finish(&l->shard, code);
     stats_show(all);
 }
 
@@ -163,12 +159,11 @@ static void save_begin(struct env_msg *m)
 
 static int save_and_wait(struct saving s)
 {
-    struct sluice_consumer_threads *all =
-        container_of(s.shard, struct lease, shard)->consumer->threads;
-    if (all == NULL) {
+    const struct sluice_consumer *c = container_of(s.shard, struct lease, shard)->consumer;
+    if (c->threads == NULL) {
         return SLUICE_E_NOT_SUPPORTED; /* the loop would wait for itself */
     }
-    env_post(all->loop, &s.msg, save_begin);
+    env_post(c->env, &s.msg, save_begin);
     word_await(&s.over);
     return s.code;
 }

@@ -229,6 +229,15 @@ static void give_back(struct remote *r, CURL *c)
     pthread_mutex_unlock(&r->lock);
 }
 
+void remote_close_idle(struct remote *r)
+{
+    pthread_mutex_lock(&r->lock);
+    for (; r->n_idle > 0; r->connections--) {
+        curl_easy_cleanup(r->idle[--r->n_idle]);
+    }
+    pthread_mutex_unlock(&r->lock);
+}
+
 static size_t take_body(char *data, size_t size, size_t n, void *arg)
 {
     (void)size;

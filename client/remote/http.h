@@ -33,6 +33,8 @@ struct remote_options {
 int remote_open(const struct remote_options *o, struct remote **out, const char **why);
 /* No call may be under way. */
 void remote_close(struct remote *r);
+/* Closes the connections that no call is using. Any thread. */
+void remote_close_idle(struct remote *r);
 
 /* Returns the file with this machine's CA certificates, which remotes without `ca` trust. */
 const char *remote_get_system_ca_file(void);

@@ -93,13 +93,14 @@ void transform_free(struct sluice_transform *t)
     free(t);
 }
 
-int transform_open(struct sluice_client *c, const struct sluice_transform_options *o,
-                   struct sluice_transform **out, struct sluice_consumer **consumer)
+int transform_open_hosted(struct sluice_client *c, const struct sluice_transform_options *o,
+                          const struct transform_more *more, struct sluice_transform **out,
+                          struct sluice_consumer **consumer)
 {
-    if (fault(o, NULL) != NULL) {
+    if (fault(o, more) != NULL) {
         return SLUICE_E_INVALID;
     }
-    struct sluice_transform *t = transform_new(o, NULL, false);
+    struct sluice_transform *t = transform_new(o, more, more != NULL);
     int code = consumer_open(c, &t->options.consumer, &t->above, consumer);
     if (code != 0) {
         transform_free(t);
@@ -109,13 +110,18 @@ int transform_open(struct sluice_client *c, const struct sluice_transform_option
     return 0;
 }
 
-int transform_start(const struct sluice_transform_options *o, const struct transform_more *more,
-                    struct sluice_transform **out)
+int transform_open(struct sluice_client *c, const struct sluice_transform_options *o,
+                   struct sluice_transform **out, struct sluice_consumer **consumer)
 {
-    if (fault(o, more) != NULL) {
+    return transform_open_hosted(c, o, NULL, out, consumer);
+}
+
+int sluice_transform_start(const struct sluice_transform_options *o, struct sluice_transform **out)
+{
+    if (fault(o, NULL) != NULL) {
         return SLUICE_E_INVALID;
     }
-    struct sluice_transform *t = transform_new(o, more, true);
+    struct sluice_transform *t = transform_new(o, NULL, true);
     int code = consumer_threads_start(&t->options.consumer, &t->above, &t->threads);
     if (code != 0) {
         transform_free(t);
@@ -123,11 +129,6 @@ int transform_start(const struct sluice_transform_options *o, const struct trans
     }
     *out = t;
     return 0;
-}
-
-int sluice_transform_start(const struct sluice_transform_options *o, struct sluice_transform **out)
-{
-    return transform_start(o, NULL, out);
 }
 
 int sluice_transform_stop(struct sluice_transform *t)

@@ -2,39 +2,11 @@
 #ifndef SLUICE_TRANSFORM_IMPL_H
 #define SLUICE_TRANSFORM_IMPL_H
 
-#include "client/transform/transform.h"
+#include "client/transform/transform_host.h"
 
 /* The program's functions run on the client's loop and never wait, so outputs of one call are bounded by
  * what it puts. *consumer is ended and closed by sluice_consumer_end() and _close(); then *out is freed. */
 int transform_open(struct sluice_client *c, const struct sluice_transform_options *o,
                    struct sluice_transform **out, struct sluice_consumer **consumer);
-void transform_free(struct sluice_transform *t);
-
-/* ---- for client/worker/queries/: outputs that are made of many records at once ---- */
-
-struct transform_more {
-    /* Bits of an output's position that number the outputs of one record; 0: OUTPUT_BITS. The same for as long as the
-     * application exists. */
-    unsigned output_bits;
-};
-/* As sluice_transform_start(), with process_all. Checkpoints may be MANUAL, and the targets may be among the streams
- * that are read. */
-int transform_start(const struct sluice_transform_options *o, const struct transform_more *more,
-                    struct sluice_transform **out);
-
-/* The rest is for process_all and initialize on their threads. */
-
-/* What is put from now on comes of no record: time has passed. It lies behind all outputs of the last record. */
-void transform_of_time(struct sluice_consumer_shard *s);
-/* Waits until everything that was put is in the targets. 0, or why not: then return it. */
-int transform_write(struct sluice_consumer_shard *s) __attribute__((warn_unused_result));
-/* How far the open shards of a target have this source shard's outputs: the offsets of the records that the last ones
- * were made of, rising, each once. At most `max`; *n of them. 0, or an error. */
-int transform_reached(struct sluice_consumer_shard *s, unsigned target, uint64_t *offsets,
-                      size_t max, size_t *n) __attribute__((warn_unused_result));
-/* As sluice_consumer_checkpoint(), with a note in the same step: whoever has the shard next gets both or neither.
- * last NULL: the checkpoint stays where it is. */
-int transform_checkpoint(struct sluice_consumer_shard *s, const struct sluice_consumer_record *last,
-                         const void *note, size_t len) __attribute__((warn_unused_result));
 
 #endif

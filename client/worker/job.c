@@ -1,10 +1,12 @@
-/* One job: a thread that fetches its task, starts it, saves what it tells, and stops it. */
+/* The life cycle of one job: start, housekeeping, stop, and a retry after a failure.
+ *
+ *   WAITING -> RUNNING -> STOPPING -> WAITING or ENDED
+ *
+ * A job has no thread. The scheduler submits one step at a time to the housekeeping pool. */
 #include "client/worker/worker.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "proto/base.h"
 #include "proto/connection.h"
@@ -16,7 +18,30 @@ enum {
     SOURCE_MS = 30000,
     TURN_MS = 1000,
     LAG_MS = 200,
-    TASK_MS = 5000
+    TASK_MS = 5000,
+    CANCEL_MS = 20000,      /* work in flight may take this long when the job stops */
+    HEALTHY_MS = 10000,     /* without a failure; also the longest gap between heartbeats */
+    IDLE_TRIM_MS = 300000,  /* between trims while the job's state does not change */
+    ACTIVE_TRIM_MS = 120000 /* after a change, checkpoints may still follow for this long */
+};
+
+enum job_phase { JOB_WAITING, JOB_RUNNING, JOB_STOPPING, JOB_ENDED };
+
+/* Belongs to the step while `busy` is set, and to the scheduler otherwise. */
+struct job_run {
+    struct thread_task step;
+    struct job *job;
+    atomic_bool busy;
+    enum job_phase phase;
+    uint64_t phase_ms;      /* when the phase began */
+    uint64_t not_before_ms; /* the earliest time of the next regular step */
+    uint64_t started_ms, pause_ms;
+    Sluice__JobTaskReply *task;
+    void *running;
+    uint64_t task_ms, source_ms, trim_ms, idle_ms, saved_ms; /* when each was last done */
+    uint64_t changes; /* worker.changes when the task was last fetched */
+    int source;       /* the last reported error of the sources; -1: none reported */
+    char logged[256]; /* the last failure that was logged */
 };
 
 const struct sluice_client_options *job_client(const struct job *j)
@@ -43,44 +68,20 @@ uint64_t job_retention_ms(const struct job *j)
 void job_fail(struct job *j, const char *why)
 {
     pthread_mutex_lock(&j->lock);
-    j->failed = true;
     snprintf(j->why, sizeof j->why, "%s", why);
-    pthread_cond_signal(&j->changed);
+    atomic_store(&j->failed, true);
     pthread_mutex_unlock(&j->lock);
 }
 
 void job_stop(struct job *j)
 {
-    pthread_mutex_lock(&j->lock);
-    j->stop = true;
-    pthread_cond_signal(&j->changed);
-    pthread_mutex_unlock(&j->lock);
+    atomic_store(&j->stop, true);
 }
 
-bool job_over(struct job *j)
+bool job_is_failing(const struct job *j, uint64_t now_ms)
 {
-    pthread_mutex_lock(&j->lock);
-    bool over = j->over;
-    pthread_mutex_unlock(&j->lock);
-    return over;
-}
-
-/* True: it is to be stopped, or (with `failure`) has failed. */
-static bool job_wait(struct job *j, uint64_t ms, bool failure)
-{
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += (time_t)(ms / 1000);
-    until.tv_nsec += (long)(ms % 1000) * 1000000;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
-    pthread_mutex_lock(&j->lock);
-    while (!j->stop && !(failure && j->failed) &&
-           pthread_cond_timedwait(&j->changed, &j->lock, &until) == 0) {
-    }
-    bool ended = j->stop || (failure && j->failed);
-    pthread_mutex_unlock(&j->lock);
-    return ended;
+    uint64_t heartbeat_ms = atomic_load(&j->heartbeat_ms);
+    return atomic_load(&j->unhealthy) || (heartbeat_ms != 0 && now_ms > heartbeat_ms + HEALTHY_MS);
 }
 
 /* What concerns the job as a whole. */
@@ -95,20 +96,20 @@ static void tell_all(struct job *j, const char *why)
 }
 
 /* NULL: *code and `why` say why not. */
-static Sluice__JobTaskReply *fetch_task(struct job *j, struct sluice *s, int *code, char why[256])
+static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char why[256])
 {
     Sluice__JobTask m = SLUICE__JOB_TASK__INIT;
     m.kind = j->kind->kind;
     m.name = j->name;
     m.account = j->account;
-    ProtobufCMessage *reply;
-    *code = sluice_request(s, FRAME_JOB_TASK, &m.base, NULL, &reply);
+    struct job_reply reply;
+    *code = job_request(j, FRAME_JOB_TASK, &m.base, NULL, &reply);
     if (*code != 0) {
-        const char *message = sluice_message(s);
+        const char *message = reply.reason;
         snprintf(why, 256, "%s", message[0] != '\0' ? message : sluice_error_text(*code));
         return NULL;
     }
-    Sluice__JobTaskReply *task = (Sluice__JobTaskReply *)reply;
+    Sluice__JobTaskReply *task = (Sluice__JobTaskReply *)reply.message;
     if (task->region[0] == '\0') {
         task->region = xstrdup("us-east-1"); /* an older node; the empty text is nobody's memory */
     }
@@ -116,21 +117,20 @@ static Sluice__JobTaskReply *fetch_task(struct job *j, struct sluice *s, int *co
 }
 
 /* 0, or why the stream cannot be read. *retention_ms: what it was, or less. */
-static int look_at_stream(struct sluice *s, const char *stream, uint64_t *retention_ms,
-                          char why[256])
+static int look_at_stream(struct job *j, const char *stream, uint64_t *retention_ms, char why[256])
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = (char *)(uintptr_t)stream;
-    ProtobufCMessage *reply;
-    int code = sluice_request(s, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
+    struct job_reply reply;
+    int code = job_request(j, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
     if (code == 0) {
-        const Sluice__StreamReply *r = (const Sluice__StreamReply *)reply;
+        const Sluice__StreamReply *r = (const Sluice__StreamReply *)reply.message;
         uint64_t ms = r->stream != NULL ? (uint64_t)r->stream->retention_hours * 3600000 : 0;
         *retention_ms = *retention_ms == 0 ? ms : min_u64(*retention_ms, ms);
-        protobuf_c_message_free_unpacked(reply, NULL);
+        protobuf_c_message_free_unpacked(reply.message, NULL);
         return 0;
     }
-    const char *message = sluice_message(s);
+    const char *message = reply.reason;
     snprintf(why, 256, "stream '%.100s': %.140s", stream,
              message[0] != '\0'           ? message
              : code == SLUICE_E_NOT_FOUND ? "it does not exist"
@@ -139,7 +139,7 @@ static int look_at_stream(struct sluice *s, const char *stream, uint64_t *retent
 }
 
 /* Their retention; and whether they are there at all, which the job's state tells. told: what was said last. */
-static void look_at_sources(struct job *j, struct sluice *s, const Sluice__JobInfo *job, int *told)
+static void look_at_sources(struct job *j, const Sluice__JobInfo *job, int *told)
 {
     size_t n = job->query != NULL ? job->query->n_inputs : job->stream[0] != '\0';
     uint64_t retention_ms = 0;
@@ -147,7 +147,7 @@ static void look_at_sources(struct job *j, struct sluice *s, const Sluice__JobIn
     int code = 0;
     for (size_t i = 0; i < n && code == 0; i++) {
         const char *stream = job->query != NULL ? job->query->inputs[i]->stream : job->stream;
-        code = look_at_stream(s, stream, &retention_ms, why);
+        code = look_at_stream(j, stream, &retention_ms, why);
     }
     if (retention_ms != 0) {
         atomic_store(&j->retention_ms, retention_ms);
@@ -181,58 +181,17 @@ static bool same_connections(const Sluice__JobTaskReply *a, const Sluice__JobTas
 
 /* Somebody changed a connection, which leaves the job's version as it is; or took away what the job needs,
  * such as the right to call a function. */
-static bool needs_changed(struct job *j, struct sluice *s, const Sluice__JobTaskReply *task)
+static bool needs_changed(struct job *j, const Sluice__JobTaskReply *task)
 {
     char why[256];
     int code;
-    Sluice__JobTaskReply *now = fetch_task(j, s, &code, why);
+    Sluice__JobTaskReply *now = fetch_task(j, &code, why);
     bool other = now != NULL ? !same_connections(task, now)
                              : code == SLUICE_E_DENIED || code == SLUICE_E_NOT_FOUND;
     if (now != NULL) {
         task_free(now);
     }
     return other;
-}
-
-/* What a running job needs now and then. */
-struct care {
-    uint64_t connections_ms, source_ms, trim_ms; /* when it was done last */
-    uint64_t changes;
-    int source; /* what was told of it; -1: nothing yet */
-};
-
-static struct care care_begin(const struct job *j)
-{
-    uint64_t now = worker_now_ms();
-    return (struct care){.connections_ms = now,
-                         .trim_ms = now,
-                         .changes = atomic_load(&j->worker->changes),
-                         .source = -1};
-}
-
-/* False: it has to start anew. */
-static bool care_turn(struct job *j, struct sluice *s, const Sluice__JobTaskReply *task,
-                      struct care *c)
-{
-    uint64_t now = worker_now_ms();
-    if (c->changes != atomic_load(&j->worker->changes) && now - c->connections_ms >= TASK_MS) {
-        c->changes = atomic_load(&j->worker->changes);
-        c->connections_ms = now;
-        if (needs_changed(j, s, task)) {
-            job_log(j, "starts anew, since a connection or a right has changed");
-            return false;
-        }
-    }
-    if (c->source_ms == 0 || now - c->source_ms >= SOURCE_MS) {
-        look_at_sources(j, s, task->job, &c->source);
-        c->source_ms = now;
-    }
-    if (job_has_records(task->job) && now - c->trim_ms >= JOB_SAVE_MS) {
-        job_trim(j, s, task->job);
-        c->trim_ms = now;
-    }
-    job_items_save(j, s, false);
-    return true;
 }
 
 /* Logs the warning of each connection once. Older nodes send none, so the worker derives it. */
@@ -251,112 +210,244 @@ static void log_connection_warnings(struct job *j, const Sluice__JobTaskReply *t
     }
 }
 
-/* Until it is to be stopped or fails. False: it never began, or failed. */
-static bool run(struct job *j, struct sluice *s, char why[256])
+/* ---- steps ---- */
+
+static void job_enter_phase(struct job_run *r, enum job_phase phase, uint64_t delay_ms)
 {
-    int code;
-    Sluice__JobTaskReply *task = fetch_task(j, s, &code, why);
-    /* The node that answers may know less than the one that told of the change. */
-    while (task != NULL && task->job->version < j->version && !job_wait(j, LAG_MS, false)) {
-        task_free(task);
-        task = fetch_task(j, s, &code, why);
+    r->phase = phase;
+    r->phase_ms = worker_now_ms();
+    r->not_before_ms = r->phase_ms + delay_ms;
+}
+
+/* Saves the final state and releases the run's resources. `failure` is NULL after a clean stop. */
+static void job_end_run(struct job *j, const char *failure)
+{
+    struct job_run *r = j->run;
+    if (failure != NULL) {
+        atomic_store(&j->unhealthy, true);
+        tell_all(j, failure);
     }
-    if (task == NULL) {
-        return false;
+    if (failure != NULL && strcmp(failure, r->logged) != 0) {
+        job_log(j, "it does not run: %s", failure);
+        snprintf(r->logged, sizeof r->logged, "%s", failure);
     }
-    if (task->job->delivery != NULL && !job_versions_load(j, s, task->job)) {
-        snprintf(why, 256, "its settings cannot be saved beside its checkpoints");
-        task_free(task);
-        return false;
+    if (j->handle != NULL) {
+        job_items_save(j, true);
+        job_disconnect(j);
     }
-    void *running = j->kind->start(j, task, why);
-    if (running != NULL) {
-        job_log(j, "started with version %llu", (unsigned long long)task->job->version);
-        log_connection_warnings(j, task);
-        struct care care = care_begin(j);
-        while (care_turn(j, s, task, &care) && !job_wait(j, TURN_MS, true)) {
-        }
-        j->kind->stop(running);
-        pthread_mutex_lock(&j->lock);
-        snprintf(why, 256, "%s", j->why);
-        bool failed = j->failed && !j->stop;
-        j->failed = false;
-        pthread_mutex_unlock(&j->lock);
-        running = failed ? NULL : running;
+    if (r->running != NULL) {
+        j->kind->close(r->running);
+        r->running = NULL;
     }
     job_versions_free(j);
-    task_free(task);
-    return running != NULL;
-}
-
-static void *job_main(void *arg)
-{
-    struct job *j = arg;
-    uint64_t pause = AGAIN_MIN_MS;
-    char why[256] = "", told[256] = "";
-    bool stop = false;
-    while (!stop) {
-        struct sluice *s = NULL;
-        int code = sluice_connect_with(&j->client, &s);
-        if (code != 0) {
-            snprintf(why, sizeof why, "%s", sluice_error_text(code));
-        }
-        uint64_t began = worker_now_ms();
-        bool done = s != NULL && run(j, s, why);
-        if (!done) {
-            tell_all(j, why);
-        }
-        if (!done && strcmp(why, told) != 0) {
-            job_log(j, "it does not run: %s", why);
-            memcpy(told, why, sizeof told);
-        }
-        if (s != NULL) {
-            job_items_save(j, s, true);
-            sluice_disconnect(s);
-        }
-        pause = worker_now_ms() - began > AGAIN_MAX_MS ? AGAIN_MIN_MS : pause;
-        stop = job_wait(j, done ? 0 : pause, false);
-        pause = min_u64(pause * 2, AGAIN_MAX_MS);
+    if (r->task != NULL) {
+        task_free(r->task);
+        r->task = NULL;
     }
-    worker_log("info", j->application, "stopped");
-    pthread_mutex_lock(&j->lock);
-    j->over = true;
-    pthread_mutex_unlock(&j->lock);
-    return NULL;
+    atomic_store(&j->failed, false);
+    r->pause_ms = worker_now_ms() - r->started_ms > AGAIN_MAX_MS ? AGAIN_MIN_MS : r->pause_ms;
+    job_enter_phase(r, JOB_WAITING, failure != NULL ? r->pause_ms : 0);
+    r->pause_ms = min_u64(r->pause_ms * 2, AGAIN_MAX_MS);
 }
 
-struct job *job_open(struct worker *w, const struct job_kind *kind, const Sluice__JobInfo *info)
+static void job_step_start(struct job *j)
+{
+    struct job_run *r = j->run;
+    char why[256] = "";
+    r->started_ms = worker_now_ms();
+    r->changes = atomic_load(&j->worker->changes);
+    int code = job_connect(j);
+    if (code != 0) {
+        job_end_run(j, sluice_error_text(code));
+        return;
+    }
+    r->task = fetch_task(j, &code, why);
+    if (r->task != NULL && r->task->job->version < j->version) {
+        /* The node that replied is behind the one that listed the job. */
+        job_end_run(j, NULL);
+        job_enter_phase(r, JOB_WAITING, LAG_MS);
+        return;
+    }
+    if (r->task != NULL && r->task->job->delivery != NULL && !job_versions_load(j, r->task->job)) {
+        snprintf(why, sizeof why, "its settings cannot be saved beside its checkpoints");
+    } else if (r->task != NULL) {
+        r->running = j->kind->start(j, r->task, why);
+    }
+    if (r->running == NULL) {
+        job_end_run(j, why);
+        return;
+    }
+    job_log(j, "started with version %llu", (unsigned long long)r->task->job->version);
+    log_connection_warnings(j, r->task);
+    job_enter_phase(r, JOB_RUNNING, 0);
+    r->task_ms = r->trim_ms = r->idle_ms = r->source_ms = r->saved_ms = r->phase_ms;
+    r->source = -1;
+    look_at_sources(j, r->task->job, &r->source);
+}
+
+static void job_step_stop(struct job *j)
+{
+    struct job_run *r = j->run;
+    if (r->phase == JOB_RUNNING) {
+        job_enter_phase(r, JOB_STOPPING, 0);
+        if (j->kind->stop != NULL) {
+            j->kind->stop(r->running);
+        }
+    }
+    if (worker_now_ms() - r->phase_ms >= CANCEL_MS) {
+        j->kind->cancel(r->running);
+    }
+    if (!job_end_consumer(j) || (j->kind->drain != NULL && !j->kind->drain(r->running))) {
+        return;
+    }
+    char why[sizeof j->why];
+    pthread_mutex_lock(&j->lock);
+    memcpy(why, j->why, sizeof why);
+    pthread_mutex_unlock(&j->lock);
+    job_end_run(j, atomic_load(&j->failed) && !atomic_load(&j->stop) ? why : NULL);
+}
+
+static bool job_task_is_stale(const struct job *j, uint64_t now_ms)
+{
+    const struct job_run *r = j->run;
+    return r->changes != atomic_load(&j->worker->changes) && now_ms >= r->task_ms + TASK_MS;
+}
+
+/* Checks the task and the sources, trims the job's own records, and releases idle resources. */
+static void job_step_housekeeping(struct job *j)
+{
+    struct job_run *r = j->run;
+    uint64_t now = worker_now_ms();
+    if (job_task_is_stale(j, now)) {
+        r->changes = atomic_load(&j->worker->changes);
+        r->task_ms = now;
+        if (needs_changed(j, r->task)) {
+            job_log(j, "starts anew, since a connection or a right has changed");
+            job_step_stop(j);
+            return;
+        }
+    }
+    if (now - r->source_ms >= SOURCE_MS) {
+        look_at_sources(j, r->task->job, &r->source);
+        r->source_ms = now;
+    }
+    uint64_t trim_ms = now - r->saved_ms < ACTIVE_TRIM_MS ? JOB_SAVE_MS : IDLE_TRIM_MS;
+    if (job_has_records(r->task->job) && now - r->trim_ms >= trim_ms) {
+        job_trim(j, r->task->job);
+        r->trim_ms = now;
+    }
+    if (now - r->idle_ms >= JOB_IDLE_MS) {
+        r->idle_ms = now;
+        if (j->kind->release_idle != NULL) {
+            j->kind->release_idle(r->running);
+        }
+    }
+    if (job_items_are_due(j)) {
+        job_items_save(j, false);
+        r->saved_ms = now;
+    }
+    if (now - r->phase_ms >= HEALTHY_MS) {
+        atomic_store(&j->unhealthy, false);
+    }
+    /* A job whose requests time out gets a thread for at most half of the time. */
+    uint64_t end = worker_now_ms();
+    r->not_before_ms = max_u64(now + TURN_MS, end + (end - now));
+}
+
+static bool job_must_stop(const struct job *j)
+{
+    return atomic_load(&j->stop) || atomic_load(&j->failed);
+}
+
+static void job_run_step(struct thread_task *t)
+{
+    struct job_run *r = container_of(t, struct job_run, step);
+    struct job *j = r->job;
+    if (r->phase == JOB_WAITING && !atomic_load(&j->stop)) {
+        job_step_start(j);
+    } else if (r->phase == JOB_RUNNING && !job_must_stop(j)) {
+        job_step_housekeeping(j);
+    } else if (r->phase != JOB_WAITING) {
+        job_step_stop(j);
+    }
+    if (r->phase == JOB_WAITING && atomic_load(&j->stop)) {
+        worker_log("info", j->application, "stopped");
+        r->phase = JOB_ENDED;
+    }
+    atomic_store(&r->busy, false);
+}
+
+static bool job_step_is_due(struct job *j, uint64_t now_ms)
+{
+    const struct job_run *r = j->run;
+    if (r->phase == JOB_STOPPING || job_must_stop(j)) {
+        return true;
+    }
+    return now_ms >= r->not_before_ms &&
+           (r->phase == JOB_WAITING || now_ms >= r->idle_ms + JOB_IDLE_MS ||
+            job_task_is_stale(j, now_ms) || job_items_are_due(j));
+}
+
+bool job_poll(struct job *j, uint64_t now_ms)
+{
+    struct job_run *r = j->run;
+    if (atomic_load(&r->busy)) {
+        return true;
+    }
+    if (r->phase == JOB_ENDED) {
+        return false;
+    }
+    if (job_step_is_due(j, now_ms)) {
+        atomic_store(&r->busy, true);
+        thread_pool_submit(j->worker->housekeeping, &r->step);
+    }
+    return true;
+}
+
+/* ---- opening and closing ---- */
+
+static struct job_loop *job_choose_loop(struct worker *w)
+{
+    struct job_loop *least = &w->loops[0];
+    for (unsigned i = 1; i < w->n_loops; i++) {
+        least = w->loops[i].n_jobs < least->n_jobs ? &w->loops[i] : least;
+    }
+    return least;
+}
+
+struct job *job_open(struct worker *w, const struct job_spec *spec)
 {
     struct job *j = xcalloc(1, sizeof *j);
     j->worker = w;
-    j->kind = kind;
-    snprintf(j->account, sizeof j->account, "%s", info->account);
-    snprintf(j->name, sizeof j->name, "%s", info->name);
-    snprintf(j->application, sizeof j->application, "%s:%s", kind->noun, j->name);
-    snprintf(j->task, sizeof j->task, "%s/%s", kind->noun, j->name);
-    memcpy(j->id, info->id.data, sizeof j->id);
-    j->version = info->version;
+    j->kind = spec->kind;
+    memcpy(j->account, spec->account, sizeof j->account);
+    memcpy(j->name, spec->name, sizeof j->name);
+    snprintf(j->application, sizeof j->application, "%s:%s", j->kind->noun, j->name);
+    snprintf(j->task, sizeof j->task, "%s/%s", j->kind->noun, j->name);
+    memcpy(j->id, spec->id, sizeof j->id);
+    j->version = spec->version;
+    j->map_version = w->catalog.newest_map_version;
+    j->shared_connections = w->catalog.shared_connections;
     j->client = w->client;
     j->client.account = j->client.job_account = j->account;
     j->client.job = j->task;
-    pthread_condattr_t monotonic;
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&j->changed, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    j->loop = job_choose_loop(w);
+    j->loop->n_jobs++;
+    STAILQ_INIT(&j->queued_tasks);
     pthread_mutex_init(&j->lock, NULL);
     job_items_open(j);
-    if (pthread_create(&j->thread, NULL, job_main, j) != 0) {
-        memory_exhausted(NULL, sizeof *j);
-    }
+    j->run = xcalloc(1, sizeof *j->run);
+    j->run->step.run = job_run_step;
+    j->run->job = j;
+    j->run->pause_ms = AGAIN_MIN_MS;
     return j;
 }
 
 void job_close(struct job *j)
 {
-    pthread_join(j->thread, NULL);
+    j->loop->n_jobs--;
     job_items_close(j);
-    pthread_cond_destroy(&j->changed);
     pthread_mutex_destroy(&j->lock);
+    free(j->run);
     free(j);
 }

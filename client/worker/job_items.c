@@ -169,14 +169,14 @@ static ProtobufCBinaryData bytes(const void *p, size_t n)
     return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)p, .len = n};
 }
 
-Sluice__ItemsReply *job_items_ask(struct job *j, struct sluice *s, Sluice__Items *m)
+Sluice__ItemsReply *job_items_ask(struct job *j, Sluice__Items *m)
 {
     char stream[100];
     snprintf(stream, sizeof stream, "@%s", j->application);
     const struct sluice_call_options o = {.stream = stream, .timeout_ms = 5000};
-    ProtobufCMessage *reply;
-    return sluice_request(s, FRAME_ITEMS, &m->base, &o, &reply) == 0 ? (Sluice__ItemsReply *)reply
-                                                                     : NULL;
+    struct job_reply reply;
+    job_request(j, FRAME_ITEMS, &m->base, &o, &reply);
+    return (Sluice__ItemsReply *)reply.message;
 }
 
 static bool due(const struct told *t, bool all, uint64_t now)
@@ -184,8 +184,21 @@ static bool due(const struct told *t, bool all, uint64_t now)
     return t->urgent || (t->dirty && (all || now - t->saved_ms >= JOB_SAVE_MS));
 }
 
+bool job_items_are_due(struct job *j)
+{
+    struct job_items *i = &j->items;
+    uint64_t now = worker_now_ms();
+    pthread_mutex_lock(&i->lock);
+    bool any = i->n_lines > 0 || i->left_out > 0;
+    for (size_t k = 0; k < i->n_told && !any; k++) {
+        any = due(i->told[k], false, now);
+    }
+    pthread_mutex_unlock(&i->lock);
+    return any;
+}
+
 /* What the shard's former workers counted. */
-static void load_bases(struct job *j, struct sluice *s, bool all)
+static void load_bases(struct job *j, bool all)
 {
     uint8_t keys[WRITES_MAX][JOB_ITEM_KEY_MAX];
     ProtobufCBinaryData get[WRITES_MAX];
@@ -201,7 +214,7 @@ static void load_bases(struct job *j, struct sluice *s, bool all)
         }
     }
     pthread_mutex_unlock(&i->lock);
-    Sluice__ItemsReply *r = m.n_get > 0 ? job_items_ask(j, s, &m) : NULL;
+    Sluice__ItemsReply *r = m.n_get > 0 ? job_items_ask(j, &m) : NULL;
     if (r == NULL) {
         return;
     }
@@ -282,12 +295,12 @@ static void drop_gone(struct job_items *i)
 }
 
 /* The oldest lines go when there are too many, of all workers. */
-static void trim_lines(struct job *j, struct sluice *s)
+static void trim_lines(struct job *j)
 {
     Sluice__Items m = SLUICE__ITEMS__INIT;
     m.prefix = bytes(JOB_LINE_PREFIX, JOB_ITEM_PREFIX_LEN);
     m.limit = JOB_LINES_KEPT + WRITES_MAX;
-    Sluice__ItemsReply *r = job_items_ask(j, s, &m);
+    Sluice__ItemsReply *r = job_items_ask(j, &m);
     if (r != NULL && r->n_items > JOB_LINES_KEPT) {
         Sluice__Items__Write v[WRITES_MAX], *list[WRITES_MAX];
         Sluice__Items gone = SLUICE__ITEMS__INIT;
@@ -298,7 +311,7 @@ static void trim_lines(struct job *j, struct sluice *s)
             w->key = r->items[gone.n_writes++]->key;
             w->remove = w->any = true;
         }
-        Sluice__ItemsReply *done = job_items_ask(j, s, &gone);
+        Sluice__ItemsReply *done = job_items_ask(j, &gone);
         if (done != NULL) {
             sluice__items_reply__free_unpacked(done, NULL);
         }
@@ -308,11 +321,11 @@ static void trim_lines(struct job *j, struct sluice *s)
     }
 }
 
-void job_items_save(struct job *j, struct sluice *s, bool all)
+void job_items_save(struct job *j, bool all)
 {
     struct job_items *i = &j->items;
     tell_left_out(i);
-    load_bases(j, s, all);
+    load_bases(j, all);
     struct write *v = xcalloc(WRITES_MAX + JOB_LINES_MAX, sizeof *v);
     Sluice__Items__Write **list = xcalloc(WRITES_MAX + JOB_LINES_MAX, sizeof *list);
     Sluice__Items m = SLUICE__ITEMS__INIT;
@@ -328,7 +341,7 @@ void job_items_save(struct job *j, struct sluice *s, bool all)
         }
     }
     pthread_mutex_unlock(&i->lock);
-    Sluice__ItemsReply *r = m.n_writes > 0 ? job_items_ask(j, s, &m) : NULL;
+    Sluice__ItemsReply *r = m.n_writes > 0 ? job_items_ask(j, &m) : NULL;
     pthread_mutex_lock(&i->lock);
     if (r != NULL) {
         memmove(i->lines, i->lines + lines, (i->n_lines - lines) * sizeof i->lines[0]);
@@ -347,7 +360,7 @@ void job_items_save(struct job *j, struct sluice *s, bool all)
         sluice__items_reply__free_unpacked(r, NULL);
     }
     if (trim) {
-        trim_lines(j, s);
+        trim_lines(j);
     }
     for (size_t k = 0; k < m.n_writes; k++) {
         free(v[k].m.value.data);

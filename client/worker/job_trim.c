@@ -14,58 +14,59 @@
 
 enum { SETTLED_MS = 600000 };
 
-static void trim(struct sluice *s, const char *stream, ProtobufCBinaryData id, uint32_t shard,
+static void trim(struct job *j, const char *stream, ProtobufCBinaryData id, uint32_t shard,
                  uint64_t offset)
 {
     Sluice__DirectTrim m = SLUICE__DIRECT_TRIM__INIT;
     const struct sluice_call_options o = {.stream = stream, .shard = shard, .timeout_ms = 5000};
-    ProtobufCMessage *reply;
+    struct job_reply reply;
     m.stream_id = id;
     m.shard = shard;
     m.offset = offset;
-    if (sluice_request(s, FRAME_DIRECT_TRIM, &m.base, &o, &reply) == 0) {
-        protobuf_c_message_free_unpacked(reply, NULL); /* else the next time */
+    if (job_request(j, FRAME_DIRECT_TRIM, &m.base, &o, &reply) == 0) {
+        protobuf_c_message_free_unpacked(reply.message, NULL); /* else the next time */
     }
 }
 
-static void trim_delivered(struct job *j, struct sluice *s, const char *stream)
+static void trim_delivered(struct job *j, const char *stream)
 {
     char application[100];
     const struct sluice_call_options o = {.stream = application, .timeout_ms = 5000};
     snprintf(application, sizeof application, "@%s", j->application);
     Sluice__Application m = SLUICE__APPLICATION__INIT;
-    ProtobufCMessage *reply;
-    if (sluice_request(s, FRAME_APPLICATION, &m.base, &o, &reply) != 0) {
+    struct job_reply reply;
+    if (job_request(j, FRAME_APPLICATION, &m.base, &o, &reply) != 0) {
         return;
     }
-    const Sluice__ApplicationInfo *info = ((const Sluice__ApplicationReply *)reply)->application;
+    const Sluice__ApplicationInfo *info =
+        ((const Sluice__ApplicationReply *)reply.message)->application;
     for (size_t i = 0; info != NULL && i < info->n_leases; i++) {
         const Sluice__Lease *l = info->leases[i];
         const Sluice__Checkpoint *c = l->checkpoint;
         bool own = strcmp(l->id->stream, stream) == 0; /* a query reads others, too */
         if (own && c != NULL && (c->offset > 0 || c->ended)) {
-            trim(s, stream, l->id->stream_id, l->id->shard, c->ended ? UINT64_MAX : c->offset);
+            trim(j, stream, l->id->stream_id, l->id->shard, c->ended ? UINT64_MAX : c->offset);
         }
     }
-    protobuf_c_message_free_unpacked(reply, NULL);
+    protobuf_c_message_free_unpacked(reply.message, NULL);
 }
 
-static void trim_code(struct sluice *s, const char *stream, const Sluice__JobInfo *job)
+static void trim_code(struct job *j, const char *stream, const Sluice__JobInfo *job)
 {
     const Sluice__FunctionCode *code = job->function->code;
     const ProtobufCBinaryData this_one = {0}; /* the stream of that name */
     if (code != NULL && code->first_offset > 0 && worker_wall_ms() > job->updated_ms + SETTLED_MS) {
-        trim(s, stream, this_one, 0, code->first_offset);
+        trim(j, stream, this_one, 0, code->first_offset);
     }
 }
 
-void job_trim(struct job *j, struct sluice *s, const Sluice__JobInfo *job)
+void job_trim(struct job *j, const Sluice__JobInfo *job)
 {
     char stream[100];
     job_records_name(j->application, stream, sizeof stream);
     if (job->function != NULL) {
-        trim_code(s, stream, job);
+        trim_code(j, stream, job);
     } else {
-        trim_delivered(j, s, stream);
+        trim_delivered(j, stream);
     }
 }

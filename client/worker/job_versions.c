@@ -32,7 +32,7 @@ void job_versions_free(struct job *j)
 }
 
 /* The oldest ones; it is tried again whenever a worker starts. */
-static void trim(struct job *j, struct sluice *s, const Sluice__ItemsReply *r)
+static void trim(struct job *j, const Sluice__ItemsReply *r)
 {
     if (r->n_items > KEPT) {
         Sluice__Items__Write w = SLUICE__ITEMS__WRITE__INIT, *list[] = {&w};
@@ -41,14 +41,14 @@ static void trim(struct job *j, struct sluice *s, const Sluice__ItemsReply *r)
         w.remove = w.any = true;
         m.writes = list;
         m.n_writes = 1;
-        Sluice__ItemsReply *done = job_items_ask(j, s, &m);
+        Sluice__ItemsReply *done = job_items_ask(j, &m);
         if (done != NULL) {
             sluice__items_reply__free_unpacked(done, NULL);
         }
     }
 }
 
-bool job_versions_load(struct job *j, struct sluice *s, const Sluice__JobInfo *now)
+bool job_versions_load(struct job *j, const Sluice__JobInfo *now)
 {
     uint8_t key[KEY_BYTES];
     memcpy(key, prefix, sizeof prefix);
@@ -64,7 +64,7 @@ bool job_versions_load(struct job *j, struct sluice *s, const Sluice__JobInfo *n
     m.n_writes = 1;
     m.prefix = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)prefix, .len = sizeof prefix};
     m.limit = KEPT + 1;
-    Sluice__ItemsReply *r = job_items_ask(j, s, &m);
+    Sluice__ItemsReply *r = job_items_ask(j, &m);
     free(w.value.data);
     if (r == NULL) {
         return false;
@@ -77,7 +77,7 @@ bool job_versions_load(struct job *j, struct sluice *s, const Sluice__JobInfo *n
             j->versions[j->n_versions++] = info;
         }
     }
-    trim(j, s, r);
+    trim(j, r);
     sluice__items_reply__free_unpacked(r, NULL);
     return true;
 }

@@ -61,8 +61,7 @@ int main(int argc, char **argv)
         return refuse(why);
     }
     worker_log("info", "worker", "%s starts, nodes: %s", w.name, settings.endpoints);
-    struct worker_work *work =
-        settings.function.off && settings.statements_max == 0 ? NULL : worker_work_open(&w);
+    struct worker_work *work = worker_work_open(&w);
     const struct timespec pause = {.tv_sec = 1};
     do {
         worker_turn(&w, s);
@@ -70,8 +69,9 @@ int main(int argc, char **argv)
     worker_log("info", "worker", "gives its shards back; another signal ends it at once");
     pthread_sigmask(SIG_UNBLOCK, &ends, NULL);
     worker_work_close(work);
-    worker_close(&w);
+    worker_stop(&w);
     metrics_close(metrics);
+    worker_close(&w);
     sluice_disconnect(s);
     worker_log("info", "worker", "has ended");
     return 0;

@@ -86,13 +86,35 @@ static void print_counter(FILE *out, const char *name, const char *text, unsigne
             name, text, name, name, value);
 }
 
+static void print_scheduling(struct worker *w, FILE *out)
+{
+    uint64_t now_ms = worker_now_ms();
+    size_t failing = 0;
+    struct job *j;
+    pthread_mutex_lock(&w->lock);
+    LIST_FOREACH(j, &w->jobs, others)
+    {
+        failing += job_is_failing(j, now_ms);
+    }
+    print_gauge(out, "jobs", "Jobs that run here.", w->n_jobs);
+    print_gauge(out, "jobs_failing", "Jobs that fail here, so that another worker tries them, too.",
+                failing);
+    print_gauge(out, "jobs_refused", "Jobs that do not run here for lack of file descriptors.",
+                w->n_refused);
+    print_gauge(out, "live_workers", "Workers that share the jobs, including this one.",
+                placement_count_workers(&w->placement));
+    pthread_mutex_unlock(&w->lock);
+    print_gauge(out, "threads", "Threads that process records or call functions.",
+                thread_pool_count_threads(w->processing));
+}
+
 static void print(struct worker *w, FILE *out)
 {
     struct row *v = xcalloc(JOBS_SHOWN, sizeof *v);
     size_t n = rows(w, v);
     print_gauge(out, "connected", "1: the cluster told which jobs there are.",
                 atomic_load(&w->connected));
-    print_gauge(out, "jobs", "Jobs that run here.", w->n_jobs);
+    print_scheduling(w, out);
     print_gauge(out, "memory_bytes", "Memory of records that wait.", atomic_load(&w->memory.used));
     print_gauge(out, "memory_max_bytes", "Its bound, the setting memory.", w->memory.max);
     print_gauge(out, "statements", "Statements of SQL that run here for users who sent them.",

@@ -40,6 +40,7 @@ struct worker_work {
     struct env_msg stop;
     unsigned tasks, open; /* until their answers are told; clients that are not closed yet */
     unsigned checks;
+    unsigned announcing;  /* announcements in flight */
     size_t events;        /* bytes */
     uint64_t stopping_ms; /* when that began; 0: it works */
     atomic_bool cut;      /* what runs is cut off */
@@ -55,6 +56,7 @@ struct link {
     char address[96];
     unsigned takes, tasks;
     uint64_t after_ms; /* nothing is taken before */
+    bool announcing;   /* an announcement is in flight */
     bool listed;       /* the cluster has this node */
 };
 
@@ -235,6 +237,9 @@ static void keep_taking(struct link *l)
     m.worker = w->worker->name;
     m.no_calls = w->worker->settings->function.off;
     m.statements = w->queries;
+    if (m.no_calls && w->worker->settings->statements_max == 0) {
+        return;
+    }
     while (w->stopping_ms == 0 && l->listed && l->takes < TAKES && w->tasks < TASKS_MAX &&
            w->events < EVENTS_MAX && worker_now_ms() >= l->after_ms &&
            sluice_call(l->client, FRAME_WORK_TAKE, &m.base, &o, taken, l) == 0) {
@@ -302,12 +307,50 @@ static void take_nodes(struct worker_work *w, char *const *nodes, size_t n)
     }
 }
 
+static void announcement_done(const struct sluice_result *r, void *user)
+{
+    struct link *l = user;
+    struct worker_work *w = l->work;
+    l->announcing = false;
+    w->announcing--;
+    if (r->code == 0) {
+        scheduler_update_peers(w->worker, (const Sluice__Work *)r->reply);
+    }
+    if (w->stopping_ms != 0 && w->announcing == 0 && w->tasks == 0) {
+        w->ended = true;
+        env_stop(w->env);
+    }
+}
+
+/* Announces this worker to every node. A worker that cannot list the jobs claims no share. */
+static void announce_to_nodes(struct worker_work *w)
+{
+    Sluice__WorkTake m = SLUICE__WORK_TAKE__INIT;
+    Sluice__WorkerPresence presence;
+    const struct sluice_call_options o = {.timeout_ms = AGAIN_MS};
+    scheduler_fill_presence(w->worker, &presence);
+    presence.leaving = w->stopping_ms != 0;
+    m.worker = w->worker->name;
+    m.look = m.no_calls = true;
+    m.presence = &presence;
+    for (size_t i = 0; i < LINKS_MAX && atomic_load(&w->worker->connected); i++) {
+        struct link *l = w->links[i];
+        if (l != NULL && l->listed && !l->announcing &&
+            sluice_call(l->client, FRAME_WORK_TAKE, &m.base, &o, announcement_done, l) == 0) {
+            l->announcing = true;
+            w->announcing++;
+        }
+    }
+    free(presence.declined);
+}
+
 static void looked(const struct sluice_result *r, void *user)
 {
     struct worker_work *w = user;
     if (r->code == 0 && w->stopping_ms == 0) {
         const Sluice__Work *m = (const Sluice__Work *)r->reply;
         take_nodes(w, m->nodes, m->n_nodes);
+        announce_to_nodes(w);
     }
 }
 
@@ -348,10 +391,13 @@ static void turn(struct env_timer *t)
     if (w->stopping_ms != 0 && now - w->stopping_ms >= FINISH_MS) {
         atomic_store(&w->cut, true);
     }
-    if (w->stopping_ms != 0 && w->tasks == 0) {
+    if (w->stopping_ms != 0 && w->tasks == 0 && w->announcing == 0) {
         w->ended = true;
         env_stop(w->env);
         return;
+    }
+    if (w->stopping_ms == 0) {
+        announce_to_nodes(w);
     }
     if (w->stopping_ms == 0 && w->seed != NULL && now - w->looked_ms >= LOOK_MS) {
         look(w);
@@ -363,6 +409,7 @@ static void stop_here(struct env_msg *m)
 {
     struct worker_work *w = container_of(m, struct worker_work, stop);
     w->stopping_ms = worker_now_ms();
+    announce_to_nodes(w);
     env_timer_start_ms(&w->timer, 0);
 }
 

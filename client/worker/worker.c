@@ -1,14 +1,22 @@
-/* The jobs of the cluster, and what of them runs here. A job that changed is ended first: its successor
- * starts when a later turn finds it gone. */
+/* Opens and closes the worker, and keeps its catalog of the cluster's jobs current. */
 #include "client/worker/worker.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/random.h>
+#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "client/worker/functions/functions.h"
 #include "proto/base.h"
+
+enum {
+    PROCESSING_THREADS_MAX = 4096,
+    HOUSEKEEPING_THREADS_MAX = 32,
+    RESERVED_FILES = 256,
+    UNSHARED_JOB_FILES = 4 /* a connection to each of three nodes, and one to a destination */
+};
 
 /* A new kind of job stands here. */
 static const struct job_kind *const kinds[] = {&job_delivery, &job_functions, &job_mapping,
@@ -36,6 +44,15 @@ static const char *given(const char *text)
     return text[0] != '\0' ? text : NULL;
 }
 
+/* Raises the limit of open files as far as allowed, and returns it. */
+static size_t worker_raise_file_limit(void)
+{
+    struct rlimit files = {0};
+    getrlimit(RLIMIT_NOFILE, &files);
+    const struct rlimit raised = {.rlim_cur = files.rlim_max, .rlim_max = files.rlim_max};
+    return setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : files.rlim_cur;
+}
+
 void worker_open(struct worker *w, const struct worker_settings *s)
 {
     *w = (struct worker){.settings = s, .memory = {.max = s->memory_bytes}};
@@ -59,103 +76,75 @@ void worker_open(struct worker *w, const struct worker_settings *s)
     sql_process_configure(&s->sql);
     functions_open(&s->function);
     queries_open(&s->query);
+    size_t files = max_u64(worker_raise_file_limit(), 2 * RESERVED_FILES);
+    w->unshared_jobs_max = (files - RESERVED_FILES) / UNSHARED_JOB_FILES;
+    job_loops_open(w);
+    w->processing = thread_pool_open("job-work", PROCESSING_THREADS_MAX);
+    w->housekeeping = thread_pool_open("job-state", HOUSEKEEPING_THREADS_MAX);
+    uint64_t *instance = &w->placement.instance;
+    if (getrandom(instance, sizeof *instance, 0) != sizeof *instance ||
+        pthread_create(&w->scheduler, NULL, scheduler_run, w) != 0) {
+        memory_exhausted(NULL, sizeof *w);
+    }
 }
 
-static struct job *job_find(struct worker *w, const struct job_kind *kind, const Sluice__JobInfo *i)
+/* Adds the jobs of one page that are to run. Older nodes send no shard counts, and every worker
+ * then runs every job. Every worker also has all functions, because any of them may call one. */
+static void catalog_add_page(struct job_catalog *c, const Sluice__JobListReply *r)
 {
-    struct job *j;
-    LIST_FOREACH(j, &w->jobs, others)
-    {
-        if (j->kind == kind && strcmp(j->name, i->name) == 0 &&
-            strcmp(j->account, i->account) == 0) {
-            return j;
+    c->specs = xrealloc(c->specs, (c->n + r->n_jobs + 1) * sizeof *c->specs);
+    for (size_t n = 0; n < r->n_jobs; n++) {
+        const Sluice__JobInfo *i = r->jobs[n];
+        const struct job_kind *kind = NULL;
+        for (size_t k = 0; k < ARRAY_LEN(kinds); k++) {
+            kind = kinds[k]->kind == i->kind ? kinds[k] : kind;
         }
-    }
-    return NULL;
-}
-
-static void take(struct worker *w, const Sluice__JobInfo *i)
-{
-    const struct job_kind *kind = NULL;
-    for (size_t k = 0; k < ARRAY_LEN(kinds); k++) {
-        kind = kinds[k]->kind == i->kind ? kinds[k] : kind;
-    }
-    if (kind == NULL || i->paused || i->deleting || !i->ready || i->id.len != 16) {
-        return;
-    }
-    struct job *j = job_find(w, kind, i);
-    if (j != NULL) {
-        j->seen = j->version == i->version && memcmp(j->id, i->id.data, 16) == 0;
-    } else if (w->n_jobs >= WORKER_JOBS_MAX) {
-        worker_log("error", "worker", "%s '%s' is left to other workers: this one runs %d jobs",
-                   kind->noun, i->name, WORKER_JOBS_MAX);
-    } else {
-        j = job_open(w, kind, i);
-        j->seen = true;
-        pthread_mutex_lock(&w->lock);
-        LIST_INSERT_HEAD(&w->jobs, j, others);
-        w->n_jobs++;
-        pthread_mutex_unlock(&w->lock);
-    }
-}
-
-static void reap(struct worker *w)
-{
-    struct job *j, *next;
-    for (j = LIST_FIRST(&w->jobs); j != NULL; j = next) {
-        next = LIST_NEXT(j, others);
-        if (job_over(j)) {
-            pthread_mutex_lock(&w->lock);
-            LIST_REMOVE(j, others);
-            w->n_jobs--;
-            pthread_mutex_unlock(&w->lock);
-            job_close(j);
-            w->version = 0; /* it may have to start anew */
+        if (kind == NULL || i->paused || i->deleting || !i->ready || i->id.len != 16) {
+            continue;
         }
+        struct job_spec *spec = &c->specs[c->n++];
+        *spec = (struct job_spec){.kind = kind, .version = i->version};
+        snprintf(spec->account, sizeof spec->account, "%s", i->account);
+        snprintf(spec->name, sizeof spec->name, "%s", i->name);
+        memcpy(spec->id, i->id.data, sizeof spec->id);
+        if (r->shared_connections && n < r->n_shards && kind != &job_functions) {
+            spec->workers = (uint32_t)max_u64(r->shards[n], 1);
+        }
+        c->shared_connections = c->shared_connections || r->shared_connections;
     }
 }
 
-/* All pages of the list. 0: w->version is theirs; else why there is none. */
-static int list_jobs(struct worker *w, struct sluice *s, bool *unchanged)
+/* Reads all pages of the list into `c`, unless it is unchanged. Returns 0 or an error. */
+static int list_jobs(struct worker *w, struct sluice *s, struct job_catalog *c, bool *unchanged)
 {
     char after[256] = "";
-    uint64_t version = 0;
-    for (;;) {
+    do {
         Sluice__JobList m = SLUICE__JOB_LIST__INIT;
         m.all_accounts = true;
         m.after = after;
-        m.known = w->version;
+        m.known = w->catalog.map_version;
         ProtobufCMessage *reply;
         int code = sluice_request(s, FRAME_JOB_LIST, &m.base, NULL, &reply);
         if (code != 0) {
             return code;
         }
         Sluice__JobListReply *r = (Sluice__JobListReply *)reply;
-        *unchanged = r->unchanged || r->map_version < w->version;
-        version = version == 0 ? r->map_version : version;
-        for (size_t i = 0; i < r->n_jobs && !*unchanged; i++) {
-            take(w, r->jobs[i]);
-        }
+        *unchanged = r->unchanged || r->map_version < m.known;
+        c->map_version = c->map_version == 0 ? r->map_version : c->map_version;
+        c->newest_map_version = max_u64(c->newest_map_version, r->map_version);
+        catalog_add_page(c, r);
         snprintf(after, sizeof after, "%s", r->next);
         protobuf_c_message_free_unpacked(reply, NULL);
-        if (*unchanged || after[0] == '\0') {
-            break;
-        }
-    }
-    w->version = *unchanged ? w->version : version;
+    } while (!*unchanged && after[0] != '\0');
+    qsort(c->specs, c->n, sizeof *c->specs, job_spec_compare);
     return 0;
 }
 
 void worker_turn(struct worker *w, struct sluice *s)
 {
-    reap(w);
-    struct job *j;
-    LIST_FOREACH(j, &w->jobs, others)
-    {
-        j->seen = false;
-    }
+    struct job_catalog next = {0};
     bool unchanged = false;
-    int code = list_jobs(w, s, &unchanged);
+    int code = list_jobs(w, s, &next, &unchanged);
     bool connected = code == 0;
     if (connected != atomic_exchange(&w->connected, connected)) {
         worker_log(connected ? "info" : "error", "worker", "%s%s%s",
@@ -164,28 +153,29 @@ void worker_turn(struct worker *w, struct sluice *s)
                    connected ? "" : "; what runs goes on as long as it can");
     }
     if (!connected || unchanged) {
+        free(next.specs);
         return;
     }
+    pthread_mutex_lock(&w->lock);
+    free(w->catalog.specs);
+    w->catalog = next;
     atomic_fetch_add(&w->changes, 1);
-    LIST_FOREACH(j, &w->jobs, others)
-    {
-        if (!j->seen) {
-            job_stop(j);
-        }
-    }
+    pthread_mutex_unlock(&w->lock);
+}
+
+void worker_stop(struct worker *w)
+{
+    atomic_store(&w->closing, true);
+    pthread_join(w->scheduler, NULL);
 }
 
 void worker_close(struct worker *w)
 {
-    struct job *j;
-    LIST_FOREACH(j, &w->jobs, others)
-    {
-        job_stop(j);
-    }
-    while ((j = LIST_FIRST(&w->jobs)) != NULL) {
-        LIST_REMOVE(j, others);
-        job_close(j);
-    }
+    thread_pool_close(w->housekeeping);
+    thread_pool_close(w->processing);
+    job_loops_close(w);
     functions_close();
+    placement_free(&w->placement);
+    free(w->catalog.specs);
     pthread_mutex_destroy(&w->lock);
 }

@@ -12,8 +12,7 @@
 enum {
     THREADS = 8, /* shards that are written at the same time */
     IDLE_MS = 1000,
-    PREFETCH_BYTES = 16 << 20,
-    STOP_MS = 20000 /* what is being written when the job stops may take so long */
+    PREFETCH_BYTES = 16 << 20
 };
 
 /* The delivery before somebody changed it, for batches that were planned then. */
@@ -28,16 +27,17 @@ struct running {
     struct delivery delivery;
     const Sluice__JobTaskReply *task;
     atomic_bool cancel;
-    atomic_size_t fetched; /* see memory_fetched() */
     char *source;
-    _Atomic(struct sluice_consumer_threads *) consumer; /* NULL: it is being started */
-    pthread_mutex_t lock;
-    pthread_cond_t stopped;
-    bool over;
+    pthread_mutex_t lock; /* protects the following */
+    /* The sinks are closed while no shard has records, which frees connections and processes. */
+    unsigned sink_users;
+    bool sinks_open, sinks_used;
     struct earlier *earlier;
 };
 
 static const struct delivery *earlier_open(struct running *r, uint64_t version);
+static bool sinks_acquire(struct running *r, char why[256]);
+static void sinks_release(struct running *r);
 
 /* ---- the world of a shard ----------------------------------------------------------------------------- */
 
@@ -45,6 +45,8 @@ struct held {
     struct running *running;
     struct sluice_consumer_shard *consumer;
     struct delivery_shard *shard;
+    bool reported;   /* the shard's state has been passed to the job */
+    bool uses_sinks; /* counted in sink_users */
 };
 
 static int world_note(void *user, const void *note, size_t len)
@@ -105,6 +107,9 @@ static void leave(struct sluice_consumer_shard *s)
         Sluice__JobState last;
         delivery_shard_close(h->shard, &last);
         job_leave(h->running->job, s->stream_id, s->shard, &last);
+        if (h->uses_sinks) {
+            sinks_release(h->running);
+        }
         free(h);
         s->state = NULL;
     }
@@ -139,25 +144,38 @@ static int answered(struct sluice_consumer_shard *s, enum shard_answer a)
     Sluice__JobState state;
     delivery_shard_tell(h->shard, &state);
     job_tell(h->running->job, s->stream_id, s->shard, &state);
+    h->reported = true;
+    if (h->uses_sinks && delivery_shard_is_idle(h->shard)) {
+        h->uses_sinks = false;
+        sinks_release(h->running);
+    }
     return a == SHARD_DONE ? 0 : a == SHARD_AGAIN ? SLUICE_CONSUMER_AGAIN : SLUICE_CONSUMER_RESTART;
 }
 
-/* What the consumer has read ahead takes memory, too. */
-static void count_fetched(struct running *r)
+static bool shard_is_idle(const struct sluice_consumer_shard *s)
 {
-    struct sluice_consumer_threads *consumer = atomic_load(&r->consumer);
-    if (consumer != NULL) {
-        struct sluice_consumer_stats stats;
-        sluice_consumer_threads_stats(consumer, &stats);
-        memory_fetched(r->delivery.memory, &r->fetched, stats.buffered_bytes);
+    const struct held *h = s->state;
+    return h->reported && delivery_shard_is_idle(h->shard);
+}
+
+/* Keeps the sinks open until the shard is idle again. Fails the job if they cannot be opened. */
+static bool shard_acquire_sinks(struct held *h)
+{
+    char why[256];
+    h->uses_sinks = h->uses_sinks || sinks_acquire(h->running, why);
+    if (!h->uses_sinks) {
+        job_fail(h->running->job, why);
     }
+    return h->uses_sinks;
 }
 
 static int process_records(struct sluice_consumer_shard *s,
                            const struct sluice_consumer_records *records)
 {
     struct delivery_shard *shard = ((struct held *)s->state)->shard;
-    count_fetched(s->user);
+    if (records->n > 0 && !shard_acquire_sinks(s->state)) {
+        return SLUICE_CONSUMER_AGAIN;
+    }
     delivery_shard_created(shard, s->created_s); /* which is known since there are records */
     return answered(s, delivery_shard_take(shard, records));
 }
@@ -180,12 +198,6 @@ static int lease_lost(struct sluice_consumer_shard *s)
 static void trouble(const char *text, void *user)
 {
     job_log(((struct running *)user)->job, "%s", text);
-}
-
-static void ended(struct sluice_consumer *c, int code, const char *message, void *user)
-{
-    (void)c;
-    job_fail(((struct running *)user)->job, message[0] != '\0' ? message : sluice_error_text(code));
 }
 
 /* ---- the sinks of a task ------------------------------------------------------------------------------------ */
@@ -269,6 +281,49 @@ static void places_close(struct delivery *d)
     place_close(&d->to);
 }
 
+static void sinks_close(struct running *r)
+{
+    struct delivery *d = &r->delivery;
+    places_close(d);
+    d->to = d->failures = d->everything = (struct place){0};
+    d->transform = (struct transform){0};
+    r->sinks_open = false;
+}
+
+static bool sinks_acquire(struct running *r, char why[256])
+{
+    pthread_mutex_lock(&r->lock);
+    bool open =
+        r->sinks_open || places_open(&r->delivery, r->task->job->delivery, r->task, why) == 0;
+    if (open) {
+        r->sinks_open = true;
+        r->sink_users++;
+    } else {
+        sinks_close(r);
+    }
+    pthread_mutex_unlock(&r->lock);
+    return open;
+}
+
+static void sinks_release(struct running *r)
+{
+    pthread_mutex_lock(&r->lock);
+    r->sink_users--;
+    r->sinks_used = true;
+    pthread_mutex_unlock(&r->lock);
+}
+
+static void delivery_release_idle(void *running)
+{
+    struct running *r = running;
+    pthread_mutex_lock(&r->lock);
+    if (r->sinks_open && r->sink_users == 0 && !r->sinks_used) {
+        sinks_close(r);
+    }
+    r->sinks_used = false;
+    pthread_mutex_unlock(&r->lock);
+}
+
 static const struct delivery *earlier_open(struct running *r, uint64_t version)
 {
     pthread_mutex_lock(&r->lock);
@@ -302,16 +357,15 @@ static const struct delivery *earlier_open(struct running *r, uint64_t version)
     return e->usable ? &e->delivery : NULL;
 }
 
-static void running_free(struct running *r)
+static void delivery_close(void *running)
 {
-    memory_fetched(r->delivery.memory, &r->fetched, 0);
+    struct running *r = running;
     for (struct earlier *e = r->earlier, *next; e != NULL; e = next) {
         next = e->next;
         places_close(&e->delivery);
         free(e);
     }
     places_close(&r->delivery);
-    pthread_cond_destroy(&r->stopped);
     pthread_mutex_destroy(&r->lock);
     free(r->source);
     free(r);
@@ -333,6 +387,36 @@ static char *source_of(const Sluice__JobInfo *job)
     return source;
 }
 
+static int delivery_open_consumer(void *arg)
+{
+    struct running *r = arg;
+    const Sluice__Delivery *m = r->task->job->delivery;
+    struct sluice_consumer_options o = {.application = job_application(r->job),
+                                        .streams = r->source,
+                                        .initialize = initialize,
+                                        .process_records = process_records,
+                                        .lease_lost = lease_lost,
+                                        .shard_ended = shard_ended,
+                                        .user = r,
+                                        .checkpoints = SLUICE_CONSUMER_MANUAL,
+                                        .prefetch_bytes = PREFETCH_BYTES,
+                                        .idle_ms = IDLE_MS,
+                                        .keep_aggregates = m->keep_aggregates,
+                                        .trouble = trouble,
+                                        .ended = job_on_consumer_ended};
+    if (m->start != NULL) {
+        o.start = (struct sluice_position){.kind = (enum sluice_position_kind)m->start->kind,
+                                           .time_ms = m->start->time_ms};
+    }
+    const struct job_consumer_options hosted = {.blocking = true, .is_idle = shard_is_idle};
+    struct sluice_consumer *consumer;
+    int code = sluice_consumer_open(job_get_client(r->job), &o, &consumer);
+    if (code == 0) {
+        job_host_consumer(r->job, consumer, &hosted);
+    }
+    return code;
+}
+
 static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, char why[256])
 {
     const Sluice__Delivery *m = task->job->delivery;
@@ -345,7 +429,6 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
     r->task = task;
     r->source = source_of(task->job);
     pthread_mutex_init(&r->lock, NULL);
-    pthread_cond_init(&r->stopped, NULL);
     r->delivery = (struct delivery){.job = task->job->name,
                                     .stream = r->source,
                                     .version = task->job->version,
@@ -354,72 +437,30 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
                                     .retry_ms = or_default(m->retry_ms, 300000),
                                     .memory = job_memory(j),
                                     .cancel = &r->cancel};
-    struct sluice_consumer_options o = {.application = job_application(j),
-                                        .streams = r->source,
-                                        .initialize = initialize,
-                                        .process_records = process_records,
-                                        .lease_lost = lease_lost,
-                                        .shard_ended = shard_ended,
-                                        .user = r,
-                                        .checkpoints = SLUICE_CONSUMER_MANUAL,
-                                        .prefetch_bytes = PREFETCH_BYTES,
-                                        .idle_ms = IDLE_MS,
-                                        .keep_aggregates = m->keep_aggregates,
-                                        .trouble = trouble,
-                                        .client = job_client(j),
-                                        .threads = THREADS,
-                                        .ended = ended};
-    if (m->start != NULL) {
-        o.start = (struct sluice_position){.kind = (enum sluice_position_kind)m->start->kind,
-                                           .time_ms = m->start->time_ms};
+    if (!sinks_acquire(r, why)) { /* reports wrong settings before the first record arrives */
+        delivery_close(r);
+        return NULL;
     }
-    int code = places_open(&r->delivery, m, task, why);
-    if (code == 0) {
-        struct sluice_consumer_threads *consumer = NULL;
-        code = sluice_consumer_start(&o, &consumer);
-        atomic_store(&r->consumer, consumer);
-        snprintf(why, 256, "%s", sluice_error_text(code));
-    }
+    r->sink_users = 0;
+    sinks_close(r);
+    int code = job_run_on_loop(j, delivery_open_consumer, r);
     if (code != 0) {
-        running_free(r);
+        snprintf(why, 256, "%s", sluice_error_text(code));
+        delivery_close(r);
         return NULL;
     }
     return r;
 }
 
-/* Ends writes that take too long for a job that stops. */
-static void *patience(void *arg)
+static void delivery_cancel(void *running)
 {
-    struct running *r = arg;
-    struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += STOP_MS / 1000;
-    pthread_mutex_lock(&r->lock);
-    while (!r->over && pthread_cond_timedwait(&r->stopped, &r->lock, &until) == 0) {
-    }
-    pthread_mutex_unlock(&r->lock);
-    atomic_store(&r->cancel, true);
-    return NULL;
-}
-
-static void delivery_stop(void *running)
-{
-    struct running *r = running;
-    pthread_t thread;
-    bool patient = pthread_create(&thread, NULL, patience, r) == 0;
-    atomic_store(&r->cancel, !patient);
-    sluice_consumer_stop(r->consumer);
-    if (patient) {
-        pthread_mutex_lock(&r->lock);
-        r->over = true;
-        pthread_cond_signal(&r->stopped);
-        pthread_mutex_unlock(&r->lock);
-        pthread_join(thread, NULL);
-    }
-    running_free(r);
+    atomic_store(&((struct running *)running)->cancel, true);
 }
 
 const struct job_kind job_delivery = {.kind = SLUICE__JOB_KIND__DELIVERY,
                                       .noun = "delivery",
+                                      .tasks_max = THREADS,
                                       .start = delivery_start,
-                                      .stop = delivery_stop};
+                                      .release_idle = delivery_release_idle,
+                                      .cancel = delivery_cancel,
+                                      .close = delivery_close};

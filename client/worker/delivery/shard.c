@@ -624,6 +624,11 @@ void delivery_shard_created(struct delivery_shard *s, uint64_t created_s)
     s->created_s = created_s;
 }
 
+bool delivery_shard_is_idle(const struct delivery_shard *s)
+{
+    return s->step == GATHER && s->batch.n == 0;
+}
+
 /* Half of the time that is left when a record arrives. */
 static void warn_of_expiry(struct delivery_shard *s, char *text, size_t len)
 {

@@ -63,6 +63,8 @@ enum shard_answer delivery_shard_take(struct delivery_shard *s,
                                       const struct sluice_consumer_records *r);
 /* The shard has ended: writes what is left. */
 enum shard_answer delivery_shard_finish(struct delivery_shard *s);
+/* Returns true if the shard has no records to write, and so does not use the sinks. */
+bool delivery_shard_is_idle(const struct delivery_shard *s);
 /* Counts are since delivery_shard_open(), of batches that are done. Texts are valid until the next call. */
 void delivery_shard_tell(struct delivery_shard *s, Sluice__JobState *out);
 /* last (may be NULL): how it was told last. */

@@ -26,6 +26,7 @@ struct function {
     unsigned callers;  /* who stay in it; under the lock of all functions */
     atomic_bool ended; /* calls are cut off */
     uint64_t calls, failed, since_ms;
+    bool used; /* called since the last check for idleness; under the same lock */
 
     struct http_function *http; /* NULL: it has code */
     struct pool_share share;

@@ -11,8 +11,7 @@
 
 enum {
     LOOK_MS = 200,
-    FINISH_MS = 20000, /* for calls under way, when a function changes or ends */
-    SHOWN = 300        /* of an error, in the log */
+    SHOWN = 300 /* of an error, in the log */
 };
 #define CODES_BYTES (4ull << 30)
 
@@ -46,6 +45,11 @@ void functions_open(const struct functions_options *o)
 {
     the.all.o = o;
     runners_open(&the.all.pool, o->memory_kib, o->idle_ms);
+}
+
+bool functions_are_enabled(void)
+{
+    return !the.all.o->off;
 }
 
 void functions_close(void)
@@ -92,6 +96,7 @@ static void leave(struct function *f)
 {
     pthread_mutex_lock(&the.lock);
     f->callers--;
+    f->used = true;
     pthread_cond_broadcast(&the.changed);
     pthread_mutex_unlock(&the.lock);
 }
@@ -218,22 +223,51 @@ static void *start(struct job *j, const Sluice__JobTaskReply *task, char why[256
     return f;
 }
 
-static void stop(void *running)
+static void function_job_release_idle(void *running)
 {
     struct function *f = running;
-    uint64_t until = now_ms() + FINISH_MS;
     pthread_mutex_lock(&the.lock);
-    LIST_REMOVE(f, others);
-    while (f->callers > 0) {
-        wait_a_moment();
-        if (now_ms() >= until) {
-            atomic_store(&f->ended, true);
-        }
-    }
+    bool idle = !f->used;
+    f->used = false;
     pthread_mutex_unlock(&the.lock);
-    function_close(f, &the.all);
-    free(f);
+    if (idle) {
+        http_function_close_idle(f->http);
+    }
 }
 
-const struct job_kind job_functions = {
-    .kind = SLUICE__JOB_KIND__FUNCTION, .noun = "function", .start = start, .stop = stop};
+static void function_job_stop(void *running)
+{
+    struct function *f = running;
+    pthread_mutex_lock(&the.lock);
+    LIST_REMOVE(f, others);
+    pthread_mutex_unlock(&the.lock);
+}
+
+static void function_job_cancel(void *running)
+{
+    atomic_store(&((struct function *)running)->ended, true);
+}
+
+static bool function_job_drain(void *running)
+{
+    const struct function *f = running;
+    pthread_mutex_lock(&the.lock);
+    bool drained = f->callers == 0;
+    pthread_mutex_unlock(&the.lock);
+    return drained;
+}
+
+static void function_job_close(void *running)
+{
+    function_close(running, &the.all);
+    free(running);
+}
+
+const struct job_kind job_functions = {.kind = SLUICE__JOB_KIND__FUNCTION,
+                                       .noun = "function",
+                                       .start = start,
+                                       .release_idle = function_job_release_idle,
+                                       .stop = function_job_stop,
+                                       .cancel = function_job_cancel,
+                                       .drain = function_job_drain,
+                                       .close = function_job_close};

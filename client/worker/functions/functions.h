@@ -66,5 +66,7 @@ struct functions_options {
 /* Before the first job. Options stay until functions_close(), which comes after the last job. */
 void functions_open(const struct functions_options *o);
 void functions_close(void);
+/* Returns false if this worker's setting `functions` is off. */
+bool functions_are_enabled(void);
 
 #endif

@@ -38,6 +38,13 @@ int http_function_open(const Sluice__Connection *c, struct http_function **out, 
     return 0;
 }
 
+void http_function_close_idle(struct http_function *h)
+{
+    if (h != NULL) {
+        remote_close_idle(h->remote);
+    }
+}
+
 void http_function_close(struct http_function *h)
 {
     if (h == NULL) {

@@ -11,7 +11,7 @@ enum { TIMEOUT_MS = 30000 };
 
 /* A message on its way. */
 struct telling {
-    struct call_work work; /* to an address */
+    struct job_task work; /* to an address */
     STAILQ_ENTRY(telling) next;
     struct failures *to;
     struct held *held; /* NULL: nobody is told */
@@ -48,7 +48,7 @@ static bool is_cancelled(void *user)
     return atomic_load(&((struct telling *)user)->to->run->cancel);
 }
 
-static void post(struct call_work *w)
+static void post(struct job_task *w)
 {
     struct telling *t = container_of(w, struct telling, work);
     const struct function_call call = {
@@ -69,9 +69,7 @@ static void posted(struct env_msg *m)
     struct telling *t = container_of(m, struct telling, work.msg);
     struct mapping_run *r = t->to->run;
     told(t);
-    if (--r->posting == 0 && r->over) {
-        mapping_loop_end(r);
-    }
+    r->posting--;
 }
 
 /* ---- into a stream --------------------------------------------------------------------------------- */
@@ -149,9 +147,9 @@ void failures_tell(void *user, uint32_t lane, const char *message)
     t->message = xstrdup(message);
     snprintf(t->key, sizeof t->key, "shardId-%012u", h->consumer->shard);
     if (f->stream[0] == '\0') {
-        t->work = (struct call_work){.run = post, .done = posted};
+        t->work = (struct job_task){.run = post, .done = posted};
         h->run->posting++;
-        mapping_calls_begin(h->run->calls, &t->work);
+        job_submit_task(h->run->job, &t->work);
         return;
     }
     int code = producer_open(f);
@@ -225,6 +223,13 @@ void failures_end(struct mapping_run *r)
             told(t);
         }
         producer_close(f);
+    }
+}
+
+void failures_close_idle(struct mapping_run *r)
+{
+    if (r->failures != NULL) {
+        http_function_close_idle(r->failures->http);
     }
 }
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/consumer/consumer_impl.h"
+#include "client/consumer/consumer_host.h"
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
 
@@ -21,7 +21,7 @@ static bool is_cancelled(void *user)
     return atomic_load(&h->cancel) || atomic_load(&h->run->cancel);
 }
 
-static void call_run(struct call_work *w)
+static void call_run(struct job_task *w)
 {
     struct held_call *c = container_of(w, struct held_call, work);
     const Sluice__JobInfo *job = c->held->run->task->job;
@@ -82,7 +82,7 @@ static void world_call(void *user, const struct mapping_call *call)
     *c = (struct held_call){
         .work = {.run = call_run, .done = call_done}, .held = h, .lane = call->lane, .call = *call};
     h->calling++;
-    mapping_calls_begin(h->run->calls, &c->work);
+    job_submit_task(h->run->job, &c->work);
 }
 
 static uint64_t world_now_ms(void *user)
@@ -300,18 +300,10 @@ int held_initialize(struct sluice_consumer_shard *s,
     return 0;
 }
 
-/* What the consumer has read ahead is in memory, too. */
-static void count_fetched(struct mapping_run *r)
-{
-    struct sluice_consumer_stats stats;
-    sluice_consumer_stats(r->consumer, &stats);
-    memory_fetched(r->mapping.memory, &r->fetched, stats.buffered_bytes);
-}
-
 int held_records(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct held *h = s->state;
-    count_fetched(h->run);
+    job_count_prefetched(h->run->job);
     mapping_shard_created(h->shard, s->created_s);
     if (r->n == 0) {
         mapping_shard_idle(h->shard, r->millis_behind);

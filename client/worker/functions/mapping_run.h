@@ -1,19 +1,17 @@
 /* mapping_run.h: a mapping that runs: the world of its shards (mapping_shard.h).
  *
- *   mapping.c          the job: settings, a loop on a thread of its own, its end
+ *   mapping.c          the job: settings, start and stop
  *   mapping_held.c     shards as the consumer library gives them, and calls of the function
  *   mapping_keep.c     checkpoints, notes, and windows' states that are too long for a note
  *   mapping_failures.c messages about batches that were given up
- *   mapping_calls.c    threads
  *
- * All but what mapping_calls.c runs is on the loop. */
+ * Everything except a struct job_task runs on the job's loop. */
 #ifndef SLUICE_FUNCTIONS_MAPPING_RUN_H
 #define SLUICE_FUNCTIONS_MAPPING_RUN_H
 
 #include <stdatomic.h>
 
 #include "client/remote/http.h"
-#include "client/worker/functions/mapping_calls.h"
 #include "client/worker/functions/mapping_shard.h"
 #include "client/worker/job.h"
 
@@ -25,28 +23,19 @@ struct mapping_run {
     struct mapping mapping;
     struct filter *filter;
     struct failures *failures; /* NULL: there is no place for them */
-    struct env *root, *lane;   /* of the job's thread */
-    struct env *loop;          /* the lane, for itself */
+    struct env *loop;
     struct sluice_client *client;
-    struct sluice_consumer *consumer;
-    struct calls *calls;
     char *application; /* its hidden stream */
-    struct env_msg stop;
-    struct env_timer patience;
-    atomic_size_t fetched; /* see memory_fetched() */
     atomic_bool cancel;
-    bool stopping, over;
-    unsigned posting; /* messages to an address: the loop waits for them */
+    unsigned posting; /* messages to an address: the job's end waits for them */
 };
-/* Ends the loop, once nothing is under way. */
-void mapping_loop_end(struct mapping_run *r);
 
 /* Which function of the consumer waits for its answer. */
 enum held_wait { HELD_NOTHING, HELD_STATE, HELD_RECORDS, HELD_END, HELD_SHUTDOWN, HELD_LOST };
 
 struct held;
 struct held_call {
-    struct call_work work;
+    struct job_task work;
     struct held *held;
     uint32_t lane;
     struct mapping_call call;
@@ -106,6 +95,8 @@ void keep_leave(struct held *h);
 bool failures_open(struct mapping_run *r, char why[256]);
 /* On the loop, before its end. */
 void failures_end(struct mapping_run *r);
+/* Closes unused connections to an address. Any thread. */
+void failures_close_idle(struct mapping_run *r);
 void failures_close(struct mapping_run *r);
 /* Of struct mapping_world: mapping_shard_failed() follows. */
 void failures_tell(void *user, uint32_t lane, const char *message);

@@ -54,22 +54,6 @@ void query_link_close(struct query_link *l)
     free(l);
 }
 
-Sluice__StreamReply *query_link_describe(struct query_link *l, const char *stream,
-                                         char why[QUERY_WHY_MAX])
-{
-    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
-    ProtobufCMessage *reply;
-    m.name = (char *)(uintptr_t)stream;
-    int code = sluice_request(l->s, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
-    if (code != 0) {
-        char text[QUERY_WHY_MAX];
-        explain(text, code, sluice_message(l->s));
-        snprintf(why, QUERY_WHY_MAX, "stream '%.100s': %.380s", stream, text);
-        return NULL;
-    }
-    return (Sluice__StreamReply *)reply;
-}
-
 /* ---- puts --------------------------------------------------------------------------------------- */
 
 static void stop_task(struct env_task *t)

@@ -12,10 +12,6 @@ struct query_link;
 struct query_link *query_link_open(const struct sluice_client_options *o, const char *hidden);
 void query_link_close(struct query_link *l);
 
-/* To be freed by protobuf_c_message_free_unpacked(). NULL: `why`. */
-Sluice__StreamReply *query_link_describe(struct query_link *l, const char *stream,
-                                         char why[QUERY_WHY_MAX]);
-
 /* Puts a record of `head` and `data`, which are copied; waits while much is under way. What fails is told by the next
  * query_link_flush(); false: something has failed already. */
 struct query_record {

@@ -20,8 +20,9 @@ enum {
     OUTPUT_BITS_EACH =
         22, /* rows that one record can close a window with. Stored with each output: never to be changed */
     MEMORY_MIB = 512,
-    TARGETS_MOST = 32, /* of a transformation; two are the partitions and the errors */
-    STOP_MS = 20000
+    TARGETS_MOST = 32,  /* of a transformation; two are the partitions and the errors */
+    RESERVE_MS = 10000, /* how long an engine waits for memory */
+    RESERVE_POLL_MS = 100
 };
 
 static const struct queries_options *options;
@@ -63,6 +64,7 @@ struct query_link *query_link_take(struct query_run *q)
 void query_link_give(struct query_run *q, struct query_link *l)
 {
     pthread_mutex_lock(&q->lock);
+    q->links_used = true;
     if (q->n_links < QUERY_LINKS_IDLE) {
         q->links[q->n_links++] = l;
         l = NULL;
@@ -126,11 +128,15 @@ static void keep_description(struct query_run *q, Sluice__StreamReply *r)
 static Sluice__StreamReply *describe(struct query_run *q, const char *stream,
                                      char why[QUERY_WHY_MAX])
 {
-    struct query_link *l = query_link_take(q);
-    Sluice__StreamReply *r = l != NULL ? query_link_describe(l, stream, why) : NULL;
-    if (l != NULL) {
-        query_link_give(q, l);
+    Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
+    struct job_reply reply;
+    m.name = (char *)(uintptr_t)stream;
+    int code = job_request(q->job, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
+    if (code != 0) {
+        snprintf(why, QUERY_WHY_MAX, "stream '%.100s': %.380s", stream,
+                 reply.reason[0] != '\0' ? reply.reason : sluice_error_text(code));
     }
+    Sluice__StreamReply *r = (Sluice__StreamReply *)reply.message;
     if (r != NULL && r->stream == NULL) {
         sluice__stream_reply__free_unpacked(r, NULL);
         r = NULL;
@@ -264,25 +270,64 @@ static void trouble(const char *text, void *user)
     say(user, text);
 }
 
-static void ended(struct sluice_consumer *c, int code, const char *message, void *user)
-{
-    (void)c;
-    job_fail(((struct query_run *)user)->job,
-             message[0] != '\0' ? message : sluice_error_text(code));
-}
-
 static uint64_t memory_kib(const Sluice__Query *m)
 {
     return (uint64_t)(m->memory_mib != 0 ? m->memory_mib : MEMORY_MIB) << 10;
 }
 
-static void run_free(struct query_run *q)
+static bool query_try_reserve_engine(struct query_run *q)
 {
+    pthread_mutex_lock(&q->lock);
+    bool reserved = q->engine_users > 0 || memory_take(&engines, memory_kib(q->query));
+    q->engine_users += reserved;
+    pthread_mutex_unlock(&q->lock);
+    return reserved;
+}
+
+bool query_reserve_engine(struct query_run *q, char why[256])
+{
+    uint64_t kib = memory_kib(q->query), until_ms = query_now_ms() + RESERVE_MS;
+    while (kib <= engines.max && query_now_ms() < until_ms) {
+        if (query_try_reserve_engine(q)) {
+            return true;
+        }
+        memory_wait(&engines, query_now_ms());
+        nanosleep(&(struct timespec){.tv_nsec = RESERVE_POLL_MS * 1000000L}, NULL);
+    }
+    snprintf(why, 256,
+             "its engine needs %llu MiB, and other queries use the rest of %llu MiB that this "
+             "worker has for engines (setting query-memory)",
+             (unsigned long long)kib >> 10, (unsigned long long)engines.max >> 10);
+    return false;
+}
+
+void query_release_engine(struct query_run *q)
+{
+    pthread_mutex_lock(&q->lock);
+    if (--q->engine_users == 0) {
+        memory_give(&engines, memory_kib(q->query));
+    }
+    pthread_mutex_unlock(&q->lock);
+}
+
+bool query_engine_is_wanted(void)
+{
+    return memory_short(&engines, query_now_ms());
+}
+
+static void run_free(void *running)
+{
+    struct query_run *q = running;
+    if (q->transform != NULL) {
+        transform_free(q->transform);
+    }
     if (q->tables != NULL) {
         query_tables_close(q->tables);
     }
     if (q->engine != NULL) {
         query_engine_close(q->engine);
+    }
+    if (q->engine_users > 0) {
         memory_give(&engines, memory_kib(q->query));
     }
     for (unsigned i = 0; i < q->n_links; i++) {
@@ -291,8 +336,6 @@ static void run_free(struct query_run *q)
     for (size_t i = 0; i < q->n_described; i++) {
         sluice__stream_reply__free_unpacked(q->described[i], NULL);
     }
-    memory_fetched(job_memory(q->job), &q->fetched, 0);
-    pthread_cond_destroy(&q->stopped);
     pthread_mutex_destroy(&q->lock);
     free(q->described);
     free(q->names);
@@ -308,11 +351,7 @@ static bool engine_begin(struct query_run *q, char why[256])
         snprintf(why, 256, "%.255s", text);
         return false;
     }
-    if (kib > engines.max || !memory_take(&engines, kib)) {
-        snprintf(why, 256,
-                 "its engine needs %llu MiB, and other queries use the rest of %llu MiB that this "
-                 "worker has for engines (setting query-memory)",
-                 (unsigned long long)kib >> 10, (unsigned long long)engines.max >> 10);
+    if (!query_reserve_engine(q, why)) {
         return false;
     }
     const struct query_engine_options o = {.query = q->query,
@@ -328,6 +367,9 @@ static bool engine_begin(struct query_run *q, char why[256])
     snprintf(why, 256, "%.255s", text);
     bool ok = targets != NULL && take_targets(q, targets, why);
     free(targets);
+    if (q->partitions == 0) { /* its shards reserve the engine when they have records */
+        query_release_engine(q);
+    }
     return ok;
 }
 
@@ -343,8 +385,9 @@ static struct sluice_position start_of(uint64_t created_ms, const Sluice__Positi
                                     .time_ms = latest ? created_ms : start->time_ms};
 }
 
-static int transform_begin(struct query_run *q)
+static int transform_begin(void *arg)
 {
+    struct query_run *q = arg;
     struct sluice_transform_options o = {
         .consumer = {.application = job_application(q->job),
                      .streams = q->streams,
@@ -360,17 +403,20 @@ static int transform_begin(struct query_run *q)
                      .idle_ms = IDLE_MS,
                      .patience_ms = UINT32_MAX, /* `describe` tells what waits */
                      .trouble = trouble,
-                     .client = job_client(q->job),
-                     .threads = THREADS,
-                     .ended = ended},
+                     .ended = job_on_consumer_ended},
         .target = q->names,
         .process_all = query_shard_process,
         .buffered_bytes = BUFFERED_BYTES};
     o.consumer.start = start_of(q->created_ms, q->query->start);
-    struct sluice_transform *transform = NULL;
-    int code =
-        transform_start(&o, &(struct transform_more){.output_bits = OUTPUT_BITS_EACH}, &transform);
-    atomic_store(&q->transform, transform);
+    const struct transform_more more = {.output_bits = OUTPUT_BITS_EACH};
+    /* Everything in the hidden stream was written for this query, wherever the query starts. */
+    const struct job_consumer_options hosted = {
+        .blocking = true, .is_idle = query_shard_is_idle, .from_horizon = q->hidden};
+    struct sluice_consumer *consumer;
+    int code = transform_open_hosted(job_get_client(q->job), &o, &more, &q->transform, &consumer);
+    if (code == 0) {
+        job_host_consumer(q->job, consumer, &hosted);
+    }
     return code;
 }
 
@@ -392,7 +438,6 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char w
     q->names = xstrdup("");
     q->streams = xstrdup("");
     pthread_mutex_init(&q->lock, NULL);
-    pthread_cond_init(&q->stopped, NULL);
     job_records_name(job_application(j), q->hidden, sizeof q->hidden);
     take_sources(q);
     bool ok = engine_begin(q, why);
@@ -400,7 +445,7 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char w
         names_add(&q->streams, q->hidden);
         q->tables = query_tables_open(q, task);
     }
-    int code = ok ? transform_begin(q) : 0;
+    int code = ok ? job_run_on_loop(j, transform_begin, q) : 0;
     if (code != 0) {
         snprintf(why, 256, "%s", sluice_error_text(code));
     }
@@ -411,46 +456,43 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char w
     return q;
 }
 
-/* Ends statements and saving that take too long for a job that stops. */
-static void *patience(void *arg)
+static void query_release_idle(void *running)
 {
-    struct query_run *q = arg;
-    struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += STOP_MS / 1000;
+    struct query_run *q = running;
     pthread_mutex_lock(&q->lock);
-    while (!q->over && pthread_cond_timedwait(&q->stopped, &q->lock, &until) == 0) {
+    while (!q->links_used && q->n_links > 0) {
+        query_link_close(q->links[--q->n_links]);
     }
-    bool over = q->over;
+    q->links_used = false;
     pthread_mutex_unlock(&q->lock);
-    if (!over) {
-        query_engine_cancel(q->engine);
-    }
-    return NULL;
 }
 
 static void query_stop(void *running)
 {
     struct query_run *q = running;
-    pthread_t thread;
     atomic_store(&q->stopping, true);
-    bool patient = pthread_create(&thread, NULL, patience, q) == 0;
-    if (!patient) {
-        query_engine_cancel(q->engine);
-    }
     if (q->tables != NULL) {
         query_tables_cancel(q->tables);
     }
-    sluice_transform_stop(q->transform);
-    if (patient) {
-        pthread_mutex_lock(&q->lock);
-        q->over = true;
-        pthread_cond_signal(&q->stopped);
-        pthread_mutex_unlock(&q->lock);
-        pthread_join(thread, NULL);
-    }
-    run_free(q);
 }
 
-const struct job_kind job_query = {
-    .kind = SLUICE__JOB_KIND__QUERY, .noun = "query", .start = query_start, .stop = query_stop};
+static void query_cancel(void *running)
+{
+    query_engine_cancel(((struct query_run *)running)->engine);
+}
+
+static bool query_drain(void *running)
+{
+    struct query_run *q = running;
+    return q->tables == NULL || !query_tables_are_loading(q->tables);
+}
+
+const struct job_kind job_query = {.kind = SLUICE__JOB_KIND__QUERY,
+                                   .noun = "query",
+                                   .tasks_max = THREADS,
+                                   .start = query_start,
+                                   .release_idle = query_release_idle,
+                                   .stop = query_stop,
+                                   .cancel = query_cancel,
+                                   .drain = query_drain,
+                                   .close = run_free};

@@ -10,7 +10,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "client/transform/transform_impl.h"
+#include "client/transform/transform_host.h"
 #include "client/worker/job.h"
 #include "client/worker/queries/engine.h"
 #include "client/worker/queries/link.h"
@@ -35,16 +35,15 @@ struct query_run {
 
     struct query_engine *engine;
     struct query_tables *tables; /* NULL: there are none */
-    _Atomic(struct sluice_transform *) transform;
-    atomic_size_t fetched; /* see memory_fetched() */
+    struct sluice_transform *transform;
     atomic_bool stopping;
     /* The cluster did not take the last checkpoint. Who gives a shard back then does not try: a deleted query has no place for
      * them, and the end would wait for each. Its records are read again, and no result comes twice. */
     atomic_bool away;
 
     pthread_mutex_t lock; /* of what follows */
-    pthread_cond_t stopped;
-    bool over;
+    unsigned engine_users; /* the engine's memory is reserved while this is above 0 */
+    bool links_used;       /* since the last check for idleness */
     struct query_link *links[QUERY_LINKS_IDLE];
     unsigned n_links;
     Sluice__StreamReply **described; /* the last of each stream */
@@ -54,6 +53,12 @@ struct query_run {
 /* query.c */
 uint64_t query_now_ms(void); /* never goes back */
 uint64_t query_wall_ms(void);
+/* Reserves the engine's memory, waiting a few seconds for idle engines to exit. Returns false and
+ * fills `why` if the worker has too little. */
+bool query_reserve_engine(struct query_run *q, char why[256]);
+void query_release_engine(struct query_run *q);
+/* Returns true if another query is waiting for memory for its engine. */
+bool query_engine_is_wanted(void);
 /* A connection for the calling thread alone. NULL: there is no memory. */
 struct query_link *query_link_take(struct query_run *q);
 void query_link_give(struct query_run *q, struct query_link *l);
@@ -66,6 +71,10 @@ struct query_shard {
     struct query_run *run;
     struct sluice_consumer_shard *consumer;
     bool partition;
+    /* A query without partitions has no state, so an idle shard closes its task, and the engine
+     * exits with the last one. `awake`: the shard has reserved the engine. */
+    bool awake, reported;
+    uint64_t active_ms;                  /* when it last had records */
     struct query_task task;              /* closed: it begins anew */
     uint64_t cuts[QUERY_PARTITIONS_MAX]; /* see struct engine_input */
     size_t n_cuts;
@@ -85,6 +94,7 @@ struct query_shard {
 int query_shard_initialize(struct sluice_consumer_shard *s,
                            const struct sluice_consumer_position *checkpoint);
 int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r);
+bool query_shard_is_idle(const struct sluice_consumer_shard *s);
 int query_shard_ended(struct sluice_consumer_shard *s);
 int query_shard_shutdown(struct sluice_consumer_shard *s);
 int query_shard_lost(struct sluice_consumer_shard *s);
@@ -103,6 +113,10 @@ void query_tables_cancel(struct query_tables *t);
 void query_tables_close(struct query_tables *t);
 /* This worker has partition 0 now, in its `epoch`-th holding; 0: not any more. */
 void query_tables_hold(struct query_tables *t, uint64_t epoch);
+/* Starts loading the tables that are due. Call this regularly while holding partition 0. */
+void query_tables_poll(struct query_tables *t);
+/* Returns true while a table is being loaded. */
+bool query_tables_are_loading(struct query_tables *t);
 /* What is wrong with them, or "". */
 void query_tables_trouble(struct query_tables *t, char text[256]);
 

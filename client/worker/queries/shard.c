@@ -9,11 +9,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/consumer/consumer_impl.h"
+#include "client/consumer/consumer_host.h"
 #include "client/query/engine/engine.h"
 #include "client/worker/queries/answer.h"
 #include "client/worker/queries/query.h"
 #include "client/worker/queries/state.h"
+#include "proto/base.h"
 #include "proto/crc32c.h"
 
 enum {
@@ -69,6 +70,7 @@ static void tell(struct query_shard *h, Sluice__JobState__State state, const cha
     h->state.reason = h->reason;
     h->state.told_ms = query_wall_ms();
     job_tell(h->run->job, h->consumer->stream_id, h->consumer->shard, &h->state);
+    h->reported = true;
 }
 
 static void tell_expired(struct query_shard *h, const struct sluice_consumer_records *r)
@@ -82,17 +84,6 @@ static void tell_expired(struct query_shard *h, const struct sluice_consumer_rec
                 h->consumer->stream, h->consumer->shard, (unsigned long long)r->expired,
                 (unsigned long long)(r->v[0].offset - r->expired),
                 (unsigned long long)r->v[0].offset - 1);
-    }
-}
-
-/* What the consumer has read ahead takes memory, too. */
-static void count_fetched(struct query_run *q)
-{
-    struct sluice_transform *transform = atomic_load(&q->transform);
-    if (transform != NULL) {
-        struct sluice_transform_stats stats;
-        sluice_transform_stats(transform, &stats);
-        memory_fetched(job_memory(q->job), &q->fetched, stats.consumer.buffered_bytes);
     }
 }
 
@@ -305,16 +296,65 @@ static bool save_is_due(const struct query_shard *h)
            (!state || ago >= most || h->read_bytes >= max_u64(h->kept, SAVE_BYTES));
 }
 
+/* ---- idle shards of queries without state ---- */
+
+static bool open_task(struct query_shard *h, char why[QUERY_WHY_MAX]);
+
+static bool shard_is_asleep(const struct query_shard *h)
+{
+    return h->run->partitions == 0 && !h->awake;
+}
+
+/* Opens the task. Without memory the job fails here, so that another worker can take it. */
+static bool shard_wake(struct query_shard *h, char why[QUERY_WHY_MAX])
+{
+    h->awake = query_reserve_engine(h->run, why);
+    if (!h->awake) {
+        job_fail(h->run->job, why);
+    }
+    return h->awake && open_task(h, why);
+}
+
+static void shard_close_task(struct query_shard *h)
+{
+    query_task_close(h->run->engine, &h->task);
+    if (h->awake) {
+        h->awake = false;
+        query_release_engine(h->run);
+    }
+}
+
+static void shard_sleep_if_idle(struct query_shard *h, size_t records)
+{
+    uint64_t now = query_now_ms();
+    if (records > 0) {
+        h->active_ms = now;
+    } else if (h->awake && (now - h->active_ms >= JOB_IDLE_MS || query_engine_is_wanted())) {
+        shard_close_task(h);
+    }
+}
+
+bool query_shard_is_idle(const struct sluice_consumer_shard *s)
+{
+    const struct query_shard *h = s->state;
+    return shard_is_asleep(h) && h->reported && !h->unsaved;
+}
+
 /* ---- the transformation's functions ------------------------------------------------------------- */
 
 int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct query_shard *h = s->state;
     char why[QUERY_WHY_MAX] = "";
-    if (h->task.life == 0) {
+    if (shard_is_asleep(h) && r->n > 0 && !shard_wake(h, why)) {
+        return begin_anew(h, why);
+    }
+    if (!shard_is_asleep(h) && h->task.life == 0) {
         return SLUICE_CONSUMER_RESTART;
     }
-    count_fetched(h->run);
+    if (h->partition && s->shard == 0 && h->run->tables != NULL) {
+        query_tables_poll(h->run->tables);
+    }
     h->behind_ms = r->millis_behind;
     take_time(h, r);
     if (r->n > 0) {
@@ -338,6 +378,7 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
     if (save_is_due(h)) {
         save(h); /* else the next time */
     }
+    shard_sleep_if_idle(h, in.n);
     tell(h, in.n > 0 ? SLUICE__JOB_STATE__STATE__RUNNING : SLUICE__JOB_STATE__STATE__WAITING, "");
     return 0;
 }
@@ -346,6 +387,9 @@ int query_shard_ended(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
     char why[QUERY_WHY_MAX] = "";
+    if (shard_is_asleep(h) && !shard_wake(h, why)) {
+        return begin_anew(h, why);
+    }
     if (h->task.life == 0) {
         return SLUICE_CONSUMER_RESTART;
     }
@@ -362,7 +406,8 @@ int query_shard_ended(struct sluice_consumer_shard *s)
 int query_shard_shutdown(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
-    return h->unsaved && h->task.life != 0 && !atomic_load(&h->run->away) ? save(h) : 0;
+    bool intact = h->task.life != 0 || shard_is_asleep(h);
+    return h->unsaved && intact && !atomic_load(&h->run->away) ? save(h) : 0;
 }
 
 int query_shard_lost(struct sluice_consumer_shard *s)
@@ -372,7 +417,7 @@ int query_shard_lost(struct sluice_consumer_shard *s)
         if (h->partition && s->shard == 0 && h->run->tables != NULL) {
             query_tables_hold(h->run->tables, 0);
         }
-        query_task_close(h->run->engine, &h->task);
+        shard_close_task(h);
         job_leave(h->run->job, s->stream_id, s->shard, &h->state);
         free(h);
         s->state = NULL;
@@ -412,9 +457,7 @@ static bool begin(struct query_shard *h, char why[QUERY_WHY_MAX])
     if (h->partition) {
         return query_partition_restore(h, why);
     }
-    int code = h->run->partitions == 0
-                   ? 0
-                   : transform_reached(h->consumer, 0, h->cuts, QUERY_PARTITIONS_MAX, &h->n_cuts);
+    int code = transform_reached(h->consumer, 0, h->cuts, QUERY_PARTITIONS_MAX, &h->n_cuts);
     if (code != 0) {
         snprintf(why, QUERY_WHY_MAX, "'%.100s' cannot be asked: %s", h->run->hidden,
                  sluice_error_text(code));
@@ -429,17 +472,18 @@ int query_shard_initialize(struct sluice_consumer_shard *s,
     char why[QUERY_WHY_MAX] = "";
     (void)checkpoint;
     s->state = h;
-    query_task_close(h->run->engine, &h->task);
+    shard_close_task(h);
+    h->reported = false;
     h->n_cuts = 0;
     h->unsaved = false;
     h->read_bytes = h->kept = 0;
     h->saved_ms = query_now_ms();
-    if (!begin(h, why)) {
+    if (!shard_is_asleep(h) && !begin(h, why)) {
         begin_anew(h, why);
         return SLUICE_CONSUMER_AGAIN;
     }
     if (h->partition && s->shard == 0 && h->run->tables != NULL) {
-        query_tables_hold(h->run->tables, container_of(s, struct lease, shard)->counter);
+        query_tables_hold(h->run->tables, consumer_get_lease_counter(s));
     }
     return 0;
 }

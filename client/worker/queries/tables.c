@@ -33,13 +33,12 @@ struct query_tables {
     const Sluice__JobTaskReply *task;
     size_t n;
     struct table *v;
-    pthread_t thread;
+    struct thread_task loader;
     atomic_bool cancel;
     pthread_mutex_t lock; /* of what follows, and of `trouble` */
-    pthread_cond_t changed;
     uint64_t epoch; /* 0: another worker has partition 0 */
     uint32_t loads; /* in this epoch */
-    bool stop;
+    bool loading;   /* `loader` is submitted or running */
 };
 
 /* ---- one table ---------------------------------------------------------------------------------- */
@@ -133,42 +132,48 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
 
 /* ---- all of them -------------------------------------------------------------------------------- */
 
-/* Under the lock. */
-static void wait_until(struct query_tables *t, uint64_t due_ms)
+/* Returns the number of the table that is most overdue, or t->n if none is. Under the lock. */
+static size_t tables_find_due(const struct query_tables *t)
 {
-    uint64_t now = query_now_ms(), ms = due_ms > now ? due_ms - now : 0;
-    struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += (time_t)(ms / 1000);
-    until.tv_nsec += (long)(ms % 1000) * 1000000;
-    until.tv_sec += until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
-    pthread_cond_timedwait(&t->changed, &t->lock, &until);
+    size_t next = 0;
+    for (size_t i = 1; i < t->n; i++) {
+        next = t->v[i].due_ms < t->v[next].due_ms ? i : next;
+    }
+    bool due = t->epoch != 0 && !atomic_load(&t->cancel) && t->v[next].due_ms <= query_now_ms();
+    return due ? next : t->n;
 }
 
-static void *tables_main(void *arg)
+static void tables_load_due(struct thread_task *task)
 {
-    struct query_tables *t = arg;
+    struct query_tables *t = container_of(task, struct query_tables, loader);
     pthread_mutex_lock(&t->lock);
-    while (!t->stop) {
-        uint32_t next = 0;
-        for (uint32_t i = 1; i < t->n; i++) {
-            next = t->v[i].due_ms < t->v[next].due_ms ? i : next;
-        }
-        if (t->epoch == 0) {
-            pthread_cond_wait(&t->changed, &t->lock);
-        } else if (t->v[next].due_ms > query_now_ms()) {
-            wait_until(t, t->v[next].due_ms);
-        } else {
-            /* Above those of all who had the partition before, whatever their clocks said. */
-            uint64_t load = t->epoch << 24 | (++t->loads & 0xffffff);
-            pthread_mutex_unlock(&t->lock);
-            table_refresh(t, next, load);
-            pthread_mutex_lock(&t->lock);
-        }
+    for (size_t next; (next = tables_find_due(t)) < t->n;) {
+        /* Above those of all who had the partition before, whatever their clocks said. */
+        uint64_t load = t->epoch << 24 | (++t->loads & 0xffffff);
+        pthread_mutex_unlock(&t->lock);
+        table_refresh(t, (uint32_t)next, load);
+        pthread_mutex_lock(&t->lock);
+    }
+    t->loading = false;
+    pthread_mutex_unlock(&t->lock);
+}
+
+void query_tables_poll(struct query_tables *t)
+{
+    pthread_mutex_lock(&t->lock);
+    if (!t->loading && tables_find_due(t) < t->n) {
+        t->loading = true;
+        job_submit_thread_task(t->run->job, &t->loader);
     }
     pthread_mutex_unlock(&t->lock);
-    return NULL;
+}
+
+bool query_tables_are_loading(struct query_tables *t)
+{
+    pthread_mutex_lock(&t->lock);
+    bool loading = t->loading;
+    pthread_mutex_unlock(&t->lock);
+    return loading;
 }
 
 void query_tables_hold(struct query_tables *t, uint64_t epoch)
@@ -180,9 +185,9 @@ void query_tables_hold(struct query_tables *t, uint64_t epoch)
         for (size_t i = 0; i < t->n && epoch != 0; i++) {
             t->v[i].due_ms = t->v[i].again_ms = 0;
         }
-        pthread_cond_signal(&t->changed);
     }
     pthread_mutex_unlock(&t->lock);
+    query_tables_poll(t);
 }
 
 void query_tables_trouble(struct query_tables *t, char text[256])
@@ -209,10 +214,7 @@ struct query_tables *query_tables_open(struct query_run *q, const Sluice__JobTas
         t->v[i].settings = q->query->tables[i];
     }
     pthread_mutex_init(&t->lock, NULL);
-    pthread_cond_init(&t->changed, NULL);
-    if (pthread_create(&t->thread, NULL, tables_main, t) != 0) {
-        memory_exhausted(NULL, sizeof *t);
-    }
+    t->loader.run = tables_load_due;
     return t;
 }
 
@@ -223,13 +225,7 @@ void query_tables_cancel(struct query_tables *t)
 
 void query_tables_close(struct query_tables *t)
 {
-    query_tables_cancel(t);
-    pthread_mutex_lock(&t->lock);
-    t->stop = true;
-    pthread_cond_signal(&t->changed);
-    pthread_mutex_unlock(&t->lock);
-    pthread_join(t->thread, NULL);
-    pthread_cond_destroy(&t->changed);
+    sluice_assert(!t->loading);
     pthread_mutex_destroy(&t->lock);
     free(t->v);
     free(t);

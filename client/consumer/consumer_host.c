@@ -1,0 +1,50 @@
+/* Consumers on a host's loops and threads; see consumer_host.h. */
+#include <stdlib.h>
+
+#include "client/consumer/consumer_impl.h"
+
+static int consumer_submit_step(struct lease *l)
+{
+    struct consumer_host *h = l->consumer->host;
+    h->submit_step(h, &l->shard);
+    return SLUICE_CONSUMER_LATER;
+}
+
+void consumer_set_host(struct sluice_consumer *c, struct consumer_host *h)
+{
+    c->host = h;
+    if (h->submit_step != NULL) {
+        c->threads = h;
+        c->run_step = consumer_submit_step;
+    }
+    if (h->registered != NULL) {
+        free(c->registered);
+        c->registered = xstrdup(h->registered);
+    }
+}
+
+struct consumer_host *consumer_get_host(const struct sluice_consumer *c)
+{
+    return c->host;
+}
+
+int consumer_step_run(struct sluice_consumer_shard *s)
+{
+    return consumer_lease_call(container_of(s, struct lease, shard));
+}
+
+void consumer_step_finish(struct sluice_consumer_shard *s, int code)
+{
+    struct lease *l = container_of(s, struct lease, shard);
+    const struct consumer_above *above = l->consumer->above;
+    if (above != NULL && l->step == STEP_PROCESS && code == SLUICE_CONSUMER_LATER) {
+        above->later(l);
+    } else {
+        sluice_consumer_done(s, code);
+    }
+}
+
+uint64_t consumer_get_lease_counter(const struct sluice_consumer_shard *s)
+{
+    return container_of(s, struct lease, shard)->counter;
+}

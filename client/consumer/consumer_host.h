@@ -1,0 +1,36 @@
+/* Extensions for a program that runs many consumers on its own loops and threads. Not installed. */
+#ifndef SLUICE_CONSUMER_HOST_H
+#define SLUICE_CONSUMER_HOST_H
+
+#include "client/consumer/consumer.h"
+
+/* Every member is optional. The functions run on the consumer's loop. */
+struct consumer_host {
+    /* Arranges for consumer_step_run() on another thread, then consumer_step_finish() on the loop.
+     * NULL: the program's functions run on the loop. */
+    void (*submit_step)(struct consumer_host *h, struct sluice_consumer_shard *s);
+    /* Returns true if the shard needs no call of process_records until records arrive. */
+    bool (*is_idle)(const struct sluice_consumer_shard *s);
+    /* Called after each successful heartbeat. */
+    void (*on_heartbeat)(struct consumer_host *h);
+    /* With `push`: the name of the registered consumer, if it is not the application's. */
+    const char *registered;
+    /* A stream whose shards start at the trim horizon, whatever the application's start is. */
+    const char *from_horizon;
+};
+
+/* Call this right after opening the consumer. `h` must stay valid until the consumer is closed. */
+void consumer_set_host(struct sluice_consumer *c, struct consumer_host *h);
+struct consumer_host *consumer_get_host(const struct sluice_consumer *c);
+
+/* Calls the program's function that is due for the shard, and returns its result. Any thread. */
+int consumer_step_run(struct sluice_consumer_shard *s);
+/* Completes the step with the result of consumer_step_run(). */
+void consumer_step_finish(struct sluice_consumer_shard *s, int code);
+
+/* Returns true if the shard is being released or was lost, so that a waiting call should end. */
+bool consumer_wants_back(const struct sluice_consumer_shard *s);
+/* Returns the lease's counter, which increases with each holder of the shard. */
+uint64_t consumer_get_lease_counter(const struct sluice_consumer_shard *s);
+
+#endif

@@ -1,0 +1,153 @@
+/* The scheduler thread: starts and stops this worker's share of the jobs, and submits the steps of
+ * their life cycles to the housekeeping pool. It never waits for the cluster. */
+#include <stdlib.h>
+#include <time.h>
+
+#include "client/worker/worker.h"
+#include "proto/base.h"
+
+enum {
+    TICK_MS = 100,
+    PLACE_MS = 500,
+    FIRST_VIEW_MS = 3000 /* how long a starting worker waits for the list of its peers */
+};
+
+int job_spec_compare(const void *a, const void *b)
+{
+    const struct job_spec *x = a, *y = b;
+    int order = (int)x->kind->kind - (int)y->kind->kind;
+    order = order != 0 ? order : strcmp(x->account, y->account);
+    return order != 0 ? order : strcmp(x->name, y->name);
+}
+
+static struct job_spec *catalog_find_job(const struct job_catalog *c, const struct job *j)
+{
+    struct job_spec key = {.kind = j->kind};
+    memcpy(key.account, j->account, sizeof key.account);
+    memcpy(key.name, j->name, sizeof key.name);
+    return c->n > 0 ? bsearch(&key, c->specs, c->n, sizeof key, job_spec_compare) : NULL;
+}
+
+static bool scheduler_is_assigned(const struct worker *w, const struct job_spec *spec)
+{
+    return spec->workers == 0 ||
+           placement_includes_self(&w->placement, get_u32(spec->id), spec->workers);
+}
+
+/* Stops the jobs that changed or moved. A changed job starts again after it has ended. */
+static void scheduler_stop_jobs(struct worker *w)
+{
+    struct job_catalog *c = &w->catalog;
+    for (size_t i = 0; i < c->n; i++) {
+        c->specs[i].open = false;
+    }
+    struct job *j;
+    LIST_FOREACH(j, &w->jobs, others)
+    {
+        struct job_spec *spec = catalog_find_job(c, j);
+        if (spec != NULL) {
+            spec->open = true;
+        }
+        if (spec == NULL || spec->version != j->version ||
+            memcmp(spec->id, j->id, sizeof j->id) != 0 ||
+            c->shared_connections != j->shared_connections || !scheduler_is_assigned(w, spec)) {
+            job_stop(j);
+        }
+    }
+}
+
+/* Workers begin at different jobs, so that their limits leave out different ones. */
+static void scheduler_start_jobs(struct worker *w)
+{
+    const struct job_catalog *c = &w->catalog;
+    size_t refused = 0, first = c->n > 0 ? w->placement.instance % c->n : 0;
+    const struct job_spec *example = NULL;
+    for (size_t i = 0; i < c->n; i++) {
+        const struct job_spec *spec = &c->specs[(first + i) % c->n];
+        if (spec->open || !scheduler_is_assigned(w, spec)) {
+            continue;
+        }
+        if (!c->shared_connections && w->n_jobs >= w->unshared_jobs_max) {
+            refused++;
+            example = spec;
+            continue;
+        }
+        struct job *j = job_open(w, spec);
+        LIST_INSERT_HEAD(&w->jobs, j, others);
+        w->n_jobs++;
+    }
+    if (example != NULL && refused != w->n_refused) {
+        worker_log("error", "worker",
+                   "cannot run %zu jobs, such as %s '%s': the limit of open files allows %zu jobs. "
+                   "Raise the limit, or upgrade all nodes so that jobs share connections",
+                   refused, example->kind->noun, example->name, w->unshared_jobs_max);
+    }
+    w->n_refused = refused;
+}
+
+/* Advances every job and frees those that have ended. Returns true if any was freed. */
+static bool scheduler_poll_jobs(struct worker *w, uint64_t now_ms)
+{
+    bool freed = false;
+    for (struct job *j = LIST_FIRST(&w->jobs), *next; j != NULL; j = next) {
+        next = LIST_NEXT(j, others);
+        if (atomic_load(&w->closing)) {
+            job_stop(j);
+        }
+        if (!job_poll(j, now_ms)) {
+            LIST_REMOVE(j, others);
+            w->n_jobs--;
+            job_close(j);
+            freed = true;
+        }
+    }
+    return freed;
+}
+
+void *scheduler_run(void *arg)
+{
+    struct worker *w = arg;
+    uint64_t started_ms = worker_now_ms(), placed_ms = 0, changes = 0;
+    for (bool done = false; !done;) {
+        nanosleep(&(struct timespec){.tv_nsec = TICK_MS * 1000000L}, NULL);
+        uint64_t now_ms = worker_now_ms();
+        pthread_mutex_lock(&w->lock);
+        bool closing = atomic_load(&w->closing);
+        bool freed = scheduler_poll_jobs(w, now_ms);
+        bool has_view = w->placement.updated_ms != 0 || now_ms - started_ms >= FIRST_VIEW_MS;
+        bool due = freed || changes != atomic_load(&w->changes) || now_ms - placed_ms >= PLACE_MS;
+        if (!closing && has_view && due) {
+            changes = atomic_load(&w->changes);
+            placed_ms = now_ms;
+            scheduler_stop_jobs(w);
+            scheduler_start_jobs(w);
+        }
+        done = closing && w->n_jobs == 0;
+        pthread_mutex_unlock(&w->lock);
+    }
+    return NULL;
+}
+
+void scheduler_fill_presence(struct worker *w, Sluice__WorkerPresence *m)
+{
+    uint64_t now_ms = worker_now_ms();
+    sluice__worker_presence__init(m);
+    pthread_mutex_lock(&w->lock);
+    m->instance = w->placement.instance;
+    m->declined = xcalloc(w->n_jobs + 1, sizeof *m->declined);
+    struct job *j;
+    LIST_FOREACH(j, &w->jobs, others)
+    {
+        if (job_is_failing(j, now_ms)) {
+            m->declined[m->n_declined++] = get_u32(j->id);
+        }
+    }
+    pthread_mutex_unlock(&w->lock);
+}
+
+void scheduler_update_peers(struct worker *w, const Sluice__Work *m)
+{
+    pthread_mutex_lock(&w->lock);
+    placement_update(&w->placement, m->workers, m->n_workers, worker_now_ms());
+    pthread_mutex_unlock(&w->lock);
+}

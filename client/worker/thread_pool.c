@@ -1,0 +1,164 @@
+/* A pool of threads that grows on demand; see thread_pool.h. */
+#include "client/worker/thread_pool.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "proto/base.h"
+
+enum {
+    STEP_THREADS = 8, /* start without delay; and are added in each interval of a stalled queue */
+    STALL_MS = 10,
+    IDLE_S = 5
+};
+
+/* The most recently idle thread gets the next task, so that surplus threads time out. */
+struct idle_thread {
+    LIST_ENTRY(idle_thread) others;
+    pthread_cond_t woken;
+    struct thread_task *task;
+};
+
+struct thread_pool {
+    const char *name;
+    pthread_t monitor;
+    pthread_mutex_t lock;
+    pthread_cond_t changed; /* wakes the monitor */
+    STAILQ_HEAD(, thread_task) queue;
+    LIST_HEAD(, idle_thread) idle;
+    uint64_t enqueued, dequeued;
+    unsigned threads, threads_max;
+    bool closing;
+};
+
+/* Returns the next task, or NULL if the thread is to exit. Called with the lock held. */
+static struct thread_task *pool_await_task(struct thread_pool *p)
+{
+    struct idle_thread self = {.task = STAILQ_FIRST(&p->queue)};
+    if (self.task != NULL) {
+        STAILQ_REMOVE_HEAD(&p->queue, next);
+        p->dequeued++;
+        return self.task;
+    }
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += IDLE_S;
+    pthread_cond_init(&self.woken, NULL);
+    LIST_INSERT_HEAD(&p->idle, &self, others);
+    while (self.task == NULL && !p->closing &&
+           pthread_cond_clockwait(&self.woken, &p->lock, CLOCK_MONOTONIC, &until) == 0) {
+    }
+    if (self.task == NULL) {
+        LIST_REMOVE(&self, others);
+    }
+    pthread_cond_destroy(&self.woken);
+    return self.task;
+}
+
+static void *pool_run_thread(void *arg)
+{
+    struct thread_pool *p = arg;
+    pthread_setname_np(pthread_self(), p->name);
+    pthread_mutex_lock(&p->lock);
+    for (struct thread_task *t; (t = pool_await_task(p)) != NULL;) {
+        pthread_mutex_unlock(&p->lock);
+        t->run(t);
+        pthread_mutex_lock(&p->lock);
+    }
+    p->threads--;
+    pthread_cond_signal(&p->changed);
+    pthread_mutex_unlock(&p->lock);
+    return NULL;
+}
+
+/* If the system refuses a thread, the queue stalls and the monitor retries. */
+static void pool_add_thread(struct thread_pool *p)
+{
+    pthread_t thread;
+    if (p->threads < p->threads_max && pthread_create(&thread, NULL, pool_run_thread, p) == 0) {
+        pthread_detach(thread);
+        p->threads++;
+    }
+}
+
+/* Adds threads for the tasks that have been queued for a whole interval. */
+static void *pool_run_monitor(void *arg)
+{
+    struct thread_pool *p = arg;
+    pthread_mutex_lock(&p->lock);
+    while (!p->closing || p->threads > 0 || !STAILQ_EMPTY(&p->queue)) {
+        if (STAILQ_EMPTY(&p->queue)) {
+            pthread_cond_wait(&p->changed, &p->lock);
+            continue;
+        }
+        uint64_t enqueued = p->enqueued;
+        pthread_mutex_unlock(&p->lock);
+        nanosleep(&(struct timespec){.tv_nsec = STALL_MS * 1000000L}, NULL);
+        pthread_mutex_lock(&p->lock);
+        for (unsigned i = 0; i < STEP_THREADS && p->dequeued + i < enqueued; i++) {
+            pool_add_thread(p);
+        }
+    }
+    pthread_mutex_unlock(&p->lock);
+    return NULL;
+}
+
+struct thread_pool *thread_pool_open(const char *name, unsigned threads_max)
+{
+    struct thread_pool *p = xcalloc(1, sizeof *p);
+    p->name = name;
+    p->threads_max = threads_max;
+    STAILQ_INIT(&p->queue);
+    LIST_INIT(&p->idle);
+    pthread_mutex_init(&p->lock, NULL);
+    pthread_cond_init(&p->changed, NULL);
+    if (pthread_create(&p->monitor, NULL, pool_run_monitor, p) != 0) {
+        memory_exhausted(NULL, sizeof *p);
+    }
+    return p;
+}
+
+void thread_pool_submit(struct thread_pool *p, struct thread_task *t)
+{
+    pthread_mutex_lock(&p->lock);
+    struct idle_thread *idle = LIST_FIRST(&p->idle);
+    if (idle != NULL) {
+        LIST_REMOVE(idle, others);
+        idle->task = t;
+        pthread_cond_signal(&idle->woken);
+    } else {
+        STAILQ_INSERT_TAIL(&p->queue, t, next);
+        p->enqueued++;
+        if (p->threads < STEP_THREADS) {
+            pool_add_thread(p);
+        }
+        pthread_cond_signal(&p->changed);
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+unsigned thread_pool_count_threads(struct thread_pool *p)
+{
+    pthread_mutex_lock(&p->lock);
+    unsigned threads = p->threads;
+    pthread_mutex_unlock(&p->lock);
+    return threads;
+}
+
+void thread_pool_close(struct thread_pool *p)
+{
+    pthread_mutex_lock(&p->lock);
+    p->closing = true;
+    struct idle_thread *idle;
+    LIST_FOREACH(idle, &p->idle, others)
+    {
+        pthread_cond_signal(&idle->woken);
+    }
+    pthread_cond_signal(&p->changed);
+    pthread_mutex_unlock(&p->lock);
+    pthread_join(p->monitor, NULL);
+    pthread_cond_destroy(&p->changed);
+    pthread_mutex_destroy(&p->lock);
+    free(p);
+}
