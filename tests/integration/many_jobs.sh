@@ -108,7 +108,7 @@ must "the jobs are spread over both workers" until_ok "$seconds" is_spread 1 2
 all_are_running() {
     local kind n=0
     for kind in delivery function mapping query; do
-        n=$((n + $("$sluice" "$kind" list | grep -cE '\<(running|waiting|ready)\>')))
+        n=$((n + $("$sluice" "$kind" list | grep -c '\<running\>')))
     done
     [ "$n" -eq "$jobs" ]
 }
