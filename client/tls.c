@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/client_impl.h"
+#include "proto/util/err.h"
 #include "storage/env_tls_conn.h"
 
 enum { LOOK_MS = 1000 };
@@ -16,7 +17,7 @@ static void digest(const struct sluice_client *c, uint8_t out[32])
     tls_files_digest(c->env, paths, ARRAY_LEN(paths), out);
 }
 
-static int read_files(const struct sluice_client *c, struct tls_context **out, char why[256])
+static int read_files(const struct sluice_client *c, struct tls_context **out, char why[ERR_MAX])
 {
     const struct sluice_client_options *o = &c->options;
     return tls_context_open(c->env, out, &(struct tls_options){.authorities = o->ca, .certificate = o->cert, .key = o->key}, why);
@@ -25,7 +26,7 @@ static int read_files(const struct sluice_client *c, struct tls_context **out, c
 bool client_tls_open(struct sluice_client *c)
 {
     struct sluice_client_options *o = &c->options;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     o->ca = o->tls == NULL ? copy(o->ca) : NULL;
     o->cert = o->tls == NULL ? copy(o->cert) : NULL;
     o->key = o->tls == NULL ? copy(o->key) : NULL;
@@ -37,7 +38,8 @@ bool client_tls_open(struct sluice_client *c)
         c->files_ns = env_now_ns(c->env);
         read_files(c, &o->tls, why);
     } else if (o->cert != NULL || o->key != NULL) {
-        snprintf(why, sizeof why, "a certificate is of use only with the authorities that the nodes' certificates come from (ca, SLUICE_CA): that is missing");
+        err_set(why, "a certificate is of use only with the authorities that the nodes' "
+                     "certificates come from (ca, SLUICE_CA): that is missing");
     }
     if (why[0] != '\0' && o->trouble != NULL) {
         char text[400];
@@ -61,7 +63,7 @@ static void look_again(struct sluice_client *c)
 {
     uint64_t now = env_now_ns(c->env);
     uint8_t seen[32];
-    char why[256];
+    char why[ERR_MAX];
     struct tls_context *newer;
     if (c->options.ca == NULL || now - c->files_ns < LOOK_MS * 1000000ull) {
         return;

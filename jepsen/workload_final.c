@@ -15,6 +15,7 @@
 #include "jepsen/key_life.h"
 #include "jepsen/workload.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "storage/env_tls.h"
 #include "storage/env_uv.h"
 
@@ -33,7 +34,7 @@ static struct tls_context *tls_context(void)
     if (context != NULL || o.authorities == NULL) {
         return context;
     }
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     struct env *env; /* only reads the files */
     int rc = env_uv_open(&env);
     rc = rc == 0 ? tls_context_open(env, &context, &o, why) : rc;
@@ -188,7 +189,7 @@ static int wire_open(struct wire *w, const char *host, const char *port)
 
 struct replica {
     uint32_t node;
-    char why[128];              /* "" if it was read */
+    char why[ERR_MAX];          /* "" if it was read */
     uint64_t trim, at;          /* at: ns, when it was read */
     uint64_t *values;           /* from offset trim on */
     size_t n, cap;
@@ -207,8 +208,7 @@ static void replica_free(struct replica *r)
 
 static int failed(struct replica *r, const char *why)
 {
-    snprintf(r->why, sizeof r->why, "%s", why);
-    return -1;
+    return err_code(-1, r->why, "%s", why);
 }
 
 static void record_add(struct replica *r, const struct seqno *number, uint64_t value)

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/job_check.h"
+#include "proto/util/err.h"
 
 #define TLS(name) SLUICE__CONNECTION__TLS__##name
 
@@ -130,24 +131,26 @@ const char *connection_needs_secret(const Sluice__Connection *stored,
                                              : NULL;
 }
 
-bool connection_check_security(const Sluice__Connection *c, char err[JOB_WHY_MAX])
+bool connection_check_security(const Sluice__Connection *c, char err[ERR_MAX])
 {
     if (c->tls == TLS(UNSET)) {
         return true;
     }
     if (c->tls != TLS(VERIFY) && c->tls != TLS(NO_VERIFY)) {
-        return job_no(err, "tls must be VERIFY or NO_VERIFY");
+        return err_fail(err, "tls must be VERIFY or NO_VERIFY");
     }
     if (c->tls == TLS(NO_VERIFY) && c->ca[0] != '\0') {
-        return job_no(err, "a connection that does not verify its server takes no CA certificates");
+        return err_fail(err,
+                        "a connection that does not verify its server takes no CA certificates");
     }
     if (is_database(c) && find_user_end(c->address) != NULL) { /* libpq: @name is a Unix socket */
-        return job_no(err, "the address must be host:port/database, without '@': user and password "
-                           "have their own settings, and Unix sockets are not supported");
+        return err_fail(err,
+                        "the address must be host:port/database, without '@': user and password "
+                        "have their own settings, and Unix sockets are not supported");
     }
     if (is_database(c) && find_sslmode(c->address) == NULL) {
-        return job_no(err, "the only option of a database address is ?sslmode= with disable, "
-                           "allow, prefer, require, verify-ca or verify-full");
+        return err_fail(err, "the only option of a database address is ?sslmode= with disable, "
+                             "allow, prefer, require, verify-ca or verify-full");
     }
     return true;
 }

@@ -8,6 +8,7 @@
 #define SLUICE_PROTO_CONNECTION_H
 
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 /* In order of increasing protection. */
 enum connection_security {
@@ -35,7 +36,7 @@ const char *connection_needs_secret(const Sluice__Connection *stored,
 
 /* Checks what legacy connections are exempt from. Returns false and fills `err` if `c` is invalid.
  * The message does not quote the address, which may contain a password. */
-bool connection_check_security(const Sluice__Connection *c, char err[JOB_WHY_MAX]);
+bool connection_check_security(const Sluice__Connection *c, char err[ERR_MAX]);
 
 /* Writes the warning for a legacy connection, with the commands that end it. Returns false and
  * writes "" if there is none. has_secret: the connection has a secret, which `c` may omit. */

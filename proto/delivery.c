@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/job_check.h"
+#include "proto/util/err.h"
 
 enum {
     BUFFER_LEAST = 1 << 20,
@@ -23,17 +24,18 @@ enum {
 /* ---- objects ---- */
 
 /* As S3 has them: 3 to 63 of a-z 0-9 . -, with a letter or digit at both ends. */
-static bool bucket_ok(const char *what, const char *name, char why[JOB_WHY_MAX])
+static bool bucket_ok(const char *what, const char *name, char why[ERR_MAX])
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyz0123456789.-";
     size_t n = strlen(name);
     bool ok = n >= 3 && n <= 63 && strspn(name, allowed) == n && strchr(".-", name[0]) == NULL &&
               strchr(".-", name[n - 1]) == NULL && strstr(name, "..") == NULL;
     return ok ||
-           job_no(why,
-                  "%s '%.64s' is no name of a bucket: it has 3 to 63 characters of a-z 0-9 . - and "
-                  "begins and ends with a letter or digit",
-                  what, name);
+           err_fail(
+               why,
+               "%s '%.64s' is no name of a bucket: it has 3 to 63 characters of a-z 0-9 . - and "
+               "begins and ends with a letter or digit",
+               what, name);
 }
 
 static bool named_partition(const Sluice__DeliveryObjects *o, const char *name, size_t n)
@@ -64,7 +66,7 @@ bool delivery_time_ok(const char *p, size_t len)
 
 /* What stands in !{...}. */
 static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bool errors,
-                          const char *text, size_t n, char why[JOB_WHY_MAX])
+                          const char *text, size_t n, char why[ERR_MAX])
 {
     static const char time[] = "timestamp:", query[] = "partitionKeyFromQuery:",
                       lambda[] = "partitionKeyFromLambda:", firehose[] = "firehose:";
@@ -72,8 +74,8 @@ static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bo
         const char *pattern = text + strlen(time);
         size_t len = n - strlen(time);
         return delivery_time_ok(pattern, len) ||
-               job_no(why, "%s: '%.*s' is no pattern of a time, such as yyyy/MM/dd", what,
-                      (int)(len > 64 ? 64 : len), pattern);
+               err_fail(why, "%s: '%.*s' is no pattern of a time, such as yyyy/MM/dd", what,
+                        (int)(len > 64 ? 64 : len), pattern);
     }
     if (n > strlen(firehose) && strncmp(text, firehose, strlen(firehose)) == 0) {
         const char *of = text + strlen(firehose);
@@ -82,27 +84,27 @@ static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bo
             left == strlen("error-output-type") && strncmp(of, "error-output-type", left) == 0;
         bool random = left == strlen("random-string") && strncmp(of, "random-string", left) == 0;
         if (type && !errors) {
-            return job_no(why, "%s: !{firehose:error-output-type} is for the error prefix", what);
+            return err_fail(why, "%s: !{firehose:error-output-type} is for the error prefix", what);
         }
         return type || random ||
-               job_no(why, "%s: of firehose there are error-output-type and random-string", what);
+               err_fail(why, "%s: of firehose there are error-output-type and random-string", what);
     }
     bool by_query = n > strlen(query) && strncmp(text, query, strlen(query)) == 0;
     if ((by_query || (n > strlen(lambda) && strncmp(text, lambda, strlen(lambda)) == 0)) &&
         errors) {
-        return job_no(why, "%s cannot have partition keys: a failed record may have none", what);
+        return err_fail(why, "%s cannot have partition keys: a failed record may have none", what);
     }
     if (by_query) {
         const char *key = text + strlen(query);
         int left = (int)(n - strlen(query));
         return named_partition(o, key, (size_t)left) ||
-               job_no(why, "%s: there is no partition key '%.*s'", what, left > 64 ? 64 : left,
-                      key);
+               err_fail(why, "%s: there is no partition key '%.*s'", what, left > 64 ? 64 : left,
+                        key);
     }
     if (n > strlen(lambda) && strncmp(text, lambda, strlen(lambda)) == 0) {
         return true;
     }
-    return job_no(
+    return err_fail(
         why,
         "%s: !{%.*s} is unknown; there are !{timestamp:...}, !{partitionKeyFromQuery:...}, "
         "!{partitionKeyFromLambda:...} and !{firehose:...}",
@@ -110,7 +112,7 @@ static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bo
 }
 
 static bool prefix_ok(const Sluice__DeliveryObjects *o, const char *what, bool errors,
-                      const char *prefix, char why[JOB_WHY_MAX])
+                      const char *prefix, char why[ERR_MAX])
 {
     if (!job_text_ok(what, prefix, PREFIX_MAX, why)) {
         return false;
@@ -118,7 +120,7 @@ static bool prefix_ok(const Sluice__DeliveryObjects *o, const char *what, bool e
     for (const char *at = strstr(prefix, "!{"); at != NULL; at = strstr(at, "!{")) {
         const char *end = strchr(at, '}');
         if (end == NULL) {
-            return job_no(why, "%s: '!{' without '}'", what);
+            return err_fail(why, "%s: '!{' without '}'", what);
         }
         if (!expression_ok(o, what, errors, at + 2, (size_t)(end - at - 2), why)) {
             return false;
@@ -127,19 +129,19 @@ static bool prefix_ok(const Sluice__DeliveryObjects *o, const char *what, bool e
     }
     return !errors || strstr(prefix, "!{timestamp:") == NULL ||
            strstr(prefix, "!{firehose:error-output-type}") != NULL ||
-           job_no(why, "%s: a time needs !{firehose:error-output-type} beside it", what);
+           err_fail(why, "%s: a time needs !{firehose:error-output-type} beside it", what);
 }
 
-static bool partitions_ok(const Sluice__DeliveryObjects *o, char why[JOB_WHY_MAX])
+static bool partitions_ok(const Sluice__DeliveryObjects *o, char why[ERR_MAX])
 {
     if (o->n_partitions > PARTITIONS_MAX) {
-        return job_no(why, "there are %zu partition keys; at most %d are taken", o->n_partitions,
-                      PARTITIONS_MAX);
+        return err_fail(why, "there are %zu partition keys; at most %d are taken", o->n_partitions,
+                        PARTITIONS_MAX);
     }
     for (size_t i = 0; i < o->n_partitions; i++) {
         const Sluice__DeliveryObjects__Partition *p = o->partitions[i];
         if (p->name[0] == '\0' || strpbrk(p->name, "{}!:/") != NULL || p->query[0] == '\0') {
-            return job_no(why, "a partition key has a name without { } ! : / and a query");
+            return err_fail(why, "a partition key has a name without { } ! : / and a query");
         }
         if (!job_text_ok("a partition key's name", p->name, 64, why) ||
             !job_text_ok("a partition key's query", p->query, 512, why)) {
@@ -171,14 +173,14 @@ const char *delivery_column_type(const char *type)
                : NULL;
 }
 
-static bool columns_ok(Sluice__DeliveryColumn *const *columns, size_t n, char why[JOB_WHY_MAX])
+static bool columns_ok(Sluice__DeliveryColumn *const *columns, size_t n, char why[ERR_MAX])
 {
     if (n > COLUMNS_MAX) {
-        return job_no(why, "there are %zu columns; at most %d are taken", n, COLUMNS_MAX);
+        return err_fail(why, "there are %zu columns; at most %d are taken", n, COLUMNS_MAX);
     }
     for (size_t i = 0; i < n; i++) {
         if (columns[i]->name[0] == '\0') {
-            return job_no(why, "column %zu has no name", i + 1);
+            return err_fail(why, "column %zu has no name", i + 1);
         }
         if (!job_text_ok("a column's name", columns[i]->name, 128, why) ||
             !job_text_ok("a column's type", columns[i]->type, 64, why) ||
@@ -187,18 +189,18 @@ static bool columns_ok(Sluice__DeliveryColumn *const *columns, size_t n, char wh
         }
         for (size_t k = 0; k < i; k++) {
             if (strcmp(columns[k]->name, columns[i]->name) == 0) {
-                return job_no(why, "there are two columns '%.64s'", columns[i]->name);
+                return err_fail(why, "there are two columns '%.64s'", columns[i]->name);
             }
         }
     }
     return true;
 }
 
-static bool types_ok(const Sluice__DeliveryObjects *o, char why[JOB_WHY_MAX])
+static bool types_ok(const Sluice__DeliveryObjects *o, char why[ERR_MAX])
 {
     for (size_t i = 0; i < o->n_columns; i++) {
         if (delivery_column_type(o->columns[i]->type) == NULL) {
-            return job_no(
+            return err_fail(
                 why,
                 "column '%.64s' has the unknown type '%.64s'; there are string, int, bigint, "
                 "double, boolean, timestamp, date, json and decimal(P,S)",
@@ -209,24 +211,24 @@ static bool types_ok(const Sluice__DeliveryObjects *o, char why[JOB_WHY_MAX])
 }
 
 /* of: "" or "backup ", before the names of the settings. */
-static bool objects_ok(const Sluice__DeliveryObjects *o, const char *of, char why[JOB_WHY_MAX])
+static bool objects_ok(const Sluice__DeliveryObjects *o, const char *of, char why[ERR_MAX])
 {
     char bucket[32], prefix[32], error_prefix[32];
     snprintf(bucket, sizeof bucket, "%sbucket", of);
     snprintf(prefix, sizeof prefix, "%sprefix", of);
     snprintf(error_prefix, sizeof error_prefix, "%serror prefix", of);
     if ((unsigned)o->compression > SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZIP) {
-        return job_no(why, "%scompression: none, gzip, zstd, snappy, hadoop-snappy or zip", of);
+        return err_fail(why, "%scompression: none, gzip, zstd, snappy, hadoop-snappy or zip", of);
     }
     if ((unsigned)o->format > SLUICE__DELIVERY_OBJECTS__FORMAT__PARQUET) {
-        return job_no(why, "%sformat: as-is, lines or parquet", of);
+        return err_fail(why, "%sformat: as-is, lines or parquet", of);
     }
     if (o->format == SLUICE__DELIVERY_OBJECTS__FORMAT__PARQUET &&
         o->compression == SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZIP) {
-        return job_no(why, "Parquet has no compression zip");
+        return err_fail(why, "Parquet has no compression zip");
     }
     if (strchr(o->extension, '/') != NULL || (o->extension[0] != '\0' && o->extension[0] != '.')) {
-        return job_no(why, "the extension begins with a dot and has no slash: .json.gz");
+        return err_fail(why, "the extension begins with a dot and has no slash: .json.gz");
     }
     return bucket_ok(bucket, o->bucket, why) && partitions_ok(o, why) &&
            prefix_ok(o, prefix, false, o->prefix, why) &&
@@ -238,43 +240,43 @@ static bool objects_ok(const Sluice__DeliveryObjects *o, const char *of, char wh
 
 /* ---- the other destinations ---- */
 
-static bool index_ok(const Sluice__DeliveryIndex *x, char why[JOB_WHY_MAX])
+static bool index_ok(const Sluice__DeliveryIndex *x, char why[ERR_MAX])
 {
     if (x == NULL || x->name[0] == '\0') {
-        return job_no(why, "a delivery to OpenSearch needs the name of an index");
+        return err_fail(why, "a delivery to OpenSearch needs the name of an index");
     }
     if ((unsigned)x->rotation > SLUICE__DELIVERY_INDEX__ROTATION__MONTH) {
-        return job_no(why, "rotation: never, hour, day, week or month");
+        return err_fail(why, "rotation: never, hour, day, week or month");
     }
     for (const char *p = x->name; *p != '\0'; p++) {
         if (strchr(" \"*\\<|,>/?#:", *p) != NULL || (*p >= 'A' && *p <= 'Z')) {
-            return job_no(
+            return err_fail(
                 why,
                 "index '%.64s': no capitals, blanks or any of \" * \\ < | , > / ? # :", x->name);
         }
     }
     if (strchr("-_+.", x->name[0]) != NULL) {
-        return job_no(why, "index '%.64s' must not begin with - _ + or .", x->name);
+        return err_fail(why, "index '%.64s' must not begin with - _ + or .", x->name);
     }
     return job_text_ok("the index's name", x->name, 80, why) &&
            job_text_ok("the path of the id", x->id_path, 512, why);
 }
 
-static bool table_ok(const Sluice__DeliveryTable *t, char why[JOB_WHY_MAX])
+static bool table_ok(const Sluice__DeliveryTable *t, char why[ERR_MAX])
 {
     if (t == NULL || t->name[0] == '\0') {
-        return job_no(why, "a delivery to a database needs the name of a table");
+        return err_fail(why, "a delivery to a database needs the name of a table");
     }
     return job_text_ok("the table's name", t->name, 512, why) &&
            job_text_ok("the options of COPY", t->copy_options, 2048, why) &&
            columns_ok(t->columns, t->n_columns, why);
 }
 
-static bool http_ok(const Sluice__DeliveryHttp *h, char why[JOB_WHY_MAX])
+static bool http_ok(const Sluice__DeliveryHttp *h, char why[ERR_MAX])
 {
     if (h != NULL && h->n_attributes > ATTRIBUTES_MAX) {
-        return job_no(why, "there are %zu common attributes; at most %d are taken", h->n_attributes,
-                      ATTRIBUTES_MAX);
+        return err_fail(why, "there are %zu common attributes; at most %d are taken",
+                        h->n_attributes, ATTRIBUTES_MAX);
     }
     for (size_t i = 0; h != NULL && i < h->n_attributes; i++) {
         if (!job_text_ok("an attribute's name", h->attributes[i]->key, 256, why) ||
@@ -285,12 +287,12 @@ static bool http_ok(const Sluice__DeliveryHttp *h, char why[JOB_WHY_MAX])
     return true;
 }
 
-static bool destination_ok(const Sluice__Delivery *d, char why[JOB_WHY_MAX])
+static bool destination_ok(const Sluice__Delivery *d, char why[ERR_MAX])
 {
     switch (d->to) {
     case SLUICE__CONNECTION__KIND__S3:
         return d->objects != NULL ? objects_ok(d->objects, "", why)
-                                  : job_no(why, "a delivery to S3 needs a bucket");
+                                  : err_fail(why, "a delivery to S3 needs a bucket");
     case SLUICE__CONNECTION__KIND__OPENSEARCH:
         return index_ok(d->index, why);
     case SLUICE__CONNECTION__KIND__POSTGRES:
@@ -299,15 +301,15 @@ static bool destination_ok(const Sluice__Delivery *d, char why[JOB_WHY_MAX])
         return table_ok(d->table, why) &&
                (d->objects != NULL
                     ? objects_ok(d->objects, "staging ", why)
-                    : job_no(why, "a delivery to Redshift needs a bucket for staging"));
+                    : err_fail(why, "a delivery to Redshift needs a bucket for staging"));
     case SLUICE__CONNECTION__KIND__HTTP:
         return http_ok(d->http, why);
     default:
-        return job_no(why, "a delivery goes to s3, opensearch, postgres, redshift or http");
+        return err_fail(why, "a delivery goes to s3, opensearch, postgres, redshift or http");
     }
 }
 
-bool delivery_ok(const Sluice__Delivery *d, char why[JOB_WHY_MAX])
+bool delivery_ok(const Sluice__Delivery *d, char why[ERR_MAX])
 {
     if (!destination_ok(d, why) ||
         !job_range_ok("the buffer", d->buffer_bytes, BUFFER_LEAST, BUFFER_MOST, "bytes", why) ||
@@ -319,7 +321,7 @@ bool delivery_ok(const Sluice__Delivery *d, char why[JOB_WHY_MAX])
         return false;
     }
     if (d->backup == NULL && (d->backup_all || d->backup_connection[0] != '\0')) {
-        return job_no(why, "a backup needs a bucket");
+        return err_fail(why, "a backup needs a bucket");
     }
     const Sluice__DeliveryTransform *t = d->transform;
     if (t != NULL &&
@@ -331,8 +333,8 @@ bool delivery_ok(const Sluice__Delivery *d, char why[JOB_WHY_MAX])
     Sluice__Position__Kind start = d->start != NULL ? d->start->kind : 0;
     if (start != SLUICE__POSITION__KIND__TRIM_HORIZON && start != SLUICE__POSITION__KIND__LATEST &&
         start != SLUICE__POSITION__KIND__AT_TIME) {
-        return job_no(why,
-                      "a delivery starts at the oldest record, after the newest, or at a time");
+        return err_fail(why,
+                        "a delivery starts at the oldest record, after the newest, or at a time");
     }
     return true;
 }

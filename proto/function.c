@@ -7,6 +7,7 @@
 #include "proto/function.h"
 #include "proto/job_check.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 
 enum {
     TIMEOUT_MS_MOST = 900000,
@@ -19,15 +20,15 @@ enum {
 };
 
 /* A name that a folder of runtime clients may have: which there are is the workers' affair. */
-static bool runtime_ok(const char *runtime, char why[JOB_WHY_MAX])
+static bool runtime_ok(const char *runtime, char why[ERR_MAX])
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyz0123456789.-_";
     size_t n = strlen(runtime);
     return (n > 0 && n <= RUNTIME_MAX && runtime[0] != '.' && strspn(runtime, letters) == n) ||
-           job_no(why,
-                  "a function needs a runtime such as python3.12, nodejs20.x or provided.al2023, "
-                  "not '%.40s'",
-                  runtime);
+           err_fail(why,
+                    "a function needs a runtime such as python3.12, nodejs20.x or provided.al2023, "
+                    "not '%.40s'",
+                    runtime);
 }
 
 /* The runtime sets these itself. Credentials and region are free, other than in AWS: a function has none but
@@ -44,7 +45,7 @@ static bool reserved(const char *key)
     return strncmp(key, "AWS_LAMBDA_", strlen("AWS_LAMBDA_")) == 0;
 }
 
-static bool environment_ok(Sluice__Tag *const *all, size_t n, char why[JOB_WHY_MAX])
+static bool environment_ok(Sluice__Tag *const *all, size_t n, char why[ERR_MAX])
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ",
                       more[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
@@ -53,46 +54,48 @@ static bool environment_ok(Sluice__Tag *const *all, size_t n, char why[JOB_WHY_M
         const char *key = all[i]->key;
         bytes += strlen(key) + strlen(all[i]->value);
         if (key[0] == '\0' || strchr(letters, key[0]) == NULL || strspn(key, more) != strlen(key)) {
-            return job_no(why,
-                          "variable '%.64s': its name begins with a letter and has letters, digits "
-                          "and _",
-                          key);
+            return err_fail(
+                why,
+                "variable '%.64s': its name begins with a letter and has letters, digits "
+                "and _",
+                key);
         }
         if (reserved(key)) {
-            return job_no(why, "variable %.64s is set by the runtime, and cannot be changed", key);
+            return err_fail(why, "variable %.64s is set by the runtime, and cannot be changed",
+                            key);
         }
         if (!utf8_valid(all[i]->value, strlen(all[i]->value))) {
-            return job_no(why, "the value of variable %.64s is not UTF-8", key);
+            return err_fail(why, "the value of variable %.64s is not UTF-8", key);
         }
         for (size_t k = 0; k < i; k++) {
             if (strcmp(all[k]->key, key) == 0) {
-                return job_no(why, "variable %.64s is given twice", key);
+                return err_fail(why, "variable %.64s is given twice", key);
             }
         }
     }
     return bytes <= ENVIRONMENT_MAX ||
-           job_no(why, "the environment has %zu bytes; at most %d are taken", bytes,
-                  ENVIRONMENT_MAX);
+           err_fail(why, "the environment has %zu bytes; at most %d are taken", bytes,
+                    ENVIRONMENT_MAX);
 }
 
-bool function_code_ok(const Sluice__FunctionCode *c, char why[JOB_WHY_MAX])
+bool function_code_ok(const Sluice__FunctionCode *c, char why[ERR_MAX])
 {
     return (c->sha256.len == FUNCTION_HASH && c->size > 0 && c->size <= FUNCTION_ARCHIVE_MAX) ||
-           job_no(why, "code is a zip archive of at most %d MiB, named by its SHA-256",
-                  FUNCTION_ARCHIVE_MAX >> 20);
+           err_fail(why, "code is a zip archive of at most %d MiB, named by its SHA-256",
+                    FUNCTION_ARCHIVE_MAX >> 20);
 }
 
-bool function_ok(const Sluice__Function *f, char why[JOB_WHY_MAX])
+bool function_ok(const Sluice__Function *f, char why[ERR_MAX])
 {
     bool http = f->connection[0] != '\0';
     if (http && (f->runtime[0] != '\0' || f->handler[0] != '\0' || f->code != NULL)) {
-        return job_no(why, "a function over HTTP has no runtime, handler or code");
+        return err_fail(why, "a function over HTTP has no runtime, handler or code");
     }
     if (!http && !runtime_ok(f->runtime, why)) {
         return false;
     }
     if (!http && (f->handler[0] == '\0' || strpbrk(f->handler, " \t") != NULL)) {
-        return job_no(why, "a function needs a handler without blanks, such as app.handler");
+        return err_fail(why, "a function needs a handler without blanks, such as app.handler");
     }
     return job_text_ok("the handler", f->handler, HANDLER_MAX, why) &&
            job_text_ok("the description", f->description, DESCRIPTION_MAX, why) &&

@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/job_check.h"
+#include "proto/util/err.h"
 
 static const char *const job_nouns[] = {
     [SLUICE__JOB_KIND__JOB_NONE] = "",         [SLUICE__JOB_KIND__DELIVERY] = "delivery",
@@ -85,32 +86,32 @@ Sluice__Connection__Kind connection_kind(const char *noun)
 
 /* ---- what a job is told, and what it needs ---- */
 
-static bool reads(const Sluice__JobInfo *job, bool must, char why[JOB_WHY_MAX])
+static bool reads(const Sluice__JobInfo *job, bool must, char why[ERR_MAX])
 {
     bool given = job->stream[0] != '\0';
-    return given == must || job_no(why, "a %s %s", job_noun(job->kind),
-                                   must ? "needs the name of a stream" : "reads no stream");
+    return given == must || err_fail(why, "a %s %s", job_noun(job->kind),
+                                     must ? "needs the name of a stream" : "reads no stream");
 }
 
-bool job_ok(const Sluice__JobInfo *job, char why[JOB_WHY_MAX])
+bool job_ok(const Sluice__JobInfo *job, char why[ERR_MAX])
 {
     switch (job->kind) {
     case SLUICE__JOB_KIND__DELIVERY:
         return job->delivery != NULL ? delivery_ok(job->delivery, why)
-                                     : job_no(why, "a delivery needs its settings");
+                                     : err_fail(why, "a delivery needs its settings");
     case SLUICE__JOB_KIND__FUNCTION:
         return job->function != NULL ? reads(job, false, why) && function_ok(job->function, why)
-                                     : job_no(why, "a function needs its settings");
+                                     : err_fail(why, "a function needs its settings");
     case SLUICE__JOB_KIND__MAPPING:
         return job->mapping != NULL ? mapping_ok(job->mapping, why)
-                                    : job_no(why, "a mapping needs its settings");
+                                    : err_fail(why, "a mapping needs its settings");
     case SLUICE__JOB_KIND__QUERY:
-        return job->query == NULL ? job_no(why, "a query needs its settings")
+        return job->query == NULL ? err_fail(why, "a query needs its settings")
                : job->stream[0] != '\0'
-                   ? job_no(why, "a query's inputs name the streams that it reads")
+                   ? err_fail(why, "a query's inputs name the streams that it reads")
                    : query_ok(job->query, why);
     default:
-        return job_no(why, "this version runs deliveries, functions, mappings and queries");
+        return err_fail(why, "this version runs deliveries, functions, mappings and queries");
     }
 }
 
@@ -212,47 +213,47 @@ static bool plain(const char *text)
 }
 
 /* The host after the scheme, without a user: secrets have a place of their own. */
-static bool url_ok(const char *address, char why[JOB_WHY_MAX])
+static bool url_ok(const char *address, char why[ERR_MAX])
 {
     size_t scheme = strncmp(address, "https://", 8) == 0  ? 8
                     : strncmp(address, "http://", 7) == 0 ? 7
                                                           : 0;
     const char *host = address + scheme;
     if (scheme == 0 || *host == '\0' || *host == '/' || *host == ':') {
-        return job_no(why, "the address must be a URL such as https://host:9000");
+        return err_fail(why, "the address must be a URL such as https://host:9000");
     }
     if (memchr(host, '@', strcspn(host, "/?#")) != NULL) {
-        return job_no(why,
-                      "the address must not have a user or password in it: they have settings of "
-                      "their own");
+        return err_fail(why,
+                        "the address must not have a user or password in it: they have settings of "
+                        "their own");
     }
     return true;
 }
 
-static bool database_ok(const char *address, char why[JOB_WHY_MAX])
+static bool database_ok(const char *address, char why[ERR_MAX])
 {
     const char *slash = strchr(address, '/');
     bool ok =
         slash != NULL && slash > address && slash[1] != '\0' && strchr(slash + 1, '/') == NULL;
-    return ok || job_no(why, "the address must be host:port/database");
+    return ok || err_fail(why, "the address must be host:port/database");
 }
 
-bool connection_ok(const Sluice__Connection *c, char why[JOB_WHY_MAX])
+bool connection_ok(const Sluice__Connection *c, char why[ERR_MAX])
 {
     if (connection_noun(c->kind)[0] == '\0') {
-        return job_no(why, "a connection's kind is s3, opensearch, postgres, redshift or http");
+        return err_fail(why, "a connection's kind is s3, opensearch, postgres, redshift or http");
     }
     if (strlen(c->address) > ADDRESS_MAX || !plain(c->address)) {
-        return job_no(why, "the address has at most %d characters, and no blanks", ADDRESS_MAX);
+        return err_fail(why, "the address has at most %d characters, and no blanks", ADDRESS_MAX);
     }
     if (strlen(c->user) > USER_MAX || strlen(c->region) > 64 || !plain(c->region)) {
-        return job_no(why, "the user has at most %d characters, the region 64", USER_MAX);
+        return err_fail(why, "the user has at most %d characters, the region 64", USER_MAX);
     }
     if (strlen(c->ca) > CA_MAX) {
-        return job_no(why, "the authorities' certificates have more than %d bytes", CA_MAX);
+        return err_fail(why, "the authorities' certificates have more than %d bytes", CA_MAX);
     }
     if (c->ca[0] != '\0' && strstr(c->ca, "-----BEGIN CERTIFICATE-----") == NULL) {
-        return job_no(why, "the authorities (ca) must be certificates in PEM");
+        return err_fail(why, "the authorities (ca) must be certificates in PEM");
     }
     bool database = c->kind == SLUICE__CONNECTION__KIND__POSTGRES ||
                     c->kind == SLUICE__CONNECTION__KIND__REDSHIFT;

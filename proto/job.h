@@ -6,9 +6,10 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
-enum { JOB_NAME_MAX = 64, JOB_FULL_NAME_MAX = 80, JOB_WHY_MAX = 256 };
+enum { JOB_NAME_MAX = 64, JOB_FULL_NAME_MAX = 80 };
 
 /* "delivery", "mapping", "query" or "function"; "" for others. A job's application is called by it and the job's
  * name: "delivery:logs". */
@@ -33,15 +34,15 @@ Sluice__Connection__Kind connection_kind(const char *noun); /* ANY: there is non
 
 /* Can these settings be carried out, as far as that can be told without the cluster and the store? Else
  * `why` names the setting and what it may be. The ranges are those of Amazon Firehose and AWS Lambda. */
-bool job_ok(const Sluice__JobInfo *job, char why[JOB_WHY_MAX]); /* those of its kind */
-bool delivery_ok(const Sluice__Delivery *d, char why[JOB_WHY_MAX]);
-bool function_ok(const Sluice__Function *f, char why[JOB_WHY_MAX]);
-bool function_code_ok(const Sluice__FunctionCode *c, char why[JOB_WHY_MAX]);
-bool mapping_ok(const Sluice__Mapping *m, char why[JOB_WHY_MAX]);
-bool query_ok(const Sluice__Query *q, char why[JOB_WHY_MAX]);
+bool job_ok(const Sluice__JobInfo *job, char why[ERR_MAX]); /* those of its kind */
+bool delivery_ok(const Sluice__Delivery *d, char why[ERR_MAX]);
+bool function_ok(const Sluice__Function *f, char why[ERR_MAX]);
+bool function_code_ok(const Sluice__FunctionCode *c, char why[ERR_MAX]);
+bool mapping_ok(const Sluice__Mapping *m, char why[ERR_MAX]);
+bool query_ok(const Sluice__Query *q, char why[ERR_MAX]);
 /* Of a query's inputs and tables, and what a stream was declared to have: names, types, and how much all of it is. */
 enum { QUERY_COLUMNS_MAX = 1000, QUERY_COLUMNS_BYTES = 64 << 10, QUERY_TABLES_MAX = 16 };
-bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char why[JOB_WHY_MAX]);
+bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char why[ERR_MAX]);
 /* Returns true if the delivery's COPY statements carry the staging connection's keys to Redshift.
  * They do not if its options of COPY name an IAM_ROLE. */
 bool delivery_sends_staging_key(const Sluice__Delivery *d);
@@ -50,7 +51,7 @@ const char *delivery_column_type(const char *type);
 /* Can ICU write times by this pattern p of Java's DateTimeFormatter, of len bytes? */
 bool delivery_time_ok(const char *p, size_t len);
 /* The same for a connection, but for its name and secret. */
-bool connection_ok(const Sluice__Connection *c, char why[JOB_WHY_MAX]);
+bool connection_ok(const Sluice__Connection *c, char why[ERR_MAX]);
 
 /* The connections that a job needs. */
 struct job_need {

@@ -6,13 +6,12 @@
 #include <stdint.h>
 
 #include "proto/job.h"
+#include "proto/util/err.h"
 
-/* False, and the reason. */
-bool job_no(char why[JOB_WHY_MAX], const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* UTF-8 without control characters, of at most `max` bytes. */
-bool job_text_ok(const char *what, const char *text, size_t max, char why[JOB_WHY_MAX]);
+bool job_text_ok(const char *what, const char *text, size_t max, char why[ERR_MAX]);
 /* 0 is the default, and so in every range. */
 bool job_range_ok(const char *what, uint64_t value, uint64_t least, uint64_t most, const char *unit,
-                  char why[JOB_WHY_MAX]);
+                  char why[ERR_MAX]);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "proto/job_check.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 
 enum {
     TEXT_BYTES = 100000,
@@ -33,44 +34,44 @@ static bool type_ok(const char *type)
     return n > 0 && n <= TYPE_BYTES && strspn(type, letters) == n;
 }
 
-bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char why[JOB_WHY_MAX])
+bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char why[ERR_MAX])
 {
     size_t bytes = 0;
     if (n > QUERY_COLUMNS_MAX) {
-        return job_no(why, "there are %zu columns; at most %d are taken", n, QUERY_COLUMNS_MAX);
+        return err_fail(why, "there are %zu columns; at most %d are taken", n, QUERY_COLUMNS_MAX);
     }
     for (size_t i = 0; i < n; i++) {
         const Sluice__QueryColumn *c = columns[i];
         if (c->name[0] == '\0') {
-            return job_no(why, "column %zu has no name", i + 1);
+            return err_fail(why, "column %zu has no name", i + 1);
         }
         if (!job_text_ok("a column's name", c->name, NAME_BYTES, why) ||
             !job_text_ok("a column's path", c->path, PATH_BYTES, why)) {
             return false;
         }
         if (!type_ok(c->type)) {
-            return job_no(why, "column %s needs a type such as BIGINT or DECIMAL(18,2)", c->name);
+            return err_fail(why, "column %s needs a type such as BIGINT or DECIMAL(18,2)", c->name);
         }
         bytes += strlen(c->name) + strlen(c->type) + strlen(c->path);
         if (bytes > QUERY_COLUMNS_BYTES) {
-            return job_no(why, "the columns' names, types and paths have more than %d KiB",
-                          QUERY_COLUMNS_BYTES >> 10);
+            return err_fail(why, "the columns' names, types and paths have more than %d KiB",
+                            QUERY_COLUMNS_BYTES >> 10);
         }
     }
     return true;
 }
 
 static bool form_ok(const char *what, Sluice__QueryFormat format, const char *separator,
-                    char why[JOB_WHY_MAX])
+                    char why[ERR_MAX])
 {
     bool csv = format == SLUICE__QUERY_FORMAT__QUERY_CSV;
     size_t n = strlen(separator);
     if (!csv && format != SLUICE__QUERY_FORMAT__QUERY_JSON) {
-        return job_no(why, "%s is JSON or CSV", what);
+        return err_fail(why, "%s is JSON or CSV", what);
     }
     return n == 0 || (csv && n <= SEPARATOR_BYTES && utf8_valid(separator, n)) ||
-           job_no(why, "%s: a separator is for CSV, and has at most %d bytes", what,
-                  SEPARATOR_BYTES);
+           err_fail(why, "%s: a separator is for CSV, and has at most %d bytes", what,
+                    SEPARATOR_BYTES);
 }
 
 /* AWS's API makes applications bit by bit: code and inputs may come later. */
@@ -79,18 +80,19 @@ static bool comes_in_parts(const Sluice__Query *q)
     return q->dialect == SLUICE__QUERY__DIALECT__KINESIS && q->aws.len > 0;
 }
 
-static bool numbers_ok(const Sluice__Query *q, char why[JOB_WHY_MAX])
+static bool numbers_ok(const Sluice__Query *q, char why[ERR_MAX])
 {
     if ((q->n_inputs == 0 && !comes_in_parts(q)) || q->n_inputs > INPUTS_MAX) {
-        return job_no(why, "a query reads 1 to %d streams; this one reads %zu", INPUTS_MAX,
-                      q->n_inputs);
+        return err_fail(why, "a query reads 1 to %d streams; this one reads %zu", INPUTS_MAX,
+                        q->n_inputs);
     }
     if (q->n_outputs > OUTPUTS_MAX) {
-        return job_no(why, "there are %zu outputs; at most %d are taken", q->n_outputs,
-                      OUTPUTS_MAX);
+        return err_fail(why, "there are %zu outputs; at most %d are taken", q->n_outputs,
+                        OUTPUTS_MAX);
     }
     return q->n_tables <= QUERY_TABLES_MAX ||
-           job_no(why, "there are %zu tables; at most %d are taken", q->n_tables, QUERY_TABLES_MAX);
+           err_fail(why, "there are %zu tables; at most %d are taken", q->n_tables,
+                    QUERY_TABLES_MAX);
 }
 
 static const char *input_name(const Sluice__QueryInput *in)
@@ -99,7 +101,7 @@ static const char *input_name(const Sluice__QueryInput *in)
 }
 
 /* Statements call inputs and tables by their names. */
-static bool name_ok(const Sluice__Query *q, const char *name, char why[JOB_WHY_MAX])
+static bool name_ok(const Sluice__Query *q, const char *name, char why[ERR_MAX])
 {
     size_t n = 0;
     for (size_t i = 0; i < q->n_inputs; i++) {
@@ -109,15 +111,15 @@ static bool name_ok(const Sluice__Query *q, const char *name, char why[JOB_WHY_M
         n += strcmp(q->tables[i]->name, name) == 0;
     }
     return job_text_ok("a name", name, NAME_BYTES, why) &&
-           (n == 1 || job_no(why, "two inputs or tables are called %s", name));
+           (n == 1 || err_fail(why, "two inputs or tables are called %s", name));
 }
 
-static bool inputs_ok(const Sluice__Query *q, char why[JOB_WHY_MAX])
+static bool inputs_ok(const Sluice__Query *q, char why[ERR_MAX])
 {
     for (size_t i = 0; i < q->n_inputs; i++) {
         const Sluice__QueryInput *in = q->inputs[i];
         if (in->stream[0] == '\0') {
-            return job_no(why, "an input needs the name of its stream");
+            return err_fail(why, "an input needs the name of its stream");
         }
         if (!name_ok(q, input_name(in), why) ||
             !form_ok("an input", in->format, in->separator, why) ||
@@ -125,27 +127,27 @@ static bool inputs_ok(const Sluice__Query *q, char why[JOB_WHY_MAX])
             return false;
         }
         if (strcmp(in->stream, q->errors) == 0) {
-            return job_no(why, "the query reads %s: its errors would come back to it", q->errors);
+            return err_fail(why, "the query reads %s: its errors would come back to it", q->errors);
         }
     }
     return true;
 }
 
-static bool outputs_ok(const Sluice__Query *q, char why[JOB_WHY_MAX])
+static bool outputs_ok(const Sluice__Query *q, char why[ERR_MAX])
 {
     for (size_t i = 0; i < q->n_outputs; i++) {
         const Sluice__QueryOutput *out = q->outputs[i];
         if (out->name[0] == '\0' || !job_text_ok("an output's name", out->name, NAME_BYTES, why)) {
-            return job_no(why, "an output needs the name of a stream of the query's own");
+            return err_fail(why, "an output needs the name of a stream of the query's own");
         }
         if ((out->stream[0] != '\0') == (out->delivery[0] != '\0')) {
-            return job_no(why, "output %s goes to a stream or to a delivery: to one of them",
-                          out->name);
+            return err_fail(why, "output %s goes to a stream or to a delivery: to one of them",
+                            out->name);
         }
         for (size_t k = 0; k < q->n_inputs; k++) {
             if (strcmp(q->inputs[k]->stream, out->stream) == 0) {
-                return job_no(why, "the query reads %s: output %s would come back to it",
-                              out->stream, out->name);
+                return err_fail(why, "the query reads %s: output %s would come back to it",
+                                out->stream, out->name);
             }
         }
         if (!form_ok("an output", out->format, "", why)) {
@@ -155,28 +157,28 @@ static bool outputs_ok(const Sluice__Query *q, char why[JOB_WHY_MAX])
     return true;
 }
 
-static bool table_ok(const Sluice__QueryTable *t, char why[JOB_WHY_MAX])
+static bool table_ok(const Sluice__QueryTable *t, char why[ERR_MAX])
 {
     bool object = t->bucket[0] != '\0' || t->object[0] != '\0';
     if (object + (t->sql[0] != '\0') + (t->data.len > 0) != 1) {
-        return job_no(why,
-                      "table %s comes from a file, from an object in S3 or from PostgreSQL: from "
-                      "one of them",
-                      t->name);
+        return err_fail(why,
+                        "table %s comes from a file, from an object in S3 or from PostgreSQL: from "
+                        "one of them",
+                        t->name);
     }
     if (object && (t->bucket[0] == '\0' || t->object[0] == '\0')) {
-        return job_no(why, "table %s needs a bucket and an object's key", t->name);
+        return err_fail(why, "table %s needs a bucket and an object's key", t->name);
     }
     if (t->data.len > DATA_BYTES) {
-        return job_no(why, "the file of table %s has %zu bytes; at most %d are taken", t->name,
-                      t->data.len, DATA_BYTES);
+        return err_fail(why, "the file of table %s has %zu bytes; at most %d are taken", t->name,
+                        t->data.len, DATA_BYTES);
     }
     if (t->data.len > 0 && t->connection[0] != '\0') {
-        return job_no(why, "table %s is a file, and needs no connection", t->name);
+        return err_fail(why, "table %s is a file, and needs no connection", t->name);
     }
     if (strlen(t->sql) > SQL_BYTES || !utf8_valid(t->sql, strlen(t->sql))) {
-        return job_no(why, "the SELECT of table %s is UTF-8 of at most %d bytes", t->name,
-                      SQL_BYTES);
+        return err_fail(why, "the SELECT of table %s is UTF-8 of at most %d bytes", t->name,
+                        SQL_BYTES);
     }
     return job_text_ok("a bucket", t->bucket, BUCKET_BYTES, why) &&
            job_text_ok("an object's key", t->object, PATH_BYTES, why) &&
@@ -186,12 +188,12 @@ static bool table_ok(const Sluice__QueryTable *t, char why[JOB_WHY_MAX])
            query_columns_ok(t->columns, t->n_columns, why);
 }
 
-static bool tables_ok(const Sluice__Query *q, char why[JOB_WHY_MAX])
+static bool tables_ok(const Sluice__Query *q, char why[ERR_MAX])
 {
     for (size_t i = 0; i < q->n_tables; i++) {
         const Sluice__QueryTable *t = q->tables[i];
         if (t->name[0] == '\0') {
-            return job_no(why, "a table needs a name");
+            return err_fail(why, "a table needs a name");
         }
         if (!name_ok(q, t->name, why) || !table_ok(t, why)) {
             return false;
@@ -200,29 +202,29 @@ static bool tables_ok(const Sluice__Query *q, char why[JOB_WHY_MAX])
     return true;
 }
 
-static bool start_ok(const Sluice__Position *start, char why[JOB_WHY_MAX])
+static bool start_ok(const Sluice__Position *start, char why[ERR_MAX])
 {
     Sluice__Position__Kind kind = start != NULL ? start->kind : SLUICE__POSITION__KIND__LATEST;
     return kind == SLUICE__POSITION__KIND__TRIM_HORIZON || kind == SLUICE__POSITION__KIND__LATEST ||
            kind == SLUICE__POSITION__KIND__AT_TIME ||
-           job_no(why, "a query starts at the oldest record, after the newest, or at a time");
+           err_fail(why, "a query starts at the oldest record, after the newest, or at a time");
 }
 
-bool query_ok(const Sluice__Query *q, char why[JOB_WHY_MAX])
+bool query_ok(const Sluice__Query *q, char why[ERR_MAX])
 {
     size_t n = strlen(q->text);
     if ((n == 0 && !comes_in_parts(q)) || n > TEXT_BYTES) {
-        return job_no(why, "a query's text has 1 to %d bytes; this one has %zu", TEXT_BYTES, n);
+        return err_fail(why, "a query's text has 1 to %d bytes; this one has %zu", TEXT_BYTES, n);
     }
     if (!utf8_valid(q->text, n)) {
-        return job_no(why, "the query's text is not UTF-8");
+        return err_fail(why, "the query's text is not UTF-8");
     }
     if ((unsigned)q->dialect > SLUICE__QUERY__DIALECT__KINESIS) {
-        return job_no(why, "a query's dialect is sluice or kinesis");
+        return err_fail(why, "a query's dialect is sluice or kinesis");
     }
     if (q->aws.len > AWS_BYTES) {
-        return job_no(why, "what AWS's API was told has %zu bytes; at most %d are taken",
-                      q->aws.len, AWS_BYTES);
+        return err_fail(why, "what AWS's API was told has %zu bytes; at most %d are taken",
+                        q->aws.len, AWS_BYTES);
     }
     return job_range_ok("the number of partitions", q->partitions, 1, PARTITIONS_MOST, "", why) &&
            job_range_ok("the memory", q->memory_mib, MEMORY_LEAST, MEMORY_MOST, "MiB", why) &&

@@ -9,6 +9,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/keys/secret.h"
 #include "server/log.h"
 #include "server/node/manual.h"
@@ -89,7 +90,7 @@ static void on_hangup(struct env_signal *s)
 static void check_ready(struct env_timer *t)
 {
     struct daemon *d = container_of(t, struct daemon, timer);
-    char why[256];
+    char why[ERR_MAX];
     if (node_ready(d->node, why)) {
         const struct settings *s = node_settings(d->node);
         log_say(&d->log, LOG_INFO, "node %u is ready", node_id(d->node));
@@ -99,7 +100,7 @@ static void check_ready(struct env_timer *t)
         return;
     }
     if (strcmp(why, d->waiting_for) != 0) {
-        snprintf(d->waiting_for, sizeof d->waiting_for, "%s", why);
+        snprintf(d->waiting_for, sizeof d->waiting_for, "%.255s", why);
         log_say(&d->log, LOG_INFO, "not ready: %s", why);
     }
     env_timer_start_ms(&d->timer, 20);
@@ -183,7 +184,7 @@ int main(int argc, char **argv)
 {
     struct settings settings;
     bool wants_help;
-    char text[256];
+    char text[ERR_MAX];
     if (argc == 2 && strcmp(argv[1], "--list-crash-points") == 0) {
         for (unsigned p = 0; p < POINTS; p++) {
             printf("%-30s %s\n", env_point_name(p), env_point_text(p));

@@ -11,6 +11,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/settings_impl.h"
 
 enum { FILE_MAX_BYTES = 1 << 20 };
@@ -146,7 +147,7 @@ int settings_load_file(struct settings *s, const char *path, char err[256])
         next = *end == 0 ? NULL : end + (strncmp(end, "\r\n", 2) == 0 ? 2 : 1);
         *end = 0;
         number++;
-        char why[256];
+        char why[ERR_MAX];
         code = take_line(s, line, why);
         if (code != 0) {
             snprintf(err, 256, "%.80s, line %u: %.150s", path, number, why);

@@ -4,6 +4,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/settings_impl.h"
 
 enum { NAME_MAX_BYTES = 64 };
@@ -64,7 +65,7 @@ static void ignore(const char *variable, const char *name, char text[256])
 /* Other programs, and Kubernetes, may set variables that begin like ours: what is unknown stops no node. */
 static int load_environment(struct settings *s, char **environment, char text[256])
 {
-    char name[NAME_MAX_BYTES], why[256];
+    char name[NAME_MAX_BYTES], why[ERR_MAX];
     const char *value;
     for (char **e = environment; e != NULL && *e != NULL; e++) {
         if (!environment_name(*e, name, &value) || strcmp(name, "config") == 0 || environment_of_clients(name) || settings_of_service(name, value)) {

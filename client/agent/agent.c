@@ -15,6 +15,7 @@
 #include "client/agent/metrics.h"
 #include "client/agent/takeover.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum {
     NOTE_MS = 1000, /* between two checkpoints; more if there are many files */
@@ -235,7 +236,7 @@ static bool open_flows(struct agent *a)
 static bool take_over(struct agent *a)
 {
     const char *path = a->options->former;
-    char why[200];
+    char why[ERR_MAX];
     int files = path != NULL ? takeover(path, a->flows, a->n, now_ms(), why) : 0;
     if (files < 0) {
         say("cannot read the Kinesis Agent's checkpoints in %s: %s. Delete the file to begin as "
@@ -251,7 +252,7 @@ static bool take_over(struct agent *a)
 static bool take_checkpoints(struct agent *a)
 {
     const char *path = a->options->checkpoint_file;
-    char why[200];
+    char why[ERR_MAX];
     size_t n;
     char *text = file_read(path, CHECKPOINT_FILE_MAX, &n);
     if (text == NULL && errno == ENOENT) {

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { VERSION = 1, RESERVE = 64 << 10 };
 
@@ -201,7 +202,7 @@ static void take_flow(struct flow *flows, size_t n, const json_t *o)
 }
 
 int checkpoint_take(struct flow *flows, size_t n, const char *text, size_t len, uint64_t now_ms,
-                    char why[200])
+                    char why[ERR_MAX])
 {
     json_error_t e;
     json_t *root = json_loadb(text, len, 0, &e);
@@ -209,12 +210,12 @@ int checkpoint_take(struct flow *flows, size_t n, const char *text, size_t len, 
     size_t i;
     int code = 0;
     if (root == NULL || !json_is_array(json_object_get(root, "files"))) {
-        snprintf(why, 200, "%s", root == NULL ? e.text : "it has no list of files");
+        err_set(why, "%s", root == NULL ? e.text : "it has no list of files");
         json_decref(root);
         return -1;
     }
     if (number(root, "version") != VERSION) {
-        snprintf(why, 200, "a later version of the agent wrote it");
+        err_set(why, "a later version of the agent wrote it");
         json_decref(root);
         return -1;
     }
@@ -225,7 +226,7 @@ int checkpoint_take(struct flow *flows, size_t n, const char *text, size_t len, 
     json_array_foreach(json_object_get(root, "files"), i, o)
     {
         if (!take_file(flows, n, o, now_ms)) {
-            snprintf(why, 200, "its file %zu cannot be read", i + 1);
+            err_set(why, "its file %zu cannot be read", i + 1);
             code = -1;
             break;
         }

@@ -6,6 +6,7 @@
 #define SLUICE_AGENT_CHECKPOINT_H
 
 #include "client/agent/flow.h"
+#include "proto/util/err.h"
 
 enum { CHECKPOINT_FILE_MAX = 64 << 20 };
 
@@ -13,7 +14,7 @@ enum { CHECKPOINT_FILE_MAX = 64 << 20 };
 void checkpoint_print(struct flow *flows, size_t n, struct text *out);
 /* Takes it into flows that have no contents yet. 0, or -1: it is damaged, and why says how. */
 int checkpoint_take(struct flow *flows, size_t n, const char *text, size_t len, uint64_t now_ms,
-                    char why[200]);
+                    char why[ERR_MAX]);
 /* The flow to that stream which reads the file: the first of several that has not got it already. */
 struct flow *checkpoint_owner(struct flow *flows, size_t n, const char *stream, const char *name,
                               dev_t dev, ino_t ino);

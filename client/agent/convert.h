@@ -7,6 +7,7 @@
 #include <stddef.h>
 
 #include "client/agent/text.h"
+#include "proto/util/err.h"
 
 struct convert;
 
@@ -20,7 +21,7 @@ enum converted {
 struct convert_error {
     size_t option;
     const char *name;
-    char why[300];
+    char why[ERR_MAX];
 };
 
 /* options: a JSON array, which must outlive it. host: the machine's name. NULL: e says why. */

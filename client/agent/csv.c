@@ -1,17 +1,17 @@
 #include "client/agent/csv.h"
 
-#include <stdio.h>
 #include <string.h>
 
-bool csv_open(struct csv *c, const char *delimiter, char why[200])
+#include "proto/util/err.h"
+
+bool csv_open(struct csv *c, const char *delimiter, char why[ERR_MAX])
 {
     *c = (struct csv){0};
     bool pattern = false;
     const char *p = delimiter;
     size_t n = 0, len = strlen(delimiter);
     if (len == 0) {
-        snprintf(why, 200, "it is empty");
-        return false;
+        return err_fail(why, "it is empty");
     }
     for (; *p != '\0' && n < sizeof c->text && !pattern; n++) {
         if (p[0] == '\\' && p[1] != '\0') {

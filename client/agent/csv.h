@@ -7,6 +7,7 @@
 
 #include "client/agent/pattern.h"
 #include "client/agent/text.h"
+#include "proto/util/err.h"
 
 struct csv {       /* one of the two */
     char text[16]; /* stands between two columns */
@@ -15,7 +16,7 @@ struct csv {       /* one of the two */
 };
 /* Reads a delimiter: a text, or a pattern such as "\\t" or "[,;] *", which the Kinesis Agent takes. False:
  * it can be neither. */
-bool csv_open(struct csv *c, const char *delimiter, char why[200]);
+bool csv_open(struct csv *c, const char *delimiter, char why[ERR_MAX]);
 void csv_close(struct csv *c);
 /* The next column of the n bytes at p, of which *at are used up: written to column, without its quotes if
  * it had some. False: there is none any more. *at is 0 at first. */

@@ -3,10 +3,11 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 void flow_open(struct flow *f, const struct flow_settings *settings)
 {
-    char why[200]; /* settings.c has tried them */
+    char why[ERR_MAX]; /* settings.c has tried them */
     *f = (struct flow){.settings = settings};
     f->cutter.as_is = settings->as_is;
     if (settings->record_start != NULL) {

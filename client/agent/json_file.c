@@ -1,11 +1,11 @@
 #include "client/agent/json_file.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/agent/text.h"
 #include "client/common/encoding.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 /* Blanks the comments of a text that ends with a NUL. */
 static void blank_comments(char *p)
@@ -34,7 +34,8 @@ static void blank_comments(char *p)
     }
 }
 
-int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[200], unsigned *line)
+int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[ERR_MAX],
+                   unsigned *line)
 {
     size_t mark;
     struct text t = {0};
@@ -52,14 +53,12 @@ int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[20
         t.n = made;
         if (!good) {
             text_free(&t);
-            snprintf(why, 200, "begins like %s, but is not", encoding_name(decoder.kind));
-            return -1;
+            return err_code(-1, why, "begins like %s, but is not", encoding_name(decoder.kind));
         }
     }
     if (t.n > 0 && memchr(t.p, '\0', t.n) != NULL) {
         text_free(&t);
-        snprintf(why, 200, "has NUL characters: it is no text");
-        return -1;
+        return err_code(-1, why, "has NUL characters: it is no text");
     }
     text_add(&t, "", 1);
     blank_comments(t.p);
@@ -68,7 +67,7 @@ int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[20
     f->root = json_loads(f->text, 0, &e);
     if (f->root == NULL) {
         *line = e.line > 0 ? (unsigned)e.line : 0;
-        snprintf(why, 200, "%s", e.text);
+        err_set(why, "%s", e.text);
         json_file_free(f);
         return -1;
     }

@@ -7,13 +7,16 @@
 #include <jansson.h>
 #include <stddef.h>
 
+#include "proto/util/err.h"
+
 struct json_file {
     char *text; /* UTF-8, comments blanked, so that lines are those of the file; ends with a NUL */
     json_t *root;
 };
 /* n bytes of a file: UTF-8, UTF-16 or UTF-32 with a byte order mark, with comments like these and like //.
  * 0, or -1: it is no JSON, and why says so, with *line where (0: unknown). */
-int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[200], unsigned *line);
+int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[ERR_MAX],
+                   unsigned *line);
 void json_file_free(struct json_file *f);
 
 /* Where a value stands: its key or index in the one around it. The outermost has parent NULL. */

@@ -1,11 +1,11 @@
 #include "client/agent/parcel.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "proto/base.h"
 #include "proto/md5.h"
+#include "proto/util/err.h"
 
 enum { AGAIN_MS = 1000, AGAIN_MAX_MS = 15000 };
 
@@ -27,7 +27,7 @@ struct parcel {
     uint64_t again_ms; /* when to send the rest again; 0: it is on its way, or done */
     bool done;
     uint32_t attempts;
-    char why[200]; /* of the first that was refused */
+    char why[ERR_MAX]; /* of the first that was refused */
 };
 
 struct parcel *parcel_new(void)
@@ -87,8 +87,8 @@ static void arrived(const struct sluice_put_result *r, void *user)
     struct parcel *p = s->parcel;
     s->code = r->code;
     if (r->code != 0 && p->why[0] == '\0') {
-        snprintf(p->why, sizeof p->why, "%s%s%s", sluice_error_text(r->code),
-                 r->message[0] != '\0' ? ": " : "", r->message);
+        err_set(p->why, "%s%s%s", sluice_error_text(r->code), r->message[0] != '\0' ? ": " : "",
+                r->message);
     }
     int wake = p->way->wake;
     if (__atomic_sub_fetch(&p->waiting, 1, __ATOMIC_ACQ_REL) ==
@@ -178,7 +178,7 @@ static void settle(struct way *w, struct parcel *p, uint64_t now_ms)
         left += p->v[i].code != 0 && !is_final(p->v[i].code);
     }
     if (left + refused > 0) {
-        snprintf(w->why, sizeof w->why, "%s", p->why);
+        err_set(w->why, "%s", p->why);
     }
     w->stuck = left > 0 || (w->stuck && stored == 0);
     if (left > 0) {

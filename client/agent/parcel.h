@@ -9,6 +9,7 @@
 #include "client/agent/content.h"
 #include "client/agent/text.h"
 #include "client/publisher/publisher.h"
+#include "proto/util/err.h"
 
 enum {
     PARCEL_BYTES = 64 << 10, /* a parcel with so many is sent */
@@ -27,7 +28,7 @@ struct way { /* of a flow to its stream. Zeroed, but for the first three */
     uint64_t random;
     uint64_t records, refused, again; /* stored; refused for good; sent again */
     bool stuck;                       /* what the stream refused waits to be sent again */
-    char why[300];                    /* of the last refusal */
+    char why[ERR_MAX];                /* of the last refusal */
 };
 
 struct parcel *parcel_new(void);

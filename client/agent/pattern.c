@@ -2,10 +2,10 @@
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 /* Steps of a match. A line of an access log takes some 500; a million take a few ms. */
 enum { STEPS_MAX = 1000000, HEAP_MAX_KIB = 4096 };
@@ -17,7 +17,7 @@ struct pattern {
     unsigned groups;
 };
 
-struct pattern *pattern_open(const char *text, enum pattern_where where, char why[200])
+struct pattern *pattern_open(const char *text, enum pattern_where where, char why[ERR_MAX])
 {
     const uint32_t options[] = {[PATTERN_ANYWHERE] = 0,
                                 [PATTERN_AT_START] = PCRE2_ANCHORED,
@@ -31,7 +31,7 @@ struct pattern *pattern_open(const char *text, enum pattern_where where, char wh
     if (code == NULL) {
         char said[120];
         pcre2_get_error_message(error, (PCRE2_UCHAR *)said, sizeof said);
-        snprintf(why, 200, "%s, at character %zu", said, at + 1);
+        err_set(why, "%s, at character %zu", said, at + 1);
         return NULL;
     }
     struct pattern *p = xcalloc(1, sizeof *p);

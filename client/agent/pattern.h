@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "proto/util/err.h"
+
 struct pattern;
 enum pattern_where {
     PATTERN_ANYWHERE,
@@ -12,7 +14,7 @@ enum pattern_where {
     PATTERN_WHOLE     /* it is the whole text */
 };
 /* NULL: it cannot be read, and why says where. Java's patterns mean the same here, but for rare forms. */
-struct pattern *pattern_open(const char *text, enum pattern_where where, char why[200]);
+struct pattern *pattern_open(const char *text, enum pattern_where where, char why[ERR_MAX]);
 void pattern_close(struct pattern *p); /* NULL: nothing */
 unsigned pattern_groups(const struct pattern *p);
 /* 1: it matches; 0: it does not; -1: given up, since it takes too long on this text. */

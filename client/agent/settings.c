@@ -10,6 +10,7 @@
 #include "client/agent/settings_list.h"
 #include "client/agent/steps.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 struct reading {
     struct agent_settings *s;
@@ -296,7 +297,7 @@ static struct flow_settings *flow_new(struct agent_settings *s)
 static bool pattern_reads(const struct reading *r, const struct json_place *flow, const char *key,
                           const char *pattern)
 {
-    char why[200];
+    char why[ERR_MAX];
     struct pattern *p = pattern != NULL ? pattern_open(pattern, PATTERN_ANYWHERE, why) : NULL;
     const struct json_place at = {.parent = flow, .key = key};
     if (pattern != NULL && p == NULL) {
@@ -416,7 +417,7 @@ int settings_read(struct agent_settings *s, const char *name, const char *bytes,
                   struct notes *notes, char **why)
 {
     const struct reading r = {.s = s, .name = name, .notes = notes, .why = why};
-    char said[200];
+    char said[ERR_MAX];
     unsigned line;
     *s = (struct agent_settings){0};
     *why = NULL;

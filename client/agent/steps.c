@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 struct step_kind {
     const char *name;
@@ -20,8 +21,7 @@ struct step_kind {
 static bool wrong(struct convert_error *e, const char *name, const char *why)
 {
     e->name = name;
-    snprintf(e->why, sizeof e->why, "%s", why);
-    return false;
+    return err_fail(e->why, "%s", why);
 }
 
 /* A text or NULL, if there is none of that name. */
@@ -72,7 +72,7 @@ static bool read_pattern(struct step *s, const json_t *option, enum pattern_wher
                          struct convert_error *e)
 {
     const char *text;
-    char why[200];
+    char why[ERR_MAX];
     if (!read_text(option, "matchPattern", &text, e)) {
         return false;
     }
@@ -82,7 +82,7 @@ static bool read_pattern(struct step *s, const json_t *option, enum pattern_wher
     s->pattern = pattern_open(text, where, why);
     if (s->pattern == NULL) {
         e->name = "matchPattern";
-        snprintf(e->why, sizeof e->why, "it is no pattern: %s", why);
+        err_set(e->why, "it is no pattern: %s", why);
     }
     return s->pattern != NULL;
 }
@@ -179,7 +179,7 @@ static enum converted single_line(struct step *s, const struct source *from, con
 
 static bool csv_step_open(struct step *s, const json_t *option, struct convert_error *e)
 {
-    char why[200];
+    char why[ERR_MAX];
     if (!read_names(s, option, e) || !read_json_format(s, option, e) ||
         !read_text(option, "delimiter", &s->delimiter, e)) {
         return false;
@@ -224,7 +224,7 @@ static enum converted csv_to_json(struct step *s, const struct source *from, con
 static bool log_open(struct step *s, const json_t *option, struct convert_error *e)
 {
     const char *format;
-    char why[200];
+    char why[ERR_MAX];
     if (!read_text(option, "logFormat", &format, e) || !read_names(s, option, e) ||
         !read_json_format(s, option, e) || !read_pattern(s, option, PATTERN_WHOLE, e)) {
         return false;
@@ -254,8 +254,8 @@ static bool log_open(struct step *s, const json_t *option, struct convert_error 
         }
     }
     if (s->n_names != pattern_groups(s->pattern)) {
-        snprintf(e->why, sizeof e->why, "it has %zu names, but a line has %u fields", s->n_names,
-                 pattern_groups(s->pattern));
+        err_set(e->why, "it has %zu names, but a line has %u fields", s->n_names,
+                pattern_groups(s->pattern));
         e->name = "customFieldNames";
         return false;
     }

@@ -8,6 +8,7 @@
 
 #include "client/agent/checkpoint.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 bool takeover_possible(const char *path)
 {
@@ -71,7 +72,7 @@ static bool take_row(sqlite3_stmt *row, struct flow *flows, size_t n, uint64_t n
     return true;
 }
 
-int takeover(const char *path, struct flow *flows, size_t n, uint64_t now_ms, char why[200])
+int takeover(const char *path, struct flow *flows, size_t n, uint64_t now_ms, char why[ERR_MAX])
 {
     static const char query[] =
         "select flow, path, fileId, offset, size, cast(strftime('%s', lastUpdated) as integer)"
@@ -87,7 +88,7 @@ int takeover(const char *path, struct flow *flows, size_t n, uint64_t now_ms, ch
         files += code == SQLITE_ROW && take_row(row, flows, n, now_ms);
     }
     if (code != SQLITE_DONE) {
-        snprintf(why, 200, "%s", db != NULL ? sqlite3_errmsg(db) : sqlite3_errstr(code));
+        err_set(why, "%s", db != NULL ? sqlite3_errmsg(db) : sqlite3_errstr(code));
         files = -1;
     }
     sqlite3_finalize(row);

@@ -1,12 +1,12 @@
 /* HTTP/1.1 over struct env (see http.h). An answer is told when it is whole and the request has left; if the connection ends with it, when the connection is closed. */
 #include "client/cli/http.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "storage/env_tls_conn.h"
 
 bool http_url_parse(const char *text, size_t n, struct http_url *out)
@@ -50,7 +50,7 @@ void http_client_close(struct http_client *h, const char *why)
 {
     if (!h->closing) {
         h->closing = true;
-        snprintf(h->why, sizeof h->why, "%s", why);
+        err_set(h->why, "%s", why);
         env_conn_close(&h->conn);
     }
 }
@@ -90,7 +90,7 @@ static const char *header(const struct http_client *h, const char *name)
 /* The head has arrived: how long is the body? False: closed, as something is wrong. */
 static bool head_read(struct http_client *h)
 {
-    char why[100] = "";
+    char why[ERR_MAX] = "";
     h->status = 0;
     if (h->head_n >= 13 && memcmp(h->in, "HTTP/1.", 7) == 0 && h->in[8] == ' ') {
         h->status = (unsigned)strtoul(h->in + 9, NULL, 10); /* ends at the blank or the line's end at the latest */
@@ -104,9 +104,9 @@ static bool head_read(struct http_client *h)
     char *end = NULL;
     unsigned long n = length != NULL && length[0] >= '0' && length[0] <= '9' ? strtoul(length, &end, 10) : 0;
     if (end == NULL || *end != '\r') {
-        snprintf(why, sizeof why, "an answer with status %u without a Content-Length", h->status);
+        err_set(why, "an answer with status %u without a Content-Length", h->status);
     } else if (n > HTTP_BODY_MAX) {
-        snprintf(why, sizeof why, "an answer of %lu bytes", n);
+        err_set(why, "an answer of %lu bytes", n);
     }
     if (why[0] != '\0') {
         http_client_close(h, why);

@@ -5,6 +5,7 @@
 #ifndef SLUICE_CLI_HTTP_H
 #define SLUICE_CLI_HTTP_H
 
+#include "proto/util/err.h"
 #include "storage/env.h"
 #include "storage/env_tls.h"
 
@@ -46,7 +47,7 @@ struct http_client {
     size_t in_n, in_cap, head_n, body_n; /* head_n 0: the head is not whole yet */
     unsigned status;
     bool open, ready, writing, asked, closing, last; /* open: `gone` is still to come */
-    char why[256];
+    char why[ERR_MAX];
 };
 
 /* Begins to connect; ops and user are set by the caller, the rest is zero or has been used before. tls: for https; a reference is kept. 0 (ready or gone follows) or -errno. */

@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/job_check.h"
+#include "proto/util/err.h"
 
 static const char *blanks(const char *p)
 {
@@ -69,50 +70,50 @@ static Sluice__QueryColumn *add(Sluice__StreamColumns *to)
 }
 
 /* One column at *p, which moves behind it. */
-static bool read_one(const char **p, Sluice__StreamColumns *to, char why[JOB_WHY_MAX])
+static bool read_one(const char **p, Sluice__StreamColumns *to, char why[ERR_MAX])
 {
     const char *at = *p, *end = *at == '"' ? quote_end(at) : at + strcspn(at, " \t\r\n,'\"");
     if (end == NULL || end == at) {
-        return job_no(why, "a column is wanted at '%.40s', such as id BIGINT", at);
+        return err_fail(why, "a column is wanted at '%.40s', such as id BIGINT", at);
     }
     Sluice__QueryColumn *c = add(to);
     c->name = *at == '"' ? unquoted(at, end) : copied(at, end);
     at = blanks(end);
     end = type_end(at);
     if (end == NULL) {
-        return job_no(why, "the type of column %.60s has a bracket without its partner: %.40s",
-                      c->name, at);
+        return err_fail(why, "the type of column %.60s has a bracket without its partner: %.40s",
+                        c->name, at);
     }
     c->type = copied(at, end);
     if (*end == '\'') {
         at = end;
         end = quote_end(at);
         if (end == NULL) {
-            return job_no(why, "the path of column %.60s has no end: %.40s", c->name, at);
+            return err_fail(why, "the path of column %.60s has no end: %.40s", c->name, at);
         }
         c->path = unquoted(at, end);
     }
     *p = blanks(end);
     return **p == ',' || **p == '\0' ||
-           job_no(why, "a comma is wanted at '%.40s', behind column %.60s", *p, c->name);
+           err_fail(why, "a comma is wanted at '%.40s', behind column %.60s", *p, c->name);
 }
 
-static bool names_differ(const Sluice__StreamColumns *c, char why[JOB_WHY_MAX])
+static bool names_differ(const Sluice__StreamColumns *c, char why[ERR_MAX])
 {
     for (size_t i = 0; i < c->n_columns; i++) {
         for (size_t k = 0; k < i; k++) {
             if (strcasecmp(c->columns[i]->name, c->columns[k]->name) == 0) {
-                return job_no(why,
-                              "two columns are called %.100s: SQL does not tell upper and lower "
-                              "case apart",
-                              c->columns[i]->name);
+                return err_fail(why,
+                                "two columns are called %.100s: SQL does not tell upper and lower "
+                                "case apart",
+                                c->columns[i]->name);
             }
         }
     }
     return true;
 }
 
-Sluice__StreamColumns *column_text_read(const char *text, char why[JOB_WHY_MAX])
+Sluice__StreamColumns *column_text_read(const char *text, char why[ERR_MAX])
 {
     Sluice__StreamColumns *all = xmalloc(sizeof *all);
     sluice__stream_columns__init(all);
@@ -121,7 +122,7 @@ Sluice__StreamColumns *column_text_read(const char *text, char why[JOB_WHY_MAX])
     while (ok && more) {
         ok = all->n_columns < QUERY_COLUMNS_MAX
                  ? read_one(&p, all, why)
-                 : job_no(why, "at most %d columns are taken", QUERY_COLUMNS_MAX);
+                 : err_fail(why, "at most %d columns are taken", QUERY_COLUMNS_MAX);
         more = *p == ',';
         p = more ? blanks(p + 1) : p;
     }

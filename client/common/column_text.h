@@ -7,9 +7,10 @@
 #define SLUICE_COLUMN_TEXT_H
 
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 /* To be freed as a message. NULL: `why`. Whether there is such a type only DuckDB knows. */
-Sluice__StreamColumns *column_text_read(const char *text, char why[JOB_WHY_MAX]);
+Sluice__StreamColumns *column_text_read(const char *text, char why[ERR_MAX]);
 /* What column_text_read() reads; to be freed. */
 char *column_text_write(Sluice__QueryColumn *const *columns, size_t n);
 

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/util/err.h"
+
 enum { TICK_MS = 100, FAILED_MS = 1000 };
 
 struct core_flush {
@@ -296,7 +298,7 @@ static void core_task(struct env_task *t)
 static void give_up_old(struct sluice_publisher_stream *s, uint64_t now)
 {
     struct core *c = s->core;
-    char why[250] = "";
+    char why[ERR_MAX] = "";
     for (const struct backlog_record *r;
          (r = backlog_first(&s->waiting)) != NULL &&
          (now - r->created_ns) / 1000000u >= c->options.lifetime_ms;) {

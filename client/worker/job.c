@@ -11,6 +11,7 @@
 #include "proto/base.h"
 #include "proto/connection.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 enum {
     AGAIN_MIN_MS = 1000,
@@ -68,7 +69,7 @@ uint64_t job_retention_ms(const struct job *j)
 void job_fail(struct job *j, const char *why)
 {
     pthread_mutex_lock(&j->lock);
-    snprintf(j->why, sizeof j->why, "%s", why);
+    err_set(j->why, "%s", why);
     atomic_store(&j->failed, true);
     pthread_mutex_unlock(&j->lock);
 }
@@ -96,7 +97,7 @@ static void tell_all(struct job *j, const char *why)
 }
 
 /* NULL: *code and `why` say why not. */
-static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char why[256])
+static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char why[ERR_MAX])
 {
     Sluice__JobTask m = SLUICE__JOB_TASK__INIT;
     m.kind = j->kind->kind;
@@ -106,7 +107,7 @@ static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char why[256])
     *code = job_request(j, FRAME_JOB_TASK, &m.base, NULL, &reply);
     if (*code != 0) {
         const char *message = reply.reason;
-        snprintf(why, 256, "%s", message[0] != '\0' ? message : sluice_error_text(*code));
+        err_set(why, "%s", message[0] != '\0' ? message : sluice_error_text(*code));
         return NULL;
     }
     Sluice__JobTaskReply *task = (Sluice__JobTaskReply *)reply.message;
@@ -117,7 +118,8 @@ static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char why[256])
 }
 
 /* 0, or why the stream cannot be read. *retention_ms: what it was, or less. */
-static int look_at_stream(struct job *j, const char *stream, uint64_t *retention_ms, char why[256])
+static int look_at_stream(struct job *j, const char *stream, uint64_t *retention_ms,
+                          char why[ERR_MAX])
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = (char *)(uintptr_t)stream;
@@ -131,10 +133,10 @@ static int look_at_stream(struct job *j, const char *stream, uint64_t *retention
         return 0;
     }
     const char *message = reply.reason;
-    snprintf(why, 256, "stream '%.100s': %.140s", stream,
-             message[0] != '\0'           ? message
-             : code == SLUICE_E_NOT_FOUND ? "it does not exist"
-                                          : sluice_error_text(code));
+    err_set(why, "stream '%.100s': %.140s", stream,
+            message[0] != '\0'           ? message
+            : code == SLUICE_E_NOT_FOUND ? "it does not exist"
+                                         : sluice_error_text(code));
     return code;
 }
 
@@ -143,7 +145,7 @@ static void look_at_sources(struct job *j, const Sluice__JobInfo *job, int *told
 {
     size_t n = job->query != NULL ? job->query->n_inputs : job->stream[0] != '\0';
     uint64_t retention_ms = 0;
-    char why[256];
+    char why[ERR_MAX];
     int code = 0;
     for (size_t i = 0; i < n && code == 0; i++) {
         const char *stream = job->query != NULL ? job->query->inputs[i]->stream : job->stream;
@@ -183,7 +185,7 @@ static bool same_connections(const Sluice__JobTaskReply *a, const Sluice__JobTas
  * such as the right to call a function. */
 static bool needs_changed(struct job *j, const Sluice__JobTaskReply *task)
 {
-    char why[256];
+    char why[ERR_MAX];
     int code;
     Sluice__JobTaskReply *now = fetch_task(j, &code, why);
     bool other = now != NULL ? !same_connections(task, now)
@@ -253,7 +255,7 @@ static void job_end_run(struct job *j, const char *failure)
 static void job_step_start(struct job *j)
 {
     struct job_run *r = j->run;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     r->started_ms = worker_now_ms();
     r->changes = atomic_load(&j->worker->changes);
     int code = job_connect(j);
@@ -269,7 +271,7 @@ static void job_step_start(struct job *j)
         return;
     }
     if (r->task != NULL && r->task->job->delivery != NULL && !job_versions_load(j, r->task->job)) {
-        snprintf(why, sizeof why, "its settings cannot be saved beside its checkpoints");
+        err_set(why, "its settings cannot be saved beside its checkpoints");
     } else if (r->task != NULL) {
         r->running = j->kind->start(j, r->task, why);
     }

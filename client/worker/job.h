@@ -8,6 +8,7 @@
 
 #include "client/consumer/consumer.h"
 #include "client/worker/thread_pool.h"
+#include "proto/util/err.h"
 #include "storage/env.h"
 
 struct job; /* the worker's side of a running job */
@@ -20,7 +21,7 @@ struct job_kind {
     /* These run one at a time on a shared thread. Only `start` may wait for the network. */
     /* Starts the job. `task` stays valid until `close`. Returns NULL and fills `why` if the job
      * cannot run; it is then retried. */
-    void *(*start)(struct job *j, const Sluice__JobTaskReply *task, char why[256]);
+    void *(*start)(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX]);
     /* Optional. Closes connections and processes that were not used since the previous call, which
      * was JOB_IDLE_MS ago. */
     void (*release_idle)(void *running);

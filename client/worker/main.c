@@ -2,12 +2,12 @@
 #include <locale.h>
 #include <malloc.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "client/worker/delivery/partition.h"
 #include "client/worker/worker.h"
+#include "proto/util/err.h"
 
 enum { EXIT_SETTINGS = 2 };
 
@@ -34,7 +34,7 @@ int main(int argc, char **argv)
     setlocale(LC_CTYPE, "C.UTF-8"); /* libarchive refuses names that the locale lacks */
     memory_begin();
     struct worker_settings settings;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     int code = worker_settings_load(&settings, argc, argv, why);
     if (code != 0) {
         return code > 0 ? 0 : refuse(why);
@@ -56,8 +56,7 @@ int main(int argc, char **argv)
     struct sluice *s = NULL;
     code = sluice_connect_with(&w.client, &s);
     if (code != 0) {
-        snprintf(why, sizeof why, "endpoints, ca, cert or key cannot be used: %s",
-                 sluice_error_text(code));
+        err_set(why, "endpoints, ca, cert or key cannot be used: %s", sluice_error_text(code));
         return refuse(why);
     }
     worker_log("info", "worker", "%s starts, nodes: %s", w.name, settings.endpoints);

@@ -8,6 +8,7 @@
 
 #include "client/worker/request_origin.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { JOBS_SHOWN = 200 };
 
@@ -181,7 +182,7 @@ static enum MHD_Result answer(void *user, struct MHD_Connection *c, const char *
     return result;
 }
 
-struct metrics *metrics_open(struct worker *w, const char *address, char why[256])
+struct metrics *metrics_open(struct worker *w, const char *address, char why[ERR_MAX])
 {
     char host[256];
     const char *colon = strrchr(address, ':');
@@ -194,7 +195,7 @@ struct metrics *metrics_open(struct worker *w, const char *address, char why[256
         code = getaddrinfo(host[0] != '\0' ? host : NULL, colon + 1, &hints, &found);
     }
     if (code != 0) {
-        snprintf(why, 256, "'%.100s' is no address: %s", address, gai_strerror(code));
+        err_set(why, "'%.100s' is no address: %s", address, gai_strerror(code));
         return NULL;
     }
     struct metrics *m = xcalloc(1, sizeof *m);
@@ -207,7 +208,7 @@ struct metrics *metrics_open(struct worker *w, const char *address, char why[256
                                  MHD_OPTION_CONNECTION_TIMEOUT, 10u, MHD_OPTION_END);
     freeaddrinfo(found);
     if (m->daemon == NULL) {
-        snprintf(why, 256, "cannot listen on %.100s: is it in use?", address);
+        err_set(why, "cannot listen on %.100s: is it in use?", address);
         free(m);
         return NULL;
     }

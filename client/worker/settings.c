@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { FILE_MAX = 1 << 20, FUNCTION_IDLE_MS = 300000, SECONDS_MAX = 3600, STATEMENTS_MAX = 100 };
 
@@ -19,21 +20,19 @@ static const struct {
 #undef X
 };
 
-static int set(struct worker_settings *s, const char *name, const char *value, char why[256])
+static int set(struct worker_settings *s, const char *name, const char *value, char why[ERR_MAX])
 {
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
         if (strcmp(settings[i].name, name) == 0) {
             if (strlen(value) >= sizeof s->endpoints) {
-                snprintf(why, 256, "%s: the value is longer than %zu bytes", name,
-                         sizeof s->endpoints - 1);
-                return -1;
+                return err_code(-1, why, "%s: the value is longer than %zu bytes", name,
+                                sizeof s->endpoints - 1);
             }
             snprintf((char *)s + settings[i].at, sizeof s->endpoints, "%s", value);
             return 0;
         }
     }
-    snprintf(why, 256, "there is no setting '%.60s': sluice-worker --help lists them", name);
-    return -1;
+    return err_code(-1, why, "there is no setting '%.60s': sluice-worker --help lists them", name);
 }
 
 /* ---- the file ------------------------------------------------------------------------------------ */
@@ -68,7 +67,7 @@ static char *value_of(char *p)
     return trim(p);
 }
 
-static int read_lines(struct worker_settings *s, const char *path, char *text, char why[256])
+static int read_lines(struct worker_settings *s, const char *path, char *text, char why[ERR_MAX])
 {
     unsigned number = 0;
     text += strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte order mark */
@@ -81,21 +80,20 @@ static int read_lines(struct worker_settings *s, const char *path, char *text, c
         if (*line == '\0' || *line == '#' || *line == ';') {
             continue;
         }
-        char *equals = strchr(line, '='), wrong[256] = "it is not of the form key = value";
+        char *equals = strchr(line, '='), wrong[ERR_MAX] = "it is not of the form key = value";
         char *value = equals != NULL ? value_of(equals + 1) : NULL;
         if (equals != NULL) {
             *equals = '\0';
             snprintf(wrong, sizeof wrong, "the quote is not closed");
         }
         if (value == NULL || set(s, trim(line), value, wrong) != 0) {
-            snprintf(why, 256, "%.60s, line %u: %.160s", path, number, wrong);
-            return -1;
+            return err_code(-1, why, "%.60s, line %u: %.160s", path, number, wrong);
         }
     }
     return 0;
 }
 
-static int read_file(struct worker_settings *s, const char *path, char why[256])
+static int read_file(struct worker_settings *s, const char *path, char why[ERR_MAX])
 {
     FILE *file = fopen(path, "re");
     char *text = xmalloc(FILE_MAX + 1);
@@ -112,7 +110,7 @@ static int read_file(struct worker_settings *s, const char *path, char why[256])
     }
     int code = -1;
     if (wrong != NULL) {
-        snprintf(why, 256, "cannot read %.100s: %s", path, wrong);
+        err_set(why, "cannot read %.100s: %s", path, wrong);
     } else {
         text[n] = '\0';
         code = read_lines(s, path, text, why);
@@ -138,7 +136,7 @@ static void print_help(void)
          "SLUICE_WORKER_MEMORY.");
 }
 
-static int read_environment(struct worker_settings *s, char why[256])
+static int read_environment(struct worker_settings *s, char why[ERR_MAX])
 {
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
         char name[64];
@@ -172,18 +170,16 @@ static int read_size(const char *text, size_t *out)
 
 /* --name value, or --name=value. */
 static int read_flags(struct worker_settings *s, int argc, char **argv, const char **config,
-                      char why[256])
+                      char why[ERR_MAX])
 {
     for (int i = 1; i < argc; i++) {
         char name[64];
         const char *flag = argv[i], *equals = strchr(flag, '=');
         if (strncmp(flag, "--", 2) != 0) {
-            snprintf(why, 256, "'%.60s' is no flag: --help lists them", flag);
-            return -1;
+            return err_code(-1, why, "'%.60s' is no flag: --help lists them", flag);
         }
         if (equals == NULL && i + 1 == argc) {
-            snprintf(why, 256, "%.60s: a value is missing", flag);
-            return -1;
+            return err_code(-1, why, "%.60s: a value is missing", flag);
         }
         const char *value = equals != NULL ? equals + 1 : argv[++i];
         size_t len = equals != NULL ? (size_t)(equals - flag) : strlen(flag);
@@ -202,19 +198,18 @@ static size_t half_of_memory(void)
     return (size_t)sysconf(_SC_PHYS_PAGES) * (size_t)sysconf(_SC_PAGESIZE) / 2;
 }
 
-static int take_queries(struct worker_settings *s, char why[256])
+static int take_queries(struct worker_settings *s, char why[ERR_MAX])
 {
     char *end;
     size_t bytes = half_of_memory();
     unsigned long seconds = strtoul(s->query_seconds, &end, 10);
     if (s->query_memory[0] != '\0' && read_size(s->query_memory, &bytes) != 0) {
-        snprintf(why, 256, "query-memory: '%.60s' is no size of at least 32MiB", s->query_memory);
-        return -1;
+        return err_code(-1, why, "query-memory: '%.60s' is no size of at least 32MiB",
+                        s->query_memory);
     }
     if (*end != '\0' || seconds < 1 || seconds > SECONDS_MAX) {
-        snprintf(why, 256, "query-seconds: '%.60s' is no number from 1 to %d", s->query_seconds,
-                 SECONDS_MAX);
-        return -1;
+        return err_code(-1, why, "query-seconds: '%.60s' is no number from 1 to %d",
+                        s->query_seconds, SECONDS_MAX);
     }
     s->query = (struct queries_options){.off = strcmp(s->queries, "off") == 0,
                                         .memory_kib = bytes >> 10,
@@ -224,31 +219,27 @@ static int take_queries(struct worker_settings *s, char why[256])
                                                strcmp(s->query_launcher, "required") == 0,
                                            .unprotected = strcmp(s->queries, "unprotected") == 0};
     if (!s->sql.launcher_required && strcmp(s->query_launcher, "auto") != 0) {
-        snprintf(why, 256, "query-launcher: '%.60s' is neither auto nor required",
-                 s->query_launcher);
-        return -1;
+        return err_code(-1, why, "query-launcher: '%.60s' is neither auto nor required",
+                        s->query_launcher);
     }
     if (!s->query.off && !s->sql.unprotected && strcmp(s->queries, "protected") != 0) {
-        snprintf(why, 256, "queries: '%.60s' is neither protected, unprotected nor off",
-                 s->queries);
-        return -1;
+        return err_code(-1, why, "queries: '%.60s' is neither protected, unprotected nor off",
+                        s->queries);
     }
     return 0;
 }
 
-static int take_functions(struct worker_settings *s, char why[256])
+static int take_functions(struct worker_settings *s, char why[ERR_MAX])
 {
     struct functions_options *o = &s->function;
     size_t bytes = half_of_memory(), files;
     if (s->function_memory[0] != '\0' && read_size(s->function_memory, &bytes) != 0) {
-        snprintf(why, 256, "function-memory: '%.60s' is no size of at least 32MiB",
-                 s->function_memory);
-        return -1;
+        return err_code(-1, why, "function-memory: '%.60s' is no size of at least 32MiB",
+                        s->function_memory);
     }
     if (read_size(s->function_files, &files) != 0) {
-        snprintf(why, 256, "function-files: '%.60s' is no size of at least 32MiB",
-                 s->function_files);
-        return -1;
+        return err_code(-1, why, "function-files: '%.60s' is no size of at least 32MiB",
+                        s->function_files);
     }
     *o = (struct functions_options){.off = strcmp(s->functions, "off") == 0,
                                     .open = strcmp(s->functions, "unprotected") == 0,
@@ -259,27 +250,25 @@ static int take_functions(struct worker_settings *s, char why[256])
                                     .files_kib = files >> 10,
                                     .idle_ms = FUNCTION_IDLE_MS};
     if (!o->off && !o->open && strcmp(s->functions, "protected") != 0) {
-        snprintf(why, 256, "functions: '%.60s' is neither protected, unprotected nor off",
-                 s->functions);
-        return -1;
+        return err_code(-1, why, "functions: '%.60s' is neither protected, unprotected nor off",
+                        s->functions);
     }
     return 0;
 }
 
-static int take_statements(struct worker_settings *s, char why[256])
+static int take_statements(struct worker_settings *s, char why[ERR_MAX])
 {
     char *end;
     unsigned long n = strtoul(s->statements, &end, 10);
     if (s->statements[0] < '0' || s->statements[0] > '9' || *end != '\0' || n > STATEMENTS_MAX) {
-        snprintf(why, 256, "statements: '%.60s' is no number from 0 to %d", s->statements,
-                 STATEMENTS_MAX);
-        return -1;
+        return err_code(-1, why, "statements: '%.60s' is no number from 0 to %d", s->statements,
+                        STATEMENTS_MAX);
     }
     s->statements_max = (unsigned)n;
     return 0;
 }
 
-int worker_settings_load(struct worker_settings *s, int argc, char **argv, char why[256])
+int worker_settings_load(struct worker_settings *s, int argc, char **argv, char why[ERR_MAX])
 {
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0) {
@@ -302,12 +291,10 @@ int worker_settings_load(struct worker_settings *s, int argc, char **argv, char 
         return -1;
     }
     if (read_size(s->memory, &s->memory_bytes) != 0) {
-        snprintf(why, 256, "memory: '%.60s' is no size of at least 32MiB", s->memory);
-        return -1;
+        return err_code(-1, why, "memory: '%.60s' is no size of at least 32MiB", s->memory);
     }
     if ((s->cert[0] == '\0') != (s->key[0] == '\0')) {
-        snprintf(why, 256, "cert and key belong together: one of them is missing");
-        return -1;
+        return err_code(-1, why, "cert and key belong together: one of them is missing");
     }
     return take_functions(s, why) != 0 || take_statements(s, why) != 0 ? -1 : take_queries(s, why);
 }

@@ -10,6 +10,7 @@
 #include "client/worker/functions/functions.h"
 #include "client/worker/queries/queries.h"
 #include "client/worker/sql_process.h"
+#include "proto/util/err.h"
 
 /* clang-format off */
 #define WORKER_SETTINGS(X) \
@@ -48,6 +49,6 @@ struct worker_settings {
 };
 
 /* 0; 1: --help or --version was asked for and printed; -1: `why` says what is wrong. */
-int worker_settings_load(struct worker_settings *s, int argc, char **argv, char why[256]);
+int worker_settings_load(struct worker_settings *s, int argc, char **argv, char why[ERR_MAX]);
 
 #endif

@@ -10,9 +10,8 @@
 
 #include "client/worker/functions/functions.h"
 #include "client/worker/worker.h"
+#include "proto/util/err.h"
 #include "storage/env.h"
-
-enum { WORK_WHY = 1100 }; /* a query may have several mistakes */
 
 /* Something to do, on a thread of its own. */
 struct work_task {
@@ -30,7 +29,7 @@ struct work_task {
     const atomic_bool *cut;           /* the worker's: it cannot wait any longer */
 
     Sluice__WorkDone done; /* its texts and messages lie here below */
-    char why[WORK_WHY];
+    char why[ERR_MAX];
     const void *answer; /* the payload that goes back */
     size_t answer_len;
     struct function_answer function;

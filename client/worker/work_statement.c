@@ -14,6 +14,7 @@
 #include "client/worker/work_impl.h"
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 
 enum {
     PIECE = 4096,  /* a pipe that can be written takes so much at once */
@@ -32,7 +33,7 @@ struct run {
     uint64_t ms, memory_mib;
     char *out;
     size_t out_len, out_cap;
-    char err[WORK_WHY];
+    char err[ERR_MAX];
     size_t err_len;
     bool late, cut;
     int status; /* as waitpid() has it */

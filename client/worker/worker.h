@@ -22,6 +22,7 @@
 #include "client/worker/memory.h"
 #include "client/worker/placement.h"
 #include "client/worker/settings.h"
+#include "proto/util/err.h"
 
 enum {
     WORKER_LOOPS_MAX = 8,
@@ -133,7 +134,7 @@ struct job {
     atomic_bool stop, failed;
     atomic_bool unhealthy; /* it has failed here and has not recovered yet */
     pthread_mutex_t lock;  /* protects `why` */
-    char why[256];
+    char why[ERR_MAX];
     atomic_uint_fast64_t retention_ms;
     struct job_items items;
     Sluice__JobInfo **versions; /* while it runs */
@@ -206,7 +207,7 @@ void worker_work_close(struct worker_work *w);
 /* metrics.c */
 struct metrics;
 /* NULL: `why` says why it cannot listen. */
-struct metrics *metrics_open(struct worker *w, const char *address, char why[256]);
+struct metrics *metrics_open(struct worker *w, const char *address, char why[ERR_MAX]);
 void metrics_close(struct metrics *m);
 
 #endif

@@ -3,7 +3,6 @@
 
 #include <ctype.h>
 #include <jansson.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 
 enum { DEPTH_MAX = 20 }; /* of fields in fields */
 
@@ -278,42 +278,33 @@ bool filter_fits(const struct filter *f, const struct filter_record *r)
 
 /* ---- checks ------------------------------------------------------------------------------------------ */
 
-static bool wrong(char *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool wrong(char *why, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(why, FILTER_WHY_MAX, format, args);
-    va_end(args);
-    return false;
-}
-
-static bool wildcard_ok(const char *p, char *why)
+static bool wildcard_ok(const char *p, char why[ERR_MAX])
 {
     for (; *p != '\0'; p++) {
         if (p[0] == '*' && p[1] == '*') {
-            return wrong(why, "a wildcard has two '*' side by side");
+            return err_fail(why, "a wildcard has two '*' side by side");
         }
         if (*p == '\\' && *++p != '*' && *p != '\\') {
-            return wrong(why, "in a wildcard, a backslash stands before '*' or another backslash");
+            return err_fail(why,
+                            "in a wildcard, a backslash stands before '*' or another backslash");
         }
     }
     return true;
 }
 
-static bool text_operand_ok(const char *name, const json_t *operand, char *why)
+static bool text_operand_ok(const char *name, const json_t *operand, char why[ERR_MAX])
 {
     bool affix = strcmp(name, "prefix") == 0 || strcmp(name, "suffix") == 0;
     if (affix && json_is_object(operand) && json_object_size(operand) == 1) {
         operand = json_object_get(operand, "equals-ignore-case");
     }
     if (!json_is_string(operand)) {
-        return wrong(why, "'%s' needs a text", name);
+        return err_fail(why, "'%s' needs a text", name);
     }
     return strcmp(name, "wildcard") != 0 || wildcard_ok(json_string_value(operand), why);
 }
 
-static bool numeric_ok(const json_t *operand, char *why)
+static bool numeric_ok(const json_t *operand, char why[ERR_MAX])
 {
     static const char *const signs[] = {"=", "<", "<=", ">", ">="};
     size_t n = json_array_size(operand);
@@ -324,7 +315,7 @@ static bool numeric_ok(const json_t *operand, char *why)
              json_is_number(json_array_get(operand, i + 1));
     }
     return ok ? true
-              : wrong(why, "'numeric' needs one or two comparisons, as [\">\", 10, \"<=\", 20]");
+              : err_fail(why, "'numeric' needs one or two comparisons, as [\">\", 10, \"<=\", 20]");
 }
 
 static bool is_value(const json_t *v)
@@ -332,18 +323,18 @@ static bool is_value(const json_t *v)
     return v != NULL && !json_is_object(v) && !json_is_array(v);
 }
 
-static bool anything_but_ok(const json_t *operand, char *why)
+static bool anything_but_ok(const json_t *operand, char why[ERR_MAX])
 {
     if (json_is_object(operand)) {
         const char *name = json_object_iter_key(json_object_iter((json_t *)(uintptr_t)operand));
         if (json_object_size(operand) != 1 || !is_text_rule(name)) {
-            return wrong(why, "'anything-but' takes values, or one rule about texts");
+            return err_fail(why, "'anything-but' takes values, or one rule about texts");
         }
         const json_t *texts = json_object_get(operand, name);
         bool ok = !json_is_array(texts) ? text_operand_ok(name, texts, why)
                   : json_array_size(texts) > 0
                       ? true
-                      : wrong(why, "'anything-but' needs at least one value");
+                      : err_fail(why, "'anything-but' needs at least one value");
         for (size_t i = 0; ok && i < json_array_size(texts); i++) {
             ok = text_operand_ok(name, json_array_get(texts, i), why);
         }
@@ -353,16 +344,16 @@ static bool anything_but_ok(const json_t *operand, char *why)
     for (size_t i = 0; ok && i < json_array_size(operand); i++) {
         ok = is_value(json_array_get(operand, i));
     }
-    return ok ? true : wrong(why, "'anything-but' needs a value, or a list of values");
+    return ok ? true : err_fail(why, "'anything-but' needs a value, or a list of values");
 }
 
-static bool rule_ok(const json_t *rule, char *why)
+static bool rule_ok(const json_t *rule, char why[ERR_MAX])
 {
     if (is_value(rule)) {
         return true;
     }
     if (json_object_size(rule) != 1) {
-        return wrong(why, "a rule is a value or an object with one key, as {\"prefix\": \"a\"}");
+        return err_fail(why, "a rule is a value or an object with one key, as {\"prefix\": \"a\"}");
     }
     const char *name = json_object_iter_key(json_object_iter((json_t *)(uintptr_t)rule));
     const json_t *operand = json_object_get(rule, name);
@@ -376,18 +367,18 @@ static bool rule_ok(const json_t *rule, char *why)
         return anything_but_ok(operand, why);
     }
     if (strcmp(name, "exists") == 0) {
-        return json_is_boolean(operand) ? true : wrong(why, "'exists' is true or false");
+        return json_is_boolean(operand) ? true : err_fail(why, "'exists' is true or false");
     }
-    return wrong(why, "there is no rule '%.40s'", name);
+    return err_fail(why, "there is no rule '%.40s'", name);
 }
 
-static bool pattern_ok(const json_t *pattern, unsigned depth, char *why)
+static bool pattern_ok(const json_t *pattern, unsigned depth, char why[ERR_MAX])
 {
     if (!json_is_object(pattern) || json_object_size(pattern) == 0) {
-        return wrong(why, "a pattern is an object with at least one field");
+        return err_fail(why, "a pattern is an object with at least one field");
     }
     if (depth == DEPTH_MAX) {
-        return wrong(why, "there are more than %d objects in each other", DEPTH_MAX);
+        return err_fail(why, "there are more than %d objects in each other", DEPTH_MAX);
     }
     const char *name;
     json_t *value;
@@ -397,7 +388,7 @@ static bool pattern_ok(const json_t *pattern, unsigned depth, char *why)
         if (json_is_object(value)) {
             ok = pattern_ok(value, depth + 1, why);
         } else if (json_array_size(value) == 0) {
-            return wrong(why, "field '%.60s' needs a list of values or rules, as [\"a\"]", name);
+            return err_fail(why, "field '%.60s' needs a list of values or rules, as [\"a\"]", name);
         }
         for (size_t i = 0; ok && i < json_array_size(value); i++) {
             const json_t *one = json_array_get(value, i);
@@ -427,15 +418,15 @@ static bool asks_for_data(const json_t *pattern)
     return false;
 }
 
-struct filter *filter_open(char *const *patterns, size_t n, char why[FILTER_WHY_MAX])
+struct filter *filter_open(char *const *patterns, size_t n, char why[ERR_MAX])
 {
     if (n == 0 || n > FILTER_PATTERNS_MAX) {
-        snprintf(why, FILTER_WHY_MAX, "a filter has 1 to %d patterns", FILTER_PATTERNS_MAX);
+        err_set(why, "a filter has 1 to %d patterns", FILTER_PATTERNS_MAX);
         return NULL;
     }
     struct filter *f = xcalloc(1, sizeof *f);
     for (size_t i = 0; i < n; i++) {
-        char reason[FILTER_WHY_MAX] = "it is longer than 4,096 bytes";
+        char reason[ERR_MAX] = "it is longer than 4,096 bytes";
         json_error_t error;
         json_t *pattern = NULL;
         if (strlen(patterns[i]) <= FILTER_PATTERN_MAX) {
@@ -443,7 +434,7 @@ struct filter *filter_open(char *const *patterns, size_t n, char why[FILTER_WHY_
             snprintf(reason, sizeof reason, "it is no JSON: %.160s", error.text);
         }
         if (pattern == NULL || !pattern_ok(pattern, 0, reason)) {
-            snprintf(why, FILTER_WHY_MAX, "filter %zu: %.230s", i + 1, reason);
+            err_set(why, "filter %zu: %.230s", i + 1, reason);
             json_decref(pattern);
             filter_close(f);
             return NULL;

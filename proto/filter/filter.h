@@ -14,11 +14,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { FILTER_PATTERNS_MAX = 10, FILTER_PATTERN_MAX = 4096, FILTER_WHY_MAX = 256 };
+#include "proto/util/err.h"
+
+enum { FILTER_PATTERNS_MAX = 10, FILTER_PATTERN_MAX = 4096 };
 
 struct filter;
 /* NULL: `why` names the pattern and what is wrong with it. */
-struct filter *filter_open(char *const *patterns, size_t n, char why[FILTER_WHY_MAX]);
+struct filter *filter_open(char *const *patterns, size_t n, char why[ERR_MAX]);
 void filter_close(struct filter *f); /* NULL is fine */
 
 struct filter_record {

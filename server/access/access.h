@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/util/err.h"
 #include "server/access/caller.h"
 #include "server/state/access_state.h"
 #include "server/state/cluster_map.h"
@@ -60,9 +61,10 @@ struct access_question {
 };
 /* 0, or DENIED with the reason in AWS's words. *lasting (may be NULL): the same question gets the same answer until access or the resource's policy changes. why may be NULL.
  * CALLER_ANYONE and CALLER_NODE may do everything, CALLER_NOBODY nothing. */
-int access_allows(const struct access *a, const struct access_question *q, bool *lasting, char why[512]);
+int access_allows(const struct access *a, const struct access_question *q, bool *lasting,
+                  char why[ERR_MAX]);
 /* For an action that needs no Allow. Returns DENIED if a policy denies it explicitly, or if
  * the caller is not an enabled user; otherwise 0. */
-int access_denies(const struct access *a, const struct access_question *q, char why[512]);
+int access_denies(const struct access *a, const struct access_question *q, char why[ERR_MAX]);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/access/request_context.h"
 
 static bool begins(const char *text, const char *with) { return strncmp(text, with, strlen(with)) == 0; }
@@ -100,17 +101,21 @@ enum policy_of { OF_IDENTITY, OF_RESOURCE, OF_ENDPOINT };
 
 static const char *named(const struct access_question *q) { return q->named != NULL ? q->named : q->resource; }
 
-static int refuse(const struct access *a, const struct access_question *q, enum policy_of of, bool denied, char why[512])
+static int refuse(const struct access *a, const struct access_question *q, enum policy_of of,
+                  bool denied, char why[ERR_MAX])
 {
     static const char *const kinds[] = {[OF_IDENTITY] = "identity-based", [OF_RESOURCE] = "resource-based", [OF_ENDPOINT] = "VPC endpoint"};
     if (why == NULL) {
         return SLUICE_E_DENIED;
     }
-    int n = snprintf(why, 512, "User: arn:%s:iam::%s:user/%s is not authorized to perform: %.64s on resource: %.200s ", a->partition, q->caller->account, q->caller->user, q->action, named(q));
+    err_set(why,
+            "User: arn:%s:iam::%s:user/%s is not authorized to perform: %.64s on resource: %.200s ",
+            a->partition, q->caller->account, q->caller->user, q->action, named(q));
     if (denied) {
-        snprintf(why + n, 512 - (size_t)n, "with an explicit deny in a%s %s policy", of == OF_IDENTITY ? "n" : "", kinds[of]);
+        err_append(why, "with an explicit deny in a%s %s policy", of == OF_IDENTITY ? "n" : "",
+                   kinds[of]);
     } else {
-        snprintf(why + n, 512 - (size_t)n, "because no %s policy allows the %.64s action", kinds[of], q->action);
+        err_append(why, "because no %s policy allows the %.64s action", kinds[of], q->action);
     }
     return SLUICE_E_DENIED;
 }
@@ -144,7 +149,9 @@ static bool lent(const char *action)
 /* AWS's rule for keys: their policy decides. One without a policy has AWS's usual one, which names the account. */
 static bool strict(const struct access *a, const struct access_question *q) { return a->strict_keys && begins(q->action, "kms:") && strstr(q->resource, ":key/") != NULL; }
 
-static int decide(const struct access *a, const struct access_question *q, const Sluice__UserInfo *user, struct question *x, bool same, bool *lasting, char why[512])
+static int decide(const struct access *a, const struct access_question *q,
+                  const Sluice__UserInfo *user, struct question *x, bool same, bool *lasting,
+                  char why[ERR_MAX])
 {
     enum policy_effect own = judge_attached(a, q->caller->account, user, &x->r, lasting);
     /* What only operators do is not for the owners of streams to allow, or to forbid. */
@@ -171,7 +178,8 @@ static int decide(const struct access *a, const struct access_question *q, const
     return same || resource >= POLICY_TRUSTS_ACCOUNT ? SLUICE_E_OK : refuse(a, q, OF_RESOURCE, false, why);
 }
 
-int access_allows(const struct access *a, const struct access_question *q, bool *lasting, char why[512])
+int access_allows(const struct access *a, const struct access_question *q, bool *lasting,
+                  char why[ERR_MAX])
 {
     const struct caller *c = q->caller;
     bool unused = false;
@@ -182,14 +190,16 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
     }
     if (q->brings != NULL && q->brings->failed) {
         if (why != NULL) {
-            snprintf(why, 512, "the request's tags or encryption context are too large to be judged");
+            err_set(why, "the request's tags or encryption context are too large to be judged");
         }
         return SLUICE_E_DENIED;
     }
     const struct access_unit *user = c->kind == CALLER_USER && a != NULL ? access_unit_find(a, ACCESS_USER, c->account, c->user) : NULL;
     if (user == NULL || user->info == NULL || user->info->disabled) {
         if (why != NULL) {
-            snprintf(why, 512, "%s", c->kind == CALLER_USER ? "the user does not exist, or is disabled" : "nobody has proved who asks");
+            err_set(why, "%s",
+                    c->kind == CALLER_USER ? "the user does not exist, or is disabled"
+                                           : "nobody has proved who asks");
         }
         return SLUICE_E_DENIED;
     }
@@ -198,7 +208,10 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
     bool same = strcmp(owner, c->account) == 0 || (strcmp(c->account, a->account) == 0 && begins(q->action, "iam:"));
     if (!same && !begins(q->action, "sluice:") && !lent(q->action)) {
         if (why != NULL) {
-            snprintf(why, 512, "User: arn:%s:iam::%s:user/%s is not authorized to perform: %.64s on resource: %.200s because it belongs to another account", a->partition, c->account, c->user, q->action, named(q));
+            err_set(why,
+                    "User: arn:%s:iam::%s:user/%s is not authorized to perform: %.64s on resource: "
+                    "%.200s because it belongs to another account",
+                    a->partition, c->account, c->user, q->action, named(q));
         }
         return SLUICE_E_DENIED;
     }
@@ -209,7 +222,7 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
     return code;
 }
 
-int access_denies(const struct access *a, const struct access_question *q, char why[512])
+int access_denies(const struct access *a, const struct access_question *q, char why[ERR_MAX])
 {
     const struct caller *c = q->caller;
     const struct access_unit *user =

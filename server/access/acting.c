@@ -7,28 +7,29 @@
 #include "proto/error.h"
 #include "proto/job.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 
 _Static_assert((int)CALLER_JOB_MAX == (int)JOB_FULL_NAME_MAX, "a caller has room for the name");
 
 /* Who is behind the job's requests. False: it has nobody's rights, and `why` says so. */
 static bool owner_of(const struct rights *r, const struct access_object *o, struct caller *owner,
-                     char why[RIGHTS_WHY_MAX])
+                     char why[ERR_MAX])
 {
     Sluice__JobInfo *info = sluice__job_info__unpack(unpack_memory(), o->n, o->body);
     const Sluice__Caller *by = info != NULL ? info->owner : NULL;
     bool ok = by != NULL && !info->deleting;
     if (info != NULL && info->deleting) {
-        snprintf(why, RIGHTS_WHY_MAX, "%s is being deleted", o->name);
+        err_set(why, "%s is being deleted", o->name);
     } else if (!ok || by->kind != CALLER_USER) {
-        snprintf(
-            why, RIGHTS_WHY_MAX,
+        err_set(
+            why,
             "%s was made while nobody had to prove who he is (auth = off): it has no owner whose "
             "rights it could use. Update it as a user",
             o->name);
         ok = false;
     } else if (access_by_name(r->access, by->account, by->user, owner) != 0) {
-        snprintf(
-            why, RIGHTS_WHY_MAX,
+        err_set(
+            why,
             "%s has the rights of its owner, user %.64s, who was deleted or disabled. Another user "
             "who updates it becomes its owner",
             o->name, by->user);
@@ -38,7 +39,7 @@ static bool owner_of(const struct rights *r, const struct access_object *o, stru
     return ok;
 }
 
-static int may_run(const struct rights *r, const struct caller *worker, char why[RIGHTS_WHY_MAX])
+static int may_run(const struct rights *r, const struct caller *worker, char why[ERR_MAX])
 {
     const struct access_question q = {
         .caller = worker, .action = "sluice:RunJobs", .resource = "*", .now_ms = r->now_ms};
@@ -46,7 +47,7 @@ static int may_run(const struct rights *r, const struct caller *worker, char why
 }
 
 int acting_begin(const struct rights *r, struct caller *caller, const char *account,
-                 const char *job, char why[RIGHTS_WHY_MAX])
+                 const char *job, char why[ERR_MAX])
 {
     const char *name;
     const char *noun = job_noun(job_split(job, &name));
@@ -55,8 +56,7 @@ int acting_begin(const struct rights *r, struct caller *caller, const char *acco
     account = account[0] != '\0' ? account : r->account;
     why[0] = '\0';
     if (noun[0] == '\0' || n < 0 || (size_t)n >= sizeof full || strlen(account) != 12) {
-        snprintf(why, RIGHTS_WHY_MAX, "a job is called KIND/NAME, such as delivery/logs");
-        return SLUICE_E_INVALID;
+        return err_code(SLUICE_E_INVALID, why, "a job is called KIND/NAME, such as delivery/logs");
     }
     int code = may_run(r, caller, why);
     if (code != 0) {
@@ -65,8 +65,8 @@ int acting_begin(const struct rights *r, struct caller *caller, const char *acco
     const struct access_object *o =
         r->map != NULL ? access_state_find(r->map->jobs, ACCESS_JOB, account, full) : NULL;
     if (o == NULL) {
-        snprintf(why, RIGHTS_WHY_MAX, "this node knows no %s", full);
-        return SLUICE_E_NOT_READY; /* it was made a moment ago, perhaps, or has just been deleted */
+        return err_code(SLUICE_E_NOT_READY, why, "this node knows no %s",
+                        full); /* it was made a moment ago, perhaps, or has just been deleted */
     }
     struct caller next = *caller;
     if (caller->kind != CALLER_ANYONE) { /* who need not prove anything has no owner's rights */
@@ -84,7 +84,7 @@ int acting_begin(const struct rights *r, struct caller *caller, const char *acco
     return 0;
 }
 
-bool acting_still(const struct rights *r, const struct caller *caller, char why[RIGHTS_WHY_MAX])
+bool acting_still(const struct rights *r, const struct caller *caller, char why[ERR_MAX])
 {
     struct caller worker = {.kind = CALLER_USER}, owner = *caller;
     why[0] = '\0';
@@ -98,9 +98,7 @@ bool acting_still(const struct rights *r, const struct caller *caller, char why[
         memcpy(worker.source, caller->source, sizeof worker.source);
         worker.secure = caller->secure;
         if (!access_still(r->access, &worker)) {
-            snprintf(why, RIGHTS_WHY_MAX,
-                     "the worker's user or access key was disabled or deleted");
-            return false;
+            return err_fail(why, "the worker's user or access key was disabled or deleted");
         }
         if (may_run(r, &worker, why) != 0) {
             return false;
@@ -110,15 +108,13 @@ bool acting_still(const struct rights *r, const struct caller *caller, char why[
         r->map != NULL ? access_state_find(r->map->jobs, ACCESS_JOB, caller->account, caller->job)
                        : NULL;
     if (o == NULL) {
-        snprintf(why, RIGHTS_WHY_MAX, "%s was deleted", caller->job);
-        return false;
+        return err_fail(why, "%s was deleted", caller->job);
     }
     if (!owner_of(r, o, &owner, why)) {
         return false;
     }
     if (strcmp(owner.user, caller->user) != 0) {
-        snprintf(why, RIGHTS_WHY_MAX, "%s has another owner now", caller->job);
-        return false;
+        return err_fail(why, "%s has another owner now", caller->job);
     }
     return true;
 }

@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/base64.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/keys/secret.h"
 
 enum { LINE_MAX = CALLER_KEY_MAX + SECRET_MAX + 4, PATH_BYTES = 1100 };
@@ -58,12 +59,13 @@ static const char *parse(const char *line, struct administrator *out)
     return NULL;
 }
 
-int administrator_load(struct env *env, const char *path, struct administrator *out, char why[200])
+int administrator_load(struct env *env, const char *path, struct administrator *out,
+                       char why[ERR_MAX])
 {
     struct env_file *file;
     int rc = env_file_open(env, path, ENV_OPEN_READ, &file);
     if (rc != 0) {
-        snprintf(why, 200, "%s", strerror(-rc));
+        err_set(why, "%s", strerror(-rc));
         return rc;
     }
     char *line = secret_alloc(LINE_MAX + 1);
@@ -74,7 +76,7 @@ int administrator_load(struct env *env, const char *path, struct administrator *
         wrong = parse(line, out);
     }
     secret_free(line);
-    snprintf(why, 200, "%s", wrong != NULL ? wrong : "");
+    err_set(why, "%s", wrong != NULL ? wrong : "");
     return wrong == NULL ? 0 : n < 0 ? (int)n : SLUICE_E_INVALID;
 }
 

@@ -4,6 +4,7 @@
 #ifndef SLUICE_ACCESS_ADMINISTRATOR_H
 #define SLUICE_ACCESS_ADMINISTRATOR_H
 
+#include "proto/util/err.h"
 #include "server/access/caller.h"
 #include "storage/env.h"
 
@@ -15,7 +16,8 @@ struct administrator { char id[CALLER_KEY_MAX + 1], secret[SECRET_MAX + 1]; };
 /* Random ones: "SLAK" and 16 letters or digits; 40 characters of base64. */
 void access_key_make(struct env *env, char id[ACCESS_KEY_MADE + 1], char secret[SECRET_MADE + 1]);
 /* Blocks. 0, -errno, or SLUICE_E_INVALID; with the reason. */
-int administrator_load(struct env *env, const char *path, struct administrator *out, char why[200]);
+int administrator_load(struct env *env, const char *path, struct administrator *out,
+                       char why[ERR_MAX]);
 /* Blocks, until the file is durable. Only its owner may read it. 0 or -errno. */
 int administrator_store(struct env *env, const char *folder, const struct administrator *a);
 

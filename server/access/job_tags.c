@@ -3,6 +3,7 @@
 
 #include "proto/job.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/access/request_context.h"
 
 /* Returns the job that an ARN of `account` names, or NULL. */
@@ -35,7 +36,7 @@ static const struct access_object *find_job(const struct cluster_map *map, const
 /* A function gets its first code after it is stored. That is decided as its creation was: its tags
  * are those of the request, and there is no resource yet. */
 static int allows_creation(const struct access *a, const Sluice__JobInfo *job,
-                           const struct access_question *q, bool *lasting, char why[512])
+                           const struct access_question *q, bool *lasting, char why[ERR_MAX])
 {
     struct request_context context;
     request_context_init(&context);
@@ -53,7 +54,7 @@ static int allows_creation(const struct access *a, const Sluice__JobInfo *job,
 }
 
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
-                    const struct access_question *q, bool *lasting, char why[512])
+                    const struct access_question *q, bool *lasting, char why[ERR_MAX])
 {
     bool wanted =
         q->carries == NULL && map != NULL && q->account != NULL && !caller_may_all(q->caller);

@@ -14,6 +14,7 @@
 #include "server/access/job_tags.h"
 #include "server/access/request_context.h"
 #include "proto/aws_partition.h"
+#include "proto/util/err.h"
 #include "server/state/key_state.h"
 #include "sluice.pb-c.h"
 
@@ -148,7 +149,8 @@ static void thing_of(const struct rights *r, const struct action_subject *m, enu
 
 /* ---- decisions ---- */
 
-static int ask(const struct rights *r, const struct caller *caller, const char *action, const struct thing *t, bool *lasting, char why[RIGHTS_WHY_MAX])
+static int ask(const struct rights *r, const struct caller *caller, const char *action,
+               const struct thing *t, bool *lasting, char why[ERR_MAX])
 {
     return job_tags_allows(r->access, r->map, &(struct access_question){.caller = caller, .action = action, .resource = t->arn, .named = t->named[0] != '\0' ? t->named : NULL, .account = t->account, .carries = t->carries, .brings = r->brings, .now_ms = r->now_ms}, lasting, why);
 }
@@ -242,7 +244,9 @@ static bool may_describe_job(const struct rights *r, const struct caller *caller
 }
 
 /* One of the choice suffices. The reason, and what is told of it, are the first one's. */
-static int choose(const struct rights *r, const struct caller *caller, const struct action_choice *c, const struct action_subject *m, bool *lasting, struct rights_asked *asked, char why[RIGHTS_WHY_MAX])
+static int choose(const struct rights *r, const struct caller *caller,
+                  const struct action_choice *c, const struct action_subject *m, bool *lasting,
+                  struct rights_asked *asked, char why[ERR_MAX])
 {
     int code = of_own_job(r, caller, m) ? 0 : SLUICE_E_DENIED;
     for (const struct action *a = c->any; a->name != NULL && code != 0; a++) {
@@ -268,7 +272,9 @@ static int choose(const struct rights *r, const struct caller *caller, const str
 }
 
 /* Only with strict_keys, and of a key that users have: the cluster's own is nobody's to allow. */
-int rights_stream_key(const struct rights *r, const struct caller *caller, bool write, const struct map_stream *s, bool *lasting, struct rights_asked *asked, char why[RIGHTS_WHY_MAX])
+int rights_stream_key(const struct rights *r, const struct caller *caller, bool write,
+                      const struct map_stream *s, bool *lasting, struct rights_asked *asked,
+                      char why[ERR_MAX])
 {
     static const uint8_t none[sizeof s->key];
     if (caller_may_all(caller) || !access_strict_keys(r->access) || memcmp(s->key, none, sizeof none) == 0) {
@@ -299,13 +305,14 @@ int rights_stream_key(const struct rights *r, const struct caller *caller, bool 
     return code;
 }
 
-static int not_ready(char why[RIGHTS_WHY_MAX])
+static int not_ready(char why[ERR_MAX])
 {
-    snprintf(why, RIGHTS_WHY_MAX, "the node does not know yet who may do what");
-    return SLUICE_E_NOT_READY;
+    return err_code(SLUICE_E_NOT_READY, why, "the node does not know yet who may do what");
 }
 
-int rights_shard(const struct rights *r, const struct caller *caller, uint8_t kind, const struct map_stream *s, uint64_t consumer, bool *lasting, struct rights_asked *asked, char why[RIGHTS_WHY_MAX])
+int rights_shard(const struct rights *r, const struct caller *caller, uint8_t kind,
+                 const struct map_stream *s, uint64_t consumer, bool *lasting,
+                 struct rights_asked *asked, char why[ERR_MAX])
 {
     const struct action_choice *c = actions_of_shard(kind);
     sluice_assert(c != NULL);
@@ -331,7 +338,7 @@ int rights_shard(const struct rights *r, const struct caller *caller, uint8_t ki
 
 int rights_shard_by_name(const struct rights *r, const struct caller *caller, uint8_t kind,
                          const char *account, const char *stream, struct rights_asked *asked,
-                         char why[RIGHTS_WHY_MAX])
+                         char why[ERR_MAX])
 {
     why[0] = '\0';
     if (caller_may_all(caller)) {
@@ -363,13 +370,13 @@ static void bring_tags(struct request_context *x, const struct action_tags *tags
     request_context_finish(x);
 }
 
-int rights_message(const struct rights *r, const struct caller *caller, uint8_t kind, const void *message, size_t n, struct rights_asked *asked, char why[RIGHTS_WHY_MAX])
+int rights_message(const struct rights *r, const struct caller *caller, uint8_t kind,
+                   const void *message, size_t n, struct rights_asked *asked, char why[ERR_MAX])
 {
     struct actions a;
     why[0] = '\0';
     if (!actions_read(&a, kind, message, n)) {
-        snprintf(why, RIGHTS_WHY_MAX, "no such request, or a malformed one");
-        return SLUICE_E_PROTOCOL;
+        return err_code(SLUICE_E_PROTOCOL, why, "no such request, or a malformed one");
     }
     struct action_subject *m = &a.subject;
     const char **texts[] = {&m->account, &m->stream, &m->consumer, &m->key, &m->alias, &m->user, &m->policy, &m->job, &m->connection};
@@ -413,14 +420,16 @@ bool rights_on_stream(const struct rights *r, const struct caller *caller, const
     return ask(r, caller, action, x != NULL ? &t : &stream, NULL, NULL) == 0;
 }
 
-int rights_on_job(const struct rights *r, const struct caller *caller, const char *action, const char *account, int kind, const char *name, char why[RIGHTS_WHY_MAX])
+int rights_on_job(const struct rights *r, const struct caller *caller, const char *action,
+                  const char *account, int kind, const char *name, char why[ERR_MAX])
 {
     struct thing t = {.arn = "*", .account = account};
     of_job(r, account, kind, name, &t);
     return caller_may_all(caller) ? 0 : ask(r, caller, action, &t, NULL, why);
 }
 
-int rights_on_connection(const struct rights *r, const struct caller *caller, const char *action, const char *account, const char *name, char why[RIGHTS_WHY_MAX])
+int rights_on_connection(const struct rights *r, const struct caller *caller, const char *action,
+                         const char *account, const char *name, char why[ERR_MAX])
 {
     struct thing t = {.arn = "*", .account = account};
     arn(r, &t, "sluice", account, "connection/", name);
@@ -428,7 +437,7 @@ int rights_on_connection(const struct rights *r, const struct caller *caller, co
 }
 
 int rights_deny_connection(const struct rights *r, const struct caller *caller, const char *action,
-                           const char *account, const char *name, char why[RIGHTS_WHY_MAX])
+                           const char *account, const char *name, char why[ERR_MAX])
 {
     struct thing t = {.arn = "*"};
     arn(r, &t, "sluice", account, "connection/", name);
@@ -438,7 +447,7 @@ int rights_deny_connection(const struct rights *r, const struct caller *caller, 
 }
 
 int rights_deny_stream(const struct rights *r, const struct caller *caller, const char *action,
-                       const char *account, const char *name, char why[RIGHTS_WHY_MAX])
+                       const char *account, const char *name, char why[ERR_MAX])
 {
     struct thing t = {.arn = "*"};
     of_stream(r, account, name, cluster_map_stream(r->map, account, name), &t);

@@ -3,11 +3,12 @@
 #ifndef SLUICE_ACCESS_RIGHTS_H
 #define SLUICE_ACCESS_RIGHTS_H
 
+#include "proto/util/err.h"
 #include "server/access/access.h"
 #include "server/access/actions.h"
 #include "server/state/cluster_map.h"
 
-enum { RIGHTS_ACTION_MAX = 64, RIGHTS_ARN_MAX = 576, RIGHTS_WHY_MAX = 512 };
+enum { RIGHTS_ACTION_MAX = 64, RIGHTS_ARN_MAX = 576 };
 
 struct cluster_key;
 struct rights {
@@ -23,26 +24,37 @@ struct rights_asked { char action[RIGHTS_ACTION_MAX], resource[RIGHTS_ARN_MAX], 
 /* All of them: 0; DENIED with the reason; NOT_READY: this node does not know yet who may do what, or has no map. */
 
 /* A request for a shard of s (actions_of_shard()). consumer: whose subscription it is; 0: none. *lasting as for access_allows(). *asked is filled in if it is denied. */
-int rights_shard(const struct rights *r, const struct caller *caller, uint8_t kind, const struct map_stream *s, uint64_t consumer, bool *lasting, struct rights_asked *asked, char why[RIGHTS_WHY_MAX]);
+int rights_shard(const struct rights *r, const struct caller *caller, uint8_t kind,
+                 const struct map_stream *s, uint64_t consumer, bool *lasting,
+                 struct rights_asked *asked, char why[ERR_MAX]);
 /* Like rights_shard(), for a stream that may not exist. Callers report that it is missing only
  * after this has returned 0, so that a refusal does not reveal which streams exist. */
 int rights_shard_by_name(const struct rights *r, const struct caller *caller, uint8_t kind,
                          const char *account, const char *stream, struct rights_asked *asked,
-                         char why[RIGHTS_WHY_MAX]);
+                         char why[ERR_MAX]);
 /* The right to the key that seals the stream, to write or to read by it; 0 if none is needed (access_cluster.strict_keys). A part of rights_shard(). */
-int rights_stream_key(const struct rights *r, const struct caller *caller, bool write, const struct map_stream *s, bool *lasting, struct rights_asked *asked, char why[RIGHTS_WHY_MAX]);
+int rights_stream_key(const struct rights *r, const struct caller *caller, bool write,
+                      const struct map_stream *s, bool *lasting, struct rights_asked *asked,
+                      char why[ERR_MAX]);
 /* Any other request, by its message, which names its account. *asked is filled in if a right is needed. PROTOCOL: malformed, or no such request. */
-int rights_message(const struct rights *r, const struct caller *caller, uint8_t kind, const void *message, size_t n, struct rights_asked *asked, char why[RIGHTS_WHY_MAX]);
+int rights_message(const struct rights *r, const struct caller *caller, uint8_t kind,
+                   const void *message, size_t n, struct rights_asked *asked, char why[ERR_MAX]);
 
 /* May the caller do that to a stream (x NULL), or to this consumer of it; to a key? For answers, which tell him no more than he may read. */
 bool rights_on_stream(const struct rights *r, const struct caller *caller, const char *action, const struct map_stream *s, const struct map_consumer *x);
-int rights_on_job(const struct rights *r, const struct caller *caller, const char *action, const char *account, int kind, const char *name, char why[RIGHTS_WHY_MAX]); /* kind: Sluice__JobKind. 0, or DENIED with the reason, if `why` is not NULL */
-int rights_on_connection(const struct rights *r, const struct caller *caller, const char *action, const char *account, const char *name, char why[RIGHTS_WHY_MAX]); /* 0, or DENIED with the reason */
+int rights_on_job(
+    const struct rights *r, const struct caller *caller, const char *action, const char *account,
+    int kind, const char *name,
+    char why
+        [ERR_MAX]); /* kind: Sluice__JobKind. 0, or DENIED with the reason, if `why` is not NULL */
+int rights_on_connection(const struct rights *r, const struct caller *caller, const char *action,
+                         const char *account, const char *name,
+                         char why[ERR_MAX]); /* 0, or DENIED with the reason */
 /* Returns DENIED with the reason only if a policy denies the action explicitly. */
 int rights_deny_connection(const struct rights *r, const struct caller *caller, const char *action,
-                           const char *account, const char *name, char why[RIGHTS_WHY_MAX]);
+                           const char *account, const char *name, char why[ERR_MAX]);
 int rights_deny_stream(const struct rights *r, const struct caller *caller, const char *action,
-                       const char *account, const char *name, char why[RIGHTS_WHY_MAX]);
+                       const char *account, const char *name, char why[ERR_MAX]);
 /* Returns true if the caller may read the job's settings, a function's environment included. */
 bool rights_may_describe_job(const struct rights *r, const struct caller *caller,
                              const char *account, int kind, const char *name);

@@ -92,7 +92,7 @@ static void on_gathered(void *arg, const struct job_gather_result *result)
 static uint64_t resolve_group(const struct rights *rights, const struct caller *caller,
                               struct requested_job *job)
 {
-    char name[NAME_MAX_LEN + 1], err[RIGHTS_WHY_MAX];
+    char name[NAME_MAX_LEN + 1], err[ERR_MAX];
     struct rights_asked asked;
     snprintf(name, sizeof name, "%c%.*s", APPLICATION_MARK, JOB_FULL_NAME_MAX, job->stored->name);
     const struct map_stream *s = cluster_map_stream(rights->map, job->stored->account, name);

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/audit/audit_files.h"
 
 enum {
@@ -317,11 +318,10 @@ void audit_write(struct audit *a, const struct audit_event *e, void (*done)(void
     audit_take(a, r);
 }
 
-bool audit_usable(const struct audit *a, char why[128])
+bool audit_usable(const struct audit *a, char why[ERR_MAX])
 {
     if (a != NULL && a->trouble != 0) {
-        snprintf(why, 128, "the node's audit log cannot be written: %s", strerror(-a->trouble));
-        return false;
+        return err_fail(why, "the node's audit log cannot be written: %s", strerror(-a->trouble));
     }
     return true;
 }

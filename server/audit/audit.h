@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/util/err.h"
 #include "server/access/caller.h"
 #include "server/log.h"
 #include "storage/env.h"
@@ -33,7 +34,7 @@ int audit_open(struct audit **out, const struct audit_options *o, char err[256])
 /* What was written before is flushed; done may run within the call. */
 void audit_close(struct audit *a, void (*done)(void *arg), void *arg); /* done may be NULL */
 /* False: the log cannot be written (the disk is full, or fails): control operations are refused until it can. a NULL: there is none, which is fine. */
-bool audit_usable(const struct audit *a, char why[128]);
+bool audit_usable(const struct audit *a, char why[ERR_MAX]);
 /* Then: the disk is full, but there is still room for the lines of changes that free some. */
 bool audit_usable_to_free(const struct audit *a);
 /* Copies the event. done runs in a later turn, when the line is on disk (status 0) or cannot be written now (-errno): then it is kept, and written as soon as it can be. done NULL: nobody waits, the

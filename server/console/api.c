@@ -9,6 +9,7 @@
 #include "proto/requests.h"
 #include "proto/unpack.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/application/job_status.h"
 #include "server/console/console_impl.h"
@@ -162,7 +163,7 @@ static void called(const struct sluice_result *r, void *user)
 
 /* By what this node knows. 0, or why he may not. s: whose shard it is about, if it is about one. */
 static int decide(const struct console_call *k, uint8_t kind, const ProtobufCMessage *m,
-                  const struct map_stream *s, struct rights_asked *asked, char why[RIGHTS_WHY_MAX])
+                  const struct map_stream *s, struct rights_asked *asked, char why[ERR_MAX])
 {
     const struct rights rights = lane_rights(k->console->lane);
     if (k->caller.kind != CALLER_USER) {
@@ -225,7 +226,7 @@ static void request_job_status_here(struct api_call *a)
     struct console_call *k = a->call;
     struct lane *l = k->console->lane;
     const Sluice__JobStatusQuery *query = (const Sluice__JobStatusQuery *)a->message;
-    char denial[RIGHTS_WHY_MAX];
+    char denial[ERR_MAX];
     const char *err = denial;
     int code = lane_authorize_message(l, &k->caller, a->kind, a->message, denial);
     code = code == 0 ? job_status_validate(l, query, &err) : code;
@@ -304,7 +305,7 @@ static bool has(const struct console_call *k, const char *name)
 static bool says_what(struct console_call *k, uint8_t kind, const ProtobufCMessage *m)
 {
     static const char *const names[] = {"kind", "change"};
-    char why[512];
+    char why[ERR_MAX];
     for (size_t i = 0; i < ARRAY_LEN(names) && request_info(kind)->effect == REQUEST_CHANGES; i++) {
         const ProtobufCFieldDescriptor *f =
             protobuf_c_message_descriptor_get_field_by_name(m->descriptor, names[i]);
@@ -333,7 +334,7 @@ static bool says_what(struct console_call *k, uint8_t kind, const ProtobufCMessa
 
 void api_request(struct console_call *k, const char *name)
 {
-    char why[256];
+    char why[ERR_MAX];
     uint8_t kind = kind_of(name);
     const struct request_info *i = request_info(kind);
     if (i == NULL) {
@@ -401,7 +402,7 @@ static bool would(const struct console_call *k, json_t *ask)
     const struct request_info *i = request_info(kind);
     const struct cluster_map *map = k->console->lane->map;
     struct rights_asked asked = {0};
-    char why[RIGHTS_WHY_MAX] = "", wrong[256];
+    char why[ERR_MAX] = "", wrong[ERR_MAX];
     if (i == NULL || (k->console->read_only && changes(kind))) {
         return false;
     }
@@ -429,7 +430,7 @@ void may_request(struct console_call *k)
                                        of_each[] = {{"request", CONSOLE_TEXT, 0, 0},
                                                     {"stream", CONSOLE_TEXT, 0, 0},
                                                     {"message", CONSOLE_ANY, 0, 0}};
-    char why[256];
+    char why[ERR_MAX];
     if (!console_takes(k, members, ARRAY_LEN(members))) {
         return;
     }

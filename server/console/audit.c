@@ -10,6 +10,7 @@
 #include "proto/audit_line.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/console/console_impl.h"
 #include "server/native/connection.h"
@@ -49,7 +50,7 @@ static void file_found(void *arg, const char *name)
 static bool may(const struct look *l, uint8_t kind, const ProtobufCMessage *m)
 {
     struct rights_asked asked;
-    char why[RIGHTS_WHY_MAX];
+    char why[ERR_MAX];
     size_t n = protobuf_c_message_get_packed_size(m);
     uint8_t *packed = xmalloc(n + 1);
     protobuf_c_message_pack(m, packed);

@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/console/console_impl.h"
 #include "server/console/message_json.h"
@@ -205,7 +206,7 @@ uint64_t console_number_of(const json_t *v, uint64_t otherwise)
                                                               : otherwise;
 }
 
-static bool member_fits(const json_t *v, const struct console_member *m, char why[256])
+static bool member_fits(const json_t *v, const struct console_member *m, char why[ERR_MAX])
 {
     const char *s = json_string_value(v), *must = NULL;
     char *end = NULL;
@@ -225,28 +226,26 @@ static bool member_fits(const json_t *v, const struct console_member *m, char wh
         break;
     case CONSOLE_NUMBER:
         if (!whole || number < m->least || number > m->most) {
-            snprintf(why, 256, "'%s' must be a whole number from %" PRIu64 " to %" PRIu64, m->name,
-                     m->least, m->most);
-            return false;
+            return err_fail(why, "'%s' must be a whole number from %" PRIu64 " to %" PRIu64,
+                            m->name, m->least, m->most);
         }
         break;
     case CONSOLE_ANY:
         break;
     }
     if (must != NULL) {
-        snprintf(why, 256, "'%s' must be %s", m->name, must);
+        err_set(why, "'%s' must be %s", m->name, must);
     }
     return must == NULL;
 }
 
 bool console_fits(const json_t *object, const struct console_member *members, size_t n,
-                  char why[256])
+                  char why[ERR_MAX])
 {
     const char *name;
     json_t *v;
     if (!json_is_object(object)) {
-        snprintf(why, 256, "the request must be an object");
-        return false;
+        return err_fail(why, "the request must be an object");
     }
     json_object_foreach((json_t *)(uintptr_t)object, name, v)
     {
@@ -255,8 +254,7 @@ bool console_fits(const json_t *object, const struct console_member *members, si
             i++;
         }
         if (i == n) {
-            snprintf(why, 256, "there is no '%.100s' in this request", name);
-            return false;
+            return err_fail(why, "there is no '%.100s' in this request", name);
         }
         if (!json_is_null(v) && !member_fits(v, &members[i], why)) {
             return false;
@@ -267,7 +265,7 @@ bool console_fits(const json_t *object, const struct console_member *members, si
 
 bool console_takes(struct console_call *k, const struct console_member *members, size_t n)
 {
-    char why[256];
+    char why[ERR_MAX];
     bool fits = console_fits(k->input, members, n, why);
     if (!fits) {
         console_fail(k, SLUICE_E_INVALID, why, NULL);
@@ -363,8 +361,8 @@ static void api(struct console *c, struct http_request *r, const char *name)
         console_fail(k, SLUICE_E_DENIED, "the header X-Sluice is missing",
                      "send 'X-Sluice: 1', which other sites' pages cannot do");
     } else if (k->input == NULL) {
-        char why[256];
-        snprintf(why, sizeof why, "line %d, column %d: %s", wrong.line, wrong.column, wrong.text);
+        char why[ERR_MAX];
+        err_set(why, "line %d, column %d: %s", wrong.line, wrong.column, wrong.text);
         console_fail(k, SLUICE_E_INVALID, why, "the body must be JSON");
     } else if (session) {
         session_request(k, method);

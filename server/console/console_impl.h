@@ -17,6 +17,7 @@
 #include <sys/queue.h>
 
 #include "client/sluice.h"
+#include "proto/util/err.h"
 #include "server/access/caller.h"
 #include "server/console/console.h"
 #include "server/http/http.h"
@@ -79,7 +80,7 @@ struct console_member {
 bool console_takes(struct console_call *k, const struct console_member *members, size_t n);
 /* The same for an object in the input, and says why. */
 bool console_fits(const json_t *object, const struct console_member *members, size_t n,
-                  char why[256]);
+                  char why[ERR_MAX]);
 const char *console_text(const struct console_call *k, const char *name); /* "": it is not there */
 uint64_t console_number(const struct console_call *k, const char *name, uint64_t otherwise);
 uint64_t console_number_of(const json_t *value, uint64_t otherwise);

@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 
 enum { DEPTH_MAX = 16 };
 static const uint64_t EXACT = (1ULL << 53) - 1;
@@ -155,8 +156,7 @@ struct reading {
 
 static bool refuse(struct reading *r, const char *name, const char *what)
 {
-    snprintf(r->why, 256, "'%.100s' must be %s", name, what);
-    return false;
+    return err_fail(r->why, "'%.100s' must be %s", name, what);
 }
 
 /* From a number, or a text with one. */
@@ -320,7 +320,7 @@ static ProtobufCMessage *read_message(struct reading *r, const ProtobufCMessageD
     const char *name;
     json_t *v;
     if (++r->depth > DEPTH_MAX) {
-        snprintf(r->why, 256, "the request is nested too deeply");
+        err_set(r->why, "the request is nested too deeply");
         return NULL;
     }
     ProtobufCMessage *m = xcalloc(1, d->sizeof_message);
@@ -331,7 +331,7 @@ static ProtobufCMessage *read_message(struct reading *r, const ProtobufCMessageD
             protobuf_c_message_descriptor_get_field_by_name(d, name);
         bool ok = f != NULL;
         if (f == NULL) {
-            snprintf(r->why, 256, "there is no '%.100s' in a %s", name, d->short_name);
+            err_set(r->why, "there is no '%.100s' in a %s", name, d->short_name);
         } else if (!json_is_null(v)) {
             ok = f->label == PROTOBUF_C_LABEL_REPEATED ? take_list(r, f, v, m)
                                                        : take(r, f, v, (char *)m + f->offset);
@@ -346,11 +346,11 @@ static ProtobufCMessage *read_message(struct reading *r, const ProtobufCMessageD
 }
 
 ProtobufCMessage *message_from_json(const ProtobufCMessageDescriptor *d, const json_t *object,
-                                    char why[256])
+                                    char why[ERR_MAX])
 {
     struct reading r = {.why = why};
     if (!json_is_object(object)) {
-        snprintf(why, 256, "the request must be an object");
+        err_set(why, "the request must be an object");
         return NULL;
     }
     return read_message(&r, d, object);

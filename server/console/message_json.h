@@ -13,6 +13,8 @@
 #include <jansson.h>
 #include <protobuf-c/protobuf-c.h>
 
+#include "proto/util/err.h"
+
 /* A new reference. Texts that are not UTF-8 have question marks for what is none. */
 json_t *message_to_json(const ProtobufCMessage *m);
 /* Likewise, of any text. */
@@ -21,6 +23,6 @@ json_t *json_lenient(const char *s);
 /* To be freed by protobuf_c_message_free_unpacked(). Members that the message does not have are refused, as
  * somebody may have misspelt them. NULL: `why` says what is wrong. */
 ProtobufCMessage *message_from_json(const ProtobufCMessageDescriptor *d, const json_t *object,
-                                    char why[256]);
+                                    char why[ERR_MAX]);
 
 #endif

@@ -19,6 +19,7 @@
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 #include "server/console/console_impl.h"
 #include "server/state/cluster_map.h"
 #include "sluice.pb-c.h"
@@ -54,7 +55,7 @@ struct look {
     json_t *records;
     unsigned under_way, n;
     int code;
-    char why[256];
+    char why[ERR_MAX];
     struct one shards[SHARDS_MAX];
 };
 
@@ -231,7 +232,7 @@ static void fetched(struct sluice_fetched *f, void *user)
     }
     if (f->code != 0 && l->code == 0) {
         l->code = f->code;
-        snprintf(l->why, sizeof l->why, "shard %u: %s", s->shard, f->message);
+        err_set(l->why, "shard %u: %s", s->shard, f->message);
     } else if (f->code == 0) {
         s->offset = max_u64(s->offset, f->offset);
         s->from = s->begun ? s->from : s->offset;
@@ -286,7 +287,7 @@ static void positioned(const struct sluice_result *r, void *user)
     l->under_way--;
     if (r->code != 0 && l->code == 0) {
         l->code = r->code;
-        snprintf(l->why, sizeof l->why, "shard %u: %s", s->shard, r->message);
+        err_set(l->why, "shard %u: %s", s->shard, r->message);
     } else if (r->code == 0) {
         const char *from = console_text(l->call, "from");
         bool newest = from[0] == '\0' || strcmp(from, "newest") == 0;
@@ -365,10 +366,9 @@ static void end_told(const struct sluice_result *r, void *user)
     struct console_call *k = s->look->call;
     const Sluice__PositionReply *m = (const Sluice__PositionReply *)r->reply;
     if (r->code == 0 && !s->begun && s->offset > m->end_offset) {
-        char why[128];
-        snprintf(why, sizeof why,
-                 "shard %u ends at offset %" PRIu64 ": there is no offset %" PRIu64 " yet",
-                 s->shard, m->end_offset, s->offset);
+        char why[ERR_MAX];
+        err_set(why, "shard %u ends at offset %" PRIu64 ": there is no offset %" PRIu64 " yet",
+                s->shard, m->end_offset, s->offset);
         console_fail(k, SLUICE_E_INVALID, why, NULL);
     }
     console_release(k);
@@ -435,7 +435,7 @@ static bool go_on(const json_t *wanted)
 }
 
 /* What the answer has of a shard may be sent back as it is. */
-static bool shards_fit(const json_t *wanted, char why[256])
+static bool shards_fit(const json_t *wanted, char why[ERR_MAX])
 {
     static const struct console_member members[] = {{"shard", CONSOLE_NUMBER, 0, UINT32_MAX},
                                                     {"offset", CONSOLE_NUMBER, 0, INT64_MAX},
@@ -451,8 +451,7 @@ static bool shards_fit(const json_t *wanted, char why[256])
         const bool number =
             json_is_integer(w) && json_integer_value(w) >= 0 && json_integer_value(w) <= UINT32_MAX;
         if (!number && json_object_get(w, "shard") == NULL) {
-            snprintf(why, 256, "'shards' must be a list of numbers, or of objects with 'shard'");
-            return false;
+            return err_fail(why, "'shards' must be a list of numbers, or of objects with 'shard'");
         }
         if (!number && !console_fits(w, members, ARRAY_LEN(members), why)) {
             return false;
@@ -473,7 +472,7 @@ void records_request(struct console_call *k)
                                                     {"limit", CONSOLE_NUMBER, 1, LIMIT_MAX},
                                                     {"wait_ms", CONSOLE_NUMBER, 0, WAIT_MAX},
                                                     {"whole", CONSOLE_BOOL, 0, 0}};
-    char why[256];
+    char why[ERR_MAX];
     if (!console_takes(k, members, ARRAY_LEN(members))) {
         return;
     }

@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/aws/aws_signature.h"
 #include "server/console/console_impl.h"
@@ -193,7 +194,8 @@ static bool of_cluster(const char *action)
            strcmp(action, "sluice:ChangeNode") == 0 || strcmp(action, "sluice:GetAuditLog") == 0;
 }
 
-static int allows(struct console *c, const struct caller *caller, const char *action, char why[512])
+static int allows(struct console *c, const struct caller *caller, const char *action,
+                  char why[ERR_MAX])
 {
     const struct access_question q = {
         .caller = caller,
@@ -206,7 +208,7 @@ static int allows(struct console *c, const struct caller *caller, const char *ac
 
 bool console_may(struct console_call *k, const char *action)
 {
-    char why[512] = "";
+    char why[ERR_MAX] = "";
     int code = allows(k->console, &k->caller, action, why);
     if (code != 0) {
         lane_audit(k->console->lane, &(struct audit_event){.action = action,

@@ -1,5 +1,6 @@
 /* The caller's access to shards. The console checks the stream's name here, so that a refusal does
  * not reveal whether the stream exists. The node that serves the request authorizes it again. */
+#include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/audit/audit.h"
 #include "server/console/console_impl.h"
@@ -10,7 +11,7 @@ const struct map_stream *console_stream(struct console_call *k, const char *name
     const struct rights rights = lane_rights(l);
     const char *account = console_account(k);
     struct rights_asked asked = {0};
-    char reason[RIGHTS_WHY_MAX] = "";
+    char reason[ERR_MAX] = "";
     int code = l->map == NULL
                    ? SLUICE_E_NOT_READY
                    : rights_shard_by_name(&rights, &k->caller, kind, account, name, &asked, reason);

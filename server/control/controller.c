@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/util/err.h"
 #include "server/control/formation.h"
 
 uint64_t controller_now(const struct controller *c) { return env_now_ms(c->o.env); }
@@ -151,8 +152,9 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
     struct controller_result r;
     int code = controller_machine_apply(c->machine, index, data, len, &r);
     if (code != SLUICE_E_OK) {
-        char why[128];
-        snprintf(why, sizeof why, "controller entry %llu cannot be applied: %s", (unsigned long long)index, sluice_error_text(code));
+        char why[ERR_MAX];
+        err_set(why, "controller entry %llu cannot be applied: %s", (unsigned long long)index,
+                sluice_error_text(code));
         env_fatal(c->o.env, ENV_EXIT_FORMAT, why);
         return;
     }

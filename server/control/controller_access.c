@@ -5,8 +5,8 @@
 #include "proto/aws_partition.h"
 #include "server/control/controller_impl.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +17,7 @@
 #include "server/policy/policy.h"
 
 static const char no_room[] = "the cluster keeps at most 20000 users, policies and private endpoints, and 6 MiB of them; three quarters of that are for other accounts than its own";
-enum { USER_KEYS_MAX = 2, ATTACHED_MAX = 20, LIST_BYTES = 2 << 20, WHY = 400 };
+enum { USER_KEYS_MAX = 2, ATTACHED_MAX = 20, LIST_BYTES = 2 << 20 };
 
 #define KIND(name) SLUICE__ACCESS_CHANGE__KIND__##name
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -170,8 +170,8 @@ void read_access(struct call *call)
     if (name[0] == '\0') {
         answer_all(call, m->account, m->after);
     } else if (o == NULL) {
-        char why[WHY];
-        snprintf(why, sizeof why, "there is no %s %.128s", policy ? "policy" : "user", name);
+        char why[ERR_MAX];
+        err_set(why, "there is no %s %.128s", policy ? "policy" : "user", name);
         call_error(call, SLUICE_E_NOT_FOUND, why);
     } else if (policy) {
         answer_policy(call, o);
@@ -195,18 +195,8 @@ struct change {
     struct controller_entry e;
     uint8_t *body;
     bool same;      /* it is so already: nothing is to be written */
-    char why[WHY];
+    char why[ERR_MAX];
 };
-
-static int refuse(struct change *x, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
-static int refuse(struct change *x, int code, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(x->why, sizeof x->why, format, args);
-    va_end(args);
-    return code;
-}
 
 /* The secret of an access key that the log has, into out (SECRET_MAX + 1). 0 or a code. */
 static int open_secret(struct controller *c, const Sluice__AccessKeyInfo *k, char *out)
@@ -302,7 +292,8 @@ static int change_key(struct change *x, const Sluice__UserInfo *u)
         at++;
     }
     if (at == u->n_keys || u->n_keys > USER_KEYS_MAX) {
-        return refuse(x, SLUICE_E_NOT_FOUND, "user %s has no access key %.128s", m->user, m->access_key);
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "user %s has no access key %.128s", m->user,
+                        m->access_key);
     }
     memcpy(keys, u->keys, u->n_keys * sizeof *keys);
     next.keys = keys;
@@ -322,7 +313,9 @@ static int create_key(struct change *x, const Sluice__UserInfo *u)
 {
     struct controller *c = x->c;
     if (u->n_keys >= USER_KEYS_MAX) {
-        return refuse(x, SLUICE_E_LIMIT, "user %s has %d access keys already: delete one first", x->m->user, USER_KEYS_MAX);
+        return err_code(SLUICE_E_LIMIT, x->why,
+                        "user %s has %d access keys already: delete one first", x->m->user,
+                        USER_KEYS_MAX);
     }
     char id[ACCESS_KEY_MADE + 1], secret[SECRET_MADE + 1];
     uint8_t sealed[SECRET_MADE + KEYRING_BLOB];
@@ -332,7 +325,8 @@ static int create_key(struct change *x, const Sluice__UserInfo *u)
                             : keyring_encrypt(ring, c->o.env, c->map->keys->own->id, (struct crypt_bytes){id, ACCESS_KEY_MADE}, (struct crypt_bytes){secret, SECRET_MADE}, sealed);
     explicit_bzero(secret, sizeof secret);
     if (code != SLUICE_E_OK) {
-        return refuse(x, code, "the controller's leader cannot seal secrets now: its vault is not open");
+        return err_code(code, x->why,
+                        "the controller's leader cannot seal secrets now: its vault is not open");
     }
     Sluice__UserInfo next = *u;
     Sluice__AccessKeyInfo key = SLUICE__ACCESS_KEY_INFO__INIT, *keys[USER_KEYS_MAX];
@@ -357,13 +351,14 @@ static int attach(struct change *x, const Sluice__UserInfo *u)
     char *policies[ATTACHED_MAX + 1];
     int at = find_text(u->policies, u->n_policies, m->policy);
     if (m->kind == KIND(DETACH) && at < 0) {
-        return refuse(x, SLUICE_E_NOT_FOUND, "policy %s is not attached to %s", m->policy, name);
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "policy %s is not attached to %s", m->policy,
+                        name);
     }
     if (m->kind == KIND(ATTACH) && access_state_find(x->c->map->access, ACCESS_POLICY, m->account, m->policy) == NULL) {
-        return refuse(x, SLUICE_E_NOT_FOUND, "there is no policy %s", m->policy);
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no policy %s", m->policy);
     }
     if (m->kind == KIND(ATTACH) && at < 0 && u->n_policies >= ATTACHED_MAX) {
-        return refuse(x, SLUICE_E_LIMIT, "%s has %d policies already", name, ATTACHED_MAX);
+        return err_code(SLUICE_E_LIMIT, x->why, "%s has %d policies already", name, ATTACHED_MAX);
     }
     if (u->n_policies > 0) {
         memcpy(policies, u->policies, u->n_policies * sizeof *policies);
@@ -386,7 +381,8 @@ static int change_user(struct change *x, const Sluice__UserInfo *u)
     switch (x->m->kind) {
     case KIND(USER_DELETE):
         if (u->n_keys > 0 || u->n_policies > 0) {
-            return refuse(x, SLUICE_E_IN_USE, "user %s still has %s: take them away first", x->m->user, u->n_keys > 0 ? "access keys" : "policies");
+            return err_code(SLUICE_E_IN_USE, x->why, "user %s still has %s: take them away first",
+                            x->m->user, u->n_keys > 0 ? "access keys" : "policies");
         }
         put_user(x, NULL);
         return SLUICE_E_OK;
@@ -413,7 +409,7 @@ static int change_policy(struct change *x, const struct access_object *before)
         char err[256];
         struct policy *p = policy_parse_new(m->document, strlen(m->document), POLICY_OF_IDENTITY, aws_partition(x->c->settings->region), err);
         if (p == NULL) {
-            return refuse(x, SLUICE_E_INVALID, "policy %s: %s", m->policy, err);
+            return err_code(SLUICE_E_INVALID, x->why, "policy %s: %s", m->policy, err);
         }
         policy_free(p);
         x->e.access.body = (const uint8_t *)m->document;
@@ -422,12 +418,16 @@ static int change_policy(struct change *x, const struct access_object *before)
         return SLUICE_E_OK;
     }
     if (before == NULL) {
-        return refuse(x, SLUICE_E_NOT_FOUND, "there is no policy %s", m->policy);
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no policy %s", m->policy);
     }
     const struct access_state *s = x->c->map->access;
     char **users, **endpoints;
     size_t n_users = attached(s, ACCESS_USER, m->account, m->policy, 1, &users), n_endpoints = attached(s, ACCESS_ENDPOINT, m->account, m->policy, 1, &endpoints);
-    int code = n_users + n_endpoints == 0 ? SLUICE_E_OK : refuse(x, SLUICE_E_IN_USE, "policy %s is attached to %s: detach it first", m->policy, n_users > 0 ? users[0] : endpoints[0]);
+    int code =
+        n_users + n_endpoints == 0
+            ? SLUICE_E_OK
+            : err_code(SLUICE_E_IN_USE, x->why, "policy %s is attached to %s: detach it first",
+                       m->policy, n_users > 0 ? users[0] : endpoints[0]);
     free(users);
     free(endpoints);
     return code;
@@ -451,10 +451,14 @@ static int make_entry(struct change *x)
     fresh.created_ms = controller_time(x->c);
     if (m->kind == KIND(USER_CREATE)) {
         put_user(x, &fresh);
-        return before == NULL ? SLUICE_E_OK : refuse(x, SLUICE_E_EXISTS, "there is a user %s already", m->user);
+        return before == NULL
+                   ? SLUICE_E_OK
+                   : err_code(SLUICE_E_EXISTS, x->why, "there is a user %s already", m->user);
     }
     if (before == NULL && !(endpoint && m->kind == KIND(ATTACH))) {
-        return refuse(x, SLUICE_E_NOT_FOUND, endpoint ? "private endpoint %s has no policies" : "there is no user %s", e->name);
+        return err_code(SLUICE_E_NOT_FOUND, x->why,
+                        endpoint ? "private endpoint %s has no policies" : "there is no user %s",
+                        e->name);
     }
     Sluice__UserInfo *u = user_read(before);
     int code = before != NULL && u == NULL ? SLUICE_E_CORRUPT : change_user(x, u != NULL ? u : &fresh);

@@ -7,6 +7,7 @@
 #include "server/audit/audit.h"
 #include "server/control/controller_impl.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -352,13 +353,13 @@ static void start(struct controller *c, uint8_t kind, uint64_t correlation, cons
     TAILQ_INSERT_TAIL(&c->calls, call, next);
     c->n_calls++;
     const char *why = NULL;
-    char not_allowed[RIGHTS_WHY_MAX];
+    char not_allowed[ERR_MAX];
     int code = c->n_calls > CALLS_MAX || has_many(c, &call->caller) ? SLUICE_E_BUSY : c->closing ? SLUICE_E_SHUTTING_DOWN : call_normalize(call, message, len, &why);
     if (code == SLUICE_E_OK) {
         code = call_allowed(call, as, not_allowed);
         why = not_allowed[0] != '\0' ? not_allowed : NULL;
     }
-    char unusable[128];
+    char unusable[ERR_MAX];
     bool frees = kind == FRAME_STREAM_DELETE || kind == FRAME_STREAM_UPDATE; /* streams, or what has expired under a shorter retention */
     if (code == SLUICE_E_OK && !call->read && !forwarded && !audit_usable(c->o.audit, unusable) && !(frees && audit_usable_to_free(c->o.audit))) {
         code = SLUICE_E_NO_SPACE; /* nothing is changed of which no trace would be left */

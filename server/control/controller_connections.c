@@ -5,18 +5,18 @@
  * nobody else. */
 #include "server/control/controller_impl.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/connection.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/control/own_connection.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
 
-enum { CONNECTIONS_MAX = 1000, WHY = 400 };
+enum { CONNECTIONS_MAX = 1000 };
 
 #define CHANGE(name) SLUICE__CONNECTION_CHANGE__CHANGE__##name
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -172,8 +172,8 @@ void read_connections(struct call *call)
         }
     }
     if (m->name[0] != '\0' && reply.n_connections == 0) {
-        char why[WHY];
-        snprintf(why, sizeof why, "there is no connection %.*s", ACCESS_NAME_MAX, m->name);
+        char why[ERR_MAX];
+        err_set(why, "there is no connection %.*s", ACCESS_NAME_MAX, m->name);
         call_error(call, SLUICE_E_NOT_FOUND, why);
     } else {
         reply.connections = list;
@@ -196,19 +196,8 @@ struct change {
     const struct access_object *before;
     struct controller_entry e;
     uint8_t *body;
-    char why[WHY];
+    char why[ERR_MAX];
 };
-
-static int refuse(struct change *x, int code, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-static int refuse(struct change *x, int code, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(x->why, sizeof x->why, format, args);
-    va_end(args);
-    return code;
-}
 
 bool connection_is_used_by(const struct cluster_map *map, const struct access_object *connection,
                            Sluice__JobInfo *job)
@@ -253,9 +242,9 @@ static int seal(struct change *x, const char *secret, uint8_t *sealed)
     }
     return code == SLUICE_E_OK
                ? code
-               : refuse(x, code,
-                        "the controller's leader cannot seal secrets now: its vault is not "
-                        "open");
+               : err_code(code, x->why,
+                          "the controller's leader cannot seal secrets now: its vault is not "
+                          "open");
 }
 
 static int other_default(struct change *x, const Sluice__Connection *next)
@@ -265,12 +254,12 @@ static int other_default(struct change *x, const Sluice__Connection *next)
     Sluice__Connection *other = o != NULL && o != x->before ? read_connection(o) : NULL;
     bool taken = other != NULL && other->by_default;
     sluice__connection__free_unpacked(other, NULL);
-    return taken
-               ? refuse(x, SLUICE_E_EXISTS,
-                        "connection %s is the default for %s already: 'sluice connection update %s "
-                        "--no-default' first",
-                        o->name, connection_noun(next->kind), o->name)
-               : SLUICE_E_OK;
+    return taken ? err_code(
+                       SLUICE_E_EXISTS, x->why,
+                       "connection %s is the default for %s already: 'sluice connection update %s "
+                       "--no-default' first",
+                       o->name, connection_noun(next->kind), o->name)
+                 : SLUICE_E_OK;
 }
 
 static bool relies_on_default(const void *kind, const struct access_object *o, Sluice__JobInfo *job)
@@ -299,9 +288,9 @@ static int authorize_default(struct change *x, const Sluice__Connection *old,
         old != NULL || job_first(x->c->map, x->m->account, relies_on_default, &next->kind) != NULL;
     const char *action = updates ? "sluice:UpdateConnection" : "sluice:CreateConnection";
     if (rights_on_connection(&r, &x->call->caller, action, x->m->account, "*", NULL) != 0) {
-        return refuse(x, SLUICE_E_DENIED,
-                      "the default applies to all users' jobs: setting it needs %s on connection/*",
-                      action);
+        return err_code(
+            SLUICE_E_DENIED, x->why,
+            "the default applies to all users' jobs: setting it needs %s on connection/*", action);
     }
     return SLUICE_E_OK;
 }
@@ -325,7 +314,7 @@ static int put(struct change *x, const Sluice__Connection *old)
     bool keeps_secret = next.sealed.len > 0 && next.secret[0] == '\0';
     const char *reason = keeps_secret ? connection_needs_secret(old, &next) : NULL;
     if (reason != NULL) {
-        return refuse(x, SLUICE_E_INVALID, "%s", reason);
+        return err_code(SLUICE_E_INVALID, x->why, "%s", reason);
     }
     if (next.secret[0] != '\0') {
         int code = seal(x, next.secret, sealed);
@@ -371,14 +360,14 @@ static void begin_entry(struct change *x)
 static int put_new(struct change *x)
 {
     return x->before == NULL && count(x->c->map->jobs) >= CONNECTIONS_MAX
-               ? refuse(x, SLUICE_E_LIMIT, "the cluster has %d connections, which is the most",
-                        CONNECTIONS_MAX)
+               ? err_code(SLUICE_E_LIMIT, x->why,
+                          "the cluster has %d connections, which is the most", CONNECTIONS_MAX)
                : put(x, NULL);
 }
 
 int connection_prepare_entry(struct call *call, const char *account, Sluice__Connection *wanted,
                              bool update, struct controller_entry *e, uint8_t **body,
-                             char err[JOB_REFUSED_MAX])
+                             char err[ERR_MAX])
 {
     Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
     Sluice__Connection next = *wanted;
@@ -395,7 +384,7 @@ int connection_prepare_entry(struct call *call, const char *account, Sluice__Con
     if (code == SLUICE_E_OK) {
         code = old != NULL ? put(&x, old) : put_new(&x);
     }
-    snprintf(err, JOB_REFUSED_MAX, "%s", closed != NULL && x.why[0] == '\0' ? closed : x.why);
+    err_set(err, "%s", closed != NULL && x.why[0] == '\0' ? closed : x.why);
     sluice__connection__free_unpacked(old, NULL);
     *e = x.e;
     *body = x.body;
@@ -407,24 +396,26 @@ static int make_entry(struct change *x)
     const char *name = x->m->connection->name;
     begin_entry(x);
     if (x->m->change == CHANGE(CREATE)) {
-        return x->before != NULL ? refuse(x, SLUICE_E_EXISTS, "there is a connection %s", name)
-                                 : put_new(x);
+        return x->before != NULL
+                   ? err_code(SLUICE_E_EXISTS, x->why, "there is a connection %s", name)
+                   : put_new(x);
     }
     if (x->before == NULL) {
-        return refuse(x, SLUICE_E_NOT_FOUND, "there is no connection %s", name);
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no connection %s", name);
     }
     const struct access_object *job = connection_first_user(x->c->map, x->before, NULL);
     if (x->m->change == CHANGE(DELETE)) {
-        return job == NULL
-                   ? SLUICE_E_OK
-                   : refuse(x, SLUICE_E_IN_USE, "connection %s is used by %s", name, job->name);
+        return job == NULL ? SLUICE_E_OK
+                           : err_code(SLUICE_E_IN_USE, x->why, "connection %s is used by %s", name,
+                                      job->name);
     }
     Sluice__Connection *old = read_connection(x->before);
-    int code = old == NULL ? SLUICE_E_CORRUPT
-               : old->kind != x->m->connection->kind && job != NULL
-                   ? refuse(x, SLUICE_E_IN_USE,
-                            "connection %s is used by %s: its kind cannot change", name, job->name)
-                   : put(x, old);
+    int code =
+        old == NULL ? SLUICE_E_CORRUPT
+        : old->kind != x->m->connection->kind && job != NULL
+            ? err_code(SLUICE_E_IN_USE, x->why,
+                       "connection %s is used by %s: its kind cannot change", name, job->name)
+            : put(x, old);
     sluice__connection__free_unpacked(old, NULL);
     return code;
 }

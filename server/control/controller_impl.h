@@ -9,6 +9,7 @@
 #include "proto/error.h"
 #include "proto/job.h"
 #include "proto/list.h"
+#include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/lane/clocks.h"
 #include "server/control/controller.h"
@@ -26,16 +27,24 @@
 
 enum {
     CONTROLLER_TICK_MS = 50,
-    CONTROLLER_HEARTBEAT_MS = 100, CONTROLLER_ELECTION_MS = 1000,
-    REPORT_CHANGED_MS = 200, REPORT_IDLE_MS = 1000, REPORT_LATE_MS = 2000, /* late: beyond settings.silence_ms a node counts as down */
-    CALLS_MAX = 4096,                  /* control requests waiting at once on one node */
+    CONTROLLER_HEARTBEAT_MS = 100,
+    CONTROLLER_ELECTION_MS = 1000,
+    REPORT_CHANGED_MS = 200,
+    REPORT_IDLE_MS = 1000,
+    REPORT_LATE_MS = 2000, /* late: beyond settings.silence_ms a node counts as down */
+    CALLS_MAX = 4096,      /* control requests waiting at once on one node */
     CALLS_OF_USER_MAX = CALLS_MAX / 16,
-    CALL_TIMEOUT_MS = 10000, CALL_FORWARD_MORE_MS = 2000, CALL_RETRY_MS = 50, CALL_LEADERLESS_MS = 3000, /* so long a call that went nowhere waits for a leader */
-    CONTROLLER_ALONE_MS = 5000,        /* so long a node that starts must have heard no leader before it lets users in by what its disk remembers */
-    USERS_KEPT_MS = 500,               /* at least, between snapshots for the sake of users */
-    USERS_SETTLED_MS = 1000,           /* after the last change of users comes one more entry */
+    CALL_TIMEOUT_MS = 10000,
+    CALL_FORWARD_MORE_MS = 2000,
+    CALL_RETRY_MS = 50,
+    CALL_LEADERLESS_MS = 3000, /* so long a call that went nowhere waits for a leader */
+    CONTROLLER_ALONE_MS =
+        5000, /* so long a node that starts must have heard no leader before it lets users in by what its disk remembers */
+    USERS_KEPT_MS = 500,     /* at least, between snapshots for the sake of users */
+    USERS_SETTLED_MS = 1000, /* after the last change of users comes one more entry */
     LOST_MAX = 3,
-    NOTES_MAX = 32, NOTE_LEN = 280, DRAIN_WHY = 220
+    NOTES_MAX = 32,
+    NOTE_LEN = 280
 };
 
 typedef void (*propose_done)(void *arg, int code, const struct controller_result *r);
@@ -139,7 +148,7 @@ struct call {
     unsigned level;                /* feature level that the cluster must have for it */
     uint8_t stream_id[16];
     int last_code;                 /* why it is retried */
-    char reason[256];              /* what is wrong with it, if no static text says that */
+    char reason[ERR_MAX];          /* what is wrong with it, if no static text says that */
     struct caller caller;          /* whose request it is */
     uint32_t passed_on_by;         /* the node that forwarded it; 0: it came here */
     struct rights_asked asked;     /* what it is called; empty for reads about which nobody is asked */
@@ -275,17 +284,18 @@ int check_untags(char *const *keys, size_t n, const char **why);
 
 /* controller_rights.c */
 /* Fills in call->asked. 0, or why the caller may not: DENIED, NOT_READY, INVALID, PROTOCOL. */
-int call_allowed(struct call *call, const struct control_as *as, char why[RIGHTS_WHY_MAX]);
+int call_allowed(struct call *call, const struct control_as *as, char why[ERR_MAX]);
 /* Users or policies have just changed, and the node goes by the old ones until the end of the turn. */
 bool call_rights_change(const struct call *call);
 /* The same once more, for one that has waited: what he may do may have changed. */
-int call_still_allowed(struct call *call, char why[RIGHTS_WHY_MAX]);
+int call_still_allowed(struct call *call, char why[ERR_MAX]);
 /* What an answer may tell the caller of a stream or its consumer x (NULL: the stream itself), of a key: without tags or policy if he has no right to read them. Points into the map. */
 struct map_resource call_may_read(const struct call *call, const struct map_stream *s, const struct map_consumer *x);
 struct map_resource call_may_read_key(const struct call *call, const struct cluster_key *k);
 bool call_may_describe_key(const struct call *call, const struct cluster_key *k);
 bool call_may_describe_job(const struct call *call, const char *account, int kind, const char *name);
-int call_may_on_job(const struct call *call, const char *action, const char *account, int kind, const char *name, char why[RIGHTS_WHY_MAX]); /* 0, or DENIED */
+int call_may_on_job(const struct call *call, const char *action, const char *account, int kind,
+                    const char *name, char why[ERR_MAX]); /* 0, or DENIED */
 struct rights call_rights(const struct call *call); /* the current policies and map */
 void call_tell_caller(const struct call *call, Sluice__Forward *m, Sluice__Caller who[2]); /* points into the call */
 
@@ -340,16 +350,16 @@ const struct access_object *job_first(const struct cluster_map *map, const char 
                                                  Sluice__JobInfo *job),
                                       const void *what);
 /* The function that the job calls is there, and the caller may call it: 0, or NOT_FOUND or DENIED with the reason. */
-int job_may_call(const struct call *call, const char *account, const Sluice__JobInfo *job, char why[RIGHTS_WHY_MAX]);
+int job_may_call(const struct call *call, const char *account, const Sluice__JobInfo *job,
+                 char why[ERR_MAX]);
 /* controller_columns.c: of streams: declared by STREAM_UPDATE. */
 int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char **why);
 void lead_columns(struct call *call, const Sluice__StreamUpdate *m, const struct map_stream *s);
 Sluice__StreamColumns *stream_columns_read(const struct map_stream *s); /* to be freed; NULL: none were declared */
 /* controller_jobs_needs.c: connections, streams, functions and the like are there, and the caller may use them: 0, or a code and the reason. */
-enum { JOB_REFUSED_MAX = 400 };
 /* pending: a connection that is stored together with the job; may be NULL. */
 int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *job,
-                const struct access_object *pending, char why[JOB_REFUSED_MAX]);
+                const struct access_object *pending, char why[ERR_MAX]);
 /* controller_connections.c */
 void lead_connection(struct call *call);
 void read_connections(struct call *call);
@@ -380,7 +390,7 @@ const struct access_object *connection_first_user(const struct cluster_map *map,
  * stored connection is kept. Returns 0, or an error with a reason in `err`. */
 int connection_prepare_entry(struct call *call, const char *account, Sluice__Connection *wanted,
                              bool update, struct controller_entry *e, uint8_t **body,
-                             char err[JOB_REFUSED_MAX]);
+                             char err[ERR_MAX]);
 /* reconciler_jobs.c */
 void reconcile_jobs(struct controller *c, const struct cluster_map *map);
 /* The hidden streams of a job: "@delivery:logs", and ">logs" if it has records (job_has_records()). */
@@ -398,7 +408,12 @@ unsigned controller_placement(struct controller *c, struct placement_node *out, 
 void call_describe(struct call *call, const struct map_stream *s, uint8_t kind);
 void call_read(struct call *call); /* LIST, DESCRIBE */
 uint32_t controller_shard_leader(const struct controller *c, uint64_t group); /* node id, or 0 */
-struct node_infos { Sluice__NodeInfo infos[NODES_MAX]; Sluice__NodeInfo *list[NODES_MAX]; char addresses[NODES_MAX][80], drains[NODES_MAX][DRAIN_WHY]; size_t n; };
+struct node_infos {
+    Sluice__NodeInfo infos[NODES_MAX];
+    Sluice__NodeInfo *list[NODES_MAX];
+    char addresses[NODES_MAX][80], drains[NODES_MAX][ERR_MAX];
+    size_t n;
+};
 void controller_fill_stream(Sluice__StreamInfo *info, const struct cluster_map *map, const struct map_stream *s); /* without shards and tags; points into the map */
 void controller_fill_nodes(const struct cluster_map *map, struct node_infos *x); /* points into the map */
 
@@ -457,7 +472,8 @@ void fitness_move_controller(struct controller *c, const struct cluster_map *map
 /* reconciler_drain.c */
 bool node_takes_replicas(const struct controller *c, const struct map_node *n);
 /* Returns how many replicas a draining node still has. why: what the drain waits for, and what helps; "": nothing. On the leader. */
-unsigned drain_look(const struct controller *c, const struct cluster_map *map, uint32_t node, char why[DRAIN_WHY]);
+unsigned drain_look(const struct controller *c, const struct cluster_map *map, uint32_t node,
+                    char why[ERR_MAX]);
 /* reconciler_reshard.c: one step for each split or merge of the stream, and for what has expired. */
 void reconcile_reshards(struct controller *c, const struct map_stream *s, struct placement_node *nodes, unsigned n_nodes);
 /* reconciler_scaling.c: splits and merges of a stream on demand, by its load. */

@@ -5,7 +5,6 @@
  * deleted by reconciler_jobs.c, from what the objects say. */
 #include "server/control/controller_impl.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include "proto/filter/filter.h"
 #include "proto/function.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/control/own_connection.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
@@ -35,19 +35,8 @@ struct change {
     struct own_connection own;  /* if the change brings a connection */
     ProtobufCBinaryData sealed; /* a function's environment */
     bool same;                  /* it is so already: nothing is to be written */
-    char why[JOB_REFUSED_MAX];
+    char why[ERR_MAX];
 };
-
-static int refuse(struct change *x, int code, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-static int refuse(struct change *x, int code, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(x->why, sizeof x->why, format, args);
-    va_end(args);
-    return code;
-}
 
 static unsigned count_jobs(const struct access_state *s)
 {
@@ -65,8 +54,8 @@ static int put(struct change *x, Sluice__JobInfo next)
     size_t n = sluice__job_info__get_packed_size(&next);
     int most = next.query != NULL ? QUERY_BODY_MAX : JOB_BODY_MAX;
     if (n > (size_t)most) {
-        return refuse(x, SLUICE_E_TOO_LARGE, "the settings and tags have %zu bytes; %d are taken",
-                      n, most);
+        return err_code(SLUICE_E_TOO_LARGE, x->why,
+                        "the settings and tags have %zu bytes; %d are taken", n, most);
     }
     x->body = xmalloc(n);
     sluice__job_info__pack(&next, x->body);
@@ -90,8 +79,8 @@ static int seal_environment(struct change *x, Sluice__Function *f)
     f->n_environment = 0;
     return code == SLUICE_E_OK || code == SLUICE_E_NOT_READY
                ? code
-               : refuse(x, code, "the environment cannot be sealed now%s%s",
-                        why != NULL ? ": " : "", why != NULL ? why : "");
+               : err_code(code, x->why, "the environment cannot be sealed now%s%s",
+                          why != NULL ? ": " : "", why != NULL ? why : "");
 }
 
 /* The caller becomes the job's owner. `before` is the job that is updated, or NULL. */
@@ -137,12 +126,13 @@ static int create(struct change *x)
             sluice__job_info__unpack(unpack_memory(), x->before->n, x->before->body);
         bool deleting = there != NULL && there->deleting;
         sluice__job_info__free_unpacked(there, NULL);
-        return refuse(x, SLUICE_E_EXISTS,
-                      deleting ? "%s %s is still being deleted" : "there is a %s %s already", noun,
-                      name);
+        return err_code(SLUICE_E_EXISTS, x->why,
+                        deleting ? "%s %s is still being deleted" : "there is a %s %s already",
+                        noun, name);
     }
     if (count_jobs(x->call->c->map->jobs) >= JOBS_MAX) {
-        return refuse(x, SLUICE_E_LIMIT, "the cluster has %d jobs, which is the most", JOBS_MAX);
+        return err_code(SLUICE_E_LIMIT, x->why, "the cluster has %d jobs, which is the most",
+                        JOBS_MAX);
     }
     Sluice__JobInfo next = *x->m->job;
     env_random(x->call->c->o.env, id, sizeof id);
@@ -174,7 +164,8 @@ static int tag(struct change *x, Sluice__JobInfo *job)
         tags[n++] = x->m->job->tags[k];
     }
     if (n > TAGS_MAX) {
-        return refuse(x, SLUICE_E_LIMIT, "it would have %zu tags; %d are taken", n, TAGS_MAX);
+        return err_code(SLUICE_E_LIMIT, x->why, "it would have %zu tags; %d are taken", n,
+                        TAGS_MAX);
     }
     next.tags = tags;
     next.n_tags = n;
@@ -186,8 +177,8 @@ static int update(struct change *x, const Sluice__JobInfo *job)
     const Sluice__JobInfo *m = x->m->job;
     Sluice__JobInfo next = *job;
     if (m->stream[0] != '\0' && strcmp(m->stream, job->stream) != 0) {
-        return refuse(x, SLUICE_E_INVALID, "%s reads %s; another source needs another job",
-                      x->before->name, job->stream[0] == '\0' ? "direct puts" : job->stream);
+        return err_code(SLUICE_E_INVALID, x->why, "%s reads %s; another source needs another job",
+                        x->before->name, job->stream[0] == '\0' ? "direct puts" : job->stream);
     }
     next.delivery = m->delivery;
     next.mapping = m->mapping;
@@ -195,10 +186,11 @@ static int update(struct change *x, const Sluice__JobInfo *job)
     if (job->query != NULL) {
         query = *m->query;
         if (query.partitions != 0 && query.partitions != job->query->partitions) {
-            return refuse(x, SLUICE_E_INVALID,
-                          "%s has %u partitions, which never change: another number needs another "
-                          "query",
-                          x->before->name, job->query->partitions);
+            return err_code(
+                SLUICE_E_INVALID, x->why,
+                "%s has %u partitions, which never change: another number needs another "
+                "query",
+                x->before->name, job->query->partitions);
         }
         query.partitions = job->query->partitions;
         next.query = &query;
@@ -211,25 +203,26 @@ static int update(struct change *x, const Sluice__JobInfo *job)
     next.function = &function;
     return job_has_records(&next) == job_has_records(job)
                ? put_owned(x, job, next)
-               : refuse(x, SLUICE_E_INVALID,
-                        "%s is %s. That cannot change: it needs another function", x->before->name,
-                        job_has_records(job) ? "code that workers run" : "called over HTTP");
+               : err_code(SLUICE_E_INVALID, x->why,
+                          "%s is %s. That cannot change: it needs another function",
+                          x->before->name,
+                          job_has_records(job) ? "code that workers run" : "called over HTTP");
 }
 
 static int set_code(struct change *x, const Sluice__JobInfo *job)
 {
     Sluice__JobInfo next = *job;
     Sluice__Function function = *job->function;
-    char why[RIGHTS_WHY_MAX];
+    char why[ERR_MAX];
     if (!job_has_records(job)) {
-        return refuse(x, SLUICE_E_INVALID, "%s is called over HTTP: it has no code",
-                      x->before->name);
+        return err_code(SLUICE_E_INVALID, x->why, "%s is called over HTTP: it has no code",
+                        x->before->name);
     }
     /* The first code is a part of making a function. */
     if (function.code != NULL &&
         call_may_on_job(x->call, "lambda:UpdateFunctionCode", x->m->account, (int)job->kind,
                         x->m->job->name, why) != 0) {
-        return refuse(x, SLUICE_E_DENIED, "%.*s", JOB_REFUSED_MAX - 1, why);
+        return err_code(SLUICE_E_DENIED, x->why, "%s", why);
     }
     function.code = x->m->job->function->code;
     next.function = &function;
@@ -259,10 +252,10 @@ static int put_unused(struct change *x, Sluice__JobInfo next)
         job_first(x->call->c->map, x->m->account, calls, x->m->job->name);
     return user == NULL
                ? put(x, next)
-               : refuse(x, SLUICE_E_IN_USE,
-                        "%s is called by %s, which would get stuck: delete that first, or use "
-                        "--force",
-                        x->before->name, user->name);
+               : err_code(SLUICE_E_IN_USE, x->why,
+                          "%s is called by %s, which would get stuck: delete that first, or use "
+                          "--force",
+                          x->before->name, user->name);
 }
 
 /* Whoever resumes a query may say where it begins, as AWS's StartApplication does. Its owner stays. */
@@ -275,12 +268,12 @@ static int resume(struct change *x, const Sluice__JobInfo *job)
     next.paused = false;
     x->same = !job->paused;
     if (starts) {
-        char why[JOB_WHY_MAX];
+        char why[ERR_MAX];
         query = *job->query;
         query.start = m->start;
         next.query = &query;
         if (!query_ok(&query, why)) {
-            return refuse(x, SLUICE_E_INVALID, "%s", why);
+            return err_code(SLUICE_E_INVALID, x->why, "%s", why);
         }
     }
     return put(x, next);
@@ -293,12 +286,12 @@ static int change(struct change *x, Sluice__JobInfo *job)
     if (job->deleting) {
         x->same = m->change == CHANGE(DELETE);
         return x->same ? SLUICE_E_OK
-                       : refuse(x, SLUICE_E_IN_USE, "%s is being deleted", x->before->name);
+                       : err_code(SLUICE_E_IN_USE, x->why, "%s is being deleted", x->before->name);
     }
     if (m->version != 0 && m->version != job->version) {
-        return refuse(x, SLUICE_E_REFUSED,
-                      "%s has version %llu by now: look at it again, then change it",
-                      x->before->name, (unsigned long long)job->version);
+        return err_code(SLUICE_E_REFUSED, x->why,
+                        "%s has version %llu by now: look at it again, then change it",
+                        x->before->name, (unsigned long long)job->version);
     }
     switch (m->change) {
     case CHANGE(UPDATE):
@@ -338,7 +331,8 @@ static int make_entry(struct change *x)
         return create(x);
     }
     if (x->before == NULL) {
-        return refuse(x, SLUICE_E_NOT_FOUND, "there is no %s %s", job_noun(job->kind), job->name);
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no %s %s", job_noun(job->kind),
+                        job->name);
     }
     Sluice__JobInfo *now = job_read(x->call->c->map, x->before);
     int code = now != NULL ? change(x, now) : SLUICE_E_CORRUPT;
@@ -427,7 +421,7 @@ void lead_job(struct call *call)
 
 /* ---- checks on the node that has the client ---- */
 
-static bool filters_ok(const Sluice__Mapping *m, char why[FILTER_WHY_MAX])
+static bool filters_ok(const Sluice__Mapping *m, char why[ERR_MAX])
 {
     struct filter *f = m->n_filters > 0 ? filter_open(m->filters, m->n_filters, why) : NULL;
     filter_close(f);

@@ -1,34 +1,22 @@
 /* controller_jobs_needs.c: what a job's settings rely on is there, and the caller may use it. */
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "proto/util/err.h"
 #include "server/control/job_connections.h"
 
 struct judge {
     const struct call *call;
     const char *account;
-    char *why; /* JOB_REFUSED_MAX */
+    char *why; /* ERR_MAX */
 };
-
-static int refuse(const struct judge *x, int code, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-static int refuse(const struct judge *x, int code, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(x->why, JOB_REFUSED_MAX, format, args);
-    va_end(args);
-    return code;
-}
 
 /* Hidden streams are nobody's to name. */
 static int check_stream(const struct judge *x, const char *name, const char *what)
 {
     return stream_name_ok(name) && cluster_map_stream(x->call->c->map, x->account, name) != NULL
                ? SLUICE_E_OK
-               : refuse(x, SLUICE_E_NOT_FOUND, "there is no stream %.*s%s", NAME_MAX_LEN, name,
-                        what);
+               : err_code(SLUICE_E_NOT_FOUND, x->why, "there is no stream %.*s%s", NAME_MAX_LEN,
+                          name, what);
 }
 
 static int check_delivery(const struct judge *x, const char *name, const char *what)
@@ -38,10 +26,10 @@ static int check_delivery(const struct judge *x, const char *name, const char *w
     Sluice__JobInfo *delivery = o != NULL ? job_read(map, o) : NULL;
     bool fits = delivery != NULL && job_has_records(delivery);
     job_free(delivery);
-    return fits
-               ? SLUICE_E_OK
-               : refuse(x, SLUICE_E_NOT_FOUND, "there is no delivery %.*s that takes direct puts%s",
-                        JOB_NAME_MAX, name, what);
+    return fits ? SLUICE_E_OK
+                : err_code(SLUICE_E_NOT_FOUND, x->why,
+                           "there is no delivery %.*s that takes direct puts%s", JOB_NAME_MAX, name,
+                           what);
 }
 
 /* The places that a mapping names beside its stream and its function. */
@@ -50,17 +38,18 @@ static int check_mapping(const struct judge *x, const Sluice__JobInfo *job)
     const char *consumer = job->mapping->consumer;
     const struct map_stream *s = cluster_map_stream(x->call->c->map, x->account, job->stream);
     if (consumer[0] != '\0' && cluster_map_consumer(s, consumer, strlen(consumer)) == NULL) {
-        return refuse(x, SLUICE_E_NOT_FOUND, "stream %s has no registered consumer %.*s", s->name,
-                      NAME_MAX_LEN, consumer);
+        return err_code(SLUICE_E_NOT_FOUND, x->why, "stream %s has no registered consumer %.*s",
+                        s->name, NAME_MAX_LEN, consumer);
     }
     const Sluice__MappingFailures *f = job->mapping->failures;
     int code = f != NULL && f->stream[0] != '\0' ? check_stream(x, f->stream, " for failures")
                                                  : SLUICE_E_OK;
     if (code == SLUICE_E_OK && f != NULL && strcmp(f->stream, s->name) == 0) {
-        return refuse(x, SLUICE_E_INVALID,
-                      "stream %s is read by the mapping: what it tells of failures would come back "
-                      "to it",
-                      s->name);
+        return err_code(
+            SLUICE_E_INVALID, x->why,
+            "stream %s is read by the mapping: what it tells of failures would come back "
+            "to it",
+            s->name);
     }
     return code == SLUICE_E_OK && f != NULL && f->delivery[0] != '\0'
                ? check_delivery(x, f->delivery, ", for failures")
@@ -73,11 +62,11 @@ static int check_source(const struct judge *x, const Sluice__JobInfo *job)
 {
     const struct rights r = call_rights(x->call);
     bool subscribes = job->mapping != NULL && job->mapping->consumer[0] != '\0';
-    char reason[RIGHTS_WHY_MAX];
+    char reason[ERR_MAX];
     int code = rights_deny_stream(&r, &x->call->caller,
                                   subscribes ? "kinesis:DescribeStream" : "kinesis:GetRecords",
                                   x->account, job->stream, reason);
-    return code != SLUICE_E_OK ? refuse(x, code, "%.*s", JOB_REFUSED_MAX - 1, reason)
+    return code != SLUICE_E_OK ? err_code(code, x->why, "%s", reason)
                                : check_stream(x, job->stream, "");
 }
 
@@ -97,12 +86,12 @@ static int check_query(const struct judge *x, const Sluice__Query *q)
 }
 
 int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *job,
-                const struct access_object *pending, char why[JOB_REFUSED_MAX])
+                const struct access_object *pending, char why[ERR_MAX])
 {
     const struct judge x = {.call = call, .account = account, .why = why};
     const struct job_connections_options options = {.account = account, .pending = pending};
     struct job_connections connections;
-    char not_allowed[RIGHTS_WHY_MAX] = "";
+    char not_allowed[ERR_MAX] = "";
     int code = job_connections_open(call, job, &options, &connections, why);
     job_connections_free(&connections);
     if (code == SLUICE_E_OK && job->stream[0] != '\0') {
@@ -113,7 +102,7 @@ int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *j
     }
     code = job_may_call(call, account, job, not_allowed);
     if (code != SLUICE_E_OK) {
-        return refuse(&x, code, "%.*s", JOB_REFUSED_MAX - 1, not_allowed);
+        return err_code(code, x.why, "%s", not_allowed);
     }
     return job->mapping != NULL ? check_mapping(&x, job)
            : job->query != NULL ? check_query(&x, job->query)

@@ -6,12 +6,13 @@
 #include <string.h>
 
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/control/job_connections.h"
 #include "server/keys/environment.h"
 #include "server/keys/keys.h"
 #include "server/state/access_state.h"
 
-enum { LIST_MAX = 1000, LIST_BYTES = 2 << 20, WHY = 400 };
+enum { LIST_MAX = 1000, LIST_BYTES = 2 << 20 };
 
 /* ---- what is there ---- */
 
@@ -61,10 +62,10 @@ static char *trouble_of(const struct cluster_map *map, const Sluice__JobInfo *jo
         o != NULL ? sluice__user_info__unpack(unpack_memory(), o->n, o->body) : NULL;
     bool gone = user == NULL || user->disabled;
     sluice__user_info__free_unpacked(user, NULL);
-    char why[WHY];
-    snprintf(why, sizeof why,
-             "its owner, user %.*s, was deleted or disabled. Whoever updates it is its owner then",
-             CALLER_USER_MAX, by->user);
+    char why[ERR_MAX];
+    err_set(why,
+            "its owner, user %.*s, was deleted or disabled. Whoever updates it is its owner then",
+            CALLER_USER_MAX, by->user);
     return gone ? xstrdup(why) : NULL;
 }
 
@@ -270,8 +271,8 @@ static void answer_list(struct call *call, const Sluice__JobList *m)
 
 static void not_found(struct call *call, Sluice__JobKind kind, const char *name)
 {
-    char why[WHY];
-    snprintf(why, sizeof why, "there is no %s %.*s", job_noun(kind), JOB_NAME_MAX, name);
+    char why[ERR_MAX];
+    err_set(why, "there is no %s %.*s", job_noun(kind), JOB_NAME_MAX, name);
     call_error(call, SLUICE_E_NOT_FOUND, why);
 }
 
@@ -306,7 +307,7 @@ static void read_list(struct call *call)
 }
 
 int job_may_call(const struct call *call, const char *account, const Sluice__JobInfo *job,
-                 char why[RIGHTS_WHY_MAX])
+                 char why[ERR_MAX])
 {
     const char *function = job_function(job);
     const Sluice__JobKind kind = SLUICE__JOB_KIND__FUNCTION;
@@ -322,8 +323,8 @@ int job_may_call(const struct call *call, const char *account, const Sluice__Job
     bool there = found != NULL && !found->deleting;
     job_free(found);
     if (!there) {
-        snprintf(why, RIGHTS_WHY_MAX, "there is no function %.*s", JOB_NAME_MAX, function);
-        return SLUICE_E_NOT_FOUND;
+        return err_code(SLUICE_E_NOT_FOUND, why, "there is no function %.*s", JOB_NAME_MAX,
+                        function);
     }
     return SLUICE_E_OK;
 }
@@ -337,7 +338,7 @@ static void answer_task(struct call *call, const struct access_object *o, Sluice
     struct job_need needs[JOB_NEEDS_MAX];
     struct keyring *ring = keys_keyring(call->c->o.keys);
     size_t n = job_needs(job, needs);
-    char why[RIGHTS_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     int code = ring != NULL || n == 0 ? SLUICE_E_OK : SLUICE_E_KEY_UNAVAILABLE;
     code = code == SLUICE_E_OK ? job_show(call, o, job, true) : code;
     code = code == SLUICE_E_OK ? job_may_call(call, o->account, job, why) : code;

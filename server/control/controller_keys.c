@@ -1,6 +1,7 @@
 /* Requests about keys: what they do on the leader, answers from this node's own map, and which key seals a stream. */
 #include "server/control/controller_impl.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -95,8 +96,8 @@ void read_keys(struct call *call)
     const struct cluster_keys *keys = call->c->map->keys;
     const struct cluster_key *one = m->key[0] != '\0' ? cluster_keys_named(keys, m->account, m->key, strlen(m->key)) : NULL;
     if (m->key[0] != '\0' && one == NULL) {
-        char why[320];
-        snprintf(why, sizeof why, "there is no key %.256s", m->key);
+        char why[ERR_MAX];
+        err_set(why, "there is no key %.256s", m->key);
         call_error(call, SLUICE_E_KEY_NOT_FOUND, why);
         sluice__key_list__free_unpacked(m, NULL);
         return;
@@ -104,7 +105,7 @@ void read_keys(struct call *call)
     Sluice__KeyListReply reply = SLUICE__KEY_LIST_REPLY__INIT;
     struct key_infos x = {0};
     uint8_t import_key[CRYPT_PUBLIC];
-    char trouble[256] = "the cluster has no keys yet";
+    char trouble[ERR_MAX] = "the cluster has no keys yet";
     if (keys != NULL) {
         infos_begin(&x, keys, one != NULL ? 1 : keys->n_keys);
         for (unsigned i = 0; i < keys->n_keys; i++) {
@@ -140,35 +141,48 @@ static void refuse(struct call *call, const Sluice__KeyChange *m, int code)
     const struct cluster_keys *keys = call->c->map->keys;
     const struct cluster_key *k = cluster_keys_named(keys, m->account, m->key, strlen(m->key));
     bool alias = m->kind >= SLUICE__KEY_CHANGE__KIND__ALIAS_CREATE && m->kind <= SLUICE__KEY_CHANGE__KIND__ALIAS_DELETE;
-    char why[640] = "";
+    char why[ERR_MAX] = "";
     switch (code) {
     case SLUICE_E_KEY_NOT_FOUND:
-        snprintf(why, sizeof why, "there is no %s%.256s", alias && (k != NULL || m->key[0] == '\0') ? "" : "key ", alias && (k != NULL || m->key[0] == '\0') ? m->alias : m->key);
+        err_set(why, "there is no %s%.256s",
+                alias && (k != NULL || m->key[0] == '\0') ? "" : "key ",
+                alias && (k != NULL || m->key[0] == '\0') ? m->alias : m->key);
         break;
     case SLUICE_E_KEY_DISABLED:
     case SLUICE_E_KEY_STATE:
-        snprintf(why, sizeof why, "key %.256s %s", m->key, state_text(k));
+        err_set(why, "key %.256s %s", m->key, state_text(k));
         break;
     case SLUICE_E_NOT_SUPPORTED:
-        snprintf(why, sizeof why, "key %.256s %s", m->key,
-                 k != NULL && k->own ? "is the cluster's own: it rotates by itself, and nothing else about it can be changed"
-                                     : k != NULL && k->external ? "has imported material: it cannot be rotated" : "makes its material itself: none can be imported or dropped");
+        err_set(why, "key %.256s %s", m->key,
+                k != NULL && k->own ? "is the cluster's own: it rotates by itself, and nothing "
+                                      "else about it can be changed"
+                : k != NULL && k->external
+                    ? "has imported material: it cannot be rotated"
+                    : "makes its material itself: none can be imported or dropped");
         break;
     case SLUICE_E_EXISTS:
-        snprintf(why, sizeof why, "there is an alias %.256s already", m->alias);
+        err_set(why, "there is an alias %.256s already", m->alias);
         break;
     case SLUICE_E_LIMIT:
         if (m->kind == SLUICE__KEY_CHANGE__KIND__RESOURCE) {
-            snprintf(why, sizeof why, "a key has at most %d tags, and all keys have 2 MiB of descriptions, tags and policies", TAGS_MAX);
+            err_set(why,
+                    "a key has at most %d tags, and all keys have 2 MiB of descriptions, tags and "
+                    "policies",
+                    TAGS_MAX);
         } else {
-            snprintf(why, sizeof why, "the cluster keeps at most %d keys, %d versions of them (%d by rotations on demand), %d aliases, and 2 MiB of descriptions, tags and policies",
-                     KEYS_MAX, KEY_MATERIALS_MAX, KEY_MATERIALS_MAX - KEY_MATERIALS_KEPT, KEY_ALIASES_MAX);
+            err_set(why,
+                    "the cluster keeps at most %d keys, %d versions of them (%d by rotations on "
+                    "demand), %d aliases, and 2 MiB of descriptions, tags and policies",
+                    KEYS_MAX, KEY_MATERIALS_MAX, KEY_MATERIALS_MAX - KEY_MATERIALS_KEPT,
+                    KEY_ALIASES_MAX);
         }
         break;
     case SLUICE_E_INVALID:
-        snprintf(why, sizeof why, "%s",
-                 m->kind == SLUICE__KEY_CHANGE__KIND__IMPORT ? "this is not the material that the key had before, which alone opens what was encrypted by it; or it has expired already"
-                                                             : "the cluster's own key rotates every 90 to 2560 days");
+        err_set(why, "%s",
+                m->kind == SLUICE__KEY_CHANGE__KIND__IMPORT
+                    ? "this is not the material that the key had before, which alone opens what "
+                      "was encrypted by it; or it has expired already"
+                    : "the cluster's own key rotates every 90 to 2560 days");
         break;
     default:
         break;
@@ -377,7 +391,7 @@ void lead_encryption(struct call *call, const Sluice__StreamUpdate *m, const str
         call_error(call, SLUICE_E_NOT_ACTIVE, NULL);
         return;
     }
-    char why[640] = "";
+    char why[ERR_MAX] = "";
     int code = stop && m->key[0] == '\0' ? SLUICE_E_OK : k == NULL ? SLUICE_E_KEY_NOT_FOUND : cluster_key_usable(k);
     if (stop && s->key_name != NULL && strcmp(m->key, s->key_name) == 0) {
         code = SLUICE_E_OK; /* as it is described, whatever the alias means by now */
@@ -385,11 +399,11 @@ void lead_encryption(struct call *call, const Sluice__StreamUpdate *m, const str
         code = memcmp(k->id, s->key, 16) == 0 ? SLUICE_E_OK : SLUICE_E_INVALID;
     }
     if (code == SLUICE_E_KEY_NOT_FOUND) {
-        snprintf(why, sizeof why, "there is no key %.256s", m->key);
+        err_set(why, "there is no key %.256s", m->key);
     } else if (code == SLUICE_E_INVALID) {
-        snprintf(why, sizeof why, "stream %.128s is not encrypted by key %.256s", s->name, m->key);
+        err_set(why, "stream %.128s is not encrypted by key %.256s", s->name, m->key);
     } else if (code != SLUICE_E_OK) {
-        snprintf(why, sizeof why, "key %.256s %s", m->key, state_text(k));
+        err_set(why, "key %.256s %s", m->key, state_text(k));
     }
     if (code != SLUICE_E_OK) {
         call_error(call, code, why);

@@ -1,6 +1,7 @@
 /* Consumers, tags, policies, accounts: what requests about them do on the leader, and answers from this node's own map. */
 #include "server/control/controller_impl.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -138,7 +139,7 @@ bool meta_known(const struct call *call)
     ProtobufCMessage *m;
     struct named n = read_names(call, &m);
     struct found f;
-    char why[320];
+    char why[ERR_MAX];
     bool known = call->kind == FRAME_ACCOUNT || (call->c->map != NULL && find(call->c, &n, &f, why, sizeof why) == SLUICE_E_OK);
     protobuf_c_message_free_unpacked(m, NULL);
     return known;
@@ -151,7 +152,7 @@ void read_meta(struct call *call)
     const char *only = n.consumer;
     n.consumer = call->kind == FRAME_CONSUMER_LIST ? "" : n.consumer; /* the list tells whether it has the one that is looked for */
     struct found f = {0};
-    char why[320] = "";
+    char why[ERR_MAX] = "";
     int code = call->kind == FRAME_ACCOUNT ? SLUICE_E_OK : find(call->c, &n, &f, why, sizeof why);
     if (code != SLUICE_E_OK) {
         call_error(call, code, why);
@@ -214,7 +215,7 @@ static void lead_register(struct call *call)
     Sluice__ConsumerRegister *m = sluice__consumer_register__unpack(unpack_memory(), call->len, call->message);
     struct controller_result known;
     const struct map_stream *s = cluster_map_stream(c->map, m->account, m->stream);
-    char why[320] = "";
+    char why[ERR_MAX] = "";
     int code = SLUICE_E_OK;
     if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
         sluice__consumer_register__free_unpacked(m, NULL);
@@ -224,13 +225,14 @@ static void lead_register(struct call *call)
     unsigned most = s != NULL && s->on_demand ? CONSUMERS_ON_DEMAND : CONSUMERS_PROVISIONED;
     if (s == NULL || s->status == STREAM_DELETING) {
         code = SLUICE_E_NOT_FOUND;
-        snprintf(why, sizeof why, "there is no stream %.128s", m->stream);
+        err_set(why, "there is no stream %.128s", m->stream);
     } else if (cluster_map_consumer(s, m->name, strlen(m->name)) != NULL) {
         code = SLUICE_E_IN_USE;
-        snprintf(why, sizeof why, "stream %.128s has a consumer %.128s already", m->stream, m->name);
+        err_set(why, "stream %.128s has a consumer %.128s already", m->stream, m->name);
     } else if (s->n_consumers >= most) {
         code = SLUICE_E_LIMIT;
-        snprintf(why, sizeof why, "stream %.128s has %u consumers: no more than %u can be registered", m->stream, s->n_consumers, most);
+        err_set(why, "stream %.128s has %u consumers: no more than %u can be registered", m->stream,
+                s->n_consumers, most);
     }
     if (code != SLUICE_E_OK) {
         call_error(call, code, why);
@@ -270,7 +272,7 @@ static void lead_remove(struct call *call)
     Sluice__ConsumerRemove *m = sluice__consumer_remove__unpack(unpack_memory(), call->len, call->message);
     struct controller_result known;
     struct found f;
-    char why[320];
+    char why[ERR_MAX];
     if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
         sluice__consumer_remove__free_unpacked(m, NULL);
         remove_applied(call, &known);
@@ -311,7 +313,7 @@ static void lead_resource(struct call *call)
     Sluice__ResourceChange *m = sluice__resource_change__unpack(unpack_memory(), call->len, call->message);
     struct controller_result known;
     struct found f;
-    char why[320];
+    char why[ERR_MAX];
     if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
         sluice__resource_change__free_unpacked(m, NULL);
         resource_applied(call, &known);

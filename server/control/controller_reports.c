@@ -11,6 +11,7 @@
 
 #include "proto/crc32c.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/control/formation.h"
 #include "server/keys/keys.h"
 
@@ -168,7 +169,7 @@ static const char *reach(const struct controller *c)
 static void build(struct controller *c, struct report *x, bool complete, bool news)
 {
     unsigned n_own = news ? c->n_own : 0;
-    char why[256];
+    char why[ERR_MAX];
     c->keys_told_closed = !keys_open(c->o.keys, why);
     size_t max = n_own + 1;
     memset(x, 0, sizeof *x);

@@ -7,6 +7,7 @@
 
 #include "server/control/formation.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 
 /* What to do when the proposal's end is known: each kind has its own. */
 struct lead { struct call *call; void (*applied)(struct call *call, const struct controller_result *r); };
@@ -181,10 +182,13 @@ static void lead_update(struct call *call)
     } else if (s == NULL) {
         call_error(call, SLUICE_E_NOT_FOUND, NULL);
     } else if (machine_retention_ok(s, m->retention_hours, (enum retention_way)m->retention) != SLUICE_E_OK) {
-        char why[320];
+        char why[ERR_MAX];
         bool up = m->retention == SLUICE__STREAM_UPDATE__RETENTION__UP;
-        snprintf(why, sizeof why, "Requested retention period (%u hours) for stream %.128s can not be %s than existing retention period (%u hours). Use %sRetentionPeriod API.", m->retention_hours,
-                 s->name, up ? "shorter" : "longer", s->settings.retention_hours, up ? "Decrease" : "Increase");
+        err_set(why,
+                "Requested retention period (%u hours) for stream %.128s can not be %s than "
+                "existing retention period (%u hours). Use %sRetentionPeriod API.",
+                m->retention_hours, s->name, up ? "shorter" : "longer", s->settings.retention_hours,
+                up ? "Decrease" : "Increase");
         call_error(call, SLUICE_E_INVALID, why);
     } else if (m->encryption != SLUICE__STREAM_UPDATE__ENCRYPTION__KEEP) {
         lead_encryption(call, m, s);
@@ -501,7 +505,7 @@ static void lead_form(struct call *call)
 
 void call_lead(struct call *call)
 {
-    char why[RIGHTS_WHY_MAX];
+    char why[ERR_MAX];
     if (call_rights_change(call)) {
         call_wait(call);
         return;

@@ -7,6 +7,7 @@
 
 #include "server/state/reshard_plan.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 
 static const char *status_name(enum stream_status s)
 {
@@ -145,7 +146,7 @@ void lead_reshard(struct call *call)
     const struct map_stream *s = cluster_map_stream(controller_fresh_map(c), m->account, m->name);
     struct controller_result known;
     struct controller_entry e = {.kind = CONTROLLER_RESHARD_BEGIN};
-    char why[320] = "";
+    char why[ERR_MAX] = "";
     int code = SLUICE_E_OK;
     bool before = controller_machine_known_request(c->machine, m->request_id.data, &known);
     if (!before) {
@@ -159,7 +160,8 @@ void lead_reshard(struct call *call)
             controller_placement(c, nodes, true);
             if (!reshard_place(c, s, &e, nodes, c->map->n_nodes)) {
                 code = SLUICE_E_NOT_READY;
-                snprintf(why, sizeof why, "there are fewer nodes than the stream has replicas: new shards cannot be placed");
+                err_set(why, "there are fewer nodes than the stream has replicas: new shards "
+                             "cannot be placed");
             }
         }
     }

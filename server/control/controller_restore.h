@@ -2,6 +2,7 @@
 #ifndef SLUICE_CONTROLLER_RESTORE_H
 #define SLUICE_CONTROLLER_RESTORE_H
 
+#include "proto/util/err.h"
 #include "server/control/controller_impl.h"
 
 /* One step of a RESTORE request on the controller's leader. */
@@ -10,7 +11,7 @@ struct restore {
     const Sluice__Restore *m;
     uint8_t root[CRYPT_KEY]; /* of the backup's cluster */
     const char *why;         /* reason of a failure; may point into `text` */
-    char text[256];
+    char text[ERR_MAX];
 };
 
 /* Ends the request with success. kept: the item existed and is unchanged. */

@@ -2,6 +2,7 @@
  *
  * Who passes a request on tells the caller with it, so that it is never judged by the rights of a node. */
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/access/acting.h"
 #include "server/control/controller_impl.h"
 #include "server/access/delegation.h"
@@ -44,7 +45,7 @@ static bool front_may_create(const struct call *call, const struct rights *r)
 }
 
 /* By the message, whatever an endpoint calls it: a change may need more than one right. */
-static int judge(struct call *call, char why[RIGHTS_WHY_MAX])
+static int judge(struct call *call, char why[ERR_MAX])
 {
     struct rights_asked found = {0};
     const struct rights r = rights_now(call->c);
@@ -58,7 +59,7 @@ static int judge(struct call *call, char why[RIGHTS_WHY_MAX])
         code = SLUICE_E_DENIED;
     } else if (code == SLUICE_E_OK && !access_still(r.access, &call->caller)) { /* the node that let him in may be behind */
         code = SLUICE_E_DENIED;
-        snprintf(why, RIGHTS_WHY_MAX, "the access key does not exist any more, or is disabled");
+        err_set(why, "the access key does not exist any more, or is disabled");
     }
     if (call->told) {
         memcpy(call->asked.detail, found.detail, sizeof found.detail);
@@ -75,13 +76,13 @@ bool call_rights_change(const struct call *call)
     return !caller_may_all(&call->caller) && a != NULL && access_version(a) != (map->access != NULL ? map->access->version : 0);
 }
 
-int call_still_allowed(struct call *call, char why[RIGHTS_WHY_MAX])
+int call_still_allowed(struct call *call, char why[ERR_MAX])
 {
     why[0] = '\0';
     return caller_may_all(&call->caller) ? SLUICE_E_OK : judge(call, why);
 }
 
-int call_allowed(struct call *call, const struct control_as *as, char why[RIGHTS_WHY_MAX])
+int call_allowed(struct call *call, const struct control_as *as, char why[ERR_MAX])
 {
     struct rights_asked *asked = &call->asked;
     why[0] = '\0';
@@ -119,7 +120,8 @@ bool call_may_describe_job(const struct call *call, const char *account, int kin
     return rights_may_describe_job(&r, &call->caller, account, kind, name);
 }
 
-int call_may_on_job(const struct call *call, const char *action, const char *account, int kind, const char *name, char why[RIGHTS_WHY_MAX])
+int call_may_on_job(const struct call *call, const char *action, const char *account, int kind,
+                    const char *name, char why[ERR_MAX])
 {
     const struct rights r = rights_now(call->c);
     return rights_on_job(&r, &call->caller, action, account, kind, name, why);

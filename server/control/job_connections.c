@@ -1,6 +1,7 @@
 /* See job_connections.h. */
 #include "server/control/job_connections.h"
 
+#include "proto/util/err.h"
 #include "server/state/access_state.h"
 
 #define USE "sluice:UseConnection"
@@ -9,15 +10,15 @@
 /* An explicit Deny always applies. An Allow is needed unless the connection was made the default,
  * or the job was stored by a version that did not require one. */
 static int authorize_use(const struct call *call, const Sluice__JobInfo *job, const char *account,
-                         const char *name, bool is_default, char err[JOB_REFUSED_MAX])
+                         const char *name, bool is_default, char err[ERR_MAX])
 {
     const struct rights r = call_rights(call);
-    char reason[RIGHTS_WHY_MAX];
+    char reason[ERR_MAX];
     bool needs_allow = job->strict_connections && !is_default;
     int code = needs_allow ? rights_on_connection(&r, &call->caller, USE, account, name, reason)
                            : rights_deny_connection(&r, &call->caller, USE, account, name, reason);
     if (code != SLUICE_E_OK) {
-        snprintf(err, JOB_REFUSED_MAX, "%.*s", JOB_REFUSED_MAX - 1, reason);
+        err_set(err, "%s", reason);
     }
     return code;
 }
@@ -38,7 +39,7 @@ static bool has_same_author(const Sluice__Connection *a, const Sluice__Connectio
 /* Redshift's COPY statement carries the staging connection's secret key to the Redshift server.
  * The user who chose that server can therefore read the key, and must be entitled to it. */
 static int authorize_staging(const struct call *call, const Sluice__Connection *server,
-                             const Sluice__Connection *staging, char err[JOB_REFUSED_MAX])
+                             const Sluice__Connection *staging, char err[ERR_MAX])
 {
     const struct rights r = call_rights(call);
     struct caller user = call->caller;
@@ -55,27 +56,26 @@ static int authorize_staging(const struct call *call, const Sluice__Connection *
                     is_allowed(&r, &user, "sluice:UpdateConnection", server));
     }
     if (!allowed) {
-        snprintf(err, JOB_REFUSED_MAX,
-                 "COPY would send the staging secret to the server of connection %.64s. User "
-                 "%.64s, who can choose that server, needs " SHARE " on connection/%.64s. Or "
-                 "name an IAM_ROLE in the COPY options",
-                 server->name, server->author != NULL ? server->author->user : call->caller.user,
-                 staging->name);
+        err_set(err,
+                "COPY would send the staging secret to the server of connection %.64s. User "
+                "%.64s, who can choose that server, needs " SHARE " on connection/%.64s. Or "
+                "name an IAM_ROLE in the COPY options",
+                server->name, server->author != NULL ? server->author->user : call->caller.user,
+                staging->name);
     }
     return allowed ? SLUICE_E_OK : SLUICE_E_DENIED;
 }
 
-static int report_missing(const struct job_need *need, char err[JOB_REFUSED_MAX])
+static int report_missing(const struct job_need *need, char err[ERR_MAX])
 {
     const char *noun = connection_noun(need->kind);
     if ((*need->name)[0] == '\0') {
-        snprintf(err, JOB_REFUSED_MAX,
-                 "no connection is named, and none of kind %s is the default: name one, or run "
-                 "'sluice connection create|update NAME --default'",
-                 noun);
+        err_set(err,
+                "no connection is named, and none of kind %s is the default: name one, or run "
+                "'sluice connection create|update NAME --default'",
+                noun);
     } else {
-        snprintf(err, JOB_REFUSED_MAX, "there is no connection %.*s of kind %s", ACCESS_NAME_MAX,
-                 *need->name, noun);
+        err_set(err, "there is no connection %.*s of kind %s", ACCESS_NAME_MAX, *need->name, noun);
     }
     return SLUICE_E_NOT_FOUND;
 }
@@ -83,7 +83,7 @@ static int report_missing(const struct job_need *need, char err[JOB_REFUSED_MAX]
 /* Appends the connection for `need` to `out`. */
 static int open_one(const struct call *call, const Sluice__JobInfo *job,
                     const struct job_need *need, const struct job_connections_options *o,
-                    struct job_connections *out, char err[JOB_REFUSED_MAX])
+                    struct job_connections *out, char err[ERR_MAX])
 {
     const char *name = *need->name;
     bool pending = o->pending != NULL && strcmp(name, o->pending->name) == 0;
@@ -106,7 +106,7 @@ static int open_one(const struct call *call, const Sluice__JobInfo *job,
 
 int job_connections_open(const struct call *call, Sluice__JobInfo *job,
                          const struct job_connections_options *o, struct job_connections *out,
-                         char err[JOB_REFUSED_MAX])
+                         char err[ERR_MAX])
 {
     struct job_need needs[JOB_NEEDS_MAX];
     size_t n = job_needs(job, needs);

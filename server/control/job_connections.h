@@ -5,6 +5,7 @@
 #ifndef SLUICE_JOB_CONNECTIONS_H
 #define SLUICE_JOB_CONNECTIONS_H
 
+#include "proto/util/err.h"
 #include "server/control/controller_impl.h"
 
 /* v[i] is the connection for entry i of job_needs(). */
@@ -24,7 +25,7 @@ struct job_connections_options {
  * either case. */
 int job_connections_open(const struct call *call, Sluice__JobInfo *job,
                          const struct job_connections_options *o, struct job_connections *out,
-                         char err[JOB_REFUSED_MAX]);
+                         char err[ERR_MAX]);
 /* Wipes the secrets. */
 void job_connections_free(struct job_connections *c);
 

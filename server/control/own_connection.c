@@ -3,6 +3,7 @@
 
 #include "proto/crc32c.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/state/access_state.h"
 
 #define PREFIX "firehose."
@@ -86,7 +87,7 @@ static bool keep_current(const struct call *call, const Sluice__JobChange *m,
 /* A connection of that name may be left from an interrupted change or from an earlier version. It
  * is replaced if it is unused, and if the caller gave it or could update it. */
 static int check_name_is_free(const struct call *call, const Sluice__JobChange *m, const char *name,
-                              char err[JOB_REFUSED_MAX])
+                              char err[ERR_MAX])
 {
     const struct cluster_map *map = call->c->map;
     const struct rights r = call_rights(call);
@@ -103,10 +104,10 @@ static int check_name_is_free(const struct call *call, const Sluice__JobChange *
                                                 name, NULL) == 0;
         if (!replaceable || is_shared(map, o, stored, m->job->name)) {
             code = SLUICE_E_IN_USE;
-            snprintf(err, JOB_REFUSED_MAX,
-                     "the delivery's address would be stored as connection %s, which another job "
-                     "or user has: change it with 'sluice connection update', or delete it",
-                     name);
+            err_set(err,
+                    "the delivery's address would be stored as connection %s, which another job "
+                    "or user has: change it with 'sluice connection update', or delete it",
+                    name);
         }
     }
     sluice__connection__free_unpacked(stored, NULL);
@@ -115,7 +116,7 @@ static int check_name_is_free(const struct call *call, const Sluice__JobChange *
 
 int own_connection_prepare(struct call *call, const Sluice__JobChange *m,
                            const Sluice__JobInfo *before, struct own_connection *out,
-                           char err[JOB_REFUSED_MAX])
+                           char err[ERR_MAX])
 {
     bool in_place = keep_current(call, m, before, out);
     if (!out->changed) {

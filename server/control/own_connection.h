@@ -9,6 +9,7 @@
 #ifndef SLUICE_OWN_CONNECTION_H
 #define SLUICE_OWN_CONNECTION_H
 
+#include "proto/util/err.h"
 #include "server/control/controller_impl.h"
 
 /* Must be zeroed before use. */
@@ -24,7 +25,7 @@ struct own_connection {
  * updates, or NULL. Returns 0, or an error with a reason in `err`. */
 int own_connection_prepare(struct call *call, const Sluice__JobChange *m,
                            const Sluice__JobInfo *before, struct own_connection *out,
-                           char err[JOB_REFUSED_MAX]);
+                           char err[ERR_MAX]);
 /* Proposes the prepared entry, if the state has capacity for both it and `job`. Returns 0 or the
  * reason why nothing was proposed. */
 int own_connection_propose(struct controller *c, struct own_connection *own,

@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/util/err.h"
+
 enum { SCALING_MS = 1000, PASS_MS = 100, IDLE_PASS_MS = 1000, PROPOSALS_MAX = 64, CONTROLLER_CHANGE_PAUSE_MS = 1000, CAUGHT_UP_ENTRIES = 256, ORDER_PAUSE_MS = 400,
        ORDER_RETRY_MS = 2000, ORDER_TIMEOUT_MS = 60000,
        VOTER_PATIENCE_MS = 10000 };
@@ -179,7 +181,7 @@ static void reconcile_nodes(struct controller *c, const struct cluster_map *map,
             reconciler_note(c, "node %u is down for %llu s; its replicas are replaced after %llu s", n->id, (unsigned long long)(down / 1000),
                             (unsigned long long)c->settings->replace_after_s);
         } else if (n->state == NODE_DRAINING) {
-            char why[DRAIN_WHY];
+            char why[ERR_MAX];
             unsigned left = drain_look(c, map, n->id, why);
             if (left == 0) {
                 reconciler_note(c, "node %u is drained and may be removed (0 replicas)", n->id);

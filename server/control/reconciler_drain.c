@@ -2,7 +2,7 @@
  * too few other nodes for the replicas; a node that gets one is down; its disk is full; a shard that nobody leads; a copy that is not complete yet. */
 #include "server/control/controller_impl.h"
 
-#include <stdio.h>
+#include "proto/util/err.h"
 
 enum drain_cause {
     DRAIN_NO_PLACE,
@@ -68,7 +68,7 @@ static enum drain_cause look(const struct controller *c, const struct cluster_ma
 }
 
 unsigned drain_look(const struct controller *c, const struct cluster_map *map, uint32_t node,
-                    char why[DRAIN_WHY])
+                    char why[ERR_MAX])
 {
     enum drain_cause worst = DRAIN_GOES_ON;
     const struct map_shard *shard = NULL;
@@ -99,28 +99,25 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
     stream_title(shard != NULL ? shard->stream->name : "", stream);
     switch (worst) {
     case DRAIN_NO_PLACE:
-        snprintf(why, DRAIN_WHY,
-                 "%s has %u replicas, but only %u other node%s can hold them: add a node "
-                 "or start one, or keep this one ('sluice node undrain %u')",
-                 stream, shard->stream->replicas, others, others == 1 ? "" : "s", node);
+        err_set(why,
+                "%s has %u replicas, but only %u other node%s can hold them: add a node "
+                "or start one, or keep this one ('sluice node undrain %u')",
+                stream, shard->stream->replicas, others, others == 1 ? "" : "s", node);
         break;
     case DRAIN_TARGET_DOWN:
-        snprintf(why, DRAIN_WHY, "node %u, which gets a replica of %s, is down: start it", to,
-                 stream);
+        err_set(why, "node %u, which gets a replica of %s, is down: start it", to, stream);
         break;
     case DRAIN_TARGET_FULL:
-        snprintf(why, DRAIN_WHY,
-                 "node %u, which gets a replica of %s, has a full disk: free space there", to,
-                 stream);
+        err_set(why, "node %u, which gets a replica of %s, has a full disk: free space there", to,
+                stream);
         break;
     case DRAIN_NO_LEADER:
-        snprintf(why, DRAIN_WHY, "%s shard %u has no leader: start the nodes of its replicas",
-                 stream, shard->shard);
+        err_set(why, "%s shard %u has no leader: start the nodes of its replicas", stream,
+                shard->shard);
         break;
     case DRAIN_COPIES:
-        snprintf(why, DRAIN_WHY,
-                 "node %u still copies %s shard %u; if that takes long, see its log", to, stream,
-                 shard->shard);
+        err_set(why, "node %u still copies %s shard %u; if that takes long, see its log", to,
+                stream, shard->shard);
         break;
     case DRAIN_GOES_ON:
         break;

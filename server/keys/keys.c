@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/keys/keys_impl.h"
 #include "server/keys/secret.h"
 
@@ -231,7 +232,7 @@ struct keyring *keys_keyring(const struct keys *k) { return k->ring; }
 
 unsigned keys_vault(const struct keys *k, uint8_t out[VAULT_PAIRS][CRYPT_PUBLIC]) { return vault_public(k->vault, out); }
 
-bool keys_open(const struct keys *k, char why[256])
+bool keys_open(const struct keys *k, char why[ERR_MAX])
 {
     struct vault_state s;
     vault_state(k->vault, &s);
@@ -241,13 +242,12 @@ bool keys_open(const struct keys *k, char why[256])
     if (made ? keyring_usable(k->ring, k->state->own->id, &text) == 0 : s.open) {
         return true;
     }
-    snprintf(why, 256, "%s%s%.180s", text, s.trouble[0] != '\0' ? ": " : "", s.trouble);
-    return false;
+    return err_fail(why, "%s%s%.180s", text, s.trouble[0] != '\0' ? ": " : "", s.trouble);
 }
 
 void keys_stats(const struct keys *k, struct keys_stats *out)
 {
-    char why[256];
+    char why[ERR_MAX];
     *out = (struct keys_stats){.open = keys_open(k, why)};
     vault_state(k->vault, &out->vault);
     if (k->state != NULL) {

@@ -12,6 +12,7 @@
 #ifndef SLUICE_KEYS_KEYS_H
 #define SLUICE_KEYS_KEYS_H
 
+#include "proto/util/err.h"
 #include "server/keys/keyring.h"
 #include "server/keys/vault.h"
 #include "server/log.h"
@@ -40,7 +41,7 @@ void keys_state(struct keys *k, const struct cluster_keys *state);
 /* The present keyring, borrowed; NULL: the cluster has no keys yet. */
 struct keyring *keys_keyring(const struct keys *k);
 /* The cluster's own key can be used here, or could if it were made already; else why not. */
-bool keys_open(const struct keys *k, char why[256]);
+bool keys_open(const struct keys *k, char why[ERR_MAX]);
 /* What the node tells the controller's leader in its reports: the public halves of its vault. */
 unsigned keys_vault(const struct keys *k, uint8_t out[VAULT_PAIRS][CRYPT_PUBLIC]);
 void keys_stats(const struct keys *k, struct keys_stats *out);

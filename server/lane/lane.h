@@ -5,6 +5,7 @@
 #define SLUICE_LANE_H
 
 #include "proto/list.h"
+#include "proto/util/err.h"
 #include "raft/group.h"
 #include "server/access/rights.h"
 #include "server/audit/audit.h"
@@ -127,7 +128,7 @@ void lane_audit_tick(struct lane *l); /* every second, and at the end: what was 
 struct rights lane_rights(const struct lane *l);
 /* Like rights_message(), and records a denial in the audit log. */
 int lane_authorize_message(struct lane *l, const struct caller *caller, uint8_t kind,
-                           const ProtobufCMessage *m, char err[RIGHTS_WHY_MAX]);
+                           const ProtobufCMessage *m, char err[ERR_MAX]);
 /* Runs fn(l, arg) on the lane. */
 void lane_run(struct lane *l, void (*fn)(struct lane *l, void *arg), void *arg);
 

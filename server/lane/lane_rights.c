@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/lane/lane.h"
 
 struct rights lane_rights(const struct lane *l)
@@ -15,7 +16,7 @@ struct rights lane_rights(const struct lane *l)
 }
 
 int lane_authorize_message(struct lane *l, const struct caller *caller, uint8_t kind,
-                           const ProtobufCMessage *m, char err[RIGHTS_WHY_MAX])
+                           const ProtobufCMessage *m, char err[ERR_MAX])
 {
     if (caller_may_all(caller)) {
         return 0;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/access/access.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
@@ -574,7 +575,7 @@ void connections_access(struct lane *l)
         if (c->state != CONNECTION_CLIENT || (c->caller.kind != CALLER_USER && !c->front)) {
             continue;
         }
-        char why[RIGHTS_WHY_MAX];
+        char why[ERR_MAX];
         if (!acting_still(&rights, &c->caller, why)) {
             request_subscriptions_forget(c);
             connection_refuse(c, SLUICE_E_DENIED, 0, why);

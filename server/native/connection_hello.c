@@ -8,6 +8,7 @@
 #include "proto/base.h"
 #include "proto/hello_proof.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/access/access.h"
 #include "server/access/ticket.h"
 #include "server/audit/audit.h"
@@ -19,7 +20,7 @@
 #include "sluice.pb-c.h"
 #include "storage/env_tls_conn.h"
 
-enum { CLIENT_MESSAGE_MAX = 512 << 10, WHY_MAX = 320 };
+enum { CLIENT_MESSAGE_MAX = 512 << 10 };
 
 struct hello_check {
     struct env_msg msg;
@@ -30,7 +31,7 @@ struct hello_check {
     bool went_on;
     struct address told, seen; /* where it listens, as it says; and with the address that it called from */
     int code;
-    char why[160];
+    char why[ERR_MAX];
 };
 
 static void send_reply(struct connection *c, uint64_t correlation)
@@ -177,12 +178,12 @@ void connection_link_ended(struct connection *c)
 
 enum { FEATURE_LEVEL_CALLERS = 4 }; /* from it on nodes tell whose requests they pass on */
 
-static int by_certificate(struct connection *c, const struct tls_peer *peer, char why[WHY_MAX])
+static int by_certificate(struct connection *c, const struct tls_peer *peer, char why[ERR_MAX])
 {
     if (peer->kind == TLS_PEER_NODE) {
         if (lane_node_removed(c->lane, peer->node)) {
-            snprintf(why, WHY_MAX, "node %u was removed from the cluster", peer->node);
-            return SLUICE_E_UNAUTHENTICATED;
+            return err_code(SLUICE_E_UNAUTHENTICATED, why, "node %u was removed from the cluster",
+                            peer->node);
         }
         c->caller.kind = CALLER_NODE;
         c->caller.node = peer->node;
@@ -190,7 +191,10 @@ static int by_certificate(struct connection *c, const struct tls_peer *peer, cha
     }
     int code = access_by_name(c->lane->access, peer->account, peer->user, &c->caller);
     if (code != 0) {
-        snprintf(why, WHY_MAX, "the certificate names the user %s of account %s, who does not exist or is disabled", peer->user, peer->account);
+        err_set(
+            why,
+            "the certificate names the user %s of account %s, who does not exist or is disabled",
+            peer->user, peer->account);
     }
     return code;
 }
@@ -198,19 +202,22 @@ static int by_certificate(struct connection *c, const struct tls_peer *peer, cha
 /* The node's own endpoint calls, which has no certificate as there is no TLS. */
 static bool is_own_key(const struct node_shared *n, const Sluice__Hello *m) { return n->own_secret[0] != '\0' && strcmp(m->access_key, NODE_OWN_KEY) == 0; }
 
-static int by_ticket(struct connection *c, const Sluice__Hello *m, struct caller *caller, char secret[TICKET_SECRET_MAX + 1], char why[WHY_MAX])
+static int by_ticket(struct connection *c, const Sluice__Hello *m, struct caller *caller,
+                     char secret[TICKET_SECRET_MAX + 1], char why[ERR_MAX])
 {
     int code = ticket_open(sealer_keys(c->lane->sealer), m->access_key, env_wall_ms(c->lane->env), caller, secret);
     if (code == 0 && !access_still(c->lane->access, caller)) {
         code = SLUICE_E_UNAUTHENTICATED;
     }
     if (code != 0) {
-        snprintf(why, WHY_MAX, code == SLUICE_E_UNAUTHENTICATED ? "the statement's time is over, or its user was disabled" : "this node cannot open the cluster's own key now");
+        err_set(why, code == SLUICE_E_UNAUTHENTICATED
+                         ? "the statement's time is over, or its user was disabled"
+                         : "this node cannot open the cluster's own key now");
     }
     return code;
 }
 
-static int by_proof(struct connection *c, const Sluice__Hello *m, char why[WHY_MAX])
+static int by_proof(struct connection *c, const Sluice__Hello *m, char why[ERR_MAX])
 {
     const struct node_shared *n = c->lane->node;
     const char *secret = n->own_secret;
@@ -229,26 +236,34 @@ static int by_proof(struct connection *c, const Sluice__Hello *m, char why[WHY_M
     char named[CALLER_KEY_MAX + 1];
     access_key_named(c->lane->access, m->access_key, strlen(m->access_key), named);
     if (code != 0) {
-        snprintf(why, WHY_MAX, code == SLUICE_E_UNAUTHENTICATED ? "there is no access key %.64s, or it or its user is disabled" : "access key %.64s: this node cannot open the secrets of access keys now", named);
+        err_set(why,
+                code == SLUICE_E_UNAUTHENTICATED
+                    ? "there is no access key %.64s, or it or its user is disabled"
+                    : "access key %.64s: this node cannot open the secrets of access keys now",
+                named);
         return code;
     }
     uint8_t binding[HELLO_BINDING];
     if (!tls_conn_binding(&c->conn, binding) && tls_conn_secure(&c->conn)) { /* a proof without one would be good on any connection without TLS */
-        snprintf(why, WHY_MAX, "the TLS connection has nothing that a proof could be bound to");
-        return SLUICE_E_UNAUTHENTICATED;
+        return err_code(SLUICE_E_UNAUTHENTICATED, why,
+                        "the TLS connection has nothing that a proof could be bound to");
     }
     const struct hello_claim claim = {.access_key = m->access_key, .time_ms = m->time_ms, .proof = m->proof.data, .n = m->proof.len};
     switch (hello_proof_check(&claim, secret, env_wall_ms(c->lane->env), binding)) {
     case HELLO_GOOD: break;
-    case HELLO_CLOCK: snprintf(why, WHY_MAX, "the clocks of the client and of this node differ by more than 5 minutes"); return SLUICE_E_UNAUTHENTICATED;
-    case HELLO_WRONG: snprintf(why, WHY_MAX, "the secret does not belong to access key %.64s", named); return SLUICE_E_UNAUTHENTICATED;
+    case HELLO_CLOCK:
+        err_set(why, "the clocks of the client and of this node differ by more than 5 minutes");
+        return SLUICE_E_UNAUTHENTICATED;
+    case HELLO_WRONG:
+        err_set(why, "the secret does not belong to access key %.64s", named);
+        return SLUICE_E_UNAUTHENTICATED;
     }
     c->caller = caller;
     return 0;
 }
 
 /* Fills in c->caller. 0, or why he is refused. */
-static int identify(struct connection *c, const Sluice__Hello *m, char why[WHY_MAX])
+static int identify(struct connection *c, const Sluice__Hello *m, char why[ERR_MAX])
 {
     struct lane *l = c->lane;
     const struct tls_peer *peer = tls_conn_peer(&c->conn);
@@ -260,13 +275,14 @@ static int identify(struct connection *c, const Sluice__Hello *m, char why[WHY_M
         code = by_certificate(c, peer, why);
     } else if (!access_has_users(l->access) && !is_own_key(l->node, m)) {
         code = SLUICE_E_NOT_READY;
-        snprintf(why, WHY_MAX, "the node does not know the cluster's users yet");
+        err_set(why, "the node does not know the cluster's users yet");
     } else if (peer->kind == TLS_PEER_USER) {
         code = by_certificate(c, peer, why);
     } else if (m->access_key[0] != '\0') {
         code = by_proof(c, m, why);
     } else {
-        snprintf(why, WHY_MAX, "an access key (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY) or a user's certificate (SLUICE_CERT, SLUICE_KEY) is needed");
+        err_set(why, "an access key (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY) or a user's "
+                     "certificate (SLUICE_CERT, SLUICE_KEY) is needed");
     }
     if (c->caller.ticket_until_ms == 0) { /* else policies are asked about the way that the user came, not about the worker's */
         char address[96];
@@ -283,13 +299,13 @@ static int identify(struct connection *c, const Sluice__Hello *m, char why[WHY_M
 }
 
 /* A worker that acts for a job (access/acting.h). */
-static int act(struct connection *c, const Sluice__Hello *m, char why[WHY_MAX])
+static int act(struct connection *c, const Sluice__Hello *m, char why[ERR_MAX])
 {
-    char reason[RIGHTS_WHY_MAX];
+    char reason[ERR_MAX];
     const struct rights r = lane_rights(c->lane);
     struct caller worker = c->caller;
     int code = acting_begin(&r, &c->caller, m->job_account, m->job, reason);
-    snprintf(why, WHY_MAX, "%.*s", WHY_MAX - 1, reason);
+    err_set(why, "%s", reason);
     if (code == SLUICE_E_DENIED) {
         lane_audit(c->lane, &(struct audit_event){.action = "sluice:RunJobs", .resource = "*", .detail = m->job, .caller = &worker, .outcome = AUDIT_DENIED, .reason = reason});
     }
@@ -298,7 +314,7 @@ static int act(struct connection *c, const Sluice__Hello *m, char why[WHY_MAX])
 
 static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t correlation)
 {
-    char why[WHY_MAX];
+    char why[ERR_MAX];
     if (c->lane->metrics.connections >= c->lane->n_connections_max) {
         connection_refuse(c, SLUICE_E_BUSY, correlation, "too many connections");
         return;

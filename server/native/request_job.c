@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/access/delegation.h"
 #include "server/audit/audit.h"
 #include "server/native/connection.h"
@@ -13,12 +14,11 @@ enum { RETRY_MS = 100 };
 
 /* Turns the worker into the job's caller. Returns 0, or an error with a reason in `err`. */
 static int request_act_for_job(struct request *r, const Sluice__Delegation *m,
-                               struct caller *caller, char err[RIGHTS_WHY_MAX])
+                               struct caller *caller, char err[ERR_MAX])
 {
     const struct rights rights = lane_rights(r->home);
     if (rights.map == NULL || (rights.access == NULL && !caller_may_all(caller))) {
-        snprintf(err, RIGHTS_WHY_MAX, "the node is starting");
-        return SLUICE_E_NOT_READY;
+        return err_code(SLUICE_E_NOT_READY, err, "the node is starting");
     }
     int code = acting_begin(&rights, caller, m->job_account, m->job, err);
     if (code == SLUICE_E_DENIED) {
@@ -30,7 +30,7 @@ static int request_act_for_job(struct request *r, const Sluice__Delegation *m,
                                                   .reason = err});
     } else if (code == SLUICE_E_NOT_READY && rights.map->version >= m->map_version) {
         /* This node's map is at least as new as the one in which the worker found the job. */
-        snprintf(err, RIGHTS_WHY_MAX, "%.80s does not exist", m->job);
+        err_set(err, "%.80s does not exist", m->job);
         code = SLUICE_E_DENIED;
     }
     return code;
@@ -45,7 +45,7 @@ bool request_take_job(struct request *r, struct frame *f)
     Sluice__DelegationPrefix *prefix =
         sluice__delegation_prefix__unpack(unpack_memory(), len, f->message);
     struct caller caller = *r->caller;
-    char err[RIGHTS_WHY_MAX] = "a request on a connection that jobs share must name its job";
+    char err[ERR_MAX] = "a request on a connection that jobs share must name its job";
     int code = SLUICE_E_DENIED;
     if (prefix != NULL && prefix->delegation != NULL && prefix->delegation->job[0] != '\0') {
         code = request_act_for_job(r, prefix->delegation, &caller, err);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/access/delegation.h"
 #include "server/audit/audit.h"
 #include "server/native/connection.h"
@@ -72,7 +73,7 @@ static bool front_is_ahead(const struct request *r, const struct rights *rights)
 
 /* Like rights_shard(), and also applies the rules for delegated requests. */
 static int authorize_shard(const struct request *r, const struct map_stream *s, uint64_t consumer,
-                           bool *lasting, struct rights_asked *asked, char why[RIGHTS_WHY_MAX])
+                           bool *lasting, struct rights_asked *asked, char why[ERR_MAX])
 {
     const struct rights rights = lane_rights(r->home);
     const struct delegation *d = r->delegation;
@@ -92,11 +93,11 @@ static int authorize_shard(const struct request *r, const struct map_stream *s, 
     /* A revoked key closes a user's own connections, but not those of a front. */
     if (code == 0 && !access_still(rights.access, r->caller)) {
         *asked = (struct rights_asked){.action = "sluice:Connect", .resource = "*"};
-        snprintf(why, RIGHTS_WHY_MAX, "the access key was disabled or deleted");
+        err_set(why, "the access key was disabled or deleted");
         code = SLUICE_E_DENIED;
     }
     if (code == SLUICE_E_DENIED && front_is_ahead(r, &rights)) {
-        snprintf(why, RIGHTS_WHY_MAX, "this node has not received the current policies yet");
+        err_set(why, "this node has not received the current policies yet");
         code = SLUICE_E_NOT_READY;
     }
     return code;
@@ -134,7 +135,7 @@ bool request_allowed(struct request *r)
         return false;
     }
     struct rights_asked asked;
-    char why[RIGHTS_WHY_MAX];
+    char why[ERR_MAX];
     bool lasting = true;
     int code = authorize_shard(r, s, consumer, &lasting, &asked, why);
     if (code != 0) {
@@ -150,7 +151,7 @@ bool request_allowed(struct request *r)
 
 bool request_message_allowed(struct request *r, const ProtobufCMessage *m)
 {
-    char why[RIGHTS_WHY_MAX];
+    char why[ERR_MAX];
     int code = lane_authorize_message(r->home, r->caller, r->kind, m, why);
     if (code != 0) {
         request_error(r, code, why[0] != '\0' ? why : NULL, 0, code == SLUICE_E_NOT_READY ? 100 : 0);
@@ -177,7 +178,7 @@ static bool allowed_now(const struct request *r)
         return true; /* gone: the shard sees to that */
     }
     struct rights_asked asked;
-    char why[RIGHTS_WHY_MAX];
+    char why[ERR_MAX];
     bool lasting = true;
     int code = authorize_shard(r, s, consumer, &lasting, &asked, why);
     /* A job that loses its owner or its worker does not close a connection that it shares. */

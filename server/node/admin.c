@@ -10,6 +10,7 @@
 
 #include "proto/base.h"
 #include "proto/base64.h"
+#include "proto/util/err.h"
 #include "server/console/console.h"
 #include "server/http/http.h"
 
@@ -159,7 +160,7 @@ static void on_request(void *arg, struct http_request *r)
     } else if (http_view_is(r->path, "/health/live")) {
         answer_text(r, 200, "live");
     } else if (http_view_is(r->path, "/health/ready")) {
-        char why[256] = "";
+        char why[ERR_MAX] = "";
         bool ready = a->o.ready(a->o.arg, why);
         char text[272];
         snprintf(text, sizeof text, "%s%s%s", ready ? "ready" : why[0] == '\0' ? "not ready" : "", ready && why[0] != '\0' ? ", but " : "", why);

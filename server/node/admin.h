@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/util/err.h"
 #include "server/http/origin_guard.h"
 #include "server/node/metrics.h"
 #include "storage/env.h"
@@ -31,7 +32,7 @@ struct admin_options {
     struct origin_guard origins; /* guards every path */
     void *arg;
     /* Ready: true; else false and why. */
-    bool (*ready)(void *arg, char why[256]);
+    bool (*ready)(void *arg, char why[ERR_MAX]);
     /* Asks every lane for its counters (lane_metrics_fill on the lane, env_post back) and calls done(darg, sum) on lane 0, once; may do so inside. The sum
      * (metrics_add) is valid during done. */
     void (*gather)(void *arg, void (*done)(void *darg, const struct node_metrics *sum), void *darg);

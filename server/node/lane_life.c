@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/application/application.h"
 #include "server/aws/endpoint/endpoint.h"
 #include "server/native/connection.h"
@@ -134,10 +135,12 @@ static void refused(void *arg, uint32_t node, int code, const char *message)
 static void conflict(void *arg, uint64_t group, uint32_t node)
 {
     struct lane *l = arg;
-    char why[256];
+    char why[ERR_MAX];
     int rc = journal_hold(l->journal);
-    snprintf(why, sizeof why, "the cluster went on without acknowledged records that this node has (group %llu): node %u had lost them. Nothing is dropped here; start again to see the ways out%s",
-             (unsigned long long)group, node, rc != 0 ? " (that could not be noted)" : "");
+    err_set(why,
+            "the cluster went on without acknowledged records that this node has (group %llu): "
+            "node %u had lost them. Nothing is dropped here; start again to see the ways out%s",
+            (unsigned long long)group, node, rc != 0 ? " (that could not be noted)" : "");
     log_error(&l->log, "records at stake", "lane=%u reason=\"%s\"", l->number, why);
     env_fatal(l->env, ENV_EXIT_DAMAGE, why);
 }

@@ -11,6 +11,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/access/administrator.h"
 #include "server/keys/secret.h"
 #include "server/shard/request.h"
@@ -110,7 +111,7 @@ static int read_administrator(struct node *n, char err[256])
     if (path[0] == 0 || !settings_auth(&n->shared.settings)) {
         return 0;
     }
-    char why[200];
+    char why[ERR_MAX];
     n->administrator = secret_alloc(sizeof *n->administrator);
     int rc = administrator_load(n->shared.env, path, n->administrator, why);
     if (rc == 0) {
@@ -303,46 +304,43 @@ void node_lane_status(struct node *n, unsigned number, struct replica_status *st
 }
 
 /* The node's own life lets it serve. */
-static bool is_up(const struct node *n, char why[256])
+static bool is_up(const struct node *n, char why[ERR_MAX])
 {
     switch (n->phase) {
     case NODE_PHASE_STARTING:
     case NODE_PHASE_FORMING:
         if (!node_misses_records(n, why)) {
-            snprintf(why, 256, "forming: %s", n->formation != NULL ? formation_state(n->formation) : "");
+            err_set(why, "forming: %s", n->formation != NULL ? formation_state(n->formation) : "");
         }
         return false;
     case NODE_PHASE_OPENING:
-        snprintf(why, 256, "recovering the journals");
-        return false;
+        return err_fail(why, "recovering the journals");
     case NODE_PHASE_RUNNING:
         break;
     default:
-        snprintf(why, 256, "stopping");
-        return false;
+        return err_fail(why, "stopping");
     }
     if (lane_removed(n->shared.lanes[0], why)) {
-        snprintf(why, 256, "node %u was removed from the cluster: stop it. To take it in again: 'sluice node add', then start it with an empty data folder", n->shared.identity.node_id);
-        return false;
+        return err_fail(why,
+                        "node %u was removed from the cluster: stop it. To take it in again: "
+                        "'sluice node add', then start it with an empty data folder",
+                        n->shared.identity.node_id);
     }
     return true;
 }
 
 /* It knows the cluster as it is since this start. */
-static bool knows_cluster(const struct node *n, char why[256])
+static bool knows_cluster(const struct node *n, char why[ERR_MAX])
 {
     if (n->controller == NULL || controller_leader_node(n->controller) == 0) {
-        snprintf(why, 256, "the controller has no leader");
-        return false;
+        return err_fail(why, "the controller has no leader");
     }
     if (n->map == NULL) {
-        snprintf(why, 256, "no cluster map yet");
-        return false;
+        return err_fail(why, "no cluster map yet");
     }
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         if (!n->told[i]) {
-            snprintf(why, 256, "lane %u has no cluster map yet", i);
-            return false;
+            return err_fail(why, "lane %u has no cluster map yet", i);
         }
     }
     return true;
@@ -376,23 +374,23 @@ static void tell_of_cluster(const struct node *n)
     }
 }
 
-static bool lets_users_in(const struct node *n, char why[256])
+static bool lets_users_in(const struct node *n, char why[ERR_MAX])
 {
     if (settings_auth(&n->shared.settings) && n->access == NULL) {
-        snprintf(why, 256, "nobody can log in yet: it is not known whether this node's users are up to date");
-        return false;
+        return err_fail(
+            why, "nobody can log in yet: it is not known whether this node's users are up to date");
     }
     /* Where auth is switched on node by node, the leader may still be one that has it off and makes no user: the others wait for a while only. */
     bool leads = controller_leader_node(n->controller) == n->shared.identity.node_id;
     if (settings_auth(&n->shared.settings) && !access_has_users(n->access) && (leads || env_now_ms(n->shared.env) - n->started_ms < FIRST_USER_WAIT_MS)) {
-        snprintf(why, 256, "nobody can log in yet: the cluster's first user is still to be made (if that takes long, the log says why)");
-        return false;
+        return err_fail(why, "nobody can log in yet: the cluster's first user is still to be made "
+                             "(if that takes long, the log says why)");
     }
     return true;
 }
 
 /* Its replicas have what others wait for. Later ones, of new streams or moved here, are no concern of those that ask whether this node serves. */
-static bool has_records(const struct node *n, char why[256])
+static bool has_records(const struct node *n, char why[ERR_MAX])
 {
     unsigned missing = 0, lost = 0;
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
@@ -403,14 +401,17 @@ static bool has_records(const struct node *n, char why[256])
         return false;
     }
     if (lost > 0) {
-        snprintf(why, 256, "the only copy of %u shards, here, is damaged (see the log): they stay closed, the others go on; put back a copy of the whole data folder, or delete their streams", lost);
+        err_set(why,
+                "the only copy of %u shards, here, is damaged (see the log): they stay closed, the "
+                "others go on; put back a copy of the whole data folder, or delete their streams",
+                lost);
     } else if (missing > 0) {
-        snprintf(why, 256, "%u replicas have not caught up or do not vote yet", missing);
+        err_set(why, "%u replicas have not caught up or do not vote yet", missing);
     }
     return lost + missing == 0;
 }
 
-static bool serves(struct node *n, char why[256])
+static bool serves(struct node *n, char why[ERR_MAX])
 {
     why[0] = 0;
     if (!is_up(n, why) || (!n->knows_cluster && !knows_cluster(n, why))) {
@@ -426,19 +427,18 @@ static bool serves(struct node *n, char why[256])
     }
     n->came_up = true;
     if (controller_alone(n->controller)) { /* a change of its leader harms no record */
-        snprintf(why, 256, "the controller has had no leader for seconds: this node is cut off, or too few others run");
-        return false;
+        return err_fail(why, "the controller has had no leader for seconds: this node is cut off, "
+                             "or too few others run");
     }
     return keys_open(n->keys, why);
 }
 
-bool node_ready(struct node *n, char why[256])
+bool node_ready(struct node *n, char why[ERR_MAX])
 {
-    char disk[256];
+    char disk[ERR_MAX];
     bool ready = serves(n, why);
     if (node_disk_why(n, disk)) { /* what is there is read all the same; and it may be what a node that is not ready waits for */
-        size_t at = strlen(why);
-        snprintf(why + at, 256 - at, "%s%s", at > 0 ? "; " : "", disk);
+        err_append(why, "%s%s", why[0] != '\0' ? "; " : "", disk);
     }
     return ready;
 }

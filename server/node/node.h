@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/util/err.h"
 #include "server/settings.h"
 #include "server/state/cluster_map.h"
 #include "storage/env.h"
@@ -27,7 +28,7 @@ void node_stop(struct node *n, void (*done)(void *arg), void *arg);
 void node_reload_tls(struct node *n);
 /* Whether this node can serve. The first time that needs all of a start: recovered, the cluster's present map known, each replica that should run here caught up. From then on new replicas and
  * changes of the controller's leader make no difference: only a stop, a closed vault, lost records, or being cut off from the others. `why` also says what is wrong with a node that is ready: its disk is full. */
-bool node_ready(struct node *n, char why[256]);
+bool node_ready(struct node *n, char why[ERR_MAX]);
 const struct settings *node_settings(const struct node *n);
 struct env *node_env(struct node *n);
 uint32_t node_id(const struct node *n);
@@ -39,7 +40,7 @@ uint64_t node_flush_ms(const struct node *n);
 /* A lane can take no records (journal_trouble()): this node had better lead nothing. */
 bool node_disk_full(const struct node *n);
 /* The same in words, with what helps; false: all is well. */
-bool node_disk_why(const struct node *n, char why[256]);
+bool node_disk_why(const struct node *n, char why[ERR_MAX]);
 
 /* For the simulator's checker: reads this replica's committed records directly (no quota), shard by shard: calls back with whole batches in order. Blocks nothing; finished when
  * data == NULL. See server/node/debug_read.c. */

@@ -3,9 +3,10 @@
 #include <string.h>
 
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/node/node_impl.h"
 
-static bool admin_ready(void *arg, char why[256])
+static bool admin_ready(void *arg, char why[ERR_MAX])
 {
     return node_ready(arg, why);
 }
@@ -26,7 +27,7 @@ static bool may_read_metrics(void *arg, const struct admin_login *login, const c
     const struct access *access = n->shared.lanes[0]->access;
     struct caller caller = {.secure = tls};
     const char *secret = NULL;
-    char why[512];
+    char why[ERR_MAX];
     int code = access != NULL && login->access_key != NULL
                    ? access_by_key(access, login->access_key, login->access_key_n, &caller, &secret)
                    : SLUICE_E_UNAUTHENTICATED;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/node/node_impl.h"
 #include "sluice.pb-c.h"
 
@@ -147,7 +148,7 @@ static void open_controller(struct node *n)
         static const char damaged[] = "the journal in lane-0 is damaged and has lost the cluster's own records, and no other node is known that has them: this node will not begin anew "
                                       "over its data. Put back a copy of the whole folder from before the damage; or, if the cluster has other nodes, name them in the setting "
                                       "'cluster'; or, if the data may be given up, start with an empty folder";
-        char missing[256];
+        char missing[ERR_MAX];
         const char *why = node_misses_records(n, missing) ? missing : damaged;
         log_error(&n->shared.log, "damage", "folder=\"%s\" reason=\"%s\"", n->shared.settings.data, why);
         env_fatal(n->shared.env, ENV_EXIT_DAMAGE, why);
@@ -206,8 +207,11 @@ static bool check_lanes(struct node *n)
 {
     for (unsigned i = 0; i < n->shared.n_lanes && i < n->shared.identity.lanes && n->formed.opened; i++) {
         if (n->shared.lanes[i]->recovered->blank && !(n->shared.n_lanes == 1 || all_blank(n))) {
-            char why[256];
-            snprintf(why, sizeof why, "the journal of lane %u is gone; to rejoin the cluster with what the other nodes have, start with an empty data folder", i);
+            char why[ERR_MAX];
+            err_set(why,
+                    "the journal of lane %u is gone; to rejoin the cluster with what the other "
+                    "nodes have, start with an empty data folder",
+                    i);
             log_error(&n->shared.log, "damage", "reason=\"%s\"", why);
             env_fatal(n->shared.env, ENV_EXIT_DAMAGE, why);
             return false;

@@ -2,6 +2,7 @@
 #ifndef SLUICE_NODE_IMPL_H
 #define SLUICE_NODE_IMPL_H
 
+#include "proto/util/err.h"
 #include "server/access/access.h"
 #include "server/audit/audit.h"
 #include "server/console/console.h"
@@ -102,7 +103,7 @@ void node_peers_keep(struct node *n); /* on lane 0, now and then: writes what ha
 /* All lanes are open: says what is missing, or was given up now. */
 void node_tell_losses(struct node *n);
 /* True, and why, if this node waits for others that have them. */
-bool node_misses_records(const struct node *n, char why[256]);
+bool node_misses_records(const struct node *n, char why[ERR_MAX]);
 
 /* ---- node_admin.c ---- */
 /* Opens the admin port if the node has one. Returns 0, or -errno and fills err. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/util/err.h"
 #include "server/node/node_impl.h"
 
 /* The offset from which on records of the shard may be missing. */
@@ -59,13 +60,15 @@ void node_tell_losses(struct node *n)
     }
 }
 
-bool node_misses_records(const struct node *n, char why[256])
+bool node_misses_records(const struct node *n, char why[ERR_MAX])
 {
     for (unsigned i = 0; i < n->shared.n_lanes && n->lanes_opened == n->shared.n_lanes; i++) {
         const struct recovered *r = n->shared.lanes[i]->recovered;
         if (r->missing_to != 0 && !r->given_up) {
-            snprintf(why, 256, "acknowledged records are missing at the end of lane %u's journal: start the nodes that have them, or go on without them by --accept-loss %u:%llu",
-                     i, i, (unsigned long long)r->missing_to);
+            err_set(why,
+                    "acknowledged records are missing at the end of lane %u's journal: start the "
+                    "nodes that have them, or go on without them by --accept-loss %u:%llu",
+                    i, i, (unsigned long long)r->missing_to);
             return true;
         }
     }

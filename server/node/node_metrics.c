@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/application/job_status.h"
 #include "server/aws/query/query.h"
 #include "server/keys/secret.h"
@@ -35,7 +36,7 @@ static void add_node(struct gather *g)
 {
     struct node *n = g->node;
     struct node_metrics *m = &g->sum;
-    char why[256];
+    char why[ERR_MAX];
     m->node_id = n->shared.identity.node_id;
     m->n_lanes = n->shared.n_serving;
     m->applications_max = n->shared.settings.stream_metrics;

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/node/node_impl.h"
 #include "storage/env_tls_conn.h"
 
@@ -34,7 +35,7 @@ struct node_tls {
     uint8_t seen[DIGEST];
     bool changed;
     int rc;
-    char why[256];
+    char why[ERR_MAX];
     struct contexts made;
 };
 
@@ -68,10 +69,12 @@ static int refuse(char err[256], const char *settings, const char *why)
 static int check_own(struct tls_context *c, const struct settings *s, int64_t *ends_s, char err[256])
 {
     struct tls_peer who;
-    char why[256];
+    char why[ERR_MAX];
     int rc = tls_context_self(c, &who, false, ends_s, why);
     if (who.kind != TLS_PEER_NODE || who.node != s->node_id) {
-        snprintf(why, sizeof why, "the certificate must name this node by the URI sluice:node:%llu, and names %s", (unsigned long long)s->node_id, who.kind == TLS_PEER_NODE ? "another" : "none");
+        err_set(why,
+                "the certificate must name this node by the URI sluice:node:%llu, and names %s",
+                (unsigned long long)s->node_id, who.kind == TLS_PEER_NODE ? "another" : "none");
         rc = SLUICE_E_INVALID;
     }
     return rc == 0 ? 0 : refuse(err, "setting tls-cert", why);
@@ -87,7 +90,7 @@ static int load_own(struct env *env, const struct settings *s, struct contexts *
         web.authorities = s->tls_ca;
         web.users = s->tls_clients_ca;
     }
-    char why[256];
+    char why[ERR_MAX];
     int rc = tls_context_open(env, &out->native, &native, why) == 0 && tls_context_open(env, &out->web, &web, why) == 0 ? 0 : refuse(err, "settings tls-cert, tls-key, tls-ca, tls-clients-ca", why);
     rc = rc == 0 ? check_own(out->native, s, &out->ends_s, err) : rc;
     if (rc != 0) {
@@ -101,7 +104,7 @@ static int load_own(struct env *env, const struct settings *s, struct contexts *
 static void load_authorities(struct env *env, const struct settings *s, struct tls_context *serving, struct contexts *out)
 {
     const struct tls_options native = {.authorities = s->tls_ca, .users = s->tls_clients_ca, .broken = broken};
-    char why[256];
+    char why[ERR_MAX];
     struct tls_peer who;
     int64_t ends_s;
     if (tls_context_open(env, &out->native, &native, why) != 0 || tls_context_keep(out->native, serving, why) != 0 || tls_context_self(out->native, &who, true, &ends_s, why) != 0) {
@@ -124,7 +127,7 @@ static int load(struct env *env, const struct settings *s, struct tls_context *s
     if (!own || out->web != NULL) {
         const struct tls_options kinesis = {.certificate = own ? s->tls_cert : s->kinesis_tls_cert, .key = own ? s->tls_key : s->kinesis_tls_key, .alpn = alpn, .alpn_len = sizeof alpn - 1,
                                             .old_clients = true /* as AWS has it */};
-        char why[256];
+        char why[ERR_MAX];
         if (tls_context_open(env, &out->kinesis, &kinesis, why) != 0 && rc == 0) {
             rc = refuse(err, own ? "settings tls-cert, tls-key" : "settings kinesis-tls-cert, kinesis-tls-key", why);
         }

@@ -4,10 +4,9 @@
 
 #include <stdatomic.h>
 
+#include "proto/util/err.h"
 #include "server/access/caller.h"
 #include "server/work/work.h"
-
-enum { WORK_WHY = 1100 };
 
 enum work_kind { WORK_INVOKE, WORK_STATEMENT, WORK_CHECK, WORK_KINDS };
 
@@ -26,24 +25,24 @@ struct work_call {
     void (*done)(void *arg, struct work_result *r);
     void *arg;
     int code;
-    char why[WORK_WHY];
+    char why[ERR_MAX];
     Sluice__WorkDone *result;
 };
 
 /* work_kinds.c: what is different between them. On lane 0. */
 
 /* Before it waits: is it whole, and within its bounds? 0, or the code with `why`. Defaults are filled in. */
-int work_judge_new(struct work_call *k, char why[WORK_WHY]);
+int work_judge_new(struct work_call *k, char why[ERR_MAX]);
 /* Can a worker have it now? 0: m->deadline_ms and the like are set. WORK_DOUBT: this node may not know its function
  * yet. Else why it ends. */
 enum { WORK_DOUBT = -1 };
-int work_judge(struct lane *zero, struct work_call *k, char why[WORK_WHY]);
+int work_judge(struct lane *zero, struct work_call *k, char why[ERR_MAX]);
 /* A worker gets it: with what it needs to act for the caller. 0, or the code with `why`. */
-int work_equip(struct lane *zero, struct work_call *k, char why[WORK_WHY]);
+int work_equip(struct lane *zero, struct work_call *k, char why[ERR_MAX]);
 /* How long a worker may have it, at most. */
 uint64_t work_patience_ms(const struct work_call *k);
 /* It ended, and nobody knows what came of it: says so, as it is with its kind, and returns the code. */
-int work_lost(const struct work_call *k, const char *how, char why[WORK_WHY]);
+int work_lost(const struct work_call *k, const char *how, char why[ERR_MAX]);
 /* Has the worker sent what belongs to it? */
 bool work_answered(const struct work_call *k, const Sluice__WorkDone *m);
 /* Why nobody takes it. */
@@ -51,6 +50,6 @@ const char *work_nobody(const struct work_call *k);
 
 /* Authorizes the caller of an invocation or statement, on the caller's lane. Returns 0, or an error
  * with a reason in `err`. */
-int work_authorize(struct lane *l, const struct work_call *k, char err[WORK_WHY]);
+int work_authorize(struct lane *l, const struct work_call *k, char err[ERR_MAX]);
 
 #endif

@@ -1,6 +1,5 @@
 /* work_kinds.c: what is different between calls of functions, statements and checks of queries. */
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdlib.h>
 
 #include "proto/base.h"
@@ -9,6 +8,7 @@
 #include "proto/function.h"
 #include "proto/job.h"
 #include "proto/unpack.h"
+#include "proto/util/err.h"
 #include "server/access/ticket.h"
 #include "server/keys/seal.h"
 #include "server/lane/lane.h"
@@ -17,20 +17,7 @@
 #include "server/work/work_impl.h"
 
 enum { MARGIN_MS = 10000 };
-_Static_assert((int)WORK_WHY >= (int)RIGHTS_WHY_MAX, "a denial fits");
-
-static int say(int code, char why[WORK_WHY], const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-static int say(int code, char why[WORK_WHY], const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(why, WORK_WHY, format, args);
-    va_end(args);
-    return code;
-}
-
-int work_authorize(struct lane *l, const struct work_call *k, char err[WORK_WHY])
+int work_authorize(struct lane *l, const struct work_call *k, char err[ERR_MAX])
 {
     if (k->kind == WORK_CHECK) {
         return 0; /* it only parses the query's text */
@@ -38,8 +25,8 @@ int work_authorize(struct lane *l, const struct work_call *k, char err[WORK_WHY]
     bool invokes = k->kind == WORK_INVOKE;
     const char *function = invokes ? k->m->invoke->function : NULL;
     if (invokes && (!stream_name_ok(function) || strlen(function) > JOB_NAME_MAX)) {
-        return say(SLUICE_E_INVALID, err,
-                   "a function's name has 1 to 64 characters of a-z A-Z 0-9 _ . -");
+        return err_code(SLUICE_E_INVALID, err,
+                        "a function's name has 1 to 64 characters of a-z A-Z 0-9 _ . -");
     }
     return lane_authorize_message(l, &k->caller, invokes ? FRAME_INVOKE : FRAME_STATEMENT,
                                   invokes ? &k->m->invoke->base : &k->m->statement->base, err);
@@ -54,49 +41,50 @@ static bool bound(uint32_t *value, uint32_t otherwise, uint32_t min, uint32_t ma
     return *value >= min && *value <= max;
 }
 
-static int judge_statement(Sluice__Statement *s, char why[WORK_WHY])
+static int judge_statement(Sluice__Statement *s, char why[ERR_MAX])
 {
     size_t n = strlen(s->text);
     if (n == 0) {
-        return say(SLUICE_E_INVALID, why, "there is no statement");
+        return err_code(SLUICE_E_INVALID, why, "there is no statement");
     }
     if (n > WORK_TEXT_MAX) {
-        return say(SLUICE_E_TOO_LARGE, why, "the statement has %zu bytes; at most %d are taken", n,
-                   WORK_TEXT_MAX);
+        return err_code(SLUICE_E_TOO_LARGE, why,
+                        "the statement has %zu bytes; at most %d are taken", n, WORK_TEXT_MAX);
     }
     if ((unsigned)s->format > SLUICE__STATEMENT__FORMAT__LIST) {
-        return say(SLUICE_E_NOT_SUPPORTED, why, "this node does not know that format");
+        return err_code(SLUICE_E_NOT_SUPPORTED, why, "this node does not know that format");
     }
     if (!bound(&s->time_ms, WORK_STATEMENT_MS, 1, WORK_STATEMENT_MS_MAX)) {
-        return say(SLUICE_E_INVALID, why, "a statement may take up to %d s",
-                   WORK_STATEMENT_MS_MAX / 1000);
+        return err_code(SLUICE_E_INVALID, why, "a statement may take up to %d s",
+                        WORK_STATEMENT_MS_MAX / 1000);
     }
     if (!bound(&s->rows, WORK_ROWS, 1, WORK_ROWS_MAX)) {
-        return say(SLUICE_E_INVALID, why, "a statement may return up to %d rows", WORK_ROWS_MAX);
+        return err_code(SLUICE_E_INVALID, why, "a statement may return up to %d rows",
+                        WORK_ROWS_MAX);
     }
     if (!bound(&s->bytes, WORK_PAYLOAD_MAX, 1, WORK_PAYLOAD_MAX)) {
-        return say(SLUICE_E_INVALID, why, "a statement may return up to %d bytes",
-                   WORK_PAYLOAD_MAX);
+        return err_code(SLUICE_E_INVALID, why, "a statement may return up to %d bytes",
+                        WORK_PAYLOAD_MAX);
     }
     if (!bound(&s->memory_mib, WORK_MEMORY_MIB, WORK_MEMORY_MIB_MIN, WORK_MEMORY_MIB_MAX)) {
-        return say(SLUICE_E_INVALID, why, "a statement may use %d to %d MiB of memory",
-                   WORK_MEMORY_MIB_MIN, WORK_MEMORY_MIB_MAX);
+        return err_code(SLUICE_E_INVALID, why, "a statement may use %d to %d MiB of memory",
+                        WORK_MEMORY_MIB_MIN, WORK_MEMORY_MIB_MAX);
     }
     return 0;
 }
 
-int work_judge_new(struct work_call *k, char why[WORK_WHY])
+int work_judge_new(struct work_call *k, char why[ERR_MAX])
 {
     if (k->len > WORK_PAYLOAD_MAX) {
-        return say(SLUICE_E_TOO_LARGE, why, "the %s has %zu bytes; at most %d are taken",
-                   k->kind == WORK_CHECK ? "query" : "event", k->len, WORK_PAYLOAD_MAX);
+        return err_code(SLUICE_E_TOO_LARGE, why, "the %s has %zu bytes; at most %d are taken",
+                        k->kind == WORK_CHECK ? "query" : "event", k->len, WORK_PAYLOAD_MAX);
     }
     return k->kind == WORK_STATEMENT ? judge_statement(k->m->statement, why) : 0;
 }
 
 /* ---- functions ---- */
 
-static int judge_function(struct lane *zero, Sluice__Work *m, char why[WORK_WHY])
+static int judge_function(struct lane *zero, Sluice__Work *m, char why[ERR_MAX])
 {
     const Sluice__Invoke *invoke = m->invoke;
     char full[JOB_FULL_NAME_MAX + 1];
@@ -109,11 +97,12 @@ static int judge_function(struct lane *zero, Sluice__Work *m, char why[WORK_WHY]
     const Sluice__Function *f = job != NULL && !job->deleting ? job->function : NULL;
     int code = 0;
     if (f == NULL) {
-        code = say(WORK_DOUBT, why, "there is no function %.*s", JOB_NAME_MAX, invoke->function);
+        code =
+            err_code(WORK_DOUBT, why, "there is no function %.*s", JOB_NAME_MAX, invoke->function);
     } else if (job->paused) {
-        code = say(SLUICE_E_REFUSED, why, "function %s is paused", invoke->function);
+        code = err_code(SLUICE_E_REFUSED, why, "function %s is paused", invoke->function);
     } else if (job_has_records(job) && f->code == NULL) { /* it may have got some a moment ago */
-        code = say(WORK_DOUBT, why, "function %s has no code yet", invoke->function);
+        code = err_code(WORK_DOUBT, why, "function %s has no code yet", invoke->function);
     } else {
         m->deadline_ms = function_timeout_ms(f) + WORK_START_MS;
         m->updated_ms = job->updated_ms;
@@ -122,7 +111,7 @@ static int judge_function(struct lane *zero, Sluice__Work *m, char why[WORK_WHY]
     return code;
 }
 
-int work_judge(struct lane *zero, struct work_call *k, char why[WORK_WHY])
+int work_judge(struct lane *zero, struct work_call *k, char why[ERR_MAX])
 {
     if (k->kind == WORK_INVOKE) {
         return judge_function(zero, k->m, why);
@@ -133,7 +122,7 @@ int work_judge(struct lane *zero, struct work_call *k, char why[WORK_WHY])
 
 /* ---- handing over ---- */
 
-int work_equip(struct lane *zero, struct work_call *k, char why[WORK_WHY])
+int work_equip(struct lane *zero, struct work_call *k, char why[ERR_MAX])
 {
     struct ticket t;
     const char *reason;
@@ -143,7 +132,7 @@ int work_equip(struct lane *zero, struct work_call *k, char why[WORK_WHY])
     uint64_t until_ms = env_wall_ms(zero->env) + work_patience_ms(k);
     int code = ticket_make(sealer_keys(zero->sealer), zero->env, &k->caller, until_ms, &t, &reason);
     if (code != 0) {
-        return say(code, why, "%s", reason);
+        return err_code(code, why, "%s", reason);
     }
     if (t.id[0] != '\0') {
         k->m->access_key = xstrdup(t.id);
@@ -159,16 +148,16 @@ uint64_t work_patience_ms(const struct work_call *k)
 
 /* ---- ends ---- */
 
-int work_lost(const struct work_call *k, const char *how, char why[WORK_WHY])
+int work_lost(const struct work_call *k, const char *how, char why[ERR_MAX])
 {
     switch (k->kind) {
     case WORK_INVOKE:
-        return say(SLUICE_E_TIMEOUT, why, "%s function %s ran. It may have done its work", how,
-                   k->m->invoke->function);
+        return err_code(SLUICE_E_TIMEOUT, why, "%s function %s ran. It may have done its work", how,
+                        k->m->invoke->function);
     case WORK_STATEMENT: /* it changes nothing */
-        return say(SLUICE_E_REFUSED, why, "%s the statement ran. Run it again", how);
+        return err_code(SLUICE_E_REFUSED, why, "%s the statement ran. Run it again", how);
     default:
-        return say(SLUICE_E_REFUSED, why, "%s the query was checked. Try again", how);
+        return err_code(SLUICE_E_REFUSED, why, "%s the query was checked. Try again", how);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "client/worker/functions/http.h"
 #include "client/worker/functions/runner.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { WARM = 50, RECORD = 100 };
 
@@ -92,7 +93,7 @@ int main(int argc, char **argv)
     }
     signal(SIGPIPE, SIG_IGN);
     size_t records = strtoul(argv[argc - 2], NULL, 10), calls = strtoul(argv[argc - 1], NULL, 10);
-    char *event = event_make(records), why[256];
+    char *event = event_make(records), why[ERR_MAX];
     struct runner *r = own ? start(argv[2], argv[3]) : NULL;
     struct http_function *h = NULL;
     Sluice__Connection address = SLUICE__CONNECTION__INIT;

@@ -7,6 +7,7 @@
 #include "client/agent/cut.h"
 #include "client/agent/settings.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 
 static void configuration(const char *p, size_t n)
 {
@@ -24,7 +25,7 @@ static void configuration(const char *p, size_t n)
 /* All bytes are in one record or another, and its text is UTF-8. */
 static void log_file(enum encoding_kind kind, const char *p, size_t n)
 {
-    char why[200];
+    char why[ERR_MAX];
     struct cutter c = {.encoding = kind,
                        .start = n % 2 == 0 ? pattern_open("[a-z]", PATTERN_AT_START, why) : NULL};
     struct text t = {0};
@@ -74,7 +75,7 @@ static void line(const char *p, size_t n)
 
 static void checkpoints(const char *p, size_t n)
 {
-    char *patterns[] = {(char *)"/a*"}, why[200];
+    char *patterns[] = {(char *)"/a*"}, why[ERR_MAX];
     const struct flow_settings s = {.patterns = patterns, .n_patterns = 1, .stream = (char *)"s"};
     struct flow f;
     flow_open(&f, &s);

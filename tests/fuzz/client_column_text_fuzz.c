@@ -2,10 +2,11 @@
 #include "fuzz.h"
 
 #include "client/common/column_text.h"
+#include "proto/util/err.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char why[JOB_WHY_MAX], *text = malloc(size + 1);
+    char why[ERR_MAX], *text = malloc(size + 1);
     memcpy(text, data, size);
     text[size] = '\0';
     Sluice__StreamColumns *c = column_text_read(text, why);

@@ -2,6 +2,7 @@
  * The first byte: 0 blocks, else a state, whose head is made right. */
 #include "fuzz.h"
 
+#include "proto/util/err.h"
 #include "tests/unit/query/query_state_fixture.h"
 
 static void read_block(const uint8_t *data, size_t size)
@@ -43,7 +44,7 @@ static void read_state(const uint8_t *data, size_t size)
     struct state_engine s;
     struct engine *e = state_engine_init(&s);
     const struct engine_task_options o = {.partition = true, .stream = "q"};
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     struct bytes piece = {0}, first = {0}, second = {0};
     static const uint8_t head[12] = {1, 1};
     bytes_put(&piece, head, sizeof head);

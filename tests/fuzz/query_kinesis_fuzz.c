@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "client/query/kinesis/kinesis.h"
+#include "proto/util/err.h"
 
 static char *around(const uint8_t *data, size_t size)
 {
@@ -50,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     q.tables = &tables;
     q.outputs = &outputs;
     q.text = around(data, size);
-    char why[PLAN_WHY_MAX] = "", *answer = kinesis_translate(&q, why);
+    char why[ERR_MAX] = "", *answer = kinesis_translate(&q, why);
     unsigned line, column;
     sluice_assert(answer != NULL || sscanf(why, "%u:%u: ", &line, &column) == 2);
     free(answer);

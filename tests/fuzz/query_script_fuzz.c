@@ -2,6 +2,7 @@
 #include "fuzz.h"
 
 #include "client/query/plan/script.h"
+#include "proto/util/err.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -17,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         before = at;
     }
     struct script_statement s;
-    char why[SCRIPT_WHY_MAX];
+    char why[ERR_MAX];
     at = before = text;
     while (script_statement(&at, &s, why)) {
         sluice_assert(s.at >= before && at > s.at && at <= end);

@@ -1,6 +1,7 @@
 /* Conditions and updates of the tables for AWS's KCL. First byte: which. A condition means the same each time; an update leaves an item whose values are whole. */
 #include "fuzz.h"
 
+#include "proto/util/err.h"
 #include "server/aws/dynamodb/attributes.h"
 #include "server/aws/dynamodb/expression.h"
 
@@ -9,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0) {
         return 0;
     }
-    char *text = malloc(size), why[EXPRESSION_WHY];
+    char *text = malloc(size), why[ERR_MAX];
     memcpy(text, data + 1, size - 1);
     text[size - 1] = '\0';
     json_t *item = json_loads("{\"k\":{\"S\":\"a\"},\"n\":{\"N\":\"5\"}}", 0, NULL),

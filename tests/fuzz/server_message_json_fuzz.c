@@ -3,6 +3,7 @@
 #include "fuzz.h"
 
 #include "proto/requests.h"
+#include "proto/util/err.h"
 #include "server/console/message_json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -17,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (in == NULL) {
         return 0;
     }
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     ProtobufCMessage *m = message_from_json(i->message, in, why);
     json_decref(in);
     if (m == NULL) {

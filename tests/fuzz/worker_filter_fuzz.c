@@ -7,6 +7,7 @@
 
 #include "client/worker/functions/event.h"
 #include "proto/filter/filter.h"
+#include "proto/util/err.h"
 
 static void filter(const char *text, size_t size)
 {
@@ -14,7 +15,7 @@ static void filter(const char *text, size_t size)
     if (feed == NULL) {
         return;
     }
-    char *pattern = strndup(text, (size_t)(feed - text)), why[FILTER_WHY_MAX] = "";
+    char *pattern = strndup(text, (size_t)(feed - text)), why[ERR_MAX] = "";
     struct filter *f = filter_open(&pattern, 1, why);
     sluice_assert((f != NULL) == (why[0] == '\0'));
     const struct filter_record r = {.key = "k",

@@ -2,6 +2,7 @@
 #include "fuzz.h"
 
 #include "client/worker/delivery/names.h"
+#include "proto/util/err.h"
 
 static char *line_cut(char **p)
 {
@@ -14,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0) {
         return 0;
     }
-    char *copy = calloc(1, size), *p = copy, why[256] = "";
+    char *copy = calloc(1, size), *p = copy, why[ERR_MAX] = "";
     memcpy(copy, data + 1, size - 1);
     Sluice__DeliveryObjects o = SLUICE__DELIVERY_OBJECTS__INIT;
     o.prefix = line_cut(&p);

@@ -15,6 +15,7 @@
 
 #include "client/worker/delivery/sink.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { BATCH_MAX = 20000 };
 
@@ -107,7 +108,7 @@ static inline void *sink_with(const struct sink *sink, const Sluice__Delivery *d
                               const Sluice__Connection *c)
 {
     static uint8_t job_id[16];
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     job_id[0]++;
     void *open = sink->open(&(struct sink_options){.job_id = job_id,
                                                    .region = "us-east-1",

@@ -19,6 +19,7 @@
 #include "client/query/engine/block.h"
 #include "client/query/engine/engine.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { PARTITIONS = 2, LINES_MAX = 4000, PORTION = 3 };
 static const uint64_t midnight_ms = 1767571200000; /* 2026-01-05 00:00 UTC, a Monday */
@@ -209,7 +210,7 @@ static bool run(struct game *g, struct engine_task *t, const struct record *in, 
     struct engine_record *records = xcalloc(n + 1, sizeof *records);
     struct call c = {g, in, n};
     struct engine_counts counts = {0};
-    char why[PLAN_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     for (size_t i = 0; i < n; i++) {
         records[i] = (struct engine_record){.key = in[i].key,
                                             .key_len = in[i].key_len,
@@ -265,7 +266,7 @@ static void keep(void *user, const void *data, size_t len)
 static bool take_over(struct game *g, uint32_t number)
 {
     struct record pieces[64] = {{0}};
-    char why[PLAN_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     bool ok = engine_save(g->partitions[number], keep, pieces, why);
     engine_task_close(g->partitions[number]);
     g->partitions[number] = open_partition(g, number);
@@ -319,7 +320,7 @@ static bool judge(struct game *g)
 
 static bool play(struct game *g, bool restarts)
 {
-    char why[PLAN_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     g->engine = engine_open(&(struct engine_options){.query = &g->query,
                                                      .partitions = PARTITIONS,
                                                      .memory_max = 512 << 20},

@@ -4,6 +4,7 @@
 #include <jansson.h>
 
 #include "client/remote/http.h"
+#include "proto/util/err.h"
 
 static const char *address(void)
 {
@@ -223,7 +224,7 @@ static void test_settings(void **state)
     d.connection = "c";
     d.index = &index;
     for (size_t i = 0; i < ARRAY_LEN(wrong); i++) {
-        char why[256] = "";
+        char why[ERR_MAX] = "";
         index.name = wrong[i];
         assert_null(sink_opensearch.open(
             &(struct sink_options){.delivery = &d, .connections = &connection, .n_connections = 1},

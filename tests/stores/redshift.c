@@ -2,8 +2,9 @@
 #include "postgres.h"
 
 #include "bucket.h"
+#include "proto/util/err.h"
 
-static void *open_redshift(const char *table, const char *bucket, char why[256])
+static void *open_redshift(const char *table, const char *bucket, char why[ERR_MAX])
 {
     static uint8_t job_id[16];
     job_id[0]++;
@@ -44,7 +45,7 @@ static void *open_redshift(const char *table, const char *bucket, char why[256])
 static void test_a_batch_is_loaded_once(void **state)
 {
     (void)state;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     ask("CREATE SCHEMA s");
     ask("CREATE TABLE s.rows (n int, t text, other int)");
     make_bucket("staging");
@@ -78,7 +79,7 @@ static void test_a_batch_is_loaded_once(void **state)
 static void test_troubles(void **state)
 {
     (void)state;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     ask("CREATE TABLE bad (n int, t text)");
     ask("CREATE TABLE stl_load_errors (err_reason text, colname text, line_number int, filename "
         "text, starttime timestamptz)");

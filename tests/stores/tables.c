@@ -16,6 +16,7 @@
 #include "client/worker/queries/table_load.h"
 #include "postgres.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 static const atomic_bool never;
 
@@ -40,7 +41,7 @@ static Sluice__JobTaskReply *task(void)
     return &t;
 }
 
-static char why[256];
+static char why[ERR_MAX];
 
 /* The file as text; NULL: `why`. */
 static char *loaded(const Sluice__QueryTable *t)

@@ -4,7 +4,6 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,12 +12,13 @@
 
 #include "client/worker/work_impl.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 
 #define TEXT(t) ((char *)(uintptr_t)(t))
 
 struct checked {
     int code;
-    char why[WORK_WHY];
+    char why[ERR_MAX];
     json_t *plan;
 };
 
@@ -47,7 +47,7 @@ static struct checked check(const char *text)
     sluice__work_done__init(&t.done);
     work_check_run(&t);
     struct checked c = {.code = t.done.code};
-    snprintf(c.why, sizeof c.why, "%s", t.why);
+    err_set(c.why, "%s", t.why);
     c.plan = t.done.code == 0 ? json_loadb(t.answer, t.answer_len, 0, NULL) : NULL;
     free(t.output);
     return c;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/crypt.h"
+#include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
@@ -269,7 +270,7 @@ static bool alias_is_free(struct cli *c, const char *name)
 {
     Sluice__KeyList m = SLUICE__KEY_LIST__INIT;
     Sluice__KeyListReply *reply = NULL;
-    char why[200];
+    char why[ERR_MAX];
     int code = 0;
     m.key = alias_name(name);
     if (strncmp(m.key, "alias/aws/", 10) == 0) {

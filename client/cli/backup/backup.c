@@ -6,6 +6,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/util/err.h"
+
 enum { TRIES = 20, PAUSE_MS = 100, PASSPHRASE_MIN = 12 };
 
 #define TYPE(name) SLUICE__BACKUP_OBJECT__TYPE__##name
@@ -65,13 +67,13 @@ static void take(Sluice__BackupContent *to, Sluice__BackupReply *page)
 
 /* All pages, or a code. */
 static int fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupContent *out,
-                 uint8_t cluster[16], char why[256])
+                 uint8_t cluster[16], char why[ERR_MAX])
 {
     Sluice__Backup m = SLUICE__BACKUP__INIT;
     m.to = (ProtobufCBinaryData){CRYPT_PUBLIC, (uint8_t *)(uintptr_t)to};
     do {
         Sluice__BackupReply *page;
-        int code = cli_ask(c, FRAME_BACKUP, &m.base, NULL, &page, why, 256);
+        int code = cli_ask(c, FRAME_BACKUP, &m.base, NULL, &page, why, ERR_MAX);
         if (code != SLUICE_E_OK) {
             return code;
         }
@@ -87,7 +89,7 @@ static int fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupCo
 int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupContent **out,
                  uint8_t cluster[16])
 {
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     int code = SLUICE_E_REFUSED;
     if (!cli_open(c)) {
         return CLI_FAILED;

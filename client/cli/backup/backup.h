@@ -4,6 +4,7 @@
 
 #include "client/cli/backup/backup_file.h"
 #include "client/cli/cli.h"
+#include "proto/util/err.h"
 
 enum { BACKUP_WHERE_MAX = 1400 };
 
@@ -21,7 +22,7 @@ const char *backup_kind(const Sluice__BackupItem *item, const char **name, const
 /* Adds the code of all functions that the content has. */
 void backup_add_code(struct cli *c, Sluice__BackupContent *to);
 /* Uploads the code unless the function has some. Returns 0, or an error code and its reason. */
-int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[256]);
+int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[ERR_MAX]);
 
 /* ---- backup_place.c: a folder, or s3://BUCKET/PREFIX. Where: for messages. False: said on stderr. ---- */
 

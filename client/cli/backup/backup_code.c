@@ -7,6 +7,7 @@
 
 #include "client/common/function_code.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 enum { ALL_MAX = 1 << 30, WAIT_MS = 200, WAITS = 300 };
 
@@ -81,7 +82,7 @@ void backup_add_code(struct cli *c, Sluice__BackupContent *to)
 /* ---- restore ---- */
 
 /* Its definition was restored a moment ago. *has: it has code, which may be newer. */
-static int wait_ready(struct cli *c, const Sluice__BackupCode *b, bool *has, char why[256])
+static int wait_ready(struct cli *c, const Sluice__BackupCode *b, bool *has, char why[ERR_MAX])
 {
     Sluice__JobList m = SLUICE__JOB_LIST__INIT;
     int rc = SLUICE_E_NOT_READY;
@@ -90,7 +91,7 @@ static int wait_ready(struct cli *c, const Sluice__BackupCode *b, bool *has, cha
     m.name = b->function;
     for (unsigned i = 0; i < WAITS && rc == SLUICE_E_NOT_READY; i++) {
         Sluice__JobListReply *reply;
-        rc = cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, why, 256);
+        rc = cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, why, ERR_MAX);
         if (rc == 0) {
             const Sluice__JobInfo *job = reply->n_jobs == 1 ? reply->jobs[0] : NULL;
             *has = job != NULL && job->function != NULL && job->function->code != NULL;
@@ -104,7 +105,7 @@ static int wait_ready(struct cli *c, const Sluice__BackupCode *b, bool *has, cha
     return rc;
 }
 
-int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[256])
+int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[ERR_MAX])
 {
     uint8_t hash[FUNCTION_HASH];
     struct sluice *s = NULL;
@@ -120,13 +121,13 @@ int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[256
         return rc;
     }
     if (b->archive.len == 0) {
-        snprintf(why, 256, "the backup does not contain it: upload it by 'sluice function update'");
-        return SLUICE_E_NOT_FOUND;
+        return err_code(SLUICE_E_NOT_FOUND, why,
+                        "the backup does not contain it: upload it by 'sluice function update'");
     }
     rc = connect_as(c, b->account, &s);
     if (rc == 0) {
         rc = function_code_put(s, b->function, b->archive.data, b->archive.len, hash, &code);
-        snprintf(why, 256, "%s", sluice_message(s));
+        err_set(why, "%s", sluice_message(s));
         sluice_disconnect(s);
     }
     if (rc != 0) {
@@ -139,7 +140,7 @@ int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[256
     m.change = SLUICE__JOB_CHANGE__CHANGE__CODE;
     m.account = b->account;
     m.job = &job;
-    rc = cli_ask(c, FRAME_JOB_CHANGE, &m.base, NULL, &reply, why, 256);
+    rc = cli_ask(c, FRAME_JOB_CHANGE, &m.base, NULL, &reply, why, ERR_MAX);
     if (rc == 0) {
         cli_free(reply);
     }

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/util/err.h"
+
 enum { MARK_MAX = 40 };
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -212,17 +214,17 @@ static int mark(struct restore *r, Sluice__AccessChange__Kind kind)
 /* ---- one thing after another ---- */
 
 static int send_request(struct restore *r, enum frame_kind kind, const ProtobufCMessage *m,
-                        char err[RESTORE_REASON_MAX])
+                        char err[ERR_MAX])
 {
     ProtobufCMessage *reply;
-    int code = cli_ask(r->c, kind, m, NULL, &reply, err, RESTORE_REASON_MAX);
+    int code = cli_ask(r->c, kind, m, NULL, &reply, err, ERR_MAX);
     if (code == SLUICE_E_OK) {
         cli_free(reply);
     }
     return code;
 }
 
-static int restore_item(struct restore *r, Sluice__BackupItem *item, char err[RESTORE_REASON_MAX])
+static int restore_item(struct restore *r, Sluice__BackupItem *item, char err[ERR_MAX])
 {
     Sluice__Restore m = SLUICE__RESTORE__INIT;
     if (item->account != NULL) {
@@ -244,7 +246,7 @@ static int restore_item(struct restore *r, Sluice__BackupItem *item, char err[RE
  * with its protection refuse that key. Returns CLI_DONE, or the exit status. */
 static int check_version(struct restore *r)
 {
-    char err[RESTORE_REASON_MAX] = "";
+    char err[ERR_MAX] = "";
     int code = restore_item(r, r->own, err);
     if (code == SLUICE_E_INVALID) {
         return cli_error("the cluster refused the restore (%s): upgrade all nodes to the version "
@@ -259,7 +261,7 @@ static int check_version(struct restore *r)
 /* Restores one item unless it depends on one that failed. Adds a failure to `failures`. */
 static void run_step(struct restore *r, struct restore_step *s, json_t *failures)
 {
-    char err[RESTORE_REASON_MAX] = "";
+    char err[ERR_MAX] = "";
     int code = restore_plan_allows(&r->plan, &r->present, s, err) ? restore_item(r, s->item, err)
                                                                   : SLUICE_E_REFUSED;
     if (code == SLUICE_E_OK) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define TYPE(name) SLUICE__BACKUP_OBJECT__TYPE__##name
 
@@ -310,7 +311,7 @@ static bool has_same_policies(const Sluice__UserInfo *a, const Sluice__UserInfo 
 /* A job runs with the permissions of whoever has its owner's name. The new cluster's first user
  * is never replaced, so it may own jobs only if it is as restricted as in the backup. */
 static bool check_owner(const struct restore_plan *p, const struct restore_plan *present,
-                        const Sluice__Caller *owner, char reason[RESTORE_REASON_MAX])
+                        const Sluice__Caller *owner, char reason[ERR_MAX])
 {
     const struct restore_step *now =
         restore_plan_find(present, "user", owner->account, owner->user);
@@ -320,22 +321,21 @@ static bool check_owner(const struct restore_plan *p, const struct restore_plan 
         return true;
     }
     if (then == NULL || then->user->disabled) {
-        snprintf(reason, RESTORE_REASON_MAX,
-                 "its owner %s was deleted or disabled, but the cluster has a user of this name: "
-                 "disable that user",
-                 owner->user);
+        err_set(reason,
+                "its owner %s was deleted or disabled, but the cluster has a user of this name: "
+                "disable that user",
+                owner->user);
         return false;
     }
     if (has_same_policies(then->user, now->user)) {
         return true;
     }
-    size_t len = (size_t)snprintf(reason, RESTORE_REASON_MAX,
+    size_t len = (size_t)snprintf(reason, ERR_MAX,
                                   "its owner %.64s has other policies than in the backup: disable "
                                   "that user, or attach exactly these:",
                                   owner->user);
-    for (size_t i = 0; i < then->user->n_policies && len < RESTORE_REASON_MAX; i++) {
-        len += (size_t)snprintf(reason + len, RESTORE_REASON_MAX - len, " %s",
-                                then->user->policies[i]);
+    for (size_t i = 0; i < then->user->n_policies && len < ERR_MAX; i++) {
+        len += (size_t)snprintf(reason + len, ERR_MAX - len, " %s", then->user->policies[i]);
     }
     return false;
 }
@@ -343,17 +343,17 @@ static bool check_owner(const struct restore_plan *p, const struct restore_plan 
 /* Refuses a job that an unrelated connection could serve as the default of its kind. */
 static bool check_default_connections(const struct restore_plan *p,
                                       const struct restore_plan *present,
-                                      const struct restore_step *s, char reason[RESTORE_REASON_MAX])
+                                      const struct restore_step *s, char reason[ERR_MAX])
 {
     for (size_t i = 0; i < present->n; i++) {
         const struct restore_step *c = &present->steps[i];
         if (c->connection != NULL && equal(c->account, s->account) &&
             job_uses_connection(s->job, c, true) &&
             restore_plan_find(p, c->kind, c->account, c->name) == NULL) {
-            snprintf(reason, RESTORE_REASON_MAX,
-                     "it uses the default connection, and connection %s of the same kind is not "
-                     "from the backup: delete that connection",
-                     c->name);
+            err_set(reason,
+                    "it uses the default connection, and connection %s of the same kind is not "
+                    "from the backup: delete that connection",
+                    c->name);
             return false;
         }
     }
@@ -367,12 +367,11 @@ void restore_plan_fail(struct restore_plan *p, const struct restore_step *s)
 }
 
 bool restore_plan_allows(const struct restore_plan *p, const struct restore_plan *present,
-                         const struct restore_step *s, char reason[RESTORE_REASON_MAX])
+                         const struct restore_step *s, char reason[ERR_MAX])
 {
     for (size_t i = 0; i < p->n_failed; i++) {
         if (step_depends_on(s, p->failed[i])) {
-            snprintf(reason, RESTORE_REASON_MAX, "it must wait for %s %s", p->failed[i]->kind,
-                     p->failed[i]->name);
+            err_set(reason, "it must wait for %s %s", p->failed[i]->kind, p->failed[i]->name);
             return false;
         }
     }

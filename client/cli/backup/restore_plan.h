@@ -7,8 +7,7 @@
 #define SLUICE_CLI_RESTORE_PLAN_H
 
 #include "client/cli/backup/backup.h"
-
-enum { RESTORE_REASON_MAX = 512 };
+#include "proto/util/err.h"
 
 /* An item depends only on items of earlier stages. */
 enum restore_stage {
@@ -58,6 +57,6 @@ void restore_plan_date_consumers(struct restore_plan *p, uint64_t default_ms);
 void restore_plan_fail(struct restore_plan *p, const struct restore_step *s);
 /* Returns false and fills `reason` if the step must wait. present: the items of the cluster. */
 bool restore_plan_allows(const struct restore_plan *p, const struct restore_plan *present,
-                         const struct restore_step *s, char reason[RESTORE_REASON_MAX]);
+                         const struct restore_step *s, char reason[ERR_MAX]);
 
 #endif

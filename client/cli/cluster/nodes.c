@@ -6,6 +6,7 @@
 
 #include "client/cli/http.h"
 #include "client/common/exposition.h"
+#include "proto/util/err.h"
 #include "storage/env_tls_conn.h"
 
 enum { ASK_MS = 1000 };
@@ -89,7 +90,7 @@ static struct tls_context *tls_of_cluster(struct cli *c)
 {
     struct sluice_client_options o = {0};
     struct tls_context *tls = NULL;
-    char why[256];
+    char why[ERR_MAX];
     sluice_client_environment(&o);
     if (o.ca != NULL && tls_context_open(c->env, &tls, &(struct tls_options){.authorities = o.ca}, why) != 0) {
         cli_error("%s", why);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/connection.h"
+#include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__CONNECTION_CHANGE__CHANGE__##name
@@ -221,7 +222,7 @@ static bool take_options(struct cli *c, Sluice__Connection *x, const Sluice__Con
     } texts[] = {{"address", offsetof(Sluice__Connection, address)},
                  {"user", offsetof(Sluice__Connection, user)},
                  {"region", offsetof(Sluice__Connection, region)}};
-    char why[JOB_WHY_MAX];
+    char why[ERR_MAX];
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         const char *value = cli_value(c, texts[i].option);
         if (value != NULL) {

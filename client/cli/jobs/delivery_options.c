@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define KIND(name) SLUICE__CONNECTION__KIND__##name
@@ -376,7 +377,7 @@ bool delivery_options_read(struct cli *c, const Sluice__Delivery *old, struct de
         .start = SLUICE__POSITION__INIT,
     };
     const char *to = cli_value(c, "to");
-    char why[JOB_WHY_MAX];
+    char why[ERR_MAX];
     if (old != NULL) {
         take_old(out, old);
     } else if (to == NULL) {

@@ -6,6 +6,7 @@
 
 #include "proto/function.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
@@ -202,7 +203,7 @@ static bool options_read(struct cli *c, const Sluice__Function *old, struct opti
     f->timeout_ms = (uint32_t)min_u64(timeout, UINT32_MAX);
     f->memory_mib = (uint32_t)(memory >> 20);
     f->processes = (uint32_t)processes;
-    char why[JOB_WHY_MAX];
+    char why[ERR_MAX];
     if (!take_environment(c, o)) {
         return false;
     }

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "client/common/function_code.h"
+#include "proto/util/err.h"
 
 enum { BLOCK = 64 << 10 };
 
@@ -31,8 +32,8 @@ static bool check(const char *name, const struct cli_archive *a)
         unpacked += (uint64_t)archive_entry_size(entry);
         files++;
     }
-    char why[200];
-    snprintf(why, sizeof why, "%s", rc != ARCHIVE_EOF ? archive_error_string(in) : "");
+    char why[ERR_MAX];
+    err_set(why, "%s", rc != ARCHIVE_EOF ? archive_error_string(in) : "");
     archive_read_free(in);
     if (encrypted) {
         cli_error("'%s' is encrypted, and workers have no password for it", name);
@@ -167,9 +168,9 @@ static bool pack_folder(const char *folder, struct cli_archive *out)
                 archive_write_set_bytes_in_last_block(to, 1) == ARCHIVE_OK &&
                 archive_write_open(to, out, NULL, grow, NULL) == ARCHIVE_OK &&
                 add_files(to, folder) && archive_write_close(to) == ARCHIVE_OK;
-    char why[200];
+    char why[ERR_MAX];
     const char *error = archive_error_string(to);
-    snprintf(why, sizeof why, "%s", error != NULL ? error : strerror(errno));
+    err_set(why, "%s", error != NULL ? error : strerror(errno));
     bool large = archive_errno(to) == EFBIG;
     archive_write_free(to);
     if (!good && large) {

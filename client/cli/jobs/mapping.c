@@ -5,6 +5,7 @@
 #include "client/cli/jobs/job.h"
 #include "client/common/moment.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
@@ -220,7 +221,7 @@ static bool options_read(struct cli *c, const Sluice__Mapping *old, struct optio
         (old == NULL && !cli_job_start(c, &o->start, &m->start))) {
         return false;
     }
-    char why[JOB_WHY_MAX];
+    char why[ERR_MAX];
     if (!mapping_ok(m, why)) {
         cli_usage(c, "%s", why);
         return false;

@@ -6,6 +6,7 @@
 
 #include "client/cli/sql/query_program.h"
 #include "client/common/column_text.h"
+#include "proto/util/err.h"
 
 enum { TEXT_KIB = 98, FILE_KIB = 64 };
 
@@ -108,7 +109,7 @@ static bool take_object(struct cli *c, Sluice__QueryTable *t, const char *url)
 static bool take_name(struct cli *c, Sluice__QueryTable *t, const char *text, size_t n)
 {
     const char *open = memchr(text, '(', n);
-    char why[JOB_WHY_MAX];
+    char why[ERR_MAX];
     set(&t->name, text, open != NULL ? (size_t)(open - text) : n);
     if (open == NULL) {
         return true;

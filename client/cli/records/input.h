@@ -6,6 +6,7 @@
 
 #include "client/cli/cli.h"
 #include "client/common/encoding.h"
+#include "proto/util/err.h"
 
 enum { INPUT_BLOCK_BYTES = 1 << 20 };
 enum input_got { INPUT_BLOCK, INPUT_WAIT, INPUT_END, INPUT_FAILED };
@@ -21,7 +22,7 @@ struct input {
     char *buffers[3]; /* being read; given out; what is read before it is UTF-8 */
     size_t from, n;   /* of buffers[0] */
     struct encoding_decoder decoder;
-    char why[160];
+    char why[ERR_MAX];
 };
 
 /* env, fd, as_it_is and ready are set, the rest is zero. */

@@ -269,7 +269,7 @@ static void read_more(struct producing *p)
         case INPUT_WAIT:
             return;
         case INPUT_FAILED:
-            snprintf(p->failed, sizeof p->failed, "%s", p->input.why);
+            snprintf(p->failed, sizeof p->failed, "%.159s", p->input.why);
             return;
         case INPUT_END:
             p->eof = true;

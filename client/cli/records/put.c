@@ -13,6 +13,7 @@
 
 #include "client/cli/records/rest.h"
 #include "client/common/lines.h"
+#include "proto/util/err.h"
 
 enum { PROGRESS_MS = 250, LIMITS_TOLD_S = 2, INTERRUPT_MS = 2000, LINE_MAX_BYTES = BATCH_RECORD_BYTES_MAX, REST_BYTES_MAX = 256 << 20 };
 
@@ -437,7 +438,7 @@ static int put(struct cli *c)
     if (re != NULL) {
         int rc = regcomp(&p->regex, re, REG_EXTENDED);
         if (rc != 0) {
-            char why[128];
+            char why[ERR_MAX];
             regerror(rc, &p->regex, why, sizeof why);
             return cli_usage(c, "--key-regex: %s", why);
         }

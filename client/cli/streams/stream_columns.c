@@ -1,6 +1,7 @@
 /* sluice stream columns: which columns the records of a stream have, for `sluice sql` and continuous queries. */
 #include "client/cli/sql/query_program.h"
 #include "client/common/column_text.h"
+#include "proto/util/err.h"
 
 #include <stdlib.h>
 
@@ -61,7 +62,7 @@ static int judge(struct cli *c, const Sluice__StreamColumns *wanted, Sluice__Str
 
 static int columns(struct cli *c)
 {
-    char why[JOB_WHY_MAX];
+    char why[ERR_MAX];
     bool infer = cli_flag(c, "infer"), clear = cli_flag(c, "clear"), given = c->n_words == 2;
     Sluice__StreamColumns none = SLUICE__STREAM_COLUMNS__INIT, *wanted = NULL, *all = NULL;
     Sluice__StreamReply *reply;

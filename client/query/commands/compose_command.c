@@ -12,6 +12,7 @@
 #include "client/query/shell/compose.h"
 #include "client/query/shell/session.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { QUESTION_MAX = 16 << 20 };
 static const uint64_t MEMORY = 512 << 20;
@@ -43,7 +44,7 @@ static int write_answer(const ProtobufCMessage *m)
 
 static bool open(struct session *s, const char *endpoints)
 {
-    char why[512];
+    char why[ERR_MAX];
     struct sluice_client_options client = {.endpoints = endpoints,
                                            .agent = "sluice-query/" SLUICE_VERSION};
     sluice_client_environment(&client);
@@ -54,7 +55,7 @@ static bool open(struct session *s, const char *endpoints)
 int command_complete(int n, char **words)
 {
     struct session s;
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     Sluice__Query *q = (Sluice__Query *)read_question(&sluice__query__descriptor);
     if (q == NULL || !open(&s, n > 0 ? words[0] : NULL)) {
         return q == NULL ? failed("this is no query") : 1;
@@ -66,17 +67,17 @@ int command_complete(int n, char **words)
 }
 
 /* What the stream tells of each record has its names everywhere. */
-static bool names_are_free(const Sluice__StreamColumns *c, char why[512])
+static bool names_are_free(const Sluice__StreamColumns *c, char why[ERR_MAX])
 {
     for (size_t i = 0; i < c->n_columns; i++) {
         for (size_t k = 0; k < STREAM_COLUMNS; k++) {
             const char *name = c->columns[i]->name;
             if (strcasecmp(name, stream_columns[k]) == 0) {
-                snprintf(why, 512,
-                         "each stream has a column %s of its own. Call the member of that name "
-                         "otherwise: %s_2 %.100s '$.%s'",
-                         name, name, c->columns[i]->type, name);
-                return false;
+                return err_fail(
+                    why,
+                    "each stream has a column %s of its own. Call the member of that name "
+                    "otherwise: %s_2 %.100s '$.%s'",
+                    name, name, c->columns[i]->type, name);
             }
         }
     }
@@ -86,7 +87,7 @@ static bool names_are_free(const Sluice__StreamColumns *c, char why[512])
 int command_columns(int n, char **words)
 {
     struct session s;
-    char why[512] = "";
+    char why[ERR_MAX] = "";
     bool empty = false;
     Sluice__StreamColumns *c =
         (Sluice__StreamColumns *)read_question(&sluice__stream_columns__descriptor);

@@ -20,6 +20,7 @@
 #include "client/query/engine/lockdown.h"
 #include "client/query/db/parquet.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
 enum { MEMORY_MAX = 1 << 30, FORMAT_BYTES_MAX = 4 << 20, CHUNK_BYTES = 64 << 10 };
@@ -30,7 +31,7 @@ struct memory_file {
     char path[32];
 };
 
-static bool memory_file_open(struct memory_file *f, char err[512])
+static bool memory_file_open(struct memory_file *f, char err[ERR_MAX])
 {
     int fd = memfd_create("parquet", MFD_CLOEXEC);
     f->stream = fd >= 0 ? fdopen(fd, "r+") : NULL;
@@ -41,7 +42,7 @@ static bool memory_file_open(struct memory_file *f, char err[512])
     return f->stream != NULL;
 }
 
-static bool stream_copy(FILE *from, FILE *to, char err[512])
+static bool stream_copy(FILE *from, FILE *to, char err[ERR_MAX])
 {
     char chunk[CHUNK_BYTES];
     size_t n;
@@ -92,7 +93,7 @@ static void refused_add(int64_t row, void *user)
 }
 
 static bool convert_rows(struct duckdb *d, const struct memory_file *rows,
-                         const struct memory_file *object, char err[512])
+                         const struct memory_file *object, char err[ERR_MAX])
 {
     Sluice__DeliveryObjects *format = format_read();
     if (format == NULL) {
@@ -127,7 +128,7 @@ static bool convert_rows(struct duckdb *d, const struct memory_file *rows,
 
 int command_convert(bool unprotected)
 {
-    char err[512] = "";
+    char err[ERR_MAX] = "";
     struct memory_file rows, object;
     /* With one thread the rows keep their order, so the same rows give the same bytes. */
     struct duckdb *d = duckdb_start(MEMORY_MAX, 1, err);

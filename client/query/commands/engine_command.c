@@ -8,6 +8,7 @@
 #include "client/query/engine/engine.h"
 #include "client/query/engine/lockdown.h"
 #include "client/query/engine/wire.h"
+#include "proto/util/err.h"
 
 enum { TASKS_MAX = 1 << 20 };
 
@@ -21,14 +22,14 @@ struct server {
     struct bytes body, answer;
     struct wire_head head; /* of the answer */
     bool ready;            /* else `why` tells what is missing */
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
 };
 
 static struct engine_task *task_of(struct server *s, uint32_t number)
 {
     struct engine_task *t = number < s->n_tasks ? s->tasks[number] : NULL;
     if (t == NULL) {
-        snprintf(s->why, sizeof s->why, "there is no task %u", number);
+        err_set(s->why, "there is no task %u", number);
     }
     return t;
 }
@@ -37,8 +38,7 @@ static bool open_engine(struct server *s, const struct wire_head *h)
 {
     s->query = s->engine == NULL ? sluice__query__unpack(NULL, s->body.n, s->body.p) : NULL;
     if (s->query == NULL) {
-        snprintf(s->why, sizeof s->why, "the query is no message of this version");
-        return false;
+        return err_fail(s->why, "the query is no message of this version");
     }
     const struct engine_options o = {.query = s->query,
                                      .partitions = (uint32_t)h->a,
@@ -67,8 +67,7 @@ static bool open_task(struct server *s, const struct wire_head *h)
     struct wire_task t;
     if (s->engine == NULL || s->body.n < sizeof t || h->task >= TASKS_MAX ||
         (h->task < s->n_tasks && s->tasks[h->task] != NULL)) {
-        snprintf(s->why, sizeof s->why, "task %u cannot be opened", h->task);
-        return false;
+        return err_fail(s->why, "task %u cannot be opened", h->task);
     }
     memcpy(&t, s->body.p, sizeof t);
     bytes_u8(&s->body, 0);
@@ -151,8 +150,7 @@ static bool run(struct server *s, const struct wire_head *h)
     const uint8_t *cuts = h->b < s->body.n ? cursor_take(&c, h->b * sizeof(uint64_t)) : NULL;
     c.bad |= h->b > 0 && cuts == NULL;
     if (!read_records(s, h, &c)) {
-        snprintf(s->why, sizeof s->why, "the request is not what its head says");
-        return false;
+        return err_fail(s->why, "the request is not what its head says");
     }
     const struct engine_input in = {.records = s->records,
                                     .n = h->n,
@@ -214,8 +212,7 @@ static bool answer(struct server *s, const struct wire_head *h)
     case WIRE_CLOSE:
         return close_task(s, h->task);
     default:
-        snprintf(s->why, sizeof s->why, "there is no request %u", h->kind);
-        return false;
+        return err_fail(s->why, "there is no request %u", h->kind);
     }
 }
 

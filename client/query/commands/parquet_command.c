@@ -9,6 +9,7 @@
 #include "client/query/commands/command.h"
 #include "client/query/db/parquet.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { MEMORY_MAX = 1 << 30 };
 
@@ -31,7 +32,7 @@ int command_parquet(int n, char **words)
         columns[i] = (struct parquet_column){.name = of[0], .type = of[1], .path = of[2]};
     }
     o.columns = columns;
-    char why[512] = "";
+    char why[ERR_MAX] = "";
     struct duckdb *d =
         duckdb_start(MEMORY_MAX, 1,
                      why); /* one thread: rows keep their order, and the bytes are the same again */

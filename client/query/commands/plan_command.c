@@ -10,6 +10,7 @@
 #include "client/query/engine/lockdown.h"
 #include "client/query/plan/plan.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { QUERY_MAX = 16 << 20, MEMORY = 512 << 20 };
 
@@ -81,7 +82,7 @@ static json_t *describe(const struct plan *p)
 
 int command_plan(bool locked)
 {
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     uint8_t *packed = xmalloc(QUERY_MAX);
     size_t n = fread(packed, 1, QUERY_MAX, stdin);
     Sluice__Query *q = sluice__query__unpack(NULL, n, packed);

@@ -11,6 +11,7 @@
 #include "client/query/commands/command.h"
 #include "client/query/shell/shell.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { MEMORY_MIB = 1024 };
 
@@ -105,7 +106,7 @@ int command_sql(int n, char **words)
 {
     struct options o = {0};
     struct shell s = {.out = stdout};
-    char why[512];
+    char why[ERR_MAX];
     int status = read_options(n, words, &o);
     if (status != 0) {
         return status;

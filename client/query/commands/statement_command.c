@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "proto/crc32c.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 #include "storage/env_tls.h"
 #include "storage/env_uv.h"
 
@@ -76,7 +77,7 @@ static void add_port(void *arg, const char *host, uint16_t port)
 }
 
 /* Files cannot be read later on, so that connections share what is read here. */
-static bool open_tls(struct tls_context **out, char why[512])
+static bool open_tls(struct tls_context **out, char why[ERR_MAX])
 {
     const char *ca = getenv("SLUICE_CA");
     struct env *env; /* stays, as the context does */
@@ -87,8 +88,7 @@ static bool open_tls(struct tls_context **out, char why[512])
     }
     if (env_uv_open(&env) != 0 ||
         tls_context_open(env, out, &(struct tls_options){.authorities = ca}, reason) != 0) {
-        snprintf(why, 512, "the authorities in %s cannot be used: %s", ca, reason);
-        return false;
+        return err_fail(why, "the authorities in %s cannot be used: %s", ca, reason);
     }
     return true;
 }
@@ -97,7 +97,7 @@ static bool open_tls(struct tls_context **out, char why[512])
 
 /* From here on the process reaches the nodes, and nothing else. DuckDB keeps nothing on disk, reads none of it, and cannot
  * be told otherwise. */
-static bool close_up(struct session *s, const struct ports *p, bool open, char why[512])
+static bool close_up(struct session *s, const struct ports *p, bool open, char why[ERR_MAX])
 {
     char threads[32];
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
@@ -146,7 +146,7 @@ static bool add_column(void *user, const struct row_text *values, size_t n)
 static struct columns describe(struct session *s, const char *text)
 {
     struct columns c = {NULL, 0, 0};
-    char *query = statement_bare(text), why[512];
+    char *query = statement_bare(text), why[ERR_MAX];
     char *tree = sql_tree(s->duckdb, query);
     if (tree != NULL) {
         struct sql sql;
@@ -161,14 +161,13 @@ static struct columns describe(struct session *s, const char *text)
     return c;
 }
 
-static void explain(const Sluice__Statement *m, char why[512])
+static void explain(const Sluice__Statement *m, char why[ERR_MAX])
 {
     if (strstr(why, "Out of Memory Error") != NULL) {
-        snprintf(
-            why, 512,
-            "the statement needs more than %u MiB of memory: ask for less at once, or allow it "
-            "more",
-            m->memory_mib);
+        err_set(why,
+                "the statement needs more than %u MiB of memory: ask for less at once, or allow it "
+                "more",
+                m->memory_mib);
     }
 }
 
@@ -199,7 +198,7 @@ static int run(struct session *s, const Sluice__Statement *m)
     static const enum output_format formats[] = {OUTPUT_JSON, OUTPUT_CSV, OUTPUT_TABLE,
                                                  OUTPUT_LIST};
     struct bounds bounds = {.rows_max = m->rows, .bytes_max = m->bytes};
-    char why[512] = "", *rows = NULL;
+    char why[ERR_MAX] = "", *rows = NULL;
     size_t n = 0;
     const char *end = statement_end(m->text);
     if (statement_empty(m->text) || (end != NULL && !statement_empty(end))) {
@@ -239,7 +238,7 @@ static int run(struct session *s, const Sluice__Statement *m)
 
 int command_statement(bool open)
 {
-    char why[512] = "";
+    char why[ERR_MAX] = "";
     struct tls_context *tls;
     struct ports ports = {.n = 0};
     struct session s;

@@ -11,6 +11,7 @@
 
 #include "client/query/db/duckdb_api.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 /* ---- the library ---- */
 
@@ -69,7 +70,7 @@ static bool library_check_version(void *library, char err[512])
     return false;
 }
 
-static bool find_functions(struct duckdb *d, char why[512])
+static bool find_functions(struct duckdb *d, char why[ERR_MAX])
 {
     const char *missing = NULL;
 #define X(type, name, parameters) \
@@ -78,14 +79,15 @@ static bool find_functions(struct duckdb *d, char why[512])
     DUCKDB_FUNCTIONS(X)
 #undef X
     if (missing != NULL) {
-        snprintf(why, 512, "libduckdb.so lacks duckdb_%s: it is too old", missing);
+        err_set(why, "libduckdb.so lacks duckdb_%s: it is too old", missing);
     }
     return missing == NULL;
 }
 
 /* ---- a database ---- */
 
-static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned threads, char why[512])
+static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned threads,
+                          char why[ERR_MAX])
 {
     char memory[32], count[16], *error = NULL;
     snprintf(memory, sizeof memory, "%" PRIu64 "MB", max_u64(memory_max >> 20, 16));
@@ -98,8 +100,7 @@ static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned thread
     };
     void *config;
     if (d->create_config(&config) != 0) {
-        snprintf(why, 512, "DuckDB has no memory");
-        return false;
+        return err_fail(why, "DuckDB has no memory");
     }
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
         d->set_config(config, settings[i][0], settings[i][1]);
@@ -107,7 +108,7 @@ static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned thread
     bool ok = d->open_ext(NULL, &d->database, config, &error) == 0 &&
               d->connect(d->database, &d->connection) == 0;
     if (!ok) {
-        snprintf(why, 512, "DuckDB does not start: %s", error != NULL ? error : "");
+        err_set(why, "DuckDB does not start: %s", error != NULL ? error : "");
     }
     if (error != NULL) {
         d->free(error);
@@ -116,18 +117,18 @@ static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned thread
     return ok;
 }
 
-bool duckdb_load(char why[512])
+bool duckdb_load(char why[ERR_MAX])
 {
     bool there = open_library() != NULL;
     if (!there) {
-        snprintf(why, 512,
-                 "libduckdb.so is missing: install the package sluice-query, or name the library "
-                 "by SLUICE_DUCKDB (with the source: client/query/library build prints one)");
+        err_set(why,
+                "libduckdb.so is missing: install the package sluice-query, or name the library "
+                "by SLUICE_DUCKDB (with the source: client/query/library build prints one)");
     }
     return there && library_check_version(open_library(), why);
 }
 
-struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char why[512])
+struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char why[ERR_MAX])
 {
     struct duckdb *d = xcalloc(1, sizeof *d);
     if (duckdb_load(why) && (d->library = open_library(), find_functions(d, why)) &&
@@ -151,19 +152,19 @@ void duckdb_end(struct duckdb *d)
 
 /* ---- SQL ---- */
 
-static bool run(struct duckdb *d, const char *sql, duckdb_result *r, char why[512])
+static bool run(struct duckdb *d, const char *sql, duckdb_result *r, char why[ERR_MAX])
 {
     *r = (duckdb_result){.error = NULL};
     bool ok = d->query(d->connection, sql, r) == 0;
     if (!ok) {
         const char *error = d->result_error(r);
-        snprintf(why, 512, "%s", error != NULL ? error : "the statement failed");
+        err_set(why, "%s", error != NULL ? error : "the statement failed");
         d->destroy_result(r);
     }
     return ok;
 }
 
-bool duckdb_run(struct duckdb *d, const char *sql, char why[512])
+bool duckdb_run(struct duckdb *d, const char *sql, char why[ERR_MAX])
 {
     duckdb_result r;
     bool ok = run(d, sql, &r, why);
@@ -174,7 +175,7 @@ bool duckdb_run(struct duckdb *d, const char *sql, char why[512])
 }
 
 bool duckdb_numbers(struct duckdb *d, const char *sql, void (*each)(int64_t value, void *user),
-                    void *user, char why[512])
+                    void *user, char why[ERR_MAX])
 {
     duckdb_result r;
     if (!run(d, sql, &r, why)) {

@@ -11,6 +11,7 @@
 #include "client/query/db/sql.h"
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 /* ---- columns ---- */
 
@@ -76,16 +77,16 @@ static void put_value(FILE *out, const struct parquet_column *c)
     fprintf(out, time ? " AS TIMESTAMPTZ))))" : " AS %s)", type);
 }
 
-static bool columns_ok(const struct parquet_options *o, char why[512])
+static bool columns_ok(const struct parquet_options *o, char why[ERR_MAX])
 {
     for (size_t i = 0; i < o->n_columns; i++) {
         const struct parquet_column *c = &o->columns[i];
         if (delivery_column_type(c->type) == NULL) {
-            snprintf(why, 512,
-                     "column '%.64s' has the unknown type '%.64s'; there are string, int, bigint, "
-                     "double, boolean, timestamp, date, json and decimal(P,S)",
-                     c->name, c->type);
-            return false;
+            return err_fail(
+                why,
+                "column '%.64s' has the unknown type '%.64s'; there are string, int, bigint, "
+                "double, boolean, timestamp, date, json and decimal(P,S)",
+                c->name, c->type);
         }
     }
     return true;
@@ -102,7 +103,7 @@ static void put_copy(FILE *out, const struct parquet_options *o)
     fputs(o->in_place ? ", USE_TMP_FILE false)" : ")", out);
 }
 
-static bool write_found(struct duckdb *d, const struct parquet_options *o, char why[512])
+static bool write_found(struct duckdb *d, const struct parquet_options *o, char why[ERR_MAX])
 {
     struct sql s;
     sql_begin(&s);
@@ -114,7 +115,7 @@ static bool write_found(struct duckdb *d, const struct parquet_options *o, char 
     return sql_run(&s, d, why);
 }
 
-bool parquet_write(struct duckdb *d, const struct parquet_options *o, char why[512])
+bool parquet_write(struct duckdb *d, const struct parquet_options *o, char why[ERR_MAX])
 {
     if (!columns_ok(o, why)) {
         return false;

@@ -3,6 +3,7 @@
 #define SLUICE_QUERY_PARQUET_H
 
 #include "client/query/db/duckdb.h"
+#include "proto/util/err.h"
 
 struct parquet_column {
     const char *name;
@@ -22,6 +23,6 @@ struct parquet_options {
     void *user;
 };
 /* The same rows give the same bytes. False: `why`. */
-bool parquet_write(struct duckdb *d, const struct parquet_options *o, char why[512]);
+bool parquet_write(struct duckdb *d, const struct parquet_options *o, char why[ERR_MAX]);
 
 #endif

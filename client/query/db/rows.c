@@ -8,6 +8,7 @@
 #include "client/query/db/duckdb_api.h"
 #include "client/query/db/sql.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 struct taker {
     struct duckdb *d;
@@ -55,7 +56,8 @@ static bool take_chunk(struct taker *t, void *chunk)
 }
 
 /* A streaming result tells its error when it is fetched. */
-static bool take(struct duckdb *d, duckdb_result *r, const struct rows_sink *sink, char why[512])
+static bool take(struct duckdb *d, duckdb_result *r, const struct rows_sink *sink,
+                 char why[ERR_MAX])
 {
     struct taker t = {.d = d, .sink = sink, .n = d->column_count(r)};
     t.values = xcalloc(t.n + 1, sizeof *t.values);
@@ -72,7 +74,7 @@ static bool take(struct duckdb *d, duckdb_result *r, const struct rows_sink *sin
     }
     const char *error = more ? d->result_error(r) : NULL;
     if (error != NULL) {
-        snprintf(why, 512, "%s", error);
+        err_set(why, "%s", error);
     }
     free(names);
     free(t.types);
@@ -81,7 +83,7 @@ static bool take(struct duckdb *d, duckdb_result *r, const struct rows_sink *sin
     return error == NULL;
 }
 
-bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, char why[512])
+bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, char why[ERR_MAX])
 {
     void *prepared = NULL, *pending = NULL;
     duckdb_result r = {.error = NULL};
@@ -97,7 +99,7 @@ bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, c
         ok = take(d, &r, sink, why);
     }
     if (error != NULL) {
-        snprintf(why, 512, "%s", error);
+        err_set(why, "%s", error);
     }
     d->destroy_result(&r);
     d->destroy_pending(&pending);
@@ -105,16 +107,17 @@ bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, c
     return ok;
 }
 
-void rows_explain(struct duckdb *d, const char *query, char why[512])
+void rows_explain(struct duckdb *d, const char *query, char why[ERR_MAX])
 {
     void *prepared = NULL;
     if (d->prepare(d->connection, query, &prepared) != 0) {
-        snprintf(why, 512, "%s", d->prepare_error(prepared));
+        err_set(why, "%s", d->prepare_error(prepared));
     }
     d->destroy_prepare(&prepared);
 }
 
-bool rows_query(struct duckdb *d, const char *query, const struct rows_sink *sink, char why[512])
+bool rows_query(struct duckdb *d, const char *query, const struct rows_sink *sink,
+                char why[ERR_MAX])
 {
     struct sql s;
     sql_begin(&s);
@@ -139,7 +142,7 @@ static bool keep_first(void *user, const struct row_text *values, size_t n)
     return false;
 }
 
-char *rows_value(struct duckdb *d, const char *sql, char why[512])
+char *rows_value(struct duckdb *d, const char *sql, char why[ERR_MAX])
 {
     char *out = NULL;
     const struct rows_sink sink = {.row = keep_first, .user = &out};

@@ -5,6 +5,7 @@
 
 #include "client/query/db/rows.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 void sql_begin(struct sql *s)
 {
@@ -12,7 +13,7 @@ void sql_begin(struct sql *s)
     sluice_assert(s->out != NULL);
 }
 
-bool sql_run(struct sql *s, struct duckdb *d, char why[512])
+bool sql_run(struct sql *s, struct duckdb *d, char why[ERR_MAX])
 {
     fclose(s->out);
     bool ok = duckdb_run(d, s->text, why);
@@ -22,7 +23,7 @@ bool sql_run(struct sql *s, struct duckdb *d, char why[512])
 
 char *sql_value(struct sql *s, struct duckdb *d)
 {
-    char why[512];
+    char why[ERR_MAX];
     fclose(s->out);
     char *value = rows_value(d, s->text, why);
     free(s->text);

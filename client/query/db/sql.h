@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "client/query/db/duckdb.h"
+#include "proto/util/err.h"
 
 struct sql {
     char *text;
@@ -13,7 +14,7 @@ struct sql {
 };
 void sql_begin(struct sql *s);
 /* Ends and runs it. False: `why`. */
-bool sql_run(struct sql *s, struct duckdb *d, char why[512]);
+bool sql_run(struct sql *s, struct duckdb *d, char why[ERR_MAX]);
 /* Ends it, and returns the one value of its one row; to be freed. NULL: it has none, or failed. */
 char *sql_value(struct sql *s, struct duckdb *d);
 /* How DuckDB understands a query, as JSON; to be freed. NULL: it is no SELECT. */

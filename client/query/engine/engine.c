@@ -7,13 +7,14 @@
 #include "client/query/engine/engine_impl.h"
 #include "client/query/db/duckdb.h"
 #include "proto/crc32c.h"
+#include "proto/util/err.h"
 
 bool engine_fail(struct engine *e, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
     if (!e->run.broken) {
-        vsnprintf(e->run.why, PLAN_WHY_MAX, format, args);
+        vsnprintf(e->run.why, ERR_MAX, format, args);
     }
     va_end(args);
     e->run.broken = true;
@@ -39,7 +40,7 @@ struct head {
 static bool open_rows(struct engine *e, struct row_table *t, const char *name,
                       const struct head *heads, size_t n_heads, size_t n_before,
                       const struct plan_columns *columns, const struct cell_type *types,
-                      char why[PLAN_WHY_MAX])
+                      char why[ERR_MAX])
 {
     size_t n = n_heads + columns->n;
     struct table_column *v = xcalloc(n + 1, sizeof *v);
@@ -72,7 +73,7 @@ static const struct head kept_heads[] = {{"__time", ROW_TIME, 0},
 static const struct head now_heads[] = {{"new_from", ROW_WINDOW_START, 0},
                                         {"new_until", ROW_WINDOW_END, 0}};
 
-static bool open_relation(struct engine *e, unsigned i, char why[PLAN_WHY_MAX])
+static bool open_relation(struct engine *e, unsigned i, char why[ERR_MAX])
 {
     struct engine_relation *r = &e->relations[i];
     const struct plan_relation *is = &e->plan->relations[i];
@@ -109,7 +110,7 @@ static int64_t gcd(int64_t a, int64_t b)
     return b == 0 ? a : gcd(b, a % b);
 }
 
-static bool open_feed(struct engine *e, unsigned s, unsigned i, char why[PLAN_WHY_MAX])
+static bool open_feed(struct engine *e, unsigned s, unsigned i, char why[ERR_MAX])
 {
     struct engine_statement *of = &e->statements[s];
     struct engine_feed *f = &of->feeds[i];
@@ -143,15 +144,14 @@ static void name_columns(struct engine_statement *s)
 }
 
 /* DuckDB's message, with the line of the statement. */
-static bool explain(const struct engine_statement *s, char why[PLAN_WHY_MAX])
+static bool explain(const struct engine_statement *s, char why[ERR_MAX])
 {
-    char said[PLAN_WHY_MAX];
+    char said[ERR_MAX];
     snprintf(said, sizeof said, "%s", why);
-    snprintf(why, PLAN_WHY_MAX, "line %u: %.900s", s->is->line, said);
-    return false;
+    return err_fail(why, "line %u: %.900s", s->is->line, said);
 }
 
-static bool open_statement(struct engine *e, unsigned i, char why[PLAN_WHY_MAX])
+static bool open_statement(struct engine *e, unsigned i, char why[ERR_MAX])
 {
     struct engine_statement *s = &e->statements[i];
     const struct plan_statement *is = &e->plan->statements[i];
@@ -243,7 +243,7 @@ static size_t depth_of(const struct engine *e, unsigned relation, size_t limit)
     return limit > 0 ? depth : SIZE_MAX / 2;
 }
 
-static bool find_order(struct engine *e, char why[PLAN_WHY_MAX])
+static bool find_order(struct engine *e, char why[ERR_MAX])
 {
     size_t n = e->plan->n_relations, found = 0;
     e->order = xcalloc(n + 1, sizeof *e->order);
@@ -255,7 +255,7 @@ static bool find_order(struct engine *e, char why[PLAN_WHY_MAX])
         }
     }
     if (found < n) {
-        snprintf(why, PLAN_WHY_MAX, "a stream of the query is filled with what is made of itself");
+        err_set(why, "a stream of the query is filled with what is made of itself");
     }
     return found == n;
 }
@@ -288,7 +288,7 @@ static uint32_t id_of(const struct engine *e)
     return id;
 }
 
-static bool set(struct duckdb *d, const char *const *settings, char why[PLAN_WHY_MAX])
+static bool set(struct duckdb *d, const char *const *settings, char why[ERR_MAX])
 {
     bool ok = true;
     for (; *settings != NULL && ok; settings++) {
@@ -298,7 +298,7 @@ static bool set(struct duckdb *d, const char *const *settings, char why[PLAN_WHY
 }
 
 struct engine *engine_open_plan(struct duckdb *d, struct plan *p, const struct engine_options *o,
-                                char why[PLAN_WHY_MAX])
+                                char why[ERR_MAX])
 {
     static const struct plan_columns none = {NULL, 0};
     struct engine *e = xcalloc(1, sizeof *e);
@@ -322,10 +322,10 @@ struct engine *engine_open_plan(struct duckdb *d, struct plan *p, const struct e
         e->further |= p->statements[i].inner && p->statements[i].window != PLAN_EACH;
     }
     if (ok && e->partitions > 0 && blocks_room(e) == 0) {
-        snprintf(why, PLAN_WHY_MAX,
-                 "the query's own stream takes records of up to %u bytes, as the cluster's setting "
-                 "record-max said when it was made: too few for these statements",
-                 o->record_max);
+        err_set(why,
+                "the query's own stream takes records of up to %u bytes, as the cluster's setting "
+                "record-max said when it was made: too few for these statements",
+                o->record_max);
         ok = false;
     }
     ok = ok && find_order(e, why);
@@ -344,7 +344,7 @@ struct engine *engine_open_plan(struct duckdb *d, struct plan *p, const struct e
     return NULL;
 }
 
-struct engine *engine_open(const struct engine_options *o, char why[PLAN_WHY_MAX])
+struct engine *engine_open(const struct engine_options *o, char why[ERR_MAX])
 {
     static const char *const closed[] = {"SET TimeZone = 'UTC'", "SET temp_directory = ''",
                                          "SET enable_external_access = false", NULL};

@@ -15,6 +15,7 @@
 
 #include "client/query/plan/plan.h"
 #include "proto/batch.h"
+#include "proto/util/err.h"
 
 enum {
     ENGINE_BLOCK_MAX = 900 << 10, /* see engine_block_max() */
@@ -40,7 +41,7 @@ struct engine_options {
     uint64_t memory_max;        /* bytes, of DuckDB */
     uint32_t record_max;        /* of the hidden stream; 0: not known */
 };
-struct engine *engine_open(const struct engine_options *o, char why[PLAN_WHY_MAX]);
+struct engine *engine_open(const struct engine_options *o, char why[ERR_MAX]);
 void engine_close(struct engine *e);
 /* DuckDB has met a fault of its own: nothing runs any more, and the process should end. */
 bool engine_dead(const struct engine *e);
@@ -58,7 +59,7 @@ struct engine_task_options {
 };
 struct engine_task *engine_task_open(struct engine *e, const struct engine_task_options *o);
 /* A piece of what engine_save() gave, in its order, before the first engine_run(). False: it is damaged, or of another plan. */
-bool engine_restore(struct engine_task *t, const void *piece, size_t len, char why[PLAN_WHY_MAX]);
+bool engine_restore(struct engine_task *t, const void *piece, size_t len, char why[ERR_MAX]);
 void engine_task_close(struct engine_task *t);
 
 struct engine_record {
@@ -105,11 +106,11 @@ struct engine_sink {
 /* False: it cannot go on, as a statement fails or needs more memory than there is; nothing that was said in this call
  * counts, and the task is to be closed. */
 bool engine_run(struct engine_task *t, const struct engine_input *in, const struct engine_sink *to,
-                struct engine_counts *counts, char why[PLAN_WHY_MAX]);
+                struct engine_counts *counts, char why[ERR_MAX]);
 
 /* Partitions: what must be known to go on behind the last record that was given, in pieces of engine_block_max() at most. */
 bool engine_save(struct engine_task *t, void (*piece)(void *user, const void *data, size_t len),
-                 void *user, char why[PLAN_WHY_MAX]);
+                 void *user, char why[ERR_MAX]);
 /* How much that would be, more or less; 0: nothing is kept, so that a successor needs nothing but the place. */
 uint64_t engine_kept(const struct engine_task *t);
 

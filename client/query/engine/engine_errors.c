@@ -5,6 +5,7 @@
 #include "client/query/engine/engine_impl.h"
 #include "client/query/db/sql.h"
 #include "proto/seqno.h"
+#include "proto/util/err.h"
 
 enum { DATA_MAX = 512 << 10, LINES_MAX = 10 /* of a table that are told */ };
 
@@ -33,7 +34,7 @@ void error_record(struct engine *e, size_t at, const struct block_row *row, cons
         return;
     }
     if (e->run.lines) {
-        char said[RECORDS_WHY_MAX + 60];
+        char said[ERR_MAX + 60];
         snprintf(said, sizeof said, "line %zu of a reference table is left out: %s", at + 1,
                  reason);
         e->run.to->log(e->run.to->user, said);
@@ -90,7 +91,7 @@ static void each_row(void *user, const struct cells *c, uint64_t row)
 bool error_rows(struct engine *e, struct engine_statement *s, struct engine_feed *f,
                 const struct bytes *rows, const char *reason)
 {
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     if (f->late.statement == NULL) {
         struct sql sql;
         sql_begin(&sql);

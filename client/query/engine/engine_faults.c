@@ -1,6 +1,7 @@
 /* engine_faults.c: a row that makes a windowed statement fail, such as a text that it casts to a number. It is found by
  * halves, left out and told: one record must not stop a query for ever. The same rows give the same answer. */
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/err.h"
 
 enum { FAULTS_MAX = 1000 }; /* of one run */
 
@@ -13,7 +14,7 @@ static void ignore(void *user, const struct cells *cells, uint64_t row)
 
 static bool fails(struct engine *e, struct row_table *rows, size_t from, size_t until)
 {
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     rows->first = from;
     rows->last = until;
     bool ok = prepared_run(&e->run.of->query, ignore, e, why);

@@ -25,6 +25,7 @@
 #include "client/query/engine/records.h"
 #include "client/query/engine/tables.h"
 #include "client/query/engine/watermark.h"
+#include "proto/util/err.h"
 
 struct engine_relation {
     const struct plan_relation *is;
@@ -90,7 +91,7 @@ struct engine_run {
     int64_t result_time; /* HOP: of all results; BLOCK_NEVER: they have their own */
     struct bytes merged; /* while rows of a pane are merged */
     uint64_t n_merged;
-    char *why;   /* PLAN_WHY_MAX */
+    char *why;   /* ERR_MAX */
     bool broken; /* it cannot go on; `why` has been written */
     const struct engine_sink *to;
 };
@@ -158,7 +159,7 @@ struct engine_task {
 bool engine_fail(struct engine *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* For a hand-made plan, which is the engine's from now on. */
 struct engine *engine_open_plan(struct duckdb *d, struct plan *p, const struct engine_options *o,
-                                char why[PLAN_WHY_MAX]);
+                                char why[ERR_MAX]);
 
 /* engine_push.c */
 /* Runs what reads the relation over the records or rows that it has now. */
@@ -201,7 +202,7 @@ void blocks_put(struct engine *e, const struct block_source *s, size_t record, u
 /* engine_source.c */
 bool engine_source_run(struct engine_task *t, const struct engine_input *in);
 /* The portion as a table. */
-bool source_table_open(struct engine_relation *r, char why[PLAN_WHY_MAX]);
+bool source_table_open(struct engine_relation *r, char why[ERR_MAX]);
 
 /* engine_partition.c */
 bool engine_partition_run(struct engine_task *t, const struct engine_input *in);

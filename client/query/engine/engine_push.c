@@ -1,10 +1,10 @@
 /* engine_push.c: rows of a relation run through all that reads them: statements that look at each row by itself, and
  * feeds, which pick rows for partitions. */
 #include <math.h>
-#include <stdio.h>
 
 #include "client/query/engine/encode.h"
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/err.h"
 
 /* ---- what DuckDB refuses ---- */
 
@@ -183,17 +183,17 @@ static void leave_out(struct engine *e, struct engine_relation *r, size_t i, con
 }
 
 /* Rows for partitions. False: DuckDB cannot work on one, or there is one that fits in no block. */
-static bool run_feed(struct engine *e, char why[PLAN_WHY_MAX])
+static bool run_feed(struct engine *e, char why[ERR_MAX])
 {
     struct engine_run *x = &e->run;
     struct blocks_mark *before = blocks_mark(e, x->feed);
     x->widest = 0;
     bool ok = prepared_run(&x->feed->scan, blocks_add, e, why);
     if (ok && x->widest > blocks_room(e)) {
-        snprintf(why, PLAN_WHY_MAX,
-                 "a row has %zu KiB, and %zu fit: leave out columns that the statement does not "
-                 "need",
-                 x->widest >> 10, blocks_room(e) >> 10);
+        err_set(why,
+                "a row has %zu KiB, and %zu fit: leave out columns that the statement does not "
+                "need",
+                x->widest >> 10, blocks_room(e) >> 10);
         blocks_back(e, before);
         ok = false;
     }
@@ -205,7 +205,7 @@ static bool run_feed(struct engine *e, char why[PLAN_WHY_MAX])
 static bool run(struct engine *e, struct engine_relation *r, size_t from, size_t until)
 {
     struct engine_run *x = &e->run;
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     show(e, r, from, until);
     bool ok = x->feed != NULL ? run_feed(e, why) : prepared_run(&x->of->query, each_result, e, why);
     if (ok) {

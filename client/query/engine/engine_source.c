@@ -6,6 +6,7 @@
 #include "client/query/engine/engine_impl.h"
 #include "client/query/db/stream_columns.h"
 #include "client/query/db/vectors.h"
+#include "proto/util/err.h"
 
 enum { AT, TIME, HEADS, SECOND_US = 1000000 };
 
@@ -93,7 +94,7 @@ static uint64_t fill(struct table *t, void *reading, void *chunk)
 {
     struct engine *e = container_of(t, struct engine_relation, records)->engine;
     struct source_reading *s = reading;
-    char why[RECORDS_WHY_MAX];
+    char why[ERR_MAX];
     uint64_t row = 0;
     record_reader_chunk(&s->reader, chunk);
     while (row < DUCKDB_VECTOR && s->next < e->run.until) {
@@ -108,7 +109,7 @@ static uint64_t fill(struct table *t, void *reading, void *chunk)
     return row;
 }
 
-bool source_table_open(struct engine_relation *r, char why[PLAN_WHY_MAX])
+bool source_table_open(struct engine_relation *r, char why[ERR_MAX])
 {
     const Sluice__Query *q = r->engine->query;
     const Sluice__QueryInput *in = r->is->kind != PLAN_TABLE ? q->inputs[r->is->of] : NULL;

@@ -11,9 +11,9 @@
  *           other relations have an empty one
  *
  * Stored data. Rows are as in block.h. */
-#include <stdio.h>
 
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/err.h"
 
 enum { VERSION = 1, HEAD = 12 };
 
@@ -72,7 +72,7 @@ static void save_table(const struct engine_table *x, struct bytes *out)
 }
 
 bool engine_save(struct engine_task *t, void (*piece)(void *user, const void *data, size_t len),
-                 void *user, char why[PLAN_WHY_MAX])
+                 void *user, char why[ERR_MAX])
 {
     struct engine *e = t->engine;
     struct bytes all = {0}, one = {0};
@@ -268,7 +268,7 @@ static bool load(struct engine_task *t, struct cursor *c)
     return !c->bad && c->p == c->end;
 }
 
-bool engine_restore(struct engine_task *t, const void *piece, size_t len, char why[PLAN_WHY_MAX])
+bool engine_restore(struct engine_task *t, const void *piece, size_t len, char why[ERR_MAX])
 {
     struct cursor c = {.p = piece, .end = (const uint8_t *)piece + len};
     uint8_t version = cursor_u8(&c), last = cursor_u8(&c);
@@ -289,8 +289,7 @@ bool engine_restore(struct engine_task *t, const void *piece, size_t len, char w
         bytes_free(&t->restored);
     }
     if (wrong != NULL) {
-        snprintf(why, PLAN_WHY_MAX, "the saved state of partition %u cannot be used: %s",
-                 t->o.shard, wrong);
+        err_set(why, "the saved state of partition %u cannot be used: %s", t->o.shard, wrong);
     }
     return wrong == NULL;
 }

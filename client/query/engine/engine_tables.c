@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/err.h"
 
 static void drop_parts(struct engine_table *x)
 {
@@ -55,7 +56,7 @@ static bool read_lines(struct engine_task *t, unsigned i, const struct bytes *fi
     const char *p = (const char *)file->p, *end = p + file->n;
     struct engine_record *lines = NULL;
     size_t n = 0, cap = 0;
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     if (r->format.csv && p < end) {
         const char *first = p;
         p = line_end(p, end, true);

@@ -1,5 +1,6 @@
 /* engine_task.c: tasks, and what a call does around the work itself. */
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/err.h"
 
 enum { ROOM_KEPT = 32 << 20 }; /* for the next call */
 
@@ -50,7 +51,7 @@ static void clear(struct engine *e)
 }
 
 bool engine_run(struct engine_task *t, const struct engine_input *in, const struct engine_sink *to,
-                struct engine_counts *counts, char why[PLAN_WHY_MAX])
+                struct engine_counts *counts, char why[ERR_MAX])
 {
     struct engine *e = t->engine;
     struct engine_run *r = &e->run;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "client/query/engine/engine_impl.h"
+#include "proto/util/err.h"
 
 #define SECOND_US INT64_C(1000000)
 #define SINCE_EVER (-(INT64_C(1) << 60))
@@ -197,7 +198,7 @@ bool windows_run(struct engine_task *t, unsigned i, struct spans *spans)
             r->rows.n_spans = spans[k].n;
         }
     }
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     e->run.of = s;
     e->run.feed = NULL;
     bool ok;
@@ -238,7 +239,7 @@ static bool merge(struct engine_task *t, unsigned i, size_t f, struct kept_pane 
     enum { ROWS = 4096 };
     struct engine *e = t->engine;
     struct engine_feed *feed = &e->statements[i].feeds[f];
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     if (feed->is->merge == NULL || p->n < p->merged * 2 + ROWS) {
         return true;
     }

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum {
     THREADS = 64,
@@ -260,7 +261,7 @@ static bool lock_calls(const struct reach *to, bool converting)
 
 /* ---- all of it ---- */
 
-static bool lock(const struct reach *to, bool converting, char why[LOCKDOWN_WHY_MAX])
+static bool lock(const struct reach *to, bool converting, char why[ERR_MAX])
 {
 #ifdef SLUICE_SANITIZED
     (void)lock_rights, (void)lock_files, (void)lock_calls;
@@ -273,24 +274,24 @@ static bool lock(const struct reach *to, bool converting, char why[LOCKDOWN_WHY_
                           : !lock_calls(to, converting) ? "a filter of system calls (seccomp)"
                                                         : NULL;
     if (missing != NULL) {
-        snprintf(why, LOCKDOWN_WHY_MAX,
-                 "the engine cannot be locked up, as this machine does not give it %s", missing);
+        err_set(why, "the engine cannot be locked up, as this machine does not give it %s",
+                missing);
     }
     return missing == NULL;
 #endif
 }
 
-bool lockdown_enter(char why[LOCKDOWN_WHY_MAX])
+bool lockdown_enter(char why[ERR_MAX])
 {
     return lock(NULL, false, why);
 }
 
-bool lockdown_enter_converting(char why[LOCKDOWN_WHY_MAX])
+bool lockdown_enter_converting(char why[ERR_MAX])
 {
     return lock(NULL, true, why);
 }
 
-bool lockdown_enter_connected(const uint16_t *ports, size_t n, char why[LOCKDOWN_WHY_MAX])
+bool lockdown_enter_connected(const uint16_t *ports, size_t n, char why[ERR_MAX])
 {
     return lock(&(struct reach){ports, n}, false, why);
 }

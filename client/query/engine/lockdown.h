@@ -17,20 +17,20 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { LOCKDOWN_WHY_MAX = 256 };
+#include "proto/util/err.h"
 
 /* Once, while the process has one thread; those that it starts later are locked up as well. All libraries must be loaded.
  * False: `why` names what this machine cannot give; the process must not go on, as only a part of it holds. */
-bool lockdown_enter(char why[LOCKDOWN_WHY_MAX]);
+bool lockdown_enter(char why[ERR_MAX]);
 
 /* The same for a process that reads streams itself: it may also look up names, and connect by TCP; from Linux 6.7 on to these
  * ports alone, those of the nodes. */
-bool lockdown_enter_connected(const uint16_t *ports, size_t n, char why[LOCKDOWN_WHY_MAX]);
+bool lockdown_enter_connected(const uint16_t *ports, size_t n, char why[ERR_MAX]);
 
 /* Confines a Parquet conversion like lockdown_enter(), but lets it use the in-memory files that it
  * has open, also by their paths. A conversion runs only Sluice's own SQL, so it does not fail on a
  * kernel without Landlock. */
-bool lockdown_enter_converting(char why[LOCKDOWN_WHY_MAX]);
+bool lockdown_enter_converting(char why[ERR_MAX]);
 
 /* Ends the process some seconds after the other end of its standard input has gone: a statement may be running for hours,
  * for nobody. Starts a thread, so it comes after lockdown_enter(). */

@@ -6,6 +6,7 @@
 
 #include "client/query/engine/encode.h"
 #include "client/query/db/sql.h"
+#include "proto/util/err.h"
 
 /* ---- types ---- */
 
@@ -18,7 +19,7 @@ void types_free(struct duckdb *d, struct cell_type *types, size_t n)
 }
 
 bool types_of(struct duckdb *d, const struct plan_columns *c, struct cell_type **types,
-              char why[PLAN_WHY_MAX])
+              char why[ERR_MAX])
 {
     struct sql s;
     duckdb_result r = {.error = NULL};
@@ -37,7 +38,7 @@ bool types_of(struct duckdb *d, const struct plan_columns *c, struct cell_type *
         cell_type_init(&(*types)[i], d, d->column_logical_type(&r, i));
     }
     if (!ok) {
-        snprintf(why, PLAN_WHY_MAX, "%s", d->result_error(&r));
+        err_set(why, "%s", d->result_error(&r));
     }
     d->destroy_result(&r);
     return ok;
@@ -45,14 +46,13 @@ bool types_of(struct duckdb *d, const struct plan_columns *c, struct cell_type *
 
 /* ---- preparing ---- */
 
-static bool fail(char why[PLAN_WHY_MAX], const char *error)
+static bool fail(char why[ERR_MAX], const char *error)
 {
-    snprintf(why, PLAN_WHY_MAX, "%s", error != NULL ? error : "the statement failed");
-    return false;
+    return err_fail(why, "%s", error != NULL ? error : "the statement failed");
 }
 
 /* Prepares and runs it: sets statement, types and names. */
-static bool look(struct prepared *p, const char *sql, char why[PLAN_WHY_MAX])
+static bool look(struct prepared *p, const char *sql, char why[ERR_MAX])
 {
     struct duckdb *d = p->d;
     duckdb_result r = {.error = NULL};
@@ -111,7 +111,7 @@ static char *cast(const struct prepared *p, const char *sql, size_t first,
 }
 
 bool prepared_open(struct prepared *p, struct duckdb *d, const char *sql, size_t first,
-                   const struct plan_columns *wanted, char why[PLAN_WHY_MAX])
+                   const struct plan_columns *wanted, char why[ERR_MAX])
 {
     *p = (struct prepared){.d = d};
     struct cell_type *types = NULL;
@@ -151,7 +151,7 @@ void prepared_close(struct prepared *p)
 
 bool prepared_run(struct prepared *p,
                   void (*each)(void *user, const struct cells *cells, uint64_t row), void *user,
-                  char why[PLAN_WHY_MAX])
+                  char why[ERR_MAX])
 {
     struct duckdb *d = p->d;
     duckdb_result r = {.error = NULL};

@@ -4,12 +4,12 @@
  * number in quotes, is read again value by value: then only what cannot be that type at all does not fit. */
 #include "client/query/engine/records.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "client/query/engine/values.h"
 #include "client/query/db/vectors.h"
+#include "proto/util/err.h"
 
 enum { STEPS_MAX = 32, SAMPLE = 60, SENTINEL = 8 };
 
@@ -67,7 +67,7 @@ static bool read_path(struct record_column *c, const char *path)
 
 bool record_format_init(struct record_format *f, Sluice__QueryFormat format, const char *separator,
                         Sluice__QueryColumn *const *declared, size_t n,
-                        const struct cell_type *types, char why[RECORDS_WHY_MAX])
+                        const struct cell_type *types, char why[ERR_MAX])
 {
     *f = (struct record_format){.csv = format == SLUICE__QUERY_FORMAT__QUERY_CSV,
                                 .separator = separator[0] != '\0' ? separator[0] : ','};
@@ -80,11 +80,11 @@ bool record_format_init(struct record_format *f, Sluice__QueryFormat format, con
                                     .index = i};
         const char *path = declared[i]->path;
         if (!value_type_known(&types[i])) {
-            snprintf(why, RECORDS_WHY_MAX,
-                     "column %s: records have no values of the type %s. Declare it as JSON or "
-                     "VARCHAR, and cast it where you use it",
-                     c->name, c->type_name);
-            return false;
+            return err_fail(
+                why,
+                "column %s: records have no values of the type %s. Declare it as JSON or "
+                "VARCHAR, and cast it where you use it",
+                c->name, c->type_name);
         }
         if (path[0] == '\0' || f->csv) {
             c->path = xcalloc(1, sizeof *c->path);
@@ -92,15 +92,14 @@ bool record_format_init(struct record_format *f, Sluice__QueryFormat format, con
             const char *name = path[0] != '\0' ? path : c->name; /* CSV: as the first line has it */
             c->path[0] = (struct field_step){.name = xstrdup(name), .n = strlen(name)};
         } else if (!read_path(c, path)) {
-            snprintf(why, RECORDS_WHY_MAX,
-                     "column %s: %s is no path to a value. Write it as $.customer.name or "
-                     "$.items[0]",
-                     c->name, path);
-            return false;
+            return err_fail(why,
+                            "column %s: %s is no path to a value. Write it as $.customer.name or "
+                            "$.items[0]",
+                            c->name, path);
         }
     }
     if (strlen(separator) > 1) {
-        snprintf(why, RECORDS_WHY_MAX, "the separator '%s' has more than one character", separator);
+        err_set(why, "the separator '%s' has more than one character", separator);
     }
     return strlen(separator) <= 1;
 }
@@ -200,17 +199,15 @@ void record_reader_chunk(struct record_reader *r, void *chunk)
     }
 }
 
-static bool misfit(const struct record_column *c, const char *text, size_t n,
-                   char why[RECORDS_WHY_MAX])
+static bool misfit(const struct record_column *c, const char *text, size_t n, char why[ERR_MAX])
 {
     bool cut = n > SAMPLE;
     n = cut ? SAMPLE : n;
     while (cut && n > 0 && ((uint8_t)text[n] & 0xc0) == 0x80) {
         n--;
     }
-    snprintf(why, RECORDS_WHY_MAX, "column %.60s is %.40s: %.*s%s does not fit", c->name,
-             c->type_name, (int)n, text, cut ? "..." : "");
-    return false;
+    return err_fail(why, "column %.60s is %.40s: %.*s%s does not fit", c->name, c->type_name,
+                    (int)n, text, cut ? "..." : "");
 }
 
 /* ---- JSON ---- */
@@ -224,7 +221,7 @@ static char *copy(struct record_reader *r, const void *data, size_t n)
 }
 
 static bool put_raw(struct record_reader *r, const struct record_wanted *w, uint64_t row,
-                    const struct field_value *v, char why[RECORDS_WHY_MAX])
+                    const struct field_value *v, char why[ERR_MAX])
 {
     struct bytes own = {0}; /* other columns may be of the same text */
     bytes_put(&own, v->text, v->there ? v->n : 0);
@@ -243,7 +240,7 @@ static bool put_raw(struct record_reader *r, const struct record_wanted *w, uint
 }
 
 static bool json_row(struct record_reader *r, uint64_t row, const void *data, size_t n,
-                     char why[RECORDS_WHY_MAX])
+                     char why[ERR_MAX])
 {
     size_t wrong;
     enum field_type type;
@@ -256,8 +253,7 @@ static bool json_row(struct record_reader *r, uint64_t row, const void *data, si
                              &type);
     }
     if (result != FIELDS_READ) {
-        snprintf(why, RECORDS_WHY_MAX, "it is no JSON object");
-        return false;
+        return err_fail(why, "it is no JSON object");
     }
     for (size_t i = 0; i < r->n_wanted; i++) {
         const struct record_wanted *w = &r->wanted[i];
@@ -297,7 +293,7 @@ static bool csv_value(char **p, char *end, char separator, char **value, size_t 
 }
 
 static bool csv_row(struct record_reader *r, uint64_t row, const void *data, size_t n,
-                    char why[RECORDS_WHY_MAX])
+                    char why[ERR_MAX])
 {
     char *p = copy(r, data, n), *value;
     while (n > 0 && (p[n - 1] == '\n' || p[n - 1] == '\r')) {
@@ -361,7 +357,7 @@ bool record_format_header(struct record_format *f, const char *line, size_t n)
 }
 
 bool record_reader_row(struct record_reader *r, uint64_t row, const void *data, size_t n,
-                       char why[RECORDS_WHY_MAX])
+                       char why[ERR_MAX])
 {
     if (r->n_wanted == 0) {
         return true;

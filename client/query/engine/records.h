@@ -4,9 +4,8 @@
 
 #include "client/query/engine/cells.h"
 #include "client/query/db/fields.h"
+#include "proto/util/err.h"
 #include "sluice.pb-c.h"
-
-enum { RECORDS_WHY_MAX = 300 };
 
 struct record_column {
     const char *name, *type_name;
@@ -24,7 +23,7 @@ struct record_format {
 /* types: of the columns; they and the declarations must stay. False: `why` names the column that is wrong. */
 bool record_format_init(struct record_format *f, Sluice__QueryFormat format, const char *separator,
                         Sluice__QueryColumn *const *declared, size_t n,
-                        const struct cell_type *types, char why[RECORDS_WHY_MAX]);
+                        const struct cell_type *types, char why[ERR_MAX]);
 /* CSV: the first line names the columns. Those that it lacks have no values. False: it has none of them. */
 bool record_format_header(struct record_format *f, const char *line, size_t n);
 void record_format_deinit(struct record_format *f);
@@ -52,6 +51,6 @@ void record_reader_deinit(struct record_reader *r);
 void record_reader_chunk(struct record_reader *r, void *chunk);
 /* Writes a row. False: `why` says which value does not fit its column; the row is to be written over. */
 bool record_reader_row(struct record_reader *r, uint64_t row, const void *data, size_t n,
-                       char why[RECORDS_WHY_MAX]);
+                       char why[ERR_MAX]);
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "client/query/db/sql.h"
+#include "proto/util/err.h"
 
 /* ---- DuckDB calls back ---- */
 
@@ -54,7 +55,7 @@ static void fill(void *info, void *chunk)
     api->data_chunk_set_size(chunk, r->table->fill(r->table, r->own, chunk));
 }
 
-bool table_open(struct table *t, struct duckdb *d, char why[512])
+bool table_open(struct table *t, struct duckdb *d, char why[ERR_MAX])
 {
     char name[80];
     snprintf(name, sizeof name, "sluice_%s", t->name);
@@ -70,8 +71,7 @@ bool table_open(struct table *t, struct duckdb *d, char why[512])
     bool ok = d->register_table_function(d->connection, f) == 0;
     d->destroy_table_function(&f);
     if (!ok) {
-        snprintf(why, 512, "DuckDB does not take the table %s", t->name);
-        return false;
+        return err_fail(why, "DuckDB does not take the table %s", t->name);
     }
     struct sql s;
     sql_begin(&s);

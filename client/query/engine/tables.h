@@ -4,6 +4,7 @@
 
 #include "client/query/engine/block.h"
 #include "client/query/engine/cells.h"
+#include "proto/util/err.h"
 
 struct table_column {
     const char *name;
@@ -21,7 +22,7 @@ struct table {
     struct duckdb *d;
 };
 /* Gives the database the table, which must stay as long as that. False: `why`. */
-bool table_open(struct table *t, struct duckdb *d, char why[512]);
+bool table_open(struct table *t, struct duckdb *d, char why[ERR_MAX]);
 
 /* Rows as blocks have them. */
 enum row_part { /* a column is one of these, or ROW_CELL + i: the cell i */

@@ -2,13 +2,13 @@
 #include "client/query/functions/functions.h"
 
 #include <math.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/query/functions/functions_state.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 /* ---- parameters ---- */
 
@@ -43,72 +43,64 @@ static const struct function {
     [ROW_HOTSPOTS] = {"hotspots", hotspots, 3, 1, {"HOTSPOTS_RESULT"}, {"VARCHAR"}},
 };
 
-static bool fail(char why[256], const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(why, 256, format, args);
-    va_end(args);
-    return false;
-}
-
 static bool set(struct row_function *f, const struct function *of, const double *given, size_t n,
-                char why[256])
+                char why[ERR_MAX])
 {
     if (n > of->n) {
-        return fail(why, "%s takes up to %zu numbers", of->name, of->n);
+        return err_fail(why, "%s takes up to %zu numbers", of->name, of->n);
     }
     for (size_t i = 0; i < of->n; i++) {
         const struct parameter *p = &of->parameters[i];
         double v = f->options[i] = i < n ? given[i] : p->usual;
         if (p->most > 1e10 && !(v > 0 && v <= p->most)) {
-            return fail(why, "%s: %s must be a number above zero", of->name, p->name);
+            return err_fail(why, "%s: %s must be a number above zero", of->name, p->name);
         }
         if (p->most < 1e10 && !(v >= p->least && v <= p->most && v == floor(v))) {
-            return fail(why, "%s: %s must be a whole number from %.0f to %.0f", of->name, p->name,
-                        p->least, p->most);
+            return err_fail(why, "%s: %s must be a whole number from %.0f to %.0f", of->name,
+                            p->name, p->least, p->most);
         }
     }
     return true;
 }
 
 bool row_function_named(struct row_function *f, const char *name, const double *given, size_t n,
-                        char why[256])
+                        char why[ERR_MAX])
 {
     size_t i = 0;
     while (i < ARRAY_LEN(functions) && strcasecmp(functions[i].name, name) != 0) {
         i++;
     }
     if (i == ARRAY_LEN(functions)) {
-        return fail(why, "there is no function %s over the rows of a stream", name);
+        return err_fail(why, "there is no function %s over the rows of a stream", name);
     }
     *f = (struct row_function){.kind = (enum row_function_kind)i};
     if (!set(f, &functions[i], given, n, why)) {
         return false;
     }
     if (f->kind == ROW_HOTSPOTS && f->options[2] > f->options[0]) {
-        return fail(why, "hotspots: a hotspot cannot have more points than the window");
+        return err_fail(why, "hotspots: a hotspot cannot have more points than the window");
     }
     if (f->kind != ROW_HOTSPOTS && f->options[1] >= f->options[2]) {
-        return fail(why, "%s: subSampleSize must be less than timeDecay", functions[i].name);
+        return err_fail(why, "%s: subSampleSize must be less than timeDecay", functions[i].name);
     }
     return true;
 }
 
-bool row_function_fits(const struct row_function *f, char why[256])
+bool row_function_fits(const struct row_function *f, char why[ERR_MAX])
 {
     size_t rows = f->kind == ROW_HOTSPOTS ? 1 : (size_t)f->options[3];
     if (f->n_inputs == 0) {
-        return fail(why, "%s needs a column with numbers", functions[f->kind].name);
+        return err_fail(why, "%s needs a column with numbers", functions[f->kind].name);
     }
     if (f->n_inputs > 30 || f->n_inputs * rows > ROW_DIMENSIONS_MAX) {
-        return fail(why, "%s looks at up to 30 columns, and %d columns times shingleSize",
-                    functions[f->kind].name, ROW_DIMENSIONS_MAX);
+        return err_fail(why, "%s looks at up to 30 columns, and %d columns times shingleSize",
+                        functions[f->kind].name, ROW_DIMENSIONS_MAX);
     }
     if (f->kind != ROW_HOTSPOTS &&
         f->options[0] * f->options[1] * (double)(f->n_inputs * rows) > ROW_NUMBERS_MAX) {
-        return fail(why, "%s: trees, samples, columns and shingleSize make more than %d numbers",
-                    functions[f->kind].name, ROW_NUMBERS_MAX);
+        return err_fail(why,
+                        "%s: trees, samples, columns and shingleSize make more than %d numbers",
+                        functions[f->kind].name, ROW_NUMBERS_MAX);
     }
     return true;
 }
@@ -132,7 +124,7 @@ struct row_state {
 
 struct row_state *row_state_open(const struct row_function *f, const void *saved, size_t len)
 {
-    char why[256];
+    char why[ERR_MAX];
     if (!row_function_fits(f, why)) {
         return NULL;
     }

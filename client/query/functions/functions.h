@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/util/err.h"
+
 struct row_function {
     enum row_function_kind { ROW_FOREST, ROW_FOREST_EXPLAINED, ROW_HOTSPOTS } kind;
     double options[8]; /* in the order of AWS's parameters */
@@ -17,9 +19,9 @@ struct row_function {
 /* The function that SQL calls `name`, with the n numbers that stand behind its stream; others get AWS's defaults. False:
  * `why` says that there is none, or what is wrong with a number. Inputs are left to the caller. */
 bool row_function_named(struct row_function *f, const char *name, const double *given, size_t n,
-                        char why[256]);
+                        char why[ERR_MAX]);
 /* False: `why` says how many inputs it takes. */
-bool row_function_fits(const struct row_function *f, char why[256]);
+bool row_function_fits(const struct row_function *f, char why[ERR_MAX]);
 /* What it adds to each row: "ANOMALY_SCORE" DOUBLE, "ANOMALY_EXPLANATION" VARCHAR, "HOTSPOTS_RESULT" VARCHAR. */
 size_t row_function_columns(const struct row_function *f, const char *const **names,
                             const char *const **types);

@@ -8,6 +8,7 @@
 #include "client/query/kinesis/kinesis_write.h"
 #include "client/query/db/sql.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 /* ---- streams ---- */
 
@@ -430,7 +431,7 @@ static void write_result(struct kda *k, FILE *out)
     write_outputs(k, out);
 }
 
-char *kinesis_translate(const Sluice__Query *q, char why[PLAN_WHY_MAX])
+char *kinesis_translate(const Sluice__Query *q, char why[ERR_MAX])
 {
     struct kda k = {.query = q, .why = why, .into = "", .line = 1};
     char *text = NULL;

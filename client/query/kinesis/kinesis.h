@@ -6,9 +6,10 @@
 #define SLUICE_QUERY_KINESIS_H
 
 #include "client/query/plan/plan.h"
+#include "proto/util/err.h"
 
 /* The text, to be freed. NULL: `why` says where (line:column of q->text), what is wrong or not supported, and what to
  * write instead where there is something. Only looks at the query; any thread. */
-char *kinesis_translate(const Sluice__Query *q, char why[PLAN_WHY_MAX]);
+char *kinesis_translate(const Sluice__Query *q, char why[ERR_MAX]);
 
 #endif

@@ -7,6 +7,7 @@
 #include "client/query/kinesis/kinesis_tree.h"
 #include "client/query/db/sql.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { NUMBERS_MAX = 8 };
 
@@ -127,7 +128,7 @@ static struct kda_stream *counts(struct kda *k, const struct call *c, bool top)
 static struct kda_stream *rows(struct kda *k, const struct call *c)
 {
     struct row_function f = {.kind = ROW_FOREST};
-    char why[256];
+    char why[ERR_MAX];
     if (!row_function_named(&f, c->name->text, c->numbers, c->n, why)) {
         kda_fail(k, c->name, "%s", why);
         return c->of;

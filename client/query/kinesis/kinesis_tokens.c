@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 /* ---- memory ---- */
 
@@ -62,10 +63,10 @@ void kda_fail(struct kda *k, const struct kda_token *at, const char *format, ...
         return;
     }
     at = at != NULL ? at : kda_next(k);
-    int n = snprintf(k->why, PLAN_WHY_MAX, "%u:%u: ", at->line, at->column);
+    int n = snprintf(k->why, ERR_MAX, "%u:%u: ", at->line, at->column);
     va_list args;
     va_start(args, format);
-    vsnprintf(k->why + n, PLAN_WHY_MAX - (size_t)n, format, args);
+    vsnprintf(k->why + n, ERR_MAX - (size_t)n, format, args);
     va_end(args);
     k->failed = true;
     k->at = k->n - 1;

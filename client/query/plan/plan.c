@@ -16,6 +16,7 @@
 #include "client/query/db/rows.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
+#include "proto/util/err.h"
 
 enum { TEXT_MAX = 100000 };
 
@@ -47,7 +48,7 @@ static bool learn_functions(struct planner *p)
                               "AND function_name <> 'error') OR (function_type = 'macro' AND "
                               "macro_definition ILIKE '%current_%')";
     const struct rows_sink sink = {.row = take_function, .user = p};
-    char why[512];
+    char why[ERR_MAX];
     p->aggregates = planner_own_tree(p, json_object());
     p->changing = planner_own_tree(p, json_object());
     p->types = planner_own_tree(p, json_object());
@@ -61,7 +62,7 @@ static bool read_script(struct work *w)
 {
     struct planner *p = &w->planner;
     const char *at = p->text;
-    char why[SCRIPT_WHY_MAX];
+    char why[ERR_MAX];
     struct script_statement next;
     while (script_statement(&at, &next, why)) {
         if (w->n_script == ARRAY_LEN(w->script)) {
@@ -257,10 +258,10 @@ static bool make(struct work *w)
     return learn_functions(p) && planner_relations(p) && read_script(w) && make_statements(w);
 }
 
-struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char why[PLAN_WHY_MAX])
+struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char why[ERR_MAX])
 {
     struct work *w = xcalloc(1, sizeof *w);
-    char ignored[512];
+    char ignored[ERR_MAX];
     struct plan *plan = xcalloc(1, sizeof *plan);
     w->planner =
         (struct planner){.duckdb = d, .query = q, .text = q->text, .plan = plan, .why = why};

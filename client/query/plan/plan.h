@@ -26,9 +26,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
-enum { PLAN_WHY_MAX = 1024, PLAN_STATEMENTS_MAX = 64, PLAN_FEEDS_MAX = 8 };
+enum { PLAN_STATEMENTS_MAX = 64, PLAN_FEEDS_MAX = 8 };
 
 struct plan_column {
     char *name;
@@ -126,7 +127,7 @@ struct plan {
 struct duckdb;
 /* NULL: `why` says what is wrong, with its line and column, and what to write instead where there is something.
  * The database is used for checks, and is left as it was. */
-struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char why[PLAN_WHY_MAX]);
+struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char why[ERR_MAX]);
 void plan_free(struct plan *p);
 
 #endif

@@ -8,6 +8,7 @@
 #include "client/query/plan/planner.h"
 #include "client/query/db/rows.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 /* ---- memory ---- */
 
@@ -84,12 +85,12 @@ bool planner_fail(struct planner *p, const char *at, const char *format, ...)
     if (at != NULL) {
         unsigned line, column;
         script_where(p->text, at, &line, &column);
-        n = p->translated ? snprintf(p->why, PLAN_WHY_MAX, "line %u: ", line)
-                          : snprintf(p->why, PLAN_WHY_MAX, "%u:%u: ", line, column);
+        n = p->translated ? snprintf(p->why, ERR_MAX, "line %u: ", line)
+                          : snprintf(p->why, ERR_MAX, "%u:%u: ", line, column);
     }
     va_list args;
     va_start(args, format);
-    vsnprintf(p->why + n, (size_t)(PLAN_WHY_MAX - n), format, args);
+    vsnprintf(p->why + n, (size_t)(ERR_MAX - n), format, args);
     va_end(args);
     return false;
 }
@@ -136,7 +137,7 @@ static bool tell(struct planner *p, const char *error, const char *at, bool user
 
 bool planner_run(struct planner *p, const char *sql)
 {
-    char why[512];
+    char why[ERR_MAX];
     return duckdb_run(p->duckdb, sql, why) || planner_fail(p, NULL, "DuckDB: %s", why);
 }
 
@@ -171,7 +172,7 @@ bool planner_describe(struct planner *p, const char *query, const char *at, bool
                       struct plan_columns *out)
 {
     const struct rows_sink sink = {.row = add_column, .user = out};
-    char why[512];
+    char why[ERR_MAX];
     plan_columns_free(out);
     if (rows_run(p->duckdb, planner_text(p, "DESCRIBE %s", query), &sink, why)) {
         return true;
@@ -223,7 +224,7 @@ static const char *word_of_sql(struct planner *p, const char *query, size_t posi
     while (script_next(&c, &t) && t.kind != SCRIPT_END && t.p < query + position) {
         last = t;
     }
-    char name[SCRIPT_NAME_MAX], why[512];
+    char name[SCRIPT_NAME_MAX], why[ERR_MAX];
     bool column = false;
     bool bare = last.kind == SCRIPT_WORD && script_name(&last, name);
     for (size_t i = 0; bare && i < p->plan->n_relations; i++) {

@@ -6,6 +6,7 @@
 #include "client/query/plan/planner.h"
 #include "client/query/db/stream_columns.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 /* ---- relations ---- */
 
@@ -225,7 +226,7 @@ static bool set_inputs(struct draft *s)
     struct row_function *f = s->out->function = xcalloc(1, sizeof *f);
     const struct plan_columns *c = &s->out->columns;
     const char **names = xcalloc(c->n + 1, sizeof *names);
-    char why[256];
+    char why[ERR_MAX];
     *f = *s->function;
     f->inputs = xcalloc(c->n + 1, sizeof *f->inputs);
     f->names = names;

@@ -6,6 +6,7 @@
 #include "client/query/plan/planner.h"
 #include "client/query/db/rows.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 #define SECOND_US INT64_C(1000000)
 enum { SIZE_MIN_US = 1000, SIZE_MAX_DAYS = 35, HOPS_MAX = 10000 };
@@ -41,7 +42,7 @@ bool draft_interval(struct draft *s, json_t *e, int64_t *us)
     if (text == NULL) {
         return planner_fail(p, at, "an interval is wanted here, such as INTERVAL 1 MINUTE");
     }
-    char why[512],
+    char why[ERR_MAX],
         *value = rows_value(
             p->duckdb,
             planner_text(
@@ -187,7 +188,7 @@ static bool read_row_function(struct draft *s, struct place *p, const char *name
     double numbers[ARRAY_LEN(s->function->options)];
     size_t n = json_array_size(list) > 0 ? json_array_size(list) - 1 : 0;
     const char *at = draft_at(s, tree_offset(p->from));
-    char why[512];
+    char why[ERR_MAX];
     if (!read_stream(s, p, name, "SELECT * FROM random_cut_forest(stream)")) {
         return false;
     }

@@ -11,6 +11,7 @@
 #include "client/query/plan/plan.h"
 #include "client/query/plan/script.h"
 #include "client/query/db/sql.h"
+#include "proto/util/err.h"
 
 enum {
     PLAN_KEYS_MAX = 8,
@@ -28,7 +29,7 @@ struct planner {
     bool translated;  /* it is not the user's own */
     struct plan *plan;
     char *why;
-    char said[512]; /* by DuckDB, the last time that it could not convert something */
+    char said[ERR_MAX]; /* by DuckDB, the last time that it could not convert something */
     bool failed;
     json_t *types; /* names of types that were declared, and are some */
     json_t *aggregates,

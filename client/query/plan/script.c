@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/util/err.h"
+
 /* ---- tokens ---- */
 
 static bool digit(char c)
@@ -188,11 +190,10 @@ void script_where(const char *text, const char *p, unsigned *line, unsigned *col
 
 /* ---- statements ---- */
 
-static bool wrong(const char **p, const char *at, char why[SCRIPT_WHY_MAX], const char *text)
+static bool wrong(const char **p, const char *at, char why[ERR_MAX], const char *text)
 {
     *p = at;
-    snprintf(why, SCRIPT_WHY_MAX, "%s", text);
-    return false;
+    return err_fail(why, "%s", text);
 }
 
 static const char *advice(const struct script_token *first, const struct script_token *second)
@@ -212,7 +213,7 @@ static const char *advice(const struct script_token *first, const struct script_
 }
 
 /* name, or schema.name */
-static bool read_name(const char **p, struct script_statement *out, char why[SCRIPT_WHY_MAX])
+static bool read_name(const char **p, struct script_statement *out, char why[ERR_MAX])
 {
     struct script_token t;
     if (!script_next(p, &t) || !script_name(&t, out->name)) {
@@ -232,7 +233,7 @@ static bool read_name(const char **p, struct script_statement *out, char why[SCR
     return true;
 }
 
-static bool read_columns(const char **p, struct script_statement *out, char why[SCRIPT_WHY_MAX])
+static bool read_columns(const char **p, struct script_statement *out, char why[ERR_MAX])
 {
     struct script_token t;
     const char *behind = *p;
@@ -255,7 +256,7 @@ static bool read_columns(const char **p, struct script_statement *out, char why[
 }
 
 /* Everything up to the semicolon. */
-static bool read_query(const char **p, struct script_statement *out, char why[SCRIPT_WHY_MAX])
+static bool read_query(const char **p, struct script_statement *out, char why[ERR_MAX])
 {
     struct script_token t;
     const char *end = *p;
@@ -274,7 +275,7 @@ static bool read_query(const char **p, struct script_statement *out, char why[SC
 }
 
 /* What may stand behind the name. */
-static bool read_rest(const char **p, struct script_statement *out, char why[SCRIPT_WHY_MAX])
+static bool read_rest(const char **p, struct script_statement *out, char why[ERR_MAX])
 {
     if (!read_columns(p, out, why)) {
         return false;
@@ -296,7 +297,7 @@ static bool read_rest(const char **p, struct script_statement *out, char why[SCR
     return out->query.p != NULL || wrong(p, out->at, why, "it has no SELECT");
 }
 
-bool script_statement(const char **p, struct script_statement *out, char why[SCRIPT_WHY_MAX])
+bool script_statement(const char **p, struct script_statement *out, char why[ERR_MAX])
 {
     struct script_token first, second;
     *out = (struct script_statement){.at = *p};

@@ -7,7 +7,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { SCRIPT_WHY_MAX = 256, SCRIPT_NAME_MAX = 256 };
+#include "proto/util/err.h"
+
+enum { SCRIPT_NAME_MAX = 256 };
 
 enum script_token_kind {
     SCRIPT_END,
@@ -49,6 +51,6 @@ struct script_statement {
     const char *at;
 };
 /* The statement at *p, which moves behind it. False with an empty `why`: there is no more; else what is wrong at *p. */
-bool script_statement(const char **p, struct script_statement *out, char why[SCRIPT_WHY_MAX]);
+bool script_statement(const char **p, struct script_statement *out, char why[ERR_MAX]);
 
 #endif

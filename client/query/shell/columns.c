@@ -9,14 +9,15 @@
 #include "client/query/db/sql.h"
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 /* ---- declared ones ---- */
 
-static bool init(struct declared *c, struct duckdb *d, char why[512])
+static bool init(struct declared *c, struct duckdb *d, char why[ERR_MAX])
 {
     const size_t n = c->told->n_columns;
     struct plan_column *v = xcalloc(n + 1, sizeof *v);
-    char reason[PLAN_WHY_MAX];
+    char reason[ERR_MAX];
     bool ok = query_columns_ok(c->told->columns, n, reason); /* types become SQL */
     for (size_t i = 0; i < n && ok; i++) {
         v[i] = (struct plan_column){c->told->columns[i]->name, c->told->columns[i]->type};
@@ -25,13 +26,13 @@ static bool init(struct declared *c, struct duckdb *d, char why[512])
          record_format_init(&c->format, SLUICE__QUERY_FORMAT__QUERY_JSON, "", c->told->columns, n,
                             c->types, reason);
     if (!ok) {
-        snprintf(why, 512, "%.500s", reason);
+        err_set(why, "%.500s", reason);
     }
     free(v);
     return ok;
 }
 
-struct declared *declared_open(struct duckdb *d, Sluice__StreamColumns *told, char why[512])
+struct declared *declared_open(struct duckdb *d, Sluice__StreamColumns *told, char why[ERR_MAX])
 {
     struct declared *c = xcalloc(1, sizeof *c);
     c->told = told;
@@ -128,7 +129,7 @@ static bool take(void *user, const struct row_text *v, size_t n)
 }
 
 static Sluice__StreamColumns *found_columns(struct streams *s, const struct stream_table *t,
-                                            char why[512])
+                                            char why[ERR_MAX])
 {
     struct found x = {.fields = &t->fields, .columns = columns_new()};
     const struct rows_sink sink = {.row = take, .user = &x};
@@ -147,7 +148,8 @@ static Sluice__StreamColumns *found_columns(struct streams *s, const struct stre
     return x.columns;
 }
 
-Sluice__StreamColumns *columns_of(struct streams *s, const char *stream, bool *empty, char why[512])
+Sluice__StreamColumns *columns_of(struct streams *s, const char *stream, bool *empty,
+                                  char why[ERR_MAX])
 {
     struct stream_table *t = streams_table(s, stream, why);
     if (t == NULL) {

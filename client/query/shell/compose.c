@@ -14,25 +14,15 @@
 #include "client/query/db/sql.h"
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 enum { PARTITIONS = 4, PLANNER_MEMORY = 512 << 20 };
 
 struct composing {
     struct streams *streams;
     Sluice__Query *q;
-    char *why; /* PLAN_WHY_MAX */
+    char *why; /* ERR_MAX */
 };
-
-static bool no(const struct composing *x, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-static bool no(const struct composing *x, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(x->why, PLAN_WHY_MAX, format, args);
-    va_end(args);
-    return false;
-}
 
 /* ---- columns ---- */
 
@@ -49,20 +39,21 @@ static void take_columns(Sluice__StreamColumns *from, Sluice__QueryColumn ***to,
 static bool find_columns(const struct composing *x, Sluice__QueryInput *in)
 {
     bool empty;
-    char why[512];
+    char why[ERR_MAX];
     if (in->n_columns > 0) {
         return true;
     }
     Sluice__StreamColumns *found = columns_of(x->streams, in->stream, &empty, why);
     if (found == NULL) {
-        return no(x, "%s", why[0] != '\0' ? why : "one of its streams does not exist");
+        return err_fail(x->why, "%s", why[0] != '\0' ? why : "one of its streams does not exist");
     }
     take_columns(found, &in->columns, &in->n_columns);
     return !empty ||
-           no(x,
-              "stream %s has no records yet that would tell its columns. Declare them: sluice "
-              "stream columns %s 'id BIGINT, ...'",
-              in->stream, in->stream);
+           err_fail(
+               x->why,
+               "stream %s has no records yet that would tell its columns. Declare them: sluice "
+               "stream columns %s 'id BIGINT, ...'",
+               in->stream, in->stream);
 }
 
 static bool take_type(void *user, const struct row_text *v, size_t n)
@@ -71,7 +62,7 @@ static bool take_type(void *user, const struct row_text *v, size_t n)
     (void)n;
     Sluice__QueryColumn *c = columns_add(to, v[0].p, v[0].n, v[1].p, v[1].n);
     Sluice__QueryColumn *alone[] = {c};
-    char why[JOB_WHY_MAX];
+    char why[ERR_MAX];
     if (!query_columns_ok(alone, 1, why)) { /* a STRUCT with members that need quotes */
         free(c->type);
         c->type = xstrdup("JSON");
@@ -154,10 +145,10 @@ static bool find_table(const struct composing *x, Sluice__QueryTable *t)
     char told = csv ? tidy(&t->data) : '\0';
     int fd = memfd_create("table", MFD_CLOEXEC);
     if (fd < 0 || write(fd, t->data.data, t->data.len) != (ssize_t)t->data.len) {
-        return no(x, "there is no memory for table %s", t->name);
+        return err_fail(x->why, "there is no memory for table %s", t->name);
     }
     struct sql sql;
-    char why[512];
+    char why[ERR_MAX];
     Sluice__StreamColumns *found = columns_new();
     if (csv && t->separator[0] == '\0') {
         const char separator[] = {told != '\0' ? told : separator_of(&t->data), '\0'};
@@ -182,10 +173,10 @@ static bool find_table(const struct composing *x, Sluice__QueryTable *t)
     free(sql.text);
     close(fd);
     take_columns(found, &t->columns, &t->n_columns);
-    return ok || no(x, "table %s cannot be read as %s: %.300s", t->name,
-                    csv ? "CSV whose first line has the columns' names"
-                        : "JSON with an object on each line",
-                    why);
+    return ok || err_fail(x->why, "table %s cannot be read as %s: %.300s", t->name,
+                          csv ? "CSV whose first line has the columns' names"
+                              : "JSON with an object on each line",
+                          why);
 }
 
 /* ---- which streams a text reads ---- */
@@ -209,7 +200,7 @@ static bool known(const struct composing *x, const char *name)
 static bool is_own(const char *text, const char *name)
 {
     struct script_statement one;
-    char why[SCRIPT_WHY_MAX];
+    char why[ERR_MAX];
     while (script_statement(&text, &one, why)) {
         if (one.create && strcasecmp(one.name, name) == 0) {
             return true;
@@ -221,7 +212,7 @@ static bool is_own(const char *text, const char *name)
 /* Names that are nothing here belong to the statement itself, or the planner tells them. */
 static bool take_name(const struct composing *x, const char *name)
 {
-    char why[512];
+    char why[ERR_MAX];
     if (name[0] == '\0' || known(x, name) || is_own(x->q->text, name) ||
         streams_table(x->streams, name, why) == NULL) {
         return true;
@@ -282,7 +273,7 @@ static bool find_inputs(const struct composing *x)
 {
     const char *at = x->q->text;
     struct script_statement one;
-    char why[SCRIPT_WHY_MAX];
+    char why[ERR_MAX];
     bool ok = true;
     while (ok && script_statement(&at, &one, why)) {
         char *query = strndup(one.query.p != NULL ? one.query.p : "", one.query.n);
@@ -326,17 +317,18 @@ static bool target_ok(const struct composing *x, const struct plan_target *t)
     delivery.name = t->delivery;
     if (t->stream[0] == '\0') {
         return !is_missing(x->streams, FRAME_JOB_LIST, &delivery.base) ||
-               no(x, "there is no delivery %s to write to", t->delivery);
+               err_fail(x->why, "there is no delivery %s to write to", t->delivery);
     }
     for (size_t i = 0; i < x->q->n_inputs; i++) {
         if (strcmp(x->q->inputs[i]->stream, t->stream) == 0) {
-            return no(x, "the query reads %s and writes to it: its results would come back to it",
-                      t->stream);
+            return err_fail(
+                x->why, "the query reads %s and writes to it: its results would come back to it",
+                t->stream);
         }
     }
     return !is_missing(x->streams, FRAME_STREAM_DESCRIBE, &stream.base) ||
-           no(x, "there is no stream %s to write to: sluice stream create %s", t->stream,
-              t->stream);
+           err_fail(x->why, "there is no stream %s to write to: sluice stream create %s", t->stream,
+                    t->stream);
 }
 
 /* ---- all ---- */
@@ -380,7 +372,7 @@ static bool plan(const struct composing *x, bool found)
     return ok;
 }
 
-bool compose_query(struct streams *s, Sluice__Query *q, char why[PLAN_WHY_MAX])
+bool compose_query(struct streams *s, Sluice__Query *q, char why[ERR_MAX])
 {
     const struct composing x = {s, q, why};
     bool find = q->n_inputs == 0, ok = true;

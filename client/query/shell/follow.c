@@ -9,6 +9,7 @@
 
 #include "client/query/db/sql.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { PAUSE_MS = 1000 };
 
@@ -62,7 +63,7 @@ static bool plan_taken(void *user, const struct row_text *values, size_t n)
 static bool is_by_rows(struct session *s, const char *statement)
 {
     bool yes = false;
-    char why[512];
+    char why[ERR_MAX];
     struct sql sql;
     const struct rows_sink sink = {.row = plan_taken, .user = &yes};
     sql_begin(&sql);
@@ -88,7 +89,7 @@ static void resume(struct session *s, bool on)
 }
 
 static bool run_rows(struct session *s, const char *statement, FILE *to, const volatile int *stop,
-                     char why[512])
+                     char why[ERR_MAX])
 {
     bool ok = true;
     resume(s, false);
@@ -109,7 +110,7 @@ static bool run_rows(struct session *s, const char *statement, FILE *to, const v
 /* ---- results that change ---- */
 
 /* The records of a stream that were read so far, under the stream's name. */
-static bool keep(struct session *s, struct stream_table *t, bool begin, char why[512])
+static bool keep(struct session *s, struct stream_table *t, bool begin, char why[ERR_MAX])
 {
     struct sql sql;
     sql_begin(&sql);
@@ -130,7 +131,7 @@ static bool keep(struct session *s, struct stream_table *t, bool begin, char why
                                  : sql_run(&sql, s->duckdb, why);
 }
 
-static bool show_kept(struct session *s, struct stream_table *t, char why[512])
+static bool show_kept(struct session *s, struct stream_table *t, char why[ERR_MAX])
 {
     struct sql sql;
     sql_begin(&sql);
@@ -142,7 +143,7 @@ static bool show_kept(struct session *s, struct stream_table *t, char why[512])
 }
 
 /* Reads on. A column that became wider begins all anew. */
-static bool read_on(struct session *s, const char *statement, char why[512])
+static bool read_on(struct session *s, const char *statement, char why[ERR_MAX])
 {
     if (!session_prepare(s, statement, why)) {
         return false;
@@ -175,7 +176,7 @@ static bool read_on(struct session *s, const char *statement, char why[512])
 
 static void forget_kept(struct session *s)
 {
-    char why[512];
+    char why[ERR_MAX];
     for (size_t i = 0; i < s->streams.n_tables; i++) {
         struct stream_table *t = s->streams.tables[i];
         if (t->kept[0] != '\0') {
@@ -191,7 +192,7 @@ static void forget_kept(struct session *s)
 }
 
 static bool run_results(struct session *s, const char *statement, FILE *to, bool redraw,
-                        const volatile int *stop, char why[512])
+                        const volatile int *stop, char why[ERR_MAX])
 {
     char *before = NULL;
     bool ok = true;
@@ -214,15 +215,14 @@ static bool run_results(struct session *s, const char *statement, FILE *to, bool
     free(before);
     forget_kept(s);
     if (!ok && strstr(why, "Out of Memory") != NULL) {
-        snprintf(why, 512,
-                 "the records that this needs do not fit into --memory: a condition on "
-                 "approximate_arrival_time makes them fewer");
+        err_set(why, "the records that this needs do not fit into --memory: a condition on "
+                     "approximate_arrival_time makes them fewer");
     }
     return ok;
 }
 
 bool follow_run(struct session *s, const char *statement, FILE *to, bool redraw,
-                const volatile int *stop, char why[512])
+                const volatile int *stop, char why[ERR_MAX])
 {
     if (!session_prepare(s, statement, why)) {
         return false;

@@ -6,10 +6,11 @@
 #define SLUICE_QUERY_FOLLOW_H
 
 #include "client/query/shell/session.h"
+#include "proto/util/err.h"
 
 /* Until *stop, or a failure: false with `why`. redraw: a changed result takes the place of the one before on the
  * terminal. */
 bool follow_run(struct session *s, const char *statement, FILE *to, bool redraw,
-                const volatile int *stop, char why[512]);
+                const volatile int *stop, char why[ERR_MAX]);
 
 #endif

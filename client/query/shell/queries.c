@@ -1,13 +1,13 @@
 /* queries.c: see queries.h. */
 #include "client/query/shell/queries.h"
 
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/query/shell/compose.h"
 #include "client/query/plan/script.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { PATIENCE_MS = 30000 };
 
@@ -16,16 +16,6 @@ struct statement {
     char name[SCRIPT_NAME_MAX];
     const char *text, *end; /* of what it shall run */
 };
-
-static bool no(char why[512], const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool no(char why[512], const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(why, 512, format, args);
-    va_end(args);
-    return false;
-}
 
 static bool next_is(const char **p, const char *word)
 {
@@ -76,54 +66,55 @@ bool queries_know(const char *statement)
     return (next_is(&p, "create") || next_is(&p, "drop")) && next_is(&p, "query");
 }
 
-static bool read_statement(const char *p, struct statement *out, char why[512])
+static bool read_statement(const char *p, struct statement *out, char why[ERR_MAX])
 {
     struct script_token name;
     const char *behind;
     out->create = next_is(&p, "create");
     if ((!out->create && !next_is(&p, "drop")) || !next_is(&p, "query") ||
         !script_next(&p, &name) || !script_name(&name, out->name)) {
-        return no(why, "a query has a name: CREATE QUERY counts AS INSERT INTO ... SELECT ...;");
+        return err_fail(why,
+                        "a query has a name: CREATE QUERY counts AS INSERT INTO ... SELECT ...;");
     }
     if (!out->create) {
         next_is(&p, ";");
-        return statement_empty(p) || no(why, "DROP QUERY takes one name");
+        return statement_empty(p) || err_fail(why, "DROP QUERY takes one name");
     }
     if (!next_is(&p, "as")) {
-        return no(why,
-                  "AS is wanted behind the name: CREATE QUERY %s AS INSERT INTO ... SELECT "
-                  "...;",
-                  out->name);
+        return err_fail(why,
+                        "AS is wanted behind the name: CREATE QUERY %s AS INSERT INTO ... SELECT "
+                        "...;",
+                        out->name);
     }
     bool block = next_is(&p, "begin");
     out->text = p + strspn(p, " \t\r\n");
     out->end = block ? block_end(p, &behind) : p + strlen(p);
-    return out->end != NULL || no(why, "END; is missing");
+    return out->end != NULL || err_fail(why, "END; is missing");
 }
 
 /* The reply, which is the caller's; or NULL, and why. */
 static ProtobufCMessage *ask(struct session *s, enum frame_kind kind, const ProtobufCMessage *m,
-                             char why[512])
+                             char why[ERR_MAX])
 {
     struct sluice *handle;
     ProtobufCMessage *reply = NULL;
     const struct sluice_call_options o = {.timeout_ms = PATIENCE_MS};
     int code = streams_take(&s->streams, &handle);
     if (code != 0) {
-        no(why, "%s", sluice_error_text(code));
+        err_set(why, "%s", sluice_error_text(code));
         return NULL;
     }
     code = sluice_request(handle, kind, m, &o, &reply);
     if (code != 0) {
         const char *message = sluice_message(handle);
-        snprintf(why, 512, "%s", message[0] != '\0' ? message : sluice_error_text(code));
+        err_set(why, "%s", message[0] != '\0' ? message : sluice_error_text(code));
     }
     streams_give(&s->streams, handle);
     return code == 0 ? reply : NULL;
 }
 
 static bool change(struct session *s, Sluice__JobChange__Change what, const char *name,
-                   Sluice__Query *q, char why[512])
+                   Sluice__Query *q, char why[ERR_MAX])
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
@@ -137,9 +128,9 @@ static bool change(struct session *s, Sluice__JobChange__Change what, const char
     return reply != NULL;
 }
 
-static bool create(struct session *s, const struct statement *x, char why[512])
+static bool create(struct session *s, const struct statement *x, char why[ERR_MAX])
 {
-    char reason[PLAN_WHY_MAX];
+    char reason[ERR_MAX];
     sluice_assert(x->text != NULL);
     Sluice__Query *q = xmalloc(sizeof *q);
     sluice__query__init(q);
@@ -147,13 +138,13 @@ static bool create(struct session *s, const struct statement *x, char why[512])
     q->start = xmalloc(sizeof *q->start); /* the oldest records */
     sluice__position__init(q->start);
     sluice_assert(q->text != NULL);
-    bool ok = compose_query(&s->streams, q, reason) || no(why, "%.500s", reason);
+    bool ok = compose_query(&s->streams, q, reason) || err_fail(why, "%.500s", reason);
     ok = ok && change(s, SLUICE__JOB_CHANGE__CHANGE__CREATE, x->name, q, why);
     sluice__query__free_unpacked(q, NULL);
     return ok;
 }
 
-bool queries_run(struct session *s, const char *statement, FILE *to, char why[512])
+bool queries_run(struct session *s, const char *statement, FILE *to, char why[ERR_MAX])
 {
     struct statement x = {0};
     bool ok = read_statement(statement, &x, why) &&
@@ -165,7 +156,7 @@ bool queries_run(struct session *s, const char *statement, FILE *to, char why[51
     return ok;
 }
 
-bool queries_list(struct session *s, FILE *to, char why[512])
+bool queries_list(struct session *s, FILE *to, char why[ERR_MAX])
 {
     char after[160] = "";
     do {

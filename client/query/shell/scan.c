@@ -1,12 +1,12 @@
 /* scan.c: see scan.h. A reader fills a portion and is paused, while the caller works on it. */
 #include "client/query/shell/scan.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/aggregate.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "storage/env.h"
 #include "storage/env_uv.h"
 
@@ -25,7 +25,7 @@ struct scan {
     uint64_t until_ms, created_s, next_offset;
     bool ended;
     int code;
-    char why[256];
+    char why[ERR_MAX];
 };
 
 static size_t keep(struct scan *x, const void *p, size_t n)
@@ -81,8 +81,7 @@ static void ended(struct sluice_reader *r, const struct sluice_read_end *end, vo
     struct scan *x = user;
     x->ended = true;
     x->code = end->code;
-    snprintf(x->why, sizeof x->why, "%s",
-             end->message[0] != '\0' ? end->message : sluice_error_text(end->code));
+    err_set(x->why, "%s", end->message[0] != '\0' ? end->message : sluice_error_text(end->code));
     env_stop(sluice_env(x->s));
 }
 

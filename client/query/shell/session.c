@@ -11,10 +11,11 @@
 #include "client/query/db/duckdb_api.h"
 #include "client/query/db/sql.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { TABLES_MAX = 64, TURNS_MAX = 100 };
 
-bool session_open(struct session *s, const struct session_options *o, char why[512])
+bool session_open(struct session *s, const struct session_options *o, char why[ERR_MAX])
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
     unsigned threads = o->threads != 0 ? o->threads : cores > 0 ? (unsigned)cores : 1;
@@ -58,14 +59,14 @@ static bool own_table(struct session *s, const char *name)
 
 /* DuckDB could not tell them apart. */
 static void check_case(struct stream_table *const *tables, size_t n, const char *name,
-                       char why[512])
+                       char why[ERR_MAX])
 {
     for (size_t i = 0; i < n; i++) {
         if (strcasecmp(tables[i]->name, name) == 0 && strcmp(tables[i]->name, name) != 0) {
-            snprintf(why, 512,
-                     "streams %s and %s differ in their case alone, which SQL does not see: one "
-                     "statement can ask for one of them",
-                     tables[i]->name, name);
+            err_set(why,
+                    "streams %s and %s differ in their case alone, which SQL does not see: one "
+                    "statement can ask for one of them",
+                    tables[i]->name, name);
         }
     }
 }
@@ -127,7 +128,7 @@ static void take_names_of_tree(struct preparing *p, const char *statement)
     free(bare);
 }
 
-bool session_prepare(struct session *s, const char *statement, char why[512])
+bool session_prepare(struct session *s, const char *statement, char why[ERR_MAX])
 {
     struct duckdb *d = s->duckdb;
     struct preparing p = {.session = s, .why = why};
@@ -165,7 +166,7 @@ static bool is_query(struct session *s, const char *statement)
 }
 
 static bool run_query(struct session *s, const char *statement, const struct rows_sink *sink,
-                      char why[512])
+                      char why[ERR_MAX])
 {
     if (s->format != OUTPUT_JSON) {
         return rows_query(s->duckdb, statement, sink, why);
@@ -182,40 +183,37 @@ static bool run_query(struct session *s, const char *statement, const struct row
     return ok;
 }
 
-bool session_run(struct session *s, const char *statement, FILE *to, char why[512])
+bool session_run(struct session *s, const char *statement, FILE *to, char why[ERR_MAX])
 {
     return session_prepare(s, statement, why) && session_run_prepared(s, statement, to, why);
 }
 
 /* Behind "Table with name X does not exist!". It is a stream if it stands where DuckDB's own tables are changed. */
-static void tell_streams(struct session *s, char why[512])
+static void tell_streams(struct session *s, char why[ERR_MAX])
 {
-    char name[132] = "", unseen[512];
+    char name[132] = "", unseen[ERR_MAX];
     sscanf(strstr(why, "Table with name"), "Table with name %131s does not exist", name);
     bool stream = name[0] != '\0' && streams_table(&s->streams, name, unseen) != NULL;
-    size_t n = strlen(why);
     if (stream) {
-        snprintf(why + n, 512 - n,
-                 "\n%s is a stream: SELECT reads it, and sluice put writes to it.", name);
+        err_append(why, "\n%s is a stream: SELECT reads it, and sluice put writes to it.", name);
     } else {
-        snprintf(why + n, 512 - n, "\nThere is no stream of that name either%s",
-                 s->bounds != NULL ? "." : ": \\d lists them.");
+        err_append(why, "\nThere is no stream of that name either%s",
+                   s->bounds != NULL ? "." : ": \\d lists them.");
     }
 }
 
 /* Where the columns of a stream come from, if one is missing. */
-static void explain(struct session *session, char why[512])
+static void explain(struct session *session, char why[ERR_MAX])
 {
     const struct streams *s = &session->streams;
     bool used = false;
     for (size_t i = 0; i < s->n_tables; i++) {
         used |= s->tables[i]->used;
     }
-    size_t n = strlen(why);
     if (used && strstr(why, "Referenced column") != NULL) {
-        snprintf(why + n, 512 - n,
-                 "\nThe columns of a stream are the members of its newest records. Others are "
-                 "there as data->>'NAME'.");
+        err_append(why,
+                   "\nThe columns of a stream are the members of its newest records. Others are "
+                   "there as data->>'NAME'.");
     }
     if (strstr(why, "Table with name") != NULL) { /* what DuckDB means instead is one of its own */
         char *guess = strstr(why, "\nDid you mean");
@@ -227,7 +225,7 @@ static void explain(struct session *session, char why[512])
     }
 }
 
-bool session_run_prepared(struct session *s, const char *statement, FILE *to, char why[512])
+bool session_run_prepared(struct session *s, const char *statement, FILE *to, char why[ERR_MAX])
 {
     char *text = statement_bare(statement);
     bool ok = true, query = is_query(s, text);
@@ -240,7 +238,7 @@ bool session_run_prepared(struct session *s, const char *statement, FILE *to, ch
             break;
         }
         bool written = output_written(o) && s->bounds == NULL;
-        char renew_why[512];
+        char renew_why[ERR_MAX];
         output_discard(o);
         if (s->bounds != NULL) {
             rewind(to);

@@ -5,6 +5,7 @@
 #include "client/query/shell/bounds.h"
 #include "client/query/shell/output.h"
 #include "client/query/shell/streams.h"
+#include "proto/util/err.h"
 
 struct session {
     struct duckdb *duckdb;
@@ -23,14 +24,14 @@ struct session_options {
     unsigned threads;                           /* 0: one for each processor */
 };
 /* False: `why`. */
-bool session_open(struct session *s, const struct session_options *o, char why[512]);
+bool session_open(struct session *s, const struct session_options *o, char why[ERR_MAX]);
 void session_close(struct session *s);
 /* Runs one statement and writes its rows. False: `why`; rows that were written before are not all. */
-bool session_run(struct session *s, const char *statement, FILE *to, char why[512]);
+bool session_run(struct session *s, const char *statement, FILE *to, char why[ERR_MAX]);
 /* The same for one whose streams were found. */
-bool session_run_prepared(struct session *s, const char *statement, FILE *to, char why[512]);
+bool session_run_prepared(struct session *s, const char *statement, FILE *to, char why[ERR_MAX]);
 /* Finds the streams that a statement names. False: `why`. */
-bool session_prepare(struct session *s, const char *statement, char why[512]);
+bool session_prepare(struct session *s, const char *statement, char why[ERR_MAX]);
 
 /* The end of the first statement in `text`, behind its semicolon; NULL: it has no end yet. Quotes and remarks
  * are respected. */

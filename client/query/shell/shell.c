@@ -19,6 +19,7 @@
 #include "client/query/db/sql.h"
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 
 enum { HISTORY = 1000 };
 
@@ -46,8 +47,8 @@ static void interrupt(int signal)
 /* The reason may have a record's text. */
 static int failed(const char *reason)
 {
-    char why[512];
-    snprintf(why, sizeof why, "%s", reason);
+    char why[ERR_MAX];
+    err_set(why, "%s", reason);
     utf8_tame(why, strlen(why), "\t\n");
     fprintf(stderr, "sluice sql: %s\n", why);
     return 1;
@@ -55,7 +56,7 @@ static int failed(const char *reason)
 
 /* ---- statements ---- */
 
-static bool to_parquet(struct shell *s, const char *statement, char why[512])
+static bool to_parquet(struct shell *s, const char *statement, char why[ERR_MAX])
 {
     struct sql sql;
     char *bare = statement_bare(statement);
@@ -73,7 +74,7 @@ static bool to_parquet(struct shell *s, const char *statement, char why[512])
 
 static int run_one(struct shell *s, const char *statement)
 {
-    char why[512] = "";
+    char why[ERR_MAX] = "";
     struct timespec from, to;
     clock_gettime(CLOCK_MONOTONIC, &from);
     interrupted = 0;
@@ -139,7 +140,7 @@ static int describe(struct shell *s, const char *name)
     sql_name(sql.out, name);
     fputs(")", sql.out);
     fclose(sql.out);
-    char why[512] = "";
+    char why[ERR_MAX] = "";
     struct stream_table *t = streams_table(&s->session.streams, name, why);
     bool ok = t != NULL || why[0] == '\0';
     ok = ok && session_run_prepared(&s->session, sql.text, s->out, why);
@@ -227,7 +228,7 @@ static int command(struct shell *s, char *line)
         return *word != '\0' ? describe(s, word) : list_streams(s);
     }
     if (strcmp(line, "\\dq") == 0) {
-        char why[512];
+        char why[ERR_MAX];
         return queries_list(&s->session, s->out, why) ? 0 : failed(why);
     }
     if (strcmp(line, "\\x") == 0) {

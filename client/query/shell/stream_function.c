@@ -14,6 +14,7 @@
 #include "client/query/shell/streams.h"
 #include "client/query/db/vectors.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { THREADS_MAX = 16 };
 
@@ -213,7 +214,7 @@ static void init_local(void *info)
 /* ---- rows ---- */
 
 /* False: there is none left, or `why` says what failed. */
-static bool next_shard(struct one_thread *o, struct all_shards *all, char why[512])
+static bool next_shard(struct one_thread *o, struct all_shards *all, char why[ERR_MAX])
 {
     const struct stream_table *t = o->bound->table;
     size_t i = atomic_fetch_add(&all->next, 1);
@@ -238,14 +239,13 @@ static bool next_shard(struct one_thread *o, struct all_shards *all, char why[51
                  .offset = o->shard->next}};
     int code = scan_open(o->handle, &options, &o->scan);
     if (code != 0) {
-        snprintf(why, 512, "stream %s, shard %u: %s", t->name, o->shard->shard,
-                 sluice_error_text(code));
+        err_set(why, "stream %s, shard %u: %s", t->name, o->shard->shard, sluice_error_text(code));
     }
     return code == 0;
 }
 
 /* False: there are none left, or `why` says what failed. */
-static bool more_rows(struct one_thread *o, struct all_shards *all, char why[512])
+static bool more_rows(struct one_thread *o, struct all_shards *all, char why[ERR_MAX])
 {
     const char *wrong;
     while (o->at == o->n) {
@@ -255,8 +255,7 @@ static bool more_rows(struct one_thread *o, struct all_shards *all, char why[512
         o->at = 0;
         o->n = scan_next(o->scan, &o->rows, &wrong);
         if (o->n < 0) {
-            snprintf(why, 512, "stream %s, shard %u: %s", o->bound->table->name, o->shard->shard,
-                     wrong);
+            err_set(why, "stream %s, shard %u: %s", o->bound->table->name, o->shard->shard, wrong);
             o->n = 0;
             return false;
         }
@@ -302,7 +301,7 @@ static void begin_declared(struct one_thread *o, const struct all_shards *all, v
 static void put_declared(struct one_thread *o, const struct all_shards *all, void *chunk,
                          uint64_t row, const struct scan_row *r)
 {
-    char why[RECORDS_WHY_MAX];
+    char why[ERR_MAX];
     size_t misfit;
     enum field_type type;
     if (record_reader_row(&o->reader, row, r->data, r->data_len, why)) {
@@ -316,7 +315,7 @@ static void put_declared(struct one_thread *o, const struct all_shards *all, voi
         struct stream_table *t = o->bound->table;
         pthread_mutex_lock(&o->bound->streams->lock);
         if (t->misfit[0] == '\0') {
-            snprintf(t->misfit, sizeof t->misfit, "%s", why);
+            snprintf(t->misfit, sizeof t->misfit, "%.299s", why);
         }
         pthread_mutex_unlock(&o->bound->streams->lock);
     }
@@ -324,7 +323,7 @@ static void put_declared(struct one_thread *o, const struct all_shards *all, voi
 
 /* The data are written over, so they come after everything else. False: `why`; a column was widened. */
 static bool put_fields(struct one_thread *o, const struct all_shards *all, void *chunk,
-                       uint64_t row, const struct scan_row *r, char why[512])
+                       uint64_t row, const struct scan_row *r, char why[ERR_MAX])
 {
     size_t misfit;
     enum field_type type;
@@ -343,11 +342,11 @@ static bool put_fields(struct one_thread *o, const struct all_shards *all, void 
         f->type = field_type_both(f->type, type);
         o->bound->table->widened = true;
         pthread_mutex_unlock(&s->lock);
-        snprintf(why, 512,
-                 "stream %s: a value does not fit the type that its column had so far. The column "
-                 "has a wider one now: run the statement again",
-                 o->bound->table->name);
-        return false;
+        return err_fail(
+            why,
+            "stream %s: a value does not fit the type that its column had so far. The column "
+            "has a wider one now: run the statement again",
+            o->bound->table->name);
     }
     for (size_t i = 0; i < all->n_wanted; i++) {
         vector_field(api, api->data_chunk_get_vector(chunk, all->wanted_at[i]), row, all->wanted[i],
@@ -366,7 +365,7 @@ static void fill(void *info, void *chunk)
 {
     struct all_shards *all = api->function_get_init_data(info);
     struct one_thread *o = api->function_get_local_init_data(info);
-    char why[512] = "";
+    char why[ERR_MAX] = "";
     uint64_t row = 0, read = 0, bytes = 0;
     if (o->bound->table->declared != NULL) {
         begin_declared(o, all, chunk);

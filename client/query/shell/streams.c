@@ -10,19 +10,19 @@
 #include "client/query/shell/scan.h"
 #include "client/query/db/sql.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { SAMPLE = 1000 }; /* records by which the columns are found, of all shards together */
 
 static const struct stream_range everything = {.until_ms = UINT64_MAX, .shard = UINT32_MAX};
 
 bool streams_open(struct streams *s, struct duckdb *d, const struct sluice_client_options *client,
-                  char why[512])
+                  char why[ERR_MAX])
 {
     *s = (struct streams){.duckdb = d, .client = *client};
     pthread_mutex_init(&s->lock, NULL);
     if (!stream_function_register(s)) {
-        snprintf(why, 512, "DuckDB does not take the function that reads streams");
-        return false;
+        return err_fail(why, "DuckDB does not take the function that reads streams");
     }
     return true;
 }
@@ -70,35 +70,33 @@ void streams_give(struct streams *s, struct sluice *handle)
 
 /* ---- what a stream is like ---- */
 
-static void tell(struct sluice *handle, const char *name, int code, char why[512])
+static void tell(struct sluice *handle, const char *name, int code, char why[ERR_MAX])
 {
     const char *message = sluice_message(handle);
-    snprintf(why, 512, "stream %s: %s", name,
-             message[0] != '\0' ? message : sluice_error_text(code));
+    err_set(why, "stream %s: %s", name, message[0] != '\0' ? message : sluice_error_text(code));
 }
 
 /* They may have changed since the last statement. False: they cannot be used, and `why` says so. */
 static bool take_declared(struct streams *s, struct stream_table *t, Sluice__StreamInfo *info,
-                          char why[512])
+                          char why[ERR_MAX])
 {
     Sluice__StreamColumns *told = s->undeclared ? NULL : info->columns;
     if (columns_same(told, t->declared != NULL ? t->declared->told : NULL)) {
         return true;
     }
-    char reason[512];
+    char reason[ERR_MAX];
     info->columns = NULL;
     declared_close(s->duckdb, t->declared);
     t->declared = told != NULL ? declared_open(s->duckdb, told, reason) : NULL;
     t->viewed = false;
     if (told != NULL && t->declared == NULL) {
-        snprintf(why, 512, "stream %s: %.300s", t->name, reason);
-        return false;
+        return err_fail(why, "stream %s: %.300s", t->name, reason);
     }
     return true;
 }
 
 /* Its shards as they are now. 0, or NOT_FOUND, or another code with `why`. */
-static int look(struct streams *s, struct sluice *handle, struct stream_table *t, char why[512])
+static int look(struct streams *s, struct sluice *handle, struct stream_table *t, char why[ERR_MAX])
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = t->name;
@@ -144,7 +142,7 @@ static int newest(struct sluice *handle, const char *stream, uint32_t shard, uin
     return code;
 }
 
-static int sample(struct sluice *handle, struct stream_table *t, char why[512])
+static int sample(struct sluice *handle, struct stream_table *t, char why[ERR_MAX])
 {
     uint64_t each = SAMPLE / max_u64(t->n_shards, 1) + 1;
     for (size_t i = 0; i < t->n_shards; i++) {
@@ -168,7 +166,7 @@ static int sample(struct sluice *handle, struct stream_table *t, char why[512])
             fields_learn(&t->fields, (char *)(uintptr_t)rows[k].data, rows[k].data_len);
         }
         if (n < 0) {
-            snprintf(why, 512, "stream %s: %s", t->name, wrong);
+            err_set(why, "stream %s: %s", t->name, wrong);
         }
         scan_close(x);
         if (n < 0) {
@@ -181,7 +179,7 @@ static int sample(struct sluice *handle, struct stream_table *t, char why[512])
 
 /* ---- its table ---- */
 
-static bool view(struct streams *s, struct stream_table *t, char why[512])
+static bool view(struct streams *s, struct stream_table *t, char why[ERR_MAX])
 {
     struct sql sql;
     sql_begin(&sql);
@@ -197,7 +195,7 @@ static bool view(struct streams *s, struct stream_table *t, char why[512])
 
 /* Names of streams may differ in their case alone, and those of views may not: the view of another stream must
  * not answer for this one. */
-static bool drop_others(struct streams *s, const char *name, char why[512])
+static bool drop_others(struct streams *s, const char *name, char why[ERR_MAX])
 {
     bool ok = true;
     for (size_t i = 0; i < s->n_tables && ok; i++) {
@@ -214,7 +212,7 @@ static bool drop_others(struct streams *s, const char *name, char why[512])
     return ok;
 }
 
-struct stream_table *streams_table(struct streams *s, const char *name, char why[512])
+struct stream_table *streams_table(struct streams *s, const char *name, char why[ERR_MAX])
 {
     struct stream_table *t = NULL;
     why[0] = '\0';
@@ -235,7 +233,7 @@ struct stream_table *streams_table(struct streams *s, const char *name, char why
     struct sluice *handle;
     int code = streams_take(s, &handle);
     if (code != 0) {
-        snprintf(why, 512, "%s", sluice_error_text(code));
+        err_set(why, "%s", sluice_error_text(code));
     } else {
         code = look(s, handle, t, why);
         code = code == 0 && t->declared == NULL && !t->learnt ? sample(handle, t, why) : code;
@@ -260,7 +258,7 @@ struct stream_table *streams_table(struct streams *s, const char *name, char why
     return t->viewed || view(s, t, why) ? t : NULL;
 }
 
-bool streams_renew(struct streams *s, char why[512])
+bool streams_renew(struct streams *s, char why[ERR_MAX])
 {
     bool renewed = false;
     for (size_t i = 0; i < s->n_tables; i++) {
@@ -277,7 +275,7 @@ bool streams_renew(struct streams *s, char why[512])
 bool streams_relearn(struct streams *s)
 {
     struct sluice *handle;
-    char why[512];
+    char why[ERR_MAX];
     bool more = false;
     if (streams_take(s, &handle) != 0) {
         return false;
@@ -294,16 +292,16 @@ bool streams_relearn(struct streams *s)
     return more;
 }
 
-void streams_misfits(const struct streams *s, char why[512])
+void streams_misfits(const struct streams *s, char why[ERR_MAX])
 {
     why[0] = '\0';
     for (size_t i = 0; i < s->n_tables; i++) {
         const struct stream_table *t = s->tables[i];
         if (t->used && t->misfit[0] != '\0') {
-            snprintf(why, 512,
-                     "stream %s has records that do not fit its declared columns, and count "
-                     "as empty: %.300s",
-                     t->name, t->misfit);
+            err_set(why,
+                    "stream %s has records that do not fit its declared columns, and count "
+                    "as empty: %.300s",
+                    t->name, t->misfit);
         }
     }
 }

@@ -12,6 +12,7 @@
 #include "client/query/db/fields.h"
 #include "client/query/db/stream_columns.h"
 #include "client/sluice.h"
+#include "proto/util/err.h"
 
 /* What of a stream a statement can need. All of it, unless a condition says otherwise. */
 struct stream_range {
@@ -59,21 +60,21 @@ struct streams {
 
 /* The options' texts must stay. False: `why`. One thread, but for what says otherwise. */
 bool streams_open(struct streams *s, struct duckdb *d, const struct sluice_client_options *client,
-                  char why[512]);
+                  char why[ERR_MAX]);
 void streams_close(struct streams *s);
 
 /* The stream's table, with all of its records in range; NULL with an empty `why`: there is no such stream. Reads
  * some of its newest records when it is asked for the first time. */
-struct stream_table *streams_table(struct streams *s, const char *name, char why[512]);
+struct stream_table *streams_table(struct streams *s, const char *name, char why[ERR_MAX]);
 /* Makes the view anew where a column was widened. False: none was, or `why` says what failed. */
-bool streams_renew(struct streams *s, char why[512]);
+bool streams_renew(struct streams *s, char why[ERR_MAX]);
 
 /* Looks at the newest records of the last statement's streams again. True: they have members that were not known;
  * streams_renew() makes columns of them. */
 bool streams_relearn(struct streams *s);
 
 /* What in the last statement's streams did not fit their declared columns, and so had no value; "": nothing did. */
-void streams_misfits(const struct streams *s, char why[512]);
+void streams_misfits(const struct streams *s, char why[ERR_MAX]);
 
 /* The records that were read since the last call count as read, so that `resumes` goes on behind them. */
 void streams_commit(struct streams *s);

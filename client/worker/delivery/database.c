@@ -15,6 +15,7 @@
 #include "client/remote/http.h"
 #include "proto/base.h"
 #include "proto/connection.h"
+#include "proto/util/err.h"
 
 enum {
     CONNECT_MS = 10000,
@@ -95,7 +96,7 @@ static bool take_address(struct database *d, const char *address)
            (question == NULL || strncmp(question, option, strlen(option)) == 0);
 }
 
-struct database *database_open(const Sluice__Connection *c, char why[256])
+struct database *database_open(const Sluice__Connection *c, char why[ERR_MAX])
 {
     struct database *d = xcalloc(1, sizeof *d);
     pthread_mutex_init(&d->lock, NULL);
@@ -105,9 +106,9 @@ struct database *database_open(const Sluice__Connection *c, char why[256])
     d->mode = connection_get_sslmode(c);
     d->security = connection_get_security(c);
     d->legacy = c->tls == SLUICE__CONNECTION__TLS__UNSET;
-    char err[JOB_WHY_MAX] = "the address must be host:port/database";
+    char err[ERR_MAX] = "the address must be host:port/database";
     if (!connection_check_security(c, err) || !take_address(d, c->address)) {
-        snprintf(why, 256, "connection '%.60s': %.180s", c->name, err);
+        err_set(why, "connection '%.60s': %.180s", c->name, err);
         database_close(d);
         return NULL;
     }
@@ -115,7 +116,7 @@ struct database *database_open(const Sluice__Connection *c, char why[256])
     if (len > 0) {
         d->ca = memfd_create("authorities", MFD_CLOEXEC);
         if (d->ca < 0 || write(d->ca, c->ca, len) != (ssize_t)len) {
-            snprintf(why, 256, "connection '%.60s': no memory for its authorities", c->name);
+            err_set(why, "connection '%.60s': no memory for its authorities", c->name);
             database_close(d);
             return NULL;
         }

@@ -6,13 +6,14 @@
 #include <stdbool.h>
 
 #include "client/worker/delivery/sink.h"
+#include "proto/util/err.h"
 
 struct database;
 
 /* No I/O. The connection's address is host:port/database, optionally followed by ?sslmode=MODE.
  * proto/connection.h decides how the server is verified. Returns NULL and fills `why` if the
  * connection is invalid. */
-struct database *database_open(const Sluice__Connection *c, char why[256]);
+struct database *database_open(const Sluice__Connection *c, char why[ERR_MAX]);
 /* No use may be under way. */
 void database_close(struct database *d);
 

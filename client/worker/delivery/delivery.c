@@ -8,6 +8,7 @@
 #include "client/worker/delivery/shard.h"
 #include "client/worker/job.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum {
     THREADS = 8, /* shards that are written at the same time */
@@ -36,7 +37,7 @@ struct running {
 };
 
 static const struct delivery *earlier_open(struct running *r, uint64_t version);
-static bool sinks_acquire(struct running *r, char why[256]);
+static bool sinks_acquire(struct running *r, char why[ERR_MAX]);
 static void sinks_release(struct running *r);
 
 /* ---- the world of a shard ----------------------------------------------------------------------------- */
@@ -161,7 +162,7 @@ static bool shard_is_idle(const struct sluice_consumer_shard *s)
 /* Keeps the sinks open until the shard is idle again. Fails the job if they cannot be opened. */
 static bool shard_acquire_sinks(struct held *h)
 {
-    char why[256];
+    char why[ERR_MAX];
     h->uses_sinks = h->uses_sinks || sinks_acquire(h->running, why);
     if (!h->uses_sinks) {
         job_fail(h->running->job, why);
@@ -203,13 +204,12 @@ static void trouble(const char *text, void *user)
 /* ---- the sinks of a task ------------------------------------------------------------------------------------ */
 
 static int place_open(struct place *p, const Sluice__Delivery *d, const Sluice__JobTaskReply *task,
-                      char why[256])
+                      char why[ERR_MAX])
 {
     const struct sink *sink = sink_find(d->to);
     if (sink == NULL) {
-        snprintf(why, 256,
-                 "this worker cannot write to such a destination: is it older than the nodes?");
-        return -1;
+        return err_code(
+            -1, why, "this worker cannot write to such a destination: is it older than the nodes?");
     }
     const ProtobufCBinaryData *id = &task->job->id;
     const struct sink_options o = {.job_id = id->len == 16 ? id->data : NULL,
@@ -231,7 +231,7 @@ static void place_close(const struct place *p)
 }
 
 static int places_open(struct delivery *d, const Sluice__Delivery *m,
-                       const Sluice__JobTaskReply *task, char why[256])
+                       const Sluice__JobTaskReply *task, char why[ERR_MAX])
 {
     if (place_open(&d->to, m, task, why) != 0) {
         return -1;
@@ -243,8 +243,7 @@ static int places_open(struct delivery *d, const Sluice__Delivery *m,
         backup.objects = m->backup;
         char wrong[256] = "";
         if (place_open(&d->failures, &backup, task, wrong) != 0) {
-            snprintf(why, 256, "the backup: %.240s", wrong);
-            return -1;
+            return err_code(-1, why, "the backup: %.240s", wrong);
         }
         d->failures_apart = true;
         d->everything = m->backup_all ? d->failures : d->everything;
@@ -265,9 +264,8 @@ static int places_open(struct delivery *d, const Sluice__Delivery *m,
                                         .region = task->region,
                                         .source = task->job->stream[0] != '\0'};
     if (f.connection == NULL && m->transform->connection[0] != '\0') {
-        snprintf(why, 256, "the transformation's connection '%.100s' is missing",
-                 m->transform->connection);
-        return -1;
+        return err_code(-1, why, "the transformation's connection '%.100s' is missing",
+                        m->transform->connection);
     }
     return delivery_transform_open(&f, &d->transform, why);
 }
@@ -290,7 +288,7 @@ static void sinks_close(struct running *r)
     r->sinks_open = false;
 }
 
-static bool sinks_acquire(struct running *r, char why[256])
+static bool sinks_acquire(struct running *r, char why[ERR_MAX])
 {
     pthread_mutex_lock(&r->lock);
     bool open =
@@ -333,7 +331,7 @@ static const struct delivery *earlier_open(struct running *r, uint64_t version)
     }
     if (e == NULL) {
         const Sluice__JobInfo *info = job_version(r->job, version);
-        char why[256] = "they are not known any more";
+        char why[ERR_MAX] = "they are not known any more";
         const struct delivery *now = &r->delivery;
         e = xcalloc(1, sizeof *e);
         e->next = r->earlier;
@@ -417,11 +415,11 @@ static int delivery_open_consumer(void *arg)
     return code;
 }
 
-static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, char why[256])
+static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX])
 {
     const Sluice__Delivery *m = task->job->delivery;
     if (m == NULL) {
-        snprintf(why, 256, "the delivery has no settings");
+        err_set(why, "the delivery has no settings");
         return NULL;
     }
     struct running *r = xcalloc(1, sizeof *r);
@@ -445,7 +443,7 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
     sinks_close(r);
     int code = job_run_on_loop(j, delivery_open_consumer, r);
     if (code != 0) {
-        snprintf(why, 256, "%s", sluice_error_text(code));
+        err_set(why, "%s", sluice_error_text(code));
         delivery_close(r);
         return NULL;
     }

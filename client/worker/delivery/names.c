@@ -15,6 +15,7 @@
 #include "proto/job.h"
 #include "proto/md5.h"
 #include "proto/seqno.h"
+#include "proto/util/err.h"
 
 enum {
     PARTS_MAX = 64,
@@ -119,12 +120,11 @@ static int add_expression(struct names *n, struct prefix *p, const char *text, s
 }
 
 static int prefix_read(struct names *n, struct prefix *p, const char *text, const char *what,
-                       char why[256])
+                       char why[ERR_MAX])
 {
     for (const char *at = text; *at != '\0';) {
         if (p->n + 3 >= PARTS_MAX) {
-            snprintf(why, 256, "%s has more than %d parts", what, PARTS_MAX - 3);
-            return -1;
+            return err_code(-1, why, "%s has more than %d parts", what, PARTS_MAX - 3);
         }
         const char *open = strstr(at, "!{");
         if (open != at) {
@@ -135,13 +135,11 @@ static int prefix_read(struct names *n, struct prefix *p, const char *text, cons
         }
         const char *close = strchr(open, '}');
         if (close == NULL) {
-            snprintf(why, 256, "%s: a } is missing behind %.100s", what, open);
-            return -1;
+            return err_code(-1, why, "%s: a } is missing behind %.100s", what, open);
         }
         if (add_expression(n, p, open + 2, (size_t)(close - open) - 2) != 0) {
-            snprintf(why, 256, "%s: %.*s is nothing that can be used there", what,
-                     (int)min_u64((size_t)(close + 1 - open), 100), open);
-            return -1;
+            return err_code(-1, why, "%s: %.*s is nothing that can be used there", what,
+                            (int)min_u64((size_t)(close + 1 - open), 100), open);
         }
         at = close + 1;
     }
@@ -155,7 +153,7 @@ static void add_default_time(struct names *n, struct prefix *p)
 
 /* As Firehose: a prefix without a time gets one, unless records' own values sort them. Failures stand
  * behind the same prefix if it is plain text. */
-static int prefixes_open(struct names *n, const Sluice__DeliveryObjects *o, char why[256])
+static int prefixes_open(struct names *n, const Sluice__DeliveryObjects *o, char why[ERR_MAX])
 {
     if (prefix_read(n, &n->good, o->prefix, "the prefix", why) != 0 ||
         prefix_read(n, &n->failed, o->error_prefix, "the prefix of failures", why) != 0) {
@@ -173,8 +171,7 @@ static int prefixes_open(struct names *n, const Sluice__DeliveryObjects *o, char
     }
     if (!n->failed.has_failure) {
         if (n->failed.has_time) {
-            snprintf(why, 256, "the prefix of failures lacks !{firehose:error-output-type}");
-            return -1;
+            return err_code(-1, why, "the prefix of failures lacks !{firehose:error-output-type}");
         }
         part_add(&n->failed, PART_FAILURE, "", 0);
         part_add(&n->failed, PART_TEXT, "/", 1);
@@ -201,7 +198,7 @@ static const char *extension_of(const Sluice__DeliveryObjects *o)
     }
 }
 
-static int zone_open(struct names *n, const char *zone, char why[256])
+static int zone_open(struct names *n, const char *zone, char why[ERR_MAX])
 {
     UErrorCode e = U_ZERO_ERROR;
     UChar canonical[64];
@@ -209,13 +206,13 @@ static int zone_open(struct names *n, const char *zone, char why[256])
     u_strFromUTF8(n->zone, ARRAY_LEN(n->zone), NULL, zone[0] != '\0' ? zone : "UTC", -1, &e);
     ucal_getCanonicalTimeZoneID(n->zone, -1, canonical, ARRAY_LEN(canonical), &known, &e);
     if (U_FAILURE(e) || !known) {
-        snprintf(why, 256, "there is no time zone '%.60s'; names are like 'Asia/Tokyo'", zone);
-        return -1;
+        return err_code(-1, why, "there is no time zone '%.60s'; names are like 'Asia/Tokyo'",
+                        zone);
     }
     return 0;
 }
 
-struct names *names_open(const Sluice__DeliveryObjects *o, char why[256])
+struct names *names_open(const Sluice__DeliveryObjects *o, char why[ERR_MAX])
 {
     struct names *n = xcalloc(1, sizeof *n);
     pthread_mutex_init(&n->lock, NULL);
@@ -344,7 +341,7 @@ static char *make_verbatim_key(struct names *n, const struct prefix *p,
     return key;
 }
 
-char *names_make(struct names *n, const struct names_object *o, char why[256])
+char *names_make(struct names *n, const struct names_object *o, char why[ERR_MAX])
 {
     const struct prefix *p = o->batch->failure != NULL ? &n->failed : &n->good;
     size_t starts[PARTS_MAX + 1] = {0}, prefix_len = 0;
@@ -363,8 +360,8 @@ char *names_make(struct names *n, const struct names_object *o, char why[256])
     memcpy(key + prefix_len, suffix, strlen(suffix) + 1);
     free(verbatim);
     if (prefix_len > PREFIX_MAX || len > KEY_MAX) {
-        snprintf(why, 256, "the object's prefix would have %zu bytes; %d is the most", prefix_len,
-                 PREFIX_MAX);
+        err_set(why, "the object's prefix would have %zu bytes; %d is the most", prefix_len,
+                PREFIX_MAX);
         free(key);
         return NULL;
     }

@@ -10,11 +10,12 @@
 #include <stdbool.h>
 
 #include "client/worker/delivery/sink.h"
+#include "proto/util/err.h"
 
 struct names;
 
 /* Reads prefix, error_prefix, time_zone, extension and compression. NULL: `why` says which is wrong. */
-struct names *names_open(const Sluice__DeliveryObjects *o, char why[256]);
+struct names *names_open(const Sluice__DeliveryObjects *o, char why[ERR_MAX]);
 void names_close(struct names *n);
 
 /* Expressions of the prefix whose values differ from record to record, in their order: objects hold
@@ -34,6 +35,6 @@ struct names_object {
 };
 /* The key of an object, to be freed. With batch->failure it is one among the failures. NULL: `why` says
  * what S3 would refuse. Any thread. */
-char *names_make(struct names *n, const struct names_object *o, char why[256]);
+char *names_make(struct names *n, const struct names_object *o, char why[ERR_MAX]);
 
 #endif

@@ -8,12 +8,12 @@
 #include "client/worker/delivery/partition.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "client/worker/process.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum {
     PORTION_BYTES = 48 << 10, /* of a pipe's 64 KiB */
@@ -159,8 +159,8 @@ void partition_ask(struct partition *p, const struct partition_text *records, si
     for (size_t i = 0; i < n;) {
         int code = p->process.pid == 0 ? evaluator_start(p) : 0;
         if (code != 0) {
-            char why[256];
-            snprintf(why, sizeof why, "cannot start the process for queries: %s", strerror(-code));
+            char why[ERR_MAX];
+            err_set(why, "cannot start the process for queries: %s", strerror(-code));
             refuse(&out[i++], why, true);
             continue;
         }

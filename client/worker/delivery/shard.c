@@ -7,6 +7,7 @@
 #include "client/worker/delivery/batch.h"
 #include "client/worker/delivery/plan.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum {
     RECORDS_MAX = 500000, /* of a batch: tiny ones take more memory than their data */
@@ -327,7 +328,7 @@ static enum shard_answer write_records(struct delivery_shard *s)
         d->to.sink->write(d->to.open, &c.batch);
         bool give_up =
             d->failures_apart && now(s) - s->began_ms >= d->retry_ms && !atomic_load(d->cancel);
-        char why[256] = "";
+        char why[ERR_MAX] = "";
         size_t left = 0;
         uint64_t written_ms = wall(s);
         for (size_t i = 0; i < b->n; i++) {
@@ -340,7 +341,7 @@ static enum shard_answer write_records(struct delivery_shard *s)
                 fail(s, r, &c, d->to.sink->failure, NULL);
             } else {
                 if (left == 0) {
-                    snprintf(why, sizeof why, "%s", why_again(s, &c));
+                    err_set(why, "%s", why_again(s, &c));
                 }
                 b->v[left++] = *r;
             }
@@ -377,8 +378,8 @@ static enum shard_answer write_failures(struct delivery_shard *s)
         for (size_t i = 0; i < n; i++) {
             done = done && lines[i].fate == SINK_WRITTEN;
         }
-        char why[256];
-        snprintf(why, sizeof why, "%s", done ? "" : why_again(s, &c));
+        char why[ERR_MAX];
+        err_set(why, "%s", done ? "" : why_again(s, &c));
         free(lines);
         batch_release(b, mark);
         if (!done) {

@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
 enum sink_fate {
@@ -74,7 +75,7 @@ struct sink_options {
 struct sink {
     Sluice__Connection__Kind kind;
     /* No I/O. NULL: `why` says what is wrong with the settings. */
-    void *(*open)(const struct sink_options *o, char why[256]);
+    void *(*open)(const struct sink_options *o, char why[ERR_MAX]);
     /* Says of each record what became of it. */
     void (*write)(void *sink, struct sink_batch *b);
     void (*close)(void *sink);

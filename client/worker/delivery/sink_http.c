@@ -18,6 +18,7 @@
 #include "proto/base64.h"
 #include "proto/crypt.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 
 enum {
     BODY_MAX = 64 << 20,   /* Firehose's own */
@@ -64,12 +65,12 @@ static char *write_attributes(const Sluice__DeliveryHttp *o)
     return text;
 }
 
-static void *http_open(const struct sink_options *o, char why[256])
+static void *http_open(const struct sink_options *o, char why[ERR_MAX])
 {
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
     const Sluice__DeliveryHttp *settings = o->delivery->http;
     if (c == NULL) {
-        snprintf(why, 256, "there is no connection '%s'", o->delivery->connection);
+        err_set(why, "there is no connection '%s'", o->delivery->connection);
         return NULL;
     }
     struct remote_options options = fate_remote(c);
@@ -92,7 +93,7 @@ static void *http_open(const struct sink_options *o, char why[256])
     } else if (remote_open(&options, &h->remote, &wrong) == 0) {
         return h;
     }
-    snprintf(why, 256, "connection '%s': %s", c->name, wrong);
+    err_set(why, "connection '%s': %s", c->name, wrong);
     http_close(h);
     return NULL;
 }

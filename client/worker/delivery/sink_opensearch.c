@@ -17,6 +17,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/seqno.h"
+#include "proto/util/err.h"
 
 enum {
     BODY_MAX = 8 << 20, /* small clusters take 10 MB */
@@ -64,14 +65,14 @@ static const char *what_is_wrong(const char *index)
                : NULL;
 }
 
-static void *opensearch_open(const struct sink_options *o, char why[256])
+static void *opensearch_open(const struct sink_options *o, char why[ERR_MAX])
 {
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
     const Sluice__DeliveryIndex *settings = o->delivery->index;
     const char *wrong = what_is_wrong(settings != NULL ? settings->name : "");
     if (c == NULL || wrong != NULL) {
-        snprintf(why, 256, "%s%s", c == NULL ? "there is no connection " : "",
-                 c == NULL ? o->delivery->connection : wrong);
+        err_set(why, "%s%s", c == NULL ? "there is no connection " : "",
+                c == NULL ? o->delivery->connection : wrong);
         return NULL;
     }
     const struct remote_options options = fate_remote(c);
@@ -80,7 +81,7 @@ static void *opensearch_open(const struct sink_options *o, char why[256])
     s->id_path = xstrdup(settings->id_path);
     s->rotation = settings->rotation;
     if (remote_open(&options, &s->remote, &wrong) != 0) {
-        snprintf(why, 256, "connection '%s': %s", c->name, wrong);
+        err_set(why, "connection '%s': %s", c->name, wrong);
         opensearch_close(s);
         return NULL;
     }

@@ -19,6 +19,7 @@
 #include "client/worker/delivery/fate.h"
 #include "client/worker/delivery/table.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { KEY = 256, SINGLY = 64 };
 
@@ -38,15 +39,14 @@ static void postgres_close(void *sink)
     free(p);
 }
 
-static void *postgres_open(const struct sink_options *o, char why[256])
+static void *postgres_open(const struct sink_options *o, char why[ERR_MAX])
 {
     static const uint8_t none[16];
     const Sluice__DeliveryTable *table = o->delivery->table;
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
     if (c == NULL || table == NULL || table->name[0] == '\0') {
-        snprintf(why, 256,
-                 c == NULL ? "there is no connection to PostgreSQL: sluice connection create"
-                           : "the delivery names no table");
+        err_set(why, c == NULL ? "there is no connection to PostgreSQL: sluice connection create"
+                               : "the delivery names no table");
         return NULL;
     }
     struct postgres *p = xcalloc(1, sizeof *p);

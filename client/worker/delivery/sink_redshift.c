@@ -19,6 +19,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define OPTIONS "FORMAT AS JSON 'auto ignorecase'"
 
@@ -163,12 +164,12 @@ static const char *what_is_wrong(const struct sink_options *o)
     }
 }
 
-static void *redshift_open(const struct sink_options *o, char why[256])
+static void *redshift_open(const struct sink_options *o, char why[ERR_MAX])
 {
     static const uint8_t none[16];
     const char *wrong = what_is_wrong(o);
     if (wrong != NULL) {
-        snprintf(why, 256, "%s", wrong);
+        err_set(why, "%s", wrong);
         return NULL;
     }
     const Sluice__Delivery *d = o->delivery;
@@ -187,14 +188,14 @@ static void *redshift_open(const struct sink_options *o, char why[256])
     r->compression = d->objects->compression;
     *hex_write(r->job_id, o->job_id != NULL ? o->job_id : none, 16) = '\0';
     if (!take_table(r, d->table->name)) {
-        snprintf(why, 256, "'%.100s' is no name of a table: schema.table, with quotes as in SQL",
-                 d->table->name);
+        err_set(why, "'%.100s' is no name of a table: schema.table, with quotes as in SQL",
+                d->table->name);
     } else if ((r->names = names_open(d->objects, why)) == NULL) {
         ; /* it said why */
     } else if (names_parts(r->names, &parts) > 0) {
-        snprintf(why, 256, "the prefix of staged objects cannot depend on records");
+        err_set(why, "the prefix of staged objects cannot depend on records");
     } else if (s3_open(&remote, &r->s3, &wrong) != 0) {
-        snprintf(why, 256, "connection '%.60s': %.150s", staging->name, wrong);
+        err_set(why, "connection '%.60s': %.150s", staging->name, wrong);
     } else if ((r->database = database_open(sink_connection(o, d->connection), why)) != NULL) {
         return r;
     }
@@ -215,7 +216,7 @@ static char *stage(struct redshift *r, struct sink_batch *b)
         total += record->len +
                  (record->len == 0 || ((const char *)record->data)[record->len - 1] != '\n');
     }
-    char why[256] = "", *key = names_make(r->names, &name, why);
+    char why[ERR_MAX] = "", *key = names_make(r->names, &name, why);
     if (key == NULL) {
         fate_tell(b, 0, b->n, SINK_AGAIN, "Staging", fate_text(b, "%s", why));
         return NULL;

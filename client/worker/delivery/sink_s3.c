@@ -15,6 +15,7 @@
 #include "client/worker/delivery/sink.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 
 struct idle {
     struct idle *next;
@@ -36,7 +37,7 @@ struct place_s3 {
 
 /* ---- settings --------------------------------------------------------------------------------------- */
 
-static int queries_open(struct place_s3 *p, const Sluice__DeliveryObjects *o, char why[256])
+static int queries_open(struct place_s3 *p, const Sluice__DeliveryObjects *o, char why[ERR_MAX])
 {
     const struct names_part *parts;
     size_t n = names_parts(p->names, &parts);
@@ -47,11 +48,11 @@ static int queries_open(struct place_s3 *p, const Sluice__DeliveryObjects *o, ch
                                                                        : query;
         }
         if (!parts[i].lambda && (query == NULL || p->n_queries == PARTITION_QUERIES_MAX)) {
-            snprintf(why, 256,
-                     query == NULL ? "the prefix uses the partition '%.100s', which has no query"
-                                   : "'%.100s' is one partition too many",
-                     parts[i].name);
-            return -1;
+            return err_code(-1, why,
+                            query == NULL
+                                ? "the prefix uses the partition '%.100s', which has no query"
+                                : "'%.100s' is one partition too many",
+                            parts[i].name);
         }
         if (!parts[i].lambda) {
             p->queries[p->n_queries++] = xstrdup(query);
@@ -85,14 +86,13 @@ static void s3_sink_close(void *sink)
     free(p);
 }
 
-static void *s3_sink_open(const struct sink_options *o, char why[256])
+static void *s3_sink_open(const struct sink_options *o, char why[ERR_MAX])
 {
     const Sluice__DeliveryObjects *objects = o->delivery->objects;
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
     if (objects == NULL || objects->bucket[0] == '\0' || c == NULL) {
-        snprintf(why, 256,
-                 c == NULL ? "there is no connection to S3: sluice connection create"
-                           : "the delivery names no bucket");
+        err_set(why, c == NULL ? "there is no connection to S3: sluice connection create"
+                               : "the delivery names no bucket");
         return NULL;
     }
     struct place_s3 *p = xcalloc(1, sizeof *p);
@@ -109,7 +109,7 @@ static void *s3_sink_open(const struct sink_options *o, char why[256])
         if (s3_open(&remote, &p->s3, &wrong) == 0) {
             return p;
         }
-        snprintf(why, 256, "connection '%.60s': %.180s", c->name, wrong);
+        err_set(why, "connection '%.60s': %.180s", c->name, wrong);
     }
     s3_sink_close(p);
     return NULL;
@@ -315,7 +315,7 @@ static void put_object(struct place_s3 *p, struct sink_batch *b, const struct me
     int code = s3_put(p->s3, &o, &why);
     if (name.verbatim &&
         (code == SLUICE_E_INVALID || code == SLUICE_E_DENIED || code == SLUICE_E_NOT_FOUND)) {
-        char err[256];
+        char err[ERR_MAX];
         name.verbatim = false;
         char *escaped = names_make(p->names, &name, err);
         if (escaped == NULL) {
@@ -345,7 +345,7 @@ static void put_object(struct place_s3 *p, struct sink_batch *b, const struct me
 
 static void write_object(struct place_s3 *p, struct sink_batch *b, const struct member *v, size_t n)
 {
-    char wrong[256];
+    char wrong[ERR_MAX];
     uint64_t oldest = v[0].record->time_ms;
     for (size_t i = 1; i < n; i++) {
         oldest = min_u64(oldest, v[i].record->time_ms);

@@ -11,6 +11,7 @@
 #include "proto/base64.h"
 #include "proto/seqno.h"
 #include "proto/utf8.h"
+#include "proto/util/err.h"
 
 enum {
     TIMEOUT_MS = 300000, /* over HTTP; a function has its own */
@@ -275,7 +276,8 @@ static void call(void *user, struct sink_batch *b)
     free(event);
 }
 
-int delivery_transform_open(const struct transform_options *o, struct transform *out, char why[256])
+int delivery_transform_open(const struct transform_options *o, struct transform *out,
+                            char why[ERR_MAX])
 {
     const Sluice__Connection *c = o->connection;
     struct http_function *http = NULL;

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "client/worker/delivery/sink.h"
+#include "proto/util/err.h"
 
 struct transform {
     void (*write)(void *function, struct sink_batch *b);
@@ -26,7 +27,7 @@ struct transform_options {
 };
 /* No I/O. 0, or -1 and `why`. */
 int delivery_transform_open(const struct transform_options *o, struct transform *out,
-                            char why[256]);
+                            char why[ERR_MAX]);
 void delivery_transform_close(struct transform *t);
 
 /* The body of a call, to be freed. */

@@ -14,6 +14,7 @@
 
 #include "proto/base.h"
 #include "proto/function.h"
+#include "proto/util/err.h"
 
 struct code {
     TAILQ_ENTRY(code) others;
@@ -48,13 +49,13 @@ static void empty(const char *folder)
     }
 }
 
-struct codes *codes_open(const char *folder, uint64_t max_bytes, char why[256])
+struct codes *codes_open(const char *folder, uint64_t max_bytes, char why[ERR_MAX])
 {
     mkdir(folder, 0755);
     int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        snprintf(why, 256, "the setting function-folder: %.150s: %s", folder,
-                 fd >= 0 ? "another worker uses it" : strerror(errno));
+        err_set(why, "the setting function-folder: %.150s: %s", folder,
+                fd >= 0 ? "another worker uses it" : strerror(errno));
         if (fd >= 0) {
             close(fd);
         }
@@ -105,12 +106,12 @@ static bool make_room(struct codes *c)
     return c->bytes + FUNCTION_UNPACKED_MAX <= c->max_bytes;
 }
 
-static bool load(struct code *code, const struct code_source *s, char why[256])
+static bool load(struct code *code, const struct code_source *s, char why[ERR_MAX])
 {
     uint8_t *archive = s->fetch(s->user, why);
     bool done = archive != NULL;
     if (done && (mkdir(code->folder, 0755) != 0 || chmod(code->folder, 0755) != 0)) {
-        snprintf(why, 256, "%.200s: %s", code->folder, strerror(errno));
+        err_set(why, "%.200s: %s", code->folder, strerror(errno));
         done = false;
     }
     done = done && code_unpack(archive, s->code->size, code->folder, &code->bytes, why);
@@ -134,11 +135,11 @@ static struct code *find(struct codes *c, const uint8_t sha256[32])
 }
 
 /* Under the lock, which is open while it is loaded. */
-static struct code *add(struct codes *c, const struct code_source *s, char why[256])
+static struct code *add(struct codes *c, const struct code_source *s, char why[ERR_MAX])
 {
     if (!make_room(c)) {
-        snprintf(why, 256, "the code of running functions fills %llu MiB already",
-                 (unsigned long long)c->max_bytes >> 20);
+        err_set(why, "the code of running functions fills %llu MiB already",
+                (unsigned long long)c->max_bytes >> 20);
         return NULL;
     }
     struct code *code = xcalloc(1, sizeof *code);
@@ -162,7 +163,7 @@ static struct code *add(struct codes *c, const struct code_source *s, char why[2
     return code;
 }
 
-struct code *code_take(struct codes *c, const struct code_source *s, char why[256])
+struct code *code_take(struct codes *c, const struct code_source *s, char why[ERR_MAX])
 {
     pthread_mutex_lock(&c->lock);
     struct code *code = find(c, s->code->sha256.data);
@@ -175,7 +176,7 @@ struct code *code_take(struct codes *c, const struct code_source *s, char why[25
         }
         TAILQ_REMOVE(&c->all, code, others);
         TAILQ_INSERT_TAIL(&c->all, code, others);
-        snprintf(why, 256, "its code could not be fetched just now");
+        err_set(why, "its code could not be fetched just now");
     }
     if (code != NULL && code->failed) {
         if (--code->users == 0) {

@@ -1,10 +1,10 @@
 /* Code from the cluster: the function's hidden stream has it. */
-#include <stdio.h>
 
 #include "client/common/function_code.h"
 #include "client/worker/functions/function.h"
+#include "proto/util/err.h"
 
-uint8_t *function_fetch(void *user, char why[256])
+uint8_t *function_fetch(void *user, char why[ERR_MAX])
 {
     const struct function *f = user;
     uint8_t *archive = NULL;
@@ -15,8 +15,8 @@ uint8_t *function_fetch(void *user, char why[256])
         sluice_disconnect(s);
     }
     if (code != 0) {
-        snprintf(why, 256, "its code cannot be fetched: %s",
-                 code == SLUICE_E_NOT_FOUND ? "a part of it is missing" : sluice_error_text(code));
+        err_set(why, "its code cannot be fetched: %s",
+                code == SLUICE_E_NOT_FOUND ? "a part of it is missing" : sluice_error_text(code));
         return NULL;
     }
     return archive;

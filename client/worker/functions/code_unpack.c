@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <limits.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +14,7 @@
 #include "client/worker/functions/code.h"
 #include "proto/base.h"
 #include "proto/function.h"
+#include "proto/util/err.h"
 
 enum { PORTION = 64 << 10, LINKS_MAX = 10000, OPEN_MAX_FOLDERS = 16 };
 
@@ -30,20 +30,11 @@ struct unpack {
     char *why;
 };
 
-__attribute__((format(printf, 2, 3))) static bool refuse(struct unpack *u, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(u->why, 256, format, args);
-    va_end(args);
-    return false;
-}
-
 /* A file of the archive cannot be made. */
 static bool refuse_path(struct unpack *u, const char *path, int code)
 {
-    return refuse(u, "'%.150s' in the archive cannot be unpacked: %s", path + strlen(u->folder) + 1,
-                  strerror(code));
+    return err_fail(u->why, "'%.150s' in the archive cannot be unpacked: %s",
+                    path + strlen(u->folder) + 1, strerror(code));
 }
 
 /* The function has another user, whatever the umask. */
@@ -86,10 +77,11 @@ static bool write_file(struct unpack *u, struct archive *a, const char *path, mo
     if (fd >= 0) {
         close(fd);
     }
-    return done || (u->bytes > FUNCTION_UNPACKED_MAX
-                        ? refuse(u, "unpacked it has more than %d MiB", FUNCTION_UNPACKED_MAX >> 20)
-                    : n < 0 ? refuse(u, "the archive is damaged: %.180s", archive_error_string(a))
-                            : refuse_path(u, path, code));
+    return done ||
+           (u->bytes > FUNCTION_UNPACKED_MAX
+                ? err_fail(u->why, "unpacked it has more than %d MiB", FUNCTION_UNPACKED_MAX >> 20)
+            : n < 0 ? err_fail(u->why, "the archive is damaged: %.180s", archive_error_string(a))
+                    : refuse_path(u, path, code));
 }
 
 static bool take_entry(struct unpack *u, struct archive *a, struct archive_entry *e)
@@ -98,13 +90,13 @@ static bool take_entry(struct unpack *u, struct archive *a, struct archive_entry
     mode_t kind = archive_entry_filetype(e);
     char path[PATH_MAX];
     if (name == NULL || !function_path_stays(name, strlen(name))) {
-        return refuse(u, "the archive has a name that leads out of it: '%.100s'",
-                      name != NULL ? name : "");
+        return err_fail(u->why, "the archive has a name that leads out of it: '%.100s'",
+                        name != NULL ? name : "");
     }
     if (++u->files > CODE_FILES_MAX ||
         (size_t)snprintf(path, sizeof path, "%s/%s", u->folder, name) >= sizeof path) {
-        return refuse(u, "the archive has more than %d files, or names that are too long",
-                      CODE_FILES_MAX);
+        return err_fail(u->why, "the archive has more than %d files, or names that are too long",
+                        CODE_FILES_MAX);
     }
     if (!make_folders(u, path)) {
         return false;
@@ -118,7 +110,7 @@ static bool take_entry(struct unpack *u, struct archive *a, struct archive_entry
     }
     return kind == AE_IFREG
                ? write_file(u, a, path, archive_entry_perm(e))
-               : refuse(u, "'%.150s' in the archive is neither file, folder nor link", name);
+               : err_fail(u->why, "'%.150s' in the archive is neither file, folder nor link", name);
 }
 
 static bool make_links(struct unpack *u)
@@ -136,8 +128,8 @@ static bool make_links(struct unpack *u)
         inside = real != NULL && strncmp(real, root, n) == 0 && (real[n] == '/' || real[n] == '\0');
         free(real);
         if (!inside) {
-            refuse(u, "the archive has a link that leads out of it, or nowhere: '%.100s'",
-                   u->links[i].path + strlen(u->folder) + 1);
+            err_set(u->why, "the archive has a link that leads out of it, or nowhere: '%.100s'",
+                    u->links[i].path + strlen(u->folder) + 1);
         }
     }
     free(root);
@@ -145,7 +137,7 @@ static bool make_links(struct unpack *u)
 }
 
 bool code_unpack(const void *archive, size_t len, const char *folder, uint64_t *bytes,
-                 char why[256])
+                 char why[ERR_MAX])
 {
     struct unpack u = {.folder = folder, .why = why, .links = xcalloc(LINKS_MAX, sizeof *u.links)};
     struct archive *a = archive_read_new();
@@ -157,7 +149,7 @@ bool code_unpack(const void *archive, size_t len, const char *folder, uint64_t *
         done = take_entry(&u, a, e);
     }
     if (done && code != ARCHIVE_EOF) {
-        done = refuse(&u, "it is no zip archive: %.200s", archive_error_string(a));
+        done = err_fail(u.why, "it is no zip archive: %.200s", archive_error_string(a));
     }
     done = done && make_links(&u);
     archive_read_free(a);

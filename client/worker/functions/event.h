@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "client/consumer/consumer.h"
+#include "proto/util/err.h"
 
 enum { EVENT_STATE_MAX = 1 << 20 }; /* bytes of a window's state */
 
@@ -37,7 +38,7 @@ void event_sequence(const struct event_source *s, const struct sluice_consumer_r
 struct event_answer {
     size_t failed; /* this record and those behind it are to come again; n: all are done */
     bool named;    /* the function named it; else all failed */
-    char why[160]; /* if any failed */
+    char why[ERR_MAX]; /* if any failed */
     char *state;   /* of the window, to be freed; NULL: there is none */
     size_t state_len;
 };

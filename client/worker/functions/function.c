@@ -11,6 +11,7 @@
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "proto/function.h"
+#include "proto/util/err.h"
 
 enum {
     TRIES = 3,         /* with processes that end before they have the event */
@@ -18,7 +19,7 @@ enum {
 };
 
 int function_open(struct function *f, struct functions *all, const Sluice__JobTaskReply *task,
-                  char why[256])
+                  char why[ERR_MAX])
 {
     const Sluice__Function *s = task->job->function;
     f->settings = s;
@@ -36,8 +37,7 @@ int function_open(struct function *f, struct functions *all, const Sluice__JobTa
         return 0;
     }
     if (task->n_connections == 0) {
-        snprintf(why, 256, "there is no connection '%.100s'", s->connection);
-        return -1;
+        return err_code(-1, why, "there is no connection '%.100s'", s->connection);
     }
     return http_function_open(task->connections[0], &f->http, why);
 }
@@ -56,7 +56,7 @@ static bool brings_its_own(const char *runtime)
 }
 
 /* The folder of "python3.12", or else that of "python": another version. NULL: why. To be freed. */
-static char *find_runtime(const struct functions *all, const char *runtime, char why[256])
+static char *find_runtime(const struct functions *all, const char *runtime, char why[ERR_MAX])
 {
     const char *folder = all->o->runtimes;
     int family = (int)strcspn(runtime, "0123456789.");
@@ -66,9 +66,9 @@ static char *find_runtime(const struct functions *all, const char *runtime, char
         snprintf(path, sizeof path, "%s/%.*s/bootstrap", folder, family, runtime);
     }
     if (access(path, X_OK) != 0) {
-        snprintf(why, 256,
-                 "this worker has no runtime for %.30s: 'sluice-runtime %.*s %.100s' installs it",
-                 runtime, family, runtime, folder);
+        err_set(why,
+                "this worker has no runtime for %.30s: 'sluice-runtime %.*s %.100s' installs it",
+                runtime, family, runtime, folder);
         return NULL;
     }
     *strrchr(path, '/') = '\0';
@@ -193,7 +193,7 @@ static struct runner *start(struct function *f, struct functions *all,
     char *runtime = own ? NULL : find_runtime(all, f->settings->runtime, out->why);
     struct code *code = NULL;
     if (f->settings->code == NULL) {
-        snprintf(out->why, sizeof out->why, "its code was not uploaded yet");
+        err_set(out->why, "its code was not uploaded yet");
     } else if (all->codes == NULL) {
         memcpy(out->why, all->why, sizeof out->why);
     } else if (own || runtime != NULL) {
@@ -242,6 +242,6 @@ void function_run(struct function *f, struct functions *all, const struct functi
         if (outcome == RUNNER_DONE) {
             return;
         }
-        snprintf(out->why, sizeof out->why, "its processes end before they take an event");
+        err_set(out->why, "its processes end before they take an event");
     }
 }

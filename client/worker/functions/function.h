@@ -14,6 +14,7 @@
 #include "client/worker/functions/http.h"
 #include "client/worker/functions/pool.h"
 #include "client/worker/job.h"
+#include "proto/util/err.h"
 
 struct function {
     LIST_ENTRY(function) others;
@@ -37,18 +38,18 @@ struct functions {
     const struct functions_options *o;
     struct pool pool;
     struct codes *codes; /* NULL: `why` */
-    char why[256];
+    char why[ERR_MAX];
 };
 
 /* 0, or -1 and why. */
 int function_open(struct function *f, struct functions *all, const Sluice__JobTaskReply *task,
-                  char why[256]);
+                  char why[ERR_MAX]);
 void function_close(struct function *f, struct functions *all);
 /* A call in one of its processes, with all but the log. */
 void function_run(struct function *f, struct functions *all, const struct function_call *c,
                   const char id[37], struct function_answer *out);
 
 /* For code_source. user: the function. */
-uint8_t *function_fetch(void *user, char why[256]);
+uint8_t *function_fetch(void *user, char why[ERR_MAX]);
 
 #endif

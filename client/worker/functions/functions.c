@@ -1,6 +1,5 @@
 /* All functions of this worker, and their calls. */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 #include <time.h>
@@ -8,6 +7,7 @@
 #include "client/worker/functions/function.h"
 #include "proto/base.h"
 #include "proto/md5.h"
+#include "proto/util/err.h"
 
 enum {
     LOOK_MS = 200,
@@ -166,7 +166,7 @@ void function_call(const struct function_call *c, struct function_answer *out)
     *out = (struct function_answer){.outcome = FUNCTION_AWAY};
     struct function *f = enter(c);
     if (f == NULL) {
-        snprintf(out->why, sizeof out->why, "no function '%.64s' runs on this worker", c->name);
+        err_set(out->why, "no function '%.64s' runs on this worker", c->name);
         return;
     }
     char id[37];
@@ -202,10 +202,10 @@ static void open_codes(void)
     }
 }
 
-static void *start(struct job *j, const Sluice__JobTaskReply *task, char why[256])
+static void *start(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX])
 {
     if (the.all.o->off) {
-        snprintf(why, 256, "this worker runs no functions: its setting 'functions' is off");
+        err_set(why, "this worker runs no functions: its setting 'functions' is off");
         return NULL;
     }
     struct function *f = xcalloc(1, sizeof *f);

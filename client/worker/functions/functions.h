@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/util/err.h"
+
 enum { FUNCTION_PAYLOAD_MAX = 6 << 20, FUNCTION_TAIL_MAX = 4096 };
 
 enum function_outcome {
@@ -42,7 +44,7 @@ struct function_answer {
     size_t tail_len;
     uint64_t version;    /* of the function's job */
     uint64_t memory_kib; /* the most that its process has had; 0: not known */
-    char why[256];
+    char why[ERR_MAX];
 };
 
 /* Blocks until there is an answer, which takes wait_ms and the function's timeout at

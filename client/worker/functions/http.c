@@ -10,6 +10,7 @@
 #include "client/worker/functions/runner.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 
 struct http_function {
     struct remote *remote;
@@ -17,7 +18,7 @@ struct http_function {
 };
 
 /* A secret without a user is a token. */
-int http_function_open(const Sluice__Connection *c, struct http_function **out, char why[256])
+int http_function_open(const Sluice__Connection *c, struct http_function **out, char why[ERR_MAX])
 {
     struct remote_options o = fate_remote(c);
     struct http_function *h = xcalloc(1, sizeof *h);
@@ -29,7 +30,7 @@ int http_function_open(const Sluice__Connection *c, struct http_function **out, 
         o.secret = NULL;
     }
     if (remote_open(&o, &h->remote, &wrong) != 0) {
-        snprintf(why, 256, "connection '%.60s': %.180s", c->name, wrong);
+        err_set(why, "connection '%.60s': %.180s", c->name, wrong);
         h->remote = NULL;
         http_function_close(h);
         return -1;
@@ -81,7 +82,7 @@ static void take_answer(const struct remote_answer *a, struct function_answer *o
         out->handled = len == 7 && strncasecmp(error, "handled", len) == 0;
         take_payload(a, out);
     } else if (a->status == 429 || a->status == 503) {
-        snprintf(out->why, sizeof out->why, "status %d: it has too much to do", a->status);
+        err_set(out->why, "status %d: it has too much to do", a->status);
     } else {
         runner_fail(out, "Function.HttpStatus", "status %d: %.300s", a->status,
                     a->body_len > 0 ? (const char *)a->body : "");
@@ -117,7 +118,7 @@ void http_function_call(struct http_function *h, const struct function_call *c, 
         out->late = code == SLUICE_E_TIMEOUT;
         runner_fail(out, out->late ? "Sandbox.Timedout" : "Function.Connection", "%s", a.error);
     } else {
-        snprintf(out->why, sizeof out->why, "%s", a.error);
+        err_set(out->why, "%s", a.error);
     }
     remote_answer_free(&a);
 }

@@ -3,12 +3,13 @@
 #define SLUICE_FUNCTION_HTTP_H
 
 #include "client/worker/functions/functions.h"
+#include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
 struct http_function;
 
 /* c: of kind HTTP. 0, or -1 and why. */
-int http_function_open(const Sluice__Connection *c, struct http_function **out, char why[256]);
+int http_function_open(const Sluice__Connection *c, struct http_function **out, char why[ERR_MAX]);
 void http_function_close(struct http_function *h); /* may be NULL; no call is under way */
 /* Closes the connections that no call is using. `h` may be NULL. Any thread. */
 void http_function_close_idle(struct http_function *h);

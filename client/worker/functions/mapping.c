@@ -4,6 +4,7 @@
 
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum {
     CALLS_MAX = 500, /* at the same time, of all shards */
@@ -106,15 +107,15 @@ static void run_free(void *running)
     free(r);
 }
 
-static void *mapping_start(struct job *j, const Sluice__JobTaskReply *task, char why[256])
+static void *mapping_start(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX])
 {
     const Sluice__Mapping *m = task->job->mapping;
     if (m == NULL) {
-        snprintf(why, 256, "the mapping has no settings");
+        err_set(why, "the mapping has no settings");
         return NULL;
     }
     if (!functions_are_enabled()) {
-        snprintf(why, 256, "this worker runs no functions: its setting 'functions' is off");
+        err_set(why, "this worker runs no functions: its setting 'functions' is off");
         return NULL;
     }
     struct mapping_run *r = xcalloc(1, sizeof *r);
@@ -131,7 +132,7 @@ static void *mapping_start(struct job *j, const Sluice__JobTaskReply *task, char
     settings(r);
     int code = job_run_on_loop(j, consume, r);
     if (code != 0) {
-        snprintf(why, 256, "%s", sluice_error_text(code));
+        err_set(why, "%s", sluice_error_text(code));
         run_free(r);
         return NULL;
     }

@@ -6,6 +6,7 @@
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 enum { TIMEOUT_MS = 30000 };
 
@@ -17,7 +18,7 @@ struct telling {
     struct held *held; /* NULL: nobody is told */
     uint32_t lane;
     char key[32], *message;
-    char why[256]; /* "": it is there */
+    char why[ERR_MAX]; /* "": it is there */
 };
 
 struct failures {
@@ -56,10 +57,10 @@ static void post(struct job_task *w)
     struct function_answer a;
     http_function_call(t->to->http, &call, TIMEOUT_MS, &a);
     if (a.outcome != FUNCTION_ANSWERED) {
-        snprintf(t->why, sizeof t->why, "%s",
-                 a.why[0] != '\0' ? a.why
-                 : a.len > 0      ? (const char *)a.payload
-                                  : "it was refused");
+        err_set(t->why, "%s",
+                a.why[0] != '\0' ? a.why
+                : a.len > 0      ? (const char *)a.payload
+                                 : "it was refused");
     }
     function_answer_free(&a);
 }
@@ -78,8 +79,8 @@ static void put_ended(const struct sluice_put_result *r, void *user)
 {
     struct telling *t = user;
     if (r->code != 0) {
-        snprintf(t->why, sizeof t->why, "stream '%s': %s", t->to->stream,
-                 r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
+        err_set(t->why, "stream '%s': %s", t->to->stream,
+                r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
     }
     told(t);
 }
@@ -99,8 +100,8 @@ static void put_waiting(struct failures *f)
         if (code != 0) {
             const char *why = "";
             sluice_producer_error(f->producer, &why);
-            snprintf(t->why, sizeof t->why, "stream '%s': %s", f->stream,
-                     why[0] != '\0' ? why : sluice_error_text(code));
+            err_set(t->why, "stream '%s': %s", f->stream,
+                    why[0] != '\0' ? why : sluice_error_text(code));
             told(t);
         }
     }
@@ -187,7 +188,7 @@ static const Sluice__Connection *connection_find(const Sluice__JobTaskReply *tas
     return NULL;
 }
 
-bool failures_open(struct mapping_run *r, char why[256])
+bool failures_open(struct mapping_run *r, char why[ERR_MAX])
 {
     const Sluice__MappingFailures *m = r->task->job->mapping->failures;
     if (m == NULL) {
@@ -208,8 +209,7 @@ bool failures_open(struct mapping_run *r, char why[256])
     }
     const Sluice__Connection *c = connection_find(r->task, m->connection);
     if (c == NULL) {
-        snprintf(why, 256, "the connection '%.100s' for failures is missing", m->connection);
-        return false;
+        return err_fail(why, "the connection '%.100s' for failures is missing", m->connection);
     }
     return http_function_open(c, &f->http, why) == 0;
 }

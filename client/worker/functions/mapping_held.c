@@ -7,6 +7,7 @@
 #include "client/consumer/consumer_host.h"
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum {
     LOOK_MS = 1000,         /* at the latest */
@@ -57,11 +58,11 @@ static void call_done(struct env_msg *m)
 {
     struct held_call *c = container_of(m, struct held_call, work.msg);
     struct held *h = c->held;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     if (c->answer.outcome == FUNCTION_FAILED) {
         tell_error(&c->answer, why);
     } else {
-        snprintf(why, sizeof why, "%s", c->answer.why);
+        err_set(why, "%s", c->answer.why);
     }
     h->calling--;
     mapping_shard_called(h->shard, c->lane,

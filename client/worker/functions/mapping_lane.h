@@ -5,10 +5,10 @@
 #include <sys/queue.h>
 
 #include "client/worker/functions/event.h"
+#include "proto/util/err.h"
 
 enum {
-    LANE_ENDS_MAX = 20, /* halves of halves of 10,000 records are 14 */
-    LANE_WHY_MAX = 320
+    LANE_ENDS_MAX = 20 /* halves of halves of 10,000 records are 14 */
 };
 
 struct lane_record {
@@ -39,7 +39,7 @@ struct lane {
     uint32_t tries; /* in a row without progress, for the pause between them */
     uint64_t not_before_ms;
     uint64_t mark; /* this save is awaited before the next call */
-    char why[LANE_WHY_MAX];
+    char why[ERR_MAX];
     const char *error; /* "Handled" or "Unhandled"; NULL: it answered */
 
     char *message; /* about the batch that is given up; NULL: none */

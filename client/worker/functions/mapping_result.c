@@ -1,9 +1,9 @@
 /* What becomes of a batch after its call: done, done in part, tried again after a pause, in halves, or given
  * up. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/worker/functions/mapping_impl.h"
+#include "proto/util/err.h"
 
 enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 60000 };
 
@@ -23,9 +23,9 @@ bool mapping_exhausted(const struct mapping_shard *s, const struct lane *l)
 /* Told when it begins; `describe` shows the rest. */
 static void trouble(struct mapping_shard *s, struct lane *l, const char *what, const char *why)
 {
-    char text[LANE_WHY_MAX];
-    snprintf(text, sizeof text, "function '%s' %s: %s", s->m->source.function, what,
-             why[0] != '\0' ? why : "no reason was given");
+    char text[ERR_MAX];
+    err_set(text, "function '%s' %s: %s", s->m->source.function, what,
+            why[0] != '\0' ? why : "no reason was given");
     if (l->why[0] == '\0') {
         mapping_say(s, "%s", text);
     }

@@ -14,6 +14,7 @@
 #include "client/remote/http.h"
 #include "client/worker/functions/mapping_shard.h"
 #include "client/worker/job.h"
+#include "proto/util/err.h"
 
 struct failures;
 
@@ -92,7 +93,7 @@ void keep_leave(struct held *h);
 /* ---- mapping_failures.c ---- */
 
 /* False: `why`. No I/O. */
-bool failures_open(struct mapping_run *r, char why[256]);
+bool failures_open(struct mapping_run *r, char why[ERR_MAX]);
 /* On the loop, before its end. */
 void failures_end(struct mapping_run *r);
 /* Closes unused connections to an address. Any thread. */

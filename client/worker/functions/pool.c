@@ -1,9 +1,9 @@
 #include "client/worker/functions/pool.h"
 
-#include <stdio.h>
 #include <time.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { LOOK_MS = 200, TURN_MS = 1000 };
 
@@ -121,16 +121,16 @@ static const char *reason(const struct pool *p, const struct pool_share *s)
 }
 
 enum pool_grant runners_take(struct pool *p, struct pool_share *s, const struct function_call *c,
-                             struct runner **r, char why[256])
+                             struct runner **r, char why[ERR_MAX])
 {
     struct pool_wait w = {.share = s, .grant = POOL_NONE};
     uint64_t until = now_ms() + c->wait_ms, now;
     if (s->need_kib > p->max_kib) {
-        snprintf(why, 256,
-                 "a process of it may need %llu MiB with its files, and the worker's setting "
-                 "function-memory allows %llu MiB for all",
-                 (unsigned long long)s->need_kib >> 10, (unsigned long long)p->max_kib >> 10);
-        return POOL_NONE;
+        return err_code(
+            POOL_NONE, why,
+            "a process of it may need %llu MiB with its files, and the worker's setting "
+            "function-memory allows %llu MiB for all",
+            (unsigned long long)s->need_kib >> 10, (unsigned long long)p->max_kib >> 10);
     }
     cond_init(&w.granted);
     pthread_mutex_lock(&p->lock);
@@ -142,7 +142,7 @@ enum pool_grant runners_take(struct pool *p, struct pool_share *s, const struct 
     }
     TAILQ_REMOVE(&p->waiting, &w, others);
     if (w.grant == POOL_NONE) {
-        snprintf(why, 256, "no process is free: %s", reason(p, s));
+        err_set(why, "no process is free: %s", reason(p, s));
         serve(p); /* those behind may have room now */
     }
     pthread_mutex_unlock(&p->lock);

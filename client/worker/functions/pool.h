@@ -13,6 +13,7 @@
 
 #include "client/worker/functions/functions.h"
 #include "client/worker/functions/runner.h"
+#include "proto/util/err.h"
 
 TAILQ_HEAD(runners, runner);
 
@@ -55,7 +56,7 @@ enum pool_grant {
 };
 /* Waits for c->wait_ms at most. */
 enum pool_grant runners_take(struct pool *p, struct pool_share *s, const struct function_call *c,
-                             struct runner **r, char why[256]);
+                             struct runner **r, char why[ERR_MAX]);
 /* After a call. One that is broken is ended. */
 void runners_return(struct pool *p, struct pool_share *s, struct runner *r);
 /* It did not start. */

@@ -12,6 +12,7 @@
 #include "client/worker/functions/cell/cell.h"
 #include "client/worker/launcher.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 const char *sandbox_code(const struct sandbox_options *o)
 {
@@ -63,12 +64,11 @@ static bool write_request(struct text *t, const struct sandbox_options *o)
 
 /* ---- who starts it -------------------------------------------------------------------------------------------- */
 
-static int start_child(struct sandbox *s, char why[256])
+static int start_child(struct sandbox *s, char why[ERR_MAX])
 {
     char path[PROCESS_PATH_MAX];
     if (!process_find("sluice-function", path)) {
-        snprintf(why, 256, "the program sluice-function is not there");
-        return -1;
+        return err_code(-1, why, "the program sluice-function is not there");
     }
     char *const words[] = {(char *)"sluice-function", (char *)"--child", NULL};
     char *const none[] = {NULL};
@@ -76,42 +76,39 @@ static int start_child(struct sandbox *s, char why[256])
         .program = path, .argv = words, .env = none, .in = PROCESS_SOCKET, .err = PROCESS_OURS};
     int code = process_start(&s->child, &p);
     if (code != 0) {
-        snprintf(why, 256, "%.200s cannot be started: %s", path, strerror(-code));
-        return -1;
+        return err_code(-1, why, "%.200s cannot be started: %s", path, strerror(-code));
     }
     s->control = s->child.in;
     return 0;
 }
 
-static int ask_service(struct sandbox *s, const char *service, char why[256])
+static int ask_service(struct sandbox *s, const char *service, char why[ERR_MAX])
 {
     s->control = launcher_connect(service);
     if (s->control >= 0) {
         return 0;
     }
-    snprintf(why, 256,
-             "functions cannot be locked up: %.100s: %s. The worker must be root, or systemd must "
-             "run sluice-function.socket; for development there is 'functions = unprotected'",
-             service, strerror(-s->control));
-    return -1;
+    return err_code(
+        -1, why,
+        "functions cannot be locked up: %.100s: %s. The worker must be root, or systemd must "
+        "run sluice-function.socket; for development there is 'functions = unprotected'",
+        service, strerror(-s->control));
 }
 
 /* ---- its life -------------------------------------------------------------------------------------------------- */
 
-int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[256])
+int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[ERR_MAX])
 {
     struct text *t = xcalloc(1, sizeof *t);
     int ends[2];
     *s = (struct sandbox){.control = -1, .output = -1};
     if (!write_request(t, o)) {
         free(t);
-        snprintf(why, 256, "its environment is too large");
-        return -1;
+        return err_code(-1, why, "its environment is too large");
     }
     if (pipe2(ends, O_CLOEXEC) != 0) {
         free(t);
-        snprintf(why, 256, "%s", strerror(errno));
-        return -1;
+        return err_code(-1, why, "%s", strerror(errno));
     }
     s->output = ends[0];
     fcntl(s->output, F_SETFL, O_NONBLOCK);
@@ -131,10 +128,10 @@ int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[2
         sandbox_look(s);
     } else {
         s->ended = true;
-        snprintf(s->why, sizeof s->why, "sluice-function does not answer");
+        err_set(s->why, "sluice-function does not answer");
     }
     if (s->ended) {
-        memcpy(why, s->why, 256);
+        err_set(why, "%s", s->why);
         sandbox_end(s);
         return -1;
     }
@@ -148,7 +145,7 @@ void sandbox_look(struct sandbox *s)
     while (!s->ended && (got = recv(s->control, &n, sizeof n, MSG_DONTWAIT)) != -1) {
         if (got != sizeof n) { /* sent at once, so it arrives at once */
             s->ended = true;
-            snprintf(s->why, sizeof s->why, "sluice-function has ended");
+            err_set(s->why, "sluice-function has ended");
         } else if (n.word == CELL_RUNS) {
             s->user = n.value;
         } else if (n.word == CELL_MEMORY) {
@@ -157,7 +154,7 @@ void sandbox_look(struct sandbox *s)
             s->ended = true;
             s->refused = n.word == CELL_REFUSED;
             s->status = (int)n.value;
-            snprintf(s->why, sizeof s->why, "%.*s", (int)sizeof n.text - 1, n.text);
+            err_set(s->why, "%.*s", (int)sizeof n.text - 1, n.text);
         }
     }
 }

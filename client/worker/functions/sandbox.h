@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "client/worker/process.h"
+#include "proto/util/err.h"
 
 struct sandbox_options {
     bool open;           /* for development: no own user, and every file is open to it */
@@ -30,7 +31,7 @@ struct sandbox {
     uint64_t memory_kib;  /* the most that was seen */
     bool ended, refused;  /* refused: it has never begun */
     int status;           /* of its end, as of waitpid() */
-    char why[256];        /* what ended it, or empty */
+    char why[ERR_MAX];    /* what ended it, or empty */
 };
 
 /* Where the process finds its code and runtime. */
@@ -38,7 +39,7 @@ const char *sandbox_code(const struct sandbox_options *o);
 const char *sandbox_runtime(const struct sandbox_options *o);
 
 /* 0, or -1 and why; then nothing is left. */
-int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[256]);
+int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[ERR_MAX]);
 /* Takes what there is to know of it now. */
 void sandbox_look(struct sandbox *s);
 /* Ends it with all that it started, and waits for that. */

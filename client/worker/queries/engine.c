@@ -3,19 +3,19 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "client/worker/queries/engine_impl.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { PIPE_BYTES = 1 << 20 };
 
 /* ---- its start ---------------------------------------------------------------------------------- */
 
 /* Its answer to WIRE_OPEN: the targets. */
-static char *introduce(struct query_engine *e, char why[QUERY_WHY_MAX])
+static char *introduce(struct query_engine *e, char why[ERR_MAX])
 {
     size_t len = sluice__query__get_packed_size(e->o.query);
     uint8_t *query = xmalloc(len + 1);
@@ -37,18 +37,17 @@ static char *introduce(struct query_engine *e, char why[QUERY_WHY_MAX])
 }
 
 /* NULL: it cannot be had now. */
-static char *engine_start(struct query_engine *e, char why[QUERY_WHY_MAX])
+static char *engine_start(struct query_engine *e, char why[ERR_MAX])
 {
     if (atomic_load(&e->cancel) || now_ms() < e->not_before_ms) {
-        snprintf(why, QUERY_WHY_MAX, "%s", e->ended);
+        err_set(why, "%s", e->ended);
         return NULL;
     }
     const struct sql_process_options o = {
         .kind = SQL_ENGINE, .memory_kib = e->o.memory_max >> 10, .program = e->o.program};
     char err[LAUNCH_ERR_MAX];
     if (!sql_process_start(&e->process, &o, err)) {
-        snprintf(why, QUERY_WHY_MAX,
-                 "sluice-query, which runs the statements, cannot be started: %s", err);
+        err_set(why, "sluice-query, which runs the statements, cannot be started: %s", err);
         return NULL;
     }
     const int ours[] = {e->process.in, e->process.out, e->process.err};
@@ -73,7 +72,7 @@ static void engine_end(struct query_engine *e)
     e->tasks = 0;
 }
 
-char *query_engine_targets(struct query_engine *e, uint32_t *plan, char why[QUERY_WHY_MAX])
+char *query_engine_targets(struct query_engine *e, uint32_t *plan, char why[ERR_MAX])
 {
     pthread_mutex_lock(&e->lock);
     engine_end(e);
@@ -87,21 +86,21 @@ char *query_engine_targets(struct query_engine *e, uint32_t *plan, char why[QUER
 /* ---- tasks -------------------------------------------------------------------------------------- */
 
 /* Locks the engine if it still has the task. */
-static bool task_begin(struct query_engine *e, const struct query_task *t, char why[QUERY_WHY_MAX])
+static bool task_begin(struct query_engine *e, const struct query_task *t, char why[ERR_MAX])
 {
     pthread_mutex_lock(&e->lock);
     if (e->process.running && t->life == e->life) {
         return true;
     }
-    snprintf(why, QUERY_WHY_MAX, "%s", e->ended);
+    err_set(why, "%s", e->ended);
     pthread_mutex_unlock(&e->lock);
     return false;
 }
 
-static bool call_over(struct query_engine *e, bool ok, char why[QUERY_WHY_MAX])
+static bool call_over(struct query_engine *e, bool ok, char why[ERR_MAX])
 {
     if (!ok && !e->process.running && e->ended[0] != '\0') {
-        snprintf(why, QUERY_WHY_MAX, "%s", e->ended);
+        err_set(why, "%s", e->ended);
     } else if (!ok) {
         query_pipe_say(e, why);
     }
@@ -113,7 +112,7 @@ static bool call_over(struct query_engine *e, bool ok, char why[QUERY_WHY_MAX])
 }
 
 bool query_task_open(struct query_engine *e, const struct wire_task *t, const char *stream,
-                     struct query_task *out, char why[QUERY_WHY_MAX])
+                     struct query_task *out, char why[ERR_MAX])
 {
     why[0] = '\0';
     pthread_mutex_lock(&e->lock);
@@ -136,7 +135,7 @@ bool query_task_open(struct query_engine *e, const struct wire_task *t, const ch
 
 void query_task_close(struct query_engine *e, struct query_task *t)
 {
-    char why[QUERY_WHY_MAX];
+    char why[ERR_MAX];
     if (t->life != 0 && task_begin(e, t, why)) {
         struct wire_head head = {.kind = WIRE_CLOSE, .task = t->number};
         bool ok = query_pipe_ask(e, &head) && query_pipe_answered(e, WIRE_CLOSE, &head, why);
@@ -157,7 +156,7 @@ bool query_task_lives(struct query_engine *e, const struct query_task *t)
 }
 
 bool query_task_restore(struct query_engine *e, const struct query_task *t, const void *piece,
-                        size_t len, char why[QUERY_WHY_MAX])
+                        size_t len, char why[ERR_MAX])
 {
     if (!task_begin(e, t, why)) {
         return false;
@@ -212,7 +211,7 @@ static bool take_memory(struct query_engine *e, size_t bytes)
 }
 
 bool query_task_run(struct query_engine *e, const struct query_task *t,
-                    const struct query_input *in, struct query_answer *out, char why[QUERY_WHY_MAX])
+                    const struct query_input *in, struct query_answer *out, char why[ERR_MAX])
 {
     *out = (struct query_answer){.body = NULL};
     if (!task_begin(e, t, why)) {
@@ -242,7 +241,7 @@ void query_answer_free(struct query_engine *e, struct query_answer *a)
 bool query_task_save(struct query_engine *e, const struct query_task *t,
                      bool (*piece)(void *user, const void *data, size_t len, uint32_t number,
                                    uint32_t of),
-                     void *user, char why[QUERY_WHY_MAX])
+                     void *user, char why[ERR_MAX])
 {
     struct wire_head head = {.kind = WIRE_SAVE, .task = t->number};
     if (!task_begin(e, t, why)) {

@@ -13,8 +13,7 @@
 #include "client/consumer/consumer.h"
 #include "client/query/engine/wire.h"
 #include "client/worker/memory.h"
-
-enum { QUERY_WHY_MAX = 512 };
+#include "proto/util/err.h"
 
 struct query_engine;
 
@@ -40,7 +39,7 @@ void query_engine_cancel(struct query_engine *e);
 
 /* Where the statements write to: "stream NAME" or "delivery NAME" lines. NULL: the text is wrong, or the process cannot be had.
  * To be freed. plan: its id (struct plan). */
-char *query_engine_targets(struct query_engine *e, uint32_t *plan, char why[QUERY_WHY_MAX]);
+char *query_engine_targets(struct query_engine *e, uint32_t *plan, char why[ERR_MAX]);
 
 /* A shard that is read, or a partition. */
 struct query_task {
@@ -48,12 +47,12 @@ struct query_task {
     uint32_t number;
 };
 bool query_task_open(struct query_engine *e, const struct wire_task *t, const char *stream,
-                     struct query_task *out, char why[QUERY_WHY_MAX]);
+                     struct query_task *out, char why[ERR_MAX]);
 void query_task_close(struct query_engine *e, struct query_task *t);
 /* After an answer that was false: it came from the engine, which still lives. */
 bool query_task_lives(struct query_engine *e, const struct query_task *t);
 bool query_task_restore(struct query_engine *e, const struct query_task *t, const void *piece,
-                        size_t len, char why[QUERY_WHY_MAX]);
+                        size_t len, char why[ERR_MAX]);
 
 struct query_input {
     const struct sluice_consumer_record *v;
@@ -69,8 +68,7 @@ struct query_answer {
 };
 /* The answer is the caller's, until query_answer_free(). Without an answer the task is to be closed. */
 bool query_task_run(struct query_engine *e, const struct query_task *t,
-                    const struct query_input *in, struct query_answer *out,
-                    char why[QUERY_WHY_MAX]);
+                    const struct query_input *in, struct query_answer *out, char why[ERR_MAX]);
 void query_answer_free(struct query_engine *e, struct query_answer *a);
 
 /* Calls `piece` for each piece of the task's state, number 0 to of - 1; the process waits meanwhile. False of it: the rest is not
@@ -78,6 +76,6 @@ void query_answer_free(struct query_engine *e, struct query_answer *a);
 bool query_task_save(struct query_engine *e, const struct query_task *t,
                      bool (*piece)(void *user, const void *data, size_t len, uint32_t number,
                                    uint32_t of),
-                     void *user, char why[QUERY_WHY_MAX]);
+                     void *user, char why[ERR_MAX]);
 
 #endif

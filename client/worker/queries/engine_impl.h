@@ -10,6 +10,7 @@
 
 #include "client/worker/queries/engine.h"
 #include "client/worker/sql_process.h"
+#include "proto/util/err.h"
 
 enum {
     QUERY_LOOK_MS = 100, /* between looks at `cancel` */
@@ -28,7 +29,7 @@ struct query_engine {
     uint32_t number, plan;
     uint64_t until_ms; /* the call under way may take so long */
     uint64_t not_before_ms, pause_ms;
-    char ended[QUERY_WHY_MAX]; /* why, for calls until it starts again */
+    char ended[ERR_MAX]; /* why, for calls until it starts again */
     struct {
         uint32_t crc;
         uint64_t ms;
@@ -55,7 +56,7 @@ bool query_pipe_ask(struct query_engine *e, const struct wire_head *head);
 bool query_pipe_put(struct query_engine *e, const void *data, size_t len);
 /* The head of the answer. False: `why` has what the engine said, or why it ended. */
 bool query_pipe_answered(struct query_engine *e, uint32_t kind, struct wire_head *head,
-                         char why[QUERY_WHY_MAX]);
+                         char why[ERR_MAX]);
 bool query_pipe_get(struct query_engine *e, void *data, size_t len);
 /* The body of an answer that is words; to be freed. NULL: as false. */
 char *query_pipe_text(struct query_engine *e, uint64_t len);

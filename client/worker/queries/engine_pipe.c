@@ -10,6 +10,7 @@
 #include "client/worker/queries/engine_impl.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
+#include "proto/util/err.h"
 
 enum {
     AGAIN_MIN_MS = 500, /* after it ended by itself */
@@ -31,16 +32,15 @@ void query_pipe_say(struct query_engine *e, const char *text)
 
 /* ---- its end ------------------------------------------------------------------------------------ */
 
-static void explain(int status, const char *last, char text[QUERY_WHY_MAX])
+static void explain(int status, const char *last, char text[ERR_MAX])
 {
     int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
     const char *words = signal == SIGKILL   ? "it was killed: has the machine too little memory?"
                         : signal == SIGABRT ? "it gave up"
                         : signal != 0       ? "a fault in it"
                                             : "it ended by itself";
-    snprintf(text, QUERY_WHY_MAX, "the engine has ended: %s%s%.*s%s", words,
-             last[0] != '\0' ? " (" : "", (int)min_u64(strcspn(last, "\n"), 300), last,
-             last[0] != '\0' ? ")" : "");
+    err_set(text, "the engine has ended: %s%s%.*s%s", words, last[0] != '\0' ? " (" : "",
+            (int)min_u64(strcspn(last, "\n"), 300), last, last[0] != '\0' ? ")" : "");
 }
 
 /* why NULL: it did that by itself. Returns false, for callers that do the same. */
@@ -158,19 +158,19 @@ char *query_pipe_text(struct query_engine *e, uint64_t len)
 
 /* Sends the end of a request, and takes the head of its answer. False: `why` says what the engine, or its end, said. */
 bool query_pipe_answered(struct query_engine *e, uint32_t kind, struct wire_head *head,
-                         char why[QUERY_WHY_MAX])
+                         char why[ERR_MAX])
 {
     bool there = send_staged(e) && query_pipe_get(e, head, sizeof *head);
     if (there && head->kind == WIRE_FAILED) {
         char *text = query_pipe_text(e, head->len);
-        snprintf(why, QUERY_WHY_MAX, "%s", text != NULL ? text : e->ended);
+        err_set(why, "%s", text != NULL ? text : e->ended);
         free(text);
         return false;
     }
     if (there && (head->kind != kind || head->len > WIRE_BODY_MAX)) {
         there = query_pipe_broken(e, "the engine's answers make no sense, and it was ended");
     }
-    snprintf(why, QUERY_WHY_MAX, "%s", there ? "" : e->ended);
+    err_set(why, "%s", there ? "" : e->ended);
     return there;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "storage/env_uv.h"
 
 enum { CALL_MS = 10000, PUT_MS = 8000, BUFFERED_BYTES = 8 << 20 };
@@ -21,9 +22,9 @@ struct query_link {
     char message[SLUICE_MESSAGE_MAX];
 };
 
-static void explain(char why[QUERY_WHY_MAX], int code, const char *message)
+static void explain(char why[ERR_MAX], int code, const char *message)
 {
-    snprintf(why, QUERY_WHY_MAX, "%s", message[0] != '\0' ? message : sluice_error_text(code));
+    err_set(why, "%s", message[0] != '\0' ? message : sluice_error_text(code));
 }
 
 struct query_link *query_link_open(const struct sluice_client_options *o, const char *hidden)
@@ -155,8 +156,7 @@ bool query_link_put(struct query_link *l, const struct query_record *r)
     return l->code == 0;
 }
 
-bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last,
-                      char why[QUERY_WHY_MAX])
+bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last, char why[ERR_MAX])
 {
     while (l->under_way > 0) {
         wait(l);
@@ -189,7 +189,7 @@ static bool read_one(const struct sluice_records *batch, size_t i, void *user)
 
 bool query_link_read(struct query_link *l, uint32_t shard, uint64_t offset,
                      bool (*each)(void *user, uint64_t offset, const struct batch_record *r),
-                     void *user, char why[QUERY_WHY_MAX])
+                     void *user, char why[ERR_MAX])
 {
     const struct sluice_position from = {.kind = SLUICE_AT_OFFSET, .offset = offset};
     struct reading r = {.each = each, .user = user};

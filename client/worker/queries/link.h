@@ -5,6 +5,7 @@
 
 #include "client/sluice.h"
 #include "client/worker/queries/engine.h"
+#include "proto/util/err.h"
 
 struct query_link;
 
@@ -23,12 +24,11 @@ struct query_record {
 bool query_link_put(struct query_link *l, const struct query_record *r);
 /* Waits until all of it is stored on a majority. first, last: the offsets, if it went to one shard; may be NULL. False: some
  * of it may be missing. */
-bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last,
-                      char why[QUERY_WHY_MAX]);
+bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last, char why[ERR_MAX]);
 
 /* Records of a shard of the hidden stream from an offset on, until its present end, or until `each` does not want more. */
 bool query_link_read(struct query_link *l, uint32_t shard, uint64_t offset,
                      bool (*each)(void *user, uint64_t offset, const struct batch_record *r),
-                     void *user, char why[QUERY_WHY_MAX]);
+                     void *user, char why[ERR_MAX]);
 
 #endif

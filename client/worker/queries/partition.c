@@ -1,11 +1,11 @@
 /* partition.c: the state of a partition lies in its own shard of the hidden stream (state.h). */
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
 #include "client/worker/queries/query.h"
 #include "client/worker/queries/state.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum { GATHER_BYTES = 8 << 20 /* that wait for the engine while they are read */ };
 
@@ -41,15 +41,14 @@ static bool save_piece(void *user, const void *data, size_t len, uint32_t number
     return true;
 }
 
-static bool save_pieces(struct query_shard *h, struct query_note *note, char why[QUERY_WHY_MAX])
+static bool save_pieces(struct query_shard *h, struct query_note *note, char why[ERR_MAX])
 {
     struct saving s = {.shard = h, .link = query_link_take(h->run)};
     if (s.link == NULL || getrandom(s.piece.id, QUERY_ID, 0) != QUERY_ID) {
-        snprintf(why, QUERY_WHY_MAX, "there is no memory");
-        return false;
+        return err_fail(why, "there is no memory");
     }
     bool ok = query_task_save(h->run->engine, &h->task, save_piece, &s, why);
-    char text[QUERY_WHY_MAX] = "";
+    char text[ERR_MAX] = "";
     ok = query_link_flush(s.link, &note->first, &note->last, text) && ok;
     if (why[0] == '\0') {
         memcpy(why, text, sizeof text);
@@ -60,7 +59,7 @@ static bool save_pieces(struct query_shard *h, struct query_note *note, char why
     return ok;
 }
 
-int query_partition_save(struct query_shard *h, char why[QUERY_WHY_MAX])
+int query_partition_save(struct query_shard *h, char why[ERR_MAX])
 {
     struct query_note note = {.plan = h->run->plan};
     uint8_t bytes[QUERY_NOTE];
@@ -112,7 +111,7 @@ static void drop_pieces(struct restoring *s)
 
 /* The next pieces go to the engine. False: they cannot be read, or it does not take them. */
 static bool bring_pieces(struct query_shard *h, struct query_link *link, struct restoring *s,
-                         char why[QUERY_WHY_MAX])
+                         char why[ERR_MAX])
 {
     uint64_t from = s->offset;
     bool ok = query_link_read(link, h->consumer->shard, from, gather_piece, s, why);
@@ -121,13 +120,13 @@ static bool bring_pieces(struct query_shard *h, struct query_link *link, struct 
     }
     drop_pieces(s);
     if (ok && s->offset == from) {
-        snprintf(why, QUERY_WHY_MAX, "a part of its state is missing in '%.100s'", h->run->hidden);
+        err_set(why, "a part of its state is missing in '%.100s'", h->run->hidden);
         ok = false;
     }
     return ok;
 }
 
-bool query_partition_restore(struct query_shard *h, char why[QUERY_WHY_MAX])
+bool query_partition_restore(struct query_shard *h, char why[ERR_MAX])
 {
     const struct sluice_consumer_shard *c = h->consumer;
     struct query_note note;
@@ -135,8 +134,7 @@ bool query_partition_restore(struct query_shard *h, char why[QUERY_WHY_MAX])
         return true; /* nothing was kept */
     }
     if (!query_note_read(c->note, c->note_len, &note)) {
-        snprintf(why, QUERY_WHY_MAX, "its state is of a later version: upgrade this worker");
-        return false;
+        return err_fail(why, "its state is of a later version: upgrade this worker");
     }
     if (note.plan != h->run->plan) {
         job_log(h->run->job,

@@ -9,6 +9,7 @@
 #include "client/worker/queries/queries.h"
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 enum {
     THREADS = 8, /* shards whose outputs are written at the same time */
@@ -125,16 +126,15 @@ static void keep_description(struct query_run *q, Sluice__StreamReply *r)
     pthread_mutex_unlock(&q->lock);
 }
 
-static Sluice__StreamReply *describe(struct query_run *q, const char *stream,
-                                     char why[QUERY_WHY_MAX])
+static Sluice__StreamReply *describe(struct query_run *q, const char *stream, char why[ERR_MAX])
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     struct job_reply reply;
     m.name = (char *)(uintptr_t)stream;
     int code = job_request(q->job, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
     if (code != 0) {
-        snprintf(why, QUERY_WHY_MAX, "stream '%.100s': %.380s", stream,
-                 reply.reason[0] != '\0' ? reply.reason : sluice_error_text(code));
+        err_set(why, "stream '%.100s': %.380s", stream,
+                reply.reason[0] != '\0' ? reply.reason : sluice_error_text(code));
     }
     Sluice__StreamReply *r = (Sluice__StreamReply *)reply.message;
     if (r != NULL && r->stream == NULL) {
@@ -145,7 +145,7 @@ static Sluice__StreamReply *describe(struct query_run *q, const char *stream,
 }
 
 bool query_describe_shard(struct query_run *q, const struct sluice_consumer_shard *s,
-                          struct wire_task *t, uint64_t *keeps_ms, char why[QUERY_WHY_MAX])
+                          struct wire_task *t, uint64_t *keeps_ms, char why[ERR_MAX])
 {
     if (find_shard(q, s, t, keeps_ms)) {
         return true;
@@ -156,7 +156,7 @@ bool query_describe_shard(struct query_run *q, const struct sluice_consumer_shar
     }
     bool found = take_shard(r, s, t, keeps_ms);
     if (!found) {
-        snprintf(why, QUERY_WHY_MAX, "stream '%.100s' has no shard %u yet", s->stream, s->shard);
+        err_set(why, "stream '%.100s' has no shard %u yet", s->stream, s->shard);
     }
     keep_description(q, r);
     return found;
@@ -191,7 +191,7 @@ static unsigned names_add(char **names, const char *one)
 }
 
 /* The hidden stream is the first target. */
-static bool take_targets(struct query_run *q, char *text, char why[256])
+static bool take_targets(struct query_run *q, char *text, char why[ERR_MAX])
 {
     unsigned n;
     if (q->partitions > 0) {
@@ -207,22 +207,19 @@ static bool take_targets(struct query_run *q, char *text, char why[256])
             continue;
         }
         if (names_find(q->streams, name, &n)) {
-            snprintf(why, 256, "the query reads '%.100s' and writes to it: it would never end",
-                     name);
-            return false;
+            return err_fail(why, "the query reads '%.100s' and writes to it: it would never end",
+                            name);
         }
         if (q->n_targets == QUERY_TARGETS_MAX) {
-            snprintf(why, 256, "the statements have more than %d targets", QUERY_TARGETS_MAX);
-            return false;
+            return err_fail(why, "the statements have more than %d targets", QUERY_TARGETS_MAX);
         }
         q->targets[q->n_targets++] = names_add(&q->names, name);
     }
     q->errors = q->query->errors[0] != '\0' ? (int)names_add(&q->names, q->query->errors) : -1;
     names_find(q->names, "", &n);
     if (n > TARGETS_MOST) {
-        snprintf(why, 256, "the query writes to more than %d streams and deliveries",
-                 TARGETS_MOST - 2);
-        return false;
+        return err_fail(why, "the query writes to more than %d streams and deliveries",
+                        TARGETS_MOST - 2);
     }
     return true;
 }
@@ -235,7 +232,7 @@ static void take_sources(struct query_run *q)
 }
 
 /* A hash key of each partition, whose number is its shard's; and how large its records may be. */
-static bool take_partitions(struct query_run *q, char why[QUERY_WHY_MAX])
+static bool take_partitions(struct query_run *q, char why[ERR_MAX])
 {
     Sluice__StreamReply *r = q->partitions > 0 ? describe(q, q->hidden, why) : NULL;
     if (r == NULL) {
@@ -252,8 +249,7 @@ static bool take_partitions(struct query_run *q, char why[QUERY_WHY_MAX])
     q->record_max = r->stream->record_max;
     keep_description(q, r);
     if (found != q->partitions) {
-        snprintf(why, QUERY_WHY_MAX, "its stream '%.100s' has other shards than the query",
-                 q->hidden);
+        err_set(why, "its stream '%.100s' has other shards than the query", q->hidden);
     }
     return found == q->partitions;
 }
@@ -284,7 +280,7 @@ static bool query_try_reserve_engine(struct query_run *q)
     return reserved;
 }
 
-bool query_reserve_engine(struct query_run *q, char why[256])
+bool query_reserve_engine(struct query_run *q, char why[ERR_MAX])
 {
     uint64_t kib = memory_kib(q->query), until_ms = query_now_ms() + RESERVE_MS;
     while (kib <= engines.max && query_now_ms() < until_ms) {
@@ -294,11 +290,11 @@ bool query_reserve_engine(struct query_run *q, char why[256])
         memory_wait(&engines, query_now_ms());
         nanosleep(&(struct timespec){.tv_nsec = RESERVE_POLL_MS * 1000000L}, NULL);
     }
-    snprintf(why, 256,
-             "its engine needs %llu MiB, and other queries use the rest of %llu MiB that this "
-             "worker has for engines (setting query-memory)",
-             (unsigned long long)kib >> 10, (unsigned long long)engines.max >> 10);
-    return false;
+    return err_fail(
+        why,
+        "its engine needs %llu MiB, and other queries use the rest of %llu MiB that this "
+        "worker has for engines (setting query-memory)",
+        (unsigned long long)kib >> 10, (unsigned long long)engines.max >> 10);
 }
 
 void query_release_engine(struct query_run *q)
@@ -343,13 +339,12 @@ static void run_free(void *running)
     free(q);
 }
 
-static bool engine_begin(struct query_run *q, char why[256])
+static bool engine_begin(struct query_run *q, char why[ERR_MAX])
 {
     uint64_t kib = memory_kib(q->query);
-    char text[QUERY_WHY_MAX] = "";
+    char text[ERR_MAX] = "";
     if (!take_partitions(q, text)) {
-        snprintf(why, 256, "%.255s", text);
-        return false;
+        return err_fail(why, "%.255s", text);
     }
     if (!query_reserve_engine(q, why)) {
         return false;
@@ -364,7 +359,7 @@ static bool engine_begin(struct query_run *q, char why[256])
                                            .user = q};
     q->engine = query_engine_open(&o);
     char *targets = query_engine_targets(q->engine, &q->plan, text);
-    snprintf(why, 256, "%.255s", text);
+    err_set(why, "%.255s", text);
     bool ok = targets != NULL && take_targets(q, targets, why);
     free(targets);
     if (q->partitions == 0) { /* its shards reserve the engine when they have records */
@@ -420,14 +415,14 @@ static int transform_begin(void *arg)
     return code;
 }
 
-static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char why[256])
+static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX])
 {
     const Sluice__Query *m = task->job->query;
     if (m == NULL || m->partitions > QUERY_PARTITIONS_MAX || options->off) {
-        snprintf(why, 256, "%s",
-                 options->off
-                     ? "this worker runs no queries (setting queries)"
-                     : "its settings make no sense to this worker: is it older than the nodes?");
+        err_set(why, "%s",
+                options->off
+                    ? "this worker runs no queries (setting queries)"
+                    : "its settings make no sense to this worker: is it older than the nodes?");
         return NULL;
     }
     struct query_run *q = xcalloc(1, sizeof *q);
@@ -447,7 +442,7 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char w
     }
     int code = ok ? job_run_on_loop(j, transform_begin, q) : 0;
     if (code != 0) {
-        snprintf(why, 256, "%s", sluice_error_text(code));
+        err_set(why, "%s", sluice_error_text(code));
     }
     if (!ok || code != 0) {
         run_free(q);

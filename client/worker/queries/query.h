@@ -14,6 +14,7 @@
 #include "client/worker/job.h"
 #include "client/worker/queries/engine.h"
 #include "client/worker/queries/link.h"
+#include "proto/util/err.h"
 
 enum { QUERY_PARTITIONS_MAX = 64, QUERY_TARGETS_MAX = 64, QUERY_LINKS_IDLE = 4 };
 
@@ -55,7 +56,7 @@ uint64_t query_now_ms(void); /* never goes back */
 uint64_t query_wall_ms(void);
 /* Reserves the engine's memory, waiting a few seconds for idle engines to exit. Returns false and
  * fills `why` if the worker has too little. */
-bool query_reserve_engine(struct query_run *q, char why[256]);
+bool query_reserve_engine(struct query_run *q, char why[ERR_MAX]);
 void query_release_engine(struct query_run *q);
 /* Returns true if another query is waiting for memory for its engine. */
 bool query_engine_is_wanted(void);
@@ -65,7 +66,7 @@ void query_link_give(struct query_run *q, struct query_link *l);
 /* Fills in what the cluster knows of a shard that is read: its hash keys, and when it was made. *keeps_ms: how long its stream
  * keeps records. */
 bool query_describe_shard(struct query_run *q, const struct sluice_consumer_shard *s,
-                          struct wire_task *t, uint64_t *keeps_ms, char why[QUERY_WHY_MAX]);
+                          struct wire_task *t, uint64_t *keeps_ms, char why[ERR_MAX]);
 
 struct query_shard {
     struct query_run *run;
@@ -101,9 +102,9 @@ int query_shard_lost(struct sluice_consumer_shard *s);
 
 /* partition.c */
 /* Brings back what the checkpoint's note names. The task is open. */
-bool query_partition_restore(struct query_shard *h, char why[QUERY_WHY_MAX]);
+bool query_partition_restore(struct query_shard *h, char why[ERR_MAX]);
 /* Saves place and state in one step. 0, or an error of the consumer's, or -1: `why`. */
-int query_partition_save(struct query_shard *h, char why[QUERY_WHY_MAX]);
+int query_partition_save(struct query_shard *h, char why[ERR_MAX]);
 
 /* tables.c */
 /* NULL: the query has none. */

@@ -16,6 +16,7 @@
 #include "client/worker/queries/state.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
+#include "proto/util/err.h"
 
 enum {
     SAVE_MIN_MS = 1000,
@@ -185,7 +186,7 @@ static int put_outputs(struct query_shard *h, const struct sluice_consumer_recor
 /* ---- records ------------------------------------------------------------------------------------ */
 
 /* The engine gets them, and what it says is in the targets. False: `why`. */
-static bool run_engine(struct query_shard *h, const struct query_input *in, char why[QUERY_WHY_MAX])
+static bool run_engine(struct query_shard *h, const struct query_input *in, char why[ERR_MAX])
 {
     struct query_run *q = h->run;
     struct query_answer a;
@@ -197,8 +198,7 @@ static bool run_engine(struct query_shard *h, const struct query_input *in, char
         .records = in->n, .targets = q->n_targets, .partitions = q->partitions};
     if (!query_outputs_read(a.body, a.head.len, a.head.n, &bounds, &o)) {
         query_answer_free(q->engine, &a);
-        snprintf(why, QUERY_WHY_MAX, "the engine's answer makes no sense");
-        return false;
+        return err_fail(why, "the engine's answer makes no sense");
     }
     int code = put_outputs(h, in->v, &o);
     code = code == 0 ? transform_write(h->consumer) : code;
@@ -210,7 +210,7 @@ static bool run_engine(struct query_shard *h, const struct query_input *in, char
     query_answer_free(q->engine, &a);
     if (code != 0 &&
         code != SLUICE_E_SUPERSEDED) { /* else another worker has the shard, and tells how it is */
-        snprintf(why, QUERY_WHY_MAX, "its results cannot be written: %s", sluice_error_text(code));
+        err_set(why, "its results cannot be written: %s", sluice_error_text(code));
     }
     return code == 0;
 }
@@ -270,7 +270,7 @@ static size_t cuts_from(const struct query_shard *h, uint64_t offset, const uint
 
 static int save(struct query_shard *h)
 {
-    char why[QUERY_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     int code = h->partition ? query_partition_save(h, why)
                             : sluice_consumer_checkpoint(h->consumer, &h->last);
     h->saved_ms = query_now_ms();
@@ -298,7 +298,7 @@ static bool save_is_due(const struct query_shard *h)
 
 /* ---- idle shards of queries without state ---- */
 
-static bool open_task(struct query_shard *h, char why[QUERY_WHY_MAX]);
+static bool open_task(struct query_shard *h, char why[ERR_MAX]);
 
 static bool shard_is_asleep(const struct query_shard *h)
 {
@@ -306,7 +306,7 @@ static bool shard_is_asleep(const struct query_shard *h)
 }
 
 /* Opens the task. Without memory the job fails here, so that another worker can take it. */
-static bool shard_wake(struct query_shard *h, char why[QUERY_WHY_MAX])
+static bool shard_wake(struct query_shard *h, char why[ERR_MAX])
 {
     h->awake = query_reserve_engine(h->run, why);
     if (!h->awake) {
@@ -345,7 +345,7 @@ bool query_shard_is_idle(const struct sluice_consumer_shard *s)
 int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct query_shard *h = s->state;
-    char why[QUERY_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     if (shard_is_asleep(h) && r->n > 0 && !shard_wake(h, why)) {
         return begin_anew(h, why);
     }
@@ -386,7 +386,7 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
 int query_shard_ended(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
-    char why[QUERY_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     if (shard_is_asleep(h) && !shard_wake(h, why)) {
         return begin_anew(h, why);
     }
@@ -427,7 +427,7 @@ int query_shard_lost(struct sluice_consumer_shard *s)
 
 /* ---- its beginning ------------------------------------------------------------------------------ */
 
-static bool open_task(struct query_shard *h, char why[QUERY_WHY_MAX])
+static bool open_task(struct query_shard *h, char why[ERR_MAX])
 {
     const struct sluice_consumer_shard *s = h->consumer;
     struct wire_task t = {.shard = s->shard, .partition = h->partition};
@@ -449,7 +449,7 @@ static struct query_shard *shard_new(struct sluice_consumer_shard *s)
     return h;
 }
 
-static bool begin(struct query_shard *h, char why[QUERY_WHY_MAX])
+static bool begin(struct query_shard *h, char why[ERR_MAX])
 {
     if (!open_task(h, why)) {
         return false;
@@ -459,8 +459,7 @@ static bool begin(struct query_shard *h, char why[QUERY_WHY_MAX])
     }
     int code = transform_reached(h->consumer, 0, h->cuts, QUERY_PARTITIONS_MAX, &h->n_cuts);
     if (code != 0) {
-        snprintf(why, QUERY_WHY_MAX, "'%.100s' cannot be asked: %s", h->run->hidden,
-                 sluice_error_text(code));
+        err_set(why, "'%.100s' cannot be asked: %s", h->run->hidden, sluice_error_text(code));
     }
     return code == 0;
 }
@@ -469,7 +468,7 @@ int query_shard_initialize(struct sluice_consumer_shard *s,
                            const struct sluice_consumer_position *checkpoint)
 {
     struct query_shard *h = s->state != NULL ? s->state : shard_new(s);
-    char why[QUERY_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     (void)checkpoint;
     s->state = h;
     shard_close_task(h);

@@ -12,6 +12,7 @@
 #include "client/worker/delivery/fate.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 
 enum {
     ROWS = 2000,      /* that are fetched at once */
@@ -34,7 +35,7 @@ static bool unpack(struct archive *a, uint8_t *out, size_t *len)
     return ok && n >= 0;
 }
 
-bool table_unpack(uint8_t **data, size_t *len, char why[256])
+bool table_unpack(uint8_t **data, size_t *len, char why[ERR_MAX])
 {
     if (*len < 2 || (*data)[0] != 0x1f || (*data)[1] != 0x8b) {
         return true;
@@ -47,9 +48,9 @@ bool table_unpack(uint8_t **data, size_t *len, char why[256])
               archive_read_open_memory(a, *data, *len) == ARCHIVE_OK && unpack(a, out, &n);
     if (!ok) {
         const char *error = a != NULL ? archive_error_string(a) : NULL;
-        snprintf(why, 256, "it cannot be unpacked: %.200s", error != NULL ? error : "no memory");
+        err_set(why, "it cannot be unpacked: %.200s", error != NULL ? error : "no memory");
     } else if (n > TABLE_BYTES_MAX) {
-        snprintf(why, 256, "%s", too_large);
+        err_set(why, "%s", too_large);
         ok = false;
     }
     archive_read_free(a);
@@ -66,7 +67,7 @@ bool table_unpack(uint8_t **data, size_t *len, char why[256])
 /* ---- S3 ----------------------------------------------------------------------------------------- */
 
 static bool load_object(const Sluice__QueryTable *t, const Sluice__Connection *c, uint8_t **data,
-                        size_t *len, char why[256])
+                        size_t *len, char why[ERR_MAX])
 {
     struct remote_options o = fate_remote(c);
     const char *wrong = "";
@@ -74,15 +75,14 @@ static bool load_object(const Sluice__QueryTable *t, const Sluice__Connection *c
     o.timeout_ms = OBJECT_MS;
     struct s3_why refused = {.code = ""};
     if (s3_open(&o, &s, &wrong) != 0) {
-        snprintf(why, 256, "connection '%.60s': %.180s", c->name, wrong);
-        return false;
+        return err_fail(why, "connection '%.60s': %.180s", c->name, wrong);
     }
     int code = s3_get(s, t->bucket, t->object, TABLE_BYTES_MAX, data, len, &refused);
     s3_close(s);
     if (code == SLUICE_E_TOO_LARGE) {
-        snprintf(why, 256, "%s", too_large);
+        err_set(why, "%s", too_large);
     } else if (code != 0) {
-        snprintf(why, 256, "%.60s: %.180s", refused.code, refused.message);
+        err_set(why, "%.60s: %.180s", refused.code, refused.message);
     }
     return code == 0;
 }
@@ -142,7 +142,7 @@ static char *declare_cursor(const Sluice__QueryTable *t)
 }
 
 static bool select_rows(struct database_use *u, const Sluice__QueryTable *t, FILE *to,
-                        char why[256])
+                        char why[ERR_MAX])
 {
     char *declare = declare_cursor(t), fetch[64];
     snprintf(fetch, sizeof fetch, "FETCH %d FROM sluice", ROWS);
@@ -157,13 +157,13 @@ static bool select_rows(struct database_use *u, const Sluice__QueryTable *t, FIL
         }
         PQclear(r);
         if (ok && ftello(to) > TABLE_BYTES_MAX) {
-            snprintf(why, 256, "%s", too_large);
+            err_set(why, "%s", too_large);
             database_run(u, "ROLLBACK");
             return false;
         }
     }
     if (!ok) {
-        snprintf(why, 256, "%s", u->trouble);
+        err_set(why, "%s", u->trouble);
     }
     if (!u->lost) {
         database_run(u, "ROLLBACK");
@@ -172,7 +172,7 @@ static bool select_rows(struct database_use *u, const Sluice__QueryTable *t, FIL
 }
 
 static bool load_rows(const Sluice__QueryTable *t, const Sluice__Connection *c,
-                      const atomic_bool *cancel, uint8_t **data, size_t *len, char why[256])
+                      const atomic_bool *cancel, uint8_t **data, size_t *len, char why[ERR_MAX])
 {
     struct database *d = database_open(c, why);
     struct database_use u;
@@ -188,7 +188,7 @@ static bool load_rows(const Sluice__QueryTable *t, const Sluice__Connection *c,
         fclose(to);
         database_end(&u);
     } else {
-        snprintf(why, 256, "%s", u.trouble);
+        err_set(why, "%s", u.trouble);
     }
     database_close(d);
     if (!ok) {
@@ -210,7 +210,7 @@ static const Sluice__Connection *connection(const Sluice__JobTaskReply *task, co
 }
 
 bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
-                const atomic_bool *cancel, uint8_t **data, size_t *len, char why[256])
+                const atomic_bool *cancel, uint8_t **data, size_t *len, char why[ERR_MAX])
 {
     bool ok;
     const Sluice__Connection *c = connection(task, t->connection);
@@ -222,8 +222,7 @@ bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
         memcpy(*data, t->data.data, *len);
         ok = true;
     } else if (c == NULL) {
-        snprintf(why, 256, "there is no connection '%.100s': sluice connection create",
-                 t->connection);
+        err_set(why, "there is no connection '%.100s': sluice connection create", t->connection);
         ok = false;
     } else if (t->sql[0] != '\0') {
         return load_rows(t, c, cancel, data, len, why);

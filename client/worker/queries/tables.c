@@ -13,6 +13,7 @@
 #include "client/worker/queries/state.h"
 #include "client/worker/queries/table_load.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum {
     REFRESH_MS = 3600000,
@@ -59,13 +60,13 @@ static bool write_part(struct query_tables *t, struct query_link *link,
 }
 
 static bool write_table(struct query_tables *t, uint32_t number, uint64_t load, const uint8_t *data,
-                        size_t len, char why[256])
+                        size_t len, char why[ERR_MAX])
 {
     struct query_link *link = query_link_take(t->run);
     const size_t most = engine_block_max(t->run->record_max) - PART_HEAD;
     struct block_table_part p = {
         .table = number, .load = load, .parts = (uint32_t)(len / most + 1)};
-    char text[QUERY_WHY_MAX] = "there is no memory";
+    char text[ERR_MAX] = "there is no memory";
     bool ok = link != NULL;
     for (; ok && p.part < p.parts; p.part++) {
         p.data = data + p.part * most;
@@ -76,7 +77,7 @@ static bool write_table(struct query_tables *t, uint32_t number, uint64_t load, 
         ok = query_link_flush(link, NULL, NULL, text) && ok;
         query_link_give(t->run, link);
     }
-    snprintf(why, 256, "%.255s", ok ? "" : text);
+    err_set(why, "%.255s", ok ? "" : text);
     return ok;
 }
 
@@ -99,7 +100,7 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
     struct table *one = &t->v[number];
     uint8_t *data = NULL;
     size_t len = 0;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     if (!take_memory(t)) {
         return;
     }

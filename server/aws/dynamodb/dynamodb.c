@@ -7,6 +7,7 @@
 #include "server/access/front_actions.h"
 #include "server/audit/audit.h"
 #include "proto/aws_partition.h"
+#include "proto/util/err.h"
 #include "server/aws/aws_signature.h"
 #include "server/aws/dynamodb/dynamodb_impl.h"
 #include "server/state/controller_machine.h"
@@ -81,7 +82,7 @@ void work_invalid(struct work *w, const char *message)
 
 void work_error(struct work *w, const struct sluice_result *r)
 {
-    char why[400];
+    char why[ERR_MAX];
     if (r->code == SLUICE_E_NOT_FOUND) {
         work_fail(w, "ResourceNotFoundException", "Requested resource not found", NULL);
     } else if (r->code == SLUICE_E_DENIED) {
@@ -93,7 +94,7 @@ void work_error(struct work *w, const struct sluice_result *r)
                r->code == SLUICE_E_TOO_LARGE) {
         work_invalid(w, r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
     } else { /* SDKs try again */
-        snprintf(why, sizeof why, "%s: %.300s", sluice_error_text(r->code), r->message);
+        err_set(why, "%s: %.300s", sluice_error_text(r->code), r->message);
         work_fail(w, "InternalServerError", why, NULL);
     }
 }

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/aws/dynamodb/attributes.h"
 #include "server/aws/dynamodb/dynamodb_impl.h"
 #include "server/aws/dynamodb/expression.h"
@@ -167,7 +168,7 @@ static const char *text_in(const json_t *o, const char *member)
 }
 
 /* Sets x->failed. False: malformed, and why. */
-static bool judge(struct change *x, char why[EXPRESSION_WHY])
+static bool judge(struct change *x, char why[ERR_MAX])
 {
     const struct expression_words words = {json_object_get(x->input, "ExpressionAttributeNames"),
                                            json_object_get(x->input, "ExpressionAttributeValues")};
@@ -182,7 +183,7 @@ static bool judge(struct change *x, char why[EXPRESSION_WHY])
 }
 
 /* What the item becomes. */
-static bool make(struct change *x, char why[EXPRESSION_WHY])
+static bool make(struct change *x, char why[ERR_MAX])
 {
     const struct expression_words words = {json_object_get(x->input, "ExpressionAttributeNames"),
                                            json_object_get(x->input, "ExpressionAttributeValues")};
@@ -222,7 +223,7 @@ static enum outcome outcome_of(const struct work *w)
 
 static void decide(struct work *w)
 {
-    char why[EXPRESSION_WHY];
+    char why[ERR_MAX];
     bool failed = false;
     enum outcome before = w->maybe ? outcome_of(w) : OUTCOME_NOT_DONE;
     if (before == OUTCOME_DONE) {

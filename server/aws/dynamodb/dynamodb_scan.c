@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/aws/dynamodb/dynamodb_impl.h"
 #include "server/aws/dynamodb/expression.h"
 
@@ -21,7 +22,7 @@ static bool plain(struct work *w)
                                          "ConditionalOperator"};
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
         if (json_object_get(w->input, others[i]) != NULL) {
-            char why[100] = "This parameter is not supported: ";
+            char why[ERR_MAX] = "This parameter is not supported: ";
             work_invalid(w, strncat(why, others[i], 40));
             return false;
         }
@@ -125,7 +126,7 @@ static bool keys_only(const json_t *index)
 
 /* 1, 0, or -1 with why. An index has only items with all of its keys. */
 static int is_wanted(const struct work *w, const json_t *item, const json_t *index,
-                     char why[EXPRESSION_WHY])
+                     char why[ERR_MAX])
 {
     static const char *const conditions[] = {"KeyConditionExpression", "FilterExpression"};
     const struct expression_words words = {json_object_get(w->input, "ExpressionAttributeNames"),
@@ -159,7 +160,7 @@ static void scanned(struct work *w, const struct sluice_result *r)
     bool unknown = false, segment = json_integer_value(json_object_get(w->input, "Segment")) >
                                     0; /* all items are in the first one */
     const json_t *index = index_of(w, description, &unknown);
-    char why[EXPRESSION_WHY] = "The table does not have the specified index";
+    char why[ERR_MAX] = "The table does not have the specified index";
     int wanted = description == NULL || !unknown ? 0 : -1;
     for (size_t i = 1; i < reply->n_items && wanted >= 0 && !segment; i++) {
         json_t *item = item_json(reply->items[i]);

@@ -4,6 +4,7 @@
 
 #include "proto/base.h"
 #include "proto/aws_partition.h"
+#include "proto/util/err.h"
 #include "server/aws/dynamodb/dynamodb_impl.h"
 #include "server/shard/items.h"
 
@@ -56,8 +57,8 @@ static json_t *told_of(const struct work *w, const json_t *kept)
 
 static void missing(struct work *w)
 {
-    char why[200];
-    snprintf(why, sizeof why, "Requested resource not found: Table: %s not found", w->name.table);
+    char why[ERR_MAX];
+    err_set(why, "Requested resource not found: Table: %s not found", w->name.table);
     work_fail(w, "ResourceNotFoundException", why, NULL);
 }
 
@@ -203,8 +204,8 @@ static void created(struct work *w, const struct sluice_result *r)
     if (r->code != 0) {
         work_error(w, r);
     } else if (((const Sluice__ItemsReply *)r->reply)->conflict) {
-        char why[200];
-        snprintf(why, sizeof why, "Table already exists: %s", w->name.table);
+        char why[ERR_MAX];
+        err_set(why, "Table already exists: %s", w->name.table);
         work_fail(w, "ResourceInUseException", why, NULL);
     } else {
         reply_description(w, r);

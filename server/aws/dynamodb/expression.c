@@ -1,12 +1,11 @@
 /* expression.c: see expression.h. A condition is evaluated while it is read: both sides of AND and OR are read anyway, so that what is malformed is found. */
 #include "server/aws/dynamodb/expression.h"
 
-#include <stdarg.h>
 #include <stdint.h>
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
+#include "proto/util/err.h"
 #include "server/aws/dynamodb/attributes.h"
 
 enum { DEPTH_MAX = 64, WORD_MAX = 256 };
@@ -21,21 +20,10 @@ struct reader {
     char *why;
 };
 
-static int wrong(char why[EXPRESSION_WHY], const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-static int wrong(char why[EXPRESSION_WHY], const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(why, EXPRESSION_WHY, format, args);
-    va_end(args);
-    return -1;
-}
-
 static void stop(struct reader *r, const char *what)
 {
     if (!r->bad) {
-        wrong(r->why, "Invalid expression: %s near \"%.60s\"", what, r->word);
+        err_set(r->why, "Invalid expression: %s near \"%.60s\"", what, r->word);
     }
     r->bad = true;
 }
@@ -214,7 +202,7 @@ static void begin(struct reader *r, const char *text)
 }
 
 int expression_holds(const char *text, const struct expression_words *w, const json_t *item,
-                     char why[EXPRESSION_WHY])
+                     char why[ERR_MAX])
 {
     struct reader r = {.p = text, .words = w, .item = item, .why = why};
     begin(&r, text);
@@ -227,11 +215,12 @@ int expression_holds(const char *text, const struct expression_words *w, const j
 
 /* ---- updates ---- */
 
-static int add(json_t *item, const char *name, const json_t *value, char why[EXPRESSION_WHY])
+static int add(json_t *item, const char *name, const json_t *value, char why[ERR_MAX])
 {
     json_t *sum = attribute_sum(json_object_get(item, name), value);
     if (sum == NULL) {
-        return wrong(why, "Only whole numbers of up to 18 digits can be added: %.100s", name);
+        return err_code(-1, why, "Only whole numbers of up to 18 digits can be added: %.100s",
+                        name);
     }
     json_object_set_new(item, name, sum);
     return 0;
@@ -261,7 +250,7 @@ static void clause(struct reader *r, json_t *item, char what)
 }
 
 int expression_update(const char *text, const struct expression_words *w, json_t *item,
-                      char why[EXPRESSION_WHY])
+                      char why[ERR_MAX])
 {
     json_t *old = json_copy(item); /* what is read is as it was */
     struct reader r = {.p = text, .words = w, .item = old, .why = why};
@@ -280,8 +269,7 @@ int expression_update(const char *text, const struct expression_words *w, json_t
 
 /* ---- the older parameters ---- */
 
-static int operator_holds(const char *name, const json_t *e, const json_t *have,
-                          char why[EXPRESSION_WHY])
+static int operator_holds(const char *name, const json_t *e, const json_t *have, char why[ERR_MAX])
 {
     static const struct {
         const char *name, *op;
@@ -299,11 +287,11 @@ static int operator_holds(const char *name, const json_t *e, const json_t *have,
             return compares(operators[i].op, have, value);
         }
     }
-    return wrong(why, "Expected of %.100s: this comparison is not supported, or has no value",
-                 name);
+    return err_code(-1, why,
+                    "Expected of %.100s: this comparison is not supported, or has no value", name);
 }
 
-int expected_holds(const json_t *expected, const json_t *item, char why[EXPRESSION_WHY])
+int expected_holds(const json_t *expected, const json_t *item, char why[ERR_MAX])
 {
     const char *name;
     json_t *e;
@@ -317,8 +305,8 @@ int expected_holds(const json_t *expected, const json_t *item, char why[EXPRESSI
         } else if (json_is_false(json_object_get(e, "Exists"))) {
             holds =
                 value != NULL
-                    ? wrong(
-                          why,
+                    ? err_code(
+                          -1, why,
                           "Value cannot be used when Exists is set to false for Attribute: %.100s",
                           name)
                     : have == NULL;
@@ -326,8 +314,9 @@ int expected_holds(const json_t *expected, const json_t *item, char why[EXPRESSI
             holds =
                 attribute_ok(value)
                     ? attribute_equal(have, value)
-                    : wrong(why, "Value must be provided when Exists is true for Attribute: %.100s",
-                            name);
+                    : err_code(-1, why,
+                               "Value must be provided when Exists is true for Attribute: %.100s",
+                               name);
         }
         if (holds < 0) {
             return -1;
@@ -337,7 +326,7 @@ int expected_holds(const json_t *expected, const json_t *item, char why[EXPRESSI
     return all;
 }
 
-int updates_apply(const json_t *updates, json_t *item, char why[EXPRESSION_WHY])
+int updates_apply(const json_t *updates, json_t *item, char why[ERR_MAX])
 {
     const char *name;
     json_t *u;
@@ -349,13 +338,14 @@ int updates_apply(const json_t *updates, json_t *item, char why[EXPRESSION_WHY])
         if (strcmp(action, "DELETE") == 0 && value == NULL) {
             json_object_del(item, name);
         } else if (!attribute_ok(value)) {
-            return wrong(why,
-                         "One or more parameter values were invalid: attribute %.100s has no value",
-                         name);
+            return err_code(
+                -1, why, "One or more parameter values were invalid: attribute %.100s has no value",
+                name);
         } else if (strcmp(action, "PUT") == 0) {
             json_object_set(item, name, value);
         } else if (strcmp(action, "ADD") != 0) {
-            return wrong(why, "AttributeUpdates of %.100s: this action is not supported", name);
+            return err_code(-1, why, "AttributeUpdates of %.100s: this action is not supported",
+                            name);
         } else if (add(item, name, value, why) != 0) {
             return -1;
         }

@@ -10,7 +10,9 @@
 
 #include <jansson.h>
 
-enum { EXPRESSION_WHY = 200, EXPRESSION_MAX = 4096 /* bytes of a text */ };
+#include "proto/util/err.h"
+
+enum { EXPRESSION_MAX = 4096 /* bytes of a text */ };
 
 /* What a request has besides the text. */
 struct expression_words {
@@ -19,14 +21,14 @@ struct expression_words {
 
 /* 1: it holds for the item (NULL: there is none), 0: not, -1: malformed, and why. */
 int expression_holds(const char *text, const struct expression_words *w, const json_t *item,
-                     char why[EXPRESSION_WHY]);
+                     char why[ERR_MAX]);
 /* Changes the item. 0, or -1: malformed, and why. */
 int expression_update(const char *text, const struct expression_words *w, json_t *item,
-                      char why[EXPRESSION_WHY]);
+                      char why[ERR_MAX]);
 
 /* {"name": {"Value": ..., "Exists": ...}} or {"name": {"ComparisonOperator": ..., "AttributeValueList": [...]}}: all must hold. */
-int expected_holds(const json_t *expected, const json_t *item, char why[EXPRESSION_WHY]);
+int expected_holds(const json_t *expected, const json_t *item, char why[ERR_MAX]);
 /* {"name": {"Action": "PUT", "Value": ...}}; also ADD and DELETE. */
-int updates_apply(const json_t *updates, json_t *item, char why[EXPRESSION_WHY]);
+int updates_apply(const json_t *updates, json_t *item, char why[ERR_MAX]);
 
 #endif

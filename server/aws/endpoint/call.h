@@ -8,6 +8,7 @@
 #define SLUICE_KINESIS_CALL_H
 
 #include "client/sluice.h"
+#include "proto/util/err.h"
 #include "server/access/rights.h"
 #include "server/aws/aws_decode.h"
 #include "server/aws/aws_request.h"
@@ -210,7 +211,8 @@ bool call_may_use_stream(struct call *c, uint8_t kind, const char *stream);
 /* Is c->right still his? carries: what its resource carries now. */
 bool kinesis_still_allowed(const struct call *c, const struct map_resource *carries);
 /* May he use the key that seals the stream (setting strict-keys)? asked and why are set if not. */
-bool kinesis_key_allowed(const struct call *c, bool write, const struct map_stream *s, struct rights_asked *asked, char why[RIGHTS_WHY_MAX]);
+bool kinesis_key_allowed(const struct call *c, bool write, const struct map_stream *s,
+                         struct rights_asked *asked, char why[ERR_MAX]);
 /* AccessDeniedException, counted and told to the audit log. */
 void kinesis_denied(struct call *c, const struct call_right *r, const char *why);
 /* An account's stream in the lane's map; NULL: not there. */

@@ -11,6 +11,7 @@
 #include "server/aws/aws_ids.h"
 #include "server/audit/audit.h"
 #include "proto/aws_partition.h"
+#include "proto/util/err.h"
 #include "server/state/key_state.h"
 #include "server/keys/keyring.h"
 #include "server/aws/endpoint/call.h"
@@ -333,8 +334,6 @@ static bool find(struct call *c, const struct rule_right *need, struct call_righ
     }
 }
 
-enum { WHY_MAX = 512 };
-
 static struct span span_of(struct aws_text t) { return (struct span){t.p, t.n}; }
 
 static void bring_tags(struct request_context *x, const struct aws_value *tags)
@@ -366,7 +365,8 @@ static void bring(const struct call *c, const struct call_right *r, struct reque
 }
 
 /* By the lane's users and policies as they are now. */
-static bool judge(const struct call *c, const struct call_right *r, const char *named, const struct map_resource *carries, char why[WHY_MAX])
+static bool judge(const struct call *c, const struct call_right *r, const char *named,
+                  const struct map_resource *carries, char why[ERR_MAX])
 {
     const struct access *a = c->k->lane->access;
     struct request_context brings;
@@ -377,7 +377,8 @@ static bool judge(const struct call *c, const struct call_right *r, const char *
     return ok;
 }
 
-bool kinesis_key_allowed(const struct call *c, bool write, const struct map_stream *s, struct rights_asked *asked, char why[RIGHTS_WHY_MAX])
+bool kinesis_key_allowed(const struct call *c, bool write, const struct map_stream *s,
+                         struct rights_asked *asked, char why[ERR_MAX])
 {
     const struct rights r = lane_rights(c->k->lane);
     bool lasting;
@@ -396,7 +397,7 @@ static bool key_allowed(struct call *c)
 {
     bool write = c->op_number == AWS_OP_PutRecord || c->op_number == AWS_OP_PutRecords, read = c->op_number == AWS_OP_GetRecords || c->op_number == AWS_OP_SubscribeToShard;
     struct rights_asked asked;
-    char why[RIGHTS_WHY_MAX];
+    char why[ERR_MAX];
     if ((!write && !read) || c->right->stream == NULL || kinesis_key_allowed(c, write, c->right->stream, &asked, why)) {
         return true;
     }
@@ -425,12 +426,15 @@ static const char *named_by_caller(const struct call *c, const struct rule_right
 
 static bool allowed(struct call *c, const struct rule_right *need, const struct call_right *r)
 {
-    char why[WHY_MAX] = "", name[sizeof r->resource];
+    char why[ERR_MAX] = "", name[sizeof r->resource];
     const char *named = named_by_caller(c, need, r, name);
     bool third = strcmp(c->account, c->caller.account) != 0 && strcmp(r->account, c->caller.account) != 0 && strcmp(c->account, r->account) != 0; /* an operation runs for one account */
     if (third) {
-        snprintf(why, sizeof why, "User: arn:%s:iam::%s:user/%s is not authorized to perform: %s on resource: %.200s because it belongs to another account", partition_of(c), c->caller.account, c->caller.user,
-                 r->action, named != NULL ? named : r->resource);
+        err_set(why,
+                "User: arn:%s:iam::%s:user/%s is not authorized to perform: %s on resource: %.200s "
+                "because it belongs to another account",
+                partition_of(c), c->caller.account, c->caller.user, r->action,
+                named != NULL ? named : r->resource);
     } else if (judge(c, r, named, r->carries, why)) {
         return true;
     }
@@ -444,7 +448,7 @@ bool call_may(struct call *c, const char *action, const char *resource)
         return true;
     }
     struct call_right r = {.carries = NULL};
-    char why[WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     snprintf(r.action, sizeof r.action, "%s", action);
     snprintf(r.resource, sizeof r.resource, "%s", resource);
     belongs_to(&r, c->account);
@@ -459,7 +463,7 @@ bool call_may_use_stream(struct call *c, uint8_t kind, const char *stream)
 {
     const struct rights r = lane_rights(c->k->lane);
     struct rights_asked asked = {0};
-    char reason[RIGHTS_WHY_MAX];
+    char reason[ERR_MAX];
     int code = rights_shard_by_name(&r, &c->caller, kind, c->account, stream, &asked, reason);
     if (code != 0) {
         deny(c, AWS_E_AccessDeniedException, asked.action, asked.resource, reason);
@@ -499,6 +503,6 @@ bool kinesis_allowed(struct call *c)
 
 bool kinesis_still_allowed(const struct call *c, const struct map_resource *carries)
 {
-    char why[WHY_MAX];
+    char why[ERR_MAX];
     return c->caller.kind == CALLER_ANYONE || judge(c, c->right, NULL, carries, why);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/aws/firehose/firehose_impl.h"
 
 #define COMPRESSION(name) SLUICE__DELIVERY_OBJECTS__COMPRESSION__##name
@@ -370,7 +371,7 @@ struct firehose_settings *firehose_settings(struct call *c, const struct destina
         to_s3(&b, d->v);
     }
     processors(&b, d->v);
-    char why[JOB_WHY_MAX];
+    char why[ERR_MAX];
     if (!b.failed && !delivery_ok(&b.out->delivery, why)) {
         call_fail_text(c, AWS_E_InvalidArgumentException, why);
         b.failed = true;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/aws/kinesis/kinesis_put.h"
 
 enum {
@@ -203,7 +204,7 @@ static struct caller producer_caller(const struct call *c, const struct map_stre
     const struct rights rights = lane_rights(c->k->lane);
     struct caller anywhere = c->caller;
     struct rights_asked asked;
-    char reason[RIGHTS_WHY_MAX];
+    char reason[ERR_MAX];
     bool lasting = true;
     anywhere.source[0] = '\0';
     bool shared =

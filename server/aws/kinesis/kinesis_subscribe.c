@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/aws/aws_event.h"
 #include "server/aws/kinesis/kinesis_meters.h"
 #include "server/aws/kinesis/kinesis_subscribe.h"
@@ -328,7 +329,7 @@ static bool still_allowed(struct subscriber *s)
     const struct map_consumer *consumer = m != NULL ? cluster_map_consumer_by_id(m, s->consumer_id) : NULL;
     uint64_t version = access_version(s->k->lane->access);
     struct rights_asked asked;
-    char why[RIGHTS_WHY_MAX];
+    char why[ERR_MAX];
     if (consumer != NULL && s->k->lane->access != NULL && !kinesis_key_allowed(s->call, false, m, &asked, why)) {
         return false;
     }

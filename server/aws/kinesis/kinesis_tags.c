@@ -4,6 +4,7 @@
 
 #include "proto/base.h"
 #include "proto/aws_partition.h"
+#include "proto/util/err.h"
 #include "server/aws/kinesis/kinesis_text.h"
 #include "server/policy/policy.h"
 
@@ -139,7 +140,7 @@ void kinesis_PutResourcePolicy(struct call *c)
         call_fail(c, AWS_E_InvalidArgumentException, "The policy is longer than %d bytes.", POLICY_BYTES);
         return;
     }
-    char why[256];
+    char why[ERR_MAX];
     struct policy *read = policy_parse_new(policy.p != NULL ? policy.p : "", policy.n, POLICY_OF_RESOURCE, aws_partition(call_region(c)), why);
     policy_free(read);
     if (read == NULL) {

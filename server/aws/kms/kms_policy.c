@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/aws_partition.h"
+#include "proto/util/err.h"
 #include "server/aws/kms/kms_impl.h"
 #include "server/policy/policy.h"
 #include "server/state/tag_text.h"
@@ -135,7 +136,7 @@ char *kms_policy(struct call *c)
         call_fail(c, AWS_E_LimitExceededException, "The policy is longer than %d bytes.", KEY_POLICY_BYTES);
         return NULL;
     }
-    char why[256];
+    char why[ERR_MAX];
     struct policy *read = policy_parse_new(policy.p != NULL ? policy.p : "", policy.n, POLICY_OF_RESOURCE, aws_partition(call_region(c)), why);
     policy_free(read);
     if (read == NULL) {

@@ -9,6 +9,7 @@
 
 #include "proto/base.h"
 #include "proto/function.h"
+#include "proto/util/err.h"
 #include "server/aws/kinesis/kinesis_put.h"
 #include "server/aws/kinesis/kinesis_text.h"
 #include "server/aws/lambda/lambda_impl.h"
@@ -37,7 +38,7 @@ struct upload {
     uint64_t began_ms;
     bool made; /* with this call: a failure takes it away again */
     int code_of_failure;
-    char why[256];
+    char why[ERR_MAX];
 };
 
 /* ---- the end ---- */
@@ -53,7 +54,7 @@ static void fail(struct upload *u, int code, const char *why)
 {
     struct call *c = u->call;
     u->code_of_failure = code;
-    snprintf(u->why, sizeof u->why, "%s", why != NULL ? why : "");
+    err_set(u->why, "%s", why != NULL ? why : "");
     c->user = u;
     if (!u->made) {
         undone(c, NULL);

@@ -10,6 +10,7 @@
 #include "client/agent/convert.h"
 #include "client/agent/cut.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 /* The text that the options make of it; "(dropped)", "(unmatched)". */
 static const char *made(const char *options, const char *text)
@@ -238,7 +239,7 @@ static void test_utf16(void **state)
 static void test_records_of_several_lines(void **state)
 {
     (void)state;
-    char why[200];
+    char why[ERR_MAX];
     struct cutter c = {.start = pattern_open("\\[", PATTERN_AT_START, why)};
     static const char text[] = "[1] a\r\n  at b\r\n[2] c\n[3] d\n  e\n";
     cuts(&c, text, sizeof text - 1, false, "<[1] a\n  at b><[2] c>...");

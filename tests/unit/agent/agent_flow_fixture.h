@@ -16,6 +16,7 @@
 
 #include "client/agent/checkpoint.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 static char folder[64];
 static struct text got; /* all records that were put, in their order */
@@ -113,7 +114,7 @@ static inline void end(void)
 static inline void away(void (*meanwhile)(void))
 {
     struct text noted = {0};
-    char why[200];
+    char why[ERR_MAX];
     checkpoint_print(&flow, 1, &noted);
     end();
     meanwhile();

@@ -1,6 +1,7 @@
 /* The agent reads each line once, whatever rotation does to the files, also while the agent is away. */
 #include "tests/unit/agent/agent_flow_fixture.h"
 #include "client/agent/takeover.h"
+#include "proto/util/err.h"
 
 static void test_renamed(void **state)
 {
@@ -269,7 +270,7 @@ static void test_a_hole_is_left_out(void **state)
 static void test_it_goes_on_for_the_kinesis_agent(void **state)
 {
     (void)state;
-    char why[200], code[900];
+    char why[ERR_MAX], code[900];
     begin("app.log*", false);
     lines("app.log.2", 0, 10); /* read long ago, and not noted any more */
     run("touch -d '2 days ago' app.log.2");

@@ -12,6 +12,7 @@
 #include "client/agent/settings.h"
 #include "client/agent/settings_list.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 static struct agent_settings settings;
 static struct notes notes;
@@ -205,7 +206,7 @@ static void test_checkpoints(void **state)
     (void)state;
     struct flow flow;
     struct text out = {0};
-    char why[200];
+    char why[ERR_MAX];
     size_t n;
     right("{\"files\": {\"/var/log/app.log\": \"s\"}}");
     flow_open(&flow, &settings.flows[0]);

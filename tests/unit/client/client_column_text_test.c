@@ -10,10 +10,11 @@
 
 #include "client/common/column_text.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 static void same_again(const char *text, const char *wanted, size_t n)
 {
-    char why[JOB_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     Sluice__StreamColumns *c = column_text_read(text, why);
     if (c == NULL) {
         fail_msg("%s: %s", text, why);
@@ -54,7 +55,7 @@ static void mistakes_are_told(void **state)
         {"id BIGINT, ID BIGINT", "two columns are called ID"},
     };
     for (size_t i = 0; i < ARRAY_LEN(wrong); i++) {
-        char why[JOB_WHY_MAX] = "";
+        char why[ERR_MAX] = "";
         assert_null(column_text_read(wrong[i][0], why));
         if (strstr(why, wrong[i][1]) == NULL) {
             fail_msg("'%s' instead of '%s'", why, wrong[i][1]);

@@ -10,6 +10,7 @@
 #include "proto/base.h"
 #include "proto/function.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
@@ -30,7 +31,7 @@ static int setup(void **state)
 /* "": it can be carried out. Else a part of the reason. */
 static void expect(Sluice__JobKind kind, const char *reason)
 {
-    char why[JOB_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
     job.kind = kind;
     job.function = kind == SLUICE__JOB_KIND__FUNCTION ? &function : NULL;

@@ -9,6 +9,7 @@
 
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
@@ -29,7 +30,7 @@ static int setup(void **state)
 /* "": it can be carried out. Else a part of the reason. */
 static void expect(const char *reason)
 {
-    char why[JOB_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     bool ok = delivery_ok(&delivery, why);
     if (reason[0] == '\0' ? !ok : ok || strstr(why, reason) == NULL) {
         fail_msg("'%s' instead of '%s'", why, reason);
@@ -161,7 +162,7 @@ static void connections(void **state)
         {SLUICE__CONNECTION__KIND__ANY, "https://store", "kind"},
     };
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
-        char why[JOB_WHY_MAX] = "";
+        char why[ERR_MAX] = "";
         Sluice__Connection c = SLUICE__CONNECTION__INIT;
         c.kind = all[i].kind;
         c.address = TEXT(all[i].address);

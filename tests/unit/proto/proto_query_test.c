@@ -9,6 +9,7 @@
 
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
@@ -50,7 +51,7 @@ static int setup(void **state)
 /* "": it can be carried out. Else a part of the reason. */
 static void expect(const char *reason)
 {
-    char why[JOB_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     bool ok = job_ok(&job, why);
     if (reason[0] == '\0' ? !ok : ok || strstr(why, reason) == NULL) {
         fail_msg("'%s' instead of '%s'", why, reason);

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "client/query/engine/kept.h"
+#include "proto/util/err.h"
 #include "tests/unit/query/query_state_fixture.h"
 
 static const struct block_source source = {
@@ -210,7 +211,7 @@ static void test_a_state_of_version_1(void **state)
     const struct engine_task_options o = {.partition = true, .stream = "q"};
     struct engine_task *t = engine_task_open(e, &o);
     struct bytes piece = {0}, back = {0};
-    char why[PLAN_WHY_MAX], line[4096];
+    char why[ERR_MAX], line[4096];
     bytes_put(&piece, head, sizeof head);
     FILE *f = fopen(SLUICE_GOLDEN_DIR "/query_block_fuzz.state.hex", "r");
     assert_non_null(f);

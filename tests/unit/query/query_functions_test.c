@@ -10,6 +10,7 @@
 
 #include "client/query/functions/functions.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 static const char *const names[] = {"pulse", "the \"other\""};
 static size_t inputs[] = {0, 1};
@@ -17,7 +18,7 @@ static size_t inputs[] = {0, 1};
 static struct row_function function(const char *name, const double *given, size_t n)
 {
     struct row_function f;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     if (!row_function_named(&f, name, given, n, why)) {
         fail_msg("%s", why);
     }
@@ -236,7 +237,7 @@ static void test_parameters_have_bounds(void **state)
 {
     (void)state;
     struct row_function f;
-    char why[256];
+    char why[ERR_MAX];
     assert_true(row_function_named(&f, "random_cut_forest", NULL, 0, why));
     assert_true(f.options[0] == 100 && f.options[1] == 256 && f.options[2] == 100000 &&
                 f.options[3] == 1);

@@ -10,6 +10,7 @@
 
 #include "client/query/kinesis/kinesis.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 #define TEXT(text) ((char *)(uintptr_t)(text)) /* messages are not const */
 
@@ -33,7 +34,7 @@ static Sluice__QueryColumn **declared(Sluice__QueryColumn *v, Sluice__QueryColum
 }
 
 /* outputs: names with a blank between them. The answer is to be freed. */
-static char *translate(const char *text, const char *outputs, char why[PLAN_WHY_MAX])
+static char *translate(const char *text, const char *outputs, char why[ERR_MAX])
 {
     Sluice__Query q = SLUICE__QUERY__INIT;
     Sluice__QueryInput in = SLUICE__QUERY_INPUT__INIT, *inputs = &in;
@@ -69,7 +70,7 @@ static char *translate(const char *text, const char *outputs, char why[PLAN_WHY_
 /* The pump's SELECT, for a stream of texts called A, B, ... */
 static void becomes(const char *select, const char *wanted)
 {
-    char why[PLAN_WHY_MAX] = "", text[4096], all[8192];
+    char why[ERR_MAX] = "", text[4096], all[8192];
     snprintf(text, sizeof text,
              "CREATE OR REPLACE STREAM \"OUT\" (A BIGINT);\n"
              "CREATE OR REPLACE PUMP \"P\" AS INSERT INTO \"OUT\"\n%s;",
@@ -85,7 +86,7 @@ static void becomes(const char *select, const char *wanted)
 
 static void refused(const char *text, const char *wanted)
 {
-    char why[PLAN_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     char *answer = translate(text, "", why);
     if (answer != NULL) {
         fail_msg("%s became %s", text, answer);
@@ -98,7 +99,7 @@ static void refused(const char *text, const char *wanted)
 static void test_pumps_keep_their_lines(void **state)
 {
     (void)state;
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     char *answer = translate(
         "-- sales above 100\n"
         "CREATE OR REPLACE STREAM large (order_id BIGINT, \"shop\" VARCHAR(3));\n"
@@ -182,7 +183,7 @@ static void test_windows(void **state)
 static void test_times_leave_as_aws_writes_them(void **state)
 {
     (void)state;
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     char *answer = translate(
         "CREATE STREAM o (t TIMESTAMP); CREATE PUMP p AS INSERT INTO o SELECT STREAM sold_at FROM "
         "SOURCE_SQL_STREAM_001",
@@ -228,7 +229,7 @@ static void test_selects_in_selects(void **state)
             "BIGINT) AS \"A\" FROM \"SOURCE_SQL_STREAM_001\" WHERE ((\"SHOP\" = 'a') AND "
             "(left(string_split(\"line\", ';')[1], 9) <> ''))");
     /* Others are steps. */
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     char *answer = translate("CREATE STREAM o (n BIGINT); CREATE PUMP p AS INSERT INTO o SELECT "
                              "STREAM * FROM (SELECT STREAM "
                              "COUNT(*) OVER (RANGE INTERVAL '1' DAY PRECEDING) AS n FROM "
@@ -248,7 +249,7 @@ static void test_selects_in_selects(void **state)
 static void test_functions_over_rows(void **state)
 {
     (void)state;
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     char *answer = translate(
         "CREATE STREAM o (shop VARCHAR(9), score DOUBLE);\n"
         "CREATE PUMP p AS INSERT INTO o SELECT STREAM shop, ANOMALY_SCORE FROM "
@@ -282,7 +283,7 @@ static void test_functions_over_rows(void **state)
 static void test_functions_of_the_application(void **state)
 {
     (void)state;
-    char why[PLAN_WHY_MAX];
+    char why[ERR_MAX];
     char *answer = translate(
         "CREATE FUNCTION net(gross DOUBLE, rate DOUBLE) RETURNS DOUBLE LANGUAGE SQL "
         "DETERMINISTIC CONTAINS SQL RETURN gross / (1 + rate);"
@@ -358,7 +359,7 @@ static void test_refusals_name_the_place(void **state)
 static void test_depth_and_length_have_bounds(void **state)
 {
     (void)state;
-    char why[PLAN_WHY_MAX], *text = NULL;
+    char why[ERR_MAX], *text = NULL;
     size_t n;
     FILE *out = open_memstream(&text, &n);
     fputs(PUMP "SELECT STREAM x FROM ", out);

@@ -25,6 +25,7 @@
 
 #include "client/query/engine/lockdown.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 #ifdef SLUICE_SANITIZED
 enum { LOCKED = 0 };
@@ -110,7 +111,7 @@ static void reaches_nodes(uint16_t port, uint16_t other)
 
 static int locked_up(uint16_t port, uint16_t other)
 {
-    char why[LOCKDOWN_WHY_MAX] = "", byte = 0;
+    char why[ERR_MAX] = "", byte = 0;
     int number = 0;
     expect(port == 0 ? lockdown_enter(why) : lockdown_enter_connected(&port, 1, why), why);
     if (LOCKED) {
@@ -176,7 +177,7 @@ static void test_it_ends_with_its_caller(void **state)
     assert_int_equal(pipe2(in, O_CLOEXEC), 0);
     pid_t pid = fork();
     if (pid == 0) {
-        char why[LOCKDOWN_WHY_MAX];
+        char why[ERR_MAX];
         dup2(in[0], 0);
         close(in[1]);
         lockdown_enter(why);

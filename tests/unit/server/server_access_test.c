@@ -11,6 +11,7 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/access/access.h"
 #include "server/access/request_context.h"
 #include "server/keys/keyring.h"
@@ -270,7 +271,7 @@ static void the_rule(void **state)
         snprintf(c.user, sizeof c.user, "%s", cases[i].user);
         snprintf(c.endpoint, sizeof c.endpoint, "%s", cases[i].endpoint);
         struct access_question q = {.caller = &c, .action = cases[i].action, .resource = STREAM(OWN), .account = cases[i].owner, .carries = cases[i].on, .now_ms = 1};
-        char why[512] = "";
+        char why[ERR_MAX] = "";
         bool lasting;
         int code = access_allows(a, &q, &lasting, why);
         if (code != (cases[i].may ? 0 : SLUICE_E_DENIED) || lasting != cases[i].lasting || (cases[i].why != NULL && strstr(why, cases[i].why) == NULL)) {

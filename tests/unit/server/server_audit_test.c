@@ -14,6 +14,7 @@
 
 #include "client/common/audit_folder.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "storage/env_sim.h"
 
 #define CHECK(cond) \
@@ -192,7 +193,7 @@ static void story_errors(uint64_t seed)
     struct sim_disk disk = {.sync_ns = {1 * MS, 4 * MS}, .write_ns = {10000, 100000}, .read_ns = {50000, 200000}, .write_error_ppm = 150000};
     sim_host_set_disk(w->host, &disk);
     changes(w, 60);
-    char why[128];
+    char why[ERR_MAX];
     disk.write_error_ppm = 0;
     sim_host_set_disk(w->host, &disk);
     run_ms(w, 2500);
@@ -207,7 +208,7 @@ static void story_full(uint64_t seed)
     struct world *w = world(seed);
     changes(w, 2);
     struct sim_disk disk = {.sync_ns = {1 * MS, 4 * MS}, .write_ns = {10000, 100000}, .read_ns = {50000, 200000}, .capacity = 512 << 10};
-    char why[128] = "";
+    char why[ERR_MAX] = "";
     sim_host_set_disk(w->host, &disk);
     changes(w, 1);
     CHECK(w->failed == 0 && !audit_usable(w->audit, why) && strstr(why, "No space") != NULL);

@@ -1,6 +1,7 @@
 /* The keys of a node: from the first root to a keyring, over restarts without the controller, and to a new root after something was destroyed. The controller's log is played by apply(). */
 #include "tests/unit/env/env_sim_fixture.h"
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/keys/keys.h"
 
 enum { NODE = 3, HOUR_MS = 3600 * 1000 };
@@ -105,7 +106,7 @@ static void test_a_node_serves_from_its_own_copy(void **state)
 {
     (void)state;
     struct world *w = world_make();
-    char why[256];
+    char why[ERR_MAX];
     assert_null(keys_keyring(w->keys));
     assert_true(keys_open(w->keys, why)); /* none are made yet */
     new_root(w);

@@ -9,11 +9,12 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/err.h"
 #include "server/console/message_json.h"
 #include "sluice.pb-c.h"
 
 static ProtobufCMessage *read_as(const ProtobufCMessageDescriptor *d, const char *text,
-                                 char why[256])
+                                 char why[ERR_MAX])
 {
     json_t *j = json_loads(text, 0, NULL);
     assert_non_null(j);
@@ -26,7 +27,7 @@ static ProtobufCMessage *read_as(const ProtobufCMessageDescriptor *d, const char
 static void test_reads(void **state)
 {
     (void)state;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     Sluice__StreamCreate *m = (Sluice__StreamCreate *)read_as(
         &sluice__stream_create__descriptor,
         "{\"name\": \"orders\", \"shards\": \"4\", \"on_demand\": true, \"request_id\": \"00fFa1\","
@@ -96,7 +97,7 @@ static void test_refuses(void **state)
          "'name' must be a text without zero bytes"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        char why[256] = "";
+        char why[ERR_MAX] = "";
         assert_null(read_as(&sluice__stream_update__descriptor, cases[i].text, why));
         assert_string_equal(why, cases[i].why);
     }

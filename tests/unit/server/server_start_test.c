@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/error.h"
+#include "proto/util/err.h"
 #include "server/node/node.h"
 
 static void nobody(struct env_listener *l) { (void)l; }
@@ -22,7 +23,7 @@ struct looking { struct env_timer timer; struct node *node; };
 
 static void look(struct env_timer *t)
 {
-    char why[256];
+    char why[ERR_MAX];
     if (node_ready(container_of(t, struct looking, timer)->node, why)) {
         env_stop(t->env);
     } else {

@@ -14,6 +14,7 @@
 #include "client/worker/functions/code.h"
 #include "proto/base.h"
 #include "proto/function.h"
+#include "proto/util/err.h"
 
 struct entry {
     const char *name, *text; /* a link: its target */
@@ -48,7 +49,7 @@ static size_t pack(const struct entry *v, size_t n, uint8_t *out, size_t room)
     return used;
 }
 
-static bool unpack(const struct entry *v, size_t n, char why[256])
+static bool unpack(const struct entry *v, size_t n, char why[ERR_MAX])
 {
     uint8_t data[64 << 10];
     uint64_t bytes;
@@ -68,7 +69,7 @@ static mode_t mode_of(const char *name)
 static void test_unpacks(void **state)
 {
     (void)state;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     const struct entry v[] = {{"bootstrap", "#!/bin/sh\n", S_IFREG | 0700},
                               {"lib/deep/app.py", "print(1)\n", S_IFREG | 0600},
                               {"empty/", "", S_IFDIR | 0700},
@@ -99,7 +100,7 @@ static void test_stays_inside(void **state)
         {{{"link", "..", S_IFLNK | 0777}, {"link/out", "x", S_IFREG | 0644}}, "File exists"},
     };
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-        char why[256] = "";
+        char why[ERR_MAX] = "";
         size_t n = bad[i].v[1].name != NULL ? 2 : 1;
         if (unpack(bad[i].v, n, why) || strstr(why, bad[i].why) == NULL) {
             fail_msg("archive %zu: '%s', not '%s'", i, why, bad[i].why);
@@ -115,7 +116,7 @@ static void test_damaged(void **state)
     (void)state;
     uint8_t data[4096];
     uint64_t bytes;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     const struct entry v = {"app.py", "print('this is a file that is long enough')\n",
                             S_IFREG | 0644};
     size_t n = pack(&v, 1, data, sizeof data);
@@ -137,13 +138,13 @@ static void test_damaged(void **state)
 
 static unsigned fetched;
 
-static uint8_t *fetch(void *user, char why[256])
+static uint8_t *fetch(void *user, char why[ERR_MAX])
 {
     const struct entry v = {"app.py", user, S_IFREG | 0644};
     uint8_t *data = xmalloc(4096);
     fetched++;
     if (user == NULL) {
-        snprintf(why, 256, "nobody has it");
+        err_set(why, "nobody has it");
         free(data);
         return NULL;
     }
@@ -151,7 +152,7 @@ static uint8_t *fetch(void *user, char why[256])
     return data;
 }
 
-static struct code *taken(struct codes *c, uint8_t hash, const char *text, char why[256])
+static struct code *taken(struct codes *c, uint8_t hash, const char *text, char why[ERR_MAX])
 {
     uint8_t sha256[32] = {hash}, data[4096];
     const struct entry v = {"app.py", text != NULL ? text : "", S_IFREG | 0644};
@@ -165,7 +166,7 @@ static struct code *taken(struct codes *c, uint8_t hash, const char *text, char 
 static void test_folder(void **state)
 {
     (void)state;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     code_remove(folder);
     /* Room for one whose size is not known yet, and a bit. */
     struct codes *c = codes_open(folder, FUNCTION_UNPACKED_MAX + 10, why);

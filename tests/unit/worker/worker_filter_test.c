@@ -8,10 +8,11 @@
 #include <cmocka.h>
 
 #include "proto/filter/filter.h"
+#include "proto/util/err.h"
 
 static bool fits(const char *pattern, const char *data)
 {
-    char why[FILTER_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     struct filter *f = filter_open((char *[]){(char *)(uintptr_t)pattern}, 1, why);
     assert_string_equal(why, "");
     bool result = filter_fits(f, &(struct filter_record){.key = "east-1",
@@ -140,7 +141,7 @@ static void test_what_is_wrong_is_told(void **state)
          "filter 1: a rule is a value or an object with one key"},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
-        char why[FILTER_WHY_MAX] = "";
+        char why[ERR_MAX] = "";
         assert_null(filter_open((char *[]){(char *)(uintptr_t)wrong[i].pattern}, 1, why));
         if (strncmp(why, wrong[i].why, strlen(wrong[i].why)) != 0) {
             assert_string_equal(why, wrong[i].why);

@@ -11,6 +11,7 @@
 
 #include "client/worker/functions/mapping_impl.h"
 #include "proto/crc32c.h"
+#include "proto/util/err.h"
 
 enum { RECORDS = 600, KEYS = 17, SHARDS = 3, PENDING_MAX = 32, STATES = 4, WINDOWS = 100 };
 
@@ -408,7 +409,7 @@ static void make_records(struct scene *g)
 
 static void settings(struct scene *g)
 {
-    char pattern[] = "{\"data\":{\"wanted\":[true]}}", *patterns[] = {pattern}, why[FILTER_WHY_MAX];
+    char pattern[] = "{\"data\":{\"wanted\":[true]}}", *patterns[] = {pattern}, why[ERR_MAX];
     g->filter = roll(g, 3) == 0 ? filter_open(patterns, 1, why) : NULL;
     bool tumbling = roll(g, 3) == 0;
     g->mapping = (struct mapping){.source = {.account = "123456789012",

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "client/worker/delivery/names.h"
+#include "proto/util/err.h"
 
 static const uint64_t morning = 1535365800000; /* 2018-08-27 10:30:00 UTC */
 
@@ -18,7 +19,7 @@ static char *made(const char *prefix, const char *failures, const char *zone, co
     o.prefix = (char *)prefix;
     o.error_prefix = (char *)failures;
     o.time_zone = (char *)zone;
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     struct names *n = names_open(&o, why);
     if (n == NULL) {
         return strdup(why);

@@ -16,6 +16,7 @@
 #include "client/worker/queries/engine.h"
 #include "client/worker/queries/state.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 const char *__tsan_default_options(void);
 const char *__tsan_default_options(void)
@@ -119,7 +120,7 @@ static _Noreturn void played(void)
 
 /* ---- stories ---------------------------------------------------------------------------------------- */
 
-static char said[QUERY_WHY_MAX];
+static char said[ERR_MAX];
 static struct memory memory = {.max = 64 << 20};
 
 static void hears(void *user, const char *text)
@@ -147,7 +148,7 @@ static struct query_task task(struct query_engine *e)
 {
     static const struct wire_task t = {.shard = 3};
     struct query_task out = {0};
-    char why[QUERY_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     while (!query_task_open(e, &t, "orders", &out, why)) {
         poll(NULL, 0, 20); /* it pauses after an end that nobody wanted */
     }
@@ -161,7 +162,7 @@ static struct sluice_consumer_record record(const char *data)
 }
 
 static bool runs_one(struct query_engine *e, const struct query_task *t, const char *data,
-                     struct query_answer *a, char why[QUERY_WHY_MAX])
+                     struct query_answer *a, char why[ERR_MAX])
 {
     const struct sluice_consumer_record one = record(data);
     return query_task_run(e, t, &(struct query_input){.v = &one, .n = 1}, a, why);
@@ -170,7 +171,7 @@ static bool runs_one(struct query_engine *e, const struct query_task *t, const c
 static void test_targets_are_told_or_what_is_wrong(void **state)
 {
     (void)state;
-    char why[QUERY_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     uint32_t plan = 0;
     struct query_engine *e = engine("right");
     char *targets = query_engine_targets(e, &plan, why);
@@ -190,7 +191,7 @@ static void test_records_go_there_and_outputs_come_back(void **state)
     enum { N = 20000 };
     struct query_engine *e = engine("");
     struct query_task t = task(e);
-    char *large = xcalloc(1, (1 << 20) + 1), why[QUERY_WHY_MAX];
+    char *large = xcalloc(1, (1 << 20) + 1), why[ERR_MAX];
     memset(large, 'x', 1 << 20);
     struct sluice_consumer_record *v = xcalloc(N, sizeof *v);
     for (size_t i = 0; i < N; i++) {
@@ -236,7 +237,7 @@ static void test_whatever_it_does_is_told_and_it_begins_anew(void **state)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct query_task t = task(e), other = task(e);
         struct query_answer a;
-        char why[QUERY_WHY_MAX] = "";
+        char why[ERR_MAX] = "";
         assert_true(runs_one(e, &t, "fine", &a, why));
         query_answer_free(e, &a);
         assert_false(runs_one(e, &t, cases[i].data, &a, why));
@@ -271,7 +272,7 @@ static void test_a_state_is_saved_and_comes_back(void **state)
     (void)state;
     struct query_engine *e = engine("");
     struct query_task t = task(e);
-    char why[QUERY_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     struct pieces p = {0};
     assert_true(query_task_restore(e, &t, "windows", 7, why));
     assert_true(query_task_save(e, &t, takes_piece, &p, why));
@@ -287,7 +288,7 @@ static void test_a_query_that_stops_does_not_wait(void **state)
     struct query_engine *e = engine("");
     struct query_task t = task(e);
     struct query_answer a;
-    char why[QUERY_WHY_MAX] = "";
+    char why[ERR_MAX] = "";
     query_engine_cancel(e);
     assert_false(runs_one(e, &t, "hang", &a, why));
     assert_string_equal(said, "");

@@ -10,9 +10,10 @@
 
 #include "client/worker/settings.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 static struct worker_settings s;
-static char why[256];
+static char why[ERR_MAX];
 
 static int load(const char *file, size_t len, const char *flag, const char *value)
 {

@@ -15,6 +15,7 @@
 
 #include "client/worker/functions/cell/cell.h"
 #include "proto/base.h"
+#include "proto/util/err.h"
 
 enum {
     FUNCTION_MEMORY_MIB_MAX = 10240, /* as in proto/function.c */
@@ -91,7 +92,7 @@ static bool policy_load_settings(struct launch_policy *p, char err[LAUNCH_ERR_MA
                 "change %s, or it cannot be opened\n",
                 p->config);
     }
-    char path[PATH_MAX + 1], reason[256];
+    char path[PATH_MAX + 1], reason[ERR_MAX];
     snprintf(path, sizeof path, "%s%s", p->config[0] == '/' ? "" : "/", p->config);
     char *argv[] = {(char *)"sluice-function", (char *)"--config", path};
     int code = worker_settings_load(&p->settings, root_only ? 3 : 1, argv, reason);

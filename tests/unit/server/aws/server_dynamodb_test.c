@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "proto/util/err.h"
 #include "server/aws/dynamodb/attributes.h"
 #include "server/aws/dynamodb/expression.h"
 
@@ -26,7 +27,7 @@ static const char values_text[] =
 
 static int holds(const char *text)
 {
-    char why[EXPRESSION_WHY];
+    char why[ERR_MAX];
     json_t *item = json(item_text), *names = json(names_text), *values = json(values_text);
     const struct expression_words w = {names, values};
     int r = expression_holds(text, &w, item, why);
@@ -90,7 +91,7 @@ static void conditions(void **state)
 /* What the item becomes; NULL: refused. */
 static void becomes(bool old, const char *update, const char *wanted)
 {
-    char why[EXPRESSION_WHY];
+    char why[ERR_MAX];
     json_t *item = json(item_text), *names = json(names_text), *values = json(values_text),
            *older = old ? json(update) : NULL;
     const struct expression_words w = {names, values};
@@ -148,7 +149,7 @@ static void expected(void **state)
         {"{\"k\":{\"ComparisonOperator\":\"BETWEEN\",\"Value\":{\"S\":\"a\"}}}", -1},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char why[EXPRESSION_WHY];
+        char why[ERR_MAX];
         json_t *e = json(cases[i].text), *item = json(item_text);
         if (expected_holds(e, item, why) != cases[i].holds) {
             fail_msg("%s", cases[i].text);

@@ -1,6 +1,7 @@
 /* Users and policies on whole simulated nodes: every node knows them within a moment; a request that is asked again, of whomever, did one thing and tells the same secret; changes that would
  * only together do harm do not meet; the first administrator is made once, whoever dies on the way, and somebody has his credentials; the last one stays. */
 #define node_up controller_node_up /* the fixture has one of its own */
+#include "proto/util/err.h"
 #include "server/control/controller_impl.h"
 #undef node_up
 
@@ -249,7 +250,7 @@ static void one_administrator(struct world *w)
         CHECK(count(users(w, i), ACCESS_USER) == 1 && count(users(w, i), ACCESS_POLICY) == 1);
         struct administrator a;
         struct caller who = {0};
-        char why[200];
+        char why[ERR_MAX];
         if (administrator_load(w->nodes[i].node->shared.env, "data/administrator", &a, why) == 0) {
             const char *secret = secret_on(w, (i + 1) % 3, a.id, &who);
             known += secret != NULL && strcmp(secret, a.secret) == 0 && strcmp(who.user, "admin") == 0;
@@ -414,7 +415,7 @@ STORY(ready_for_users)
 {
     world_open(w, 3);
     unsigned l = controller_of(w), other = (l + 1) % 3;
-    char why[256];
+    char why[ERR_MAX];
     run_ms(w, 2000);
     CHECK(node_ready(w->nodes[l].node, why) && node_ready(w->nodes[other].node, why));
     snprintf(w->nodes[l].node->shared.settings.auth, sizeof w->nodes[l].node->shared.settings.auth, "on");
@@ -491,7 +492,7 @@ static void ask_nobody(struct world *w)
 static struct administrator credentials(struct world *w)
 {
     struct administrator a = {0};
-    char why[200];
+    char why[ERR_MAX];
     for (unsigned i = 0; i < w->first; i++) {
         if (administrator_load(w->nodes[i].node->shared.env, "data/administrator", &a, why) == 0) {
             return a;

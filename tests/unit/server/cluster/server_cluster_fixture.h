@@ -20,6 +20,7 @@
 #include "proto/batch.h"
 #include "proto/error.h"
 #include "proto/frame.h"
+#include "proto/util/err.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
@@ -31,7 +32,15 @@
 enum { NODES = CLUSTER_NODES, NO_NODE = NODES };
 #define MS 1000000ull
 
-struct test_node { struct world *w; struct sim_host *host; struct node *node; struct env_watch watch; unsigned at, exits; int exit_code; char why[256]; };
+struct test_node {
+    struct world *w;
+    struct sim_host *host;
+    struct node *node;
+    struct env_watch watch;
+    unsigned at, exits;
+    int exit_code;
+    char why[ERR_MAX];
+};
 struct world {
     struct sim *sim;
     struct test_node nodes[NODES];
@@ -73,7 +82,7 @@ static inline void world_exited(void *arg, struct sim_host *host, int code, cons
             w->nodes[i].exits++;
             w->nodes[i].exit_code = code;
             if (w->nodes[i].why[0] == 0) { /* else it said itself why it cannot start */
-                snprintf(w->nodes[i].why, sizeof w->nodes[i].why, "%s", why != NULL ? why : "");
+                err_set(w->nodes[i].why, "%s", why != NULL ? why : "");
             }
             w->nodes[i].node = NULL;
         }
@@ -111,7 +120,7 @@ static inline void node_main(struct env *env, void *arg)
     char err[256] = "";
     int rc = node_start(env, &s, &t->node, err);
     if (rc != 0) {
-        snprintf(t->why, sizeof t->why, "%s", err);
+        err_set(t->why, "%s", err);
         t->node = NULL;
         env_stop(env);
     }
@@ -501,7 +510,7 @@ static inline void world_open(struct world *w, unsigned first)
         node_up(w, i);
     }
     w->env = sim_client_start(w->clients, clients_main, w);
-    char why[256];
+    char why[ERR_MAX];
     for (unsigned k = 0; k < 200; k++) {
         run_ms(w, 100);
         bool all = true;

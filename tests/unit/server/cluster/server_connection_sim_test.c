@@ -14,6 +14,7 @@
 #include "proto/batch.h"
 #include "proto/error.h"
 #include "proto/frame.h"
+#include "proto/util/err.h"
 #include "raft/link_codec.h"
 #include "server/native/connection.h"
 #include "server/node/node.h"
@@ -226,7 +227,7 @@ static void start(struct world *w)
     w->other = sim_host_add(w->sim, "c1");
     CHECK(sim_process_start(w->server, node_main, w) == 0);
     w->env = sim_client_start(w->other, client_main, w);
-    char why[256];
+    char why[ERR_MAX];
     for (int i = 0; i < 100 && !node_ready(w->node, why); i++) {
         run(w, 0.1);
     }

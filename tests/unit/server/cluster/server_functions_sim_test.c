@@ -3,6 +3,7 @@
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 
@@ -23,7 +24,7 @@ static const char workers[] = "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effe
 /* ---- requests ---- */
 
 static int send_change(struct client *c, Sluice__JobChange *m, Sluice__JobInfo *job,
-                       Sluice__JobKind kind, const char *name, char why[600])
+                       Sluice__JobKind kind, const char *name, char why[ERR_MAX])
 {
     job->kind = kind;
     job->name = TEXT(name);
@@ -64,7 +65,8 @@ static int code(struct client *c, const char *name)
     return send_change(c, &m, &job, SLUICE__JOB_KIND__FUNCTION, name, NULL);
 }
 
-static int drop(struct client *c, Sluice__JobKind kind, const char *name, bool force, char why[600])
+static int drop(struct client *c, Sluice__JobKind kind, const char *name, bool force,
+                char why[ERR_MAX])
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
@@ -73,7 +75,8 @@ static int drop(struct client *c, Sluice__JobKind kind, const char *name, bool f
     return send_change(c, &m, &job, kind, name, why);
 }
 
-static int mapping(struct client *c, Sluice__JobChange__Change what, const char *of, char why[600])
+static int mapping(struct client *c, Sluice__JobChange__Change what, const char *of,
+                   char why[ERR_MAX])
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
@@ -97,7 +100,7 @@ static Sluice__JobInfo *described(struct client *c, const char *name, Sluice__Jo
 }
 
 /* The first answer that is not "in a moment". why: of an error; *got: the frame. */
-static int task(struct client *c, Sluice__JobKind kind, const char *name, char why[600],
+static int task(struct client *c, Sluice__JobKind kind, const char *name, char why[ERR_MAX],
                 const struct got **got)
 {
     Sluice__JobTask m = SLUICE__JOB_TASK__INIT;
@@ -109,7 +112,7 @@ static int task(struct client *c, Sluice__JobKind kind, const char *name, char w
         if (answer != SLUICE_E_NOT_READY) {
             if ((*got)->kind == FRAME_ERROR) {
                 Sluice__Error *e = sluice__error__unpack(NULL, (*got)->len, (*got)->message);
-                snprintf(why, 600, "%s", e->message);
+                err_set(why, "%s", e->message);
                 sluice__error__free_unpacked(e, NULL);
             }
             return answer;
@@ -169,7 +172,7 @@ STORY(rights_are_those_of_lambda)
     CHECK(drop(c, SLUICE__JOB_KIND__FUNCTION, "mine", true, NULL) == SLUICE_E_DENIED);
 
     /* A mapping calls the function with its owner's rights, as they are now. */
-    char why[600];
+    char why[ERR_MAX];
     CHECK(mapping(m, CHANGE(CREATE), "mine", why) == SLUICE_E_DENIED);
     CHECK(strstr(why, "lambda:InvokeFunction") != NULL);
     policy(a, "callers", callers, "mapper");
@@ -213,7 +216,7 @@ STORY(an_environment_is_sealed)
     h.version_min = h.version_max = 1;
     h.job = TEXT("function/f");
     struct client *worker = dial_as(w, 0, &h, &got);
-    char why[600];
+    char why[ERR_MAX];
     CHECK(task(worker, SLUICE__JOB_KIND__FUNCTION, "f", why, &got) == 0);
     CHECK(memmem(got->message, got->len, "do-not-tell", 11) != NULL);
 
@@ -231,7 +234,7 @@ STORY(a_function_that_is_called)
 {
     world_open(w, 1);
     struct client *c = dial(w, 0);
-    char why[600];
+    char why[ERR_MAX];
     create_orders(c);
     CHECK(mapping(c, CHANGE(CREATE), "f", why) == SLUICE_E_NOT_FOUND);
     CHECK(strcmp(why, "there is no function f") == 0);

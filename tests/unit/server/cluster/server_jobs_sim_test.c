@@ -3,6 +3,7 @@
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #include "proto/job.h"
+#include "proto/util/err.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 
@@ -16,7 +17,7 @@ static const char workers[] = "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effe
 /* ---- requests ---- */
 
 static int change_why(struct client *c, Sluice__JobChange__Change what, const char *name,
-                      const char *stream, char why[600])
+                      const char *stream, char why[ERR_MAX])
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
@@ -104,7 +105,7 @@ static Sluice__JobTaskReply *task(struct client *c, const char *name, int *code)
 
 /* A connection of this user that acts for the job. */
 static struct client *act(struct world *w, const struct user *u, const char *job, int *code,
-                          char why[600])
+                          char why[ERR_MAX])
 {
     uint8_t proof[HELLO_PROOF];
     Sluice__Hello h = hello_of(u, env_wall_ms(w->env), proof);
@@ -114,7 +115,7 @@ static struct client *act(struct world *w, const struct user *u, const char *job
     *code = decode(told).code;
     if (told->kind == FRAME_ERROR && why != NULL) {
         Sluice__Error *e = sluice__error__unpack(NULL, told->len, told->message);
-        snprintf(why, 600, "%s", e->message);
+        err_set(why, "%s", e->message);
         sluice__error__free_unpacked(e, NULL);
     }
     return c;
@@ -162,7 +163,7 @@ STORY(a_job_has_the_rights_of_its_owner)
 
     /* Secrets are for who acts for the job: not for its owner, an administrator or a worker as such. */
     int code;
-    char why[600];
+    char why[ERR_MAX];
     CHECK(task(o, "logs", &code) == NULL && code == SLUICE_E_DENIED);
     CHECK(task(a, "logs", &code) == NULL && code == SLUICE_E_DENIED);
     CHECK(task(plain, "logs", &code) == NULL && code == SLUICE_E_DENIED);

@@ -1,6 +1,7 @@
 /* F43, two nodes hurt at once: the newest part of one journal is gone, and the node that has those records is away. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
+#include "proto/util/err.h"
 #include "tests/unit/storage/journal_walk.h"
 
 static uint64_t stays; /* so many bytes of the first block that lose_tail() takes */
@@ -72,7 +73,7 @@ static void hurt_two(struct world *w, unsigned after_ms)
 
 static void expect_waiting(struct world *w, unsigned ms)
 {
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     for (unsigned t = 0; t < ms; t += 100) {
         run_ms(w, 100);
         CHECK(leader(w) == NO_NODE && w->nodes[0].node != NULL && !node_ready(w->nodes[0].node, why));
@@ -103,7 +104,7 @@ STORY(the_missing_records_are_waited_for)
     node_down(w, 0, SIM_CRASH_POWER);
     node_up(w, 0);
     put_some(w, 5);
-    char why[256];
+    char why[ERR_MAX];
     run_ms(w, 3000);
     CHECK(w->nodes[0].exits == 0 && node_ready(w->nodes[0].node, why) && w->nodes[0].node->shared.lanes[0]->recovered->missing_to == 0);
 }
@@ -118,7 +119,7 @@ static void give_up(struct world *w)
     node_up(w, 0);
     expect_waiting(w, 5000); /* that was another loss */
     snprintf(accept, sizeof accept, "%s", told);
-    char why[256];
+    char why[ERR_MAX];
     for (unsigned k = 0; k < 2; k++) { /* the setting may stay */
         node_down(w, 0, SIM_CRASH_KILL);
         node_up(w, 0);

@@ -1,5 +1,6 @@
 /* Clusters of more nodes than a shard could ever have replicas: every node is in the controller's group. */
 #define CLUSTER_NODES 21
+#include "proto/util/err.h"
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 static void joins(struct settings *s, unsigned node)
@@ -17,7 +18,7 @@ STORY(twenty_nodes_form_a_cluster_and_another_one_joins)
     put_some(w, 10);
     node_up(w, NODES - 1);
     w->first = NODES;
-    char why[256];
+    char why[ERR_MAX];
     for (unsigned k = 0; k < 100 && (w->nodes[NODES - 1].node == NULL ||
                                      !node_ready(w->nodes[NODES - 1].node, why));
          k++) {

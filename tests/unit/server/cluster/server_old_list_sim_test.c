@@ -1,4 +1,5 @@
 /* Nodes move, and lists of them grow old: a node comes back though every other node that it names is gone, though it has another address than all others know, and though all have. */
+#include "proto/util/err.h"
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 static bool outdated;
@@ -66,7 +67,7 @@ static void move(struct world *w, unsigned node)
 
 static bool all_ready(struct world *w)
 {
-    char why[256];
+    char why[ERR_MAX];
     bool ready = true;
     for (unsigned i = 0; i < 3; i++) {
         ready = ready && w->nodes[i].node != NULL && node_ready(w->nodes[i].node, why);

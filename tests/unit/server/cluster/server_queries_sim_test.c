@@ -3,6 +3,7 @@
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #include "proto/job.h"
+#include "proto/util/err.h"
 #include "server/state/controller_entry.h"
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
@@ -21,7 +22,7 @@ static const char workers[] = "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effe
 /* ---- requests ---- */
 
 static int query_of(struct client *c, Sluice__JobChange__Change what, const char *text,
-                    uint32_t partitions, char why[600])
+                    uint32_t partitions, char why[ERR_MAX])
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
@@ -159,7 +160,7 @@ static int trim_to(struct client *c, uint64_t offset)
 
 STORY(a_query_has_its_streams)
 {
-    char why[600] = "";
+    char why[ERR_MAX] = "";
     world_open(w, 1);
     struct client *c = dial(w, 0);
     CHECK(query_of(c, CHANGE(CREATE), "x", 3, why) == SLUICE_E_NOT_FOUND);
@@ -187,7 +188,7 @@ STORY(a_query_has_its_streams)
 
 STORY(long_texts_have_a_bound)
 {
-    char why[600] = "", *text = xmalloc(100001);
+    char why[ERR_MAX] = "", *text = xmalloc(100001);
     world_open(w, 1);
     struct client *c = dial(w, 0);
     create_stream(w, 0, "orders", 1);
@@ -290,7 +291,7 @@ STORY(its_workers_write_for_its_owner)
           fetch(c, 0, 100).code == SLUICE_E_DENIED);
 }
 
-static int declare(struct client *c, Sluice__StreamColumns *columns, char why[600])
+static int declare(struct client *c, Sluice__StreamColumns *columns, char why[ERR_MAX])
 {
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = TEXT("orders");
@@ -320,7 +321,7 @@ static const char *declared(struct client *c, bool ask_for_them, int *code)
 
 STORY(columns_are_declared_once)
 {
-    char why[600] = "";
+    char why[ERR_MAX] = "";
     int code;
     w->tune = auth_on;
     world_open(w, 1);
@@ -368,7 +369,7 @@ static void old_nodes(struct settings *s, unsigned node)
 /* While one node is old, it could be the one that leads next. */
 STORY(every_node_must_know_it)
 {
-    char why[600] = "";
+    char why[ERR_MAX] = "";
     w->tune = old_nodes;
     world_open(w, 3);
     create_stream(w, 0, "orders", 3);

@@ -1,9 +1,10 @@
 /* /health/ready tells of the node itself: streams that are made and a controller that changes its leader turn no healthy node away; being cut off does. */
+#include "proto/util/err.h"
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 static void all_ready(struct world *w, unsigned but)
 {
-    char why[256];
+    char why[ERR_MAX];
     for (unsigned i = 0; i < w->first; i++) {
         if (i != but && !node_ready(w->nodes[i].node, why)) {
             print_error("node %u: %s\n", i + 1, why);
@@ -65,7 +66,7 @@ STORY(replicas_that_come_after_a_start_are_not_waited_for)
         behind += !s->caught_up;
     }
     CHECK(behind > 0);
-    char why[256];
+    char why[ERR_MAX];
     if (!node_ready(w->nodes[2].node, why)) {
         print_error("%s\n", why);
         CHECK(!"it is ready");
@@ -86,7 +87,7 @@ STORY(the_controller_changes_its_leader)
     CHECK(changes > 0 && controller_leader_node(w->nodes[other].node->controller) != 0);
 
     /* Then the other one goes, too: who is left can take no record. */
-    char why[256];
+    char why[ERR_MAX];
     node_down(w, (led + 2) % 3, SIM_CRASH_KILL);
     run_ms(w, 15000);
     CHECK(!node_ready(w->nodes[other].node, why) && strstr(why, "cut off") != NULL);

@@ -1,5 +1,6 @@
 /* A node that was removed from the cluster, and runs on with all that it had: the others take nothing from it, and it comes back only when somebody adds it. */
 #define node_up controller_node_up /* the fixture has one of its own */
+#include "proto/util/err.h"
 #include "server/control/controller_impl.h"
 #undef node_up
 
@@ -94,7 +95,7 @@ STORY(removed_is_removed)
     run_ms(w, 5000);
     CHECK(state_of_gone(w) == NODE_REMOVED && w->nodes[0].node->map->version == version); /* what it asks for is not in the log */
     CHECK(change(w, SLUICE__NODE_CHANGE__KIND__ADD) == 0);
-    char why[256];
+    char why[ERR_MAX];
     for (unsigned t = 0; t < 20000 && (!node_ready(w->nodes[GONE].node, why) || state_of_gone(w) != NODE_ALIVE); t += 100) {
         run_ms(w, 100);
     }
@@ -104,7 +105,7 @@ STORY(removed_is_removed)
 /* It says what happened to it, and sends its clients to others; also after a restart, when all it has is its disk. */
 static void check_says_so(struct world *w)
 {
-    char why[256] = "";
+    char why[ERR_MAX] = "";
     for (unsigned t = 0; t < 10000 && strstr(why, "was removed from the cluster") == NULL; t += 100) {
         run_ms(w, 100);
         CHECK(!node_ready(w->nodes[GONE].node, why));

@@ -1,5 +1,6 @@
 /* A node with auth = on (alone: without TLS): who gets in, and that a user may do what his policies allow and nothing else, whatever he sends. */
 #include "client/sluice.h"
+#include "proto/util/err.h"
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 static uint64_t make_stream(struct client *admin, const char *name)
@@ -188,7 +189,7 @@ STORY(whatever_he_sends)
         }
     }
     /* What is his he may do; and what is not there is denied in the same words. */
-    char there[600], not_there[600];
+    char there[ERR_MAX], not_there[ERR_MAX];
     describe.name = TEXT("mine");
     CHECK(ask(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
     describe.name = TEXT("other");
@@ -286,7 +287,7 @@ STORY(no_way_around_a_deny)
     CHECK(ask(c, FRAME_CONSUMER_REGISTER, &enrol) == SLUICE_E_DENIED);
     policy(a, "no", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"*\",\"Resource\":\"arn:aws:kinesis:*:*:stream/*/consumer/*\"}}", "eve");
     stream_policy(a, "s", "\"Effect\":\"Allow\",\"Principal\":\"*\",\"Action\":\"kinesis:*\"");
-    char why[600];
+    char why[ERR_MAX];
     CHECK(ask_why(c, FRAME_CONSUMER_REMOVE, &leave, why) == SLUICE_E_DENIED);
     CHECK(strstr(why, "stream/s/consumer/app with an explicit deny") != NULL); /* not when it was registered */
     CHECK(ask(c, FRAME_CONSUMER_REGISTER, &enrol) == 0);
@@ -331,7 +332,7 @@ STORY(other_accounts)
     describe.account = delete.account = change.account = TEXT("000000000000");
     describe.name = delete.name = change.stream = TEXT("s");
     change.drop_policy = true;
-    char why[600];
+    char why[ERR_MAX];
     CHECK(ask(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
     CHECK(ask(c, FRAME_RESOURCE_CHANGE, &change) == SLUICE_E_DENIED);
     CHECK(ask_why(c, FRAME_STREAM_DELETE, &delete, why) == SLUICE_E_DENIED && strstr(why, "because it belongs to another account") != NULL);
@@ -570,7 +571,7 @@ STORY(workers_of_an_application)
     Sluice__StreamCreate create = SLUICE__STREAM_CREATE__INIT;
     Sluice__StreamDescribe describe = SLUICE__STREAM_DESCRIBE__INIT;
     Sluice__StreamDelete delete = SLUICE__STREAM_DELETE__INIT;
-    char why[600];
+    char why[ERR_MAX];
     create.shards = 1;
     create.name = TEXT("@another");
     CHECK(ask_why(c, FRAME_STREAM_CREATE, &create, why) == SLUICE_E_DENIED);

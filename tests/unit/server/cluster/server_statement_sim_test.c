@@ -2,6 +2,7 @@
  * else and not for long. Checks of continuous queries go the same way. */
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
+#include "proto/util/err.h"
 #include "server/access/ticket.h"
 #include "server/work/work.h"
 
@@ -140,7 +141,7 @@ STORY(a_silent_worker)
 struct checked {
     int code;
     size_t len;
-    char why[300];
+    char why[ERR_MAX];
     bool done;
 };
 
@@ -149,7 +150,7 @@ static void checked(void *arg, struct work_result *r)
     struct checked *x = arg;
     x->code = r->code;
     x->len = r->len;
-    snprintf(x->why, sizeof x->why, "%s", r->why);
+    err_set(x->why, "%s", r->why);
     x->done = true;
 }
 
@@ -302,7 +303,7 @@ STORY(a_ticket_is_good_for_nothing_else)
 {
     struct ticketed t = ticket_given(w);
     int code;
-    char why[600];
+    char why[ERR_MAX];
     struct client *c = by_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
     CHECK(code == 0 && put(c, NULL, 0, 1).code == SLUICE_E_DENIED);
     for (uint8_t kind = FRAME_HELLO + 2; kind <= FRAME_CLIENT_LAST; kind += 2) {

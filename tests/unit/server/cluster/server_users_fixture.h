@@ -3,6 +3,7 @@
 #define SLUICE_SERVER_USERS_FIXTURE_H
 
 #include "proto/hello_proof.h"
+#include "proto/util/err.h"
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 struct user {
@@ -78,12 +79,12 @@ static inline struct client *admin_in(struct world *w, struct user *u)
 /* ---- requests ---- */
 
 /* The answer's code; *why (may be NULL): its text. */
-static inline int ask_why(struct client *c, uint8_t kind, const void *message, char why[600])
+static inline int ask_why(struct client *c, uint8_t kind, const void *message, char why[ERR_MAX])
 {
     const struct got *g = client_await(c, client_send(c, kind, message, NULL, 0), 15000);
     if (g != NULL && g->kind == FRAME_ERROR && why != NULL) {
         Sluice__Error *e = sluice__error__unpack(NULL, g->len, g->message);
-        snprintf(why, 600, "%s", e->message);
+        err_set(why, "%s", e->message);
         sluice__error__free_unpacked(e, NULL);
     }
     return decode(g).code;
