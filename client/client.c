@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/client_impl.h"
+#include "proto/util/backoff.h"
 #include "storage/env_tls.h"
 
 enum { PORT_DEFAULT = 4570 };
@@ -215,6 +216,6 @@ bool client_slept(struct sluice_client *c, uint64_t due_ns)
 
 uint64_t backoff_ms(struct env *env, unsigned attempt, unsigned min_ms, unsigned base_ms, unsigned cap_ms)
 {
-    uint64_t top = min_u64(cap_ms, (uint64_t)base_ms << (attempt < 16 ? attempt : 16));
+    uint64_t top = backoff_delay(base_ms, cap_ms, attempt);
     return top <= min_ms ? min_ms : min_ms + env_random_below(env, top - min_ms + 1);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "client/client_impl.h"
+#include "proto/util/backoff.h"
 
 enum { REFRESH_MIN_MS = 50, REFRESH_TIMEOUT_MS = 3000, OLDER_MAX = 100 };
 
@@ -257,7 +258,7 @@ void stream_refresh(struct stream *s)
     s->refreshing = true;
     s->refs++; /* until refresh_done */
     uint64_t now = env_now_ns(s->client->env);
-    uint64_t gap = (uint64_t)REFRESH_MIN_MS * 1000000u << (s->failures < 4 ? s->failures : 4);
+    uint64_t gap = backoff_delay(REFRESH_MIN_MS, REFRESH_MIN_MS << 4, s->failures) * 1000000u;
     uint64_t due = s->refreshed_ns != 0 ? s->refreshed_ns + gap : now;
     env_timer_start_ns(&s->timer, due > now ? due - now : 0);
 }

@@ -3,17 +3,16 @@
 
 #include <openssl/crypto.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "proto/base.h"
 #include "proto/crypt.h"
+#include "proto/util/calendar.h"
 
 void hello_proof(const char *access_key, const char *secret, uint64_t time_ms, const uint8_t binding[HELLO_BINDING], uint8_t out[HELLO_PROOF])
 {
-    char text[512], day[32] = "";
-    struct tm tm = {0};
-    gmtime_r(&(time_t){(time_t)(time_ms / 1000)}, &tm);
-    strftime(day, sizeof day, "%Y%m%d", &tm);
+    char text[512], day[CALENDAR_BASIC_MAX];
+    calendar_format_basic(day, (int64_t)(time_ms / 1000));
+    day[8] = '\0';
     int n = snprintf(text, sizeof text - 2 * HELLO_BINDING, "sluice-hello-1\n%.256s\n%llu\n", access_key, (unsigned long long)time_ms);
     sluice_assert(n > 0 && (size_t)n < sizeof text - 2 * HELLO_BINDING);
     const char *end = hex_write(text + n, binding, HELLO_BINDING);

@@ -10,6 +10,7 @@
  * All groups share the memory for logs: each lagging one may hold as much as is still free of the half in which memory is not short (dynamic thresholds; Choudhury and Hahne, "Dynamic
  * queue length thresholds for shared-memory packet switches", 1998). */
 #include "group_impl.h"
+#include "proto/util/backoff.h"
 
 enum {
     LAG_STUCK_MS = 1000,
@@ -31,7 +32,10 @@ uint64_t group_lacks(const struct group *g, const struct peer *p) { return group
 
 static bool given_up(const struct group *g, const struct peer *p)
 {
-    return p->times_given_up > 0 && group_now(g) - p->given_up_ms < (uint64_t)LAG_AGAIN_MS << min_u64(p->times_given_up - 1, LAG_AGAIN_DOUBLED);
+    return p->times_given_up > 0 &&
+           group_now(g) - p->given_up_ms < backoff_delay(LAG_AGAIN_MS,
+                                                         LAG_AGAIN_MS << LAG_AGAIN_DOUBLED,
+                                                         p->times_given_up - 1);
 }
 
 /* No farther than any busy follower. */

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "proto/unpack.h"
+#include "proto/util/backoff.h"
 #include "sluice.pb-c.h"
 
 static void on_pump(struct env_task *t);
@@ -441,7 +442,7 @@ static void try_later(struct links_peer *p, bool more)
 {
     start_timer(p, more ? LINKS_BACKOFF_MIN_MS : p->backoff_ms);
     if (!more && p->backoff_ms < LINKS_BACKOFF_MAX_MS) {
-        p->backoff_ms = (unsigned)min_u64(2 * p->backoff_ms, LINKS_BACKOFF_MAX_MS);
+        p->backoff_ms = (unsigned)backoff_delay(p->backoff_ms, LINKS_BACKOFF_MAX_MS, 1);
     }
 }
 

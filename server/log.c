@@ -4,10 +4,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/calendar.h"
+#include "proto/util/json_escape.h"
+#include "proto/util/strbuf.h"
 
 enum { LINE_MAX_BYTES = 2048 };
 
@@ -25,22 +27,6 @@ bool log_level_parse(const char *name, enum log_level *out)
     return strcmp(name, "debug") == 0; /* an earlier version took it, and printed no more by it */
 }
 
-struct text { char *p; int n, len; };
-
-static void add_char(struct text *t, char c)
-{
-    if (t->len < t->n - 1) {
-        t->p[t->len++] = c;
-    }
-}
-
-static void add_text(struct text *t, const char *s, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        add_char(t, s[i]);
-    }
-}
-
 /* Bytes of the character at s, in UTF-8; 0: it is none. */
 static size_t character(const char *s, size_t n)
 {
@@ -53,19 +39,21 @@ static size_t character(const char *s, size_t n)
 }
 
 /* Control characters never reach a log, nor what is no text: a line stays one line that every reader takes, whatever a client sent. */
-static void add_clean(struct text *t, const char *s, size_t n, bool json)
+static void add_clean(struct strbuf *t, const char *s, size_t n, bool json)
 {
     for (size_t i = 0, k; i < n; i += k > 0 ? k : 1) {
         unsigned char c = (unsigned char)s[i];
         k = character(s + i, n - i);
         if (k == 0 || c < 0x20 || c == 0x7f) {
-            add_char(t, '?');
+            strbuf_putc(t, '?');
             continue;
         }
-        if (json && (c == '"' || c == '\\')) {
-            add_char(t, '\\');
+        if (json) {
+            static const struct json_style style = {.short_escapes = JSON_SHORT_ALL};
+            json_escape(byte_writer_strbuf(t), s + i, k, &style);
+        } else {
+            strbuf_add(t, s + i, k);
         }
-        add_text(t, s + i, k);
     }
 }
 
@@ -82,7 +70,7 @@ static const char *closing_quote(const char *value)
 }
 
 /* key=value key="two words": as JSON members, all values as strings. Those that do not fit are left out, so that the line stays JSON. */
-static void add_json_pairs(struct text *t, const char *s)
+static void add_json_pairs(struct strbuf *t, const char *s)
 {
     while (*s != 0) {
         while (*s == ' ') {
@@ -103,14 +91,14 @@ static void add_json_pairs(struct text *t, const char *s)
             end = value + strcspn(value, " ");
             next = end;
         }
-        int before = t->len;
-        add_text(t, ",\"", 2);
+        size_t before = t->len;
+        strbuf_add(t, ",\"", 2);
         add_clean(t, s, (size_t)(eq - s), true);
-        add_text(t, "\":\"", 3);
+        strbuf_add(t, "\":\"", 3);
         add_clean(t, value, (size_t)(end - value), true);
-        add_char(t, '"');
-        if (t->len >= t->n - 1) {
-            t->len = before;
+        strbuf_putc(t, '"');
+        if (t->len + 1 >= t->cap) {
+            strbuf_truncate(t, before);
             return;
         }
         s = next;
@@ -119,36 +107,31 @@ static void add_json_pairs(struct text *t, const char *s)
 
 int log_format(char *out, int n, const struct log *l, uint64_t wall_ms, enum log_level level, const char *message, const char *pairs)
 {
-    time_t seconds = (time_t)(wall_ms / 1000);
-    struct tm tm;
-    char stamp[40];
-    if (gmtime_r(&seconds, &tm) == NULL) {
-        memset(&tm, 0, sizeof tm);
-    }
-    size_t k = strftime(stamp, sizeof stamp, "%Y-%m-%dT%H:%M:%S", &tm);
-    snprintf(stamp + k, sizeof stamp - k, ".%03uZ", (unsigned)(wall_ms % 1000));
-    struct text t = { .p = out, .n = n };
+    char stamp[CALENDAR_TEXT_MAX];
+    calendar_format_iso_ms(stamp, wall_ms);
+    struct strbuf t = strbuf_fixed(out, (size_t)n);
     char head[160];
     if (l->json) {
         int h = snprintf(head, sizeof head, "{\"time\":\"%s\",\"level\":\"%s\",\"node\":%u,\"message\":\"", stamp, level_names[level], l->node);
-        add_text(&t, head, (size_t)h);
+        strbuf_add(&t, head, (size_t)h);
         add_clean(&t, message, strlen(message), true);
-        add_char(&t, '"');
-        t.n--; /* for the last one */
-        add_json_pairs(&t, pairs);
-        t.n++;
-        add_char(&t, '}');
+        strbuf_putc(&t, '"');
+        if (t.len + 1 < t.cap) {
+            t.cap--; /* reserves the closing brace */
+            add_json_pairs(&t, pairs);
+            t.cap++;
+        }
+        strbuf_putc(&t, '}');
     } else {
         int h = snprintf(head, sizeof head, "%s %-5s node=%u ", stamp, level_names[level], l->node);
-        add_text(&t, head, (size_t)h);
+        strbuf_add(&t, head, (size_t)h);
         add_clean(&t, message, strlen(message), false);
         if (*pairs != 0) {
-            add_char(&t, ' ');
+            strbuf_putc(&t, ' ');
             add_clean(&t, pairs, strlen(pairs), false);
         }
     }
-    out[t.len] = 0;
-    return t.len;
+    return (int)t.len;
 }
 
 const char *log_quoted(char *out, size_t n, const char *text)

@@ -11,6 +11,7 @@
 #include "proto/batch.h"
 #include "proto/error.h"
 #include "proto/origin.h"
+#include "proto/util/ini.h"
 #include "server/private_endpoints.h"
 #include "server/limits.h"
 #include "server/log.h"
@@ -109,19 +110,6 @@ int setting_refuse_unknown(const char *name, char err[256])
     return SLUICE_E_INVALID;
 }
 
-size_t settings_quoted(const char *text)
-{
-    static const char *const pairs[][2] = {{"\"", "\""}, {"'", "'"}, {"\u201c", "\u201d"}, {"\u201e", "\u201c"}, {"\u2018", "\u2019"}};
-    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
-        size_t n = strlen(pairs[i][0]);
-        const char *end = strncmp(text, pairs[i][0], n) == 0 ? strstr(text + n, pairs[i][1]) : NULL;
-        if (end != NULL) {
-            return (size_t)(end - text) + strlen(pairs[i][1]);
-        }
-    }
-    return 0;
-}
-
 /* A decimal number, for SIZE with an optional unit. False if it is none or does not fit. */
 static bool number_parse(const char *text, bool size, uint64_t *out)
 {
@@ -209,7 +197,7 @@ int settings_set(struct settings *s, const char *name, const char *value, char e
         return SLUICE_E_INVALID;
     }
     snprintf(bare, sizeof bare, "%.*s", (int)n, value);
-    if (n > 0 && settings_quoted(bare) == n) {
+    if (n > 0 && ini_quoted_length(bare) == n) {
         size_t quote = (unsigned char)bare[0] < 0x80 ? 1 : 3;
         bare[n - quote] = 0;
         return set_bare(s, t, bare + quote, err);

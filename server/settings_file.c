@@ -12,6 +12,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/err.h"
+#include "proto/util/ini.h"
 #include "server/settings_impl.h"
 
 enum { FILE_MAX_BYTES = 1 << 20 };
@@ -55,82 +56,22 @@ static int read_file(const char *path, char **text, char err[256])
     return 0;
 }
 
-/* How long the blank at p is; 0: none. No-break spaces come with text that was copied from a web page. */
-static size_t blank(const char *p)
+static int take_line(struct settings *s, const struct ini_reader *r, enum ini_result result,
+                     char err[ERR_MAX])
 {
-    return *p == ' ' || *p == '\t' || *p == '\v' || *p == '\f' ? 1 : strncmp(p, "\xc2\xa0", 2) == 0 ? 2 : 0;
-}
-
-static char *skip_blanks(char *p)
-{
-    while (blank(p) > 0) {
-        p += blank(p);
+    switch (result) {
+    case INI_SECTION:
+        return err_code(SLUICE_E_INVALID, err,
+                        "sections are not used in the configuration file: %.60s", r->key);
+    case INI_NO_SEPARATOR:
+        return err_code(SLUICE_E_INVALID, err, "\"%.60s\" is not of the form key = value", r->key);
+    case INI_BAD_QUOTE:
+        return err_code(SLUICE_E_INVALID, err,
+                        "setting %.60s: the value begins with a quote, and does not end with one",
+                        r->key);
+    default:
+        return settings_set(s, r->key, r->value, err);
     }
-    return p;
-}
-
-/* Cuts the text at `end`, and the blanks before it. */
-static void cut(char *p, char *end)
-{
-    char *last = p;
-    while (p < end) {
-        size_t n = blank(p);
-        p += n > 0 ? n : 1;
-        last = n > 0 ? last : p;
-    }
-    *last = 0;
-}
-
-static bool remark(const char *p) { return *p == '#' || *p == ';'; }
-
-/* What stands behind the = without blanks and remarks; a value in quotes keeps them (settings_set() takes them off). NULL: the quotes are not closed, or something follows them. */
-static char *value_of(char *p)
-{
-    char *value = skip_blanks(p);
-    size_t n = settings_quoted(value);
-    if (n > 0) {
-        char *rest = skip_blanks(value + n);
-        if (*rest != 0 && !remark(rest)) {
-            return NULL;
-        }
-        value[n] = 0;
-        return value;
-    }
-    if (*value == '"') {
-        return NULL;
-    }
-    bool after_blank = value > p;
-    char *end = value;
-    while (*end != 0 && !(after_blank && remark(end))) {
-        after_blank = blank(end) > 0;
-        end += after_blank ? blank(end) : 1;
-    }
-    cut(value, end);
-    return value;
-}
-
-static int take_line(struct settings *s, char *line, char err[256])
-{
-    line = skip_blanks(line);
-    if (*line == 0 || remark(line)) {
-        return 0;
-    }
-    if (*line == '[') {
-        snprintf(err, 256, "sections are not used in the configuration file: %.60s", line);
-        return SLUICE_E_INVALID;
-    }
-    char *equals = line + strcspn(line, "=:");
-    if (*equals == 0) {
-        snprintf(err, 256, "\"%.60s\" is not of the form key = value", line);
-        return SLUICE_E_INVALID;
-    }
-    char *value = value_of(equals + 1);
-    cut(line, equals);
-    if (value == NULL) {
-        snprintf(err, 256, "setting %.60s: the value begins with a quote, and does not end with one", line);
-        return SLUICE_E_INVALID;
-    }
-    return settings_set(s, line, value, err);
 }
 
 int settings_load_file(struct settings *s, const char *path, char err[256])
@@ -141,16 +82,15 @@ int settings_load_file(struct settings *s, const char *path, char err[256])
     if (code == 0 && text[0] == 0) {
         snprintf(err, 256, "the configuration file %.60s is empty, so the defaults hold", path);
     }
-    unsigned number = 0;
-    for (char *line = text, *next; code == 0 && line != NULL; line = next) {
-        char *end = line + strcspn(line, "\r\n"); /* \n, \r\n, or \r alone */
-        next = *end == 0 ? NULL : end + (strncmp(end, "\r\n", 2) == 0 ? 2 : 1);
-        *end = 0;
-        number++;
+    if (code != 0) {
+        return code;
+    }
+    struct ini_reader r = ini_open(text, INI_NODE);
+    for (enum ini_result result; code == 0 && (result = ini_next(&r)) != INI_END;) {
         char why[ERR_MAX];
-        code = take_line(s, line, why);
+        code = take_line(s, &r, result, why);
         if (code != 0) {
-            snprintf(err, 256, "%.80s, line %u: %.150s", path, number, why);
+            snprintf(err, 256, "%.80s, line %u: %.150s", path, r.line, why);
         }
     }
     free(text);

@@ -25,8 +25,6 @@ const struct setting *setting_find(const char *name);
 const char *setting_meant(const char *name);
 int setting_refuse_unknown(const char *name, char err[256]);
 
-/* Length of the text in quotes ("", '', and the curly ones of word processors) at the start of `text`, both quotes included; 0: it does not begin so, or the end is missing. */
-size_t settings_quoted(const char *text);
 /* settings_file.c: the lines of a configuration file. SLUICE_E_INVALID with the reason, which names file and line; -EIO: it cannot be read now; or 0, and err is "" or says that the file is empty. */
 int settings_load_file(struct settings *s, const char *path, char err[256]);
 /* True for what Kubernetes and container links set beside a service called `sluice`, or `sluice-...`: SLUICE_SERVICE_HOST, SLUICE_PORT=tcp://..., SLUICE_PORT_4570_TCP_ADDR. No setting may have such a name. */

@@ -3,7 +3,7 @@
 #ifndef SLUICE_VARINT_H
 #define SLUICE_VARINT_H
 
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 
 enum { VARINT_BYTES_MAX = 10 };
 

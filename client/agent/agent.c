@@ -34,7 +34,7 @@ struct agent {
     bool changed; /* since the last checkpoint */
     uint64_t note_ms, metrics_ms;
     int note_code, metrics_code; /* of the last time that they were written */
-    struct text out;
+    struct strbuf out;
 };
 
 void say(const char *format, ...)
@@ -64,7 +64,7 @@ static uint64_t now_ms(void)
 
 static void write_file(struct agent *a, const char *path, const char *what, int *last)
 {
-    int code = file_replace(path, a->out.p, a->out.n);
+    int code = file_replace(path, a->out.data, a->out.len);
     if (code != 0 && code != *last) {
         say("cannot write %s to %s: %s. Reading goes on", what, path, strerror(-code));
     } else if (code == 0 && *last != 0) {
@@ -76,7 +76,7 @@ static void write_file(struct agent *a, const char *path, const char *what, int 
 static void note(struct agent *a, uint64_t now)
 {
     size_t files = 0;
-    a->out.n = 0;
+    strbuf_truncate(&a->out, 0);
     checkpoint_print(a->flows, a->n, &a->out);
     write_file(a, a->options->checkpoint_file, "the checkpoints", &a->note_code);
     for (size_t i = 0; i < a->n; i++) {
@@ -88,11 +88,11 @@ static void note(struct agent *a, uint64_t now)
 
 static void write_metrics(struct agent *a, uint64_t now)
 {
-    a->out.n = 0;
+    strbuf_truncate(&a->out, 0);
     metrics_print(a->flows, a->n, &a->out);
     size_t size = sluice_publisher_metrics(a->publisher, NULL, 0) + 4096;
-    size_t n = sluice_publisher_metrics(a->publisher, text_room(&a->out, size), size);
-    a->out.n += min_u64(n, size - 1);
+    size_t n = sluice_publisher_metrics(a->publisher, strbuf_reserve(&a->out, size), size);
+    strbuf_commit(&a->out, min_u64(n, size - 1));
     write_file(a, a->options->settings->metrics_file, "the metrics", &a->metrics_code);
     a->metrics_ms = now + METRICS_MS;
 }
@@ -297,8 +297,8 @@ int agent_run(const struct agent_options *o)
     }
     free(a.flows);
     free(a.reader.block);
-    text_free(&a.reader.plain);
-    text_free(&a.out);
+    strbuf_free(&a.reader.plain);
+    strbuf_free(&a.out);
     if (a.wake >= 0) {
         close(a.wake);
     }

@@ -9,34 +9,35 @@
 
 enum { FILES = 3, LINES = 3, SHOWN = 300 };
 
-static void sample(struct flow *f, struct reader *r, const char *path, struct text *out)
+static void sample(struct flow *f, struct reader *r, const char *path, struct strbuf *out)
 {
     int code;
     size_t n;
     struct parcel *p = flow_sample(f, r, path, &code);
-    text_print(out, "\n  %s%s%s\n", path, code != 0 ? ": " : "", code != 0 ? strerror(-code) : "");
+    strbuf_printf(out, "\n  %s%s%s\n", path, code != 0 ? ": " : "",
+                  code != 0 ? strerror(-code) : "");
     for (size_t i = 0; i < parcel_records(p) && i < LINES; i++) {
         const char *record = parcel_record(p, i, &n);
         size_t shown = min_u64(n, SHOWN);
         shown -= shown > 0 && record[shown - 1] == '\n';
-        text_add_string(out, "    > ");
+        strbuf_puts(out, "    > ");
         for (size_t k = 0; k < shown; k++) {
             bool control = (unsigned char)record[k] < ' ' && record[k] != '\t';
-            text_add(out,
-                     record[k] == '\n' ? "\n      "
-                     : control         ? "?"
-                                       : &record[k],
-                     record[k] == '\n' ? 7 : 1);
+            strbuf_add(out,
+                       record[k] == '\n' ? "\n      "
+                       : control         ? "?"
+                                         : &record[k],
+                       record[k] == '\n' ? 7 : 1);
         }
-        text_print(out, "%s\n", n > SHOWN ? " ..." : "");
+        strbuf_printf(out, "%s\n", n > SHOWN ? " ..." : "");
     }
     if (code == 0 && parcel_records(p) == 0) {
-        text_add_string(out, "    nothing is sent of its first lines\n");
+        strbuf_puts(out, "    nothing is sent of its first lines\n");
     }
     parcel_free(p);
 }
 
-static void explain_files(struct flow *f, struct reader *r, struct text *out)
+static void explain_files(struct flow *f, struct reader *r, struct strbuf *out)
 {
     const struct flow_settings *s = f->settings;
     size_t found = 0;
@@ -52,48 +53,49 @@ static void explain_files(struct flow *f, struct reader *r, struct text *out)
         globfree(&g);
     }
     if (found == 0) {
-        text_add_string(out, "\n  There is no such file now.\n");
+        strbuf_puts(out, "\n  There is no such file now.\n");
     } else if (found > FILES) {
-        text_print(out, "\n  and %zu more files\n", found - FILES);
+        strbuf_printf(out, "\n  and %zu more files\n", found - FILES);
     }
 }
 
-static void explain_flow(const struct flow_settings *s, size_t i, struct text *out)
+static void explain_flow(const struct flow_settings *s, size_t i, struct strbuf *out)
 {
     bool delivery = s->stream[0] == '>';
-    text_print(out, "\nFlow %zu: ", i);
+    strbuf_printf(out, "\nFlow %zu: ", i);
     for (size_t k = 0; k < s->n_patterns; k++) {
-        text_print(out, "%s%s", k > 0 ? ", " : "", s->patterns[k]);
+        strbuf_printf(out, "%s%s", k > 0 ? ", " : "", s->patterns[k]);
     }
-    text_print(out, " to the %s %s\n", delivery ? "delivery" : "stream", s->stream + delivery);
-    text_print(out, "  Files that are there at the first start are read from their %s.\n",
-               s->from_start ? "beginning" : "end");
+    strbuf_printf(out, " to the %s %s\n", delivery ? "delivery" : "stream", s->stream + delivery);
+    strbuf_printf(out, "  Files that are there at the first start are read from their %s.\n",
+                  s->from_start ? "beginning" : "end");
     if (s->header_lines > 0) {
-        text_print(out, "  The first %ld lines of each file are left out.\n", s->header_lines);
+        strbuf_printf(out, "  The first %ld lines of each file are left out.\n", s->header_lines);
     }
     if (s->record_start != NULL) {
-        text_print(out, "  A record begins with a line like %s.\n", s->record_start);
+        strbuf_printf(out, "  A record begins with a line like %s.\n", s->record_start);
     }
     if (s->footer != NULL) {
-        text_print(out, "  A file ends with a line like %s.\n", s->footer);
+        strbuf_printf(out, "  A file ends with a line like %s.\n", s->footer);
     }
     if (s->aggregated_bytes > 0) {
-        text_print(out, "  Lines are joined to records of up to %ld bytes.\n", s->aggregated_bytes);
+        strbuf_printf(out, "  Lines are joined to records of up to %ld bytes.\n",
+                      s->aggregated_bytes);
     }
     if (s->deterministic_keys) {
-        text_add_string(out, "  Equal records go to the same shard.\n");
+        strbuf_puts(out, "  Equal records go to the same shard.\n");
     }
     if (s->convert != NULL) {
         convert_explain(s->convert, out);
     }
 }
 
-void check_explain(const struct agent_settings *s, const char *checkpoint_file, struct text *out)
+void check_explain(const struct agent_settings *s, const char *checkpoint_file, struct strbuf *out)
 {
     struct reader r = {0};
     const char *nodes = s->endpoints != NULL ? s->endpoints : getenv("SLUICE_ENDPOINTS");
-    text_print(out, "Nodes: %s\nCheckpoints: %s\n", nodes != NULL ? nodes : "127.0.0.1:4570",
-               checkpoint_file);
+    strbuf_printf(out, "Nodes: %s\nCheckpoints: %s\n", nodes != NULL ? nodes : "127.0.0.1:4570",
+                  checkpoint_file);
     for (size_t i = 0; i < s->n_flows; i++) {
         struct flow f;
         explain_flow(&s->flows[i], i + 1, out);
@@ -102,5 +104,5 @@ void check_explain(const struct agent_settings *s, const char *checkpoint_file, 
         flow_close(&f);
     }
     free(r.block);
-    text_free(&r.plain);
+    strbuf_free(&r.plain);
 }

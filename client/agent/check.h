@@ -3,9 +3,9 @@
 #define SLUICE_AGENT_CHECK_H
 
 #include "client/agent/settings.h"
-#include "client/agent/text.h"
+#include "proto/util/strbuf.h"
 
 /* Reads the files, and changes nothing. */
-void check_explain(const struct agent_settings *s, const char *checkpoint_file, struct text *out);
+void check_explain(const struct agent_settings *s, const char *checkpoint_file, struct strbuf *out);
 
 #endif

@@ -9,82 +9,85 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "client/agent/text.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "proto/util/json_escape.h"
 
 enum { VERSION = 1, RESERVE = 64 << 10 };
 
 /* ---- writing ------------------------------------------------------------------------------------------ */
 
-static void add_name(struct text *out, const char *key, const char *value)
+static void add_name(struct strbuf *out, const char *key, const char *value)
 {
-    struct text plain = {0};
-    text_print(out, "\"%s\": ", key);
+    struct strbuf plain = {0};
+    strbuf_printf(out, "\"%s\": ", key);
     text_add_utf8(&plain, value, strlen(value));
-    text_add_json(out, plain.p, plain.n);
-    text_free(&plain);
+    json_add_string(out, plain.data, plain.len);
+    strbuf_free(&plain);
 }
 
 /* "POSITION:HASH" */
-static void add_marks(struct text *out, const struct content *c)
+static void add_marks(struct strbuf *out, const struct content *c)
 {
-    text_add_string(out, ", \"marks\": [");
+    strbuf_puts(out, ", \"marks\": [");
     for (size_t i = 0; i < CONTENT_MARKS && c->marks[i].position > 0; i++) {
-        text_print(out, "%s\"%" PRIu64 ":%016" PRIx64 "\"", i > 0 ? ", " : "", c->marks[i].position,
-                   c->marks[i].before.hash);
+        strbuf_printf(out, "%s\"%" PRIu64 ":%016" PRIx64 "\"", i > 0 ? ", " : "",
+                      c->marks[i].position, c->marks[i].before.hash);
     }
-    text_add_string(out, "]");
+    strbuf_puts(out, "]");
 }
 
-static void add_content(struct text *out, const struct flow *f, const struct content *c)
+static void add_content(struct strbuf *out, const struct flow *f, const struct content *c)
 {
     const struct place *at = &c->noted;
-    text_add_string(out, "  {");
+    strbuf_puts(out, "  {");
     add_name(out, "stream", f->settings->stream);
-    text_add_string(out, ", ");
+    strbuf_puts(out, ", ");
     add_name(out, "name", c->name);
-    text_add_string(out, ", ");
+    strbuf_puts(out, ", ");
     add_name(out, "file", c->real != NULL ? c->real : c->path);
-    text_print(out,
-               ", \"position\": %" PRIu64 ", \"size\": %" PRIu64 ", \"modified\": %" PRIu64
-               ", \"device\": %" PRIu64 ", \"inode\": %" PRIu64 ", \"head\": \"%" PRIu32
-               ":%016" PRIx64 "\", \"before\": \"%" PRIu32 ":%016" PRIx64 "\"%s%s%s",
-               at->position, c->size, c->time_ns, (uint64_t)c->dev, (uint64_t)c->ino, c->head.n,
-               c->head.hash, at->before.n, at->before.hash,
-               at->in_long_line ? ", \"in_long_line\": true" : "",
-               c->rotated ? ", \"rotated\": true" : "", c->finished ? ", \"finished\": true" : "");
+    strbuf_printf(out,
+                  ", \"position\": %" PRIu64 ", \"size\": %" PRIu64 ", \"modified\": %" PRIu64
+                  ", \"device\": %" PRIu64 ", \"inode\": %" PRIu64 ", \"head\": \"%" PRIu32
+                  ":%016" PRIx64 "\", \"before\": \"%" PRIu32 ":%016" PRIx64 "\"%s%s%s",
+                  at->position, c->size, c->time_ns, (uint64_t)c->dev, (uint64_t)c->ino, c->head.n,
+                  c->head.hash, at->before.n, at->before.hash,
+                  at->in_long_line ? ", \"in_long_line\": true" : "",
+                  c->rotated ? ", \"rotated\": true" : "",
+                  c->finished ? ", \"finished\": true" : "");
     if (c->marks[0].position > 0) {
         add_marks(out, c);
     }
-    text_add(out, "}", 1);
+    strbuf_add(out, "}", 1);
 }
 
-void checkpoint_print(struct flow *flows, size_t n, struct text *out)
+void checkpoint_print(struct flow *flows, size_t n, struct strbuf *out)
 {
     const char *comma = "";
-    text_print(out, "{\"version\": %d,\n \"flows\": [", VERSION);
+    strbuf_printf(out, "{\"version\": %d,\n \"flows\": [", VERSION);
     for (size_t i = 0; i < n; i++) {
         const struct flow_settings *s = flows[i].settings;
         for (size_t k = 0; k < s->n_patterns && flows[i].scanned; k++, comma = ",") {
-            text_print(out, "%s\n  {", comma);
+            strbuf_printf(out, "%s\n  {", comma);
             add_name(out, "stream", s->stream);
-            text_add_string(out, ", ");
+            strbuf_puts(out, ", ");
             add_name(out, "pattern", s->patterns[k]);
-            text_print(out, ", \"since\": %" PRIu64 "}", flows[i].since_ns);
+            strbuf_printf(out, ", \"since\": %" PRIu64 "}", flows[i].since_ns);
         }
     }
-    text_add_string(out, "],\n \"files\": [");
+    strbuf_puts(out, "],\n \"files\": [");
     comma = "";
     for (size_t i = 0; i < n; i++) {
         const struct content *c;
         TAILQ_FOREACH(c, &flows[i].contents, others)
         {
-            text_print(out, "%s\n", comma);
+            strbuf_printf(out, "%s\n", comma);
             add_content(out, &flows[i], c);
             comma = ",";
         }
     }
-    text_add_string(out, "]}\n");
+    strbuf_puts(out, "]}\n");
 }
 
 /* ---- reading ------------------------------------------------------------------------------------------ */
@@ -288,23 +291,22 @@ int file_replace(const char *path, const char *text, size_t n)
 char *file_read(const char *path, size_t max, size_t *n)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    struct text t = {0};
+    struct strbuf t = {0};
     ssize_t got = fd >= 0 ? 1 : -1;
-    while (got > 0 && t.n <= max) {
-        got = read(fd, text_room(&t, 65536), 65536);
-        t.n += got > 0 ? (size_t)got : 0;
+    while (got > 0 && t.len <= max) {
+        got = read(fd, strbuf_reserve(&t, 65536), 65536);
+        strbuf_commit(&t, got > 0 ? (size_t)got : 0);
         got = got < 0 && errno == EINTR ? 1 : got;
     }
-    int error = got < 0 ? errno : t.n > max ? EFBIG : 0;
+    int error = got < 0 ? errno : t.len > max ? EFBIG : 0;
     if (fd >= 0) {
         close(fd);
     }
     if (error != 0) {
-        text_free(&t);
+        strbuf_free(&t);
         errno = error;
         return NULL;
     }
-    text_room(&t, 1);
-    *n = t.n;
-    return t.p;
+    *n = t.len;
+    return t.data;
 }

@@ -11,7 +11,7 @@
 enum { CHECKPOINT_FILE_MAX = 64 << 20 };
 
 /* What a checkpoint file says of these flows. */
-void checkpoint_print(struct flow *flows, size_t n, struct text *out);
+void checkpoint_print(struct flow *flows, size_t n, struct strbuf *out);
 /* Takes it into flows that have no contents yet. 0, or -1: it is damaged, and why says how. */
 int checkpoint_take(struct flow *flows, size_t n, const char *text, size_t len, uint64_t now_ms,
                     char why[ERR_MAX]);

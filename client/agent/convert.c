@@ -9,7 +9,7 @@
 struct convert {
     struct step *steps;
     size_t n;
-    struct text made[2]; /* by the last step and the one before, in turn */
+    struct strbuf made[2]; /* by the last step and the one before, in turn */
     struct source source;
 };
 
@@ -39,8 +39,8 @@ void convert_close(struct convert *c)
     for (size_t i = 0; i < c->n; i++) {
         step_close(&c->steps[i]);
     }
-    text_free(&c->made[0]);
-    text_free(&c->made[1]);
+    strbuf_free(&c->made[0]);
+    strbuf_free(&c->made[1]);
     free(c->steps);
     free(c);
 }
@@ -50,14 +50,14 @@ enum converted convert_text(struct convert *c, const char *path, const char *p, 
 {
     c->source.path = path;
     for (size_t i = 0; i < c->n; i++) {
-        struct text *made = &c->made[i % 2];
-        made->n = 0;
+        struct strbuf *made = &c->made[i % 2];
+        strbuf_truncate(made, 0);
         enum converted done = step_run(&c->steps[i], &c->source, p, n, made);
         if (done != CONVERT_DONE) {
             return done;
         }
-        p = made->p;
-        n = made->n;
+        p = made->data;
+        n = made->len;
     }
     *out = p;
     *out_n = n;
@@ -73,11 +73,11 @@ const char *convert_doubt(const struct convert *c)
     return doubt;
 }
 
-void convert_explain(const struct convert *c, struct text *out)
+void convert_explain(const struct convert *c, struct strbuf *out)
 {
     for (size_t i = 0; i < c->n; i++) {
-        text_print(out, "  %zu. ", i + 1);
+        strbuf_printf(out, "  %zu. ", i + 1);
         step_explain(&c->steps[i], out);
-        text_add_string(out, "\n");
+        strbuf_puts(out, "\n");
     }
 }

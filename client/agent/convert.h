@@ -6,8 +6,8 @@
 #include <jansson.h>
 #include <stddef.h>
 
-#include "client/agent/text.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 
 struct convert;
 
@@ -33,6 +33,6 @@ enum converted convert_text(struct convert *c, const char *path, const char *p, 
 /* Why the last text may have been read wrongly; NULL: nothing says so. */
 const char *convert_doubt(const struct convert *c);
 /* One sentence for each step. */
-void convert_explain(const struct convert *c, struct text *out);
+void convert_explain(const struct convert *c, struct strbuf *out);
 
 #endif

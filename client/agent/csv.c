@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/util/csv.h"
 #include "proto/util/err.h"
 
 bool csv_open(struct csv *c, const char *delimiter, char why[ERR_MAX])
@@ -55,31 +56,24 @@ static size_t find(struct csv *c, const char *p, size_t n, size_t *len)
     return (size_t)(found - p);
 }
 
-bool csv_next(struct csv *c, const char *p, size_t n, size_t *at, struct text *column)
+bool csv_next(struct csv *c, const char *p, size_t n, size_t *at, struct strbuf *column)
 {
     size_t i = *at, len;
-    column->n = 0;
+    strbuf_truncate(column, 0);
     if (i > n) {
         return false;
     }
     if (i < n && p[i] == '"') { /* two quotes inside stand for one */
-        size_t from = ++i;
-        for (; i < n && (p[i] != '"' || (i + 1 < n && p[i + 1] == '"')); i++) {
-            if (p[i] == '"') {
-                text_add(column, p + from, i + 1 - from);
-                from = ++i + 1;
-            }
-        }
-        if (i < n && (i + 1 == n || find(c, p + i + 1, n - i - 1, &len) == 0)) {
-            text_add(column, p + from, i - from);
-            i++;
-        } else { /* a quote that only begins the text */
-            column->n = 0;
-            i = *at;
+        size_t quoted = quoted_length(p + i + 1, n - i - 1, '"'), end = i + quoted + 2;
+        /* Unless the column ends with the closing quote, the quotes are part of its text. */
+        if (end == n || (end < n && find(c, p + end, n - end, &len) == 0)) {
+            char *out = strbuf_reserve(column, quoted);
+            strbuf_commit(column, quoted_decode(out, p + i + 1, quoted, '"'));
+            i = end;
         }
     }
     size_t more = find(c, p + i, n - i, &len);
-    text_add(column, p + i, more);
+    strbuf_add(column, p + i, more);
     *at = i + more + (len > 0 ? len : 1);
     return true;
 }

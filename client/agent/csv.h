@@ -6,8 +6,8 @@
 #include <stddef.h>
 
 #include "client/agent/pattern.h"
-#include "client/agent/text.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 
 struct csv {       /* one of the two */
     char text[16]; /* stands between two columns */
@@ -20,6 +20,6 @@ bool csv_open(struct csv *c, const char *delimiter, char why[ERR_MAX]);
 void csv_close(struct csv *c);
 /* The next column of the n bytes at p, of which *at are used up: written to column, without its quotes if
  * it had some. False: there is none any more. *at is 0 at first. */
-bool csv_next(struct csv *c, const char *p, size_t n, size_t *at, struct text *column);
+bool csv_next(struct csv *c, const char *p, size_t n, size_t *at, struct strbuf *column);
 
 #endif

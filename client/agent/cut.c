@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "client/agent/text.h"
+
 /* Bytes of a character, and which of them holds an ASCII one. */
 static size_t unit(enum encoding_kind k)
 {
@@ -39,10 +41,10 @@ bool cut_is_whole(const struct cutter *c, const char *p, size_t n)
 
 static bool begins_record(const struct cutter *c, const char *p, size_t n)
 {
-    struct text line = {0};
+    struct strbuf line = {0};
     cut_text(c, p, n, &line);
-    bool begins = pattern_match(c->start, line.p, line.n) == 1;
-    text_free(&line);
+    bool begins = pattern_match(c->start, line.data, line.len) == 1;
+    strbuf_free(&line);
     return begins;
 }
 
@@ -77,25 +79,25 @@ struct cut cut_record(const struct cutter *c, const char *p, size_t n, bool ende
 }
 
 /* Line ends of Windows inside a text. */
-static void drop_returns(struct text *t, size_t from)
+static void drop_returns(struct strbuf *t, size_t from)
 {
     size_t to = from;
-    if (t->n == from || memchr(t->p + from, '\r', t->n - from) == NULL) {
+    if (t->len == from || memchr(t->data + from, '\r', t->len - from) == NULL) {
         return;
     }
-    for (size_t i = from; i < t->n; i++) {
-        if (t->p[i] != '\r' || i + 1 == t->n || t->p[i + 1] != '\n') {
-            t->p[to++] = t->p[i];
+    for (size_t i = from; i < t->len; i++) {
+        if (t->data[i] != '\r' || i + 1 == t->len || t->data[i + 1] != '\n') {
+            t->data[to++] = t->data[i];
         }
     }
-    t->n = to;
+    strbuf_truncate(t, to);
 }
 
-void cut_text(const struct cutter *c, const char *p, size_t n, struct text *out)
+void cut_text(const struct cutter *c, const char *p, size_t n, struct strbuf *out)
 {
-    size_t from = out->n, made = 0;
+    size_t from = out->len, made = 0;
     if (c->as_is) {
-        text_add(out, p, n);
+        strbuf_add(out, p, n);
         return;
     }
     if (unit(c->encoding) == 1) {
@@ -103,8 +105,8 @@ void cut_text(const struct cutter *c, const char *p, size_t n, struct text *out)
     } else {
         struct encoding_decoder d = {.kind = c->encoding};
         /* What is no UTF-16 ends the text there: the line has been damaged. */
-        encoding_decode(&d, p, n, text_room(out, ENCODING_ROOM(n)), &made);
-        out->n += made;
+        encoding_decode(&d, p, n, strbuf_reserve(out, ENCODING_ROOM(n)), &made);
+        strbuf_commit(out, made);
     }
     drop_returns(out, from);
 }

@@ -7,8 +7,8 @@
 #include <stddef.h>
 
 #include "client/agent/pattern.h"
-#include "client/agent/text.h"
 #include "client/common/encoding.h"
+#include "proto/util/strbuf.h"
 
 struct cutter {
     enum encoding_kind encoding;
@@ -27,6 +27,6 @@ size_t cut_line(const struct cutter *c, const char *p, size_t n);
 /* Does a line's end stand at the end of n bytes? */
 bool cut_is_whole(const struct cutter *c, const char *p, size_t n);
 /* A record's text as UTF-8 with \n between its lines. */
-void cut_text(const struct cutter *c, const char *p, size_t n, struct text *out);
+void cut_text(const struct cutter *c, const char *p, size_t n, struct strbuf *out);
 
 #endif

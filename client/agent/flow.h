@@ -74,7 +74,7 @@ bool flow_missed(struct flow *f, const struct content *c, uint64_t now_ms);
 struct reader {
     char *block;
     size_t room;
-    struct text plain;
+    struct strbuf plain;
     size_t way_bytes; /* of a flow */
 };
 /* Reads what is new in c, a block at most, and sends it (read.c). True: there may be more at once. */

@@ -38,7 +38,7 @@ int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[ER
                    unsigned *line)
 {
     size_t mark;
-    struct text t = {0};
+    struct strbuf t = {0};
     struct encoding_decoder decoder = {.kind = encoding_find(bytes, n, &mark)};
     *f = (struct json_file){0};
     *line = 0;
@@ -48,22 +48,22 @@ int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[ER
         text_add_utf8(&t, bytes, n);
     } else {
         size_t made;
-        bool good = encoding_decode(&decoder, bytes, n, text_room(&t, ENCODING_ROOM(n)), &made) &&
-                    encoding_whole(&decoder);
-        t.n = made;
+        bool good =
+            encoding_decode(&decoder, bytes, n, strbuf_reserve(&t, ENCODING_ROOM(n)), &made) &&
+            encoding_whole(&decoder);
+        strbuf_commit(&t, made);
         if (!good) {
-            text_free(&t);
+            strbuf_free(&t);
             return err_code(-1, why, "begins like %s, but is not", encoding_name(decoder.kind));
         }
     }
-    if (t.n > 0 && memchr(t.p, '\0', t.n) != NULL) {
-        text_free(&t);
+    if (t.len > 0 && memchr(t.data, '\0', t.len) != NULL) {
+        strbuf_free(&t);
         return err_code(-1, why, "has NUL characters: it is no text");
     }
-    text_add(&t, "", 1);
-    blank_comments(t.p);
+    blank_comments(t.data);
     json_error_t e;
-    f->text = t.p;
+    f->text = t.data;
     f->root = json_loads(f->text, 0, &e);
     if (f->root == NULL) {
         *line = e.line > 0 ? (unsigned)e.line : 0;

@@ -15,7 +15,9 @@
 #include "client/agent/check.h"
 #include "client/agent/checkpoint.h"
 #include "client/agent/takeover.h"
+#include "client/agent/text.h"
 #include "proto/base.h"
+#include "proto/util/json_escape.h"
 
 static const char usage[] =
     "Follows log files and puts their lines into streams.\n"
@@ -97,24 +99,24 @@ static bool read_words(struct words *w, int argc, char **argv, int *status)
 }
 
 /* The configuration that --stream NAME FILE... stands for. */
-static struct text config_of(const struct words *w)
+static struct strbuf config_of(const struct words *w)
 {
-    struct text t = {0}, path = {0};
+    struct strbuf t = {0}, path = {0};
     char folder[4096] = "";
-    text_add_string(&t, "{\"files\": {");
+    strbuf_puts(&t, "{\"files\": {");
     for (size_t i = 0; w->files[i] != NULL; i++) {
-        path.n = 0;
+        strbuf_truncate(&path, 0);
         if (w->files[i][0] != '/' && getcwd(folder, sizeof folder) != NULL) {
-            text_print(&path, "%s/", folder);
+            strbuf_printf(&path, "%s/", folder);
         }
         text_add_utf8(&path, w->files[i], strlen(w->files[i]));
-        text_add(&t, ",", i > 0);
-        text_add_json(&t, path.p, path.n);
-        text_add(&t, ":", 1);
-        text_add_json(&t, w->stream, strlen(w->stream));
+        strbuf_add(&t, ",", i > 0);
+        json_add_string(&t, path.data, path.len);
+        strbuf_add(&t, ":", 1);
+        json_add_string(&t, w->stream, strlen(w->stream));
     }
-    text_add_string(&t, "}}");
-    text_free(&path);
+    strbuf_puts(&t, "}}");
+    strbuf_free(&path);
     return t;
 }
 
@@ -124,17 +126,17 @@ static int read_settings(const struct words *w, struct agent_settings *s)
     const char *name = w->check != NULL    ? w->check
                        : w->config != NULL ? w->config
                                            : "/etc/sluice/agent.json";
-    struct text t = {0};
+    struct strbuf t = {0};
     struct notes notes = {0};
     char *why = NULL;
     if (w->stream != NULL) {
         name = "command line";
         t = config_of(w);
-    } else if ((t.p = file_read(name, FILE_MAX, &t.n)) == NULL) {
+    } else if ((t.data = file_read(name, FILE_MAX, &t.len)) == NULL) {
         say("cannot read the configuration %s: %s", name, strerror(errno));
         return EXIT_USAGE;
     }
-    int code = settings_read(s, name, t.p, t.n, &notes, &why);
+    int code = settings_read(s, name, t.data, t.len, &notes, &why);
     for (size_t i = 0; i < notes.n; i++) {
         say("%s", notes.v[i]);
     }
@@ -146,38 +148,36 @@ static int read_settings(const struct words *w, struct agent_settings *s)
     }
     free(why);
     notes_free(&notes);
-    text_free(&t);
+    strbuf_free(&t);
     return code != 0 ? EXIT_USAGE : 0;
 }
 
 /* ---- checkpoints ---------------------------------------------------------------------------------------- */
 
 /* *former: the Kinesis Agent's database, if that is at the place. It stays as it is; ours is beside it. */
-static struct text checkpoint_path(const struct words *w, const struct agent_settings *s,
-                                   struct text *former)
+static struct strbuf checkpoint_path(const struct words *w, const struct agent_settings *s,
+                                     struct strbuf *former)
 {
-    struct text t = {0};
+    struct strbuf t = {0};
     const char *named = w->checkpoints != NULL ? w->checkpoints : s->checkpoint_file;
     const char *state = getenv("STATE_DIRECTORY"), *home = getenv("HOME"),
                *own = getenv("XDG_STATE_HOME");
     if (named != NULL) {
-        text_add_string(&t, named);
+        strbuf_puts(&t, named);
     } else if (state != NULL) { /* systemd's */
-        text_print(&t, "%s/checkpoints", state);
+        strbuf_printf(&t, "%s/checkpoints", state);
     } else if (geteuid() == 0 || home == NULL) {
-        text_add_string(&t, "/var/lib/sluice-agent/checkpoints");
+        strbuf_puts(&t, "/var/lib/sluice-agent/checkpoints");
     } else if (own != NULL && own[0] == '/') {
-        text_print(&t, "%s/sluice-agent/checkpoints", own);
+        strbuf_printf(&t, "%s/sluice-agent/checkpoints", own);
     } else {
-        text_print(&t, "%s/.local/state/sluice-agent/checkpoints", home);
+        strbuf_printf(&t, "%s/.local/state/sluice-agent/checkpoints", home);
     }
-    text_add(&t, "", 1);
-    if (takeover_possible(t.p)) {
-        text_add(former, t.p, t.n);
-        t.n--;
-        text_add(&t, ".sluice", 8);
+    if (takeover_possible(t.data)) {
+        strbuf_add(former, t.data, t.len);
+        strbuf_puts(&t, ".sluice");
     } else if (named == NULL && takeover_possible(KINESIS_AGENT)) {
-        text_add(former, KINESIS_AGENT, sizeof KINESIS_AGENT);
+        strbuf_puts(former, KINESIS_AGENT);
     }
     return t;
 }
@@ -242,23 +242,23 @@ int main(int argc, char **argv)
     }
     status = read_settings(&w, &s);
     if (status == 0) {
-        struct text former = {0}, path = checkpoint_path(&w, &s, &former);
+        struct strbuf former = {0}, path = checkpoint_path(&w, &s, &former);
         if (w.check != NULL) {
-            struct text out = {0};
-            check_explain(&s, path.p, &out);
-            fwrite(out.p, 1, out.n, stdout);
-            text_free(&out);
-        } else if (claim(path.p)) {
+            struct strbuf out = {0};
+            check_explain(&s, path.data, &out);
+            fwrite(out.data, 1, out.len, stdout);
+            strbuf_free(&out);
+        } else if (claim(path.data)) {
             raise_limit();
             status = agent_run(&(struct agent_options){.settings = &s,
-                                                       .checkpoint_file = path.p,
-                                                       .former = former.p,
+                                                       .checkpoint_file = path.data,
+                                                       .former = former.data,
                                                        .stop = stop_signals()});
         } else {
             status = 1;
         }
-        text_free(&path);
-        text_free(&former);
+        strbuf_free(&path);
+        strbuf_free(&former);
     }
     settings_free(&s);
     return status;

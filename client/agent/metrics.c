@@ -27,7 +27,7 @@ static uint64_t files(const struct flow *f)
     return n;
 }
 
-void metrics_print(struct flow *flows, size_t n, struct text *out)
+void metrics_print(struct flow *flows, size_t n, struct strbuf *out)
 {
     static const struct {
         const char *name, *type, *help;
@@ -49,8 +49,8 @@ void metrics_print(struct flow *flows, size_t n, struct text *out)
          "Records that were sent again after the stream had refused them"},
     };
     for (size_t m = 0; m < ARRAY_LEN(metrics); m++) {
-        text_print(out, "# HELP sluice_agent_%s %s.\n# TYPE sluice_agent_%s %s\n", metrics[m].name,
-                   metrics[m].help, metrics[m].name, metrics[m].type);
+        strbuf_printf(out, "# HELP sluice_agent_%s %s.\n# TYPE sluice_agent_%s %s\n",
+                      metrics[m].name, metrics[m].help, metrics[m].name, metrics[m].type);
         for (size_t i = 0; i < n; i++) {
             const struct flow *f = &flows[i];
             const struct flow_counts *c = &f->counts;
@@ -58,8 +58,8 @@ void metrics_print(struct flow *flows, size_t n, struct text *out)
                 c->lines,     c->bytes,       f->way.records, flow_behind(f),
                 files(f),     c->rotations,   c->dropped,     c->unmatched,
                 c->truncated, f->way.refused, c->lost_bytes,  f->way.again};
-            text_print(out, "sluice_agent_%s{flow=\"%zu\",stream=\"%s\"} %" PRIu64 "\n",
-                       metrics[m].name, i + 1, f->settings->stream, values[m]);
+            strbuf_printf(out, "sluice_agent_%s{flow=\"%zu\",stream=\"%s\"} %" PRIu64 "\n",
+                          metrics[m].name, i + 1, f->settings->stream, values[m]);
         }
     }
 }

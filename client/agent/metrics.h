@@ -4,7 +4,7 @@
 
 #include "client/agent/flow.h"
 
-void metrics_print(struct flow *flows, size_t n, struct text *out);
+void metrics_print(struct flow *flows, size_t n, struct strbuf *out);
 /* Bytes in the files of a flow that are not in its stream yet. */
 uint64_t flow_behind(const struct flow *f);
 

@@ -5,6 +5,7 @@
 
 #include "proto/base.h"
 #include "proto/md5.h"
+#include "proto/util/backoff.h"
 #include "proto/util/err.h"
 
 enum { AGAIN_MS = 1000, AGAIN_MAX_MS = 15000 };
@@ -20,7 +21,7 @@ struct parcel {
     struct way *way;
     struct content *content;
     struct place end;
-    struct text text;
+    struct strbuf text;
     struct sent *v;
     size_t n, room;
     uint32_t waiting;  /* records without an outcome: shared with the publisher's thread */
@@ -38,7 +39,7 @@ struct parcel *parcel_new(void)
 void parcel_free(struct parcel *p)
 {
     if (p != NULL) {
-        text_free(&p->text);
+        strbuf_free(&p->text);
         free(p->v);
         free(p);
     }
@@ -46,12 +47,12 @@ void parcel_free(struct parcel *p)
 
 static size_t memory_of(const struct parcel *p)
 {
-    return sizeof *p + p->text.n + p->n * sizeof *p->v;
+    return sizeof *p + p->text.len + p->n * sizeof *p->v;
 }
 
 size_t parcel_bytes(const struct parcel *p)
 {
-    return p->text.n;
+    return p->text.len;
 }
 
 size_t parcel_records(const struct parcel *p)
@@ -62,12 +63,12 @@ size_t parcel_records(const struct parcel *p)
 const char *parcel_record(const struct parcel *p, size_t i, size_t *n)
 {
     *n = p->v[i].n;
-    return p->text.p + p->v[i].at;
+    return p->text.data + p->v[i].at;
 }
 
 void parcel_add(struct parcel *p, const char *data, size_t n, size_t joined)
 {
-    text_add(&p->text, data, n);
+    strbuf_add(&p->text, data, n);
     if (p->n > 0 && p->v[p->n - 1].n + n <= joined) {
         p->v[p->n - 1].n += (uint32_t)n;
         return;
@@ -77,7 +78,7 @@ void parcel_add(struct parcel *p, const char *data, size_t n, size_t joined)
         p->v = xrealloc(p->v, p->room * sizeof *p->v);
     }
     p->v[p->n++] =
-        (struct sent){.parcel = p, .at = (uint32_t)(p->text.n - n), .n = (uint32_t)n, .code = -1};
+        (struct sent){.parcel = p, .at = (uint32_t)(p->text.len - n), .n = (uint32_t)n, .code = -1};
 }
 
 /* On the publisher's thread, or within a put. */
@@ -113,7 +114,7 @@ static void put(struct way *w, struct sent *s)
 {
     char key[32];
     uint8_t sum[16];
-    struct sluice_record r = {.key = key, .data = s->parcel->text.p + s->at, .data_len = s->n};
+    struct sluice_record r = {.key = key, .data = s->parcel->text.data + s->at, .data_len = s->n};
     if (w->deterministic_keys) {
         md5(r.data, r.data_len, sum);
         r.key_len = (size_t)(hex_write(key, sum, sizeof sum) - key);
@@ -182,7 +183,7 @@ static void settle(struct way *w, struct parcel *p, uint64_t now_ms)
     }
     w->stuck = left > 0 || (w->stuck && stored == 0);
     if (left > 0) {
-        uint64_t pause = min_u64((uint64_t)AGAIN_MS << min_u64(p->attempts - 1, 4), AGAIN_MAX_MS);
+        uint64_t pause = backoff_delay(AGAIN_MS, AGAIN_MAX_MS, p->attempts - 1);
         p->again_ms = now_ms + pause;
         w->again += left;
         return;

@@ -7,9 +7,9 @@
 #define SLUICE_AGENT_PARCEL_H
 
 #include "client/agent/content.h"
-#include "client/agent/text.h"
 #include "client/publisher/publisher.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 
 enum {
     PARCEL_BYTES = 64 << 10, /* a parcel with so many is sent */

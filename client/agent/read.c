@@ -23,27 +23,27 @@ enum {
 /* ---- single records ------------------------------------------------------------------------------- */
 
 /* Puts a record into the parcel, cut to what a stream takes. */
-static void add(struct flow *f, struct parcel *p, struct text *t)
+static void add(struct flow *f, struct parcel *p, struct strbuf *t)
 {
     const struct flow_settings *s = f->settings;
     size_t most = s->stream[0] == '>' ? DELIVERY_MAX : RECORD_MAX - KEY_BYTES;
-    if (t->n > most) {
+    if (t->len > most) {
         const char *end = s->terminator != NULL ? s->terminator : s->no_ends ? "" : "\n";
-        t->n = most - strlen(end);
-        while (t->n > 0 &&
-               ((unsigned char)t->p[t->n] & 0xc0) == 0x80) { /* not within a character */
-            t->n--;
+        size_t kept = most - strlen(end);
+        while (kept > 0 && ((unsigned char)t->data[kept] & 0xc0) == 0x80) { /* inside a character */
+            kept--;
         }
-        text_add_string(t, end);
+        strbuf_truncate(t, kept);
+        strbuf_puts(t, end);
         f->counts.truncated++;
     }
-    parcel_add(p, t->p, t->n, (size_t)s->aggregated_bytes);
+    parcel_add(p, t->data, t->len, (size_t)s->aggregated_bytes);
 }
 
-static bool is_blank(const struct text *t)
+static bool is_blank(const struct strbuf *t)
 {
-    for (size_t i = 0; i < t->n; i++) {
-        if (strchr(" \t\r\n", t->p[i]) == NULL || t->p[i] == '\0') {
+    for (size_t i = 0; i < t->len; i++) {
+        if (strchr(" \t\r\n", t->data[i]) == NULL || t->data[i] == '\0') {
             return false;
         }
     }
@@ -51,24 +51,24 @@ static bool is_blank(const struct text *t)
 }
 
 /* Tells of a line that could not be converted well, but not of each. */
-static void tell(struct flow *f, const struct content *c, const struct text *t, const char *why,
+static void tell(struct flow *f, const struct content *c, const struct strbuf *t, const char *why,
                  uint64_t now_ms)
 {
     if (f->told_line_ms == 0 || now_ms - f->told_line_ms > 60000) {
         f->told_line_ms = now_ms;
-        say("%s: %s. The line: %.*s", c->path, why, (int)min_u64(t->n, 200), t->p);
+        say("%s: %s. The line: %.*s", c->path, why, (int)min_u64(t->len, 200), t->data);
     }
 }
 
 /* A record of the file. False: it is the line that ends the file. */
 static bool take(struct flow *f, struct parcel *p, const struct content *c, const char *raw,
-                 struct cut cut, struct text *t, uint64_t now_ms)
+                 struct cut cut, struct strbuf *t, uint64_t now_ms)
 {
     const char *made;
     size_t n;
-    t->n = 0;
+    strbuf_truncate(t, 0);
     cut_text(&f->cutter, raw, f->cutter.as_is && !f->settings->no_ends ? cut.raw : cut.text, t);
-    if (f->footer != NULL && pattern_match(f->footer, t->p, t->n) == 1) {
+    if (f->footer != NULL && pattern_match(f->footer, t->data, t->len) == 1) {
         return false;
     }
     f->counts.lines++;
@@ -77,7 +77,7 @@ static bool take(struct flow *f, struct parcel *p, const struct content *c, cons
             f->counts.dropped++;
             return true;
         }
-        switch (convert_text(f->settings->convert, c->path, t->p, t->n, &made, &n)) {
+        switch (convert_text(f->settings->convert, c->path, t->data, t->len, &made, &n)) {
         case CONVERT_DROPPED:
             f->counts.dropped++;
             return true;
@@ -94,11 +94,11 @@ static bool take(struct flow *f, struct parcel *p, const struct content *c, cons
         if (doubt != NULL) {
             tell(f, c, t, doubt, now_ms);
         }
-        t->n = 0;
-        text_add(t, made, n);
+        strbuf_truncate(t, 0);
+        strbuf_add(t, made, n);
     }
     if (!f->settings->no_ends && (!f->cutter.as_is || f->settings->convert != NULL)) {
-        text_add(t, "\n", 1);
+        strbuf_add(t, "\n", 1);
     }
     add(f, p, t);
     return true;
@@ -204,7 +204,7 @@ static void make_room(struct reader *r, size_t room)
 {
     if (r->room != room) {
         free(r->block);
-        text_free(&r->plain);
+        strbuf_free(&r->plain);
         r->block = xmalloc(room);
         r->room = room;
     }

@@ -357,7 +357,7 @@ static bool read_short(const struct reading *r, json_t *files)
 static bool read_endpoint(const struct reading *r, const char *key, const char *text)
 {
     const struct json_place at = {.key = key};
-    struct text all = {0};
+    struct strbuf all = {0};
     if (text == NULL) {
         return true;
     }
@@ -369,17 +369,17 @@ static bool read_endpoint(const struct reading *r, const char *key, const char *
     for (const char *p = text + strspn(text, ", "); *p != '\0'; p += strspn(p, ", ")) {
         size_t n = strcspn(p, ", ");
         const char *scheme = memmem(p, n, "://", 3), *host = scheme != NULL ? scheme + 3 : p;
-        text_add(&all, ",", all.n > 0);
-        text_add(&all, host, strcspn(host, "/, "));
+        strbuf_add(&all, ",", all.len > 0);
+        strbuf_add(&all, host, strcspn(host, "/, "));
         p += n;
     }
-    text_add(&all, "", 1);
-    if (r->s->endpoints != NULL && strcmp(r->s->endpoints, all.p) != 0) {
-        text_free(&all);
+    strbuf_add(&all, "", 1);
+    if (r->s->endpoints != NULL && strcmp(r->s->endpoints, all.data) != 0) {
+        strbuf_free(&all);
         return wrong(r, &at, "kinesis.endpoint names another cluster: run an agent for each");
     }
     free(r->s->endpoints);
-    r->s->endpoints = all.p;
+    r->s->endpoints = all.data;
     return true;
 }
 

@@ -5,13 +5,15 @@
 #include <time.h>
 
 #include "proto/base.h"
+#include "proto/util/calendar.h"
 #include "proto/util/err.h"
+#include "proto/util/json_escape.h"
 
 struct step_kind {
     const char *name;
     bool (*open)(struct step *s, const json_t *option, struct convert_error *e);
     enum converted (*run)(struct step *s, const struct source *from, const char *p, size_t n,
-                          struct text *out);
+                          struct strbuf *out);
     const char *text; /* what it does; NULL: it cannot be had, for the reason `refused` */
     const char *refused;
 };
@@ -51,8 +53,8 @@ static bool read_names(struct step *s, const json_t *option, struct convert_erro
         if (!json_is_string(name)) {
             return wrong(e, key, "expected names in quotes");
         }
-        text_add_json(&s->names[i], json_string_value(name), json_string_length(name));
-        text_add(&s->names[i], ":", 1);
+        json_add_string(&s->names[i], json_string_value(name), json_string_length(name));
+        strbuf_add(&s->names[i], ":", 1);
     }
     return true;
 }
@@ -89,25 +91,25 @@ static bool read_pattern(struct step *s, const json_t *option, enum pattern_wher
 
 /* ---- objects ------------------------------------------------------------------------------------- */
 
-static void field(struct text *out, const struct text *name, const char *p, size_t n)
+static void field(struct strbuf *out, const struct strbuf *name, const char *p, size_t n)
 {
-    text_add(out, out->n > 1 ? "," : "", out->n > 1);
-    text_add(out, name->p, name->n);
+    strbuf_add(out, out->len > 1 ? "," : "", out->len > 1);
+    strbuf_add(out, name->data, name->len);
     if (p == NULL) {
-        text_add_string(out, "null");
+        strbuf_puts(out, "null");
     } else {
-        text_add_json(out, p, n);
+        json_add_string(out, p, n);
     }
 }
 
 /* The object in out as people read it, if that is wanted. */
-static void finish(const struct step *s, struct text *out)
+static void finish(const struct step *s, struct strbuf *out)
 {
-    json_t *object = s->pretty ? json_loadb(out->p, out->n, JSON_ALLOW_NUL, NULL) : NULL;
+    json_t *object = s->pretty ? json_loadb(out->data, out->len, JSON_ALLOW_NUL, NULL) : NULL;
     char *pretty = object != NULL ? json_dumps(object, JSON_INDENT(2)) : NULL;
     if (pretty != NULL) {
-        out->n = 0;
-        text_add_string(out, pretty);
+        strbuf_truncate(out, 0);
+        strbuf_puts(out, pretty);
     }
     free(pretty);
     json_decref(object);
@@ -153,7 +155,7 @@ static bool single_line_open(struct step *s, const json_t *option, struct conver
 }
 
 static enum converted single_line(struct step *s, const struct source *from, const char *p,
-                                  size_t n, struct text *out)
+                                  size_t n, struct strbuf *out)
 {
     (void)from;
     while (n > 0) {
@@ -165,9 +167,9 @@ static enum converted single_line(struct step *s, const struct source *from, con
         while (!s->no_trim && last > first && (unsigned char)p[last - 1] <= ' ') {
             last--;
         }
-        text_add(out, p + first, last - first);
+        strbuf_add(out, p + first, last - first);
         if (end != NULL && s->escape) {
-            text_add_string(out, "\\\\n"); /* two backslashes, as the Kinesis Agent writes them */
+            strbuf_puts(out, "\\\\n"); /* two backslashes, as the Kinesis Agent writes them */
         }
         p += len + (end != NULL);
         n -= len + (end != NULL);
@@ -192,29 +194,29 @@ static bool csv_step_open(struct step *s, const json_t *option, struct convert_e
 }
 
 static enum converted csv_to_json(struct step *s, const struct source *from, const char *p,
-                                  size_t n, struct text *out)
+                                  size_t n, struct strbuf *out)
 {
     (void)from;
-    struct text column = {0};
+    struct strbuf column = {0};
     size_t at = 0, columns = 0, filled = 0;
     s->doubt = NULL;
-    text_add(out, "{", 1);
+    strbuf_add(out, "{", 1);
     for (size_t i = 0; i < s->n_names; i++) {
         bool there = csv_next(&s->csv, p, n, &at, &column);
         columns += there;
-        filled += column.n > 0;
-        if (there && column.n > 0 && column.p[0] == '"' && column.p[column.n - 1] != '"' &&
-            at > n) {
+        filled += column.len > 0;
+        if (there && column.len > 0 && column.data[0] == '"' &&
+            column.data[column.len - 1] != '"' && at > n) {
             s->doubt = "a text in quotes goes on in the next line: multiLineStartPattern can join "
                        "such lines";
         }
-        field(out, &s->names[i], there ? column.n > 0 ? column.p : "" : NULL, column.n);
+        field(out, &s->names[i], there ? column.len > 0 ? column.data : "" : NULL, column.len);
     }
     if (columns == 1 && s->n_names > 1) {
         s->doubt = "only one column was found: is the delimiter another one?";
     }
-    text_add(out, "}", 1);
-    text_free(&column);
+    strbuf_add(out, "}", 1);
+    strbuf_free(&column);
     finish(s, out);
     return filled > 0 ? CONVERT_DONE : CONVERT_DROPPED;
 }
@@ -250,7 +252,7 @@ static bool log_open(struct step *s, const json_t *option, struct convert_error 
         s->n_names = pattern_groups(s->pattern);
         s->names = xcalloc(s->n_names, sizeof *s->names);
         for (size_t i = 0; i < s->n_names; i++) {
-            text_print(&s->names[i], "\"%s\":", s->format->fields[i]);
+            strbuf_printf(&s->names[i], "\"%s\":", s->format->fields[i]);
         }
     }
     if (s->n_names != pattern_groups(s->pattern)) {
@@ -263,20 +265,20 @@ static bool log_open(struct step *s, const json_t *option, struct convert_error 
 }
 
 static enum converted log_to_json(struct step *s, const struct source *from, const char *p,
-                                  size_t n, struct text *out)
+                                  size_t n, struct strbuf *out)
 {
     (void)from;
     if (pattern_match(s->pattern, p, n) != 1) {
         return CONVERT_UNMATCHED;
     }
-    text_add(out, "{", 1);
+    strbuf_add(out, "{", 1);
     for (size_t i = 0; i < s->n_names; i++) {
         size_t at, len;
         bool there = pattern_group(s->pattern, (unsigned)i + 1, &at, &len) &&
                      !(s->dash_is_null && len == 1 && p[at] == '-');
         field(out, &s->names[i], there ? p + at : NULL, len);
     }
-    text_add(out, "}", 1);
+    strbuf_add(out, "}", 1);
     finish(s, out);
     return CONVERT_DONE;
 }
@@ -294,21 +296,20 @@ static bool metadata_open(struct step *s, const json_t *option, struct convert_e
 }
 
 static enum converted add_metadata(struct step *s, const struct source *from, const char *p,
-                                   size_t n, struct text *out)
+                                   size_t n, struct strbuf *out)
 {
     (void)from;
-    text_add(out, "{", 1);
+    strbuf_add(out, "{", 1);
     if (s->time) {
         struct timespec now;
-        struct tm utc;
-        char when[40];
+        char when[CALENDAR_TEXT_MAX];
         clock_gettime(CLOCK_REALTIME, &now);
-        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%S", gmtime_r(&now.tv_sec, &utc));
-        text_print(out, "\"ts\":\"%s.%03ldZ\",", when, now.tv_nsec / 1000000);
+        calendar_format_iso_ms(when, (uint64_t)(now.tv_sec * 1000 + now.tv_nsec / 1000000));
+        strbuf_printf(out, "\"ts\":\"%s\",", when);
     }
-    text_print(out, "\"metadata\":%s,\"data\":", s->metadata);
-    text_add_json(out, p, n);
-    text_add(out, "}", 1);
+    strbuf_printf(out, "\"metadata\":%s,\"data\":", s->metadata);
+    json_add_string(out, p, n);
+    strbuf_add(out, "}", 1);
     finish(s, out);
     return CONVERT_DONE;
 }
@@ -320,12 +321,12 @@ static bool nothing_open(struct step *s, const json_t *option, struct convert_er
 }
 
 static enum converted add_brackets(struct step *s, const struct source *from, const char *p,
-                                   size_t n, struct text *out)
+                                   size_t n, struct strbuf *out)
 {
     (void)s, (void)from;
-    text_add(out, "{", 1);
-    text_add(out, p, n);
-    text_add(out, "}", 1);
+    strbuf_add(out, "{", 1);
+    strbuf_add(out, p, n);
+    strbuf_add(out, "}", 1);
     return CONVERT_DONE;
 }
 
@@ -338,60 +339,60 @@ static bool filter_open(struct step *s, const json_t *option, struct convert_err
 }
 
 static enum converted keep(struct step *s, const struct source *from, const char *p, size_t n,
-                           struct text *out)
+                           struct strbuf *out)
 {
     (void)from;
-    text_add(out, p, n);
+    strbuf_add(out, p, n);
     return pattern_match(s->pattern, p, n) == 0 ? CONVERT_DROPPED : CONVERT_DONE;
 }
 
 static enum converted drop(struct step *s, const struct source *from, const char *p, size_t n,
-                           struct text *out)
+                           struct strbuf *out)
 {
     (void)from;
-    text_add(out, p, n);
+    strbuf_add(out, p, n);
     return pattern_match(s->pattern, p, n) == 1 ? CONVERT_DROPPED : CONVERT_DONE;
 }
 
 static enum converted to_json(struct step *s, const struct source *from, const char *p, size_t n,
-                              struct text *out)
+                              struct strbuf *out)
 {
     (void)s, (void)from;
     json_t *object = object_of(p, n);
     if (object != NULL) {
-        text_add(out, p, n);
+        strbuf_add(out, p, n);
         json_decref(object);
         return CONVERT_DONE;
     }
-    text_add_string(out, "{\"data\":");
-    text_add_json(out, p, n);
-    text_add(out, "}", 1);
+    strbuf_puts(out, "{\"data\":");
+    json_add_string(out, p, n);
+    strbuf_add(out, "}", 1);
     return CONVERT_DONE;
 }
 
 static enum converted add_source(struct step *s, const struct source *from, const char *p, size_t n,
-                                 struct text *out)
+                                 struct strbuf *out)
 {
     (void)s;
     json_t *object = object_of(p, n);
     if (object != NULL && json_object_get(object, "source") != NULL) { /* its own counts */
-        text_add(out, p, n);
+        strbuf_add(out, p, n);
         json_decref(object);
         return CONVERT_DONE;
     }
-    text_add_string(out, "{\"source\":{\"host\":");
-    text_add_json(out, from->host, strlen(from->host));
-    text_add_string(out, ",\"file\":");
-    text_add_json(out, from->path, strlen(from->path));
-    text_add_string(out, "}");
+    strbuf_puts(out, "{\"source\":{\"host\":");
+    json_add_string(out, from->host, strlen(from->host));
+    strbuf_puts(out, ",\"file\":");
+    json_add_string(out, from->path, strlen(from->path));
+    strbuf_puts(out, "}");
     if (object == NULL) {
-        text_add_string(out, ",\"data\":");
-        text_add_json(out, p, n);
-        text_add(out, "}", 1);
+        strbuf_puts(out, ",\"data\":");
+        json_add_string(out, p, n);
+        strbuf_add(out, "}", 1);
     } else {
         const char *begin = memchr(p, '{', n);
-        text_add(out, ",", json_object_size(object) > 0);
-        text_add(out, begin + 1, n - (size_t)(begin + 1 - p));
+        strbuf_add(out, ",", json_object_size(object) > 0);
+        strbuf_add(out, begin + 1, n - (size_t)(begin + 1 - p));
     }
     json_decref(object);
     return CONVERT_DONE;
@@ -449,23 +450,23 @@ void step_close(struct step *s)
     pattern_close(s->pattern);
     csv_close(&s->csv);
     for (size_t i = 0; s->names != NULL && i < s->n_names; i++) {
-        text_free(&s->names[i]);
+        strbuf_free(&s->names[i]);
     }
     free(s->names);
     free(s->metadata);
 }
 
 enum converted step_run(struct step *s, const struct source *from, const char *p, size_t n,
-                        struct text *out)
+                        struct strbuf *out)
 {
     return s->kind->run(s, from, p, n, out);
 }
 
-void step_explain(const struct step *s, struct text *out)
+void step_explain(const struct step *s, struct strbuf *out)
 {
-    text_print(out, "%s %s", s->kind->name, s->kind->text);
+    strbuf_printf(out, "%s %s", s->kind->name, s->kind->text);
     if (s->format != NULL) {
-        text_print(out, " (%s)", s->format->name);
+        strbuf_printf(out, " (%s)", s->format->name);
     }
 }
 

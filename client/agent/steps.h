@@ -16,7 +16,7 @@ struct step {
     const struct step_kind *kind;
     struct pattern *pattern;
     struct csv csv;
-    struct text *names; /* of the fields, as `"name":` */
+    struct strbuf *names; /* of the fields, as `"name":` */
     size_t n_names;
     const struct log_format *format;
     const char *delimiter;
@@ -30,8 +30,8 @@ struct step {
 bool step_open(struct step *s, const json_t *option, struct convert_error *e);
 void step_close(struct step *s);
 enum converted step_run(struct step *s, const struct source *from, const char *p, size_t n,
-                        struct text *out);
-void step_explain(const struct step *s, struct text *out);
+                        struct strbuf *out);
+void step_explain(const struct step *s, struct strbuf *out);
 /* Is there such a name in any option? */
 bool step_knows(const char *name);
 

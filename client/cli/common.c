@@ -7,6 +7,7 @@
 
 #include "client/common/moment.h"
 #include "proto/utf8.h"
+#include "proto/util/calendar.h"
 
 int cli_error(const char *format, ...)
 {
@@ -369,10 +370,8 @@ bool cli_named(struct cli *c, int word, const char *what)
 
 void cli_time_text(uint64_t ms, char text[32])
 {
-    time_t s = (time_t)(ms / 1000);
-    struct tm tm;
-    gmtime_r(&s, &tm);
-    strftime(text, 32, "%Y-%m-%dT%H:%M:%SZ", &tm);
+    char stamp[CALENDAR_TEXT_MAX];
+    snprintf(text, 32, "%.31s", calendar_format_iso(stamp, (int64_t)(ms / 1000)));
 }
 
 void cli_hash_text(const ProtobufCBinaryData *d, char text[40])

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "proto/base.h"
+#include "proto/util/calendar.h"
 #include "proto/util/err.h"
 #include "storage/env_tls_conn.h"
 
@@ -120,8 +120,9 @@ static bool head_read(struct http_client *h)
 static uint64_t date_ms(const struct http_client *h)
 {
     const char *text = header(h, "Date");
-    struct tm tm = {0};
-    return text != NULL && strptime(text, "%a, %d %b %Y %H:%M:%S GMT", &tm) != NULL ? (uint64_t)timegm(&tm) * 1000 : 0;
+    int64_t seconds;
+    bool valid = text != NULL && calendar_parse_http(text, strcspn(text, "\r\n"), &seconds);
+    return valid ? (uint64_t)seconds * 1000 : 0;
 }
 
 static bool whole(const struct http_client *h) { return h->head_n > 0 && h->in_n == h->head_n + h->body_n; }

@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/job_check.h"
+#include "proto/util/csv.h"
 #include "proto/util/err.h"
 
 static const char *blanks(const char *p)
@@ -18,25 +19,16 @@ static const char *blanks(const char *p)
 /* Behind the text whose first quote is at p; two quotes stand for one. NULL: it has no end. */
 static const char *quote_end(const char *p)
 {
-    char quote = *p;
-    for (p++; *p != '\0'; p++) {
-        if (*p == quote && p[1] != quote) {
-            return p + 1;
-        }
-        p += *p == quote;
-    }
-    return NULL;
+    size_t n = strlen(p + 1), quoted = quoted_length(p + 1, n, *p);
+    return quoted < n ? p + quoted + 2 : NULL;
 }
 
 /* What stands between the quotes at p and before end. */
 static char *unquoted(const char *p, const char *end)
 {
-    char quote = *p, *out = xmalloc((size_t)(end - p)), *to = out;
-    for (p++; p < end - 1; p++) {
-        *to++ = *p;
-        p += *p == quote;
-    }
-    *to = '\0';
+    size_t n = (size_t)(end - p) - 2;
+    char *out = xmalloc(n + 1);
+    out[quoted_decode(out, p + 1, n, *p)] = '\0';
     return out;
 }
 
@@ -134,18 +126,6 @@ Sluice__StreamColumns *column_text_read(const char *text, char why[ERR_MAX])
     return all;
 }
 
-static void put_quoted(FILE *out, const char *text, char quote)
-{
-    fputc(quote, out);
-    for (; *text != '\0'; text++) {
-        if (*text == quote) {
-            fputc(quote, out);
-        }
-        fputc(*text, out);
-    }
-    fputc(quote, out);
-}
-
 char *column_text_write(Sluice__QueryColumn *const *columns, size_t n)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
@@ -159,12 +139,12 @@ char *column_text_write(Sluice__QueryColumn *const *columns, size_t n)
         if (c->name[strspn(c->name, plain)] == '\0') {
             fputs(c->name, out);
         } else {
-            put_quoted(out, c->name, '"');
+            quoted_write(byte_writer_file(out), c->name, strlen(c->name), '"');
         }
         fprintf(out, " %s", c->type);
         if (c->path[0] != '\0') {
             fputc(' ', out);
-            put_quoted(out, c->path, '\'');
+            quoted_write(byte_writer_file(out), c->path, strlen(c->path), '\'');
         }
     }
     fclose(out);

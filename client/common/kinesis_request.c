@@ -5,10 +5,10 @@
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "proto/base.h"
 #include "proto/sigv4.h"
+#include "proto/util/calendar.h"
 
 enum { HEX = 2 * KINESIS_SHA256 + 1, CANONICAL_MAX = 1024 };
 
@@ -40,9 +40,7 @@ size_t kinesis_head(struct kinesis_signer *s, const char *operation, bool cbor, 
                     char out[KINESIS_HEAD_MAX])
 {
     char stamp[17], day[9];
-    struct tm tm;
-    gmtime_r(&(time_t){(time_t)(wall_ms / 1000)}, &tm);
-    strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", &tm);
+    calendar_format_basic(stamp, (int64_t)(wall_ms / 1000));
     snprintf(day, sizeof day, "%.8s", stamp);
     if (strcmp(day, s->day) != 0) {
         crypt_signing_key(crypt_text(s->secret), crypt_text(day), crypt_text(s->region), crypt_text("kinesis"), s->key);

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/util/backoff.h"
+
 enum {
     APPLICATION_MAX = 127, /* with '@' it is the name of a stream */
     STREAMS_MAX = 100,
@@ -31,8 +33,7 @@ void consumer_trouble(const struct sluice_consumer *c, const char *format, ...)
 
 uint64_t consumer_again_ms(struct sluice_consumer *c, unsigned failures)
 {
-    uint64_t top = min_u64((uint64_t)CONSUMER_AGAIN_MIN_MS << (failures < 16 ? failures : 16),
-                           CONSUMER_AGAIN_MAX_MS);
+    uint64_t top = backoff_delay(CONSUMER_AGAIN_MIN_MS, CONSUMER_AGAIN_MAX_MS, failures);
     return top / 2 + env_random_below(c->env, top / 2 + 1);
 }
 

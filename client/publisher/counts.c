@@ -1,10 +1,10 @@
 /* Counters of a publisher, and their text for Prometheus. */
 #include "client/publisher/counts.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "client/publisher/publisher.h"
+#include "proto/util/strbuf.h"
 
 const uint64_t counts_steps_us[COUNTS_STEPS] = {500,   1000,   2500,   5000,    10000,   25000,
                                                 50000, 100000, 250000, 1000000, 5000000, 30000000};
@@ -29,58 +29,47 @@ void counts_took(struct core_counts *c, uint64_t n, uint64_t ns)
     counts_add(&c->took_us, n * us);
 }
 
-struct out {
-    char *text;
-    size_t size, len;
-};
-
-__attribute__((format(printf, 2, 3))) static void add(struct out *o, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    size_t room = o->len < o->size ? o->size - o->len : 0;
-    int n = vsnprintf(room > 0 ? o->text + o->len : NULL, room, format, args);
-    va_end(args);
-    o->len += n > 0 ? (size_t)n : 0;
-}
-
-static void add_one(struct out *o, const char *name, const char *type, const char *help,
+static void add_one(struct strbuf *o, const char *name, const char *type, const char *help,
                     uint64_t value)
 {
-    add(o,
+    strbuf_printf(
+        o,
         "# HELP sluice_publisher_%s %s\n# TYPE sluice_publisher_%s %s\nsluice_publisher_%s %llu\n",
         name, help, name, type, name, (unsigned long long)value);
 }
 
-static void add_outcomes(struct out *o, const struct core_counts *c)
+static void add_outcomes(struct strbuf *o, const struct core_counts *c)
 {
-    add(o, "# HELP sluice_publisher_outcomes_total records by what became of them\n"
-           "# TYPE sluice_publisher_outcomes_total counter\n");
-    add(o, "sluice_publisher_outcomes_total{outcome=\"done\",error=\"\"} %llu\n",
-        (unsigned long long)counts_read(&c->acked));
-    add(o, "sluice_publisher_outcomes_total{outcome=\"unknown\",error=\"\"} %llu\n",
-        (unsigned long long)counts_read(&c->unknown));
+    strbuf_printf(o, "# HELP sluice_publisher_outcomes_total records by what became of them\n"
+                     "# TYPE sluice_publisher_outcomes_total counter\n");
+    strbuf_printf(o, "sluice_publisher_outcomes_total{outcome=\"done\",error=\"\"} %llu\n",
+                  (unsigned long long)counts_read(&c->acked));
+    strbuf_printf(o, "sluice_publisher_outcomes_total{outcome=\"unknown\",error=\"\"} %llu\n",
+                  (unsigned long long)counts_read(&c->unknown));
     for (int code = 1; code < COUNTS_CODES; code++) {
         uint64_t n = counts_read(&c->rejected[code]);
         if (n > 0) {
-            add(o, "sluice_publisher_outcomes_total{outcome=\"rejected\",error=\"%s\"} %llu\n",
+            strbuf_printf(
+                o, "sluice_publisher_outcomes_total{outcome=\"rejected\",error=\"%s\"} %llu\n",
                 sluice_error_name(code), (unsigned long long)n);
         }
     }
 }
 
-static void add_times(struct out *o, const struct core_counts *c)
+static void add_times(struct strbuf *o, const struct core_counts *c)
 {
     uint64_t n = 0;
-    add(o, "# HELP sluice_publisher_seconds time from the put of a record to its outcome\n"
-           "# TYPE sluice_publisher_seconds histogram\n");
+    strbuf_printf(o,
+                  "# HELP sluice_publisher_seconds time from the put of a record to its outcome\n"
+                  "# TYPE sluice_publisher_seconds histogram\n");
     for (unsigned i = 0; i < COUNTS_STEPS; i++) {
         n += counts_read(&c->took[i]);
-        add(o, "sluice_publisher_seconds_bucket{le=\"%g\"} %llu\n",
-            (double)counts_steps_us[i] / 1e6, (unsigned long long)n);
+        strbuf_printf(o, "sluice_publisher_seconds_bucket{le=\"%g\"} %llu\n",
+                      (double)counts_steps_us[i] / 1e6, (unsigned long long)n);
     }
     n += counts_read(&c->took[COUNTS_STEPS]);
-    add(o,
+    strbuf_printf(
+        o,
         "sluice_publisher_seconds_bucket{le=\"+Inf\"} %llu\nsluice_publisher_seconds_sum %.6f\n"
         "sluice_publisher_seconds_count %llu\n",
         (unsigned long long)n, (double)counts_read(&c->took_us) / 1e6, (unsigned long long)n);
@@ -89,10 +78,7 @@ static void add_times(struct out *o, const struct core_counts *c)
 size_t counts_text(const struct core_counts *c, const struct sluice_publisher_stats *s, char *text,
                    size_t size)
 {
-    struct out o = {.text = text, .size = size};
-    if (size > 0) {
-        text[0] = '\0';
-    }
+    struct strbuf o = strbuf_fixed(text, size);
     add_one(&o, "records_total", "counter", "records accepted", s->records);
     add_one(&o, "bytes_total", "counter", "keys and data of them", s->bytes);
     add_outcomes(&o, c);
@@ -109,5 +95,5 @@ size_t counts_text(const struct core_counts *c, const struct sluice_publisher_st
             s->throttled);
     add_one(&o, "buffered_bytes", "gauge", "bytes of records without an outcome yet",
             s->buffered_bytes);
-    return o.len;
+    return o.len + o.dropped;
 }

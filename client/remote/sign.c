@@ -6,42 +6,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <time.h>
 
 #include "proto/base.h"
 #include "proto/sigv4.h"
+#include "proto/util/calendar.h"
+#include "proto/util/strbuf.h"
 
-/* Text of any length. */
-struct text {
-    char *p;
-    size_t n, size;
-};
-
-static void add(struct text *t, const char *p, size_t n)
-{
-    if (t->size - t->n <= n) {
-        t->size = 2 * t->size + n + 256;
-        t->p = xrealloc(t->p, t->size);
-    }
-    memcpy(t->p + t->n, p, n);
-    t->n += n;
-    t->p[t->n] = '\0';
-}
-
-static void add_text(struct text *t, const char *s)
-{
-    add(t, s, strlen(s));
-}
-
-static void add_lower(struct text *t, const char *s)
+static void add_lower(struct strbuf *t, const char *s)
 {
     for (; *s != '\0'; s++) {
-        add(t, &(char){(char)tolower((unsigned char)*s)}, 1);
+        strbuf_putc(t, (char)tolower((unsigned char)*s));
     }
 }
 
 /* Without blanks around it; several within it become one. */
-static void add_value(struct text *t, const char *v)
+static void add_value(struct strbuf *t, const char *v)
 {
     const char *end = v + strlen(v);
     v += strspn(v, " \t");
@@ -50,9 +29,9 @@ static void add_value(struct text *t, const char *v)
     }
     for (; v < end; v++) {
         if (*v != ' ' && *v != '\t') {
-            add(t, v, 1);
+            strbuf_add(t, v, 1);
         } else if (v[1] != ' ' && v[1] != '\t') {
-            add(t, " ", 1);
+            strbuf_add(t, " ", 1);
         }
     }
 }
@@ -76,10 +55,8 @@ bool sign_request(const struct sign_request *q, struct remote_header headers[SIG
     if (q->n_headers > SIGN_HEADERS_MAX) {
         return false;
     }
-    char stamp[17], payload[SIGV4_HEX], hash[SIGV4_HEX], signature[SIGV4_HEX];
-    struct tm tm;
-    gmtime_r(&(time_t){(time_t)q->now_s}, &tm);
-    strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", &tm);
+    char stamp[CALENDAR_BASIC_MAX], payload[SIGV4_HEX], hash[SIGV4_HEX], signature[SIGV4_HEX];
+    calendar_format_basic(stamp, (int64_t)q->now_s);
     bool s3 = strcmp(q->service, "s3") == 0;
     if (s3 && q->tls) {
         snprintf(payload, sizeof payload, "UNSIGNED-PAYLOAD");
@@ -98,30 +75,30 @@ bool sign_request(const struct sign_request *q, struct remote_header headers[SIG
     qsort(all, n, sizeof all[0], by_name);
 
     /* The path goes into it as it is sent at S3, and encoded once more elsewhere. */
-    struct text canonical = {.p = NULL}, names = {.p = NULL};
-    add_text(&canonical, q->method);
-    add_text(&canonical, "\n");
+    struct strbuf canonical = {0}, names = {0};
+    strbuf_puts(&canonical, q->method);
+    strbuf_puts(&canonical, "\n");
     for (const char *p = q->path; *p != '\0'; p++) {
         char one[3];
-        add(&canonical, s3 ? p : one, s3 ? 1 : sigv4_encode(one, p, 1, true));
+        strbuf_add(&canonical, s3 ? p : one, s3 ? 1 : sigv4_encode(one, p, 1, true));
     }
-    add_text(&canonical, "\n");
-    add_text(&canonical, q->query);
-    add_text(&canonical, "\n");
+    strbuf_puts(&canonical, "\n");
+    strbuf_puts(&canonical, q->query);
+    strbuf_puts(&canonical, "\n");
     for (size_t i = 0; i < n; i++) {
         add_lower(&canonical, all[i].name);
-        add_text(&canonical, ":");
+        strbuf_puts(&canonical, ":");
         add_value(&canonical, all[i].value);
-        add_text(&canonical, "\n");
-        add_text(&names, i > 0 ? ";" : "");
+        strbuf_puts(&canonical, "\n");
+        strbuf_puts(&names, i > 0 ? ";" : "");
         add_lower(&names, all[i].name);
     }
-    add_text(&canonical, "\n");
-    add(&canonical, names.p, names.n);
-    add_text(&canonical, "\n");
-    add_text(&canonical, payload);
-    digest(canonical.p, canonical.n, hash);
-    free(canonical.p);
+    strbuf_puts(&canonical, "\n");
+    strbuf_add(&canonical, names.data, names.len);
+    strbuf_puts(&canonical, "\n");
+    strbuf_puts(&canonical, payload);
+    digest(canonical.data, canonical.len, hash);
+    free(canonical.data);
 
     uint8_t key[CRYPT_KEY];
     const struct sigv4_scope scope = {{stamp, 8}, crypt_text(q->region), crypt_text(q->service)};
@@ -132,9 +109,9 @@ bool sign_request(const struct sign_request *q, struct remote_header headers[SIG
     int used = snprintf(text, SIGN_TEXT,
                         "%s%c%s%c" SIGV4_ALGORITHM
                         " Credential=%s/%.8s/%s/%s/aws4_request, SignedHeaders=%s, Signature=%s",
-                        stamp, '\0', payload, '\0', q->user, stamp, q->region, q->service, names.p,
-                        signature);
-    free(names.p);
+                        stamp, '\0', payload, '\0', q->user, stamp, q->region, q->service,
+                        names.data, signature);
+    free(names.data);
     headers[0] = (struct remote_header){"X-Amz-Date", text};
     headers[1] = (struct remote_header){"X-Amz-Content-Sha256", text + strlen(stamp) + 1};
     headers[2] =

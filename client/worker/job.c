@@ -11,6 +11,7 @@
 #include "proto/base.h"
 #include "proto/connection.h"
 #include "proto/job.h"
+#include "proto/util/backoff.h"
 #include "proto/util/err.h"
 
 enum {
@@ -42,7 +43,7 @@ struct job_run {
     uint64_t task_ms, source_ms, trim_ms, idle_ms, saved_ms; /* when each was last done */
     uint64_t changes; /* worker.changes when the task was last fetched */
     int source;       /* the last reported error of the sources; -1: none reported */
-    char logged[256]; /* the last failure that was logged */
+    char logged[ERR_MAX]; /* the last failure that was logged */
 };
 
 const struct sluice_client_options *job_client(const struct job *j)
@@ -249,7 +250,7 @@ static void job_end_run(struct job *j, const char *failure)
     atomic_store(&j->failed, false);
     r->pause_ms = worker_now_ms() - r->started_ms > AGAIN_MAX_MS ? AGAIN_MIN_MS : r->pause_ms;
     job_enter_phase(r, JOB_WAITING, failure != NULL ? r->pause_ms : 0);
-    r->pause_ms = min_u64(r->pause_ms * 2, AGAIN_MAX_MS);
+    r->pause_ms = backoff_next(AGAIN_MIN_MS, AGAIN_MAX_MS, r->pause_ms);
 }
 
 static void job_step_start(struct job *j)

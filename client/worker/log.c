@@ -4,11 +4,12 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "proto/util/calendar.h"
+
 void worker_log(const char *level, const char *about, const char *format, ...)
 {
-    char text[1024], at[32];
+    char text[1024], at[CALENDAR_TEXT_MAX];
     struct timespec now;
-    struct tm t;
     va_list args;
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
@@ -17,6 +18,6 @@ void worker_log(const char *level, const char *about, const char *format, ...)
         *p = (unsigned char)*p < ' ' ? ' ' : *p; /* a line stays one */
     }
     clock_gettime(CLOCK_REALTIME, &now);
-    strftime(at, sizeof at, "%Y-%m-%dT%H:%M:%S", gmtime_r(&now.tv_sec, &t));
-    fprintf(stderr, "%s.%03ldZ %s %s: %s\n", at, now.tv_nsec / 1000000, level, about, text);
+    calendar_format_iso_ms(at, (uint64_t)(now.tv_sec * 1000 + now.tv_nsec / 1000000));
+    fprintf(stderr, "%s %s %s: %s\n", at, level, about, text);
 }

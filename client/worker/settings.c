@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "proto/util/ini.h"
 
 enum { FILE_MAX = 1 << 20, FUNCTION_IDLE_MS = 300000, SECONDS_MAX = 3600, STATEMENTS_MAX = 100 };
 
@@ -37,57 +38,15 @@ static int set(struct worker_settings *s, const char *name, const char *value, c
 
 /* ---- the file ------------------------------------------------------------------------------------ */
 
-static char *trim(char *p)
-{
-    p += strspn(p, " \t");
-    size_t n = strlen(p);
-    while (n > 0 && strchr(" \t\r", p[n - 1]) != NULL) {
-        p[--n] = '\0';
-    }
-    return p;
-}
-
-/* What stands behind the = without remarks; quotes keep what is between them. NULL: they are not closed. */
-static char *value_of(char *p)
-{
-    p = trim(p);
-    if (*p == '"') {
-        char *end = strchr(p + 1, '"');
-        if (end != NULL) {
-            *end = '\0';
-        }
-        return end != NULL ? p + 1 : NULL;
-    }
-    for (char *at = p; *at != '\0'; at++) {
-        if ((*at == '#' || *at == ';') && (at == p || at[-1] == ' ' || at[-1] == '\t')) {
-            *at = '\0';
-            break;
-        }
-    }
-    return trim(p);
-}
-
 static int read_lines(struct worker_settings *s, const char *path, char *text, char why[ERR_MAX])
 {
-    unsigned number = 0;
-    text += strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte order mark */
-    for (char *p = text; (p = strchr(p, '\r')) != NULL;) { /* CR LF, or CR alone */
-        *p = p[1] == '\n' ? ' ' : '\n';
-    }
-    for (char *line; (line = strsep(&text, "\n")) != NULL;) {
-        number++;
-        line = trim(line);
-        if (*line == '\0' || *line == '#' || *line == ';') {
-            continue;
-        }
-        char *equals = strchr(line, '='), wrong[ERR_MAX] = "it is not of the form key = value";
-        char *value = equals != NULL ? value_of(equals + 1) : NULL;
-        if (equals != NULL) {
-            *equals = '\0';
-            snprintf(wrong, sizeof wrong, "the quote is not closed");
-        }
-        if (value == NULL || set(s, trim(line), value, wrong) != 0) {
-            return err_code(-1, why, "%.60s, line %u: %.160s", path, number, wrong);
+    struct ini_reader r = ini_open(text, INI_WORKER);
+    for (enum ini_result result; (result = ini_next(&r)) != INI_END;) {
+        char err[ERR_MAX];
+        err_set(err, result == INI_BAD_QUOTE ? "the quote is not closed"
+                                             : "it is not of the form key = value");
+        if (result != INI_PAIR || set(s, r.key, r.value, err) != 0) {
+            return err_code(-1, why, "%.60s, line %u: %.160s", path, r.line, err);
         }
     }
     return 0;

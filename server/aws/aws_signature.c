@@ -8,6 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/sigv4.h"
+#include "proto/util/strbuf.h"
 #include "server/aws/aws_canonical.h"
 #include "server/aws/aws_time.h"
 
@@ -15,24 +16,10 @@ enum { MESSAGE_MAX = 2048 };
 
 /* ---- texts -------------------------------------------------------------------------------------------------------------- */
 
-struct message {
-    char *text; /* MESSAGE_MAX of the arena */
-    size_t n;
-};
-
-__attribute__((format(printf, 2, 3))) static void add(struct message *m, const char *format, ...)
+static const char *ended(const struct strbuf *m)
 {
-    if (m->text == NULL) {
-        return;
-    }
-    va_list args;
-    va_start(args, format);
-    int n = vsnprintf(m->text + m->n, MESSAGE_MAX - m->n, format, args);
-    va_end(args);
-    m->n = min_u64(m->n + (size_t)n, MESSAGE_MAX - 1);
+    return m->data != NULL ? m->data : "The request's signature could not be read.";
 }
-
-static const char *ended(const struct message *m) { return m->text != NULL ? m->text : "The request's signature could not be read."; }
 
 __attribute__((format(printf, 2, 3))) static const char *sentence(struct arena *arena, const char *format, ...)
 {
@@ -93,7 +80,8 @@ static struct aws_text header_part(struct aws_text header, const char *name)
     return (struct aws_text){NULL, 0};
 }
 
-static enum aws_error parse_header(const struct aws_request *r, struct aws_text header, struct aws_signature *out, struct message *m)
+static enum aws_error parse_header(const struct aws_request *r, struct aws_text header,
+                                   struct aws_signature *out, struct strbuf *m)
 {
     const char *blank = memchr(header.p, ' ', header.n);
     out->algorithm = (struct aws_text){header.p, blank != NULL ? (size_t)(blank - header.p) : header.n};
@@ -112,20 +100,22 @@ static enum aws_error parse_header(const struct aws_request *r, struct aws_text 
     } needed[] = {{out->credential, "Credential"}, {out->signature, "Signature"}, {out->signed_headers, "SignedHeaders"}};
     for (size_t i = 0; i < ARRAY_LEN(needed); i++) {
         if (needed[i].value.n == 0) {
-            add(m, "Authorization header requires '%s' parameter. ", needed[i].name);
+            strbuf_printf(m, "Authorization header requires '%s' parameter. ", needed[i].name);
         }
     }
     if (out->timestamp.n == 0) {
-        add(m, "Authorization header requires existence of either a 'X-Amz-Date' or a 'Date' header. ");
+        strbuf_printf(m, "Authorization header requires existence of either a 'X-Amz-Date' or a "
+                         "'Date' header. ");
     }
-    if (m->n > 0) {
-        add(m, "Authorization=%.*s", (int)min_u64(header.n, 1024), header.p);
+    if (m->len > 0) {
+        strbuf_printf(m, "Authorization=%.*s", (int)min_u64(header.n, 1024), header.p);
         return AWS_E_IncompleteSignatureException;
     }
     return AWS_E_NONE;
 }
 
-static enum aws_error parse_query(const struct aws_query *q, struct aws_signature *out, struct message *m)
+static enum aws_error parse_query(const struct aws_query *q, struct aws_signature *out,
+                                  struct strbuf *m)
 {
     out->presigned = true;
     out->algorithm = aws_query_value(q, "X-Amz-Algorithm");
@@ -143,7 +133,7 @@ static enum aws_error parse_query(const struct aws_query *q, struct aws_signatur
     };
     for (size_t i = 0; i < ARRAY_LEN(needed); i++) {
         if (needed[i].value.n == 0) {
-            add(m, "AWS query-string parameters must include '%s'. ", needed[i].name);
+            strbuf_printf(m, "AWS query-string parameters must include '%s'. ", needed[i].name);
         }
     }
     struct aws_text expires = aws_query_value(q, "X-Amz-Expires");
@@ -152,8 +142,8 @@ static enum aws_error parse_query(const struct aws_query *q, struct aws_signatur
         bool digit = expires.p[i] >= '0' && expires.p[i] <= '9';
         out->expires_s = digit ? out->expires_s * 10 + (expires.p[i] - '0') : -1;
     }
-    if (m->n > 0) {
-        add(m, "Re-examine the query-string parameters.");
+    if (m->len > 0) {
+        strbuf_printf(m, "Re-examine the query-string parameters.");
         return AWS_E_IncompleteSignatureException;
     }
     return AWS_E_NONE;
@@ -165,18 +155,20 @@ enum aws_error aws_signature_parse(const struct aws_request *r, struct arena *ar
     *message = NULL;
     struct aws_text header = aws_request_header(r, "authorization");
     struct aws_query *q = arena_alloc(arena, sizeof(*q));
-    struct message m = {.text = arena_alloc(arena, MESSAGE_MAX)};
-    if (q == NULL || m.text == NULL || !aws_query_parse(r->target, arena, q)) {
+    char *memory = arena_alloc(arena, MESSAGE_MAX);
+    struct strbuf m = strbuf_fixed(memory, memory != NULL ? MESSAGE_MAX : 0);
+    if (q == NULL || m.data == NULL || !aws_query_parse(r->target, arena, q)) {
         *message = "The query string cannot be read, or is too long.";
         return AWS_E_IncompleteSignatureException;
     }
     bool in_query = aws_query_value(q, "X-Amz-Algorithm").p != NULL;
     enum aws_error e;
     if (header.n > 0 && in_query) {
-        add(&m, "Found both 'X-Amz-Algorithm' as a query-string param and 'Authorization' as HTTP header.");
+        strbuf_printf(&m, "Found both 'X-Amz-Algorithm' as a query-string param and "
+                          "'Authorization' as HTTP header.");
         e = AWS_E_InvalidSignatureException;
     } else if (header.n == 0 && !in_query) {
-        add(&m, "Missing Authentication Token");
+        strbuf_printf(&m, "Missing Authentication Token");
         e = AWS_E_MissingAuthenticationTokenException;
     } else {
         e = in_query ? parse_query(q, out, &m) : parse_header(r, header, out, &m);
@@ -286,10 +278,10 @@ static const char *scope_check(const struct aws_signature *s, struct arena *aren
 
 static const char *time_check(const struct aws_signature *s, struct arena *arena, int64_t now_s, int64_t signed_s, const char *timestamp)
 {
-    char now[AWS_TIME_BASIC_SIZE], bound[AWS_TIME_BASIC_SIZE];
-    aws_time_basic(now, now_s);
+    char now[CALENDAR_BASIC_MAX], bound[CALENDAR_BASIC_MAX];
+    calendar_format_basic(now, now_s);
     if (signed_s > now_s + AWS_SKEW_S) {
-        aws_time_basic(bound, now_s + AWS_SKEW_S);
+        calendar_format_basic(bound, now_s + AWS_SKEW_S);
         return sentence(arena, "Signature not yet current: %s is still later than %s (%s + 5 min.)", timestamp, bound, now);
     }
     if (s->presigned && (s->expires_s < 0 || s->expires_s > AWS_PRESIGNED_MAX_S)) {
@@ -297,7 +289,7 @@ static const char *time_check(const struct aws_signature *s, struct arena *arena
     }
     int64_t life_s = s->presigned ? s->expires_s : AWS_SKEW_S;
     if (signed_s < now_s - life_s) {
-        aws_time_basic(bound, now_s - life_s);
+        calendar_format_basic(bound, now_s - life_s);
         return sentence(arena, "Signature expired: %s is now earlier than %s (%s - %lld %s.)", timestamp, bound, now,
                         (long long)(s->presigned ? life_s : life_s / 60), s->presigned ? "s" : "min");
     }
@@ -336,8 +328,8 @@ enum aws_error aws_signature_verify(const struct aws_request *r, const struct aw
         *message = sentence(arena, "Date must be in ISO-8601 'basic format'. Got '%.*s'. See http://en.wikipedia.org/wiki/ISO_8601", CUT(s->timestamp));
         return AWS_E_IncompleteSignatureException;
     }
-    char timestamp[AWS_TIME_BASIC_SIZE];
-    aws_time_basic(timestamp, signed_s);
+    char timestamp[CALENDAR_BASIC_MAX];
+    calendar_format_basic(timestamp, signed_s);
     if ((*message = scope_check(s, arena, o, timestamp)) != NULL || (*message = time_check(s, arena, o->now_s, signed_s, timestamp)) != NULL ||
         (*message = headers_check(r, s, arena)) != NULL) {
         return AWS_E_InvalidSignatureException;

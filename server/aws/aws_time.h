@@ -2,21 +2,14 @@
 #ifndef SLUICE_AWS_TIME_H
 #define SLUICE_AWS_TIME_H
 
+#include "proto/util/calendar.h"
 #include "server/aws/aws_value.h"
 
 /* "20150830T123600Z", or as a Date header has it, "Sun, 30 Aug 2015 12:36:00 GMT". False: neither. */
 bool aws_time_parse(struct aws_text text, int64_t *seconds);
 /* "2015-08-30T12:36:00Z", perhaps with a fraction of the second, and +02:00 in place of Z. In ms. */
 bool aws_time_parse_iso(struct aws_text text, int64_t *ms);
-enum { AWS_TIME_ISO_SIZE = 32 };
 /* "2015-08-30T12:36:00.500Z", without a fraction that is 0. */
-void aws_time_iso(char out[AWS_TIME_ISO_SIZE], int64_t ms);
-enum { AWS_TIME_BASIC_SIZE = 17, AWS_TIME_LONG_SIZE = 32 };
-/* "20150830T123600Z". Years 0 to 9999; what lies outside is cut off. */
-void aws_time_basic(char out[AWS_TIME_BASIC_SIZE], int64_t seconds);
-/* "Sun Aug 30 12:36:00 UTC 2015", as Java writes it. */
-void aws_time_long(char out[AWS_TIME_LONG_SIZE], int64_t seconds);
-/* "Sun, 30 Aug 2015 12:36:00 GMT", for Date headers. */
-void aws_time_http(char out[AWS_TIME_LONG_SIZE], int64_t seconds);
+void aws_time_iso(char out[CALENDAR_TEXT_MAX], int64_t ms);
 
 #endif

@@ -121,9 +121,9 @@ enum aws_error aws_iterator_open(struct aws_text text, const uint8_t key[AWS_TOK
         message[0] = '\0';
         return AWS_E_NONE; /* one from the future too: another node's clock made it */
     }
-    char issued[AWS_TIME_LONG_SIZE], now[AWS_TIME_LONG_SIZE];
-    aws_time_long(issued, out->issued_ms / 1000);
-    aws_time_long(now, now_ms / 1000);
+    char issued[CALENDAR_HTTP_MAX], now[CALENDAR_HTTP_MAX];
+    calendar_format_java(issued, out->issued_ms / 1000);
+    calendar_format_java(now, now_ms / 1000);
     snprintf(message, AWS_TOKEN_MESSAGE_SIZE,
              "Iterator expired. The iterator was created at time %s while right now it is %s which is further in the future than the tolerated delay of %d "
              "milliseconds.",

@@ -2,11 +2,11 @@
  *
  * A structure's members are checked in the model's order, each one for presence, enumerated values, pattern, lower and upper bound, and then what is in it.
  * Entries of lists and maps of strings are told together ("Member must satisfy constraint: [...]"), those of lists of structures one by one ("records.1.member.data"). */
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/strbuf.h"
 #include "server/aws/aws_decode.h"
 
 enum { PATH_MAX_BYTES = 256, TEXT_MAX = AWS_ERRORS_MAX * (AWS_VALUE_TEXT_MAX + 1024) };
@@ -14,8 +14,7 @@ enum { PATH_MAX_BYTES = 256, TEXT_MAX = AWS_ERRORS_MAX * (AWS_VALUE_TEXT_MAX + 1
 struct report {
     struct arena *arena;
     unsigned errors;
-    char *text; /* TEXT_MAX, from the arena once there is an error */
-    size_t n;
+    struct strbuf text; /* TEXT_MAX bytes of the arena, from the first error on */
 };
 
 /* Where a value stands: one name after the other, from the innermost outwards. */
@@ -25,29 +24,18 @@ struct path {
     uint32_t number;
 };
 
-__attribute__((format(printf, 2, 3))) static void add(struct report *r, const char *format, ...)
-{
-    if (r->text == NULL) {
-        return;
-    }
-    va_list args;
-    va_start(args, format);
-    int n = vsnprintf(r->text + r->n, TEXT_MAX - r->n, format, args);
-    va_end(args);
-    r->n = min_u64(r->n + (size_t)n, TEXT_MAX - 1);
-}
-
 static void add_path(struct report *r, const struct path *p)
 {
     if (p->outer != NULL) {
         add_path(r, p->outer);
-        add(r, ".");
+        strbuf_printf(&r->text, ".");
     }
     if (p->name == NULL) {
-        add(r, "%u.member", p->number);
+        strbuf_printf(&r->text, "%u.member", p->number);
     } else {
         char first = p->name[0];
-        add(r, "%c%s", first >= 'A' && first <= 'Z' ? first - 'A' + 'a' : first, p->name + 1);
+        strbuf_printf(&r->text, "%c%s", first >= 'A' && first <= 'Z' ? first - 'A' + 'a' : first,
+                      p->name + 1);
     }
 }
 
@@ -58,11 +46,11 @@ static void add_text(struct report *r, struct aws_text t, size_t room)
     while (n < t.n && n > 0 && ((uint8_t)t.p[n] & 0xc0) == 0x80) {
         n--;
     }
-    for (size_t i = 0; i < n && r->text != NULL && r->n < TEXT_MAX - 1; i++) {
-        r->text[r->n++] = t.p[i] != '\0' ? t.p[i] : ' ';
+    for (size_t i = 0; i < n; i++) {
+        strbuf_putc(&r->text, t.p[i] != '\0' ? t.p[i] : ' ');
     }
     if (n < t.n) {
-        add(r, "...");
+        strbuf_printf(&r->text, "...");
     }
 }
 
@@ -70,36 +58,47 @@ static void add_value(struct report *r, const struct aws_value *v, size_t room)
 {
     switch (v->shape->type) {
     case AWS_STRING: add_text(r, v->text, room); break;
-    case AWS_BLOB: add(r, "java.nio.HeapByteBuffer[pos=0 lim=%zu cap=%zu]", v->text.n, v->text.n); break;
+    case AWS_BLOB:
+        strbuf_printf(&r->text, "java.nio.HeapByteBuffer[pos=0 lim=%zu cap=%zu]", v->text.n,
+                      v->text.n);
+        break;
     case AWS_INTEGER:
     case AWS_LONG:
-    case AWS_TIMESTAMP: add(r, "%lld", (long long)v->integer); break;
-    case AWS_DOUBLE: add(r, "%g", v->number); break;
-    case AWS_BOOLEAN: add(r, "%s", v->boolean ? "true" : "false"); break;
-    case AWS_STRUCTURE: add(r, "com.amazonaws.kinesis.v20131202.%s", v->shape->name); break; /* none of KMS is ever told */
+    case AWS_TIMESTAMP:
+        strbuf_printf(&r->text, "%lld", (long long)v->integer);
+        break;
+    case AWS_DOUBLE:
+        strbuf_printf(&r->text, "%g", v->number);
+        break;
+    case AWS_BOOLEAN:
+        strbuf_printf(&r->text, "%s", v->boolean ? "true" : "false");
+        break;
+    case AWS_STRUCTURE:
+        strbuf_printf(&r->text, "com.amazonaws.kinesis.v20131202.%s", v->shape->name);
+        break; /* none of KMS is ever told */
     case AWS_LIST:
     case AWS_MAP: {
         bool map = v->shape->type == AWS_MAP;
-        size_t from = r->n;
-        add(r, map ? "{" : "[");
+        size_t from = r->text.len;
+        strbuf_printf(&r->text, map ? "{" : "[");
         for (uint32_t i = 0; i < v->list.n; i++) {
-            add(r, i > 0 ? ", " : "");
-            if (r->text == NULL || r->n - from > room) {
-                add(r, "...");
+            strbuf_printf(&r->text, i > 0 ? ", " : "");
+            if (r->text.data == NULL || r->text.len - from > room) {
+                strbuf_printf(&r->text, "...");
                 break;
             }
             if (map) {
                 add_value(r, &v->list.v[2 * i], room / 4);
-                add(r, "=");
+                strbuf_printf(&r->text, "=");
             }
             const struct aws_value *entry = map ? &v->list.v[2 * i + 1] : &v->list.v[i];
             if (entry->shape == NULL) {
-                add(r, "null");
+                strbuf_printf(&r->text, "null");
             } else {
                 add_value(r, entry, room / 4);
             }
         }
-        add(r, map ? "}" : "]");
+        strbuf_printf(&r->text, map ? "}" : "]");
         break;
     }
     }
@@ -112,21 +111,22 @@ static bool fail(struct report *r, const struct path *path, const struct aws_val
         return false;
     }
     if (r->errors++ == 0) {
-        r->text = arena_alloc(r->arena, TEXT_MAX);
+        char *memory = arena_alloc(r->arena, TEXT_MAX);
+        r->text = strbuf_fixed(memory, memory != NULL ? TEXT_MAX : 0);
     } else {
-        add(r, "; ");
+        strbuf_printf(&r->text, "; ");
     }
     if (v == NULL || v->shape == NULL) {
-        add(r, "Value null at '");
+        strbuf_printf(&r->text, "Value null at '");
     } else if (v->shape->sensitive) {
-        add(r, "Value at '");
+        strbuf_printf(&r->text, "Value at '");
     } else {
-        add(r, "Value '");
+        strbuf_printf(&r->text, "Value '");
         add_value(r, v, AWS_VALUE_TEXT_MAX);
-        add(r, "' at '");
+        strbuf_printf(&r->text, "' at '");
     }
     add_path(r, path);
-    add(r, "' failed to satisfy constraint: ");
+    strbuf_printf(&r->text, "' failed to satisfy constraint: ");
     return true;
 }
 
@@ -150,7 +150,7 @@ static bool value_matches(const struct aws_shape *shape, struct aws_text text)
 static void add_values(struct report *r, const struct aws_shape *shape)
 {
     for (unsigned i = 0; i < shape->n_values; i++) {
-        add(r, "%s%s", i > 0 ? ", " : "", shape->values[i]);
+        strbuf_printf(&r->text, "%s%s", i > 0 ? ", " : "", shape->values[i]);
     }
 }
 
@@ -189,23 +189,26 @@ static void check_strings(struct report *r, const struct path *path, const struc
     if (valid || !fail(r, path, v)) {
         return;
     }
-    add(r, "%s must satisfy constraint: [", what);
+    strbuf_printf(&r->text, "%s must satisfy constraint: [", what);
     const char *comma = "";
     if (item->bounded) {
-        add(r, "Member must have length less than or equal to %lld, Member must have length greater than or equal to %lld", (long long)item->max,
-            (long long)item->min);
+        strbuf_printf(&r->text,
+                      "Member must have length less than or equal to %lld, Member must have length "
+                      "greater than or equal to %lld",
+                      (long long)item->max, (long long)item->min);
         comma = ", ";
     }
     if (item->pattern != NULL) {
-        add(r, "%sMember must satisfy regular expression pattern: %s", comma, item->pattern);
+        strbuf_printf(&r->text, "%sMember must satisfy regular expression pattern: %s", comma,
+                      item->pattern);
         comma = ", ";
     }
     if (item->n_values > 0) {
-        add(r, "%sMember must satisfy enum value set: [", comma);
+        strbuf_printf(&r->text, "%sMember must satisfy enum value set: [", comma);
         add_values(r, item);
-        add(r, "]");
+        strbuf_printf(&r->text, "]");
     }
-    add(r, "]");
+    strbuf_printf(&r->text, "]");
 }
 
 static void check_structure(struct report *r, const struct path *outer, const struct aws_value *v);
@@ -224,7 +227,7 @@ static void check_entries(struct report *r, const struct path *path, const struc
             if (v->list.v[i].shape != NULL) {
                 check_structure(r, &entry, &v->list.v[i]);
             } else if (fail(r, &entry, NULL)) {
-                add(r, "Member must not be null");
+                strbuf_printf(&r->text, "Member must not be null");
             }
         }
     }
@@ -235,20 +238,23 @@ static void check_value(struct report *r, const struct path *path, const struct 
     const struct aws_shape *shape = v->shape;
     bool number = shape->type == AWS_INTEGER || shape->type == AWS_LONG;
     if (shape->type == AWS_STRING && !value_enumerated(shape, v->text) && fail(r, path, v)) {
-        add(r, "Member must satisfy enum value set: [");
+        strbuf_printf(&r->text, "Member must satisfy enum value set: [");
         add_values(r, shape);
-        add(r, "]");
+        strbuf_printf(&r->text, "]");
     }
     /* A text beyond its length is not matched: patterns cost time. */
     int64_t n = shape->bounded ? measure(v) : 0;
     if (shape->type == AWS_STRING && (!shape->bounded || n <= shape->max) && !value_matches(shape, v->text) && fail(r, path, v)) {
-        add(r, "Member must satisfy regular expression pattern: %s", shape->pattern);
+        strbuf_printf(&r->text, "Member must satisfy regular expression pattern: %s",
+                      shape->pattern);
     }
     if (shape->bounded && n < shape->min && fail(r, path, v)) {
-        add(r, "Member must have %s greater than or equal to %lld", number ? "value" : "length", (long long)shape->min);
+        strbuf_printf(&r->text, "Member must have %s greater than or equal to %lld",
+                      number ? "value" : "length", (long long)shape->min);
     }
     if (shape->bounded && n > shape->max && fail(r, path, v)) {
-        add(r, "Member must have %s less than or equal to %lld", number ? "value" : "length", (long long)shape->max);
+        strbuf_printf(&r->text, "Member must have %s less than or equal to %lld",
+                      number ? "value" : "length", (long long)shape->max);
     }
     if (shape->type == AWS_STRUCTURE) {
         check_structure(r, path, v);
@@ -265,7 +271,7 @@ static void check_structure(struct report *r, const struct path *outer, const st
         if (v->list.v[i].shape != NULL) {
             check_value(r, &path, &v->list.v[i]);
         } else if (m->required && fail(r, &path, NULL)) {
-            add(r, "Member must not be null");
+            strbuf_printf(&r->text, "Member must not be null");
         }
     }
 }
@@ -276,30 +282,31 @@ static const char *report_end(struct report *r)
     if (r->errors == 0) {
         return NULL;
     }
-    size_t size = r->n + 64;
-    char *message = r->text != NULL ? arena_alloc(r->arena, size) : NULL;
+    size_t size = r->text.len + 64;
+    char *message = r->text.data != NULL ? arena_alloc(r->arena, size) : NULL;
     if (message == NULL) {
         return "1 validation error detected";
     }
-    snprintf(message, size, "%u validation error%s detected: %s", r->errors, r->errors > 1 ? "s" : "", r->text);
+    snprintf(message, size, "%u validation error%s detected: %s", r->errors,
+             r->errors > 1 ? "s" : "", r->text.data);
     return message;
 }
 
 const char *aws_validate(const struct aws_value *value, struct arena *arena)
 {
-    struct report r = {.arena = arena};
+    struct report r = {.arena = arena, .text = strbuf_fixed(NULL, 0)};
     check_structure(&r, NULL, value);
     return report_end(&r);
 }
 
 const char *aws_validate_partition_keys(const struct aws_value *input, struct arena *arena)
 {
-    struct report r = {.arena = arena};
+    struct report r = {.arena = arena, .text = strbuf_fixed(NULL, 0)};
     struct path key = {.name = aws_member_names[AWS_M_PartitionKey]};
     const struct aws_value *records = input->shape == aws_operation(AWS_OP_PutRecords)->input ? aws_member(input, AWS_M_Records) : NULL;
     if (records == NULL) {
         if (aws_member(input, AWS_M_PartitionKey) == NULL && fail(&r, &key, NULL)) {
-            add(&r, "Member must not be null");
+            strbuf_printf(&r.text, "Member must not be null");
         }
         return report_end(&r);
     }
@@ -308,7 +315,7 @@ const char *aws_validate_partition_keys(const struct aws_value *input, struct ar
         struct path entry = {.outer = &list, .number = i + 1};
         key.outer = &entry;
         if (aws_member(&records->list.v[i], AWS_M_PartitionKey) == NULL && fail(&r, &key, NULL)) {
-            add(&r, "Member must not be null");
+            strbuf_printf(&r.text, "Member must not be null");
         }
     }
     return report_end(&r);

@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/json_escape.h"
 
 struct aws_writer_block {
     struct aws_writer_block *next;
@@ -199,27 +200,17 @@ void aws_write_list_end(struct aws_writer *w) { close_level(w, ']'); }
 
 /* ---- values ----------------------------------------------------------------------------------------------------------- */
 
+static void put_escaped(void *w, const void *bytes, size_t n)
+{
+    put(w, bytes, n);
+}
+
 /* Escaped where it must be: quotes, backslashes, control characters. */
 static void put_json_text(struct aws_writer *w, const char *p, size_t n, bool valid)
 {
+    const struct json_style style = {.short_escapes = "\"\\\n", .non_ascii = valid ? NULL : "?"};
     put_byte(w, '"');
-    size_t plain = 0; /* of what was looked at, these many at the end are not written yet */
-    for (size_t i = 0; i < n; i++) {
-        uint8_t c = (uint8_t)p[i];
-        if (c >= 0x20 && c != '"' && c != '\\' && (c < 0x80 || valid)) {
-            plain++;
-            continue;
-        }
-        put(w, p + i - plain, plain);
-        plain = 0;
-        char escape[8];
-        int bytes = c >= 0x80              ? snprintf(escape, sizeof(escape), "?")
-            : c == '"' || c == '\\'        ? snprintf(escape, sizeof(escape), "\\%c", c)
-            : c == '\n'                    ? snprintf(escape, sizeof(escape), "\\n")
-                                           : snprintf(escape, sizeof(escape), "\\u%04x", c);
-        put(w, escape, (size_t)bytes);
-    }
-    put(w, p + n - plain, plain);
+    json_escape((struct byte_writer){put_escaped, w}, p, n, &style);
     put_byte(w, '"');
 }
 

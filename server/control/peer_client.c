@@ -16,6 +16,7 @@
 #include "proto/frame.h"
 #include "proto/list.h"
 #include "proto/unpack.h"
+#include "proto/util/backoff.h"
 #include "server/state/controller_entry.h"
 #include "sluice.pb-c.h"
 
@@ -138,7 +139,7 @@ static void drop(struct peer *p, int code)
 static void failed(struct peer *p, int code)
 {
     uint64_t now = env_now_ms(p->client->o.env);
-    p->backoff_ms = p->backoff_ms == 0 ? BACKOFF_FIRST_MS : min_u64(p->backoff_ms * 2, BACKOFF_MAX_MS);
+    p->backoff_ms = backoff_next(BACKOFF_FIRST_MS, BACKOFF_MAX_MS, p->backoff_ms);
     p->retry_at_ms = now + p->backoff_ms;
     drop(p, code);
 }
@@ -303,7 +304,7 @@ static bool start_connect(struct peer *p)
     }
     if (env_connect(c->o.env, &pc->conn, at.host, at.port) != 0) {
         free(pc);
-        p->backoff_ms = p->backoff_ms == 0 ? BACKOFF_FIRST_MS : min_u64(p->backoff_ms * 2, BACKOFF_MAX_MS);
+        p->backoff_ms = backoff_next(BACKOFF_FIRST_MS, BACKOFF_MAX_MS, p->backoff_ms);
         p->retry_at_ms = now + p->backoff_ms;
         return false;
     }

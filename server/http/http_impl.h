@@ -257,7 +257,6 @@ int request_body_fits(struct request *r);
 uint64_t request_body_max(const struct request *r);
 void server_charge(struct conn *c, size_t n);
 void server_uncharge(struct http_server *s, struct conn *c, size_t n);
-void http_date(uint64_t unix_s, char out[32]); /* "Sun, 06 Nov 1994 08:49:37 GMT" */
 const char *server_date(struct http_server *s);
 const char *http_status_text(int status);
 bool h2_init(struct http_server *s);

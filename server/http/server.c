@@ -1,10 +1,10 @@
 /* The server: listener, the end of a turn, time limits, stop (see http_impl.h). */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/calendar.h"
 #include "server/http/http_impl.h"
 #include "storage/env_tls.h"
 
@@ -92,34 +92,12 @@ static void on_tick(struct env_timer *t)
     }
 }
 
-/* Days since 1970 to a civil date (Gregorian, years from March on so that the leap day comes last). */
-static void civil(uint64_t days, unsigned *year, unsigned *month, unsigned *day)
-{
-    uint64_t z = days + 719468, era = z / 146097, doe = z % 146097;
-    uint64_t yoe = (doe - doe / 1460 + doe / 36524 - doe / 146096) / 365;
-    uint64_t doy = doe - (365 * yoe + yoe / 4 - yoe / 100);
-    uint64_t mp = (5 * doy + 2) / 153;
-    *day = (unsigned)(doy - (153 * mp + 2) / 5 + 1);
-    *month = (unsigned)(mp < 10 ? mp + 3 : mp - 9);
-    *year = (unsigned)(yoe + era * 400 + (*month <= 2));
-}
-
-void http_date(uint64_t unix_s, char out[32])
-{
-    static const char days[7][4] = {"Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"};
-    static const char months[12][4] = {"Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
-    unsigned year, month, day;
-    civil(unix_s / 86400, &year, &month, &day);
-    snprintf(out, 32, "%s, %02u %s %04u %02u:%02u:%02u GMT", days[unix_s / 86400 % 7], day, months[month - 1], year % 10000,
-             (unsigned)(unix_s / 3600 % 24), (unsigned)(unix_s / 60 % 60), (unsigned)(unix_s % 60));
-}
-
 const char *server_date(struct http_server *s)
 {
     uint64_t now_s = env_wall_ms(s->env) / 1000;
     if (now_s != s->date_s || s->date[0] == '\0') {
         s->date_s = now_s;
-        http_date(now_s, s->date);
+        calendar_format_http(s->date, (int64_t)now_s);
     }
     return s->date;
 }

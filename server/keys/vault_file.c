@@ -6,7 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/crc32c.h"
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 #include "server/keys/secret.h"
 
 #define VAULT_MAGIC 0x31544c5541564c53ull /* "SLVAULT1" */

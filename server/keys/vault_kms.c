@@ -59,9 +59,10 @@ static size_t take_answer(char *data, size_t size, size_t n, void *arg)
 /* Fills the header lines of a signed request. False: a host or operation beyond all bounds. */
 static bool sign(struct service *s, const char *target, struct curl_slist **out)
 {
-    char now[AWS_TIME_BASIC_SIZE], digest[2 * AWS_SHA256 + 1], signature[2 * AWS_SHA256 + 1], line[1024];
+    char now[CALENDAR_BASIC_MAX], digest[2 * AWS_SHA256 + 1], signature[2 * AWS_SHA256 + 1],
+        line[1024];
     uint8_t hash[AWS_SHA256], key[AWS_SHA256];
-    aws_time_basic(now, (int64_t)(env_wall_ms(s->env) / 1000));
+    calendar_format_basic(now, (int64_t)(env_wall_ms(s->env) / 1000));
     aws_sha256(hash, s->body, strlen(s->body));
     *hex_write(digest, hash, sizeof hash) = '\0';
     const struct aws_header headers[] = {

@@ -2,7 +2,6 @@
 #include "server/node/metrics.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include "proto/base.h"
 #include "proto/job.h"
 #include "proto/requests.h"
+#include "proto/util/strbuf.h"
 #include "server/aws/aws_error.h"
 #include "server/aws/aws_model.h"
 
@@ -148,68 +148,57 @@ void metrics_add_kinesis(struct node_metrics *sum, const struct kinesis_metrics 
 
 /* ---- text ---- */
 
-struct text { char *data; size_t len, cap; };
-
-static void say(struct text *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void say(struct text *t, const char *format, ...)
+static void say_head(struct strbuf *t, const char *name, const char *type, const char *help)
 {
-    char line[METRIC_LABELS_SIZE + 256];
-    va_list args;
-    va_start(args, format);
-    int n = vsnprintf(line, sizeof line, format, args);
-    va_end(args);
-    sluice_assert(n >= 0 && (size_t)n < sizeof line);
-    if (t->len + (size_t)n + 1 > t->cap) {
-        t->cap = (t->cap + (size_t)n) * 2 + 4096;
-        t->data = xrealloc(t->data, t->cap);
-    }
-    memcpy(t->data + t->len, line, (size_t)n + 1);
-    t->len += (size_t)n;
+    strbuf_printf(t, "# HELP sluice_%s %s\n# TYPE sluice_%s %s\n", name, help, name, type);
 }
 
-static void say_head(struct text *t, const char *name, const char *type, const char *help)
-{
-    say(t, "# HELP sluice_%s %s\n# TYPE sluice_%s %s\n", name, help, name, type);
-}
-
-static void say_one(struct text *t, const char *name, const char *type, const char *help, uint64_t value)
+static void say_one(struct strbuf *t, const char *name, const char *type, const char *help,
+                    uint64_t value)
 {
     say_head(t, name, type, help);
-    say(t, "sluice_%s %" PRIu64 "\n", name, value);
+    strbuf_printf(t, "sluice_%s %" PRIu64 "\n", name, value);
 }
 
-static void say_histogram(struct text *t, const char *name, const char *help, const struct metrics_histogram *h)
+static void say_histogram(struct strbuf *t, const char *name, const char *help,
+                          const struct metrics_histogram *h)
 {
     say_head(t, name, "histogram", help);
     uint64_t below = 0;
     for (unsigned i = 0; i + 1 < METRICS_BUCKETS; i++) {
         below += h->buckets[i];
-        say(t, "sluice_%s_bucket{le=\"%g\"} %" PRIu64 "\n", name, (double)((uint64_t)METRICS_FIRST_BUCKET_NS << i) / 1e9, below);
+        strbuf_printf(t, "sluice_%s_bucket{le=\"%g\"} %" PRIu64 "\n", name,
+                      (double)((uint64_t)METRICS_FIRST_BUCKET_NS << i) / 1e9, below);
     }
-    say(t, "sluice_%s_bucket{le=\"+Inf\"} %" PRIu64 "\n", name, h->count);
-    say(t, "sluice_%s_sum %.9f\nsluice_%s_count %" PRIu64 "\n", name, (double)h->sum_ns / 1e9, name, h->count);
+    strbuf_printf(t, "sluice_%s_bucket{le=\"+Inf\"} %" PRIu64 "\n", name, h->count);
+    strbuf_printf(t, "sluice_%s_sum %.9f\nsluice_%s_count %" PRIu64 "\n", name,
+                  (double)h->sum_ns / 1e9, name, h->count);
 }
 
 /* Under the names that every exporter uses for them, so without our prefix. */
-static void say_process(struct text *t, const struct env_usage *u)
+static void say_process(struct strbuf *t, const struct env_usage *u)
 {
-    say(t, "# HELP process_cpu_seconds_total Processor time of all threads.\n# TYPE process_cpu_seconds_total counter\n");
-    say(t, "process_cpu_seconds_total %.6f\n", (double)u->cpu_ns / 1e9);
-    say(t, "# HELP process_resident_memory_bytes Memory that the process holds.\n# TYPE process_resident_memory_bytes gauge\n");
-    say(t, "process_resident_memory_bytes %" PRIu64 "\n", u->resident_bytes);
+    strbuf_printf(t, "# HELP process_cpu_seconds_total Processor time of all threads.\n# TYPE "
+                     "process_cpu_seconds_total counter\n");
+    strbuf_printf(t, "process_cpu_seconds_total %.6f\n", (double)u->cpu_ns / 1e9);
+    strbuf_printf(t, "# HELP process_resident_memory_bytes Memory that the process holds.\n# TYPE "
+                     "process_resident_memory_bytes gauge\n");
+    strbuf_printf(t, "process_resident_memory_bytes %" PRIu64 "\n", u->resident_bytes);
     say_one(t, "log_dropped_total", "counter", "Log lines that were dropped because nothing took them.", u->log_dropped);
 }
 
-static void say_requests(struct text *t, const struct kinesis_metrics *k, const struct aws_service *s)
+static void say_requests(struct strbuf *t, const struct kinesis_metrics *k,
+                         const struct aws_service *s)
 {
     for (unsigned i = 0; i < s->n; i++) {
         if (k->requests[s->first + i] > 0) {
-            say(t, "sluice_%s_requests_total{operation=\"%s\"} %" PRIu64 "\n", s->name, s->operations[i].name, k->requests[s->first + i]);
+            strbuf_printf(t, "sluice_%s_requests_total{operation=\"%s\"} %" PRIu64 "\n", s->name,
+                          s->operations[i].name, k->requests[s->first + i]);
         }
     }
 }
 
-static void say_kinesis(struct text *t, const struct kinesis_metrics *k)
+static void say_kinesis(struct strbuf *t, const struct kinesis_metrics *k)
 {
 #define X(field, name, type, help) say_one(t, "kinesis_" name, type, help, k->field);
     KINESIS_METRICS(X)
@@ -230,7 +219,8 @@ static void say_kinesis(struct text *t, const struct kinesis_metrics *k)
     say_head(t, "kinesis_errors_total", "counter", "Failed calls of Kinesis, KMS, Firehose, Lambda and Kinesis Data Analytics operations, by the name of the error.");
     for (unsigned i = AWS_E_NONE + 1; i < AWS_ERROR_COUNT; i++) {
         if (k->errors[i] > 0) {
-            say(t, "sluice_kinesis_errors_total{error=\"%s\"} %" PRIu64 "\n", aws_error_name((enum aws_error)i), k->errors[i]);
+            strbuf_printf(t, "sluice_kinesis_errors_total{error=\"%s\"} %" PRIu64 "\n",
+                          aws_error_name((enum aws_error)i), k->errors[i]);
         }
     }
 }
@@ -242,31 +232,44 @@ static void say_kinesis(struct text *t, const struct kinesis_metrics *k)
     X(throttled_per_s, "stream_throttled_records_per_second", "gauge", "Records that the limits of the stream's shards refuse in a second, averaged over about half a minute.") \
     X(hot_keys, "stream_hot_keys", "gauge", "Partition keys that make most of the load of a hot shard, so that no split helps.")
 
-static void say_streams(struct text *t, const struct stream_stats *all, size_t n)
+static void say_streams(struct strbuf *t, const struct stream_stats *all, size_t n)
 {
     static const char *const reasons[] = {[SCALING_HOT_SHARD] = "hot_shard", [SCALING_CAPACITY] = "capacity", [SCALING_COLD] = "cold"};
 #define X(field, metric, type, help) \
     say_head(t, metric, type, help); \
     for (size_t i = 0; i < n; i++) { \
-        say(t, "sluice_%s{stream=\"%s\",account=\"%s\"} %" PRIu64 "\n", metric, all[i].name, all[i].account, (uint64_t)all[i].field); \
+        strbuf_printf(t, "sluice_%s{stream=\"%s\",account=\"%s\"} %" PRIu64 "\n", metric, \
+                      all[i].name, all[i].account, (uint64_t)all[i].field); \
     }
     STREAM_METRICS(X)
 #undef X
     say_head(t, "stream_capacity_bytes_per_second", "gauge", "Bytes that a stream on demand is to take in a second. The cluster makes shards for it.");
     for (size_t i = 0; i < n; i++) {
         if (all[i].capacity > 0) { /* else provisioned, or not looked at yet */
-            say(t, "sluice_stream_capacity_bytes_per_second{stream=\"%s\",account=\"%s\"} %" PRIu64 "\n", all[i].name, all[i].account, all[i].capacity);
+            strbuf_printf(
+                t,
+                "sluice_stream_capacity_bytes_per_second{stream=\"%s\",account=\"%s\"} %" PRIu64
+                "\n",
+                all[i].name, all[i].account, all[i].capacity);
         }
     }
     say_head(t, "stream_shards", "gauge", "Shards of the stream: open ones, and closed ones that hold records.");
     for (size_t i = 0; i < n; i++) {
-        say(t, "sluice_stream_shards{stream=\"%s\",account=\"%s\",state=\"open\"} %" PRIu32 "\n", all[i].name, all[i].account, all[i].open);
-        say(t, "sluice_stream_shards{stream=\"%s\",account=\"%s\",state=\"closed\"} %" PRIu32 "\n", all[i].name, all[i].account, all[i].closed);
+        strbuf_printf(
+            t, "sluice_stream_shards{stream=\"%s\",account=\"%s\",state=\"open\"} %" PRIu32 "\n",
+            all[i].name, all[i].account, all[i].open);
+        strbuf_printf(
+            t, "sluice_stream_shards{stream=\"%s\",account=\"%s\",state=\"closed\"} %" PRIu32 "\n",
+            all[i].name, all[i].account, all[i].closed);
     }
     say_head(t, "stream_scalings_total", "counter", "Splits (hot_shard, capacity) and merges (cold) that the cluster decided on for a stream on demand.");
     for (size_t i = 0; i < n; i++) {
         for (unsigned r = 0; r < ARRAY_LEN(reasons) && all[i].on_demand; r++) {
-            say(t, "sluice_stream_scalings_total{stream=\"%s\",account=\"%s\",reason=\"%s\"} %" PRIu64 "\n", all[i].name, all[i].account, reasons[r], all[i].decided[r]);
+            strbuf_printf(
+                t,
+                "sluice_stream_scalings_total{stream=\"%s\",account=\"%s\",reason=\"%s\"} %" PRIu64
+                "\n",
+                all[i].name, all[i].account, reasons[r], all[i].decided[r]);
         }
     }
 }
@@ -278,7 +281,7 @@ static void say_streams(struct text *t, const struct stream_stats *all, size_t n
     X(free, "application_leases_free", "gauge", "Shards that a worker of the application could read, but none does.") \
     X(records, "application_lag_records", "gauge", "Records that the application has not checkpointed yet, in all its shards.")
 
-static void say_applications(struct text *t, const struct node_metrics *m)
+static void say_applications(struct strbuf *t, const struct node_metrics *m)
 {
     size_t n = min_u64(m->n_applications, m->applications_max);
     say_one(t, "applications", "gauge", "Applications whose group this node leads.", m->n_applications);
@@ -286,19 +289,21 @@ static void say_applications(struct text *t, const struct node_metrics *m)
     say_head(t, metric, type, help); \
     for (size_t i = 0; i < n; i++) { \
         const struct application_stats *a = &m->applications[i]; \
-        say(t, "sluice_%s{application=\"%s\",account=\"%s\"} %" PRIu64 "\n", metric, a->name, a->account, a->field); \
+        strbuf_printf(t, "sluice_%s{application=\"%s\",account=\"%s\"} %" PRIu64 "\n", metric, \
+                      a->name, a->account, a->field); \
     }
     APPLICATION_METRICS(X)
 #undef X
     say_head(t, "application_lag_seconds", "gauge", "Age of the oldest record that the application has not checkpointed yet.");
     for (size_t i = 0; i < n; i++) {
         const struct application_stats *a = &m->applications[i];
-        say(t, "sluice_application_lag_seconds{application=\"%s\",account=\"%s\"} %.3f\n", a->name, a->account, (double)a->millis / 1e3);
+        strbuf_printf(t, "sluice_application_lag_seconds{application=\"%s\",account=\"%s\"} %.3f\n",
+                      a->name, a->account, (double)a->millis / 1e3);
     }
 }
 
 /* Stuck jobs have a sample even if the node leads more applications than the limit. */
-static void print_jobs(struct text *t, const struct node_metrics *m)
+static void print_jobs(struct strbuf *t, const struct node_metrics *m)
 {
     say_head(t, "job_stuck", "gauge",
              "Shards that a stuck job cannot process, at least 1; 0 if the job is not stuck. "
@@ -307,8 +312,8 @@ static void print_jobs(struct text *t, const struct node_metrics *m)
         const struct application_stats *a = &m->applications[i];
         const char *noun = job_noun(a->job_kind);
         if (noun[0] != '\0' && (i < m->applications_max || a->job.shards_stuck > 0)) {
-            say(t, "sluice_job_stuck{kind=\"%s\",account=\"%s\",name=\"%s\"} %u\n", noun,
-                a->account, a->name + strlen(noun) + 1, a->job.shards_stuck);
+            strbuf_printf(t, "sluice_job_stuck{kind=\"%s\",account=\"%s\",name=\"%s\"} %u\n", noun,
+                          a->account, a->name + strlen(noun) + 1, a->job.shards_stuck);
         }
     }
 }
@@ -319,12 +324,12 @@ static void print_jobs(struct text *t, const struct node_metrics *m)
     X(sum, "cloudwatch_sum", "gauge", "Sum of these samples. With their number it gives the average.") \
     X(last_maximum, "cloudwatch_last_maximum", "gauge", "Largest sample of what came last.")
 
-static void say_cloudwatch(struct text *t, const struct metric_sum *all, size_t n)
+static void say_cloudwatch(struct strbuf *t, const struct metric_sum *all, size_t n)
 {
 #define X(field, metric, type, help) \
     say_head(t, metric, type, help); \
     for (size_t i = 0; i < n; i++) { \
-        say(t, "sluice_%s{%s} %.15g\n", metric, all[i].labels, all[i].field); \
+        strbuf_printf(t, "sluice_%s{%s} %.15g\n", metric, all[i].labels, all[i].field); \
     }
     CLOUDWATCH_METRICS(X)
 #undef X
@@ -332,11 +337,12 @@ static void say_cloudwatch(struct text *t, const struct metric_sum *all, size_t 
 
 char *metrics_text(const struct node_metrics *m, size_t *len)
 {
-    struct text t = {0};
+    struct strbuf t = {0};
     say_head(&t, "build_info", "gauge", "Version of this node.");
-    say(&t, "sluice_build_info{version=\"%s\",node=\"%u\"} 1\n", SLUICE_VERSION, m->node_id);
+    strbuf_printf(&t, "sluice_build_info{version=\"%s\",node=\"%u\"} 1\n", SLUICE_VERSION,
+                  m->node_id);
     say_head(&t, "uptime_seconds", "gauge", "Seconds since this node started.");
-    say(&t, "sluice_uptime_seconds %.3f\n", (double)m->uptime_ms / 1e3);
+    strbuf_printf(&t, "sluice_uptime_seconds %.3f\n", (double)m->uptime_ms / 1e3);
     say_process(&t, &m->process);
     say_one(&t, "ready", "gauge", "1 if the node serves requests (see /health/ready), else 0.", m->ready);
     say_one(&t, "controller_leader", "gauge", "1 if this node leads the controller, else 0.", m->controller_leader);
@@ -361,13 +367,15 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
     for (unsigned i = 0; i < METRICS_KINDS; i++) {
         const struct request_info *kind = request_info((uint8_t)(i * 2));
         if (kind != NULL) {
-            say(&t, "sluice_requests_total{kind=\"%s\"} %" PRIu64 "\n", kind->label, m->lanes.requests[i]);
+            strbuf_printf(&t, "sluice_requests_total{kind=\"%s\"} %" PRIu64 "\n", kind->label,
+                          m->lanes.requests[i]);
         }
     }
     say_head(&t, "answers_total", "counter", "Answers of the native protocol by error code. OK counts successes.");
     for (unsigned i = 0; i < METRICS_ERRORS; i++) {
         if (m->lanes.errors[i] > 0 || i == 0) {
-            say(&t, "sluice_answers_total{code=\"%s\"} %" PRIu64 "\n", sluice_error_name((int)i), m->lanes.errors[i]);
+            strbuf_printf(&t, "sluice_answers_total{code=\"%s\"} %" PRIu64 "\n",
+                          sluice_error_name((int)i), m->lanes.errors[i]);
         }
     }
     say_histogram(&t, "put_seconds", "Time from the arrival of a put to its acknowledgement.", &m->lanes.put_latency);
@@ -376,9 +384,11 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
     JOURNAL_METRICS(X)
 #undef X
     say_head(&t, "journal_flush_seconds_total", "counter", "Time that group commits took.");
-    say(&t, "sluice_journal_flush_seconds_total %.9f\n", (double)m->journal.flush_ns_sum / 1e9);
+    strbuf_printf(&t, "sluice_journal_flush_seconds_total %.9f\n",
+                  (double)m->journal.flush_ns_sum / 1e9);
     say_head(&t, "journal_flush_seconds_max", "gauge", "Longest group commit since the start.");
-    say(&t, "sluice_journal_flush_seconds_max %.9f\n", (double)m->journal.flush_ns_max / 1e9);
+    strbuf_printf(&t, "sluice_journal_flush_seconds_max %.9f\n",
+                  (double)m->journal.flush_ns_max / 1e9);
 #define X(field, name, type, help) say_one(&t, name, type, help, m->groups.field);
     GROUPS_METRICS(X)
 #undef X

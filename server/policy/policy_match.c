@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/util/calendar.h"
+
 /* ---- texts --------------------------------------------------------------------------------------------------------------------- */
 
 static char lower(char c) { return c >= 'A' && c <= 'Z' ? (char)(c + 'a' - 'A') : c; }
@@ -152,63 +154,6 @@ bool policy_number(const char *text, double *number)
     return true;
 }
 
-/* n digits, then what separates them from the next ones ('\0': nothing does). */
-static bool field(const char **p, int n, char before, int low, int high, int *out)
-{
-    const char *at = *p + (before != '\0');
-    if ((before != '\0' && **p != before) || digits(at) - at < n) {
-        return false;
-    }
-    *out = 0;
-    for (int i = 0; i < n; i++) {
-        *out = *out * 10 + at[i] - '0';
-    }
-    *p = at + n;
-    return *out >= low && *out <= high;
-}
-
-static int month_days(int year, int month)
-{
-    static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    bool leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-    return days[month - 1] + (month == 2 && leap);
-}
-
-/* Days since 1970-01-01, in years that begin in March, so that a leap day is the last one. */
-static int64_t days_since_1970(int year, int month, int day)
-{
-    int64_t y = year - (month <= 2), m = (month + 9) % 12;
-    return y * 365 + y / 4 - y / 100 + y / 400 + (m * 153 + 2) / 5 + day - 1 - 719468;
-}
-
-/* hh:mm[:ss[.s]] and the zone, which must be there. */
-static bool time_of_day(const char **p, int64_t *ms)
-{
-    int hour, minute, second = 0, zone_hour = 0, zone_minute = 0, fraction = 0;
-    if (!field(p, 2, 'T', 0, 23, &hour) || !field(p, 2, ':', 0, 59, &minute) || (**p == ':' && !field(p, 2, ':', 0, 60, &second))) {
-        return false;
-    }
-    if (**p == '.') {
-        const char *end = digits(++*p);
-        if (end == *p) {
-            return false;
-        }
-        for (int i = 0, weight = 100; i < 3 && *p + i < end; i++, weight /= 10) {
-            fraction += ((*p)[i] - '0') * weight;
-        }
-        *p = end;
-    }
-    char zone = **p;
-    if (zone == 'Z') {
-        ++*p;
-    } else if ((zone != '+' && zone != '-') || !field(p, 2, zone, 0, 23, &zone_hour) || !field(p, 2, ':', 0, 59, &zone_minute)) {
-        return false;
-    }
-    int64_t ahead = zone_hour * 60 + zone_minute;
-    *ms = (((hour * 60 + minute) - (zone == '-' ? -ahead : ahead)) * 60 + second) * 1000 + fraction;
-    return true;
-}
-
 bool policy_time(const char *text, int64_t *ms)
 {
     const char *p = digits(text);
@@ -216,14 +161,13 @@ bool policy_time(const char *text, int64_t *ms)
         *ms = (int64_t)strtoll(text, NULL, 10) * 1000;
         return true;
     }
-    int year, month = 1, day = 1;
-    int64_t in_day = 0;
-    p = text;
-    if (!field(&p, 4, '\0', 0, 9999, &year) || (*p != '\0' && !field(&p, 2, '-', 1, 12, &month)) ||
-        (*p != '\0' && !field(&p, 2, '-', 1, month_days(year, month), &day)) || (*p != '\0' && !time_of_day(&p, &in_day)) || *p != '\0') {
+    unsigned options = ISO_PARTIAL_DATE | ISO_OPTIONAL_SECONDS | ISO_LEAP_SECOND;
+    int64_t seconds;
+    uint32_t us;
+    if (!calendar_parse_iso(text, strlen(text), options, &seconds, &us)) {
         return false;
     }
-    *ms = days_since_1970(year, month, day) * 86400000 + in_day;
+    *ms = seconds * 1000 + us / 1000;
     return true;
 }
 

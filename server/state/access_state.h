@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 
 enum access_type {
     ACCESS_USER = 1,    /* body: Sluice__UserInfo, with access keys (secrets sealed) and names of attached policies */

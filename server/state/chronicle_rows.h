@@ -9,7 +9,7 @@
 #ifndef SLUICE_CHRONICLE_ROWS_H
 #define SLUICE_CHRONICLE_ROWS_H
 
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 
 /* Of what was measured in a period. samples 0: nothing was. */
 struct chronicle_stat {

@@ -79,7 +79,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 #include "server/state/access_state.h"
 #include "server/state/cluster_map.h"
 #include "server/state/chronicle.h"

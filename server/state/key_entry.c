@@ -1,4 +1,4 @@
-/* Encoding of the keys' entries and of their state. Little-endian; text, long: server/cursor.h; tags, resource: server/state/map_resource.h; material, share: key_draft.h.
+/* Encoding of the keys' entries and of their state. Little-endian; text, long: proto/util/cursor.h; tags, resource: server/state/map_resource.h; material, share: key_draft.h.
  *
  *   ROOT       u64 base | u32 root | u16 shares, each | u16 materials, each
  *   SHARE      u32 root | share

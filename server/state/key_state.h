@@ -18,7 +18,7 @@
 #include <stdint.h>
 
 #include "proto/crypt.h"
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 #include "server/state/cluster_map.h"
 #include "server/state/map_resource.h"
 

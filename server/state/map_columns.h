@@ -8,7 +8,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 
 enum { MAP_COLUMNS_BYTES = 128 << 10 }; /* 64 KiB of texts (proto/job.h), and what is around each */
 

@@ -4,7 +4,7 @@
 #ifndef SLUICE_MAP_RESOURCE_H
 #define SLUICE_MAP_RESOURCE_H
 
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 #include "server/state/cluster_map.h"
 
 enum policy_op { POLICY_SAME = 0, POLICY_SET = 1, POLICY_DROP = 2 };

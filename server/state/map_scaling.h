@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 
 enum { SCALING_DAYS = 30, SCALING_DECISIONS = 10 };
 

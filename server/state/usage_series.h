@@ -10,7 +10,7 @@
 #ifndef SLUICE_USAGE_SERIES_H
 #define SLUICE_USAGE_SERIES_H
 
-#include "server/cursor.h"
+#include "proto/util/cursor.h"
 
 enum usage_counter {
     /* Counted by the nodes. Bytes are those of partition keys and data. */

@@ -6,6 +6,7 @@
 #include "client/agent/csv.h"
 #include "client/agent/cut.h"
 #include "client/agent/settings.h"
+#include "client/agent/text.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
 
@@ -28,17 +29,17 @@ static void log_file(enum encoding_kind kind, const char *p, size_t n)
     char why[ERR_MAX];
     struct cutter c = {.encoding = kind,
                        .start = n % 2 == 0 ? pattern_open("[a-z]", PATTERN_AT_START, why) : NULL};
-    struct text t = {0};
+    struct strbuf t = {0};
     while (n > 0) {
         struct cut cut = cut_record(&c, p, n, true);
         sluice_assert(cut.raw > 0 && cut.raw <= n && cut.text <= cut.raw);
-        t.n = 0;
+        strbuf_truncate(&t, 0);
         cut_text(&c, p, cut.text, &t);
-        sluice_assert(utf8_valid(t.p, t.n));
+        sluice_assert(utf8_valid(t.data, t.len));
         p += cut.raw;
         n -= cut.raw;
     }
-    text_free(&t);
+    strbuf_free(&t);
     pattern_close(c.start);
 }
 
@@ -55,14 +56,14 @@ static void line(const char *p, size_t n)
         "[{\"optionName\":\"SINGLELINE\"},{\"optionName\":\"TOJSON\"},{\"optionName\":"
         "\"ADDSOURCE\"}]"};
     struct convert_error e;
-    struct text t = {0};
+    struct strbuf t = {0};
     text_add_utf8(&t, p, n);
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         json_t *list = json_loads(options[i], 0, NULL);
         struct convert *c = convert_open(list, "host", &e);
         const char *made;
         size_t made_n;
-        if (convert_text(c, "/file", t.p, t.n, &made, &made_n) == CONVERT_DONE) {
+        if (convert_text(c, "/file", t.data, t.len, &made, &made_n) == CONVERT_DONE) {
             json_t *json = json_loadb(made, made_n, JSON_ALLOW_NUL, NULL);
             sluice_assert(json != NULL);
             json_decref(json);
@@ -70,7 +71,7 @@ static void line(const char *p, size_t n)
         convert_close(c);
         json_decref(list);
     }
-    text_free(&t);
+    strbuf_free(&t);
 }
 
 static void checkpoints(const char *p, size_t n)

@@ -7,7 +7,7 @@
 
 static void read_block(const uint8_t *data, size_t size)
 {
-    struct cursor c = {.p = data, .end = data + size};
+    struct cursor c = {.p = data, .left = size};
     struct block_source source;
     struct block_table_part part;
     struct block_feed feed;
@@ -20,9 +20,9 @@ static void read_block(const uint8_t *data, size_t size)
     case BLOCK_ROWS:
         block_take_source(&c, &source);
         while (block_take_feed(&c, &feed)) {
-            struct cursor rows = {.p = feed.rows, .end = feed.rows + feed.len};
+            struct cursor rows = {.p = feed.rows, .left = feed.len};
             while (block_take_row(&rows, &row)) {
-                struct cursor cells = {.p = row.cells, .end = row.cells + row.cells_len};
+                struct cursor cells = {.p = row.cells, .left = row.cells_len};
                 cell_check(&state_types[3], &cells);
                 const uint8_t *end = cells.bad ? NULL : cell_skip(&state_types[3], row.cells);
                 sluice_assert(cells.bad || end == cells.p);
@@ -35,7 +35,7 @@ static void read_block(const uint8_t *data, size_t size)
 
 static void keep(void *user, const void *data, size_t len)
 {
-    bytes_put(user, (const uint8_t *)data + 12, len - 12);
+    out_append(user, (const uint8_t *)data + 12, len - 12);
 }
 
 /* An engine without a database: nothing runs. */
@@ -45,28 +45,28 @@ static void read_state(const uint8_t *data, size_t size)
     struct engine *e = state_engine_init(&s);
     const struct engine_task_options o = {.partition = true, .stream = "q"};
     char why[ERR_MAX];
-    struct bytes piece = {0}, first = {0}, second = {0};
+    struct out_buffer piece = {0}, first = {0}, second = {0};
     static const uint8_t head[12] = {1, 1};
-    bytes_put(&piece, head, sizeof head);
-    bytes_put(&piece, data, size);
+    out_append(&piece, head, sizeof head);
+    out_append(&piece, data, size);
     struct engine_task *t = engine_task_open(e, &o);
-    if (engine_restore(t, piece.p, piece.n, why) && engine_kept(t) > 0) {
+    if (engine_restore(t, piece.data, piece.len, why) && engine_kept(t) > 0) {
         engine_save(t, keep, &first, why);
         struct engine_task *back = engine_task_open(e, &o);
-        piece.n = sizeof head;
-        bytes_put(&piece, first.p, first.n);
-        sluice_assert(first.n > ENGINE_BLOCK_MAX / 2 ||
-                      engine_restore(back, piece.p, piece.n, why));
+        piece.len = sizeof head;
+        out_append(&piece, first.data, first.len);
+        sluice_assert(first.len > ENGINE_BLOCK_MAX / 2 ||
+                      engine_restore(back, piece.data, piece.len, why));
         engine_save(back, keep, &second, why);
-        sluice_assert(first.n > ENGINE_BLOCK_MAX / 2 ||
-                      (first.n == second.n && memcmp(first.p, second.p, first.n) == 0));
+        sluice_assert(first.len > ENGINE_BLOCK_MAX / 2 ||
+                      (first.len == second.len && memcmp(first.data, second.data, first.len) == 0));
         engine_task_close(back);
     }
     engine_task_close(t);
     sluice_assert(e->kept == 0);
-    bytes_free(&piece);
-    bytes_free(&first);
-    bytes_free(&second);
+    out_free(&piece);
+    out_free(&first);
+    out_free(&second);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -48,13 +48,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int64_t signed_s;
     if (e == AWS_E_NONE && aws_time_parse(s.timestamp, &signed_s)) {
         uint8_t key[AWS_SHA256] = {1}, hash[AWS_SHA256] = {2};
-        char region[65] = "", basic[AWS_TIME_BASIC_SIZE], made[2 * AWS_SHA256 + 1];
+        char region[65] = "", basic[CALENDAR_BASIC_MAX], made[2 * AWS_SHA256 + 1];
         memcpy(region, s.region.p != NULL ? s.region.p : "", min_u64(s.region.n, 64));
         struct aws_verify_options o = {.now_s = signed_s, .region = region, .service = "kinesis", .key = key, .body_sha256 = hash, .unsigned_payload = data[0] & 2,
                                        .streaming_payload = data[0] & 4};
         enum aws_error verified = aws_signature_verify(&r, &s, &arena, &o, &message);
         sluice_assert(verified != AWS_E_NONE); /* nobody guesses a signature */
-        aws_time_basic(basic, signed_s);
+        calendar_format_basic(basic, signed_s);
         static const char hex[] = "0200000000000000000000000000000000000000000000000000000000000000";
         if (aws_signature_compute(&r, &s, &arena, (struct aws_text){basic, 16}, key, (struct aws_text){hex, 64}, made)) {
             /* A presigned request's signature stands outside of what it signs; a header's too, unless authorization is signed itself. */

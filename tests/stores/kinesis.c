@@ -281,12 +281,12 @@ static bool take_over(struct game *g, uint32_t number)
 static void give_table(struct game *g)
 {
     for (uint32_t p = 0; p < PARTITIONS && g->query.n_tables > 0; p++) {
-        struct bytes b = {0};
+        struct out_buffer b = {0};
         block_put_table_part(
             &b, engine_id(g->engine),
             &(struct block_table_part){.parts = 1, .load = 1, .data = g->rows, .len = g->rows_len});
         g->queue[p][g->n_queue[p]++] = (struct record){
-            .key = "", .data = (char *)b.p, .data_len = (uint32_t)b.n, .time_ms = midnight_ms};
+            .key = "", .data = (char *)b.data, .data_len = (uint32_t)b.len, .time_ms = midnight_ms};
     }
 }
 

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "proto/util/calendar.h"
 #include "proto/util/err.h"
 
 enum { TRIES = 20, PAUSE_MS = 100, PASSPHRASE_MIN = 12 };
@@ -154,9 +154,9 @@ static int write_backup(struct cli *c, struct backup_head *h, const struct backu
     sluice__backup_content__pack(content, packed);
     uint8_t *file = backup_close(h, keys, (struct crypt_bytes){packed, len}, &n);
     char name[64], where[BACKUP_WHERE_MAX];
-    time_t made = (time_t)(h->made_ms / 1000);
-    struct tm utc;
-    strftime(name, sizeof name, "sluice-%Y%m%dT%H%M%SZ" BACKUP_END, gmtime_r(&made, &utc));
+    char made[CALENDAR_BASIC_MAX];
+    calendar_format_basic(made, (int64_t)(h->made_ms / 1000));
+    snprintf(name, sizeof name, "sluice-%s" BACKUP_END, made);
     bool ok = backup_write(c, c->words[0], name, file, n, where);
     if (ok && c->json) {
         cli_print_json(json_pack("{s:s, s:I, s:I}", "file", where, "bytes", (json_int_t)n, "things",

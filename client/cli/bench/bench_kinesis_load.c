@@ -6,6 +6,7 @@
 
 #include "client/cli/bench/bench_kinesis.h"
 #include "client/common/kinesis_answer.h"
+#include "proto/util/backoff.h"
 
 enum {
     ANSWER_MS = 30000,    /* a request without an answer for so long is given up */
@@ -171,7 +172,7 @@ static void pause_or_give_up(struct kinesis_connection *c, const char *why)
         all_failed(c, &k->rejected, why, "for too long");
         return;
     }
-    uint64_t most = min_u64(PAUSE_MAX_MS, (uint64_t)PAUSE_MS << min_u64(c->tries++, 10));
+    uint64_t most = backoff_delay(PAUSE_MS, PAUSE_MAX_MS, c->tries++);
     env_timer_start_ms(&c->timer, 1 + env_random_below(k->b.cli->env, most));
     c->state = KINESIS_PAUSED;
 }

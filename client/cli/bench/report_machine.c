@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "client/cli/bench/report.h"
+#include "proto/util/calendar.h"
 
 #ifndef SLUICE_COMMIT
 #define SLUICE_COMMIT "unknown"
@@ -57,15 +58,13 @@ static void file_system(const char *dir, char *out, size_t size)
 
 json_t *report_machine(const char *dir)
 {
-    char cpu[256], memory[64], files[512], when[64];
+    char cpu[256], memory[64], files[512], when[CALENDAR_TEXT_MAX];
     struct utsname u;
     uname(&u);
     proc_field("/proc/cpuinfo", "model name", cpu, sizeof cpu);
     proc_field("/proc/meminfo", "MemTotal", memory, sizeof memory);
     file_system(dir, files, sizeof files);
-    time_t now = time(NULL);
-    struct tm tm;
-    strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&now, &tm));
+    calendar_format_iso(when, time(NULL));
     return json_pack("{s:s, s:s, s:i, s:f, s:s, s:s, s:s, s:s, s:s}", "id", "machine", "cpu", cpu, "cores", (int)sysconf(_SC_NPROCESSORS_ONLN), "memory_gib",
                      strtod(memory, NULL) / (1 << 20), "kernel", u.release, "file_system", files, "version", SLUICE_VERSION, "commit", SLUICE_COMMIT, "time",
                      when);

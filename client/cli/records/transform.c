@@ -7,6 +7,7 @@
 #include "client/common/moment.h"
 #include "client/transform/transform.h"
 #include "proto/base64.h"
+#include "proto/util/strbuf.h"
 
 struct transforming {
     struct consume consume; /* the first field: the consumer's functions know it */
@@ -154,26 +155,14 @@ static bool answered(void *arg, size_t i, const char *line, size_t len)
 
 /* ---- lines --------------------------------------------------------------------------------------- */
 
-struct text {
-    char *text;
-    size_t len, cap;
-};
-
-static void add_line(struct text *t, const void *data, size_t n)
+static void add_line(struct strbuf *b, const void *data, size_t n)
 {
-    if (t->len + n + 1 > t->cap) {
-        t->cap = 2 * (t->len + n + 1);
-        t->text = xrealloc(t->text, t->cap);
-    }
-    if (n > 0) {
-        memcpy(t->text + t->len, data, n);
-    }
-    t->text[t->len + n] = '\n';
-    t->len += n + 1;
+    strbuf_add(b, data, n);
+    strbuf_putc(b, '\n');
 }
 
 /* False: told. */
-static bool add_record(struct text *t, const struct portion *p, size_t i)
+static bool add_record(struct strbuf *t, const struct portion *p, size_t i)
 {
     const struct sluice_consumer_record *r = &p->records->v[i];
     if (p->t->consume.json) {
@@ -200,15 +189,15 @@ static int filter(struct sluice_consumer_shard *s, const struct sluice_consumer_
 {
     struct transforming *t = s->user;
     struct portion p = {.t = t, .shard = s, .records = r};
-    struct text text = {0};
+    struct strbuf text = {0};
     bool good = !__atomic_load_n(&t->consume.broken, __ATOMIC_RELAXED);
     for (size_t i = 0; good && r->n > 0 && i <= r->n; i++) {
         good = add_record(&text, &p, i % r->n);
     }
     good = good &&
-           (r->n == 0 || filters_call(t->filters, text.text, text.len, r->n + 1, answered, &p));
+           (r->n == 0 || filters_call(t->filters, text.data, text.len, r->n + 1, answered, &p));
     free(p.first);
-    free(text.text);
+    strbuf_free(&text);
     return good ? 0 : 1;
 }
 

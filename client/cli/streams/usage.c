@@ -5,6 +5,7 @@
 
 #include "client/cli/cli.h"
 #include "client/common/moment.h"
+#include "proto/util/calendar.h"
 
 enum { SUBJECTS_MAX = 200000 };
 
@@ -214,12 +215,8 @@ static void print_list(struct printing *p, const struct usage_list *l)
 /* The first moment of the month, UTC. */
 static uint64_t month_begin(uint64_t now_ms)
 {
-    time_t now = (time_t)(now_ms / 1000);
-    struct tm tm;
-    gmtime_r(&now, &tm);
-    tm.tm_mday = 1;
-    tm.tm_hour = tm.tm_min = tm.tm_sec = 0;
-    return (uint64_t)timegm(&tm) * 1000;
+    struct calendar_time now = calendar_from_seconds((int64_t)(now_ms / 1000));
+    return (uint64_t)calendar_days(now.year, now.month, 1) * 86400000;
 }
 
 /* False: said on stderr. */

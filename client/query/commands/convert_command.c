@@ -16,10 +16,10 @@
 #include <unistd.h>
 
 #include "client/query/commands/command.h"
-#include "client/query/engine/bytes.h"
 #include "client/query/engine/lockdown.h"
 #include "client/query/db/parquet.h"
 #include "proto/base.h"
+#include "proto/util/cursor.h"
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
@@ -89,7 +89,7 @@ static void refused_add(int64_t row, void *user)
 {
     uint8_t index[4];
     put_u32(index, (uint32_t)row);
-    bytes_put(user, index, sizeof index);
+    out_append(user, index, sizeof index);
 }
 
 static bool convert_rows(struct duckdb *d, const struct memory_file *rows,
@@ -106,7 +106,7 @@ static bool convert_rows(struct duckdb *d, const struct memory_file *rows,
                                              .type = format->columns[i]->type,
                                              .path = format->columns[i]->path};
     }
-    struct bytes head = {0};
+    struct out_buffer head = {0};
     refused_add(0, &head); /* space for the count */
     const struct parquet_options o = {.rows = rows->path,
                                       .to = object->path,
@@ -117,10 +117,10 @@ static bool convert_rows(struct duckdb *d, const struct memory_file *rows,
                                       .refused = refused_add,
                                       .user = &head};
     bool ok = stream_copy(stdin, rows->stream, err) && parquet_write(d, &o, err);
-    put_u32(head.p, (uint32_t)(head.n / 4 - 1));
-    ok = ok && fwrite(head.p, 1, head.n, stdout) == head.n &&
+    put_u32(head.data, (uint32_t)(head.len / 4 - 1));
+    ok = ok && fwrite(head.data, 1, head.len, stdout) == head.len &&
          stream_copy(object->stream, stdout, err);
-    bytes_free(&head);
+    out_free(&head);
     free(columns);
     sluice__delivery_objects__free_unpacked(format, NULL);
     return ok;

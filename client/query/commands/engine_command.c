@@ -4,10 +4,10 @@
 
 #include "client/query/commands/command.h"
 #include "client/query/db/duckdb.h"
-#include "client/query/engine/bytes.h"
 #include "client/query/engine/engine.h"
 #include "client/query/engine/lockdown.h"
 #include "client/query/engine/wire.h"
+#include "proto/util/cursor.h"
 #include "proto/util/err.h"
 
 enum { TASKS_MAX = 1 << 20 };
@@ -19,7 +19,7 @@ struct server {
     size_t n_tasks;
     struct engine_record *records;
     size_t cap_records;
-    struct bytes body, answer;
+    struct out_buffer body, answer;
     struct wire_head head; /* of the answer */
     bool ready;            /* else `why` tells what is missing */
     char why[ERR_MAX];
@@ -36,7 +36,7 @@ static struct engine_task *task_of(struct server *s, uint32_t number)
 
 static bool open_engine(struct server *s, const struct wire_head *h)
 {
-    s->query = s->engine == NULL ? sluice__query__unpack(NULL, s->body.n, s->body.p) : NULL;
+    s->query = s->engine == NULL ? sluice__query__unpack(NULL, s->body.len, s->body.data) : NULL;
     if (s->query == NULL) {
         return err_fail(s->why, "the query is no message of this version");
     }
@@ -54,9 +54,9 @@ static bool open_engine(struct server *s, const struct wire_head *h)
         bool stream = t->stream[0] != '\0';
         const char *kind = stream ? "stream " : "delivery ",
                    *name = stream ? t->stream : t->delivery;
-        bytes_put(&s->answer, kind, strlen(kind));
-        bytes_put(&s->answer, name, strlen(name));
-        bytes_u8(&s->answer, '\n');
+        out_append(&s->answer, kind, strlen(kind));
+        out_append(&s->answer, name, strlen(name));
+        out_u8(&s->answer, '\n');
     }
     s->head.a = engine_id(s->engine);
     return true;
@@ -65,14 +65,14 @@ static bool open_engine(struct server *s, const struct wire_head *h)
 static bool open_task(struct server *s, const struct wire_head *h)
 {
     struct wire_task t;
-    if (s->engine == NULL || s->body.n < sizeof t || h->task >= TASKS_MAX ||
+    if (s->engine == NULL || s->body.len < sizeof t || h->task >= TASKS_MAX ||
         (h->task < s->n_tasks && s->tasks[h->task] != NULL)) {
         return err_fail(s->why, "task %u cannot be opened", h->task);
     }
-    memcpy(&t, s->body.p, sizeof t);
-    bytes_u8(&s->body, 0);
+    memcpy(&t, s->body.data, sizeof t);
+    out_u8(&s->body, 0);
     struct engine_task_options o = {.partition = t.partition != 0,
-                                    .stream = (const char *)s->body.p + sizeof t,
+                                    .stream = (const char *)s->body.data + sizeof t,
                                     .shard = t.shard,
                                     .created_s = t.created_s,
                                     .first = t.first,
@@ -92,9 +92,9 @@ static bool open_task(struct server *s, const struct wire_head *h)
 
 static void say(struct server *s, const struct wire_output *o, const void *key, const void *data)
 {
-    bytes_put(&s->answer, o, sizeof *o);
-    bytes_put(&s->answer, key, o->key_len);
-    bytes_put(&s->answer, data, o->data_len);
+    out_append(&s->answer, o, sizeof *o);
+    out_append(&s->answer, key, o->key_len);
+    out_append(&s->answer, data, o->data_len);
     s->head.n++;
 }
 
@@ -137,17 +137,17 @@ static bool read_records(struct server *s, const struct wire_head *h, struct cur
             s->records[i].data = cursor_take(c, w.data_len);
         }
     }
-    return !c->bad && c->p == c->end;
+    return !c->bad && c->left == 0;
 }
 
 static bool run(struct server *s, const struct wire_head *h)
 {
     struct engine_task *t = task_of(s, h->task);
-    struct cursor c = {.p = s->body.p, .end = s->body.p + s->body.n};
+    struct cursor c = {.p = s->body.data, .left = s->body.len};
     if (t == NULL) {
         return false;
     }
-    const uint8_t *cuts = h->b < s->body.n ? cursor_take(&c, h->b * sizeof(uint64_t)) : NULL;
+    const uint8_t *cuts = h->b < s->body.len ? cursor_take(&c, h->b * sizeof(uint64_t)) : NULL;
     c.bad |= h->b > 0 && cuts == NULL;
     if (!read_records(s, h, &c)) {
         return err_fail(s->why, "the request is not what its head says");
@@ -175,8 +175,8 @@ static bool run(struct server *s, const struct wire_head *h)
 static void piece(void *user, const void *data, size_t len)
 {
     struct server *s = user;
-    bytes_u32(&s->answer, (uint32_t)len);
-    bytes_put(&s->answer, data, len);
+    out_u32(&s->answer, (uint32_t)len);
+    out_append(&s->answer, data, len);
     s->head.n++;
 }
 
@@ -203,7 +203,7 @@ static bool answer(struct server *s, const struct wire_head *h)
         return open_task(s, h);
     case WIRE_RESTORE:
         t = task_of(s, h->task);
-        return t != NULL && engine_restore(t, s->body.p, s->body.n, s->why);
+        return t != NULL && engine_restore(t, s->body.data, s->body.len, s->why);
     case WIRE_RUN:
         return run(s, h);
     case WIRE_SAVE:
@@ -227,22 +227,22 @@ static bool serve_one(struct server *s)
     if (!read_all(&h, sizeof h) || h.len > WIRE_BODY_MAX) {
         return false;
     }
-    s->body.n = 0;
-    bytes_room(&s->body, h.len + 1);
-    if (!read_all(s->body.p, h.len)) {
+    s->body.len = 0;
+    out_reserve(&s->body, h.len + 1);
+    if (!read_all(s->body.data, h.len)) {
         return false;
     }
-    s->body.n = h.len;
-    s->answer.n = 0;
+    s->body.len = h.len;
+    s->answer.len = 0;
     s->head = (struct wire_head){.kind = h.kind, .task = h.task};
     if (!answer(s, &h)) {
-        s->answer.n = 0;
-        bytes_put(&s->answer, s->why, strlen(s->why));
+        s->answer.len = 0;
+        out_append(&s->answer, s->why, strlen(s->why));
         s->head = (struct wire_head){.kind = WIRE_FAILED, .task = h.task};
     }
-    s->head.len = s->answer.n;
+    s->head.len = s->answer.len;
     return fwrite(&s->head, sizeof s->head, 1, stdout) == 1 &&
-           fwrite(s->answer.p, 1, s->answer.n, stdout) == s->answer.n && fflush(stdout) == 0;
+           fwrite(s->answer.data, 1, s->answer.len, stdout) == s->answer.len && fflush(stdout) == 0;
 }
 
 int command_engine(int n, char **words)
@@ -268,7 +268,7 @@ int command_engine(int n, char **words)
     }
     free(s.tasks);
     free(s.records);
-    bytes_free(&s.body);
-    bytes_free(&s.answer);
+    out_free(&s.body);
+    out_free(&s.answer);
     return 0;
 }

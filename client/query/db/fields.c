@@ -6,96 +6,23 @@
 
 #include "proto/base.h"
 #include "proto/json_reader.h"
+#include "proto/util/calendar.h"
 
-enum { DEPTH_MAX = 64, NUMBER_MAX = 63, DATE_DIGITS = 10, HUGE_DIGITS = 38 };
+enum { DEPTH_MAX = 64, NUMBER_MAX = 63, HUGE_DIGITS = 38 };
 
 /* ---- times ---- */
-
-static bool digits(const char **p, const char *end, unsigned n, int64_t *out)
-{
-    *out = 0;
-    for (unsigned i = 0; i < n; i++, (*p)++) {
-        if (*p == end || **p < '0' || **p > '9') {
-            return false;
-        }
-        *out = *out * 10 + (**p - '0');
-    }
-    return true;
-}
-
-static bool mark(const char **p, const char *end, char c)
-{
-    bool there = *p < end && **p == c;
-    *p += there;
-    return there;
-}
-
-/* Days since 1970, by years that begin in March, so that the leap day comes last. */
-static int64_t days(int64_t year, int64_t month, int64_t day)
-{
-    year -= month <= 2;
-    int64_t era = (year >= 0 ? year : year - 399) / 400, of_era = year - era * 400;
-    int64_t of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-    return era * 146097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719468;
-}
-
-static bool day_ok(int64_t year, int64_t month, int64_t day)
-{
-    static const uint8_t of_month[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    bool leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    return month >= 1 && month <= 12 && day >= 1 &&
-           day <= of_month[month - 1] + (month == 2 && leap);
-}
-
-/* "Z", "+02", "+0200", "+02:00", or nothing, up to the end. */
-static bool read_offset(const char *p, const char *end, int64_t *s)
-{
-    int64_t hours = 0, minutes = 0;
-    *s = 0;
-    if (p == end || (*p == 'Z' && p + 1 == end)) {
-        return true;
-    }
-    bool west = *p == '-';
-    if ((!west && *p != '+') || (p++, !digits(&p, end, 2, &hours))) {
-        return false;
-    }
-    if (p < end && (mark(&p, end, ':'), !digits(&p, end, 2, &minutes))) {
-        return false;
-    }
-    *s = (west ? -1 : 1) * (hours * 3600 + minutes * 60);
-    return p == end && hours < 24 && minutes < 60;
-}
 
 /* A date alone is no time: it stays a text, which compares and sorts as well. */
 bool field_time(const char *p, size_t n, int64_t *us)
 {
-    const char *end = p + n;
-    int64_t year, month, day, hour, minute, second = 0, fraction = 0, offset;
-    if (n <= DATE_DIGITS || !digits(&p, end, 4, &year) || !mark(&p, end, '-') ||
-        !digits(&p, end, 2, &month) || !mark(&p, end, '-') || !digits(&p, end, 2, &day) ||
-        !(mark(&p, end, 'T') || mark(&p, end, ' ')) || !digits(&p, end, 2, &hour) ||
-        !mark(&p, end, ':') || !digits(&p, end, 2, &minute)) {
+    unsigned options =
+        ISO_SPACE | ISO_OPTIONAL_SECONDS | ISO_EMPTY_FRACTION | ISO_EXACT | ISO_LOOSE_ZONE;
+    int64_t seconds;
+    uint32_t fraction;
+    if (!calendar_parse_iso(p, n, options, &seconds, &fraction)) {
         return false;
     }
-    if (mark(&p, end, ':') && !digits(&p, end, 2, &second)) {
-        return false;
-    }
-    if (mark(&p, end, '.')) {
-        int64_t unit = 1000000;
-        for (; p < end && *p >= '0' && *p <= '9'; p++) {
-            unit /= 10;
-            fraction += (*p - '0') * unit;
-            if (unit == 0 && *p != '0') {
-                return false; /* finer than a microsecond: a text keeps it */
-            }
-        }
-    }
-    if (!read_offset(p, end, &offset) || !day_ok(year, month, day) || hour > 23 || minute > 59 ||
-        second > 59) {
-        return false;
-    }
-    int64_t s = days(year, month, day) * 86400 + hour * 3600 + minute * 60 + second - offset;
-    *us = s * 1000000 + fraction;
+    *us = seconds * 1000000 + fraction;
     return true;
 }
 

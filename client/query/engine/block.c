@@ -5,54 +5,55 @@
 
 enum { HAS_ENDED = 1, IS_AT_END = 2, SOURCE_IDS = 48 };
 
-void block_begin(struct bytes *b, enum block_kind kind, uint32_t plan)
+void block_begin(struct out_buffer *b, enum block_kind kind, uint32_t plan)
 {
-    bytes_u8(b, BLOCK_VERSION);
-    bytes_u8(b, (uint8_t)kind);
-    bytes_u32(b, plan);
+    out_u8(b, BLOCK_VERSION);
+    out_u8(b, (uint8_t)kind);
+    out_u32(b, plan);
 }
 
-void block_put_source(struct bytes *b, const struct block_source *s)
+void block_put_source(struct out_buffer *b, const struct block_source *s)
 {
-    bytes_u8(b, (uint8_t)((s->ended ? HAS_ENDED : 0) | (s->at_end ? IS_AT_END : 0)));
-    bytes_u32(b, s->origin);
-    bytes_u32(b, s->shard);
-    bytes_put(b, s->stream, sizeof s->stream);
-    bytes_put(b, s->first.b, sizeof s->first.b);
-    bytes_put(b, s->last.b, sizeof s->last.b);
+    out_u8(b, (uint8_t)((s->ended ? HAS_ENDED : 0) | (s->at_end ? IS_AT_END : 0)));
+    out_u32(b, s->origin);
+    out_u32(b, s->shard);
+    out_append(b, s->stream, sizeof s->stream);
+    out_append(b, s->first.b, sizeof s->first.b);
+    out_append(b, s->last.b, sizeof s->last.b);
 }
 
-void block_put_feed(struct bytes *b, const struct block_feed *f)
+void block_put_feed(struct out_buffer *b, const struct block_feed *f)
 {
-    bytes_u32(b, f->number);
-    bytes_i64(b, f->clock);
-    bytes_i64(b, f->greatest);
-    bytes_u32(b, (uint32_t)f->len);
-    bytes_put(b, f->rows, f->len);
+    out_u32(b, f->number);
+    out_i64(b, f->clock);
+    out_i64(b, f->greatest);
+    out_u32(b, (uint32_t)f->len);
+    out_append(b, f->rows, f->len);
 }
 
-size_t block_row_begin(struct bytes *b, int64_t time, int64_t n, const char *key, uint32_t key_len)
+size_t block_row_begin(struct out_buffer *b, int64_t time, int64_t n, const char *key,
+                       uint32_t key_len)
 {
-    size_t at = b->n;
-    uint8_t *p = bytes_room(b, BLOCK_ROW + key_len);
+    size_t at = b->len;
+    uint8_t *p = out_reserve(b, BLOCK_ROW + key_len);
     put_u64(p + 4, (uint64_t)time);
     put_u64(p + 12, (uint64_t)n);
     put_u32(p + 20, key_len);
     if (key_len > 0) {
         memcpy(p + BLOCK_ROW, key, key_len);
     }
-    b->n += BLOCK_ROW + key_len;
+    b->len += BLOCK_ROW + key_len;
     return at;
 }
 
-void block_put_table_part(struct bytes *b, uint32_t plan, const struct block_table_part *p)
+void block_put_table_part(struct out_buffer *b, uint32_t plan, const struct block_table_part *p)
 {
     block_begin(b, BLOCK_TABLE, plan);
-    bytes_u32(b, p->table);
-    bytes_i64(b, (int64_t)p->load);
-    bytes_u32(b, p->part);
-    bytes_u32(b, p->parts);
-    bytes_put(b, p->data, p->len);
+    out_u32(b, p->table);
+    out_i64(b, (int64_t)p->load);
+    out_u32(b, p->part);
+    out_u32(b, p->parts);
+    out_append(b, p->data, p->len);
 }
 
 unsigned block_open(struct cursor *c, uint32_t plan)
@@ -80,7 +81,7 @@ void block_take_source(struct cursor *c, struct block_source *s)
 
 bool block_take_feed(struct cursor *c, struct block_feed *f)
 {
-    if (c->bad || c->p == c->end) {
+    if (c->bad || c->left == 0) {
         return false;
     }
     f->number = cursor_u32(c);
@@ -93,7 +94,7 @@ bool block_take_feed(struct cursor *c, struct block_feed *f)
 
 bool block_take_row(struct cursor *c, struct block_row *r)
 {
-    if (c->bad || c->p == c->end) {
+    if (c->bad || c->left == 0) {
         return false;
     }
     uint32_t len = cursor_u32(c);
@@ -117,7 +118,7 @@ bool block_take_table_part(struct cursor *c, struct block_table_part *p)
     p->load = (uint64_t)cursor_i64(c);
     p->part = cursor_u32(c);
     p->parts = cursor_u32(c);
-    p->len = (size_t)(c->end - c->p);
+    p->len = c->left;
     p->data = cursor_take(c, p->len);
     return !c->bad && p->part < p->parts;
 }

@@ -23,8 +23,8 @@
 #ifndef SLUICE_QUERY_BLOCK_H
 #define SLUICE_QUERY_BLOCK_H
 
-#include "client/query/engine/bytes.h"
 #include "proto/batch.h"
+#include "proto/util/cursor.h"
 
 #define BLOCK_NEVER INT64_MIN
 #define BLOCK_PARTITIONS UINT32_MAX
@@ -57,17 +57,18 @@ struct block_table_part {
     size_t len;
 };
 
-void block_begin(struct bytes *b, enum block_kind kind, uint32_t plan);
-void block_put_source(struct bytes *b, const struct block_source *s);
-void block_put_feed(struct bytes *b, const struct block_feed *f);
+void block_begin(struct out_buffer *b, enum block_kind kind, uint32_t plan);
+void block_put_source(struct out_buffer *b, const struct block_source *s);
+void block_put_feed(struct out_buffer *b, const struct block_feed *f);
 /* Begins a row. Its cells are to be appended, then block_row_end() with what this returned. */
-size_t block_row_begin(struct bytes *b, int64_t time, int64_t n, const char *key, uint32_t key_len);
-static inline void block_row_end(struct bytes *b, size_t at)
+size_t block_row_begin(struct out_buffer *b, int64_t time, int64_t n, const char *key,
+                       uint32_t key_len);
+static inline void block_row_end(struct out_buffer *b, size_t at)
 {
-    put_u32(b->p + at, (uint32_t)(b->n - at - 4));
+    put_u32(b->data + at, (uint32_t)(b->len - at - 4));
 }
 /* A whole record for the hidden stream. `plan` is engine_plan()->id. */
-void block_put_table_part(struct bytes *b, uint32_t plan, const struct block_table_part *p);
+void block_put_table_part(struct out_buffer *b, uint32_t plan, const struct block_table_part *p);
 
 /* What follows reads. `c` is at the record's beginning; kind 0: it is of another plan or of a later version, and left out. */
 unsigned block_open(struct cursor *c, uint32_t plan);

@@ -165,44 +165,44 @@ void cells_close(struct cells *c)
     c->children = NULL;
 }
 
-static void put_list(const struct cells *c, uint64_t row, struct bytes *out)
+static void put_list(const struct cells *c, uint64_t row, struct out_buffer *out)
 {
     const uint64_t *entry = (const uint64_t *)(const void *)c->data + 2 * row; /* offset, length */
-    bytes_u32(out, (uint32_t)entry[1]);
+    out_u32(out, (uint32_t)entry[1]);
     for (uint64_t i = 0; i < entry[1]; i++) {
         cells_put(&c->children[0], entry[0] + i, out);
     }
 }
 
-void cells_put(const struct cells *c, uint64_t row, struct bytes *out)
+void cells_put(const struct cells *c, uint64_t row, struct out_buffer *out)
 {
     const struct cell_type *t = c->type;
     size_t n, at;
     if (cells_null(c, row)) {
-        bytes_u8(out, 0);
+        out_u8(out, 0);
         return;
     }
-    bytes_u8(out, 1);
+    out_u8(out, 1);
     switch (t->form) {
     case CELL_FIXED:
-        bytes_put(out, c->data + row * t->width, t->width);
+        out_append(out, c->data + row * t->width, t->width);
         break;
     case CELL_TEXT: {
         const char *text = cells_text(c, row, &n);
-        bytes_u32(out, (uint32_t)n);
-        bytes_put(out, text, n);
+        out_u32(out, (uint32_t)n);
+        out_append(out, text, n);
         break;
     }
     default:
-        at = out->n;
-        bytes_u32(out, 0);
+        at = out->len;
+        out_u32(out, 0);
         if (t->form == CELL_LIST) {
             put_list(c, row, out);
         }
         for (size_t i = 0; t->form == CELL_STRUCT && i < t->n_children; i++) {
             cells_put(&c->children[i], row, out);
         }
-        put_u32(out->p + at, (uint32_t)(out->n - at - 4));
+        put_u32(out->data + at, (uint32_t)(out->len - at - 4));
     }
 }
 
@@ -214,12 +214,12 @@ static void check_nested(const struct cell_type *t, struct cursor *c, unsigned d
 {
     uint32_t len = cursor_u32(c);
     const uint8_t *p = cursor_take(c, len);
-    struct cursor in = {.p = p, .end = p + (p != NULL ? len : 0), .bad = p == NULL};
+    struct cursor in = {.p = p, .left = p != NULL ? len : 0, .bad = p == NULL};
     uint32_t n = t->form == CELL_LIST ? cursor_u32(&in) : (uint32_t)t->n_children;
     for (uint32_t i = 0; i < n && !in.bad; i++) {
         check(&t->children[t->form == CELL_LIST ? 0 : i], &in, depth + 1);
     }
-    c->bad |= in.bad || in.p != in.end;
+    c->bad |= in.bad || in.left != 0;
 }
 
 static void check(const struct cell_type *t, struct cursor *c, unsigned depth)

@@ -11,7 +11,7 @@
 #define SLUICE_QUERY_CELLS_H
 
 #include "client/query/db/duckdb_api.h"
-#include "client/query/engine/bytes.h"
+#include "proto/util/cursor.h"
 
 enum cell_form { CELL_FIXED, CELL_TEXT, CELL_LIST, CELL_STRUCT, CELL_OTHER };
 struct cell_type {
@@ -54,7 +54,7 @@ static inline const char *cells_text(const struct cells *c, uint64_t row, size_t
 }
 /* NAN: NULL, or no number. */
 double cells_number(const struct cells *c, uint64_t row);
-void cells_put(const struct cells *c, uint64_t row, struct bytes *out);
+void cells_put(const struct cells *c, uint64_t row, struct out_buffer *out);
 
 /* Steps over a cell, and checks all of it. c->bad: it is no cell of this type. */
 void cell_check(const struct cell_type *t, struct cursor *c);

@@ -8,12 +8,15 @@
 #include "client/query/db/fields.h"
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/calendar.h"
+#include "proto/util/csv.h"
+#include "proto/util/json_escape.h"
 
 #define DAY_US INT64_C(86400000000)
 
 /* ---- numbers ---- */
 
-static void put_digits(struct bytes *out, unsigned __int128 v, unsigned fraction)
+static void put_digits(struct out_buffer *out, unsigned __int128 v, unsigned fraction)
 {
     char text[64], *p = text + sizeof text;
     unsigned n = 0;
@@ -24,18 +27,18 @@ static void put_digits(struct bytes *out, unsigned __int128 v, unsigned fraction
         *--p = (char)('0' + (unsigned)(v % 10));
         v /= 10;
     } while (++n <= fraction || v > 0);
-    bytes_put(out, p, (size_t)(text + sizeof text - p));
+    out_append(out, p, (size_t)(text + sizeof text - p));
 }
 
-static void put_exact(struct bytes *out, __int128 v, unsigned fraction)
+static void put_exact(struct out_buffer *out, __int128 v, unsigned fraction)
 {
     if (v < 0) {
-        bytes_u8(out, '-');
+        out_u8(out, '-');
     }
     put_digits(out, v < 0 ? -(unsigned __int128)v : (unsigned __int128)v, fraction);
 }
 
-void encode_whole(struct bytes *out, int64_t v)
+void encode_whole(struct out_buffer *out, int64_t v)
 {
     char text[24], *p = text + sizeof text;
     uint64_t left = v < 0 ? -(uint64_t)v : (uint64_t)v;
@@ -46,12 +49,12 @@ void encode_whole(struct bytes *out, int64_t v)
     if (v < 0) {
         *--p = '-';
     }
-    bytes_put(out, p, (size_t)(text + sizeof text - p));
+    out_append(out, p, (size_t)(text + sizeof text - p));
 }
 
 /* Most doubles that people have are decimals of few digits. A whole number below 2^53, divided by a power of ten that is
  * exact, gives the double that the decimal stands for. */
-static bool put_short(struct bytes *out, double v)
+static bool put_short(struct out_buffer *out, double v)
 {
     static const double powers[] = {1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6};
     if (fabs(v) >= 1e9 || v == 0) {
@@ -67,11 +70,11 @@ static bool put_short(struct bytes *out, double v)
     return false;
 }
 
-static void put_double(struct bytes *out, double v, bool single)
+static void put_double(struct out_buffer *out, double v, bool single)
 {
     char text[40];
     if (!isfinite(v)) {
-        bytes_put(out, "null", 4);
+        out_append(out, "null", 4);
         return;
     }
     if (!single && put_short(out, v)) {
@@ -83,44 +86,29 @@ static void put_double(struct bytes *out, double v, bool single)
             break;
         }
     }
-    bytes_put(out, text, strlen(text));
+    out_append(out, text, strlen(text));
     if (strpbrk(text, ".e") == NULL) {
-        bytes_put(out, ".0", 2);
+        out_append(out, ".0", 2);
     }
 }
 
-void encode_double(struct bytes *out, double v)
+void encode_double(struct out_buffer *out, double v)
 {
     put_double(out, v, false);
 }
 
 /* ---- times ---- */
 
-/* From days since 1970, by years that begin in March. */
-static void date_of(int64_t days, int64_t *year, unsigned *month, unsigned *day)
+static void put_date(struct out_buffer *out, int64_t days)
 {
-    days += 719468;
-    int64_t era = (days >= 0 ? days : days - 146096) / 146097, in_era = days - era * 146097;
-    int64_t of_era = (in_era - in_era / 1460 + in_era / 36524 - in_era / 146096) / 365;
-    int64_t of_year = in_era - (365 * of_era + of_era / 4 - of_era / 100);
-    int64_t march = (5 * of_year + 2) / 153;
-    *day = (unsigned)(of_year - (153 * march + 2) / 5 + 1);
-    *month = (unsigned)(march < 10 ? march + 3 : march - 9);
-    *year = of_era + era * 400 + (*month <= 2);
-}
-
-static void put_date(struct bytes *out, int64_t days)
-{
-    int64_t year;
-    unsigned month, day;
+    struct calendar_time t = calendar_from_seconds(days * 86400);
     char text[48];
-    date_of(days, &year, &month, &day);
-    int n = snprintf(text, sizeof text, "%04lld-%02u-%02u", (long long)year, month, day);
-    bytes_put(out, text, (size_t)n);
+    int n = snprintf(text, sizeof text, "%04lld-%02u-%02u", (long long)t.year, t.month, t.day);
+    out_append(out, text, (size_t)n);
 }
 
 /* fraction_ms: three digits are there in any case. */
-static void put_clock(struct bytes *out, int64_t us, bool fraction_ms)
+static void put_clock(struct out_buffer *out, int64_t us, bool fraction_ms)
 {
     char text[48];
     unsigned s = (unsigned)(us / 1000000), fraction = (unsigned)(us % 1000000);
@@ -130,66 +118,36 @@ static void put_clock(struct bytes *out, int64_t us, bool fraction_ms)
     } else if (fraction_ms || fraction != 0) {
         n += snprintf(text + n, sizeof text - (size_t)n, ".%03u", fraction / 1000);
     }
-    bytes_put(out, text, (size_t)n);
+    out_append(out, text, (size_t)n);
 }
 
-static void put_moment(struct bytes *out, int64_t us)
+static void put_moment(struct out_buffer *out, int64_t us)
 {
     if (us == INT64_MAX || us == -INT64_MAX) {
         const char *text = us > 0 ? "infinity" : "-infinity";
-        bytes_put(out, text, strlen(text));
+        out_append(out, text, strlen(text));
         return;
     }
     int64_t days = (us - (us < 0 ? DAY_US - 1 : 0)) / DAY_US;
     put_date(out, days);
-    bytes_u8(out, 'T');
+    out_u8(out, 'T');
     put_clock(out, us - days * DAY_US, true);
-    bytes_u8(out, 'Z');
+    out_u8(out, 'Z');
 }
 
 /* ---- texts ---- */
 
-static void put_escaped(struct bytes *out, uint8_t c)
+void encode_text(struct out_buffer *out, const char *text, size_t n)
 {
-    static const char *const names = "btnvfr"; /* 8 to 13; JSON has no \v */
-    char text[8];
-    if (c == '"' || c == '\\') {
-        snprintf(text, sizeof text, "\\%c", c);
-    } else if (c >= 8 && c <= 13 && c != 11) {
-        snprintf(text, sizeof text, "\\%c", names[c - 8]);
-    } else {
-        snprintf(text, sizeof text, "\\u%04x", c);
-    }
-    bytes_put(out, text, strlen(text));
+    const struct json_style style = {.short_escapes = JSON_SHORT_ALL,
+                                     .non_ascii = utf8_valid(text, n) ? NULL : "\xef\xbf\xbd"};
+    json_quote(byte_writer_buffer(out), text, n, &style);
 }
 
-void encode_text(struct bytes *out, const char *text, size_t n)
-{
-    bool valid = utf8_valid(text, n);
-    size_t from = 0;
-    bytes_u8(out, '"');
-    for (size_t i = 0; i < n; i++) {
-        uint8_t c = (uint8_t)text[i];
-        bool strange = !valid && c >= 0x80;
-        if (c >= 0x20 && c != '"' && c != '\\' && !strange) {
-            continue;
-        }
-        bytes_put(out, text + from, i - from);
-        from = i + 1;
-        if (strange) {
-            bytes_put(out, "\xef\xbf\xbd", 3);
-        } else {
-            put_escaped(out, c);
-        }
-    }
-    bytes_put(out, text + from, n - from);
-    bytes_u8(out, '"');
-}
-
-void encode_name(struct bytes *out, const char *name)
+void encode_name(struct out_buffer *out, const char *name)
 {
     encode_text(out, name, strlen(name));
-    bytes_u8(out, ':');
+    out_u8(out, ':');
 }
 
 /* ---- values ---- */
@@ -259,13 +217,13 @@ double cells_number(const struct cells *c, uint64_t row)
 }
 
 /* Numbers and times, without quotes. */
-static void put_fixed(struct bytes *out, const struct cells *c, uint64_t row)
+static void put_fixed(struct out_buffer *out, const struct cells *c, uint64_t row)
 {
     const struct cell_type *t = c->type;
     const uint8_t *p = c->data + row * t->width;
     switch (t->id) {
     case DUCKDB_BOOLEAN:
-        bytes_put(out, *p ? "true" : "false", *p ? 4 : 5);
+        out_append(out, *p ? "true" : "false", *p ? 4 : 5);
         break;
     case DUCKDB_BIGINT:
         encode_whole(out, (int64_t)get_u64(p));
@@ -312,51 +270,51 @@ static void put_fixed(struct bytes *out, const struct cells *c, uint64_t row)
     }
 }
 
-static void put_json(struct bytes *out, const struct cells *c, uint64_t row);
+static void put_json(struct out_buffer *out, const struct cells *c, uint64_t row);
 
-static void put_nested(struct bytes *out, const struct cells *c, uint64_t row)
+static void put_nested(struct out_buffer *out, const struct cells *c, uint64_t row)
 {
     const struct cell_type *t = c->type;
     bool map = t->id == DUCKDB_MAP, list = t->form == CELL_LIST && !map;
     const uint64_t *entry = (const uint64_t *)(const void *)c->data + 2 * row;
     uint64_t n = t->form == CELL_LIST ? entry[1] : t->n_children;
-    bytes_u8(out, list ? '[' : '{');
+    out_u8(out, list ? '[' : '{');
     for (uint64_t i = 0; i < n; i++) {
         if (i > 0) {
-            bytes_u8(out, ',');
+            out_u8(out, ',');
         }
         if (list) {
             put_json(out, &c->children[0], entry[0] + i);
         } else if (map) { /* names of members are texts, whatever the key is */
-            struct bytes key = {0};
+            struct out_buffer key = {0};
             put_json(&key, &c->children[0].children[0], entry[0] + i);
-            sluice_assert(key.p != NULL);
-            if (key.p[0] == '"') {
-                bytes_put(out, key.p, key.n);
+            sluice_assert(key.data != NULL);
+            if (key.data[0] == '"') {
+                out_append(out, key.data, key.len);
             } else {
-                encode_text(out, (const char *)key.p, key.n);
+                encode_text(out, (const char *)key.data, key.len);
             }
-            bytes_free(&key);
-            bytes_u8(out, ':');
+            out_free(&key);
+            out_u8(out, ':');
             put_json(out, &c->children[0].children[1], entry[0] + i);
         } else {
             encode_name(out, t->names[i]);
             put_json(out, &c->children[i], row);
         }
     }
-    bytes_u8(out, list ? ']' : '}');
+    out_u8(out, list ? ']' : '}');
 }
 
-static void put_json(struct bytes *out, const struct cells *c, uint64_t row)
+static void put_json(struct out_buffer *out, const struct cells *c, uint64_t row)
 {
     const struct cell_type *t = c->type;
     size_t n;
     if (cells_null(c, row)) {
-        bytes_put(out, "null", 4);
+        out_append(out, "null", 4);
     } else if (t->form == CELL_TEXT) {
         const char *text = cells_text(c, row, &n);
         if (t->json) {
-            bytes_put(out, text, n);
+            out_append(out, text, n);
         } else {
             encode_text(out, text, n);
         }
@@ -366,71 +324,53 @@ static void put_json(struct bytes *out, const struct cells *c, uint64_t row)
     } else if (t->form != CELL_FIXED) {
         put_nested(out, c, row);
     } else if (is_quoted(t)) {
-        bytes_u8(out, '"');
+        out_u8(out, '"');
         put_fixed(out, c, row);
-        bytes_u8(out, '"');
+        out_u8(out, '"');
     } else {
         put_fixed(out, c, row);
     }
 }
 
-void encode_json_row(struct bytes *out, const struct cells *c, const struct bytes *names, size_t n,
-                     uint64_t row)
+void encode_json_row(struct out_buffer *out, const struct cells *c, const struct out_buffer *names,
+                     size_t n, uint64_t row)
 {
-    bytes_u8(out, '{');
+    out_u8(out, '{');
     for (size_t i = 0; i < n; i++) {
         if (i > 0) {
-            bytes_u8(out, ',');
+            out_u8(out, ',');
         }
-        bytes_put(out, names[i].p, names[i].n);
+        out_append(out, names[i].data, names[i].len);
         put_json(out, &c[i], row);
     }
-    bytes_u8(out, '}');
+    out_u8(out, '}');
 }
 
 /* ---- CSV ---- */
 
-static void put_csv_text(struct bytes *out, const char *text, size_t n)
-{
-    bool plain = n > 0;
-    for (size_t i = 0; i < n && plain; i++) {
-        plain = text[i] != '"' && text[i] != ',' && text[i] != '\n' && text[i] != '\r';
-    }
-    if (plain) {
-        bytes_put(out, text, n);
-        return;
-    }
-    bytes_u8(out, '"');
-    for (size_t i = 0; i < n; i++) {
-        bytes_put(out, "\"", text[i] == '"');
-        bytes_u8(out, (uint8_t)text[i]);
-    }
-    bytes_u8(out, '"');
-}
-
-void encode_csv_row(struct bytes *out, const struct cells *c, size_t n, uint64_t row)
+void encode_csv_row(struct out_buffer *out, const struct cells *c, size_t n, uint64_t row)
 {
     for (size_t i = 0; i < n; i++) {
         size_t len;
         if (i > 0) {
-            bytes_u8(out, ',');
+            out_u8(out, ',');
         }
         if (cells_null(&c[i], row)) {
             continue;
         }
         if (c[i].type->form == CELL_TEXT) {
             const char *text = cells_text(&c[i], row, &len);
-            put_csv_text(out, text, len);
+            csv_write_field(byte_writer_buffer(out), text, len);
         } else if (c[i].type->id == DUCKDB_ENUM) {
             const char *name = c[i].type->names[(size_t)whole_of(&c[i], row)];
-            put_csv_text(out, name, strlen(name));
+            csv_write_field(byte_writer_buffer(out), name, strlen(name));
         } else if (c[i].type->form == CELL_FIXED) {
             put_fixed(out, &c[i], row);
         } else {
-            struct bytes nested = {0};
+            struct out_buffer nested = {0};
             put_json(&nested, &c[i], row);
-            put_csv_text(out, (const char *)nested.p, nested.n);
-            bytes_free(&nested);
+            csv_write_field(byte_writer_buffer(out), (const char *)nested.data, nested.len);
+            out_free(&nested);
         }
     }
 }

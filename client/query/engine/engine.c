@@ -394,7 +394,7 @@ static void close_statement(struct engine *e, struct engine_statement *s)
         prepared_close(&f->scan);
     }
     for (size_t i = 0; s->names != NULL && i < s->query.n - s->first + s->n_added; i++) {
-        bytes_free(&s->names[i]);
+        out_free(&s->names[i]);
     }
     free(s->names);
     free(s->feeds);
@@ -415,10 +415,10 @@ void engine_close(struct engine *e)
         prepared_close(&r->lines);
         free(r->columns);
         free(r->origins);
-        bytes_free(&r->portion);
+        out_free(&r->portion);
     }
     for (size_t i = 0; e->run.blocks != NULL && i < e->n_feeds * e->partitions; i++) {
-        bytes_free(&e->run.blocks[i]);
+        out_free(&e->run.blocks[i]);
     }
     close_rows(&e->now);
     said_free(&e->run.outputs);

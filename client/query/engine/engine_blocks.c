@@ -9,9 +9,9 @@ enum { HEAD = 128, FEED_HEAD = 24 };
 void blocks_clear(struct engine *e)
 {
     for (size_t i = 0; i < e->n_feeds * e->partitions; i++) {
-        e->run.blocks[i].n = 0;
+        e->run.blocks[i].len = 0;
         if (e->run.blocks[i].cap > 4 * ENGINE_BLOCK_MAX) {
-            bytes_free(&e->run.blocks[i]);
+            out_free(&e->run.blocks[i]);
         }
     }
     memset(e->run.sizes, 0, e->partitions * sizeof *e->run.sizes);
@@ -35,7 +35,7 @@ struct blocks_mark *blocks_mark(const struct engine *e, const struct engine_feed
     m->greatest = e->run.greatest[f->number];
     m->strange = e->run.strange;
     for (uint32_t p = 0; p < e->partitions; p++) {
-        m->bytes[p] = e->run.blocks[p * e->n_feeds + f->number].n;
+        m->bytes[p] = e->run.blocks[p * e->n_feeds + f->number].len;
     }
     return m;
 }
@@ -45,9 +45,9 @@ void blocks_back(struct engine *e, const struct blocks_mark *m)
     e->run.greatest[m->feed] = m->greatest;
     e->run.strange = m->strange;
     for (uint32_t p = 0; p < e->partitions; p++) {
-        struct bytes *b = &e->run.blocks[p * e->n_feeds + m->feed];
-        e->run.sizes[p] -= b->n - m->bytes[p];
-        b->n = m->bytes[p];
+        struct out_buffer *b = &e->run.blocks[p * e->n_feeds + m->feed];
+        e->run.sizes[p] -= b->len - m->bytes[p];
+        b->len = m->bytes[p];
     }
 }
 
@@ -56,8 +56,8 @@ void blocks_back(struct engine *e, const struct blocks_mark *m)
 static void add(struct engine *e, const struct engine_feed *f, uint32_t partition,
                 const struct cells *c, uint64_t row)
 {
-    struct bytes *b = &e->run.blocks[partition * e->n_feeds + f->number];
-    size_t key_len, before = b->n;
+    struct out_buffer *b = &e->run.blocks[partition * e->n_feeds + f->number];
+    size_t key_len, before = b->len;
     const char *key = cells_text(&c[1], row, &key_len);
     size_t at = block_row_begin(b, push_number(&c[0], row), push_number(&c[2], row), key,
                                 (uint32_t)key_len);
@@ -65,8 +65,8 @@ static void add(struct engine *e, const struct engine_feed *f, uint32_t partitio
         cells_put(&c[i], row, b);
     }
     block_row_end(b, at);
-    e->run.sizes[partition] += b->n - before;
-    e->run.widest = b->n - before > e->run.widest ? b->n - before : e->run.widest;
+    e->run.sizes[partition] += b->len - before;
+    e->run.widest = b->len - before > e->run.widest ? b->len - before : e->run.widest;
 }
 
 void blocks_add(void *user, const struct cells *c, uint64_t row)
@@ -128,13 +128,13 @@ void blocks_put(struct engine *e, const struct block_source *s, size_t record, u
     begin(e, s, record, partition);
     size_t room = blocks_room(e);
     for (uint32_t i = 0; i < e->n_feeds; i++) {
-        const struct bytes *rows = &e->run.blocks[partition * e->n_feeds + i];
+        const struct out_buffer *rows = &e->run.blocks[partition * e->n_feeds + i];
         if (e->run.clocks[i] == BLOCKS_NO_CLOCK) {
             continue;
         }
-        const uint8_t *p = rows->n > 0 ? rows->p : (const uint8_t *)"";
+        const uint8_t *p = rows->len > 0 ? rows->data : (const uint8_t *)"";
         size_t at = 0, n;
-        while (n = fitting(p + at, rows->n - at, room), at + n < rows->n) {
+        while (n = fitting(p + at, rows->len - at, room), at + n < rows->len) {
             const struct block_feed part = {.number = i,
                                             .clock = BLOCK_NEVER,
                                             .greatest = BLOCK_NEVER,

@@ -9,9 +9,9 @@
 
 enum { DATA_MAX = 512 << 10, LINES_MAX = 10 /* of a table that are told */ };
 
-static void text(struct bytes *out, const char *name, const char *value, size_t n)
+static void text(struct out_buffer *out, const char *name, const char *value, size_t n)
 {
-    bytes_u8(out, ',');
+    out_u8(out, ',');
     encode_name(out, name);
     encode_text(out, value, n);
 }
@@ -21,10 +21,10 @@ static void begin(struct engine *e, const char *reason, size_t record)
     struct said *o = &e->run.outputs;
     char line[32];
     said_begin(o, ENGINE_ERRORS, record, NULL, 0);
-    bytes_put(&o->bytes, "{\"reason\":", 10);
+    out_append(&o->bytes, "{\"reason\":", 10);
     encode_text(&o->bytes, reason, strnlen(reason, ENGINE_ERROR_MAX));
     int n = snprintf(line, sizeof line, ",\"line\":%u", e->run.of->is->line);
-    bytes_put(&o->bytes, line, (size_t)n);
+    out_append(&o->bytes, line, (size_t)n);
 }
 
 void error_record(struct engine *e, size_t at, const struct block_row *row, const char *reason)
@@ -61,7 +61,7 @@ void error_record(struct engine *e, size_t at, const struct block_row *row, cons
         text(&o->bytes, "data", r->data, min_u64(r->data_len, DATA_MAX));
     }
     (void)row;
-    bytes_u8(&o->bytes, '}');
+    out_u8(&o->bytes, '}');
     said_end(o);
 }
 
@@ -73,23 +73,23 @@ static void each_row(void *user, const struct cells *c, uint64_t row)
     struct said *o = &e->run.outputs;
     const struct engine_feed *f = e->run.feed;
     size_t n = f->late.n;
-    struct bytes *names = xcalloc(n + 1, sizeof *names);
+    struct out_buffer *names = xcalloc(n + 1, sizeof *names);
     for (size_t i = 0; i < n; i++) {
         encode_name(&names[i], f->late.names[i]);
     }
     begin(e, e->run.reason, e->run.at);
-    bytes_put(&o->bytes, ",\"row\":", 7);
+    out_append(&o->bytes, ",\"row\":", 7);
     encode_json_row(&o->bytes, c, names, n, row);
-    bytes_u8(&o->bytes, '}');
+    out_u8(&o->bytes, '}');
     said_end(o);
     for (size_t i = 0; i < n; i++) {
-        bytes_free(&names[i]);
+        out_free(&names[i]);
     }
     free(names);
 }
 
 bool error_rows(struct engine *e, struct engine_statement *s, struct engine_feed *f,
-                const struct bytes *rows, const char *reason)
+                const struct out_buffer *rows, const char *reason)
 {
     char why[ERR_MAX];
     if (f->late.statement == NULL) {
@@ -110,7 +110,7 @@ bool error_rows(struct engine *e, struct engine_statement *s, struct engine_feed
         }
     }
     const struct row_span all = {
-        .p = rows->p, .end = rows->p + rows->n, .from = INT64_MIN, .until = INT64_MAX};
+        .p = rows->data, .end = rows->data + rows->len, .from = INT64_MIN, .until = INT64_MAX};
     f->kept.spans = &all;
     f->kept.n_spans = 1;
     e->run.of = s;

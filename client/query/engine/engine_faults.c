@@ -28,7 +28,7 @@ static uint8_t *row_at(const struct row_table *rows, size_t number, size_t *n)
     *n = 0;
     for (size_t i = 0; i < rows->n_spans; i++) {
         const struct row_span *s = &rows->spans[i];
-        struct cursor c = {.p = s->p, .end = s->end};
+        struct cursor c = {.p = s->p, .left = (size_t)(s->end - s->p)};
         const uint8_t *at = c.p;
         for (struct block_row row; block_take_row(&c, &row); at = c.p) {
             if (row.time >= s->from && row.time < s->until && (*n)++ == number) {
@@ -76,13 +76,13 @@ bool faults_leave_out(struct engine_task *t, const char *why)
     if (row == NULL || !fails(e, &f->kept, from, until)) {
         return false;
     }
-    struct bytes one = {0};
-    bytes_put(&one, row, 4 + get_u32(row));
+    struct out_buffer one = {0};
+    out_append(&one, row, 4 + get_u32(row));
     e->run.failed_rows += get_u64(row + 12);
     put_u64(row + 4, (uint64_t)KEPT_GONE); /* no window has such a time */
     struct row_table shown = f->kept;
     bool ok = error_rows(e, s, f, &one, why);
     f->kept = shown;
-    bytes_free(&one);
+    out_free(&one);
     return ok;
 }

@@ -39,7 +39,7 @@ struct engine_relation {
     struct row_table rows; /* INNER: part_<r>; TABLE, LATEST: table_<r> */
     struct prepared lines; /* TABLE: all of part_<r> */
     struct row_span span;
-    struct bytes portion; /* INNER: the rows */
+    struct out_buffer portion; /* INNER: the rows */
     size_t n;             /* of them */
     uint32_t *origins;    /* where its rows come from, as in block.h */
     size_t n_origins;
@@ -59,7 +59,7 @@ struct engine_statement {
     const struct plan_statement *is;
     struct prepared query;
     size_t first;        /* of its own columns, behind __at, __time and __key */
-    struct bytes *names; /* of these, for JSON, then those of the function */
+    struct out_buffer *names; /* of these, for JSON, then those of the function */
     struct engine_feed *feeds;
     int64_t pane_us; /* HOP, SLIDE */
     size_t n_added;  /* columns of the function */
@@ -77,7 +77,7 @@ struct engine_run {
     struct engine_feed *feed;    /* or this feed's */
     uint64_t *failed;            /* bits, by record */
     struct said outputs;
-    struct bytes *blocks; /* rows for each partition and feed */
+    struct out_buffer *blocks; /* rows for each partition and feed */
     size_t *sizes;        /* of each partition's */
     int64_t *greatest;    /* of each feed */
     int64_t *clocks;      /* of each feed, for blocks_put() */
@@ -89,7 +89,7 @@ struct engine_run {
     uint64_t strange;    /* rows with times that no calendar has */
     size_t widest;       /* bytes of the largest row of the feed that runs */
     int64_t result_time; /* HOP: of all results; BLOCK_NEVER: they have their own */
-    struct bytes merged; /* while rows of a pane are merged */
+    struct out_buffer merged; /* while rows of a pane are merged */
     uint64_t n_merged;
     char *why;   /* ERR_MAX */
     bool broken; /* it cannot go on; `why` has been written */
@@ -122,9 +122,9 @@ struct engine_windows {
     int64_t done; /* HOP: windows that ended by then are closed; others: rows before it are final */
     struct kept_panes *panes; /* HOP, SLIDE: of each feed */
     struct kept_keys keys;    /* SESSION, STAGGER: of all feeds */
-    struct bytes *arrived;    /* ARRIVED: the rows of this record, of each feed */
+    struct out_buffer *arrived; /* ARRIVED: the rows of this record, of each feed */
     struct kept_keys *newest; /* feeds of PLAN_LATEST */
-    struct bytes *late;       /* rows of this record that came too late, of each feed */
+    struct out_buffer *late;  /* rows of this record that came too late, of each feed */
     struct row_state *function;
 };
 
@@ -133,9 +133,9 @@ enum { TABLE_PARTS_MAX = 1 << 16 };
 struct engine_table {
     uint64_t load; /* that is in force */
     bool loaded;
-    struct bytes rows;
+    struct out_buffer rows;
     uint64_t next;       /* load whose parts come now */
-    struct bytes *parts; /* as they are in the hidden stream; not there: empty */
+    struct out_buffer *parts; /* as they are in the hidden stream; not there: empty */
     uint32_t n_parts, n_there;
 };
 
@@ -149,7 +149,7 @@ struct engine_task {
     struct engine_windows *windows; /* of each statement */
     struct engine_table *tables;    /* of each relation that is one */
     int64_t *clocks;                /* further steps: what was told, of each feed */
-    struct bytes restored;
+    struct out_buffer restored;
     uint32_t pieces;
     uint64_t kept; /* bytes of rows */
     bool used;
@@ -219,7 +219,7 @@ struct spans {
     size_t n, cap;
 };
 /* Adds rows that a statement shall see; `like` says the rest. */
-void windows_span(struct spans *s, const struct bytes *rows, const struct row_span *like);
+void windows_span(struct spans *s, const struct out_buffer *rows, const struct row_span *like);
 /* Runs the statement over them. spans: of each feed; they are freed. */
 bool windows_run(struct engine_task *t, unsigned s, struct spans *spans);
 /* So many more bytes are kept. */
@@ -241,7 +241,7 @@ bool tables_show(struct engine_task *t, unsigned s);
 void error_record(struct engine *e, size_t at, const struct block_row *row, const char *reason);
 /* Rows that the statement does not have in its windows, and why. */
 bool error_rows(struct engine *e, struct engine_statement *s, struct engine_feed *f,
-                const struct bytes *rows, const char *reason);
+                const struct out_buffer *rows, const char *reason);
 
 /* engine_faults.c */
 /* The statement has failed over the rows that it sees: leaves out the one that is to blame. False: there is no such row. */

@@ -20,17 +20,17 @@ static int by_number(const void *a, const void *b)
 
 static int64_t *times_of(const struct kept_key *key, size_t n_feeds, size_t *n)
 {
-    struct bytes all = {0};
+    struct out_buffer all = {0};
     for (size_t f = 0; f < n_feeds; f++) {
-        struct cursor c = {.p = key->rows[f].p, .end = key->rows[f].p + key->rows[f].n};
+        struct cursor c = {.p = key->rows[f].data, .left = key->rows[f].len};
         for (struct block_row r; block_take_row(&c, &r);) {
             if (r.time != KEPT_GONE) {
-                bytes_i64(&all, r.time);
+                out_i64(&all, r.time);
             }
         }
     }
-    *n = all.n / sizeof(int64_t);
-    int64_t *times = (int64_t *)(void *)all.p;
+    *n = all.len / sizeof(int64_t);
+    int64_t *times = (int64_t *)(void *)all.data;
     if (*n > 0) {
         qsort(times, *n, sizeof *times, by_number);
     }
@@ -78,16 +78,16 @@ static void forget(struct engine_task *t, struct kept_key *key, size_t n_feeds, 
 {
     key->first = INT64_MAX;
     for (size_t f = 0; f < n_feeds; f++) {
-        struct bytes left = {0}, *rows = &key->rows[f];
-        struct cursor c = {.p = rows->p, .end = rows->p + rows->n};
+        struct out_buffer left = {0}, *rows = &key->rows[f];
+        struct cursor c = {.p = rows->data, .left = rows->len};
         for (struct block_row r; block_take_row(&c, &r);) {
             if (r.time >= until && r.time != KEPT_GONE) {
                 kept_row_add(&left, &r);
                 key->first = r.time < key->first ? r.time : key->first;
             }
         }
-        windows_count(t, (int64_t)left.n - (int64_t)rows->n);
-        bytes_free(rows);
+        windows_count(t, (int64_t)left.len - (int64_t)rows->len);
+        out_free(rows);
         *rows = left;
     }
 }

@@ -22,16 +22,16 @@ static bool take_rows(struct engine_task *t, const struct block_feed *feed)
 {
     struct engine *e = t->engine;
     const struct engine_feed *f = e->feeds[feed->number];
-    struct cursor c = {.p = feed->rows, .end = feed->rows + feed->len};
+    struct cursor c = {.p = feed->rows, .left = feed->len};
     unsigned s, i;
     place_of(e, feed->number, &s, &i);
     for (struct block_row row; block_take_row(&c, &row);) {
-        struct cursor cells = {.p = row.cells, .end = row.cells + row.cells_len};
+        struct cursor cells = {.p = row.cells, .left = row.cells_len};
         for (size_t k = 3; k < f->scan.n; k++) {
             cell_check(&f->scan.types[k], &cells);
         }
         bool time_ok = row.time > -KEPT_TIME_MAX && row.time < KEPT_TIME_MAX;
-        if (cells.bad || cells.p != cells.end || !time_ok) {
+        if (cells.bad || cells.left != 0 || !time_ok) {
             return damaged(e);
         }
         windows_add(t, s, i, &row);
@@ -107,7 +107,7 @@ static void put_blocks(struct engine_task *t)
 static bool record(struct engine_task *t, const struct engine_record *r)
 {
     struct engine *e = t->engine;
-    struct cursor c = {.p = r->data, .end = (const uint8_t *)r->data + r->data_len};
+    struct cursor c = {.p = r->data, .left = r->data_len};
     bool ok = true;
     switch (block_open(&c, e->id)) {
     case BLOCK_ROWS:
@@ -133,7 +133,7 @@ bool engine_partition_run(struct engine_task *t, const struct engine_input *in)
 {
     struct engine *e = t->engine;
     bool ok = true;
-    if (t->restored.n > 0 && !t->used) {
+    if (t->restored.len > 0 && !t->used) {
         return engine_fail(e, "pieces of the saved state are missing");
     }
     for (size_t i = 0; i < in->n && ok; i++) {

@@ -55,33 +55,33 @@ static const struct row_answer *added(struct engine *e, struct engine_statement 
 }
 
 static void add_json(struct engine_statement *s, size_t n, const struct row_answer *a,
-                     struct bytes *out)
+                     struct out_buffer *out)
 {
-    out->n--; /* the closing bracket */
+    out->len--; /* the closing bracket */
     for (size_t i = 0; i < s->n_added; i++) {
         if (n + i > 0) {
-            bytes_u8(out, ',');
+            out_u8(out, ',');
         }
-        bytes_put(out, s->names[n + i].p, s->names[n + i].n);
+        out_append(out, s->names[n + i].data, s->names[n + i].len);
         if (a[i].text != NULL) {
             encode_text(out, a[i].text, strlen(a[i].text));
         } else {
             encode_double(out, a[i].number);
         }
     }
-    bytes_u8(out, '}');
+    out_u8(out, '}');
 }
 
-static void add_cells(size_t n, const struct row_answer *a, struct bytes *out)
+static void add_cells(size_t n, const struct row_answer *a, struct out_buffer *out)
 {
     for (size_t i = 0; i < n; i++) {
         bool there = a[i].text != NULL || !isnan(a[i].number);
-        bytes_u8(out, there);
+        out_u8(out, there);
         if (a[i].text != NULL) {
-            bytes_u32(out, (uint32_t)strlen(a[i].text));
-            bytes_put(out, a[i].text, strlen(a[i].text));
+            out_u32(out, (uint32_t)strlen(a[i].text));
+            out_append(out, a[i].text, strlen(a[i].text));
         } else if (there) {
-            bytes_put(out, &a[i].number, sizeof a[i].number);
+            out_append(out, &a[i].number, sizeof a[i].number);
         }
     }
 }
@@ -96,7 +96,7 @@ static void to_target(struct engine *e, struct engine_statement *s, const struct
     if (e->plan->targets[s->is->into].format == SLUICE__QUERY_FORMAT__QUERY_CSV) {
         encode_csv_row(&o->bytes, r->cells, n, r->row);
         for (size_t i = 0; i < s->n_added; i++) {
-            bytes_u8(&o->bytes, ',');
+            out_u8(&o->bytes, ',');
             if (a[i].text != NULL) {
                 encode_text(&o->bytes, a[i].text, strlen(a[i].text));
             } else if (!isnan(a[i].number)) {
@@ -115,7 +115,8 @@ static void to_target(struct engine *e, struct engine_statement *s, const struct
 void push_result(struct engine *e, struct engine_statement *s, const struct push_row *r)
 {
     struct row_answer answers[8];
-    size_t said = e->run.outputs.bytes.n + (s->is->inner ? e->relations[s->is->into].portion.n : 0);
+    size_t said =
+        e->run.outputs.bytes.len + (s->is->inner ? e->relations[s->is->into].portion.len : 0);
     if (e->run.broken || said > e->said_max) {
         engine_fail(e,
                     "line %u: its results together need more memory than the query has. Give the "
@@ -174,7 +175,7 @@ static void leave_out(struct engine *e, struct engine_relation *r, size_t i, con
         error_record(e, i, NULL, why);
         return;
     }
-    struct cursor c = {.p = r->portion.p, .end = r->portion.p + r->portion.n};
+    struct cursor c = {.p = r->portion.data, .left = r->portion.len};
     struct block_row row;
     for (size_t k = 0; k <= i; k++) {
         sluice_assert(block_take_row(&c, &row));
@@ -227,8 +228,8 @@ bool push_relation(struct engine *e, unsigned relation)
     struct engine_relation *r = &e->relations[relation];
     bool inner = r->is->kind == PLAN_INNER, ok = true;
     size_t from = inner ? 0 : e->run.from, until = inner ? r->n : e->run.until;
-    r->span = (struct row_span){.p = r->portion.p,
-                                .end = r->portion.p + r->portion.n,
+    r->span = (struct row_span){.p = r->portion.data,
+                                .end = r->portion.data + r->portion.len,
                                 .from = INT64_MIN,
                                 .until = INT64_MAX};
     r->rows.spans = &r->span;
@@ -256,7 +257,7 @@ bool push_inner(struct engine *e)
     for (size_t i = 0; i < e->plan->n_relations; i++) {
         struct engine_relation *r = &e->relations[e->order[i]];
         ok = ok && (r->n == 0 || push_relation(e, e->order[i]));
-        r->portion.n = r->n = 0;
+        r->portion.len = r->n = 0;
     }
     return ok;
 }

@@ -191,7 +191,7 @@ static size_t middle(const struct engine *e, size_t from, size_t until)
 static void undo(struct engine *e, size_t from, size_t until, size_t outputs, size_t bytes)
 {
     e->run.outputs.n = outputs;
-    e->run.outputs.bytes.n = bytes;
+    e->run.outputs.bytes.len = bytes;
     blocks_clear(e);
     for (size_t i = from; i < until; i++) {
         e->run.failed[i / 64] &= ~(1ULL << (i % 64));
@@ -201,7 +201,7 @@ static void undo(struct engine *e, size_t from, size_t until, size_t outputs, si
 static bool segment(struct engine_task *t, const struct engine_input *in, size_t from, size_t until)
 {
     struct engine *e = t->engine;
-    size_t outputs = e->run.outputs.n, bytes = e->run.outputs.bytes.n;
+    size_t outputs = e->run.outputs.n, bytes = e->run.outputs.bytes.len;
     bool ok = true;
     for (unsigned i = 0; i < e->plan->n_relations && ok; i++) {
         const struct engine_relation *r = &e->relations[i];

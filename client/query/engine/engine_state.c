@@ -17,57 +17,57 @@
 
 enum { VERSION = 1, HEAD = 12 };
 
-static void put_bytes(struct bytes *out, const void *p, size_t n)
+static void put_bytes(struct out_buffer *out, const void *p, size_t n)
 {
-    bytes_u32(out, (uint32_t)n);
-    bytes_put(out, p, n);
+    out_u32(out, (uint32_t)n);
+    out_append(out, p, n);
 }
 
-static void save_statement(struct engine_task *t, size_t i, struct bytes *out)
+static void save_statement(struct engine_task *t, size_t i, struct out_buffer *out)
 {
     const struct engine_windows *w = &t->windows[i];
     size_t n_feeds = t->engine->statements[i].is->n_feeds, len = 0;
-    bytes_i64(out, w->done);
+    out_i64(out, w->done);
     void *function = w->function != NULL ? row_state_save(w->function, &len) : NULL;
     put_bytes(out, function, len);
     free(function);
     for (size_t f = 0; f < n_feeds; f++) {
-        bytes_u32(out, (uint32_t)w->panes[f].n);
+        out_u32(out, (uint32_t)w->panes[f].n);
         for (size_t k = 0; k < w->panes[f].n; k++) {
             const struct kept_pane *p = &w->panes[f].v[k];
-            bytes_i64(out, p->start);
-            bytes_i64(out, (int64_t)p->n);
-            bytes_i64(out, (int64_t)p->merged);
-            put_bytes(out, p->rows.p, p->rows.n);
+            out_i64(out, p->start);
+            out_i64(out, (int64_t)p->n);
+            out_i64(out, (int64_t)p->merged);
+            put_bytes(out, p->rows.data, p->rows.len);
         }
-        bytes_u32(out, (uint32_t)w->newest[f].n);
+        out_u32(out, (uint32_t)w->newest[f].n);
         for (size_t k = 0; k < w->newest[f].n; k++) {
-            put_bytes(out, w->newest[f].heap[k]->rows->p, w->newest[f].heap[k]->rows->n);
+            put_bytes(out, w->newest[f].heap[k]->rows->data, w->newest[f].heap[k]->rows->len);
         }
-        put_bytes(out, w->arrived[f].p, w->arrived[f].n);
+        put_bytes(out, w->arrived[f].data, w->arrived[f].len);
     }
-    bytes_u32(out, (uint32_t)w->keys.n);
+    out_u32(out, (uint32_t)w->keys.n);
     for (size_t k = 0; k < w->keys.n; k++) {
         const struct kept_key *key = w->keys.heap[k];
-        bytes_i64(out, key->due);
+        out_i64(out, key->due);
         put_bytes(out, key->key, key->key_len);
         for (size_t f = 0; f < n_feeds; f++) {
-            put_bytes(out, key->rows[f].p, key->rows[f].n);
+            put_bytes(out, key->rows[f].data, key->rows[f].len);
         }
     }
 }
 
-static void save_table(const struct engine_table *x, struct bytes *out)
+static void save_table(const struct engine_table *x, struct out_buffer *out)
 {
-    bytes_u8(out, x->loaded);
-    bytes_i64(out, (int64_t)x->load);
-    put_bytes(out, x->rows.p, x->rows.n);
-    bytes_i64(out, (int64_t)x->next);
-    bytes_u32(out, x->n_parts);
+    out_u8(out, x->loaded);
+    out_i64(out, (int64_t)x->load);
+    put_bytes(out, x->rows.data, x->rows.len);
+    out_i64(out, (int64_t)x->next);
+    out_u32(out, x->n_parts);
     for (uint32_t i = 0; i < x->n_parts; i++) {
-        const struct bytes *part = &x->parts[i];
-        bytes_u8(out, part->p != NULL);
-        put_bytes(out, part->p, part->p != NULL ? part->n : 0);
+        const struct out_buffer *part = &x->parts[i];
+        out_u8(out, part->data != NULL);
+        put_bytes(out, part->data, part->data != NULL ? part->len : 0);
     }
 }
 
@@ -75,14 +75,14 @@ bool engine_save(struct engine_task *t, void (*piece)(void *user, const void *da
                  void *user, char why[ERR_MAX])
 {
     struct engine *e = t->engine;
-    struct bytes all = {0}, one = {0};
+    struct out_buffer all = {0}, one = {0};
     (void)why;
     if (!t->o.partition || engine_kept(t) == 0) {
         return true;
     }
     watermarks_save(&t->marks, &all);
     for (size_t i = 0; i < e->n_feeds; i++) {
-        bytes_i64(&all, t->clocks[i]);
+        out_i64(&all, t->clocks[i]);
     }
     for (size_t i = 0; i < e->plan->n_statements; i++) {
         save_statement(t, i, &all);
@@ -91,21 +91,21 @@ bool engine_save(struct engine_task *t, void (*piece)(void *user, const void *da
         save_table(&t->tables[i], &all);
     }
     uint32_t number = 0;
-    for (size_t at = 0; at < all.n; number++) {
-        size_t n = min_u64(all.n - at, e->block_max - HEAD);
-        one.n = 0;
-        bytes_u8(&one, VERSION);
-        bytes_u8(&one, at + n == all.n);
-        bytes_u8(&one, 0);
-        bytes_u8(&one, 0);
-        bytes_u32(&one, e->id);
-        bytes_u32(&one, number);
-        bytes_put(&one, all.p + at, n);
-        piece(user, one.p, one.n);
+    for (size_t at = 0; at < all.len; number++) {
+        size_t n = min_u64(all.len - at, e->block_max - HEAD);
+        one.len = 0;
+        out_u8(&one, VERSION);
+        out_u8(&one, at + n == all.len);
+        out_u8(&one, 0);
+        out_u8(&one, 0);
+        out_u32(&one, e->id);
+        out_u32(&one, number);
+        out_append(&one, all.data + at, n);
+        piece(user, one.data, one.len);
         at += n;
     }
-    bytes_free(&one);
-    bytes_free(&all);
+    out_free(&one);
+    out_free(&all);
     return true;
 }
 
@@ -126,32 +126,32 @@ static struct cursor take_bytes(struct cursor *c)
 {
     uint32_t n = cursor_u32(c);
     const uint8_t *p = cursor_take(c, n);
-    return (struct cursor){.p = p, .end = p != NULL ? p + n : NULL, .bad = p == NULL};
+    return (struct cursor){.p = p, .left = p != NULL ? n : 0, .bad = p == NULL};
 }
 
 /* Rows with cells of these types. */
 static void load_cells(struct engine_task *t, const struct cell_type *types, size_t n,
-                       struct cursor *c, struct bytes *into)
+                       struct cursor *c, struct out_buffer *into)
 {
     struct cursor rows = take_bytes(c);
-    size_t before = into->n;
+    size_t before = into->len;
     for (struct block_row row; block_take_row(&rows, &row);) {
-        struct cursor cells = {.p = row.cells, .end = row.cells + row.cells_len};
+        struct cursor cells = {.p = row.cells, .left = row.cells_len};
         for (size_t k = 0; k < n; k++) {
             cell_check(&types[k], &cells);
         }
-        rows.bad |= cells.bad || cells.p != cells.end;
+        rows.bad |= cells.bad || cells.left != 0;
         if (!rows.bad) {
             kept_row_add(into, &row);
         }
     }
     c->bad |= rows.bad;
-    t->kept += into->n - before;
-    t->engine->kept += into->n - before;
+    t->kept += into->len - before;
+    t->engine->kept += into->len - before;
 }
 
 static void load_rows(struct engine_task *t, const struct engine_feed *f, struct cursor *c,
-                      struct bytes *into)
+                      struct out_buffer *into)
 {
     load_cells(t, f->scan.types + 3, f->scan.n - 3, c, into);
 }
@@ -166,22 +166,22 @@ static void load_feed(struct engine_task *t, struct engine_windows *w, const str
             return;
         }
         struct kept_pane *p = kept_panes_at(&w->panes[f], start);
-        c->bad |= p->start != start || p->rows.n > 0;
+        c->bad |= p->start != start || p->rows.len > 0;
         p->n = (uint64_t)cursor_i64(c);
         p->merged = (uint64_t)cursor_i64(c);
         load_rows(t, of, c, &p->rows);
     }
     for (uint32_t n = cursor_u32(c); n > 0 && !c->bad; n--) {
-        struct bytes one = {0};
+        struct out_buffer one = {0};
         load_rows(t, of, c, &one);
-        struct cursor row = {.p = one.p, .end = one.p + one.n};
+        struct cursor row = {.p = one.data, .left = one.len};
         struct block_row r;
-        struct kept_key *key = one.n > 0 && block_take_row(&row, &r)
+        struct kept_key *key = one.len > 0 && block_take_row(&row, &r)
                                    ? kept_keys_at(&w->newest[f], r.key, r.key_len)
                                    : NULL;
-        if (key == NULL || key->rows->n > 0) {
+        if (key == NULL || key->rows->len > 0) {
             c->bad = true;
-            bytes_free(&one);
+            out_free(&one);
         } else {
             *key->rows = one;
         }
@@ -199,12 +199,11 @@ static void load_keys(struct engine_task *t, size_t i, struct cursor *c)
         if (name.bad) {
             break;
         }
-        struct kept_key *key =
-            kept_keys_at(&w->keys, (const char *)name.p, (uint32_t)(name.end - name.p));
+        struct kept_key *key = kept_keys_at(&w->keys, (const char *)name.p, (uint32_t)name.left);
         for (size_t f = 0; f < s->is->n_feeds; f++) {
-            c->bad |= key->rows[f].n > 0;
+            c->bad |= key->rows[f].len > 0;
             load_rows(t, &s->feeds[f], c, &key->rows[f]);
-            struct cursor rows = {.p = key->rows[f].p, .end = key->rows[f].p + key->rows[f].n};
+            struct cursor rows = {.p = key->rows[f].data, .left = key->rows[f].len};
             for (struct block_row r; block_take_row(&rows, &r);) {
                 key->first = r.time < key->first ? r.time : key->first;
             }
@@ -232,8 +231,8 @@ static void load_table(struct engine_task *t, unsigned i, struct cursor *c)
         bool there = cursor_u8(c) != 0;
         struct cursor part = take_bytes(c);
         if (there && !part.bad) {
-            bytes_room(&x->parts[k], 1);
-            bytes_put(&x->parts[k], part.p, (size_t)(part.end - part.p));
+            out_reserve(&x->parts[k], 1);
+            out_append(&x->parts[k], part.p, part.left);
             x->n_there++;
         }
     }
@@ -253,8 +252,7 @@ static bool load(struct engine_task *t, struct cursor *c)
         struct cursor function = take_bytes(c);
         if (w->function != NULL && !function.bad) {
             row_state_close(w->function);
-            w->function =
-                row_state_open(s->is->function, function.p, (size_t)(function.end - function.p));
+            w->function = row_state_open(s->is->function, function.p, function.left);
             c->bad |= w->function == NULL;
         }
         for (size_t f = 0; f < s->is->n_feeds && !c->bad; f++) {
@@ -265,12 +263,12 @@ static bool load(struct engine_task *t, struct cursor *c)
     for (unsigned i = 0; i < e->plan->n_relations && !c->bad; i++) {
         load_table(t, i, c);
     }
-    return !c->bad && c->p == c->end;
+    return !c->bad && c->left == 0;
 }
 
 bool engine_restore(struct engine_task *t, const void *piece, size_t len, char why[ERR_MAX])
 {
-    struct cursor c = {.p = piece, .end = (const uint8_t *)piece + len};
+    struct cursor c = {.p = piece, .left = len};
     uint8_t version = cursor_u8(&c), last = cursor_u8(&c);
     cursor_take(&c, 2);
     uint32_t plan = cursor_u32(&c), number = cursor_u32(&c);
@@ -281,12 +279,12 @@ bool engine_restore(struct engine_task *t, const void *piece, size_t len, char w
                             : NULL;
     if (wrong == NULL) {
         t->pieces++;
-        bytes_put(&t->restored, c.p, (size_t)(c.end - c.p));
+        out_append(&t->restored, c.p, c.left);
     }
     if (wrong == NULL && last == 1) {
-        struct cursor all = {.p = t->restored.p, .end = t->restored.p + t->restored.n};
+        struct cursor all = {.p = t->restored.data, .left = t->restored.len};
         wrong = load(t, &all) ? NULL : "it is damaged";
-        bytes_free(&t->restored);
+        out_free(&t->restored);
     }
     if (wrong != NULL) {
         err_set(why, "the saved state of partition %u cannot be used: %s", t->o.shard, wrong);

@@ -8,7 +8,7 @@
 static void drop_parts(struct engine_table *x)
 {
     for (uint32_t i = 0; i < x->n_parts; i++) {
-        bytes_free(&x->parts[i]);
+        out_free(&x->parts[i]);
     }
     free(x->parts);
     x->parts = NULL;
@@ -19,7 +19,7 @@ void tables_close(struct engine_task *t)
 {
     for (size_t i = 0; i < t->engine->plan->n_relations; i++) {
         drop_parts(&t->tables[i]);
-        bytes_free(&t->tables[i].rows);
+        out_free(&t->tables[i].rows);
     }
     free(t->tables);
 }
@@ -48,12 +48,12 @@ static void each_row(void *user, const struct cells *c, uint64_t row)
 }
 
 /* Reads the lines as records into rows. */
-static bool read_lines(struct engine_task *t, unsigned i, const struct bytes *file)
+static bool read_lines(struct engine_task *t, unsigned i, const struct out_buffer *file)
 {
     struct engine *e = t->engine;
     struct engine_relation *r = &e->relations[i];
     struct engine_run before = e->run;
-    const char *p = (const char *)file->p, *end = p + file->n;
+    const char *p = (const char *)file->data, *end = p + file->len;
     struct engine_record *lines = NULL;
     size_t n = 0, cap = 0;
     char why[ERR_MAX];
@@ -90,18 +90,18 @@ static bool read_lines(struct engine_task *t, unsigned i, const struct bytes *fi
     e->run.from = 0;
     e->run.until = n;
     e->run.lines = true;
-    e->run.merged = (struct bytes){0};
+    e->run.merged = (struct out_buffer){0};
     e->run.n_merged = r->lines.n;
     bool ok = prepared_run(&r->lines, each_row, e, why);
     struct engine_table *x = &t->tables[i];
     if (ok) {
-        uint64_t more = e->run.merged.n - x->rows.n;
+        uint64_t more = e->run.merged.len - x->rows.len;
         t->kept += more;
         e->kept += more;
-        bytes_free(&x->rows);
+        out_free(&x->rows);
         x->rows = e->run.merged;
     } else {
-        bytes_free(&e->run.merged);
+        out_free(&e->run.merged);
     }
     free(lines);
     before.outputs = e->run.outputs; /* may have errors */
@@ -123,24 +123,24 @@ static bool take(struct engine_task *t, unsigned i, const struct block_table_par
         x->n_parts = p->parts;
         x->parts = xcalloc(p->parts, sizeof *x->parts);
     }
-    if (x->parts[p->part].p != NULL) {
+    if (x->parts[p->part].data != NULL) {
         return true; /* it was sent twice */
     }
-    bytes_room(&x->parts[p->part], 1);
-    bytes_put(&x->parts[p->part], p->data, p->len);
+    out_reserve(&x->parts[p->part], 1);
+    out_append(&x->parts[p->part], p->data, p->len);
     if (++x->n_there < x->n_parts) {
         return true;
     }
-    struct bytes file = {0};
-    bytes_room(&file, 1);
+    struct out_buffer file = {0};
+    out_reserve(&file, 1);
     for (uint32_t k = 0; k < x->n_parts; k++) {
-        bytes_put(&file, x->parts[k].p, x->parts[k].n);
+        out_append(&file, x->parts[k].data, x->parts[k].len);
     }
     drop_parts(x);
     x->load = p->load;
     x->loaded = true;
     bool ok = read_lines(t, i, &file);
-    bytes_free(&file);
+    out_free(&file);
     return ok;
 }
 
@@ -170,12 +170,12 @@ bool tables_show(struct engine_task *t, unsigned s)
             continue;
         }
         there = there && t->tables[i].loaded;
-        r->span = (struct row_span){.p = t->tables[i].rows.p,
-                                    .end = t->tables[i].rows.p + t->tables[i].rows.n,
+        r->span = (struct row_span){.p = t->tables[i].rows.data,
+                                    .end = t->tables[i].rows.data + t->tables[i].rows.len,
                                     .from = INT64_MIN,
                                     .until = INT64_MAX};
         r->rows.spans = &r->span;
-        r->rows.n_spans = t->tables[i].rows.n > 0;
+        r->rows.n_spans = t->tables[i].rows.len > 0;
     }
     return there;
 }

@@ -30,7 +30,7 @@ void engine_task_close(struct engine_task *t)
     if (t->o.partition) {
         windows_close(t);
     }
-    bytes_free(&t->restored);
+    out_free(&t->restored);
     free(t->stream);
     free(t);
 }
@@ -39,7 +39,7 @@ void engine_task_close(struct engine_task *t)
 static void clear(struct engine *e)
 {
     for (size_t i = 0; i < e->plan->n_relations; i++) {
-        e->relations[i].portion.n = e->relations[i].n = e->relations[i].rows.n_spans = 0;
+        e->relations[i].portion.len = e->relations[i].n = e->relations[i].rows.n_spans = 0;
     }
     for (size_t i = 0; i < e->n_feeds; i++) {
         e->feeds[i]->kept.n_spans = 0;
@@ -66,7 +66,7 @@ bool engine_run(struct engine_task *t, const struct engine_input *in, const stru
         !t->o.partition && in->n > 0 ? (int64_t)in->records[in->n - 1].time_ms * 1000 : BLOCK_NEVER;
     r->rows = r->late = r->failed_rows = r->strange = 0;
     r->faults = r->told = 0;
-    r->outputs.n = r->outputs.bytes.n = 0;
+    r->outputs.n = r->outputs.bytes.len = 0;
     r->failed = xrealloc(r->failed, (in->n / 64 + 1) * sizeof *r->failed);
     memset(r->failed, 0, (in->n / 64 + 1) * sizeof *r->failed);
     clear(e);

@@ -53,8 +53,8 @@ void windows_close(struct engine_task *t)
         for (size_t k = 0; k < e->statements[i].is->n_feeds; k++) {
             kept_panes_deinit(&w->panes[k]);
             kept_keys_deinit(&w->newest[k]);
-            bytes_free(&w->arrived[k]);
-            bytes_free(&w->late[k]);
+            out_free(&w->arrived[k]);
+            out_free(&w->late[k]);
         }
         kept_keys_deinit(&w->keys);
         free(w->panes);
@@ -101,10 +101,10 @@ static bool is_late(const struct engine_statement *s, const struct engine_window
 static void keep_newest(struct engine_task *t, struct kept_keys *k, const struct block_row *r)
 {
     struct kept_key *key = kept_keys_at(k, r->key, r->key_len);
-    windows_count(t, -(int64_t)key->rows->n);
-    key->rows->n = 0;
+    windows_count(t, -(int64_t)key->rows->len);
+    key->rows->len = 0;
     kept_row_add(key->rows, r);
-    windows_count(t, (int64_t)key->rows->n);
+    windows_count(t, (int64_t)key->rows->len);
 }
 
 void windows_add(struct engine_task *t, unsigned s, unsigned f, const struct block_row *r)
@@ -125,12 +125,12 @@ void windows_add(struct engine_task *t, unsigned s, unsigned f, const struct blo
         return;
     }
     if (of->is->window == PLAN_ARRIVED) {
-        size_t had = w->arrived[f].n;
+        size_t had = w->arrived[f].len;
         kept_row_add(&w->arrived[f], r);
-        windows_count(t, (int64_t)(w->arrived[f].n - had));
+        windows_count(t, (int64_t)(w->arrived[f].len - had));
         return;
     }
-    struct bytes *rows;
+    struct out_buffer *rows;
     if (by_time(of)) {
         struct kept_pane *p = kept_panes_at(&w->panes[f], r->time);
         p->n++;
@@ -145,16 +145,16 @@ void windows_add(struct engine_task *t, unsigned s, unsigned f, const struct blo
             }
         }
     }
-    size_t before = rows->n;
+    size_t before = rows->len;
     kept_row_add(rows, r);
-    windows_count(t, (int64_t)(rows->n - before));
+    windows_count(t, (int64_t)(rows->len - before));
 }
 
 /* ---- running a statement ---- */
 
-void windows_span(struct spans *s, const struct bytes *rows, const struct row_span *like)
+void windows_span(struct spans *s, const struct out_buffer *rows, const struct row_span *like)
 {
-    if (rows->n == 0) {
+    if (rows->len == 0) {
         return;
     }
     if (s->n == s->cap) {
@@ -162,8 +162,8 @@ void windows_span(struct spans *s, const struct bytes *rows, const struct row_sp
         s->v = xrealloc(s->v, s->cap * sizeof *s->v);
     }
     s->v[s->n] = *like;
-    s->v[s->n].p = rows->p;
-    s->v[s->n++].end = rows->p + rows->n;
+    s->v[s->n].p = rows->data;
+    s->v[s->n++].end = rows->data + rows->len;
 }
 
 static const struct row_span any_time = {.from = INT64_MIN, .until = INT64_MAX};
@@ -244,23 +244,23 @@ static bool merge(struct engine_task *t, unsigned i, size_t f, struct kept_pane 
         return true;
     }
     struct row_span span = any_time;
-    span.p = p->rows.p;
-    span.end = p->rows.p + p->rows.n;
+    span.p = p->rows.data;
+    span.end = p->rows.data + p->rows.len;
     feed->kept.spans = &span;
     feed->kept.n_spans = 1;
     e->run.of = &e->statements[i];
     e->run.feed = feed;
-    e->run.merged = (struct bytes){0};
+    e->run.merged = (struct out_buffer){0};
     e->run.n_merged = 0;
     bool ok = prepared_run(&feed->merge, each_merged, e, why) || push_fail(e, why);
     feed->kept.n_spans = 0;
     if (ok) {
-        windows_count(t, (int64_t)e->run.merged.n - (int64_t)p->rows.n);
-        bytes_free(&p->rows);
+        windows_count(t, (int64_t)e->run.merged.len - (int64_t)p->rows.len);
+        out_free(&p->rows);
         p->rows = e->run.merged;
         p->n = p->merged = e->run.n_merged;
     } else {
-        bytes_free(&e->run.merged);
+        out_free(&e->run.merged);
     }
     return ok;
 }
@@ -348,10 +348,10 @@ static bool run_slide(struct engine_task *t, unsigned i, int64_t mark)
         }
     }
     /* One row, for the table `now`. */
-    struct bytes row = {0};
+    struct out_buffer row = {0};
     block_row_end(&row, block_row_begin(&row, 0, 0, NULL, 0));
-    const struct row_span now = {.p = row.p,
-                                 .end = row.p + row.n,
+    const struct row_span now = {.p = row.data,
+                                 .end = row.data + row.len,
                                  .from = INT64_MIN,
                                  .until = INT64_MAX,
                                  .window_start = from,
@@ -363,7 +363,7 @@ static bool run_slide(struct engine_task *t, unsigned i, int64_t mark)
         ok = windows_run(t, i, spans);
     }
     e->now.n_spans = 0;
-    bytes_free(&row);
+    out_free(&row);
     w->done = mark;
     for (size_t f = 0; f < s->is->n_feeds; f++) {
         windows_count(t, -(int64_t)kept_panes_drop(&w->panes[f], mark - size));
@@ -379,13 +379,13 @@ static bool run_arrived(struct engine_task *t, unsigned i, int64_t mark)
     struct spans spans[PLAN_FEEDS_MAX] = {{0}};
     bool any = false;
     for (size_t f = 0; f < t->engine->statements[i].is->n_feeds; f++) {
-        any |= w->arrived[f].n > 0;
+        any |= w->arrived[f].len > 0;
         windows_span(&spans[f], &w->arrived[f], &any_time);
     }
     bool ok = !any || windows_run(t, i, spans);
     for (size_t f = 0; f < t->engine->statements[i].is->n_feeds; f++) {
-        windows_count(t, -(int64_t)w->arrived[f].n);
-        w->arrived[f].n = 0;
+        windows_count(t, -(int64_t)w->arrived[f].len);
+        w->arrived[f].len = 0;
     }
     w->done = mark;
     return ok;
@@ -419,10 +419,10 @@ static bool tell_late(struct engine_task *t, unsigned i)
     struct engine_statement *s = &t->engine->statements[i];
     bool ok = true;
     for (size_t f = 0; f < s->is->n_feeds && ok; f++) {
-        struct bytes *late = &t->windows[i].late[f];
-        ok = late->n == 0 || error_rows(t->engine, s, &s->feeds[f], late,
-                                        "it came after its last window had been closed");
-        late->n = 0;
+        struct out_buffer *late = &t->windows[i].late[f];
+        ok = late->len == 0 || error_rows(t->engine, s, &s->feeds[f], late,
+                                          "it came after its last window had been closed");
+        late->len = 0;
     }
     return ok;
 }

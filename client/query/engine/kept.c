@@ -19,7 +19,7 @@ void kept_panes_init(struct kept_panes *p, int64_t width)
 void kept_panes_deinit(struct kept_panes *p)
 {
     for (size_t i = 0; i < p->n; i++) {
-        bytes_free(&p->v[i].rows);
+        out_free(&p->v[i].rows);
     }
     free(p->v);
 }
@@ -44,10 +44,10 @@ struct kept_pane *kept_panes_at(struct kept_panes *p, int64_t time)
     return &p->v[i];
 }
 
-void kept_row_add(struct bytes *rows, const struct block_row *r)
+void kept_row_add(struct out_buffer *rows, const struct block_row *r)
 {
     size_t at = block_row_begin(rows, r->time, r->n, r->key, r->key_len);
-    bytes_put(rows, r->cells, r->cells_len);
+    out_append(rows, r->cells, r->cells_len);
     block_row_end(rows, at);
 }
 
@@ -55,8 +55,8 @@ size_t kept_panes_drop(struct kept_panes *p, int64_t until)
 {
     size_t n = 0, bytes = 0;
     while (n < p->n && p->v[n].start + p->width <= until) {
-        bytes += p->v[n].rows.n;
-        bytes_free(&p->v[n++].rows);
+        bytes += p->v[n].rows.len;
+        out_free(&p->v[n++].rows);
     }
     if (n > 0) {
         memmove(p->v, p->v + n, (p->n - n) * sizeof *p->v);
@@ -70,7 +70,7 @@ size_t kept_panes_drop(struct kept_panes *p, int64_t until)
 static void free_key(struct kept_keys *k, struct kept_key *key)
 {
     for (size_t i = 0; i < k->n_feeds; i++) {
-        bytes_free(&key->rows[i]);
+        out_free(&key->rows[i]);
     }
     free(key->rows);
     free(key->key);

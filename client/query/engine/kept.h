@@ -11,7 +11,7 @@
 /* Rows by time, in the order of their arrival within each pane [start, start + width). */
 struct kept_pane {
     int64_t start;
-    struct bytes rows;
+    struct out_buffer rows;
     uint64_t n;      /* rows */
     uint64_t merged; /* rows that were left when they were last merged */
 };
@@ -24,7 +24,7 @@ void kept_panes_init(struct kept_panes *p, int64_t width);
 void kept_panes_deinit(struct kept_panes *p);
 struct kept_pane *kept_panes_at(struct kept_panes *p, int64_t time);
 /* Appends a row, which block_take_row() gave. */
-void kept_row_add(struct bytes *rows, const struct block_row *r);
+void kept_row_add(struct out_buffer *rows, const struct block_row *r);
 /* Drops panes that end by then. Returns the bytes that they had. */
 size_t kept_panes_drop(struct kept_panes *p, int64_t until);
 /* Rounded down to a multiple of width. */
@@ -34,7 +34,7 @@ int64_t kept_floor(int64_t time, int64_t width);
 struct kept_key {
     char *key;
     uint32_t key_len, hash;
-    struct bytes *rows; /* of each feed */
+    struct out_buffer *rows; /* of each feed */
     int64_t first;      /* the earliest row */
     int64_t due;        /* no window of it ends earlier */
     size_t slot;        /* in the heap */

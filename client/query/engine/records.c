@@ -9,6 +9,7 @@
 
 #include "client/query/engine/values.h"
 #include "client/query/db/vectors.h"
+#include "proto/util/csv.h"
 #include "proto/util/err.h"
 
 enum { STEPS_MAX = 32, SAMPLE = 60, SENTINEL = 8 };
@@ -189,7 +190,7 @@ void record_reader_deinit(struct record_reader *r)
     free(r->pointers);
     free(r->raw_pointers);
     free(r->values);
-    bytes_free(&r->copy);
+    out_free(&r->copy);
 }
 
 void record_reader_chunk(struct record_reader *r, void *chunk)
@@ -214,8 +215,8 @@ static bool misfit(const struct record_column *c, const char *text, size_t n, ch
 
 static char *copy(struct record_reader *r, const void *data, size_t n)
 {
-    r->copy.n = 0;
-    char *text = (char *)bytes_room(&r->copy, n + SENTINEL);
+    r->copy.len = 0;
+    char *text = (char *)out_reserve(&r->copy, n + SENTINEL);
     memcpy(text, data, n);
     return text;
 }
@@ -223,10 +224,10 @@ static char *copy(struct record_reader *r, const void *data, size_t n)
 static bool put_raw(struct record_reader *r, const struct record_wanted *w, uint64_t row,
                     const struct field_value *v, char why[ERR_MAX])
 {
-    struct bytes own = {0}; /* other columns may be of the same text */
-    bytes_put(&own, v->text, v->there ? v->n : 0);
-    char *text = (char *)own.p;
-    size_t n = own.n;
+    struct out_buffer own = {0}; /* other columns may be of the same text */
+    out_append(&own, v->text, v->there ? v->n : 0);
+    char *text = (char *)own.data;
+    size_t n = own.len;
     bool there = v->there && (w->column->n_path == 1 ||
                               field_find(&text, &n, w->column->path + 1, w->column->n_path - 1));
     bool ok = true;
@@ -235,7 +236,7 @@ static bool put_raw(struct record_reader *r, const struct record_wanted *w, uint
     } else if (!value_put_json(r->d, w->column->type, w->vector, row, text, n)) {
         ok = misfit(w->column, text, n, why);
     }
-    bytes_free(&own);
+    out_free(&own);
     return ok;
 }
 
@@ -271,24 +272,16 @@ static bool json_row(struct record_reader *r, uint64_t row, const void *data, si
 /* The value at *p, in place, and *p behind its separator. False: there is none. */
 static bool csv_value(char **p, char *end, char separator, char **value, size_t *n, bool *quoted)
 {
-    char *at = *p, *to;
-    if (at > end) {
+    if (*p > end) {
         return false;
     }
-    *quoted = at < end && *at == '"';
-    *value = to = at;
-    if (*quoted) {
-        for (at++; at < end && (*at != '"' || (at + 1 < end && at[1] == '"')); at++) {
-            at += *at == '"';
-            *to++ = *at;
-        }
-        at += at < end;
-    }
-    while (at < end && *at != separator) { /* behind quotes: kept as it is */
-        *to++ = *at++;
-    }
-    *n = (size_t)(to - *value);
-    *p = at + 1;
+    struct csv_field field;
+    *value = *p;
+    *p += csv_read_field(*p, (size_t)(end - *p), separator, &field) + 1;
+    *quoted = field.quoted != NULL;
+    *n = quoted_decode(*value, field.quoted, field.quoted_len, '"');
+    memmove(*value + *n, field.plain, field.plain_len); /* text after the closing quote is kept */
+    *n += field.plain_len;
     return true;
 }
 
@@ -324,14 +317,14 @@ static bool csv_row(struct record_reader *r, uint64_t row, const void *data, siz
 bool record_format_header(struct record_format *f, const char *line, size_t n)
 {
     static const char mark[] = "\xef\xbb\xbf"; /* spreadsheets begin with it */
-    struct bytes copy = {0};
+    struct out_buffer copy = {0};
     size_t skip = n >= 3 && memcmp(line, mark, 3) == 0 ? 3 : 0;
     bool some = false;
-    bytes_put(&copy, line + skip, n - skip);
-    while (copy.n > 0 && (copy.p[copy.n - 1] == '\n' || copy.p[copy.n - 1] == '\r')) {
-        copy.n--;
+    out_append(&copy, line + skip, n - skip);
+    while (copy.len > 0 && (copy.data[copy.len - 1] == '\n' || copy.data[copy.len - 1] == '\r')) {
+        copy.len--;
     }
-    char *p = (char *)copy.p, *end = p + copy.n, *name;
+    char *p = (char *)copy.data, *end = p + copy.len, *name;
     size_t len;
     bool quoted;
     for (size_t i = 0; i < f->n; i++) {
@@ -352,7 +345,7 @@ bool record_format_header(struct record_format *f, const char *line, size_t n)
             }
         }
     }
-    bytes_free(&copy);
+    out_free(&copy);
     return some;
 }
 

@@ -42,7 +42,7 @@ struct record_reader {
     struct field *fields, *raw; /* members; as their columns are, and as they stand */
     const struct field **pointers, **raw_pointers;
     struct field_value *values;
-    struct bytes copy;
+    struct out_buffer copy;
 };
 void record_reader_init(struct record_reader *r, struct duckdb *d, const struct record_format *f,
                         const uint64_t *columns, const size_t *at, size_t n);

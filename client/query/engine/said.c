@@ -4,7 +4,7 @@
 void said_free(struct said *o)
 {
     free(o->v);
-    bytes_free(&o->bytes);
+    out_free(&o->bytes);
     *o = (struct said){0};
 }
 
@@ -14,8 +14,8 @@ void said_begin(struct said *o, int target, size_t record, const void *key, size
         o->cap = o->cap * 2 + 64;
         o->v = xrealloc(o->v, o->cap * sizeof *o->v);
     }
-    size_t at = o->bytes.n;
-    bytes_put(&o->bytes, key, key_len);
+    size_t at = o->bytes.len;
+    out_append(&o->bytes, key, key_len);
     o->v[o->n] = (struct output){.record = record,
                                  .target = target,
                                  .key = at,
@@ -52,9 +52,9 @@ void said_tell(struct said *o, const struct engine_sink *to)
         const struct engine_output out = {.target = x->target,
                                           .partition = x->partition,
                                           .record = x->record,
-                                          .key = o->bytes.p + x->key,
+                                          .key = o->bytes.data + x->key,
                                           .key_len = x->key_len,
-                                          .data = o->bytes.p + x->data,
+                                          .data = o->bytes.data + x->data,
                                           .data_len = x->data_len};
         to->output(to->user, &out);
     }

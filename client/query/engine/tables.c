@@ -130,7 +130,7 @@ static const struct row_span *next_row(const struct row_table *t, struct row_rea
     while (r->span < t->n_spans) {
         const struct row_span *s = &t->spans[r->span];
         if (!r->begun) {
-            r->at = (struct cursor){.p = s->p, .end = s->end};
+            r->at = (struct cursor){.p = s->p, .left = (size_t)(s->end - s->p)};
             r->begun = true;
         }
         while (block_take_row(&r->at, row)) {

@@ -273,20 +273,20 @@ bool watermarks_settle(struct watermarks *w)
 
 /* ---- saved ---- */
 
-void watermarks_save(const struct watermarks *w, struct bytes *out)
+void watermarks_save(const struct watermarks *w, struct out_buffer *out)
 {
-    bytes_u32(out, (uint32_t)w->n);
+    out_u32(out, (uint32_t)w->n);
     for (size_t i = 0; i < w->n; i++) {
         block_put_source(out, &w->sources[i].is);
         for (size_t k = 0; k < w->n_feeds; k++) {
             const struct watermark_mark *m = &w->sources[i].marks[k];
-            bytes_i64(out, m->clock);
-            bytes_i64(out, m->greatest);
-            bytes_i64(out, m->busy);
+            out_i64(out, m->clock);
+            out_i64(out, m->greatest);
+            out_i64(out, m->busy);
         }
     }
     for (size_t k = 0; k < w->n_feeds; k++) {
-        bytes_i64(out, w->of[k]);
+        out_i64(out, w->of[k]);
     }
 }
 

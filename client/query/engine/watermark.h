@@ -55,7 +55,7 @@ struct watermark_source *watermarks_source(struct watermarks *w, const struct bl
 void watermarks_feed(struct watermark_source *s, size_t feed, int64_t clock, int64_t greatest);
 bool watermarks_settle(struct watermarks *w);
 
-void watermarks_save(const struct watermarks *w, struct bytes *out);
+void watermarks_save(const struct watermarks *w, struct out_buffer *out);
 /* Into one that was just initialised. c->bad: damaged. */
 void watermarks_load(struct watermarks *w, struct cursor *c);
 

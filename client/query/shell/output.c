@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/utf8.h"
+#include "proto/util/csv.h"
 
 enum { FIRST_ROWS = 1000, CELL_MAX = 60, HELD_BYTES = 1 << 20 };
 
@@ -182,22 +183,11 @@ static void write_csv(FILE *to, const char *p, size_t n)
     if (p == NULL) {
         return;
     }
-    bool plain = n > 0;
-    for (size_t i = 0; i < n && plain; i++) {
-        plain = strchr("\",\r\n", p[i]) == NULL;
+    if (memchr(p, '\0', n) != NULL) {
+        quoted_write(byte_writer_file(to), p, n, '"');
+    } else {
+        csv_write_field(byte_writer_file(to), p, n);
     }
-    if (plain) {
-        fwrite(p, 1, n, to);
-        return;
-    }
-    fputc('"', to);
-    for (size_t i = 0; i < n; i++) {
-        if (p[i] == '"') {
-            fputc('"', to);
-        }
-        fputc(p[i], to);
-    }
-    fputc('"', to);
 }
 
 static void csv_row(const struct output *o, const struct row_text *values)

@@ -241,7 +241,7 @@ static int places_open(struct delivery *d, const Sluice__Delivery *m,
         backup.to = SLUICE__CONNECTION__KIND__S3;
         backup.connection = m->backup_connection;
         backup.objects = m->backup;
-        char wrong[256] = "";
+        char wrong[ERR_MAX] = "";
         if (place_open(&d->failures, &backup, task, wrong) != 0) {
             return err_code(-1, why, "the backup: %.240s", wrong);
         }

@@ -1,12 +1,12 @@
 /* table.c: see table.h. PostgreSQL itself makes rows of JSON: no number or time is rounded on the way. */
 #include "client/worker/delivery/table.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/strbuf.h"
 
 /* ---- the table's columns ------------------------------------------------------------------------ */
 
@@ -95,47 +95,26 @@ void table_sort(const struct table *t, struct row *rows, size_t n)
 
 /* ---- the statement ------------------------------------------------------------------------------ */
 
-struct sql {
-    char *p;
-    size_t n, size;
-};
-
-__attribute__((format(printf, 2, 3))) static void add(struct sql *s, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    int n = vsnprintf(NULL, 0, format, args);
-    va_end(args);
-    if (s->n + (size_t)n + 1 > s->size) {
-        s->size = 2 * (s->n + (size_t)n + 1);
-        s->p = xrealloc(s->p, s->size);
-    }
-    va_start(args, format);
-    vsnprintf(s->p + s->n, s->size - s->n, format, args);
-    va_end(args);
-    s->n += (size_t)n;
-}
-
-static void add_literal(struct sql *s, PGconn *c, const char *text, size_t n)
+static void add_literal(struct strbuf *s, PGconn *c, const char *text, size_t n)
 {
     char *literal = PQescapeLiteral(c, text, n);
-    add(s, "%s", literal != NULL ? literal : "NULL");
+    strbuf_printf(s, "%s", literal != NULL ? literal : "NULL");
     PQfreemem(literal);
 }
 
 /* What document_field() finds there: the field of that very name, else the one inside. */
-static void add_path(struct sql *s, PGconn *c, const char *path)
+static void add_path(struct strbuf *s, PGconn *c, const char *path)
 {
     if (path[0] == '$') {
         path += path[1] == '.' ? 2 : 1;
     }
     if (path[0] == '\0') {
-        add(s, "j.d");
+        strbuf_printf(s, "j.d");
         return;
     }
-    add(s, "coalesce(j.d -> ");
+    strbuf_printf(s, "coalesce(j.d -> ");
     add_literal(s, c, path, strlen(path));
-    add(s, ", j.d #> ARRAY[");
+    strbuf_printf(s, ", j.d #> ARRAY[");
     for (const char *p = path;; p++) {
         size_t n = strcspn(p, ".");
         add_literal(s, c, p, n);
@@ -143,42 +122,43 @@ static void add_path(struct sql *s, PGconn *c, const char *path)
         if (*p == '\0') {
             break;
         }
-        add(s, ", ");
+        strbuf_printf(s, ", ");
     }
-    add(s, "])");
+    strbuf_printf(s, "])");
 }
 
 char *table_insert(const struct table *t, PGconn *c, const uint8_t *fields)
 {
-    struct sql s = {.p = NULL};
+    struct strbuf s = {0};
     for (int select = 0; select < 2; select++) {
         const char *comma = "";
-        add(&s, select ? ") SELECT " : "INSERT INTO %s (", t->name);
+        strbuf_printf(&s, select ? ") SELECT " : "INSERT INTO %s (", t->name);
         for (size_t i = 0; i < t->n; i++) {
             if (fields[i / 8] >> i % 8 & 1) {
-                add(&s, "%s%s%s", comma, select ? "r." : "", t->v[i].quoted);
+                strbuf_printf(&s, "%s%s%s", comma, select ? "r." : "", t->v[i].quoted);
                 comma = ", ";
             }
         }
     }
-    add(&s,
-        " FROM pg_temp.sluice_rows s, LATERAL (SELECT s.doc::jsonb AS d OFFSET 0) j,"
-        " LATERAL jsonb_populate_record(NULL::%s, ",
-        t->name);
+    strbuf_printf(&s,
+                  " FROM pg_temp.sluice_rows s, LATERAL (SELECT s.doc::jsonb AS d OFFSET 0) j,"
+                  " LATERAL jsonb_populate_record(NULL::%s, ",
+                  t->name);
     if (t->v[0].path == NULL) {
-        add(&s, "j.d");
+        strbuf_printf(&s, "j.d");
     } else {
-        add(&s, "'{}'::jsonb");
+        strbuf_printf(&s, "'{}'::jsonb");
         for (size_t i = 0; i < t->n; i++) {
             if (fields[i / 8] >> i % 8 & 1) {
-                add(&s, " || jsonb_build_object(");
+                strbuf_printf(&s, " || jsonb_build_object(");
                 add_literal(&s, c, t->v[i].name, strlen(t->v[i].name));
-                add(&s, ", ");
+                strbuf_printf(&s, ", ");
                 add_path(&s, c, t->v[i].path);
-                add(&s, ")");
+                strbuf_printf(&s, ")");
             }
         }
     }
-    add(&s, ") r WHERE s.n >= $1::int AND s.n < $2::int ORDER BY s.n ON CONFLICT DO NOTHING");
-    return s.p;
+    strbuf_printf(&s,
+                  ") r WHERE s.n >= $1::int AND s.n < $2::int ORDER BY s.n ON CONFLICT DO NOTHING");
+    return s.data;
 }

@@ -3,40 +3,24 @@
 #include "client/worker/functions/event.h"
 
 #include <jansson.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "proto/base64.h"
 #include "proto/crypt.h"
 #include "proto/utf8.h"
+#include "proto/util/calendar.h"
+#include "proto/util/json_escape.h"
+#include "proto/util/strbuf.h"
 
 #define ARN_STREAM "arn:%s:kinesis:%s:%s:stream/%s"
 
 enum {
-    FRAME = 520,  /* of a record, beside names, key and data */
-    WINDOW = 400, /* of an event with a window, beside the names and the state */
-    ESCAPED = 6,  /* "\u001f" */
-    TIME = 32
+    FRAME = 520, /* of a record, beside names, key and data */
+    WINDOW = 400 /* of an event with a window, beside the names and the state */
 };
-
-/* "2019-11-14T00:38:06.021Z"; windows have whole seconds. */
-static const char *time_text(char text[TIME], uint64_t ms, bool fraction)
-{
-    time_t seconds = (time_t)(ms / 1000);
-    struct tm tm;
-    gmtime_r(&seconds, &tm);
-    size_t n = strftime(text, TIME, "%Y-%m-%dT%H:%M:%S", &tm);
-    if (fraction) {
-        snprintf(text + n, TIME - n, ".%03uZ", (unsigned)(ms % 1000));
-    } else {
-        snprintf(text + n, TIME - n, "Z");
-    }
-    return text;
-}
 
 void event_sequence(const struct event_source *s, const struct sluice_consumer_record *r,
                     char text[SEQNO_TEXT_MAX])
@@ -56,90 +40,60 @@ static size_t names_size(const struct event_source *s)
            strlen(s->stream) + strlen(s->function);
 }
 
-static bool plain(unsigned char c)
-{
-    return c >= ' ' && c != '"' && c != '\\' && c != 0x7f;
-}
+static const struct json_style key_style = {.short_escapes = "", .escape_delete = true};
 
 size_t event_record_size(const struct event_source *s, const struct sluice_consumer_record *r)
 {
-    const unsigned char *key = r->key;
-    size_t size = FRAME + names_size(s) + base64_encoded_size(r->data_len) + r->key_len;
-    for (size_t i = 0; i < r->key_len; i++) {
-        size += plain(key[i]) ? 0 : ESCAPED - 1;
-    }
-    return size;
-}
-
-/* A text that grows within its room. */
-struct text {
-    char *at, *end;
-};
-
-static void put(struct text *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void put(struct text *t, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    int n = vsnprintf(t->at, (size_t)(t->end - t->at), format, args);
-    va_end(args);
-    sluice_assert(n >= 0 && n < t->end - t->at);
-    t->at += n;
+    return FRAME + names_size(s) + base64_encoded_size(r->data_len) +
+           json_escaped_size(r->key, r->key_len, &key_style);
 }
 
 /* Kinesis's keys are texts. Of others nothing can be said in JSON. */
-static void put_key(struct text *t, const unsigned char *key, size_t len)
+static void put_key(struct strbuf *t, const unsigned char *key, size_t len)
 {
-    if (!utf8_valid((const char *)key, len)) {
-        return;
-    }
-    for (size_t i = 0; i < len; i++) {
-        if (plain(key[i])) {
-            *t->at++ = (char)key[i];
-        } else {
-            put(t, "\\u%04x", key[i]);
-        }
+    if (utf8_valid((const char *)key, len)) {
+        json_escape(byte_writer_strbuf(t), (const char *)key, len, &key_style);
     }
 }
 
-static void put_record(struct text *t, const struct event_source *s,
+static void put_record(struct strbuf *t, const struct event_source *s,
                        const struct sluice_consumer_record *r)
 {
     char sequence[SEQNO_TEXT_MAX];
     event_sequence(s, r, sequence);
-    put(t, "{\"kinesis\":{\"kinesisSchemaVersion\":\"1.0\",\"partitionKey\":\"");
+    strbuf_printf(t, "{\"kinesis\":{\"kinesisSchemaVersion\":\"1.0\",\"partitionKey\":\"");
     put_key(t, r->key, r->key_len);
-    put(t, "\",\"sequenceNumber\":\"%s\",\"data\":\"", sequence);
-    sluice_assert(base64_encoded_size(r->data_len) < (size_t)(t->end - t->at));
-    base64_encode(t->at, r->data, r->data_len);
-    t->at += base64_encoded_size(r->data_len);
-    put(t,
-        "\",\"approximateArrivalTimestamp\":%llu.%03u},\"eventSource\":\"aws:kinesis\","
-        "\"eventVersion\":\"1.0\",\"eventID\":\"shardId-%012u:%s\","
-        "\"eventName\":\"aws:kinesis:record\",",
-        (unsigned long long)(r->time_ms / 1000), (unsigned)(r->time_ms % 1000), s->shard, sequence);
-    put(t,
-        "\"invokeIdentityArn\":\"arn:%s:iam::%s:role/%s\",\"awsRegion\":\"%s\","
-        "\"eventSourceARN\":\"" ARN_STREAM "\"}",
-        aws_partition(s->region), s->account, s->function, s->region, aws_partition(s->region),
-        s->region, s->account, s->stream);
+    strbuf_printf(t, "\",\"sequenceNumber\":\"%s\",\"data\":\"", sequence);
+    size_t encoded = base64_encoded_size(r->data_len);
+    base64_encode(strbuf_reserve(t, encoded), r->data, r->data_len);
+    strbuf_commit(t, encoded);
+    strbuf_printf(t,
+                  "\",\"approximateArrivalTimestamp\":%llu.%03u},\"eventSource\":\"aws:kinesis\","
+                  "\"eventVersion\":\"1.0\",\"eventID\":\"shardId-%012u:%s\","
+                  "\"eventName\":\"aws:kinesis:record\",",
+                  (unsigned long long)(r->time_ms / 1000), (unsigned)(r->time_ms % 1000), s->shard,
+                  sequence);
+    strbuf_printf(t,
+                  "\"invokeIdentityArn\":\"arn:%s:iam::%s:role/%s\",\"awsRegion\":\"%s\","
+                  "\"eventSourceARN\":\"" ARN_STREAM "\"}",
+                  aws_partition(s->region), s->account, s->function, s->region,
+                  aws_partition(s->region), s->region, s->account, s->stream);
 }
 
-static void put_window(struct text *t, const struct event_source *s, const struct event_window *w)
+static void put_window(struct strbuf *t, const struct event_source *s, const struct event_window *w)
 {
-    char start[TIME], end[TIME];
-    put(t, ",\"window\":{\"start\":\"%s\",\"end\":\"%s\"},\"state\":",
-        time_text(start, w->start_ms, false), time_text(end, w->end_ms, false));
+    char start[CALENDAR_TEXT_MAX], end[CALENDAR_TEXT_MAX];
+    strbuf_printf(t, ",\"window\":{\"start\":\"%s\",\"end\":\"%s\"},\"state\":",
+                  calendar_format_iso(start, (int64_t)(w->start_ms / 1000)),
+                  calendar_format_iso(end, (int64_t)(w->end_ms / 1000)));
     const char *state = w->state != NULL ? w->state : "{}";
     size_t len = w->state != NULL ? w->state_len : 2;
-    sluice_assert(len < (size_t)(t->end - t->at));
-    memcpy(t->at, state, len);
-    t->at += len;
-    put(t,
-        ",\"shardId\":\"shardId-%012u\",\"eventSourceARN\":\"" ARN_STREAM
-        "\",\"isFinalInvokeForWindow\":%s,\"isWindowTerminatedEarly\":%s",
-        s->shard, aws_partition(s->region), s->region, s->account, s->stream,
-        w->final ? "true" : "false", w->early ? "true" : "false");
+    strbuf_add(t, state, len);
+    strbuf_printf(t,
+                  ",\"shardId\":\"shardId-%012u\",\"eventSourceARN\":\"" ARN_STREAM
+                  "\",\"isFinalInvokeForWindow\":%s,\"isWindowTerminatedEarly\":%s",
+                  s->shard, aws_partition(s->region), s->region, s->account, s->stream,
+                  w->final ? "true" : "false", w->early ? "true" : "false");
 }
 
 char *event_write(const struct event_source *s, const struct sluice_consumer_record *const *v,
@@ -150,18 +104,19 @@ char *event_write(const struct event_source *s, const struct sluice_consumer_rec
         size += event_record_size(s, v[i]) + 1;
     }
     char *text = xmalloc(size);
-    struct text t = {text, text + size};
-    put(&t, "{\"Records\":[");
+    struct strbuf t = strbuf_fixed(text, size);
+    strbuf_printf(&t, "{\"Records\":[");
     for (size_t i = 0; i < n; i++) {
-        put(&t, "%s", i > 0 ? "," : "");
+        strbuf_printf(&t, "%s", i > 0 ? "," : "");
         put_record(&t, s, v[i]);
     }
-    put(&t, "]");
+    strbuf_printf(&t, "]");
     if (window != NULL) {
         put_window(&t, s, window);
     }
-    put(&t, "}");
-    *len = (size_t)(t.at - text);
+    strbuf_printf(&t, "}");
+    sluice_assert(t.dropped == 0);
+    *len = t.len;
     return text;
 }
 
@@ -338,7 +293,7 @@ char *event_failure_write(const struct event_source *s, const uint8_t job_id[16]
                           const struct event_failure *f)
 {
     char id[37], first[SEQNO_TEXT_MAX], last[SEQNO_TEXT_MAX], arn[512], stream[512], shard[32],
-        now[TIME], first_time[TIME], last_time[TIME];
+        now[CALENDAR_TEXT_MAX], first_time[CALENDAR_TEXT_MAX], last_time[CALENDAR_TEXT_MAX];
     event_sequence(s, &f->first, first);
     event_sequence(s, &f->last, last);
     request_id(job_id, first, last, id);
@@ -356,14 +311,15 @@ char *event_failure_write(const struct event_source *s, const uint8_t job_id[16]
         json_object_set_new(o, "responseContext", response_context(f));
     }
     json_object_set_new(o, "version", json_string("1.0"));
-    json_object_set_new(o, "timestamp", json_string(time_text(now, f->now_ms, true)));
-    json_object_set_new(
-        o, "KinesisBatchInfo",
-        json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:s}", "shardId", shard, "startSequenceNumber",
-                  first, "endSequenceNumber", last, "approximateArrivalOfFirstRecord",
-                  time_text(first_time, f->first.time_ms, true), "approximateArrivalOfLastRecord",
-                  time_text(last_time, f->last.time_ms, true), "batchSize", (json_int_t)f->n,
-                  "streamArn", stream));
+    json_object_set_new(o, "timestamp", json_string(calendar_format_iso_ms(now, f->now_ms)));
+    json_object_set_new(o, "KinesisBatchInfo",
+                        json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:s}", "shardId", shard,
+                                  "startSequenceNumber", first, "endSequenceNumber", last,
+                                  "approximateArrivalOfFirstRecord",
+                                  calendar_format_iso_ms(first_time, f->first.time_ms),
+                                  "approximateArrivalOfLastRecord",
+                                  calendar_format_iso_ms(last_time, f->last.time_ms), "batchSize",
+                                  (json_int_t)f->n, "streamArn", stream));
     char *text = json_dumps(o, JSON_COMPACT);
     json_decref(o);
     if (text == NULL) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/worker/functions/mapping_impl.h"
+#include "proto/util/backoff.h"
 #include "proto/util/err.h"
 
 enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 60000 };
@@ -10,7 +11,7 @@ enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 60000 };
 /* Twice as long as the last time, more or less. */
 void mapping_pause(struct mapping_shard *s, struct lane *l)
 {
-    uint64_t top = min_u64((uint64_t)PAUSE_MIN_MS << min_u64(l->tries, 16), PAUSE_MAX_MS);
+    uint64_t top = backoff_delay(PAUSE_MIN_MS, PAUSE_MAX_MS, l->tries);
     l->tries++;
     l->not_before_ms = mapping_now(s) + top / 2 + s->w.random(s->w.user) % (top / 2 + 1);
 }

@@ -13,6 +13,7 @@
 #include "client/worker/launcher.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 
 const char *sandbox_code(const struct sandbox_options *o)
 {
@@ -26,28 +27,20 @@ const char *sandbox_runtime(const struct sandbox_options *o)
 
 /* ---- the request ------------------------------------------------------------------------------------------ */
 
-struct text {
-    char v[CELL_REQUEST_MAX];
-    size_t n;
-};
-
-static bool add(struct text *t, const char *name, const char *value)
+static bool add(struct strbuf *t, const char *name, const char *value)
 {
-    size_t room = sizeof t->v - t->n;
-    int n = snprintf(t->v + t->n, room, "%s=%s", name, value);
-    bool fits = n >= 0 && (size_t)n < room;
-    t->n += fits ? (size_t)n + 1 : 0;
-    return fits;
+    strbuf_printf(t, "%s=%s%c", name, value, '\0');
+    return t->dropped == 0;
 }
 
-static bool add_number(struct text *t, const char *name, uint64_t value)
+static bool add_number(struct strbuf *t, const char *name, uint64_t value)
 {
     char text[24];
     snprintf(text, sizeof text, "%llu", (unsigned long long)value);
     return add(t, name, text);
 }
 
-static bool write_request(struct text *t, const struct sandbox_options *o)
+static bool write_request(struct strbuf *t, const struct sandbox_options *o)
 {
     char program[PROCESS_PATH_MAX];
     snprintf(program, sizeof program, "%s/bootstrap",
@@ -99,25 +92,27 @@ static int ask_service(struct sandbox *s, const char *service, char why[ERR_MAX]
 
 int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[ERR_MAX])
 {
-    struct text *t = xcalloc(1, sizeof *t);
+    size_t size = CELL_REQUEST_MAX + 1; /* the builder appends a NUL of its own */
+    struct strbuf request = strbuf_fixed(xmalloc(size), size);
     int ends[2];
     *s = (struct sandbox){.control = -1, .output = -1};
-    if (!write_request(t, o)) {
-        free(t);
+    if (!write_request(&request, o)) {
+        free(request.data);
         return err_code(-1, why, "its environment is too large");
     }
     if (pipe2(ends, O_CLOEXEC) != 0) {
-        free(t);
+        free(request.data);
         return err_code(-1, why, "%s", strerror(errno));
     }
     s->output = ends[0];
     fcntl(s->output, F_SETFL, O_NONBLOCK);
     int code = o->open || geteuid() == 0 ? start_child(s, why) : ask_service(s, o->service, why);
     if (code == 0) {
-        launcher_send(s->control, t->v, t->n, &ends[1], 1); /* a failure shows in the reply */
+        launcher_send(s->control, request.data, request.len, &ends[1],
+                      1); /* a failure shows in the reply */
     }
-    explicit_bzero(t, sizeof *t);
-    free(t);
+    explicit_bzero(request.data, size);
+    free(request.data);
     close(ends[1]);
     if (code != 0) {
         close(s->output);

@@ -10,6 +10,7 @@
 #include "client/worker/queries/engine_impl.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
+#include "proto/util/backoff.h"
 #include "proto/util/err.h"
 
 enum {
@@ -59,7 +60,7 @@ bool query_pipe_broken(struct query_engine *e, const char *why)
     e->tasks = 0;
     e->pause_ms = now - e->born_ms > AGAIN_MAX_MS
                       ? AGAIN_MIN_MS
-                      : min_u64(max_u64(2 * e->pause_ms, AGAIN_MIN_MS), AGAIN_MAX_MS);
+                      : backoff_next(AGAIN_MIN_MS, AGAIN_MAX_MS, e->pause_ms);
     e->not_before_ms = now + e->pause_ms;
     query_pipe_say(e, e->ended);
     return false;

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "client/consumer/consumer_host.h"
 #include "client/query/engine/engine.h"
@@ -16,6 +15,7 @@
 #include "client/worker/queries/state.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
+#include "proto/util/calendar.h"
 #include "proto/util/err.h"
 
 enum {
@@ -40,10 +40,8 @@ static void find_trouble(const struct query_shard *h, char text[256])
         snprintf(text, 256, "the oldest record that waits expires in %llu minutes",
                  (unsigned long long)left / 60000);
     } else if (!h->partition && h->run->partitions > 0 && h->time_ms > query_wall_ms() + AHEAD_MS) {
-        time_t until = (time_t)(h->time_ms / 1000);
-        struct tm at;
-        char time[32];
-        strftime(time, sizeof time, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&until, &at));
+        char time[CALENDAR_TEXT_MAX];
+        calendar_format_iso(time, (int64_t)(h->time_ms / 1000));
         snprintf(text, 256,
                  "windows may wait until %s: clocks were ahead, and the time of stream '%.100s' "
                  "stands still until then",

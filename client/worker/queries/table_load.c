@@ -12,6 +12,7 @@
 #include "client/worker/delivery/fate.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/csv.h"
 #include "proto/util/err.h"
 
 enum {
@@ -94,14 +95,7 @@ static void put_field(FILE *to, const char *text, bool quoted)
     if (!quoted) {
         return; /* NULL: nothing, where an empty text has quotes */
     }
-    fputc('"', to);
-    for (; *text != '\0'; text++) {
-        if (*text == '"') {
-            fputc('"', to);
-        }
-        fputc(*text, to);
-    }
-    fputc('"', to);
+    quoted_write(byte_writer_file(to), text, strlen(text), '"');
 }
 
 static void put_rows(FILE *to, const PGresult *r, const Sluice__QueryTable *t, bool head)

@@ -13,6 +13,8 @@
 #include "client/worker/queries/state.h"
 #include "client/worker/queries/table_load.h"
 #include "proto/base.h"
+#include "proto/util/backoff.h"
+#include "proto/util/cursor.h"
 #include "proto/util/err.h"
 
 enum {
@@ -47,15 +49,15 @@ struct query_tables {
 static bool write_part(struct query_tables *t, struct query_link *link,
                        const struct block_table_part *p)
 {
-    struct bytes block = {0};
+    struct out_buffer block = {0};
     block_put_table_part(&block, t->run->plan, p);
     for (uint32_t i = 0; i < t->run->partitions; i++) {
         query_link_put(link, &(struct query_record){.hash = &t->run->hashes[i],
                                                     .key = QUERY_KEY_BLOCK,
-                                                    .data = block.p,
-                                                    .data_len = block.n});
+                                                    .data = block.data,
+                                                    .data_len = block.len});
     }
-    bytes_free(&block);
+    out_free(&block);
     return !atomic_load(&t->cancel);
 }
 
@@ -114,7 +116,7 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
     uint64_t refresh = one->settings->data.len > 0      ? SETTLED_MS
                        : one->settings->refresh_ms != 0 ? one->settings->refresh_ms
                                                         : REFRESH_MS;
-    one->again_ms = ok ? 0 : min_u64(max_u64(2 * one->again_ms, AGAIN_MS), refresh);
+    one->again_ms = ok ? 0 : backoff_next(AGAIN_MS, refresh, one->again_ms);
     one->due_ms = query_now_ms() + (ok ? refresh : one->again_ms);
     char text[256] = "";
     if (!ok) {

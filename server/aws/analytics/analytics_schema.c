@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "proto/base.h"
+#include "proto/util/csv.h"
 
 enum { PATH_SIZE = 512, NAME_SIZE = 128, TEXT_MAX = 65535 };
 
@@ -143,21 +144,17 @@ static json_t *rows_of_json(const struct schema_sample *samples, size_t n)
 /* The value at *p, up to the separator or the line's end, which *p then is at. */
 static json_t *cell(const char **p, const char *end, char separator)
 {
-    char text[1024];
-    size_t n = 0;
-    bool quoted = *p < end && **p == '"';
-    const char *at = *p + quoted;
-    while (at < end && (quoted ? *at != '"' || (at + 1 < end && at[1] == '"') : *at != separator)) {
-        at += quoted && *at == '"'; /* two of them are one */
-        if (n < sizeof text) {
-            text[n++] = *at;
-        }
-        at++;
+    enum { CELL_MAX = 1024 };
+    char text[2 * CELL_MAX]; /* a cell of quotes is twice as long when encoded */
+    struct csv_field field;
+    *p += csv_read_field(*p, (size_t)(end - *p), separator, &field);
+    size_t n = min_u64(field.plain_len, CELL_MAX);
+    if (field.quoted != NULL) { /* text after the closing quote is ignored */
+        n = quoted_decode(text, field.quoted, min_u64(field.quoted_len, sizeof text), '"');
+        n = min_u64(n, CELL_MAX);
+    } else {
+        memcpy(text, field.plain, n);
     }
-    while (at < end && *at != separator) {
-        at++;
-    }
-    *p = at;
     json_t *v = json_stringn(text, n);
     while (v == NULL && n > 0) { /* it was cut within a character */
         v = json_stringn(text, --n);

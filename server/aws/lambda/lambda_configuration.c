@@ -12,7 +12,7 @@
 #include "server/keys/keyring.h"
 #include "server/state/key_state.h"
 
-enum { UPLOAD_MS = 120000, SHA256_TEXT = 45, TIME_TEXT = AWS_TIME_ISO_SIZE + 8 };
+enum { UPLOAD_MS = 120000, SHA256_TEXT = 45, TIME_TEXT = CALENDAR_TEXT_MAX + 8 };
 
 /* ---- what is only kept ---- */
 
@@ -326,7 +326,7 @@ static void write_state(struct call *c, struct aws_writer *w, const Sluice__JobI
 /* "2015-08-30T12:36:00.500+0000" */
 static void time_text(char out[TIME_TEXT], int64_t ms)
 {
-    char seconds[AWS_TIME_ISO_SIZE];
+    char seconds[CALENDAR_TEXT_MAX];
     aws_time_iso(seconds, ms - ms % 1000);
     snprintf(out, TIME_TEXT, "%.*s.%03d+0000", (int)strcspn(seconds, "Z"), seconds,
              (int)(ms % 1000));

@@ -174,7 +174,7 @@ void query_put_time(struct query_answer *a, const char *name, uint64_t ms)
         aws_write_moment(a->w, (int64_t)ms);
         return;
     }
-    char text[AWS_TIME_ISO_SIZE];
+    char text[CALENDAR_TEXT_MAX];
     aws_time_iso(text, (int64_t)ms);
     xml_value(a, name, text);
 }

@@ -2,8 +2,8 @@
 #ifndef SLUICE_QUERY_ANSWER_H
 #define SLUICE_QUERY_ANSWER_H
 
+#include "proto/util/cursor.h"
 #include "server/aws/endpoint/call.h"
-#include "server/cursor.h"
 
 enum { QUERY_DEPTH_MAX = 8 };
 

@@ -189,7 +189,7 @@ static void cuts(const struct cutter *c, const char *p, size_t n, bool ended, co
 {
     char out[512] = "";
     size_t len = 0;
-    struct text t = {0};
+    struct strbuf t = {0};
     while (n > 0) {
         char *exact = malloc(n); /* so that a read behind it is seen */
         memcpy(exact, p, n);
@@ -200,15 +200,15 @@ static void cuts(const struct cutter *c, const char *p, size_t n, bool ended, co
             free(exact);
             break;
         }
-        t.n = 0;
+        strbuf_truncate(&t, 0);
         cut_text(c, exact, cut.text, &t);
         free(exact);
-        len +=
-            (size_t)snprintf(out + len, sizeof out - len, "<%.*s>", (int)t.n, t.n > 0 ? t.p : "");
+        len += (size_t)snprintf(out + len, sizeof out - len, "<%.*s>", (int)t.len,
+                                t.len > 0 ? t.data : "");
         p += cut.raw;
         n -= cut.raw;
     }
-    text_free(&t);
+    strbuf_free(&t);
     assert_string_equal(out, expected);
 }
 

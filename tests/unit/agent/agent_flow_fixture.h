@@ -19,7 +19,7 @@
 #include "proto/util/err.h"
 
 static char folder[64];
-static struct text got; /* all records that were put, in their order */
+static struct strbuf got; /* all records that were put, in their order */
 static struct flow flow;
 static struct flow_settings settings;
 static struct reader reader = {.way_bytes = WAY_BYTES};
@@ -30,7 +30,7 @@ int sluice_publisher_put(struct sluice_publisher_stream *s, const struct sluice_
                          sluice_put_cb cb, void *user)
 {
     (void)s;
-    text_add(&got, r->data, r->data_len);
+    strbuf_add(&got, r->data, r->data_len);
     cb(&(struct sluice_put_result){.message = ""}, user);
     return 0;
 }
@@ -113,7 +113,7 @@ static inline void end(void)
 /* The agent was killed, and begins with its checkpoints after what `meanwhile` did. */
 static inline void away(void (*meanwhile)(void))
 {
-    struct text noted = {0};
+    struct strbuf noted = {0};
     char why[ERR_MAX];
     checkpoint_print(&flow, 1, &noted);
     end();
@@ -121,16 +121,16 @@ static inline void away(void (*meanwhile)(void))
     flow_open(&flow, &settings);
     flow.keep_days = 7;
     flow.way.wake = eventfd(0, EFD_NONBLOCK);
-    assert_int_equal(checkpoint_take(&flow, 1, noted.p, noted.n, now, why), 0);
-    text_free(&noted);
+    assert_int_equal(checkpoint_take(&flow, 1, noted.data, noted.len, now, why), 0);
+    strbuf_free(&noted);
 }
 
 /* Each line from a to b - 1 came once, and nothing else. */
 static inline void came(int a, int b)
 {
     int *seen = calloc((size_t)b + 1, sizeof *seen), number;
-    text_add(&got, "", 1);
-    for (const char *p = got.p, *e; (e = strchr(p, '\n')) != NULL; p = e + 1) {
+    strbuf_add(&got, "", 1);
+    for (const char *p = got.data, *e; (e = strchr(p, '\n')) != NULL; p = e + 1) {
         if (sscanf(p, "line %d of", &number) != 1 || number < a || number >= b) {
             fail_msg("a record that is none: %.*s", (int)(e - p), p);
         }
@@ -141,7 +141,7 @@ static inline void came(int a, int b)
             fail_msg("line %d came %d times", i, seen[i]);
         }
     }
-    got.n = 0;
+    strbuf_truncate(&got, 0);
     free(seen);
 }
 
@@ -150,7 +150,7 @@ static inline int folder_new(void **state)
     (void)state;
     strcpy(folder, "/tmp/agent-rotation-XXXXXX");
     now = 1000;
-    got.n = 0;
+    strbuf_truncate(&got, 0);
     return mkdtemp(folder) == NULL;
 }
 

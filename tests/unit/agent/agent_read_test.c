@@ -13,8 +13,8 @@ static void test_a_last_line_without_its_end(void **state)
     came(1, 2);
     run("printf '\\nline 2 of' >>app.log && mv app.log app.log.1");
     look();
-    assert_int_equal(got.n, 1); /* the end that came late */
-    got.n = 0;
+    assert_int_equal(got.len, 1); /* the end that came late */
+    strbuf_truncate(&got, 0);
     look_after(5000);
     came(2, 3);
 }
@@ -25,8 +25,8 @@ static void test_a_long_line_is_cut_off(void **state)
     begin("app.log", true);
     run("(echo begin; head -c 9000000 /dev/zero | tr '\\0' x; echo; echo end) >app.log");
     look();
-    assert_int_equal(got.n, 6 + RECORD_MAX - 32 + 4);
-    assert_memory_equal(got.p + got.n - 7, "xx\nend\n", 7);
+    assert_int_equal(got.len, 6 + RECORD_MAX - 32 + 4);
+    assert_memory_equal(got.data + got.len - 7, "xx\nend\n", 7);
     assert_int_equal(flow.counts.truncated, 1);
 }
 
@@ -41,15 +41,15 @@ static void test_a_long_line_beside_a_busy_file(void **state)
         flow_scan(&flow, now);
         turn();
     }
-    assert_true(got.n > 900000);
+    assert_true(got.len > 900000);
 }
 
 /* What came is this text. */
 static void came_text(const char *expected)
 {
-    text_add(&got, "", 1);
-    assert_string_equal(got.p, expected);
-    got.n = 0;
+    strbuf_add(&got, "", 1);
+    assert_string_equal(got.data, expected);
+    strbuf_truncate(&got, 0);
 }
 
 static void reopen(void)
@@ -125,11 +125,11 @@ static void test_bytes_stay_and_lines_are_whole(void **state)
     reopen();
     run("printf '\\377\\376a\\0\\n\\0' >app.log");
     look();
-    assert_int_equal(got.n, 6);
+    assert_int_equal(got.len, 6);
     run("printf 'b\\0\\n\\0c\\0' >>app.log");
     look();
-    assert_int_equal(got.n, 10);
-    assert_memory_equal(got.p, "\377\376a\0\n\0b\0\n", 10);
+    assert_int_equal(got.len, 10);
+    assert_memory_equal(got.data, "\377\376a\0\n\0b\0\n", 10);
 }
 
 static void test_lines_are_joined(void **state)

@@ -107,10 +107,10 @@ static void test_generations_with_the_same_text(void **state)
     begin("app.log", true);
     run("seq 1000 >app.log");
     look();
-    size_t once = got.n;
+    size_t once = got.len;
     run("mv app.log app.log.2 && seq 1000 >app.log.1 && sleep 0.02 && seq 1000 >app.log");
     look();
-    assert_int_equal(got.n, 3 * once);
+    assert_int_equal(got.len, 3 * once);
 }
 
 static void replace_by_its_copy(void)
@@ -132,7 +132,7 @@ static void test_replaced_by_its_copy(void **state)
     came(0, 70);
     replace_by_its_copy(); /* the old one is open, and somebody may write on there */
     look();
-    assert_non_null(strstr((text_add(&got, "", 1), got.p), "line 59 of"));
+    assert_non_null(strstr((strbuf_add(&got, "", 1), got.data), "line 59 of"));
 }
 
 static void delete_it(void)

@@ -205,7 +205,7 @@ static void test_checkpoints(void **state)
 {
     (void)state;
     struct flow flow;
-    struct text out = {0};
+    struct strbuf out = {0};
     char why[ERR_MAX];
     size_t n;
     right("{\"files\": {\"/var/log/app.log\": \"s\"}}");
@@ -221,8 +221,8 @@ static void test_checkpoints(void **state)
     assert_true(c->rotated && c->noted.in_long_line);
     flow.scanned = true;
     checkpoint_print(&flow, 1, &out);
-    assert_int_equal(out.n, n);
-    assert_memory_equal(out.p, golden, n);
+    assert_int_equal(out.len, n);
+    assert_memory_equal(out.data, golden, n);
     flow_close(&flow);
 
     flow_open(&flow, &settings.flows[0]);
@@ -231,7 +231,7 @@ static void test_checkpoints(void **state)
     assert_string_equal(why, "a later version of the agent wrote it");
     flow_close(&flow);
     free(golden);
-    text_free(&out);
+    strbuf_free(&out);
 }
 
 int main(void)

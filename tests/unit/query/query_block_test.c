@@ -14,24 +14,24 @@
 static const struct block_source source = {
     .ended = true, .origin = 2, .shard = 7, .stream = {1}, .first = {{3}}, .last = {{4}}};
 
-static void put_row(struct bytes *b, int64_t time, const char *key, const char *cells)
+static void put_row(struct out_buffer *b, int64_t time, const char *key, const char *cells)
 {
     size_t at = block_row_begin(b, time, 3, key, (uint32_t)strlen(key));
-    bytes_put(b, cells, strlen(cells));
+    out_append(b, cells, strlen(cells));
     block_row_end(b, at);
 }
 
-static struct bytes make_block(void)
+static struct out_buffer make_block(void)
 {
-    struct bytes b = {0}, rows = {0};
+    struct out_buffer b = {0}, rows = {0};
     put_row(&rows, 5, "key", "abc");
     put_row(&rows, 6, "", "");
     block_begin(&b, BLOCK_ROWS, 0x01020304);
     block_put_source(&b, &source);
     const struct block_feed f = {
-        .number = 1, .clock = 8, .greatest = BLOCK_NEVER, .rows = rows.p, .len = rows.n};
+        .number = 1, .clock = 8, .greatest = BLOCK_NEVER, .rows = rows.data, .len = rows.len};
     block_put_feed(&b, &f);
-    bytes_free(&rows);
+    out_free(&rows);
     return b;
 }
 
@@ -44,18 +44,18 @@ static void test_the_bytes_are_those_of_version_1(void **state)
                                    0, 0, 0, 0, 0, 0x80, 54,  0,   0,   0,   26,  0,  0, 0,
                                    5, 0, 0, 0, 0, 0,    0,   0,   3,   0,   0,   0,  0, 0,
                                    0, 0, 3, 0, 0, 0,    'k', 'e', 'y', 'a', 'b', 'c'};
-    struct bytes b = make_block();
-    assert_int_equal(b.n, 63 + 24 + 54);
-    assert_memory_equal(b.p, head, sizeof head);
-    assert_memory_equal(b.p + 63, feed, sizeof feed);
-    bytes_free(&b);
+    struct out_buffer b = make_block();
+    assert_int_equal(b.len, 63 + 24 + 54);
+    assert_memory_equal(b.data, head, sizeof head);
+    assert_memory_equal(b.data + 63, feed, sizeof feed);
+    out_free(&b);
 }
 
 static void test_it_is_read_again(void **state)
 {
     (void)state;
-    struct bytes b = make_block();
-    struct cursor c = {.p = b.p, .end = b.p + b.n};
+    struct out_buffer b = make_block();
+    struct cursor c = {.p = b.data, .left = b.len};
     struct block_source s;
     struct block_feed f;
     struct block_row r;
@@ -67,7 +67,7 @@ static void test_it_is_read_again(void **state)
     assert_memory_equal(&s.last, &source.last, sizeof s.last);
     assert_true(block_take_feed(&c, &f));
     assert_int_equal(f.clock, 8);
-    struct cursor rows = {.p = f.rows, .end = f.rows + f.len};
+    struct cursor rows = {.p = f.rows, .left = f.len};
     assert_true(block_take_row(&rows, &r));
     assert_int_equal(r.time, 5);
     assert_int_equal(r.n, 3);
@@ -78,12 +78,12 @@ static void test_it_is_read_again(void **state)
     assert_false(rows.bad);
     assert_false(block_take_feed(&c, &f));
     assert_false(c.bad);
-    c = (struct cursor){.p = b.p, .end = b.p + b.n};
+    c = (struct cursor){.p = b.data, .left = b.len};
     assert_int_equal(block_open(&c, 5), 0); /* another plan's */
-    b.p[0] = 2;
-    c = (struct cursor){.p = b.p, .end = b.p + b.n};
+    b.data[0] = 2;
+    c = (struct cursor){.p = b.data, .left = b.len};
     assert_int_equal(block_open(&c, 0x01020304), 0); /* a later version's */
-    bytes_free(&b);
+    out_free(&b);
 }
 
 static void test_parts_of_tables(void **state)
@@ -92,15 +92,15 @@ static void test_parts_of_tables(void **state)
     const struct block_table_part part = {
         .table = 1, .load = 9, .part = 1, .parts = 2, .data = "a\n", .len = 2};
     struct block_table_part back;
-    struct bytes b = {0};
+    struct out_buffer b = {0};
     block_put_table_part(&b, 3, &part);
-    struct cursor c = {.p = b.p, .end = b.p + b.n};
+    struct cursor c = {.p = b.data, .left = b.len};
     assert_int_equal(block_open(&c, 3), BLOCK_TABLE);
     assert_true(block_take_table_part(&c, &back));
     assert_int_equal(back.load, 9);
     assert_int_equal(back.len, 2);
     assert_memory_equal(back.data, "a\n", 2);
-    bytes_free(&b);
+    out_free(&b);
 }
 
 /* Rows that are stored already would be elsewhere otherwise. */
@@ -132,17 +132,17 @@ static void test_damaged_cells_are_seen(void **state)
     (void)state;
     /* [7, NULL] */
     uint8_t cell[] = {1, 14, 0, 0, 0, 2, 0, 0, 0, 1, 7, 0, 0, 0, 0, 0, 0, 0, 0};
-    struct cursor c = {.p = cell, .end = cell + sizeof cell};
+    struct cursor c = {.p = cell, .left = sizeof cell};
     cell_check(&list, &c);
-    assert_true(!c.bad && c.p == c.end);
+    assert_true(!c.bad && c.left == 0);
     assert_ptr_equal(cell_skip(&list, cell), cell + sizeof cell);
     for (size_t n = 0; n < sizeof cell; n++) {
-        c = (struct cursor){.p = cell, .end = cell + n};
+        c = (struct cursor){.p = cell, .left = n};
         cell_check(&list, &c);
         assert_true(c.bad);
     }
     cell[5] = 3; /* more entries than there are */
-    c = (struct cursor){.p = cell, .end = cell + sizeof cell};
+    c = (struct cursor){.p = cell, .left = sizeof cell};
     cell_check(&list, &c);
     assert_true(c.bad);
 }
@@ -198,7 +198,7 @@ static void test_keys_come_as_they_are_due(void **state)
 
 static void keep(void *user, const void *data, size_t len)
 {
-    bytes_put(user, data, len);
+    out_append(user, data, len);
 }
 
 /* A state that an earlier version saved is what this one saves. */
@@ -210,29 +210,29 @@ static void test_a_state_of_version_1(void **state)
     struct engine *e = state_engine_init(&s);
     const struct engine_task_options o = {.partition = true, .stream = "q"};
     struct engine_task *t = engine_task_open(e, &o);
-    struct bytes piece = {0}, back = {0};
+    struct out_buffer piece = {0}, back = {0};
     char why[ERR_MAX], line[4096];
-    bytes_put(&piece, head, sizeof head);
+    out_append(&piece, head, sizeof head);
     FILE *f = fopen(SLUICE_GOLDEN_DIR "/query_block_fuzz.state.hex", "r");
     assert_non_null(f);
     while (fgets(line, sizeof line, f) != NULL) {
         line[strcspn(line, "#")] = '\0';
         unsigned v;
         for (int at = 0, n; sscanf(line + at, "%2x%n", &v, &n) == 1; at += n) {
-            bytes_u8(&piece, (uint8_t)v);
+            out_u8(&piece, (uint8_t)v);
         }
     }
     fclose(f);
-    memmove(piece.p + sizeof head, piece.p + sizeof head + 1,
-            --piece.n - sizeof head); /* the fuzzer's switch */
-    assert_true(engine_restore(t, piece.p, piece.n, why));
+    memmove(piece.data + sizeof head, piece.data + sizeof head + 1,
+            --piece.len - sizeof head); /* the fuzzer's switch */
+    assert_true(engine_restore(t, piece.data, piece.len, why));
     assert_true(engine_save(t, keep, &back, why));
-    assert_int_equal(back.n, piece.n);
-    assert_memory_equal(back.p, piece.p, piece.n);
+    assert_int_equal(back.len, piece.len);
+    assert_memory_equal(back.data, piece.data, piece.len);
     engine_task_close(t);
     assert_int_equal(e->kept, 0);
-    bytes_free(&piece);
-    bytes_free(&back);
+    out_free(&piece);
+    out_free(&back);
 }
 
 int main(void)

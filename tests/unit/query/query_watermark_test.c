@@ -188,30 +188,30 @@ static void test_saved_and_loaded(void **state)
 {
     (void)state;
     struct watermarks w, back;
-    struct bytes saved = {0}, again = {0};
+    struct out_buffer saved = {0}, again = {0};
     watermarks_init(&w, &event, 1);
     watermarks_init(&back, &event, 1);
     tell(&w, part(0, 0, 0, 2), 100 * S, 50 * S);
     tell(&w, part(0, 1, 1, 2), 100 * S, 60 * S);
     watermarks_save(&w, &saved);
-    struct cursor c = {.p = saved.p, .end = saved.p + saved.n};
+    struct cursor c = {.p = saved.data, .left = saved.len};
     watermarks_load(&back, &c);
-    assert_true(!c.bad && c.p == c.end);
+    assert_true(!c.bad && c.left == 0);
     watermarks_save(&back, &again);
-    assert_int_equal(again.n, saved.n);
-    assert_memory_equal(again.p, saved.p, saved.n);
+    assert_int_equal(again.len, saved.len);
+    assert_memory_equal(again.data, saved.data, saved.len);
     assert_int_equal(tell(&back, part(0, 0, 0, 2), 101 * S, 70 * S),
                      tell(&w, part(0, 0, 0, 2), 101 * S, 70 * S));
-    for (size_t n = 0; n < saved.n; n++) { /* cut anywhere */
+    for (size_t n = 0; n < saved.len; n++) { /* cut anywhere */
         struct watermarks cut;
         watermarks_init(&cut, &event, 1);
-        c = (struct cursor){.p = saved.p, .end = saved.p + n};
+        c = (struct cursor){.p = saved.data, .left = n};
         watermarks_load(&cut, &c);
         assert_true(c.bad);
         watermarks_deinit(&cut);
     }
-    bytes_free(&saved);
-    bytes_free(&again);
+    out_free(&saved);
+    out_free(&again);
     watermarks_deinit(&w);
     watermarks_deinit(&back);
 }

@@ -3,8 +3,8 @@
  * Each range of bits is a child process; two run at a time. */
 #include "tests/unit/storage/storage_fixture.h"
 
+#include "proto/util/cursor.h"
 #include "server/control/formation.h"
-#include "server/cursor.h"
 #include "storage/identity.h"
 
 enum { CHUNK_BITS = 4096, FILES_MAX = 8, JOBS = 2 };

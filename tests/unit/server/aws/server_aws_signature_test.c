@@ -337,7 +337,7 @@ static void test_times(void **state)
 {
     (void)state;
     int64_t s;
-    char text[AWS_TIME_LONG_SIZE];
+    char text[CALENDAR_HTTP_MAX];
     assert_true(aws_time_parse(text_of("Sun, 30 Aug 2015 12:36:00 GMT"), &s) && s == NOW);
     assert_true(aws_time_parse(text_of("20150830T123600Z"), &s) && s == NOW);
     assert_true(aws_time_parse(text_of("19700101T000000Z"), &s) && s == 0);
@@ -348,15 +348,15 @@ static void test_times(void **state)
     }
     /* Every day of 800 years there and back. */
     for (int64_t day = -141427; day < 150000; day++) {
-        aws_time_basic(text, day * 86400 + 86399);
+        calendar_format_basic(text, day * 86400 + 86399);
         assert_true(aws_time_parse(text_of(text), &s));
         assert_int_equal(s, day * 86400 + 86399);
     }
-    aws_time_long(text, 1421889722);
+    calendar_format_java(text, 1421889722);
     assert_string_equal(text, "Thu Jan 22 01:22:02 UTC 2015");
-    aws_time_http(text, NOW);
+    calendar_format_http(text, NOW);
     assert_string_equal(text, "Sun, 30 Aug 2015 12:36:00 GMT");
-    aws_time_long(text, INT64_MAX);
+    calendar_format_java(text, INT64_MAX);
     assert_string_equal(text, "Fri Dec 31 23:59:59 UTC 9999");
 }
 

@@ -13,8 +13,8 @@
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/cursor.h"
 #include "server/control/formation.h"
-#include "server/cursor.h"
 #include "sluice.pb-c.h"
 #include "storage/env_sim.h"
 

@@ -26,6 +26,7 @@ static inline uint8_t cursor_u8(struct cursor *c) { const uint8_t *p = cursor_ta
 static inline uint16_t cursor_u16(struct cursor *c) { const void *p = cursor_take(c, 2); return p == NULL ? 0 : get_u16(p); }
 static inline uint32_t cursor_u32(struct cursor *c) { const void *p = cursor_take(c, 4); return p == NULL ? 0 : get_u32(p); }
 static inline uint64_t cursor_u64(struct cursor *c) { const void *p = cursor_take(c, 8); return p == NULL ? 0 : get_u64(p); }
+static inline int64_t cursor_i64(struct cursor *c) { return (int64_t)cursor_u64(c); }
 static inline void cursor_bytes(struct cursor *c, void *out, size_t n)
 {
     const void *p = cursor_take(c, n);
@@ -95,6 +96,30 @@ static inline void out_long(struct out_buffer *o, const char *s)
     sluice_assert(n <= UINT16_MAX);
     out_u16(o, (uint16_t)n);
     out_bytes(o, s, n);
+}
+/* Returns space for n more bytes. The caller adds what it has written to o->len. */
+static inline uint8_t *out_reserve(struct out_buffer *o, size_t n)
+{
+    if (n > o->cap - o->len) {
+        o->cap = (o->len + n) * 3 / 2 + 64;
+        o->data = xrealloc(o->data, o->cap);
+    }
+    return o->data + o->len;
+}
+/* Like out_bytes(), but p may be NULL if n is 0, and the buffer
+ * grows by half instead of doubling. */
+static inline void out_append(struct out_buffer *o, const void *p, size_t n)
+{
+    if (n > 0) {
+        memcpy(out_reserve(o, n), p, n);
+        o->len += n;
+    }
+}
+static inline void out_i64(struct out_buffer *o, int64_t v) { out_append(o, &v, sizeof v); }
+static inline void out_free(struct out_buffer *o)
+{
+    free(o->data);
+    *o = (struct out_buffer){0};
 }
 
 #endif

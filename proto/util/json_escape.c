@@ -1,0 +1,67 @@
+#include "proto/util/json_escape.h"
+
+#include "proto/base.h"
+
+static bool needs_escape(uint8_t c, const struct json_style *style)
+{
+    if (c < 0x7f) {
+        return c < 0x20 || c == '"' || c == '\\';
+    }
+    return c == 0x7f ? style->escape_delete : style->non_ascii != NULL;
+}
+
+static void write_escape(struct byte_writer out, uint8_t c, const struct json_style *style)
+{
+    static const char letters[0x80] = {['"'] = '"',  ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f',
+                                       ['\n'] = 'n', ['\r'] = 'r',  ['\t'] = 't'};
+    if (c > 0x7f) {
+        out.write(out.target, style->non_ascii, strlen(style->non_ascii));
+    } else if (letters[c] != 0 && strchr(style->short_escapes, c) != NULL) {
+        out.write(out.target, (char[]){'\\', letters[c]}, 2);
+    } else {
+        char escape[] = "\\u0000";
+        hex_write(escape + 4, &c, 1);
+        out.write(out.target, escape, sizeof escape - 1);
+    }
+}
+
+void json_escape(struct byte_writer out, const char *p, size_t n, const struct json_style *style)
+{
+    size_t written = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (needs_escape((uint8_t)p[i], style)) {
+            out.write(out.target, p + written, i - written);
+            write_escape(out, (uint8_t)p[i], style);
+            written = i + 1;
+        }
+    }
+    if (written < n) {
+        out.write(out.target, p + written, n - written);
+    }
+}
+
+void json_quote(struct byte_writer out, const char *p, size_t n, const struct json_style *style)
+{
+    out.write(out.target, "\"", 1);
+    json_escape(out, p, n, style);
+    out.write(out.target, "\"", 1);
+}
+
+static void count_bytes(void *target, const void *bytes, size_t n)
+{
+    (void)bytes;
+    *(size_t *)target += n;
+}
+
+size_t json_escaped_size(const char *p, size_t n, const struct json_style *style)
+{
+    size_t size = 0;
+    json_escape((struct byte_writer){count_bytes, &size}, p, n, style);
+    return size;
+}
+
+void json_add_string(struct strbuf *b, const char *p, size_t n)
+{
+    static const struct json_style shortest = {.short_escapes = JSON_SHORT_ALL};
+    json_quote(byte_writer_strbuf(b), p, n, &shortest);
+}

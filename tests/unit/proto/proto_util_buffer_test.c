@@ -1,0 +1,121 @@
+/* Tests of the string builder, error messages, the binary cursor and backoff. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include <cmocka.h>
+
+#include "proto/base.h"
+#include "proto/util/backoff.h"
+#include "proto/util/cursor.h"
+#include "proto/util/err.h"
+#include "proto/util/strbuf.h"
+
+static void fixed_builder_keeps_a_prefix_of_the_growing_one(void **state)
+{
+    (void)state;
+    unsigned seed = 1;
+    for (size_t size = 0; size < 300; size++) {
+        char *array = size > 0 ? xmalloc(size) : NULL;
+        struct strbuf fixed = strbuf_fixed(array, size), grown = {0};
+        size_t expected = 0;
+        for (int i = 0; i < 12; i++) {
+            int width = 1 + rand_r(&seed) % 30;
+            strbuf_printf(&fixed, "%*d", width, i % 10);
+            strbuf_printf(&grown, "%*d", width, i % 10);
+            strbuf_add(&fixed, "a\0b", 3);
+            strbuf_add(&grown, "a\0b", 3);
+            expected += (size_t)width + 3;
+        }
+        assert_int_equal(grown.len, expected);
+        assert_int_equal(grown.data[grown.len], '\0');
+        assert_int_equal(fixed.len + fixed.dropped, expected);
+        if (size > 0) {
+            assert_int_equal(fixed.len, min_u64(expected, size - 1));
+            assert_memory_equal(array, grown.data, fixed.len);
+            assert_int_equal(array[fixed.len], '\0');
+        }
+        free(array);
+        strbuf_free(&grown);
+    }
+}
+
+static void builder_reserves_truncates_and_detaches(void **state)
+{
+    (void)state;
+    struct strbuf b = {0};
+    char *text = strbuf_detach(&b);
+    assert_string_equal(text, "");
+    free(text);
+    memcpy(strbuf_reserve(&b, 1000), "abcdef", 6);
+    strbuf_commit(&b, 4);
+    assert_string_equal(b.data, "abcd");
+    strbuf_truncate(&b, 2);
+    strbuf_putc(&b, '-');
+    strbuf_puts(&b, "z");
+    text = strbuf_detach(&b);
+    assert_string_equal(text, "ab-z");
+    assert_null(b.data);
+    free(text);
+}
+
+static void error_messages_are_set_appended_and_truncated(void **state)
+{
+    (void)state;
+    char err[ERR_MAX];
+    assert_false(err_fail(err, "shard %d", 3));
+    err_append(err, " is %s", "closed");
+    assert_string_equal(err, "shard 3 is closed");
+    assert_int_equal(err_code(7, err, "%*d", 2 * ERR_MAX, 1), 7);
+    err_append(err, "more");
+    assert_int_equal(strlen(err), ERR_MAX - 1);
+}
+
+static void cursor_reads_what_was_written_and_detects_truncation(void **state)
+{
+    (void)state;
+    struct out_buffer o = {0};
+    out_append(&o, NULL, 0);
+    out_u32(&o, 0x01020304);
+    out_i64(&o, -5);
+    out_text(&o, "name");
+    assert_memory_equal(o.data, "\4\3\2\1", 4);
+    for (size_t n = 0; n <= o.len; n++) {
+        struct cursor c = {.p = o.data, .left = n};
+        char name[8];
+        assert_int_equal(cursor_u32(&c), n >= 4 ? 0x01020304 : 0);
+        assert_int_equal(cursor_i64(&c), n >= 12 ? -5 : 0);
+        cursor_text(&c, name, sizeof name);
+        assert_string_equal(name, n == o.len ? "name" : "");
+        assert_int_equal(c.bad, n < o.len);
+    }
+    out_free(&o);
+}
+
+static void backoff_doubles_up_to_its_limit(void **state)
+{
+    (void)state;
+    uint64_t delay = 0;
+    for (unsigned i = 0; i < 200; i++) {
+        delay = backoff_next(20, 1000, delay);
+        assert_int_equal(delay, i < 6 ? 20 << i : 1000);
+        assert_int_equal(backoff_delay(20, 1000, i), delay);
+    }
+    assert_int_equal(backoff_next(100, 30, 0), 30);
+    assert_int_equal(backoff_delay(3, UINT64_MAX, 63), UINT64_MAX);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(fixed_builder_keeps_a_prefix_of_the_growing_one),
+        cmocka_unit_test(builder_reserves_truncates_and_detaches),
+        cmocka_unit_test(error_messages_are_set_appended_and_truncated),
+        cmocka_unit_test(cursor_reads_what_was_written_and_detects_truncation),
+        cmocka_unit_test(backoff_doubles_up_to_its_limit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
