@@ -3,7 +3,7 @@ add_custom_command(
     OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.c ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.h
     COMMAND ${PROTOC_C} --c_out=${CMAKE_CURRENT_BINARY_DIR} --proto_path=${CMAKE_CURRENT_SOURCE_DIR} sluice.proto
     DEPENDS sluice.proto)
-file(GLOB PROTO_SOURCES CONFIGURE_DEPENDS *.c util/*.c)
+file(GLOB PROTO_SOURCES CONFIGURE_DEPENDS *.c jobs/*.c util/*.c)
 add_library(sluice_proto STATIC ${PROTO_SOURCES} ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.c
     ${CMAKE_CURRENT_BINARY_DIR}/sluice.pb-c.h)
 target_include_directories(sluice_proto PUBLIC ${CMAKE_CURRENT_BINARY_DIR})

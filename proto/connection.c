@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/job_check.h"
+#include "proto/jobs/destination.h"
 #include "proto/util/err.h"
 
 #define TLS(name) SLUICE__CONNECTION__TLS__##name
@@ -27,8 +28,8 @@ static const struct sslmode {
 /* Returns true unless the connection's kind has a URL as its address. */
 static bool is_database(const Sluice__Connection *c)
 {
-    return c->kind != SLUICE__CONNECTION__KIND__S3 && c->kind != SLUICE__CONNECTION__KIND__HTTP &&
-           c->kind != SLUICE__CONNECTION__KIND__OPENSEARCH;
+    const struct job_destination *d = destination_find(c->kind);
+    return d == NULL || d->address == DESTINATION_DATABASE;
 }
 
 /* Returns the options of host:port/database?options with their '?', or "" if there are none. */

@@ -25,14 +25,15 @@ enum {
     FUNCTION_PART_MAX = FUNCTION_PART_HEAD + FUNCTION_PART_BYTES
 };
 
+enum { FUNCTION_DEFAULT_TIMEOUT_MS = 3000, FUNCTION_DEFAULT_MEMORY_MIB = 128 };
 /* What holds for a function that says nothing of it: Lambda's defaults. */
 static inline uint32_t function_timeout_ms(const Sluice__Function *f)
 {
-    return f->timeout_ms != 0 ? f->timeout_ms : 3000;
+    return f->timeout_ms != 0 ? f->timeout_ms : FUNCTION_DEFAULT_TIMEOUT_MS;
 }
 static inline uint32_t function_memory_mib(const Sluice__Function *f)
 {
-    return f->memory_mib != 0 ? f->memory_mib : 128;
+    return f->memory_mib != 0 ? f->memory_mib : FUNCTION_DEFAULT_MEMORY_MIB;
 }
 
 /* Does a file of that name in an archive lie in the function's folder? It has a name, which is relative and without "..". */

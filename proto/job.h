@@ -28,18 +28,13 @@ Sluice__JobKind job_of_records(const char *stream, const char **name);
 enum { STREAM_TITLE_MAX = 64 };
 const char *stream_title(const char *stream, char out[STREAM_TITLE_MAX]); /* out */
 
-/* "s3", "opensearch", "postgres", "redshift" or "http"; "" for others. */
+/* Returns the noun of a kind of connection, such as "s3", or "" if the kind is unknown. */
 const char *connection_noun(Sluice__Connection__Kind kind);
-Sluice__Connection__Kind connection_kind(const char *noun); /* ANY: there is none of that name */
 
 /* Can these settings be carried out, as far as that can be told without the cluster and the store? Else
  * `why` names the setting and what it may be. The ranges are those of Amazon Firehose and AWS Lambda. */
 bool job_ok(const Sluice__JobInfo *job, char why[ERR_MAX]); /* those of its kind */
 bool delivery_ok(const Sluice__Delivery *d, char why[ERR_MAX]);
-bool function_ok(const Sluice__Function *f, char why[ERR_MAX]);
-bool function_code_ok(const Sluice__FunctionCode *c, char why[ERR_MAX]);
-bool mapping_ok(const Sluice__Mapping *m, char why[ERR_MAX]);
-bool query_ok(const Sluice__Query *q, char why[ERR_MAX]);
 /* Of a query's inputs and tables, and what a stream was declared to have: names, types, and how much all of it is. */
 enum { QUERY_COLUMNS_MAX = 1000, QUERY_COLUMNS_BYTES = 64 << 10, QUERY_TABLES_MAX = 16 };
 bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char why[ERR_MAX]);

@@ -48,7 +48,8 @@ static void help(void)
            "  --help                   prints this text\n"
            "  --version                prints the version\n"
            "  --list-crash-points      prints the places that the setting crash-at takes\n"
-           "  --manual TABLE           prints a table of the manual: settings, metrics, alerts, errors, exits or requests\n\n"
+           "  --manual TABLE           prints a table of the manual: settings, metrics, alerts,"
+           " errors, exits, requests or jobs\n\n"
            "Settings:\n");
     settings_each(print_setting, NULL);
     puts("\nExit status:");

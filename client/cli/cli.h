@@ -21,7 +21,7 @@ struct cli_option {
     const char *arg;  /* "N"; NULL: a flag */
     const char *help;
 };
-enum { CLI_OPTIONS_MAX = 32, CLI_WORDS_MAX = 4, CLI_GIVEN_MAX = 128 };
+enum { CLI_OPTIONS_MAX = 48, CLI_WORDS_MAX = 4, CLI_GIVEN_MAX = 128 };
 
 #define CLI_SECRET_VARIABLE "SLUICE_SECRET" /* the environment's, for `sluice connection` and backups */
 
@@ -165,11 +165,15 @@ const char *cli_bytes(double n, char out[32]);
 extern const struct cli_command cli_put_command, cli_produce_command, cli_get_command, cli_tail_command, cli_consume_command, cli_transform_command, cli_sql_command, cli_top_command, cli_health_command, cli_usage_command;
 extern const struct cli_command cli_stream_create, cli_stream_update, cli_stream_list, cli_stream_describe, cli_stream_delete, cli_stream_tag, cli_stream_policy, cli_stream_columns, cli_stream_encrypt, cli_stream_explain, cli_stream_metrics;
 extern const struct cli_command cli_app_list, cli_app_describe, cli_app_leases, cli_app_lag, cli_app_reset, cli_app_streams, cli_app_delete;
-extern const struct cli_command cli_connection_create, cli_connection_list, cli_connection_describe, cli_connection_update, cli_connection_delete;
-extern const struct cli_command cli_delivery_create, cli_delivery_list, cli_delivery_describe, cli_delivery_update, cli_delivery_pause, cli_delivery_resume, cli_delivery_delete, cli_delivery_logs;
-extern const struct cli_command cli_function_create, cli_function_list, cli_function_describe, cli_function_update, cli_function_invoke, cli_function_pause, cli_function_resume, cli_function_delete, cli_function_logs;
-extern const struct cli_command cli_mapping_create, cli_mapping_list, cli_mapping_describe, cli_mapping_update, cli_mapping_pause, cli_mapping_resume, cli_mapping_delete, cli_mapping_logs;
-extern const struct cli_command cli_query_create, cli_query_list, cli_query_describe, cli_query_update, cli_query_pause, cli_query_resume, cli_query_delete, cli_query_logs;
+/* cli_job_define_options() fills in the options of these commands. */
+extern struct cli_command cli_connection_create, cli_connection_update, cli_delivery_create,
+    cli_delivery_update, cli_function_create, cli_function_update, cli_mapping_create,
+    cli_mapping_update, cli_query_create, cli_query_update;
+extern const struct cli_command cli_connection_list, cli_connection_describe, cli_connection_delete;
+extern const struct cli_command cli_delivery_list, cli_delivery_describe, cli_delivery_pause, cli_delivery_resume, cli_delivery_delete, cli_delivery_logs;
+extern const struct cli_command cli_function_list, cli_function_describe, cli_function_invoke, cli_function_pause, cli_function_resume, cli_function_delete, cli_function_logs;
+extern const struct cli_command cli_mapping_list, cli_mapping_describe, cli_mapping_pause, cli_mapping_resume, cli_mapping_delete, cli_mapping_logs;
+extern const struct cli_command cli_query_list, cli_query_describe, cli_query_pause, cli_query_resume, cli_query_delete, cli_query_logs;
 extern const struct cli_command cli_consumer_register, cli_consumer_list, cli_consumer_remove;
 extern const struct cli_command cli_key_create, cli_key_list, cli_key_describe, cli_key_enable, cli_key_disable, cli_key_rotate, cli_key_renew, cli_key_rotation, cli_key_delete, cli_key_cancel, cli_key_import,
     cli_key_drop, cli_key_alias;

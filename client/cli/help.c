@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "client/cli/jobs/job_options.h"
+
 enum { COLUMNS = 100, OPTION_WIDTH = 28 };
 
 /* Goes on behind `at` characters of a line; further lines begin after `indent` blanks. */
@@ -113,6 +115,10 @@ void cli_help_manual(void)
         printf("### sluice %s\n\n    ", name);
         cli_help_usage(*k, stdout);
         printf("\n%s\n\n", (*k)->summary);
+        if (cli_job_has_descriptor(*k)) {
+            printf("Its options are in [job-options.md](job-options.md#%s).\n\n", (*k)->noun);
+            continue;
+        }
         for (const struct cli_option *o = (*k)->options; o->name != NULL; o++) {
             printf("%s| `--%s", o == (*k)->options ? "| option | meaning |\n|---|---|\n" : "",
                    o->name);

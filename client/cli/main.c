@@ -7,6 +7,8 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "client/cli/jobs/job_options.h"
+
 const struct cli_command *const cli_commands[] = {
     &cli_stream_create, &cli_stream_update, &cli_stream_list, &cli_stream_describe, &cli_stream_delete, &cli_stream_tag, &cli_stream_policy, &cli_stream_columns, &cli_stream_encrypt, &cli_stream_explain, &cli_stream_metrics,
     &cli_put_command, &cli_produce_command, &cli_get_command, &cli_tail_command, &cli_consume_command, &cli_transform_command, &cli_sql_command,
@@ -307,6 +309,9 @@ static int help(char **words, int n)
         cli_help_manual();
         return CLI_DONE;
     }
+    if (cli_job_run_help(words, n)) {
+        return CLI_DONE;
+    }
     const struct cli_command *k = command_find(words, n, &used);
     if (k != NULL) {
         cli_help_command(k, stdout);
@@ -330,6 +335,7 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN); /* a broken pipe is an error of the write that meets it */
     setlocale(LC_CTYPE, "C.UTF-8"); /* libarchive refuses names that the locale lacks */
     cli_standard_streams();
+    cli_job_define_options();
     char *words[CLI_WORDS_MAX + 3];
     int n_words = 0;
     bool wants_help = false, only_words = false;

@@ -35,7 +35,8 @@ struct action_subject { const char *account, *stream, *consumer, *key, *alias, *
 struct action_tags { Sluice__Tag *const *set; size_t n_set; char *const *drop; size_t n_drop; };
 struct actions {
     unsigned n;                                      /* 0: nothing is needed */
-    const struct action_choice *all[ACTIONS_ALL_MAX]; /* static */
+    const struct action_choice *all[ACTIONS_ALL_MAX]; /* static, or in of_jobs */
+    struct action_choice of_jobs[4]; /* storage for choices from the descriptors of jobs */
     struct action_subject subject;                   /* its texts lie in the message */
     struct action_tags tags;
     char stream[96];                                 /* the subject's, if the message names none */

@@ -1,134 +1,67 @@
-/* actions_jobs.c: see actions_jobs.h. Jobs have the actions of the AWS service that they stand for.
- * Where AWS cannot pause them, pausing is a change like others. */
+/* actions_jobs.c: see actions_jobs.h. The actions on jobs come from their descriptors. */
 #include "server/access/actions_jobs.h"
 
 #include <stdio.h>
 
 #include "proto/base.h"
-#include "proto/job.h"
+#include "proto/jobs/descriptor.h"
 #include "server/state/cluster_map.h"
 #include "sluice.pb-c.h"
 
-/* clang-format off */
-#define JOB(name) {{{name, ACTION_ON_JOB}}}
-#define ALL(name) {{{name, ACTION_ON_ALL}}}
-/* clang-format on */
+_Static_assert(JOB_KIND_COUNT <= ARRAY_LEN(((struct actions *)0)->of_jobs), "one for each kind");
 
-/* The first ones are the changes of JobChange. */
-enum {
-    CREATE,
-    UPDATE,
-    PAUSE,
-    RESUME,
-    DELETE,
-    TAG,
-    CODE,
-    CONCURRENCY,
-    ENCRYPTION,
-    NO_CONCURRENCY,
-    NO_ENCRYPTION,
-    UNTAG,
-    LIST,
-    DESCRIBE,
-    ACTIONS
-};
-
-static const struct action_choice of_kinds[][ACTIONS] = {
-    [SLUICE__JOB_KIND__DELIVERY] =
-        {
-            [CREATE] = JOB("firehose:CreateDeliveryStream"),
-            [UPDATE] = JOB("firehose:UpdateDestination"),
-            [PAUSE] = JOB("firehose:UpdateDestination"),
-            [RESUME] = JOB("firehose:UpdateDestination"),
-            [DELETE] = JOB("firehose:DeleteDeliveryStream"),
-            [TAG] = JOB("firehose:TagDeliveryStream"),
-            [ENCRYPTION] = JOB("firehose:StartDeliveryStreamEncryption"),
-            [NO_ENCRYPTION] = JOB("firehose:StopDeliveryStreamEncryption"),
-            [UNTAG] = JOB("firehose:UntagDeliveryStream"),
-            [LIST] = ALL("firehose:ListDeliveryStreams"),
-            [DESCRIBE] = JOB("firehose:DescribeDeliveryStream"),
-        },
-    [SLUICE__JOB_KIND__MAPPING] =
-        {
-            [CREATE] = ALL("lambda:CreateEventSourceMapping"),
-            [UPDATE] = JOB("lambda:UpdateEventSourceMapping"),
-            [PAUSE] = JOB("lambda:UpdateEventSourceMapping"),
-            [RESUME] = JOB("lambda:UpdateEventSourceMapping"),
-            [DELETE] = JOB("lambda:DeleteEventSourceMapping"),
-            [TAG] = JOB("lambda:TagResource"),
-            [UNTAG] = JOB("lambda:UntagResource"),
-            [LIST] = ALL("lambda:ListEventSourceMappings"),
-            [DESCRIBE] = JOB("lambda:GetEventSourceMapping"),
-        },
-    [SLUICE__JOB_KIND__QUERY] =
-        {
-            [CREATE] = JOB("kinesisanalytics:CreateApplication"),
-            [UPDATE] = JOB("kinesisanalytics:UpdateApplication"),
-            [PAUSE] = JOB("kinesisanalytics:StopApplication"),
-            [RESUME] = JOB("kinesisanalytics:StartApplication"),
-            [DELETE] = JOB("kinesisanalytics:DeleteApplication"),
-            [TAG] = JOB("kinesisanalytics:TagResource"),
-            [UNTAG] = JOB("kinesisanalytics:UntagResource"),
-            [LIST] = ALL("kinesisanalytics:ListApplications"),
-            [DESCRIBE] = JOB("kinesisanalytics:DescribeApplication"),
-        },
-    [SLUICE__JOB_KIND__FUNCTION] =
-        {
-            [CREATE] = JOB("lambda:CreateFunction"),
-            [UPDATE] = JOB("lambda:UpdateFunctionConfiguration"),
-            [PAUSE] = JOB("lambda:PutFunctionConcurrency"),
-            [RESUME] = JOB("lambda:DeleteFunctionConcurrency"),
-            [CONCURRENCY] = JOB("lambda:PutFunctionConcurrency"),
-            [NO_CONCURRENCY] = JOB("lambda:DeleteFunctionConcurrency"),
-            [DELETE] = JOB("lambda:DeleteFunction"),
-            [TAG] = JOB("lambda:TagResource"),
-            [UNTAG] = JOB("lambda:UntagResource"),
-            /* Who creates a function gives it its code; controller_jobs.c has the rest. */
-            [CODE] = {{{"lambda:UpdateFunctionCode", ACTION_ON_JOB},
-                       {"lambda:CreateFunction", ACTION_ON_JOB}}},
-            [LIST] = ALL("lambda:ListFunctions"),
-            [DESCRIBE] = {{{"lambda:GetFunction", ACTION_ON_JOB},
-                           {"lambda:GetFunctionConfiguration", ACTION_ON_JOB}}},
-        },
-};
 static const struct action_choice run_jobs = {{{"sluice:RunJobs", ACTION_ON_CLUSTER}}};
 
-static bool known(int kind)
+static struct action_choice make_choice(const struct job_descriptor *d, enum job_operation op)
 {
-    return kind > SLUICE__JOB_KIND__JOB_NONE && (unsigned)kind < ARRAY_LEN(of_kinds);
+    const struct job_permission *p = &d->permissions[op];
+    enum action_on on = p->on_all ? ACTION_ON_ALL : ACTION_ON_JOB;
+    return (struct action_choice){{{p->action, on}, {p->alternative, on}}};
 }
 
-const struct action_choice *actions_describe_job(int kind)
+/* Stores the operation's permission in all[n]. Returns n + 1. */
+static unsigned require_operation(struct actions *a, const struct action_choice **all, unsigned n,
+                                  const struct job_descriptor *d, enum job_operation op)
 {
-    return &of_kinds[known(kind) ? kind : SLUICE__JOB_KIND__DELIVERY][DESCRIBE];
+    sluice_assert(n < ARRAY_LEN(a->of_jobs));
+    a->of_jobs[n] = make_choice(d, op);
+    all[n] = &a->of_jobs[n];
+    return n + 1;
 }
 
-/* Returns the column of of_kinds for a change. AWS has other actions for removing a setting. */
-static unsigned action_of_change(const Sluice__JobChange *m)
+struct action_choice actions_describe_job(int kind)
+{
+    const struct job_descriptor *d = job_descriptor_find(kind);
+    return make_choice(d != NULL ? d : &delivery_descriptor, JOB_OP_DESCRIBE);
+}
+
+/* AWS has separate actions for removing a setting. */
+static enum job_operation operation_of_change(const Sluice__JobChange *m)
 {
     const Sluice__JobInfo *job = m->job;
     if (m->change == SLUICE__JOB_CHANGE__CHANGE__CONCURRENCY) {
         bool limited = job->paused || (job->function != NULL && job->function->processes > 0);
-        return limited ? CONCURRENCY : NO_CONCURRENCY;
+        return limited ? JOB_OP_SET_CONCURRENCY : JOB_OP_DELETE_CONCURRENCY;
     }
     if (m->change == SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION) {
-        return job->encryption == SLUICE__JOB_INFO__ENCRYPTION__ENABLED ? ENCRYPTION
-                                                                        : NO_ENCRYPTION;
+        return job->encryption == SLUICE__JOB_INFO__ENCRYPTION__ENABLED ? JOB_OP_START_ENCRYPTION
+                                                                        : JOB_OP_STOP_ENCRYPTION;
     }
-    return m->change;
+    return (enum job_operation)m->change;
 }
 
 unsigned actions_job_change(struct actions *a, const struct action_choice **all)
 {
     const Sluice__JobChange *m = (const Sluice__JobChange *)a->message;
     int kind = m->job != NULL ? (int)m->job->kind : SLUICE__JOB_KIND__JOB_NONE;
+    const struct job_descriptor *d = job_descriptor_find(kind);
     unsigned n = 0;
     a->subject.account = m->account;
     a->subject.job_kind = kind;
     a->subject.job = m->job != NULL ? m->job->name : "";
     a->tags = (struct action_tags){.drop = m->untag, .n_drop = m->n_untag};
-    if (!known(kind) || (unsigned)m->change > SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION ||
-        of_kinds[kind][m->change].any[0].name == NULL) {
+    if (d == NULL || (unsigned)m->change > SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION ||
+        d->permissions[m->change].action == NULL) {
         all[n++] = &run_jobs; /* malformed: it comes to nothing, but is no gap */
         return n;
     }
@@ -137,13 +70,13 @@ unsigned actions_job_change(struct actions *a, const struct action_choice **all)
     a->tags.set = m->job->tags;
     a->tags.n_set = m->job->n_tags;
     if (!tags) {
-        all[n++] = &of_kinds[kind][action_of_change(m)];
+        n = require_operation(a, all, n, d, operation_of_change(m));
     }
     if (sets || (tags && m->n_untag == 0)) {
-        all[n++] = &of_kinds[kind][TAG];
+        n = require_operation(a, all, n, d, JOB_OP_TAG);
     }
     if (m->n_untag > 0) {
-        all[n++] = &of_kinds[kind][UNTAG];
+        n = require_operation(a, all, n, d, JOB_OP_UNTAG);
     }
     return n;
 }
@@ -151,17 +84,18 @@ unsigned actions_job_change(struct actions *a, const struct action_choice **all)
 unsigned actions_job_list(struct actions *a, const struct action_choice **all)
 {
     const Sluice__JobList *m = (const Sluice__JobList *)a->message;
+    const struct job_descriptor *d = job_descriptor_find((int)m->kind);
     unsigned n = 0;
     a->subject.account = m->account;
     a->subject.job_kind = (int)m->kind;
     a->subject.job = m->name;
     if (m->all_accounts) {
         all[n++] = &run_jobs;
-    } else if (known((int)m->kind)) {
-        all[n++] = &of_kinds[m->kind][m->name[0] != '\0' ? DESCRIBE : LIST];
+    } else if (d != NULL) {
+        n = require_operation(a, all, n, d, m->name[0] != '\0' ? JOB_OP_DESCRIBE : JOB_OP_LIST);
     } else {
-        for (int kind = SLUICE__JOB_KIND__DELIVERY; known(kind); kind++) {
-            all[n++] = &of_kinds[kind][LIST];
+        for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
+            n = require_operation(a, all, n, job_descriptor_find(kind), JOB_OP_LIST);
         }
     }
     return n;
@@ -173,9 +107,12 @@ unsigned actions_job_status(struct actions *a, const struct action_choice **all)
     a->subject.account = m->account;
     a->subject.job_kind = (int)m->kind;
     a->subject.job = m->name;
-    all[0] = known((int)m->kind) ? &of_kinds[m->kind][m->name[0] != '\0' ? DESCRIBE : LIST]
-                                 : &run_jobs; /* the request is invalid */
-    return 1;
+    const struct job_descriptor *d = job_descriptor_find((int)m->kind);
+    if (d == NULL) {
+        all[0] = &run_jobs;
+        return 1;
+    }
+    return require_operation(a, all, 0, d, m->name[0] != '\0' ? JOB_OP_DESCRIBE : JOB_OP_LIST);
 }
 
 /* The application is the job's own, so whoever acts for it has the right; controller_jobs.c sees to it
@@ -223,13 +160,11 @@ unsigned actions_connection_list(struct actions *a, const struct action_choice *
 
 unsigned actions_invoke(struct actions *a, const struct action_choice **all)
 {
-    static const struct action_choice call = {{{"lambda:InvokeFunction", ACTION_ON_JOB}}};
     const Sluice__Invoke *m = (const Sluice__Invoke *)a->message;
     a->subject.account = m->account;
     a->subject.job_kind = SLUICE__JOB_KIND__FUNCTION;
     a->subject.job = m->function;
-    all[0] = &call;
-    return 1;
+    return require_operation(a, all, 0, &function_descriptor, JOB_OP_INVOKE);
 }
 
 unsigned actions_work(const struct action_choice **all)
@@ -241,7 +176,7 @@ unsigned actions_work(const struct action_choice **all)
 /* To have one run at all. Each stream that it reads is asked about when it is read. */
 unsigned actions_statement(struct actions *a, const struct action_choice **all)
 {
-    static const struct action_choice run = ALL("kinesisanalytics:RunStatement");
+    static const struct action_choice run = {{{"kinesisanalytics:RunStatement", ACTION_ON_ALL}}};
     a->subject.account = ((const Sluice__Statement *)a->message)->account;
     all[0] = &run;
     return 1;

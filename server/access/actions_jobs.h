@@ -16,6 +16,6 @@ unsigned actions_work(const struct action_choice **all); /* what workers ask for
 unsigned actions_statement(struct actions *a, const struct action_choice **all);
 
 /* Returns the actions, any of which permits reading a job of that kind with all its settings. */
-const struct action_choice *actions_describe_job(int kind);
+struct action_choice actions_describe_job(int kind);
 
 #endif

@@ -1,36 +1,72 @@
 /* See job_tags.h. */
 #include "server/access/job_tags.h"
 
-#include "proto/job.h"
+#include "proto/jobs/descriptor.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/access/request_context.h"
 
-/* Returns the job that an ARN of `account` names, or NULL. */
-static const struct access_object *find_job(const struct cluster_map *map, const char *account,
-                                            const char *arn)
+/* Returns the stored job, which the caller frees, or NULL. */
+static Sluice__JobInfo *read_job(const struct cluster_map *map, const char *account,
+                                 const struct job_descriptor *d, const char *name)
 {
-    static const struct {
-        const char *service, *type;
-        Sluice__JobKind kind;
-    } types[] = {
-        {":firehose:", ":deliverystream/", SLUICE__JOB_KIND__DELIVERY},
-        {":lambda:", ":function:", SLUICE__JOB_KIND__FUNCTION},
-        {":lambda:", ":event-source-mapping:", SLUICE__JOB_KIND__MAPPING},
-        {":kinesisanalytics:", ":application/", SLUICE__JOB_KIND__QUERY},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
-        const char *type =
-            strstr(arn, types[i].service) != NULL ? strstr(arn, types[i].type) : NULL;
-        if (type != NULL) {
-            char full[JOB_FULL_NAME_MAX + 1];
-            int n = snprintf(full, sizeof full, "%s:%s", job_noun(types[i].kind),
-                             type + strlen(types[i].type));
-            return (size_t)n < sizeof full ? access_state_find(map->jobs, ACCESS_JOB, account, full)
-                                           : NULL;
+    char full[JOB_FULL_NAME_MAX + 1];
+    int n = snprintf(full, sizeof full, "%s:%s", d->noun, name);
+    const struct access_object *o =
+        (size_t)n < sizeof full ? access_state_find(map->jobs, ACCESS_JOB, account, full) : NULL;
+    return o != NULL ? sluice__job_info__unpack(unpack_memory(), o->n, o->body) : NULL;
+}
+
+/* Returns the text after the first ":PART" in an ARN, or NULL. */
+static const char *skip_arn_part(const char *arn, const char *part)
+{
+    size_t len = strlen(part);
+    for (const char *colon = strchr(arn, ':'); colon != NULL; colon = strchr(colon + 1, ':')) {
+        if (strncmp(colon + 1, part, len) == 0) {
+            return colon + 1 + len;
         }
     }
     return NULL;
+}
+
+/* Returns the kind of the job that an ARN names, and stores its name. Returns NULL otherwise. */
+static const struct job_descriptor *parse_job_arn(const char *arn, const char **name)
+{
+    const char *service = strncmp(arn, "arn:", 4) == 0 ? strchr(arn + 4, ':') : NULL;
+    for (int kind = 1; service != NULL && kind <= JOB_KIND_COUNT; kind++) {
+        const struct job_descriptor *d = job_descriptor_find(kind);
+        size_t len = strlen(d->arn_service);
+        if (strncmp(service + 1, d->arn_service, len) == 0 && service[len + 1] == ':' &&
+            (*name = skip_arn_part(service, d->arn_type)) != NULL) {
+            return d;
+        }
+    }
+    return NULL;
+}
+
+/* Returns true if `action` on a stored job is the upload that completes its creation. */
+static bool completes_creation(const struct job_descriptor *d, const char *action)
+{
+    return d->has_code != NULL && strcmp(action, d->permissions[JOB_OP_CREATE].action) == 0;
+}
+
+const char *job_tags_stream_action(const struct cluster_map *map, const char *account,
+                                   const char *stream, const char *action)
+{
+    const char *name;
+    const struct job_descriptor *d = job_descriptor_find((int)job_of_records(stream, &name));
+    const struct job_stream_action *a = d->stream_actions;
+    while (a != NULL && a->action != NULL && strcmp(a->stream_action, action) != 0) {
+        a++;
+    }
+    if (a == NULL || a->action == NULL) {
+        return action;
+    }
+    Sluice__JobInfo *job =
+        completes_creation(d, a->action) ? read_job(map, account, d, name) : NULL;
+    bool replaces_code = job != NULL && d->has_code(job);
+    sluice__job_info__free_unpacked(job, NULL);
+    return replaces_code ? d->permissions[JOB_OP_SET_CODE].action : a->action;
 }
 
 /* A function gets its first code after it is stored. That is decided as its creation was: its tags
@@ -58,9 +94,9 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
 {
     bool wanted =
         q->carries == NULL && map != NULL && q->account != NULL && !caller_may_all(q->caller);
-    const struct access_object *o = wanted ? find_job(map, q->account, q->resource) : NULL;
-    Sluice__JobInfo *job =
-        o != NULL ? sluice__job_info__unpack(unpack_memory(), o->n, o->body) : NULL;
+    const char *name = NULL;
+    const struct job_descriptor *d = wanted ? parse_job_arn(q->resource, &name) : NULL;
+    Sluice__JobInfo *job = d != NULL ? read_job(map, q->account, d, name) : NULL;
     if (job == NULL) {
         return access_allows(a, q, lasting, why);
     }
@@ -71,9 +107,8 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
     }
     struct access_question tagged = *q;
     tagged.carries = &resource;
-    int code = strcmp(q->action, "lambda:CreateFunction") == 0
-                   ? allows_creation(a, job, q, lasting, why)
-                   : access_allows(a, &tagged, lasting, why);
+    int code = completes_creation(d, q->action) ? allows_creation(a, job, q, lasting, why)
+                                                : access_allows(a, &tagged, lasting, why);
     sluice__job_info__free_unpacked(job, NULL);
     return code;
 }

@@ -1,4 +1,5 @@
-/* The tags of deliveries, functions, mappings and queries, for aws:ResourceTag conditions. */
+/* The parts of a decision that depend on a stored job: its tags, for aws:ResourceTag conditions,
+ * and whether it has its code yet. */
 #ifndef SLUICE_ACCESS_JOB_TAGS_H
 #define SLUICE_ACCESS_JOB_TAGS_H
 
@@ -8,5 +9,10 @@
 /* Like access_allows(). If q->resource is the ARN of a job in `map`, its tags apply. */
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
                     const struct access_question *q, bool *lasting, char why[ERR_MAX]);
+
+/* Returns the action that a caller needs for `action` on `stream`, a job's hidden stream of
+ * records. */
+const char *job_tags_stream_action(const struct cluster_map *map, const char *account,
+                                   const char *stream, const char *action);
 
 #endif

@@ -7,7 +7,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/frame.h"
-#include "proto/job.h"
+#include "proto/jobs/descriptor.h"
 #include "proto/unpack.h"
 #include "server/access/acting.h"
 #include "server/access/actions_jobs.h"
@@ -41,15 +41,9 @@ static void arn(const struct rights *r, struct thing *t, const char *service, co
 /* name "": all of the account. */
 static void of_job(const struct rights *r, const char *account, int kind, const char *name, struct thing *t)
 {
-    static const struct { const char *service, *type; } names[] = {
-        [SLUICE__JOB_KIND__DELIVERY] = {"firehose", "deliverystream/"},
-        [SLUICE__JOB_KIND__MAPPING] = {"lambda", "event-source-mapping:"},
-        [SLUICE__JOB_KIND__QUERY] = {"kinesisanalytics", "application/"},
-        [SLUICE__JOB_KIND__FUNCTION] = {"lambda", "function:"},
-    };
-    bool known = (unsigned)kind < ARRAY_LEN(names) && names[kind].service != NULL;
-    if (known && name[0] != '\0') {
-        arn(r, t, names[kind].service, account, names[kind].type, name);
+    const struct job_descriptor *d = job_descriptor_find(kind);
+    if (d != NULL && name[0] != '\0') {
+        arn(r, t, d->arn_service, account, d->arn_type, name);
     }
 }
 
@@ -181,50 +175,15 @@ static bool names_application(const struct rights *r, const struct action_subjec
     return s != NULL ? map_stream_has_items(s) : m->stream_id == NULL && m->stream[0] == APPLICATION_MARK;
 }
 
-static bool has_code(const struct rights *r, const char *account, const char *function)
-{
-    char full[JOB_FULL_NAME_MAX + 1];
-    snprintf(full, sizeof full, "%s:%.*s", job_noun(SLUICE__JOB_KIND__FUNCTION), JOB_NAME_MAX,
-             function);
-    const struct access_object *o = access_state_find(r->map->jobs, ACCESS_JOB, account, full);
-    Sluice__JobInfo *job =
-        o != NULL ? sluice__job_info__unpack(unpack_memory(), o->n, o->body) : NULL;
-    bool found = job != NULL && job->function != NULL && job->function->code != NULL;
-    sluice__job_info__free_unpacked(job, NULL);
-    return found;
-}
-
-/* Direct puts have the names that Firehose gives them; a function's code those of Lambda. What a query groups and joins has rows of all streams that it reads: beside its own workers only who may run
- * any job gets at it. */
+/* The hidden streams of jobs have the actions that their descriptors name. */
 static const char *direct(const struct rights *r, const struct action_subject *m, const char *action)
 {
-    static const struct { Sluice__JobKind kind; const char *plain, *name; } names[] = {
-        {SLUICE__JOB_KIND__DELIVERY, "kinesis:PutRecords", "firehose:PutRecordBatch"},
-        {SLUICE__JOB_KIND__DELIVERY, "kinesis:PutRecord", "firehose:PutRecord"},
-        {SLUICE__JOB_KIND__DELIVERY, "kinesis:StartStreamEncryption",
-         "firehose:StartDeliveryStreamEncryption"},
-        {SLUICE__JOB_KIND__DELIVERY, "kinesis:StopStreamEncryption",
-         "firehose:StopDeliveryStreamEncryption"},
-        {SLUICE__JOB_KIND__FUNCTION, "kinesis:PutRecords", "lambda:UpdateFunctionCode"},
-        {SLUICE__JOB_KIND__FUNCTION, "kinesis:PutRecord", "lambda:CreateFunction"}, /* who creates a function gives it its code */
-        {SLUICE__JOB_KIND__FUNCTION, "kinesis:GetRecords", "lambda:GetFunction"},
-        {SLUICE__JOB_KIND__QUERY, "kinesis:PutRecords", "sluice:RunJobs"},
-        {SLUICE__JOB_KIND__QUERY, "kinesis:PutRecord", "sluice:RunJobs"},
-        {SLUICE__JOB_KIND__QUERY, "kinesis:GetRecords", "sluice:RunJobs"},
-    };
     const struct map_stream *s = stream_of(r, m);
-    const char *stream = s != NULL ? s->name : m->stream, *job;
+    const char *stream = s != NULL ? s->name : m->stream;
     if (stream[0] != DIRECT_MARK) {
         return action;
     }
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        if (names[i].kind == job_of_records(stream, &job) && strcmp(action, names[i].plain) == 0) {
-            bool replaces_code = strcmp(names[i].name, "lambda:CreateFunction") == 0 &&
-                                 has_code(r, s != NULL ? s->account : m->account, job);
-            return replaces_code ? "lambda:UpdateFunctionCode" : names[i].name;
-        }
-    }
-    return action;
+    return job_tags_stream_action(r->map, s != NULL ? s->account : m->account, stream, action);
 }
 
 /* A job may do everything with its own streams. */
@@ -464,7 +423,8 @@ bool rights_may_describe_job(const struct rights *r, const struct caller *caller
                              const char *account, int kind, const char *name)
 {
     bool allowed = false;
-    for (const struct action *a = actions_describe_job(kind)->any; a->name != NULL; a++) {
+    const struct action_choice describe = actions_describe_job(kind);
+    for (const struct action *a = describe.any; a->name != NULL; a++) {
         allowed = allowed || rights_on_job(r, caller, a->name, account, kind, name, NULL) == 0;
     }
     return allowed;

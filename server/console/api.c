@@ -13,6 +13,7 @@
 #include "server/access/rights.h"
 #include "server/application/job_status.h"
 #include "server/console/console_impl.h"
+#include "server/console/job_kinds.h"
 #include "server/console/message_json.h"
 #include "server/control/controller.h"
 #include "server/control/lane_control.h"
@@ -109,6 +110,12 @@ static void controlled(void *arg, uint8_t kind, const void *message, size_t len)
     } else if (kind == FRAME_ERROR) {
         const Sluice__Error *e = (const Sluice__Error *)m;
         console_fail(k, (int)e->code, e->message, e->hint);
+    } else if (a->kind == FRAME_JOB_LIST) {
+        bool named = ((const Sluice__JobList *)a->message)->name[0] != '\0';
+        json_t *j = message_to_json(m);
+        json_object_set_new(j, "descriptions",
+                            job_kinds_describe((const Sluice__JobListReply *)m, named));
+        console_reply(k, j);
     } else {
         console_reply(k, message_to_json(m));
     }
@@ -386,6 +393,13 @@ void api_request(struct console_call *k, const char *name)
     }
     json_decref(stream);
     json_decref(payload);
+}
+
+void job_kinds_request(struct console_call *k)
+{
+    if (console_takes(k, NULL, 0)) {
+        console_reply(k, job_kinds_to_json());
+    }
 }
 
 /* ---- what would be allowed ---- */

@@ -322,6 +322,7 @@ static void serve(struct console_call *k, const char *name)
     } own[] = {{"records", records_request},
                {"put", put_request},
                {"job", job_request},
+               {"job_kinds", job_kinds_request},
                {"audit", audit_request},
                {"may", may_request}};
     for (size_t i = 0; i < ARRAY_LEN(own); i++) {

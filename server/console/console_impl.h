@@ -116,6 +116,8 @@ bool user_share_admit_call(struct console_call *k);
 void api_request(struct console_call *k, const char *name);
 /* Which of some requests the caller's policies allow: pages show no button that would only fail. */
 void may_request(struct console_call *k);
+/* Responds with the descriptors of jobs. Every signed-in caller may read them. */
+void job_kinds_request(struct console_call *k);
 void records_request(struct console_call *k);
 void put_request(struct console_call *k);
 void job_request(struct console_call *k);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "proto/connection.h"
+#include "proto/jobs/destination.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/control/own_connection.h"
@@ -127,7 +128,8 @@ static bool may_describe(const struct call *call, const struct access_object *o)
 static void mask_url(const struct call *call, const struct access_object *o, Sluice__Connection *c)
 {
     const struct rights r = call_rights(call);
-    const char *host = c->kind == SLUICE__CONNECTION__KIND__HTTP ? strstr(c->address, "://") : NULL;
+    const struct job_destination *d = destination_find(c->kind);
+    const char *host = d != NULL && d->url_has_secret ? strstr(c->address, "://") : NULL;
     size_t len = host != NULL ? (size_t)(host + 3 - c->address) + strcspn(host + 3, "/?#") : 0;
     if (host == NULL || strlen(c->address) <= len + 1 || may_describe(call, o) ||
         rights_on_connection(&r, &call->caller, "sluice:UpdateConnection", o->account, o->name,
@@ -485,7 +487,8 @@ void lead_connection(struct call *call)
 int check_connection(struct call *call, const Sluice__ConnectionChange *m, const char **why)
 {
     const Sluice__Connection *x = m->connection;
-    call->level = FEATURE_LEVEL_JOBS;
+    const struct job_destination *d = x != NULL ? destination_find(x->kind) : NULL;
+    call->level = (unsigned)max_u64(FEATURE_LEVEL_JOBS, d != NULL ? d->feature_level : 0);
     *why = call->reason;
     if (x == NULL || (unsigned)m->change > CHANGE(DELETE)) {
         *why = "a connection is created, updated or deleted";

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "proto/filter/filter.h"
-#include "proto/function.h"
+#include "proto/jobs/descriptor.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/control/own_connection.h"
@@ -18,9 +18,7 @@
 #include "server/keys/keys.h"
 #include "server/state/map_resource.h"
 
-/* A query has its text and small tables in it. All of them together have a bound, too: ACCESS_BYTES_MAX. */
-enum { JOBS_MAX = 2000, JOB_BODY_MAX = 24576, QUERY_BODY_MAX = 240 << 10 };
-_Static_assert((int)QUERY_BODY_MAX < (int)ACCESS_QUERY_MAX, "the state takes them");
+enum { JOBS_MAX = 2000 };
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -52,7 +50,7 @@ static int put(struct change *x, Sluice__JobInfo next)
     next.updated_ms = controller_time(x->call->c);
     next.version++;
     size_t n = sluice__job_info__get_packed_size(&next);
-    int most = next.query != NULL ? QUERY_BODY_MAX : JOB_BODY_MAX;
+    int most = (int)job_descriptor_find((int)x->m->job->kind)->size_max;
     if (n > (size_t)most) {
         return err_code(SLUICE_E_TOO_LARGE, x->why,
                         "the settings and tags have %zu bytes; %d are taken", n, most);
@@ -180,33 +178,20 @@ static int update(struct change *x, const Sluice__JobInfo *job)
         return err_code(SLUICE_E_INVALID, x->why, "%s reads %s; another source needs another job",
                         x->before->name, job->stream[0] == '\0' ? "direct puts" : job->stream);
     }
-    next.delivery = m->delivery;
-    next.mapping = m->mapping;
-    Sluice__Query query;
-    if (job->query != NULL) {
-        query = *m->query;
-        if (query.partitions != 0 && query.partitions != job->query->partitions) {
-            return err_code(
-                SLUICE_E_INVALID, x->why,
-                "%s has %u partitions, which never change: another number needs another "
-                "query",
-                x->before->name, job->query->partitions);
-        }
-        query.partitions = job->query->partitions;
-        next.query = &query;
+    const struct job_descriptor *d = job_descriptor_find((int)m->kind);
+    for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
+        *job_settings_member(job_descriptor_find(kind), &next) = NULL;
     }
-    if (job->function == NULL) {
-        return put_owned(x, job, next);
-    }
-    Sluice__Function function = *m->function;
-    function.code = job->function->code; /* changes by itself */
-    next.function = &function;
-    return job_has_records(&next) == job_has_records(job)
-               ? put_owned(x, job, next)
-               : err_code(SLUICE_E_INVALID, x->why,
-                          "%s is %s. That cannot change: it needs another function",
-                          x->before->name,
-                          job_has_records(job) ? "code that workers run" : "called over HTTP");
+    /* merge_update() gets a shallow copy of the request's settings. */
+    const ProtobufCMessage *requested = *job_settings_member(d, x->m->job);
+    ProtobufCMessage *settings = xmalloc(requested->descriptor->sizeof_message);
+    memcpy(settings, requested, requested->descriptor->sizeof_message);
+    *job_settings_member(d, &next) = settings;
+    bool merges = d->merge_update != NULL && job_get_descriptor(job) == d;
+    bool allowed = !merges || d->merge_update(job, &next, x->why);
+    int code = allowed ? put_owned(x, job, next) : SLUICE_E_INVALID;
+    free(settings);
+    return code;
 }
 
 static int set_code(struct change *x, const Sluice__JobInfo *job)
@@ -220,8 +205,8 @@ static int set_code(struct change *x, const Sluice__JobInfo *job)
     }
     /* The first code is a part of making a function. */
     if (function.code != NULL &&
-        call_may_on_job(x->call, "lambda:UpdateFunctionCode", x->m->account, (int)job->kind,
-                        x->m->job->name, why) != 0) {
+        call_may_on_job(x->call, function_descriptor.permissions[JOB_OP_SET_CODE].action,
+                        x->m->account, (int)job->kind, x->m->job->name, why) != 0) {
         return err_code(SLUICE_E_DENIED, x->why, "%s", why);
     }
     function.code = x->m->job->function->code;
@@ -244,6 +229,11 @@ static bool calls(const void *function, const struct access_object *o, Sluice__J
 {
     (void)o;
     return strcmp(job_function(job), function) == 0;
+}
+
+static bool can_be_invoked(const Sluice__JobInfo *job)
+{
+    return job_descriptor_find((int)job->kind)->permissions[JOB_OP_INVOKE].action != NULL;
 }
 
 static int put_unused(struct change *x, Sluice__JobInfo next)
@@ -272,7 +262,7 @@ static int resume(struct change *x, const Sluice__JobInfo *job)
         query = *job->query;
         query.start = m->start;
         next.query = &query;
-        if (!query_ok(&query, why)) {
+        if (!job_ok(&next, why)) {
             return err_code(SLUICE_E_INVALID, x->why, "%s", why);
         }
     }
@@ -311,8 +301,7 @@ static int change(struct change *x, Sluice__JobInfo *job)
         return resume(x, job);
     case CHANGE(DELETE):
         next.deleting = true;
-        return m->force || job->kind != SLUICE__JOB_KIND__FUNCTION ? put(x, next)
-                                                                   : put_unused(x, next);
+        return m->force || !can_be_invoked(m->job) ? put(x, next) : put_unused(x, next);
     default:
         return tag(x, job);
     }
@@ -428,13 +417,6 @@ static bool filters_ok(const Sluice__Mapping *m, char why[ERR_MAX])
     return f != NULL || m->n_filters == 0;
 }
 
-/* Permissions are derived from the settings that are present, and workers go by the job's kind. */
-static int count_settings(const Sluice__JobInfo *job)
-{
-    return (job->delivery != NULL) + (job->function != NULL) + (job->mapping != NULL) +
-           (job->query != NULL);
-}
-
 /* Validates the connection that a change brings with it. */
 static int check_own_connection(struct call *call, const Sluice__JobChange *m, const char **why)
 {
@@ -454,49 +436,21 @@ int check_job(struct call *call, const Sluice__JobChange *m, const char **why)
 {
     const Sluice__JobInfo *job = m->job;
     bool whole = m->change == CHANGE(CREATE) || m->change == CHANGE(UPDATE);
-    const Sluice__Function *f = job != NULL ? job->function : NULL;
-    call->level = job != NULL && job->kind == SLUICE__JOB_KIND__QUERY ? FEATURE_LEVEL_QUERIES
-                                                                      : FEATURE_LEVEL_JOBS;
+    call->level = job != NULL ? job_get_feature_level(job) : 0;
     if (m->connection != NULL || m->change > CHANGE(CODE)) {
-        call->level = FEATURE_LEVEL_DELEGATION;
+        call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_DELEGATION);
     }
     *why = call->reason;
-    if (job == NULL || job_noun(job->kind)[0] == '\0' || (unsigned)m->change > CHANGE(ENCRYPTION)) {
-        *why = "a job has a kind (delivery, mapping, query, function), and is created, updated, "
-               "paused, "
-               "resumed, deleted, tagged, or given code";
+    if (!job_change_ok(m, call->reason)) {
+        return SLUICE_E_INVALID;
     } else if (!stream_name_ok(job->name) || strlen(job->name) > JOB_NAME_MAX) {
         *why = "a job's name has 1 to 64 characters of a-z A-Z 0-9 _ . -";
     } else if (job->stream[0] != '\0' && !stream_name_ok(job->stream)) {
         *why = "a stream's name has 1 to 128 characters of a-z A-Z 0-9 _ . -";
-    } else if (m->change == CHANGE(CREATE) && f != NULL && f->code != NULL) {
-        *why = "code is given to a function that is there";
-    } else if (m->change == CHANGE(CODE) &&
-               (job->kind != SLUICE__JOB_KIND__FUNCTION || f == NULL || f->code == NULL)) {
-        *why = "only functions have code, and a change of it says which";
-    } else if (m->change == CHANGE(CODE) && !function_code_ok(f->code, call->reason)) {
-        return SLUICE_E_INVALID;
-    } else if (m->change == CHANGE(CONCURRENCY) &&
-               (job->kind != SLUICE__JOB_KIND__FUNCTION || f == NULL ||
-                f->processes > FUNCTION_PROCESSES_MAX)) {
-        snprintf(call->reason, sizeof call->reason,
-                 "only functions have a concurrency, of at most %d processes",
-                 FUNCTION_PROCESSES_MAX);
-    } else if (m->change == CHANGE(ENCRYPTION) &&
-               (job->kind != SLUICE__JOB_KIND__DELIVERY ||
-                (job->encryption != SLUICE__JOB_INFO__ENCRYPTION__ENABLED &&
-                 job->encryption != SLUICE__JOB_INFO__ENCRYPTION__DISABLED))) {
-        *why = "only deliveries have this encryption, which is ENABLED or DISABLED";
-    } else if (whole && !job_ok(job, call->reason)) {
-        return SLUICE_E_INVALID;
-    } else if (whole && count_settings(job) > 1) {
-        *why = "a job has only the settings of its own kind";
     } else if (m->connection != NULL && check_own_connection(call, m, why) != SLUICE_E_OK) {
         return SLUICE_E_INVALID;
     } else if (whole && job->mapping != NULL && !filters_ok(job->mapping, call->reason)) {
         return SLUICE_E_INVALID;
-    } else if (m->change == CHANGE(CREATE) && job->mapping != NULL && job->stream[0] == '\0') {
-        *why = "a mapping needs the name of a stream";
     } else {
         int code = check_untags(m->untag, m->n_untag, why);
         return code == SLUICE_E_OK ? check_tags(job->tags, job->n_tags, why) : code;

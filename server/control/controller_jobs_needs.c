@@ -1,6 +1,7 @@
 /* controller_jobs_needs.c: what a job's settings rely on is there, and the caller may use it. */
 #include <string.h>
 
+#include "proto/jobs/descriptor.h"
 #include "proto/util/err.h"
 #include "server/control/job_connections.h"
 
@@ -15,8 +16,8 @@ static int check_stream(const struct judge *x, const char *name, const char *wha
 {
     return stream_name_ok(name) && cluster_map_stream(x->call->c->map, x->account, name) != NULL
                ? SLUICE_E_OK
-               : err_code(SLUICE_E_NOT_FOUND, x->why, "there is no stream %.*s%s", NAME_MAX_LEN,
-                          name, what);
+               : err_code(SLUICE_E_NOT_FOUND, x->why, "there is no stream %.*s%s%s", NAME_MAX_LEN,
+                          name, what[0] != '\0' ? " " : "", what);
 }
 
 static int check_delivery(const struct judge *x, const char *name, const char *what)
@@ -28,40 +29,29 @@ static int check_delivery(const struct judge *x, const char *name, const char *w
     job_free(delivery);
     return fits ? SLUICE_E_OK
                 : err_code(SLUICE_E_NOT_FOUND, x->why,
-                           "there is no delivery %.*s that takes direct puts%s", JOB_NAME_MAX, name,
-                           what);
+                           "there is no delivery %.*s that takes direct puts, %s", JOB_NAME_MAX,
+                           name, what);
 }
 
-/* The places that a mapping names beside its stream and its function. */
-static int check_mapping(const struct judge *x, const Sluice__JobInfo *job)
+static int check_consumer(const struct judge *x, const char *stream, const char *consumer)
 {
-    const char *consumer = job->mapping->consumer;
-    const struct map_stream *s = cluster_map_stream(x->call->c->map, x->account, job->stream);
-    if (consumer[0] != '\0' && cluster_map_consumer(s, consumer, strlen(consumer)) == NULL) {
-        return err_code(SLUICE_E_NOT_FOUND, x->why, "stream %s has no registered consumer %.*s",
-                        s->name, NAME_MAX_LEN, consumer);
-    }
-    const Sluice__MappingFailures *f = job->mapping->failures;
-    int code = f != NULL && f->stream[0] != '\0' ? check_stream(x, f->stream, " for failures")
-                                                 : SLUICE_E_OK;
-    if (code == SLUICE_E_OK && f != NULL && strcmp(f->stream, s->name) == 0) {
-        return err_code(
-            SLUICE_E_INVALID, x->why,
-            "stream %s is read by the mapping: what it tells of failures would come back "
-            "to it",
-            s->name);
-    }
-    return code == SLUICE_E_OK && f != NULL && f->delivery[0] != '\0'
-               ? check_delivery(x, f->delivery, ", for failures")
-               : code;
+    const struct map_stream *s = cluster_map_stream(x->call->c->map, x->account, stream);
+    return s != NULL && cluster_map_consumer(s, consumer, strlen(consumer)) != NULL
+               ? SLUICE_E_OK
+               : err_code(SLUICE_E_NOT_FOUND, x->why, "stream %s has no registered consumer %.*s",
+                          stream, NAME_MAX_LEN, consumer);
 }
 
 /* The job's own requests come from a worker's address. So a Deny that depends on the address or the
  * private endpoint is applied here, to the request that stores the job. */
-static int check_source(const struct judge *x, const Sluice__JobInfo *job)
+static int check_source(const struct judge *x, const Sluice__JobInfo *job,
+                        const struct job_references *references)
 {
     const struct rights r = call_rights(x->call);
-    bool subscribes = job->mapping != NULL && job->mapping->consumer[0] != '\0';
+    bool subscribes = false;
+    for (size_t i = 0; i < references->n; i++) {
+        subscribes |= references->v[i].type == JOB_USES_CONSUMER;
+    }
     char reason[ERR_MAX];
     int code = rights_deny_stream(&r, &x->call->caller,
                                   subscribes ? "kinesis:DescribeStream" : "kinesis:GetRecords",
@@ -70,19 +60,27 @@ static int check_source(const struct judge *x, const Sluice__JobInfo *job)
                                : check_stream(x, job->stream, "");
 }
 
-/* Streams and deliveries that its text names are known when it is planned. */
-static int check_query(const struct judge *x, const Sluice__Query *q)
+static int check_reference(const struct judge *x, const Sluice__JobInfo *job,
+                           const struct job_reference *r)
 {
-    int code = q->errors[0] != '\0' ? check_stream(x, q->errors, " for errors") : SLUICE_E_OK;
-    for (size_t i = 0; i < q->n_inputs && code == SLUICE_E_OK; i++) {
-        code = check_stream(x, q->inputs[i]->stream, "");
+    switch (r->type) {
+    case JOB_USES_CONSUMER:
+        return check_consumer(x, job->stream, *r->name);
+    case JOB_READS_STREAM:
+        return check_stream(x, *r->name, r->purpose);
+    case JOB_WRITES_STREAM:
+        return strcmp(*r->name, job->stream) != 0
+                   ? check_stream(x, *r->name, r->purpose)
+                   : err_code(SLUICE_E_INVALID, x->why,
+                              "stream %s is read by the %s: its own records would come back to it",
+                              job->stream, job_noun(job->kind));
+    case JOB_WRITES_DELIVERY:
+        return check_delivery(x, *r->name, r->purpose);
+    case JOB_USES_CONNECTION: /* see job_connections_open() */
+    case JOB_CALLS_FUNCTION:  /* see job_may_call() */
+        break;
     }
-    for (size_t i = 0; i < q->n_outputs && code == SLUICE_E_OK; i++) {
-        const Sluice__QueryOutput *out = q->outputs[i];
-        code = out->stream[0] != '\0' ? check_stream(x, out->stream, " to write to")
-                                      : check_delivery(x, out->delivery, ", to write to");
-    }
-    return code;
+    return SLUICE_E_OK;
 }
 
 int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *job,
@@ -91,11 +89,13 @@ int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *j
     const struct judge x = {.call = call, .account = account, .why = why};
     const struct job_connections_options options = {.account = account, .pending = pending};
     struct job_connections connections;
+    struct job_references references;
+    job_list_references(job, &references);
     char not_allowed[ERR_MAX] = "";
     int code = job_connections_open(call, job, &options, &connections, why);
     job_connections_free(&connections);
     if (code == SLUICE_E_OK && job->stream[0] != '\0') {
-        code = check_source(&x, job);
+        code = check_source(&x, job, &references);
     }
     if (code != SLUICE_E_OK) {
         return code;
@@ -104,7 +104,8 @@ int job_can_run(const struct call *call, const char *account, Sluice__JobInfo *j
     if (code != SLUICE_E_OK) {
         return err_code(code, x.why, "%s", not_allowed);
     }
-    return job->mapping != NULL ? check_mapping(&x, job)
-           : job->query != NULL ? check_query(&x, job->query)
-                                : SLUICE_E_OK;
+    for (size_t i = 0; i < references.n && code == SLUICE_E_OK; i++) {
+        code = check_reference(&x, job, &references.v[i]);
+    }
+    return code;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/jobs/descriptor.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/control/job_connections.h"
@@ -170,14 +171,9 @@ bool jobs_one(const struct call *call)
 /* Who may list jobs, but not look at one, learns its name, state and source. */
 static void hide_settings(Sluice__JobInfo *job)
 {
-    sluice__delivery__free_unpacked(job->delivery, NULL);
-    sluice__function__free_unpacked(job->function, NULL);
-    sluice__mapping__free_unpacked(job->mapping, NULL);
-    sluice__query__free_unpacked(job->query, NULL);
-    job->delivery = NULL;
-    job->function = NULL;
-    job->mapping = NULL;
-    job->query = NULL;
+    for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
+        job_field_clear(job_field_find(&job->base, job_descriptor_find(kind)->noun));
+    }
     for (size_t i = 0; i < job->n_tags; i++) {
         sluice__tag__free_unpacked(job->tags[i], NULL);
     }
@@ -314,7 +310,8 @@ int job_may_call(const struct call *call, const char *account, const Sluice__Job
     if (function[0] == '\0') {
         return SLUICE_E_OK;
     }
-    int code = call_may_on_job(call, "lambda:InvokeFunction", account, (int)kind, function, why);
+    const char *action = function_descriptor.permissions[JOB_OP_INVOKE].action;
+    int code = call_may_on_job(call, action, account, (int)kind, function, why);
     if (code != SLUICE_E_OK) {
         return code;
     }

@@ -1,6 +1,7 @@
 /* See job_connections.h. */
 #include "server/control/job_connections.h"
 
+#include "proto/jobs/destination.h"
 #include "proto/util/err.h"
 #include "server/state/access_state.h"
 
@@ -115,7 +116,8 @@ int job_connections_open(const struct call *call, Sluice__JobInfo *job,
     for (size_t i = 0; i < n && code == SLUICE_E_OK; i++) {
         code = open_one(call, job, &needs[i], o, out, err);
     }
-    if (code == SLUICE_E_OK && job->delivery != NULL && delivery_sends_staging_key(job->delivery)) {
+    if (code == SLUICE_E_OK && job_get_destination(job) != NULL &&
+        delivery_sends_staging_key(job->delivery)) {
         sluice_assert(out->n >= 2); /* the destination, then the staging store */
         code = authorize_staging(call, out->v[0], out->v[1], err);
     }

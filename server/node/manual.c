@@ -96,6 +96,7 @@ int manual_print(const char *table)
         {"errors", print_errors},
         {"exits", print_exits},
         {"requests", requests_manual},
+        {"jobs", requests_manual_jobs},
     };
     for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
         if (strcmp(tables[i].name, table) == 0) {
@@ -104,8 +105,8 @@ int manual_print(const char *table)
         }
     }
     fprintf(stderr,
-            "sluiced: the manual has no table \"%s\": settings, metrics, alerts, errors, exits and "
-            "requests\n",
+            "sluiced: the manual has no table \"%s\": settings, metrics, alerts, errors, exits, "
+            "requests and jobs\n",
             table);
     return 2;
 }

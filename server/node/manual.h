@@ -14,5 +14,6 @@ void settings_manual(void);
 void metrics_manual(void);
 void metrics_manual_alerts(void);
 void requests_manual(void);
+void requests_manual_jobs(void);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "proto/base.h"
 #include "proto/frame.h"
+#include "proto/jobs/descriptor.h"
 #include "proto/requests.h"
 #include "server/console/console.h"
 #include "server/node/manual.h"
@@ -90,6 +91,17 @@ static void name_message(struct messages *all, const ProtobufCMessageDescriptor 
     }
 }
 
+/* The settings of jobs and connections are listed with their options, on a page of their own. */
+static void name_job_messages(struct messages *all)
+{
+    const Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    name_message(all, &sluice__connection__descriptor);
+    for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
+        const char *field = job_descriptor_find(kind)->noun;
+        name_message(all, job_field_find(&job.base, field).descriptor->descriptor);
+    }
+}
+
 static void print_enum(const ProtobufCEnumDescriptor *e)
 {
     for (unsigned i = 0; i < e->n_values; i++) {
@@ -133,9 +145,29 @@ static void print_fields(struct messages *all, const ProtobufCMessageDescriptor 
     }
 }
 
+/* Prints the messages from index `first` on, including those that their fields name. */
+static void print_messages(struct messages *all, unsigned first)
+{
+    puts("| message | members |\n|---|---|");
+    for (unsigned i = first; i < all->n; i++) {
+        printf("| %s | ", all->v[i]->short_name);
+        print_fields(all, all->v[i]);
+        puts(" |");
+    }
+}
+
+void requests_manual_jobs(void)
+{
+    struct messages all = {.n = 0};
+    name_job_messages(&all);
+    print_messages(&all, 0);
+}
+
 void requests_manual(void)
 {
     struct messages all = {.n = 0};
+    name_job_messages(&all);
+    unsigned skipped = all.n;
     puts("| request | what it does | message | answer |\n|---|---|---|---|");
     for (unsigned kind = 2; kind < FRAME_CLIENT_LAST + 2u; kind += 2) {
         if (!console_serves((uint8_t)kind)) {
@@ -148,10 +180,7 @@ void requests_manual(void)
         print_fields(&all, i->reply);
         puts(" |");
     }
-    puts("\nWhat these messages have in them:\n\n| message | members |\n|---|---|");
-    for (unsigned i = 0; i < all.n; i++) { /* more are named meanwhile */
-        printf("| %s | ", all.v[i]->short_name);
-        print_fields(&all, all.v[i]);
-        puts(" |");
-    }
+    puts("\nThe members of these messages. The settings of jobs and connections are in "
+         "[job-options.md](job-options.md#messages).\n");
+    print_messages(&all, skipped);
 }

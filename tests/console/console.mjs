@@ -80,7 +80,7 @@ const pages = [
   ["#/streams/orders?tab=settings", "team"],
   ["#/applications", "billing"],
   ["#/applications/billing", "Leases"],
-  ["#/deliveries", "archive"],
+  ["#/deliveries", "orders → s3://archive/orders/"],
   ["#/deliveries/archive", "cannot write", "dark"],
   ["#/functions", "provided.al2023"],
   ["#/functions/echo", "Call it"],

@@ -88,6 +88,7 @@ ROUTES = [
         lambda t: {"kind": "delivery", "name": t.delivery},
         "log",
     ),
+    console("/api/job_kinds", "", lambda t: {}, own_account=True),
     console("/api/audit", "sluice:GetAuditLog *", lambda t: {}),
     console("/api/may", "kinesis:DeleteStream stream", may, verdict=may_verdict),
     session("GET"),

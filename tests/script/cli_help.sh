@@ -4,7 +4,10 @@
 set -u
 root=$(cd "$(dirname "$0")/../.." && pwd)
 sluice=${1:-${SLUICE_BUILD:-$root/build}/sluice}
-man=$root/client/cli/sluice.1
+man=$(mktemp)
+trap 'rm -f "$man"' EXIT
+"$sluice" help man <"$root/client/cli/sluice.1" >"$man" # as it is installed
+PATH=$(dirname "$sluice"):$PATH # the completion runs the command
 failed=0
 fail() { echo "FAILED: $*"; failed=1; }
 
@@ -46,6 +49,16 @@ while read -r command; do
     printf '%s\n' "${commands[@]% }" | grep -qx -- "$command" || fail "the man page promises '$command'"
 done < <(sed -n 's/\\-/-/g; s/^\.B sluice \([a-z]* *[a-z0-9-]* *[a-z0-9-]*\).*/\1/p' "$man" | sed 's/ *$//' | grep -v '^help$')
 
+completes() {
+    local wanted=$1
+    shift
+    [ "$(offers "$@" | xargs)" = "$wanted" ] || fail "completion of '$*' is not '$wanted'"
+}
+completes "as-is lines parquet" delivery create d --format ""
+completes opensearch connection create c --kind o
+completes "oldest latest" mapping create m --start ""
+completes --bisect mapping update m --partial --bi
+
 usage() { "$sluice" "$@" >/dev/null 2>&1; [ $? -eq 2 ] || fail "exit status of 'sluice $*' is not 2"; }
 usage
 usage nonsense
@@ -79,6 +92,8 @@ usage key rotation k
 usage key alias a
 usage stream columns s id
 usage stream columns s 'id BIGINT' --clear
+usage delivery create d --to http --columns a
+usage mapping create m --from s --function f --filter nonsense
 usage query create q
 usage query create q 'INSERT INTO a SELECT 1 FROM b' --file c
 usage query create q 'INSERT INTO a SELECT 1 FROM b' --table t

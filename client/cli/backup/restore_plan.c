@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/job.h"
+#include "proto/jobs/descriptor.h"
 #include "proto/util/err.h"
 
 #define TYPE(name) SLUICE__BACKUP_OBJECT__TYPE__##name
@@ -251,20 +251,18 @@ static bool job_uses_connection(Sluice__JobInfo *job, const struct restore_step 
 /* The statements of a query may name any stream and delivery of its account. */
 static bool job_uses(Sluice__JobInfo *job, const struct restore_step *other)
 {
-    const Sluice__MappingFailures *failures = job->mapping != NULL ? job->mapping->failures : NULL;
     const char *name = short_name(other);
     switch (other->stage) {
     case RESTORE_STREAMS:
-        return equal(other->kind, "stream") &&
-               (job->query != NULL || job_reads(job, name) ||
-                (failures != NULL && equal(failures->stream, name)));
+        return equal(other->kind, "stream") && (job->query != NULL || job_reads(job, name) ||
+                                                job_refers_to(job, JOB_WRITES_STREAM, name));
     case RESTORE_CONNECTIONS:
         return job_uses_connection(job, other, false) || job_uses_connection(job, other, true);
     case RESTORE_FUNCTIONS:
     case RESTORE_CODE:
         return equal(job_function(job), name);
     case RESTORE_DELIVERIES:
-        return job->query != NULL || (failures != NULL && equal(failures->delivery, name));
+        return job->query != NULL || job_refers_to(job, JOB_WRITES_DELIVERY, name);
     default:
         return false;
     }

@@ -6,14 +6,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/jobs/job_options.h"
 #include "proto/connection.h"
+#include "proto/jobs/destination.h"
 #include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__CONNECTION_CHANGE__CHANGE__##name
 #define TLS(name) SLUICE__CONNECTION__TLS__##name
 #define SECRET_VARIABLE CLI_SECRET_VARIABLE
-enum { CA_KIB = 16 };
 
 /* ask: there should be one. NULL: said on stderr. */
 static char *secret(struct cli *c, bool ask)
@@ -195,7 +196,7 @@ static bool apply_tls_options(struct cli *c, Sluice__Connection *x,
     x->tls = no_verify ? TLS(NO_VERIFY) : verify ? TLS(VERIFY) : TLS(UNSET);
     x->tls = connection_choose_tls(stored, x);
     if (no_verify) {
-        x->ca = TEXT("");
+        job_string_set(&x->ca, "", 0);
     }
     /* --verify also ends the use of the worker's credentials, for which a warning recommends it. */
     bool ends_warning = verify && stored != NULL && stored->warning[0] != '\0';
@@ -210,36 +211,14 @@ static bool apply_tls_options(struct cli *c, Sluice__Connection *x,
     return true;
 }
 
-/* Applies the options to x. `stored` is NULL for a new connection. The caller frees *ca and *with,
- * the secret. Returns false after printing an error. */
-static bool take_options(struct cli *c, Sluice__Connection *x, const Sluice__Connection *stored,
-                         char **ca, char **with)
+/* Applies the options to x. `stored` is NULL for a new connection. x owns its
+ * strings, including the secret. Returns false after printing an error. */
+static bool take_options(struct cli *c, Sluice__Connection *x, const Sluice__Connection *stored)
 {
     const bool fresh = stored == NULL;
-    static const struct {
-        const char *option;
-        size_t at;
-    } texts[] = {{"address", offsetof(Sluice__Connection, address)},
-                 {"user", offsetof(Sluice__Connection, user)},
-                 {"region", offsetof(Sluice__Connection, region)}};
     char why[ERR_MAX];
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        const char *value = cli_value(c, texts[i].option);
-        if (value != NULL) {
-            *(char **)((char *)x + texts[i].at) = TEXT(value);
-        }
-    }
-    if (cli_value(c, "ca") != NULL) {
-        *ca = cli_read_text(cli_value(c, "ca"), CA_KIB);
-        if (*ca == NULL) {
-            return false;
-        }
-        x->ca = *ca;
-    }
-    x->by_default =
-        (x->by_default || cli_flag(c, "default")) && !(!fresh && cli_flag(c, "no-default"));
-    x->warning = TEXT("");
-    if (!apply_tls_options(c, x, stored)) {
+    job_string_set(&x->warning, "", 0);
+    if (!cli_connection_apply_options(c, x, fresh) || !apply_tls_options(c, x, stored)) {
         return false;
     }
     if (!connection_ok(x, why) || !connection_check_security(x, why)) {
@@ -248,12 +227,13 @@ static bool take_options(struct cli *c, Sluice__Connection *x, const Sluice__Con
     }
     bool moves =
         !fresh && (cli_value(c, "address") != NULL || connection_needs_secret(stored, x) != NULL);
-    bool usual = x->user[0] != '\0' || x->kind != SLUICE__CONNECTION__KIND__OPENSEARCH;
-    *with = secret(c, moves || (fresh && usual));
-    if (*with == NULL) {
+    bool usual = x->user[0] != '\0' || !destination_find(x->kind)->secret_needs_user;
+    char *with = secret(c, moves || (fresh && usual));
+    if (with == NULL) {
         return false;
     }
-    x->secret = *with;
+    job_string_set(&x->secret, with, strlen(with));
+    cli_forget(with);
     if (fresh && x->user[0] != '\0' && x->secret[0] == '\0') {
         cli_usage(c,
                   "user '%s' needs a secret: in a file (--secret-file), in " SECRET_VARIABLE
@@ -264,35 +244,36 @@ static bool take_options(struct cli *c, Sluice__Connection *x, const Sluice__Con
     return true;
 }
 
+/* Frees x. */
 static int finish(struct cli *c, const Sluice__Connection *stored, Sluice__Connection *x,
                   const char *done)
 {
-    char *ca = NULL, *with = NULL;
     int status = CLI_USAGE;
-    if (take_options(c, x, stored, &ca, &with)) {
+    if (take_options(c, x, stored)) {
         status = change(c, stored == NULL ? CHANGE(CREATE) : CHANGE(UPDATE), x, done);
     }
-    if (with != NULL) {
-        explicit_bzero(with, strlen(with));
+    if (x->secret[0] != '\0') {
+        explicit_bzero(x->secret, strlen(x->secret));
     }
-    free(with);
-    free(ca);
+    cli_free(x);
     return status;
 }
 
 static int create(struct cli *c)
 {
-    Sluice__Connection x = SLUICE__CONNECTION__INIT;
-    const char *kind = cli_value(c, "kind");
-    x.name = TEXT(c->words[0]);
-    x.kind = kind != NULL ? connection_kind(kind) : SLUICE__CONNECTION__KIND__ANY;
-    if (x.kind == SLUICE__CONNECTION__KIND__ANY) {
-        return cli_usage(c, "--kind is needed: s3, opensearch, postgres, redshift or http");
-    }
-    if (cli_value(c, "address") == NULL) {
-        return cli_usage(c, "--address is needed");
-    }
-    return finish(c, NULL, &x, "created");
+    Sluice__Connection *x = job_message_create(&sluice__connection__descriptor);
+    job_string_set(&x->name, c->words[0], strlen(c->words[0]));
+    return finish(c, NULL, x, "created");
+}
+
+static Sluice__Connection *copy_connection(const Sluice__Connection *x)
+{
+    uint8_t *packed = xmalloc(sluice__connection__get_packed_size(x) + 1);
+    size_t len = sluice__connection__pack(x, packed);
+    Sluice__Connection *copy = sluice__connection__unpack(NULL, len, packed);
+    sluice_assert(copy != NULL);
+    free(packed);
+    return copy;
 }
 
 static int update(struct cli *c)
@@ -300,8 +281,8 @@ static int update(struct cli *c)
     Sluice__ConnectionListReply *reply;
     int status = fetch(c, c->words[0], &reply);
     if (status == CLI_DONE) {
-        Sluice__Connection x = *reply->connections[0];
-        status = finish(c, reply->connections[0], &x, "updated");
+        const Sluice__Connection *stored = reply->connections[0];
+        status = finish(c, stored, copy_connection(stored), "updated");
         cli_free(reply);
     }
     return status;
@@ -314,22 +295,7 @@ static int delete (struct cli *c)
     return change(c, CHANGE(DELETE), &x, "deleted");
 }
 
-#define OPTIONS \
-    {"address", "ADDRESS", "a URL; of databases HOST:PORT/DATABASE"}, \
-        {"user", "NAME", "user or access key"}, \
-        {"secret-file", "FILE", \
-         "file with the password or secret key, - for standard input. Without " \
-         "it: " SECRET_VARIABLE " of the environment, or typed at the terminal"}, \
-        {"region", "REGION", "of S3"}, \
-        {"ca", "FILE", \
-         "PEM file of the CA certificates that verify the server (default: the worker's)"}, \
-        {"verify", NULL, "verify the TLS server's certificate and host name (default)"}, \
-        {"no-verify", NULL, "accept any TLS certificate; an impostor could receive the secret"}, \
-    { \
-        "default", NULL, "for jobs of this kind that name no connection" \
-    }
-
-const struct cli_command cli_connection_create = {
+struct cli_command cli_connection_create = {
     "connection",
     "create",
     "NAME",
@@ -337,9 +303,8 @@ const struct cli_command cli_connection_create = {
     1,
     "Keep an address with its secret, so that deliveries can go there. The cluster encrypts the "
     "secret.",
-    {{"kind", "KIND", "s3, opensearch, postgres, redshift or http"}, OPTIONS},
-    create};
-const struct cli_command cli_connection_update = {
+    .run = create};
+struct cli_command cli_connection_update = {
     "connection",
     "update",
     "NAME",
@@ -347,8 +312,7 @@ const struct cli_command cli_connection_update = {
     1,
     "Change a connection. What is not given stays, the secret too. Deliveries follow within "
     "seconds.",
-    {OPTIONS, {"no-default", NULL, "it is the default no longer"}},
-    update};
+    .run = update};
 const struct cli_command cli_connection_delete = {
     "connection",     "delete", "NAME", 1, 1, "Delete a connection that no job needs.",
     {{.name = NULL}}, delete};

@@ -4,14 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/jobs/job_options.h"
 #include "proto/function.h"
-#include "proto/job.h"
 #include "proto/util/err.h"
 
-#define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define KIND SLUICE__JOB_KIND__FUNCTION
-enum { READY_MS = 20000, LOOK_MS = 100, ENVIRONMENT_KIB = 16 };
+enum { READY_MS = 20000, LOOK_MS = 100 };
 
 /* ---- output ---- */
 
@@ -25,11 +24,8 @@ static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s
         snprintf(hash + 2 * i, 3, "%02x", f->code->sha256.data[i]);
     }
     json_t *more =
-        json_pack("{s:s, s:s, s:s, s:s, s:i, s:i, s:i, s:s, s:I, s:o, s:o}", "runtime", f->runtime,
-                  "handler", f->handler, "http", f->connection, "description", f->description,
-                  "timeout_ms", (int)function_timeout_ms(f), "memory_mib",
-                  (int)function_memory_mib(f), "processes", (int)f->processes, "code_sha256", hash,
-                  "code_bytes", f->code != NULL ? (json_int_t)f->code->size : 0, "calls",
+        json_pack("{s:s, s:I, s:o, s:o}", "code_sha256", hash, "code_bytes",
+                  f->code != NULL ? (json_int_t)f->code->size : 0, "calls",
                   cli_job_count_json(s, s->sum.records_in), "failed",
                   cli_job_count_json(s, s->sum.records_failed));
     json_object_update(out, more);
@@ -55,27 +51,12 @@ static int list(struct cli *c)
     return cli_job_list(c, &functions);
 }
 
-static void print_settings(const Sluice__Function *f)
+static void print_settings(const Sluice__JobInfo *job)
 {
     char bytes[32];
-    if (f->connection[0] != '\0') {
-        printf("calls       connection %s\n", f->connection);
-    } else {
-        printf("runtime     %s\nhandler     %s\n", f->runtime, f->handler);
-        printf("memory      %u MiB\n", function_memory_mib(f));
-    }
-    printf("timeout     %g s\n", function_timeout_ms(f) / 1000.0);
-    if (f->processes != 0) {
-        printf("processes   %u on each worker\n", f->processes);
-    }
-    if (f->code != NULL) {
-        printf("code        %s\n", cli_bytes((double)f->code->size, bytes));
-    }
-    for (size_t i = 0; i < f->n_environment; i++) { /* values may be secrets: -o json has them */
-        printf("%-12s%s\n", i == 0 ? "variables" : "", f->environment[i]->key);
-    }
-    if (f->description[0] != '\0') {
-        printf("about       %s\n", f->description);
+    cli_job_print_settings(job);
+    if (job->function->code != NULL) {
+        printf("code        %s\n", cli_bytes((double)job->function->code->size, bytes));
     }
 }
 
@@ -102,7 +83,7 @@ static int describe(struct cli *c)
         printf("name        %s\n", job->name);
         cli_job_print_state(&s);
         if (job->function != NULL) {
-            print_settings(job->function);
+            print_settings(job);
         }
         if (s.sum.records_in > 0) {
             printf("calls       %llu, of which %llu failed\n", (unsigned long long)s.sum.records_in,
@@ -112,106 +93,6 @@ static int describe(struct cli *c)
     }
     cli_free(reply);
     return status;
-}
-
-/* ---- settings ---- */
-
-struct options {
-    Sluice__Function function;
-    Sluice__Tag *variables, **list;
-    char *text;
-};
-
-/* NAME=VALUE, each on a line of its own. */
-static bool take_environment(struct cli *c, struct options *o)
-{
-    const char *file = cli_value(c, "env-file");
-    if (file == NULL) {
-        return true;
-    }
-    o->text = cli_read_text(file, ENVIRONMENT_KIB);
-    if (o->text == NULL) {
-        return false;
-    }
-    size_t n = 0, lines = 1;
-    for (const char *p = o->text; *p != '\0'; p++) {
-        lines += *p == '\n';
-    }
-    o->variables = xcalloc(lines, sizeof *o->variables);
-    o->list = xcalloc(lines, sizeof *o->list);
-    char *rest = o->text, *line;
-    while ((line = strsep(&rest, "\n")) != NULL) {
-        size_t len = strlen(line);
-        if (len > 0 && line[len - 1] == '\r') {
-            line[len - 1] = '\0';
-        }
-        char *equals = strchr(line, '=');
-        if (line[0] == '\0' || line[0] == '#') {
-            continue;
-        }
-        if (equals == NULL) {
-            cli_error("'%s': a line has no '=': NAME=VALUE is needed, or # for a remark", file);
-            return false;
-        }
-        *equals = '\0';
-        sluice__tag__init(&o->variables[n]);
-        o->variables[n].key = line;
-        o->variables[n].value = equals + 1;
-        o->list[n] = &o->variables[n];
-        n++;
-    }
-    o->function.environment = o->list;
-    o->function.n_environment = n;
-    return true;
-}
-
-static void options_free(struct options *o)
-{
-    if (o->text != NULL) {
-        explicit_bzero(o->text, strlen(o->text));
-    }
-    free(o->variables);
-    free(o->list);
-    free(o->text);
-}
-
-/* old: what stays if no option says otherwise; NULL: a new function. */
-static bool options_read(struct cli *c, const Sluice__Function *old, struct options *o)
-{
-    *o = (struct options){.function = SLUICE__FUNCTION__INIT};
-    Sluice__Function *f = &o->function;
-    if (old != NULL) {
-        *f = *old;
-    }
-    const struct {
-        const char *option;
-        char **to;
-    } texts[] = {{"runtime", &f->runtime},
-                 {"handler", &f->handler},
-                 {"http", &f->connection},
-                 {"about", &f->description}};
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        const char *value = cli_value(c, texts[i].option);
-        *texts[i].to = value != NULL ? TEXT(value) : *texts[i].to;
-    }
-    uint64_t timeout = f->timeout_ms, memory, processes;
-    if (!cli_job_time(c, "timeout", &timeout) ||
-        !cli_size(c, "memory", (uint64_t)f->memory_mib << 20, 128 << 20, 10240ull << 20, &memory) ||
-        !cli_number(c, "processes", f->processes, 0, 1000, &processes)) {
-        return false;
-    }
-    f->timeout_ms = (uint32_t)min_u64(timeout, UINT32_MAX);
-    f->memory_mib = (uint32_t)(memory >> 20);
-    f->processes = (uint32_t)processes;
-    char why[ERR_MAX];
-    if (!take_environment(c, o)) {
-        return false;
-    }
-    if (!function_ok(f, why)) {
-        cli_usage(c, "%s", why);
-        return false;
-    }
-    return true;
 }
 
 /* ---- changing ---- */
@@ -240,14 +121,14 @@ static int wait_ready(struct cli *c)
 
 /* The upload follows the creation, and waits for the function by describing it. Returns false, after
  * printing the refusal, if that is not allowed. A condition on tags cannot be tested in advance. */
-static bool may_wait(struct cli *c, const struct cli_tags *tags)
+static bool may_wait(struct cli *c, size_t n_tags)
 {
     Sluice__JobList m = SLUICE__JOB_LIST__INIT;
     Sluice__JobListReply *reply = NULL;
     char reason[512] = "";
     m.kind = KIND;
     m.name = (char *)(uintptr_t)c->words[0];
-    if (tags->n > 0) {
+    if (n_tags > 0) {
         return true;
     }
     if (!cli_open(c)) {
@@ -264,26 +145,17 @@ static bool may_wait(struct cli *c, const struct cli_tags *tags)
 
 static int create_with(struct cli *c, const struct cli_archive *archive)
 {
-    struct options o;
-    struct cli_tags tags;
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
-    if (!cli_tags(c, "tags", true, &tags)) {
-        return CLI_USAGE;
-    }
+    Sluice__JobInfo *job = cli_job_new(KIND);
     int status = CLI_USAGE;
-    if (options_read(c, NULL, &o)) {
-        job.kind = KIND;
-        job.function = &o.function;
-        job.tags = tags.list;
-        job.n_tags = tags.n;
+    if (cli_job_read_options(c, job, true)) {
+        Sluice__JobInfo request = *job; /* gets a name that it does not own */
         m.change = CHANGE(CREATE);
-        status = archive->data == NULL ? cli_job_change(c, &m, &job, "created")
-                 : may_wait(c, &tags)  ? cli_job_change(c, &m, &job, NULL)
-                                       : CLI_FAILED;
+        status = archive->data == NULL      ? cli_job_change(c, &m, &request, "created")
+                 : may_wait(c, job->n_tags) ? cli_job_change(c, &m, &request, NULL)
+                                            : CLI_FAILED;
     }
-    options_free(&o);
-    cli_tags_free(&tags);
+    cli_free(job);
     if (status != CLI_DONE || archive->data == NULL) {
         return status;
     }
@@ -330,23 +202,6 @@ static bool has_settings(const struct cli *c)
     return false;
 }
 
-static int update_settings(struct cli *c, const Sluice__JobInfo *now)
-{
-    struct options o;
-    Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
-    int status = CLI_USAGE;
-    if (options_read(c, now->function, &o)) {
-        job.kind = KIND;
-        job.function = &o.function;
-        m.change = CHANGE(UPDATE);
-        m.version = now->version;
-        status = cli_job_change(c, &m, &job, NULL);
-    }
-    options_free(&o);
-    return status;
-}
-
 static int update(struct cli *c)
 {
     struct cli_archive archive;
@@ -363,7 +218,7 @@ static int update(struct cli *c)
         free(archive.data);
         return status;
     }
-    const Sluice__JobInfo *now = reply->jobs[0];
+    Sluice__JobInfo *now = reply->jobs[0];
     bool same = archive.data != NULL && now->function != NULL &&
                 cli_archive_same(&archive, now->function->code);
     if (now->function == NULL) {
@@ -381,7 +236,8 @@ static int update(struct cli *c)
         status = cli_archive_store(c, c->words[0], &archive, hash, &code);
     }
     if (status == CLI_DONE && settings) {
-        status = update_settings(c, now);
+        status =
+            cli_job_read_options(c, now, false) ? cli_job_send_update(c, now, NULL) : CLI_USAGE;
     }
     if (status == CLI_DONE && uploads) {
         status = cli_archive_activate(c, &code);
@@ -414,33 +270,22 @@ static int logs(struct cli *c)
     return cli_job_logs(c, KIND);
 }
 
-#define OPTIONS \
-    {"zip", "FILE", "its code: a zip archive, as for AWS Lambda, of up to 50 MiB"}, \
-        {"folder", "DIR", "its code: the files in this folder"}, \
-        {"runtime", "NAME", "python3.12, nodejs20.x, provided.al2023 and their like"}, \
-        {"handler", "NAME", "what is called: app.handler is handler() in app.py"}, \
-        {"timeout", "TIME", "how long a call may take, up to 15m (default 3s)"}, \
-        {"memory", "BYTES", "of a process: 128m (default) to 10g"}, \
-        {"processes", "N", "at the same time on each worker (default: as many as are needed)"}, \
-        {"env-file", "FILE", "its environment: NAME=VALUE in each line, up to 4 KiB"}, \
-        {"http", "CONNECTION", "call this connection of kind http, instead of code"}, \
-    { \
-        "about", "TEXT", "what it is for" \
-    }
-
-const struct cli_command cli_function_create = {
+struct cli_command cli_function_create = {
     "function",
     "create",
     "NAME",
     1,
     1,
     "Make a function of code for AWS Lambda, or of an HTTP address.",
-    {OPTIONS, {"tags", "KEY=VALUE,...", "tags of the function"}},
-    create};
-const struct cli_command cli_function_update = {
-    "function", "update", "NAME",
-    1,          1,        "Change a function's code or settings. What is not given stays.",
-    {OPTIONS},  update};
+    .run = create};
+struct cli_command cli_function_update = {
+    "function",
+    "update",
+    "NAME",
+    1,
+    1,
+    "Change a function's code or settings. What is not given stays.",
+    .run = update};
 const struct cli_command cli_function_list = {
     "function", "list", "", 0, 0, "List the functions, and how they are.", {{.name = NULL}}, list};
 const struct cli_command cli_function_describe = {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/jobs/job_options.h"
 #include "client/common/moment.h"
 #include "proto/job.h"
 
@@ -36,6 +37,7 @@ json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
                                           (json_int_t)job->version, "created", created, "owner",
                                           job->owner != NULL ? job->owner->user : "", "tags",
                                           cli_tags_json(job->tags, job->n_tags)));
+    cli_job_add_settings_json(out, job);
     return out;
 }
 
@@ -153,25 +155,6 @@ int cli_job_simply(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Chang
 }
 
 /* ---- options ---- */
-
-bool cli_job_time(struct cli *c, const char *option, uint64_t *ms)
-{
-    const char *text = cli_value(c, option);
-    if (text == NULL) {
-        return true;
-    }
-    size_t n = strspn(text, "0123456789");
-    uint64_t unit = text[n] == '\0' || strcmp(text + n, "s") == 0 ? 1000
-                    : strcmp(text + n, "m") == 0                  ? 60000
-                    : strcmp(text + n, "h") == 0                  ? 3600000
-                                                                  : 0;
-    if (n == 0 || n > 9 || unit == 0) {
-        cli_usage(c, "--%s: a time such as 90s or 5m, not '%s'", option, text);
-        return false;
-    }
-    *ms = strtoull(text, NULL, 10) * unit;
-    return true;
-}
 
 bool cli_job_start(struct cli *c, Sluice__Position *start, Sluice__Position **at)
 {

@@ -51,7 +51,7 @@ struct cli_job_list {
     json_t *(*json)(const Sluice__JobInfo *job, const struct cli_job_state *s);
 };
 int cli_job_list(struct cli *c, const struct cli_job_list *l);
-/* What all kinds have: name, status, version, created, owner, tags. */
+/* What all kinds have: name, status, version, created, owner, tags, and the settings. */
 json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s);
 
 /* Sends the change of the job that the command line names. The exit status, with "created delivery logs" said.
@@ -63,8 +63,6 @@ int cli_job_simply(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Chang
 
 /* ---- options ---- */
 
-/* "90", "90s", "5m", "2h". *ms stays if the option is absent. False: said on stderr, end with CLI_USAGE. */
-bool cli_job_time(struct cli *c, const char *option, uint64_t *ms);
 /* --start. *at: to `start` if it is given, else unchanged. */
 bool cli_job_start(struct cli *c, Sluice__Position *start, Sluice__Position **at);
 

@@ -5,12 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/jobs/job_options.h"
 #include "client/common/column_text.h"
-#include "client/common/moment.h"
-#include "proto/job.h"
 #include "proto/utf8.h"
 
-#define TEXT(s) ((char *)(uintptr_t)(s))
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define KIND SLUICE__JOB_KIND__QUERY
 
@@ -58,11 +56,8 @@ static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s
         json_array_append_new(tables, json_string(q->tables[i]->name));
     }
     json_t *more = json_pack(
-        "{s:s, s:s, s:o, s:o, s:i, s:i, s:s, s:o}", "text", q->text, "dialect",
-        q->dialect == SLUICE__QUERY__DIALECT__KINESIS ? "kinesis" : "sluice", "inputs",
-        inputs_json(q), "tables", tables, "partitions", (int)q->partitions, "memory_mib",
-        q->memory_mib != 0 ? (int)q->memory_mib : 512, "errors", q->errors, "rows_out",
-        cli_job_count_json(s, s->sum.records_out));
+        "{s:s, s:o, s:o, s:o}", "text", q->text, "inputs", inputs_json(q), "tables", tables,
+        "rows_out", cli_job_count_json(s, s->sum.records_out));
     json_object_update(out, more);
     json_decref(more);
     return out;
@@ -82,28 +77,12 @@ static int list(struct cli *c)
     return cli_job_list(c, &queries);
 }
 
-static void print_tables(const Sluice__Query *q)
+static void print_settings(const Sluice__JobInfo *job)
 {
-    for (size_t i = 0; i < q->n_tables; i++) {
-        const Sluice__QueryTable *t = q->tables[i];
-        printf("%-12s%s: ", i == 0 ? "tables" : "", t->name);
-        if (t->data.len > 0) {
-            printf("a file of %zu bytes\n", t->data.len);
-        } else if (t->sql[0] != '\0') {
-            printf("postgres:%s\n", t->sql);
-        } else {
-            printf("s3://%s/%s\n", t->bucket, t->object);
-        }
-    }
-}
-
-static void print_settings(const Sluice__Query *q)
-{
-    char *from = streams(q);
+    char *from = streams(settings(job));
     printf("from        %s\n", from);
     free(from);
-    print_tables(q);
-    printf("errors to   %s\n", q->errors[0] != '\0' ? q->errors : "the log alone");
+    cli_job_print_settings(job);
 }
 
 static void print_text(const Sluice__Query *q)
@@ -132,7 +111,7 @@ static int describe(struct cli *c)
     } else {
         printf("name        %s\n", job->name);
         cli_job_print_state(&s);
-        print_settings(settings(job));
+        print_settings(job);
         if (s.status.started) {
             printf("rows        %llu written; records: %llu too late, %llu failed\n",
                    (unsigned long long)s.sum.records_out, (unsigned long long)s.sum.records_late,
@@ -140,8 +119,7 @@ static int describe(struct cli *c)
         }
         cli_job_print_lag(&s);
         if (settings(job)->partitions > 0 && s.known) {
-            printf("partitions  %u, saved %s ago\n", settings(job)->partitions,
-                   cli_duration(s.status.millis_unsaved, time));
+            printf("saved       %s ago\n", cli_duration(s.status.millis_unsaved, time));
         }
         cli_job_print_origin(job);
         print_text(settings(job));
@@ -152,51 +130,46 @@ static int describe(struct cli *c)
 
 /* ---- changing ---- */
 
-static int create_it(struct cli *c, Sluice__Query *q)
+static int create_it(struct cli *c, Sluice__JobInfo *job)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
-    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
-    Sluice__Position start = SLUICE__POSITION__INIT, *at = &start;
-    struct cli_tags tags;
+    Sluice__Position oldest = SLUICE__POSITION__INIT;
     bool planned;
-    if (!query_options_read(c, q, &planned) || !cli_job_start(c, &start, &at) ||
-        !cli_tags(c, "tags", true, &tags)) {
+    if (!query_options_read(c, job, true, &planned)) {
         return CLI_USAGE;
     }
-    int status = query_complete(c, q, &job.query);
+    Sluice__JobInfo request = *job;
+    request.query = NULL;
+    int status = query_complete(c, job->query, &request.query);
     if (status == CLI_DONE) {
-        Sluice__Position *none = job.query->start;
-        job.query->start = at;
-        job.kind = KIND;
-        job.tags = tags.list;
-        job.n_tags = tags.n;
+        Sluice__Position *owned = request.query->start;
+        request.query->start = job->query->start != NULL ? job->query->start : &oldest;
         m.change = CHANGE(CREATE);
-        status = cli_job_change(c, &m, &job, "created");
-        job.query->start = none;
+        status = cli_job_change(c, &m, &request, "created");
+        request.query->start = owned;
     }
-    cli_free(job.query);
-    cli_tags_free(&tags);
+    cli_free(request.query);
     return status;
 }
 
 static int create(struct cli *c)
 {
-    Sluice__Query *q = xmalloc(sizeof *q);
-    sluice__query__init(q);
-    int status = create_it(c, q);
-    cli_free(q);
+    Sluice__JobInfo *job = cli_job_new(KIND);
+    job->query = job_message_create(&sluice__query__descriptor);
+    int status = create_it(c, job);
+    cli_free(job);
     return status;
 }
 
 /* A text that groups needs partitions, which the query has or never gets. */
-static int update_it(struct cli *c, const Sluice__JobInfo *now)
+static int update_it(struct cli *c, Sluice__JobInfo *now)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
     uint32_t partitions = now->query->partitions;
     Sluice__Query *planned = NULL;
     bool plan;
-    if (!query_options_read(c, now->query, &plan)) {
+    if (!query_options_read(c, now, false, &plan)) {
         return CLI_USAGE;
     }
     int status = plan ? query_complete(c, now->query, &planned) : CLI_DONE;
@@ -253,22 +226,7 @@ static int logs(struct cli *c)
     return cli_job_logs(c, KIND);
 }
 
-#define OPTIONS \
-    {"file", "FILE", "read the statements from this file"}, \
-        {"errors", "STREAM", "where records are told that came too late or have wrong values"}, \
-        {"memory", "MIB", "for the statements on each worker, 64 to 16384 (default 512)"}, \
-        {"table", "NAME=SOURCE", \
-         "a table to join: a file, NAME(COLUMNS)=s3://BUCKET/KEY or " \
-         "NAME(COLUMNS)=postgres:SELECT...; may stand several times"}, \
-        {"connection", "TABLE=NAME", "to load a table by (default: the default of its kind)"}, \
-        {"refresh", "TIME", "load tables again after this time (default 1h)"}, \
-        {"dialect", "sluice|kinesis", "kinesis: of Kinesis Data Analytics"}, \
-        {"source", "NAME=STREAM", "the stream that --dialect kinesis calls NAME"}, \
-    { \
-        "target", "NAME=PLACE", "where its stream NAME goes: to a stream, or to delivery:NAME" \
-    }
-
-const struct cli_command cli_query_create = {
+struct cli_command cli_query_create = {
     "query",
     "create",
     "NAME [STATEMENTS]",
@@ -276,20 +234,15 @@ const struct cli_command cli_query_create = {
     2,
     "Run SQL for ever: what its statements make of the records is written to streams and "
     "deliveries.",
-    {{"start", "POSITION", "oldest (default), latest or a time: " MOMENT_FORMS},
-     {"partitions", "N", "by how many workers groups and joins can be shared, up to 64"},
-     OPTIONS,
-     {"tags", "KEY=VALUE,...", "tags of the query"}},
-    create};
-const struct cli_command cli_query_update = {
+    .run = create};
+struct cli_command cli_query_update = {
     "query",
     "update",
     "NAME [STATEMENTS]",
     1,
     2,
     "Change a query. What is not given stays. It has the rights of whoever updated it last.",
-    {OPTIONS},
-    update};
+    .run = update};
 const struct cli_command cli_query_list = {
     "query",          "list", "", 0, 0, "List the queries, what they read, and how they are.",
     {{.name = NULL}}, list};

@@ -6,7 +6,7 @@
 
 /* Sets what the command line has, and leaves the rest. *planned: the text, or what it reads, is another one. False: said on
  * stderr, end with CLI_USAGE. */
-bool query_options_read(struct cli *c, Sluice__Query *q, bool *planned);
+bool query_options_read(struct cli *c, Sluice__JobInfo *job, bool creating, bool *planned);
 /* What the text means: its streams with their columns, and how many partitions it needs if it has none. The exit status;
  * *out as a message to be freed. */
 int query_complete(struct cli *c, const Sluice__Query *q, Sluice__Query **out);

@@ -8,6 +8,7 @@
 #include "client/worker/delivery/shard.h"
 #include "client/worker/job.h"
 #include "proto/base.h"
+#include "proto/jobs/defaults.h"
 #include "proto/util/err.h"
 
 enum {
@@ -247,7 +248,7 @@ static int places_open(struct delivery *d, const Sluice__Delivery *m,
         }
         d->failures_apart = true;
         d->everything = m->backup_all ? d->failures : d->everything;
-    } else if (m->to == SLUICE__CONNECTION__KIND__S3) {
+    } else if (destination_find(m->to)->stores_failures) {
         d->failures = d->to; /* under another prefix */
     }
     if (m->transform == NULL ||
@@ -427,14 +428,15 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
     r->task = task;
     r->source = source_of(task->job);
     pthread_mutex_init(&r->lock, NULL);
-    r->delivery = (struct delivery){.job = task->job->name,
-                                    .stream = r->source,
-                                    .version = task->job->version,
-                                    .buffer_bytes = or_default(m->buffer_bytes, 5 << 20),
-                                    .buffer_ms = or_default(m->buffer_ms, 300000),
-                                    .retry_ms = or_default(m->retry_ms, 300000),
-                                    .memory = job_memory(j),
-                                    .cancel = &r->cancel};
+    r->delivery = (struct delivery){
+        .job = task->job->name,
+        .stream = r->source,
+        .version = task->job->version,
+        .buffer_bytes = or_default(m->buffer_bytes, DELIVERY_DEFAULT_BUFFER_BYTES),
+        .buffer_ms = or_default(m->buffer_ms, DELIVERY_DEFAULT_BUFFER_MS),
+        .retry_ms = or_default(m->retry_ms, DELIVERY_DEFAULT_RETRY_MS),
+        .memory = job_memory(j),
+        .cancel = &r->cancel};
     if (!sinks_acquire(r, why)) { /* reports wrong settings before the first record arrives */
         delivery_close(r);
         return NULL;

@@ -5,9 +5,8 @@
 
 #include "proto/base.h"
 
-/* A new destination stands here. */
-static const struct sink *const sinks[] = {&sink_s3, &sink_http, &sink_opensearch, &sink_postgres,
-                                           &sink_redshift};
+#define ADDRESS_OF(name) &sink_##name,
+static const struct sink *const sinks[] = {JOB_DESTINATIONS(ADDRESS_OF)};
 
 const struct sink *sink_find(Sluice__Connection__Kind kind)
 {

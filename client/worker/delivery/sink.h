@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "proto/jobs/destination.h"
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
@@ -88,6 +89,7 @@ const Sluice__Connection *sink_connection(const struct sink_options *o, const ch
 /* NULL: this program has no sink of that kind. */
 const struct sink *sink_find(Sluice__Connection__Kind kind);
 
-extern const struct sink sink_s3, sink_http, sink_opensearch, sink_postgres, sink_redshift;
+#define SINK_DECLARE(name) extern const struct sink sink_##name;
+JOB_DESTINATIONS(SINK_DECLARE)
 
 #endif

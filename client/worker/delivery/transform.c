@@ -9,6 +9,7 @@
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "proto/base64.h"
+#include "proto/jobs/defaults.h"
 #include "proto/seqno.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
@@ -294,8 +295,10 @@ int delivery_transform_open(const struct transform_options *o, struct transform 
         .write = call,
         .function = f,
         .address = f->name,
-        .buffer_bytes = o->transform->buffer_bytes != 0 ? o->transform->buffer_bytes : 1 << 20,
-        .retries = o->transform->retries != 0 ? o->transform->retries : 3};
+        .buffer_bytes = o->transform->buffer_bytes != 0 ? o->transform->buffer_bytes
+                                                        : DELIVERY_DEFAULT_TRANSFORM_BYTES,
+        .retries = o->transform->retries != 0 ? o->transform->retries
+                                              : DELIVERY_DEFAULT_TRANSFORM_RETRIES};
     return 0;
 }
 

@@ -4,6 +4,7 @@
 
 #include "client/worker/functions/mapping_run.h"
 #include "proto/base.h"
+#include "proto/jobs/defaults.h"
 #include "proto/util/err.h"
 
 enum {
@@ -83,7 +84,8 @@ static void settings(struct mapping_run *r)
                                     .region = r->task->region,
                                     .stream = job->stream,
                                     .function = m->function},
-                         .batch_records = m->batch_records != 0 ? m->batch_records : 100,
+                         .batch_records = m->batch_records != 0 ? m->batch_records
+                                                                : MAPPING_DEFAULT_BATCH_RECORDS,
                          .window_ms = m->window_ms,
                          .lanes = m->parallel != 0 && m->tumbling_ms == 0 ? m->parallel : 1,
                          .bisect = m->bisect,

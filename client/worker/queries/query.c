@@ -9,6 +9,7 @@
 #include "client/worker/queries/queries.h"
 #include "proto/base.h"
 #include "proto/job.h"
+#include "proto/jobs/defaults.h"
 #include "proto/util/err.h"
 
 enum {
@@ -20,7 +21,7 @@ enum {
     BUFFERED_BYTES = 16 << 20,
     OUTPUT_BITS_EACH =
         22, /* rows that one record can close a window with. Stored with each output: never to be changed */
-    MEMORY_MIB = 512,
+    MEMORY_MIB = QUERY_DEFAULT_MEMORY_MIB,
     TARGETS_MOST = 32,  /* of a transformation; two are the partitions and the errors */
     RESERVE_MS = 10000, /* how long an engine waits for memory */
     RESERVE_POLL_MS = 100

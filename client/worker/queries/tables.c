@@ -13,12 +13,13 @@
 #include "client/worker/queries/state.h"
 #include "client/worker/queries/table_load.h"
 #include "proto/base.h"
+#include "proto/jobs/defaults.h"
 #include "proto/util/backoff.h"
 #include "proto/util/cursor.h"
 #include "proto/util/err.h"
 
 enum {
-    REFRESH_MS = 3600000,
+    REFRESH_MS = QUERY_DEFAULT_REFRESH_MS,
     SETTLED_MS = 20 * 86400000, /* a file in the settings: it never changes */
     AGAIN_MS = 10000,           /* after a failure, and twice as long each time, up to refresh_ms */
     PART_HEAD = 64,             /* of a block with a part of a table, and more */

@@ -2,6 +2,8 @@
 #include <stdio.h>
 
 #include "proto/aws_partition.h"
+#include "proto/jobs/defaults.h"
+#include "proto/jobs/destination.h"
 #include "server/aws/firehose/firehose_impl.h"
 
 static void role(struct call *c, struct aws_writer *w)
@@ -16,11 +18,10 @@ static void hints(struct aws_writer *w, const Sluice__Delivery *d)
 {
     aws_write_key(w, "BufferingHints");
     aws_write_object(w);
-    aws_member_write_integer(
-        w, "SizeInMBs",
-        d->buffer_bytes > 0 ? (int64_t)((d->buffer_bytes + (1 << 20) - 1) >> 20) : 5);
-    aws_member_write_integer(w, "IntervalInSeconds",
-                             d->buffer_ms > 0 ? (int64_t)(d->buffer_ms / 1000) : 300);
+    uint64_t bytes = d->buffer_bytes > 0 ? d->buffer_bytes : DELIVERY_DEFAULT_BUFFER_BYTES;
+    uint64_t ms = d->buffer_ms > 0 ? d->buffer_ms : DELIVERY_DEFAULT_BUFFER_MS;
+    aws_member_write_integer(w, "SizeInMBs", (int64_t)((bytes + (1 << 20) - 1) >> 20));
+    aws_member_write_integer(w, "IntervalInSeconds", (int64_t)(ms / 1000));
     aws_write_object_end(w);
 }
 
@@ -69,17 +70,19 @@ static void destination(struct call *c, struct aws_writer *w, const Sluice__Deli
     static const char *const keys[] = {
         [SLUICE__CONNECTION__KIND__S3] = "ExtendedS3DestinationConfiguration",
         [SLUICE__CONNECTION__KIND__OPENSEARCH] = "AmazonopensearchserviceDestinationConfiguration",
-        [SLUICE__CONNECTION__KIND__POSTGRES] =
-            "RedshiftDestinationConfiguration", /* the nearest that AWS has */
         [SLUICE__CONNECTION__KIND__REDSHIFT] = "RedshiftDestinationConfiguration",
         [SLUICE__CONNECTION__KIND__HTTP] = "HttpEndpointDestinationConfiguration",
     };
-    aws_write_key(w, keys[d->to]);
+    const struct job_destination *to = destination_find(d->to);
+    Sluice__Connection__Kind kind = to != NULL && to->firehose_kind != SLUICE__CONNECTION__KIND__ANY
+                                        ? to->firehose_kind
+                                        : SLUICE__CONNECTION__KIND__HTTP;
+    aws_write_key(w, keys[kind]);
     aws_write_object(w);
-    if (d->to == SLUICE__CONNECTION__KIND__S3) {
+    if (kind == SLUICE__CONNECTION__KIND__S3) {
         members(c, w, d->objects);
         hints(w, d);
-    } else if (d->to == SLUICE__CONNECTION__KIND__HTTP) {
+    } else if (kind == SLUICE__CONNECTION__KIND__HTTP) {
         aws_write_key(w, "EndpointConfiguration");
         aws_write_object(w);
         aws_member_write_text(
@@ -90,7 +93,7 @@ static void destination(struct call *c, struct aws_writer *w, const Sluice__Deli
         aws_write_object_end(w);
         hints(w, d);
         bucket(c, w, "S3Configuration", d->backup);
-    } else if (d->to == SLUICE__CONNECTION__KIND__OPENSEARCH) {
+    } else if (kind == SLUICE__CONNECTION__KIND__OPENSEARCH) {
         role(c, w);
         aws_member_write_text(w, "IndexName", d->index->name);
         hints(w, d);

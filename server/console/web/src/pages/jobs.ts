@@ -16,11 +16,12 @@ import { connections } from "./connections";
 interface Job {
   kind: string; name: string; version: number; created_ms: number; updated_ms: number; paused: boolean; deleting: boolean; ready: boolean;
   stream: string; owner?: { user: string };
-  delivery?: { to: string; objects?: { bucket: string; prefix: string }; index?: { name: string }; table?: { name: string } };
-  function?: { runtime: string; handler: string; connection: string; memory_mib: number; timeout_ms: number; description: string };
-  mapping?: { function: string; batch_records: number };
   query?: { text: string; inputs: { stream: string }[]; outputs: { stream: string }[]; errors: string };
+  /** From the reply's `descriptions`, which the node derives from the job's descriptor. */
+  summary: string;
+  settings: Setting[];
 }
+interface Setting { option: string; value: string; default: boolean; help: string }
 interface Line { time_ms: number; worker: string; text: string }
 
 interface Kind {
@@ -31,31 +32,24 @@ interface Kind {
   action: string;
   about: string;
   create: string;
-  /** Where records come from and go to. */
-  what(j: Job): Child;
 }
 
-const target = (j: Job): string => j.delivery?.objects?.bucket || j.delivery?.index?.name || j.delivery?.table?.name || "";
 const kinds: Kind[] = [
   {
     noun: "delivery", many: "Deliveries", kind: "DELIVERY", path: "deliveries", action: "firehose:ListDeliveryStreams",
-    about: "Records into stores: S3, OpenSearch, PostgreSQL, Redshift, HTTP.", create: "sluice delivery create",
-    what: (j) => `${j.stream || "direct puts"} → ${j.delivery?.to.toLowerCase() ?? ""} ${target(j)}`,
+    about: "Records into stores and endpoints.", create: "sluice delivery create",
   },
   {
     noun: "function", many: "Functions", kind: "FUNCTION", path: "functions", action: "lambda:ListFunctions",
     about: "Code that workers run, or that is called over HTTP.", create: "sluice function create",
-    what: (j) => (j.function?.connection ? `over HTTP, connection ${j.function.connection}` : `${j.function?.runtime ?? ""} ${j.function?.handler ?? ""}`),
   },
   {
     noun: "mapping", many: "Mappings", kind: "MAPPING", path: "mappings", action: "lambda:ListEventSourceMappings",
     about: "Streams that call functions with batches of records.", create: "sluice mapping create",
-    what: (j) => `${j.stream} → ${j.mapping?.function ?? ""}`,
   },
   {
     noun: "query", many: "Queries", kind: "QUERY", path: "queries", action: "kinesisanalytics:ListApplications",
     about: "SQL that goes on while records arrive.", create: "sluice query create",
-    what: (j) => `from ${j.query?.inputs.map((i) => i.stream).join(", ") ?? ""}`,
   },
 ];
 
@@ -72,12 +66,27 @@ async function logOf(who: Session, k: Kind, name: string, signal: AbortSignal): 
   }
 }
 
+async function listJobs(request: object, signal: AbortSignal) {
+  type Reply = { jobs: Job[]; descriptions: Partial<Job>[]; next: string };
+  const { jobs, descriptions, next } = await call<Reply>("job_list", request, signal);
+  return { jobs: jobs.map((j, i): Job => ({ ...j, ...descriptions[i] })), next };
+}
+
+function settingsCard(j: Job): HTMLElement {
+  const value = (s: Setting) => (s.default ? h("span.quiet", {}, s.value) : h("code", {}, s.value));
+  const columns = [
+    { name: "Option", cell: (s: Setting) => h("span", { title: s.help }, s.option) },
+    { name: "Value", cell: value },
+  ];
+  return h("section.card.wide", {}, h("h2", {}, "Settings"), table(columns, j.settings, "None."));
+}
+
 type Row = [Job, JobStatus];
 /** Returns all jobs of a kind with their statuses, with two requests for each page. */
 async function all(k: Kind, signal: AbortSignal): Promise<Row[]> {
   const found: Row[] = [];
   for (let after = ""; ; ) {
-    const page = await call<{ jobs: Job[]; next: string }>("job_list", { kind: k.kind, after }, signal);
+    const page = await listJobs({ kind: k.kind, after }, signal);
     const names = page.jobs.map((j) => j.name);
     const status = names.length > 0 ? await statuses({ kind: k.kind, names }, signal) : [];
     found.push(...page.jobs.map((j, i): Row => [j, status[i]!]));
@@ -196,7 +205,7 @@ function detail(k: Kind, name: string, where: Where): Page {
     2000,
     async (signal) => {
       const [listed, lines] = await Promise.all([
-        call<{ jobs: Job[] }>("job_list", { kind: k.kind, name }, signal),
+        listJobs({ kind: k.kind, name }, signal),
         logOf(where.session, k, name, signal),
       ]);
       const j = listed.jobs[0];
@@ -210,7 +219,7 @@ function detail(k: Kind, name: string, where: Where): Page {
         newest.append(sampled.element);
       }
       const status = (await statuses({ kind: k.kind, name, shards: true }, signal))[0]!;
-      update(title, stateTag(status), " ", h("span.quiet", {}, k.what(j)));
+      update(title, stateTag(status), " ", h("span.quiet", {}, j.summary));
       update(
         buttons,
         allowed[0] && !j.deleting && h("button", { onclick: () => change(j.paused ? "RESUME" : "PAUSE") }, j.paused ? "Resume" : "Pause"), " ",
@@ -236,6 +245,7 @@ function detail(k: Kind, name: string, where: Where): Page {
               status.counts ? "No worker has started it yet." : "Unknown.",
             ),
           ),
+          settingsCard(j),
           h(
             "section.card.wide",
             {},
@@ -271,7 +281,7 @@ function list(k: Kind, where: Where): Page {
       cell: ([, s]: Row) => [stateTag(s), s.reason !== "" && h("div.quiet", {}, s.reason)],
     },
     ...(k.kind === "FUNCTION" ? [] : [{ name: "Behind", cell: ([, s]: Row) => lagText(s) }]),
-    { name: "What it does", cell: ([j]: Row) => k.what(j) },
+    { name: "What it does", cell: ([j]: Row) => j.summary },
     { name: "Changed", cell: ([j]: Row) => time(j.updated_ms) },
   ];
   const close = poll(

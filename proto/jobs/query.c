@@ -1,8 +1,11 @@
-/* query.c: what a continuous query may be told (job.h). What its text means only DuckDB knows, so the text is
- * planned where that is: by `sluice query` and by its workers. */
+/* query.c: the descriptor of continuous queries. Their statements are validated where DuckDB is
+ * available: by `sluice query` and by workers. */
 #include <string.h>
 
 #include "proto/job_check.h"
+#include "proto/jobs/defaults.h"
+#include "proto/jobs/descriptor.h"
+#include "proto/jobs/query_types.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
 
@@ -14,16 +17,52 @@ enum {
     SEPARATOR_BYTES = 16,
     INPUTS_MAX = 32,
     OUTPUTS_MAX = 64,
-    PARTITIONS_MOST = 64,
-    MEMORY_LEAST = 64,
-    MEMORY_MOST = 16384,
     DATA_BYTES = 64 << 10,
     BUCKET_BYTES = 255,
     SQL_BYTES = 10000,
     REFRESH_LEAST = 10000,
     AWS_BYTES = 32 << 10
 };
-static const uint64_t REFRESH_MOST = 30 * 86400000ull;
+#define REFRESH_MOST (30 * 86400000ull)
+_Static_assert(INPUTS_MAX + OUTPUTS_MAX + QUERY_TABLES_MAX + 1 <= (int)JOB_REFERENCES_MAX,
+               "all references of a query fit");
+
+static const char *const dialects[] = {"sluice", "kinesis", NULL};
+
+static const struct job_option options[] = {
+    {"file", "FILE", "read the statements from this file", "query.text", .type = &job_type_external,
+     .refers_to = "file"},
+    JOB_OPTION_START("query"),
+    {"partitions", "N", "how many workers can share its groups and joins", "query.partitions",
+     .type = &job_type_number, .flags = JOB_OPTION_CREATE_ONLY, .min = 1, .max = 64,
+     .title = "the number of partitions", .json_key = "partitions"},
+    {"errors", "STREAM", "stream for late records and invalid values, or none", "query.errors",
+     .type = &query_type_errors, .default_text = "only the log", .refers_to = "stream",
+     .json_key = "errors"},
+    {"memory", "MIB", "memory limit on each worker, in MiB", "query.memory_mib",
+     .type = &job_type_number, .min = 64, .max = 16384, .title = "the memory", .unit = "MiB",
+     .default_number = QUERY_DEFAULT_MEMORY_MIB, .json_key = "memory_mib"},
+    {"table", "NAME=SOURCE",
+     "a table to join: a file, NAME(COLUMNS)=s3://BUCKET/KEY or "
+     "NAME(COLUMNS)=postgres:SELECT...; may be repeated",
+     "query.tables", "name bucket object sql data format columns", .type = &query_type_table,
+     .flags = JOB_OPTION_REPEATED},
+    {"connection", "TABLE=NAME", "connection for a table, instead of the default of its kind",
+     "query.tables", "connection", .type = &query_type_connection, .flags = JOB_OPTION_REPEATED},
+    {"refresh", "TIME", "reload the tables after this time", "query.tables", "refresh_ms",
+     .type = &query_type_refresh, .min = REFRESH_LEAST, .max = REFRESH_MOST,
+     .default_number = QUERY_DEFAULT_REFRESH_MS},
+    {"dialect", "NAME", "SQL dialect; kinesis is that of Kinesis Data Analytics", "query.dialect",
+     .type = &job_type_choice, .title = "a query's dialect", .words = dialects,
+     .json_key = "dialect"},
+    {"source", "NAME=STREAM", "the stream that --dialect kinesis calls NAME", "query.inputs",
+     "name stream", .type = &query_type_source, .flags = JOB_OPTION_REPEATED},
+    {"target", "NAME=DEST", "where --dialect kinesis writes NAME: a stream, or delivery:NAME",
+     "query.outputs", "name stream delivery", .type = &query_type_target,
+     .flags = JOB_OPTION_REPEATED},
+    JOB_OPTION_TAGS,
+    {0},
+};
 
 /* It stands in SQL as it is: so nothing in it may end it there. */
 static bool type_ok(const char *type)
@@ -202,32 +241,109 @@ static bool tables_ok(const Sluice__Query *q, char why[ERR_MAX])
     return true;
 }
 
-static bool start_ok(const Sluice__Position *start, char why[ERR_MAX])
+static bool check_query(const Sluice__JobInfo *job, char err[ERR_MAX])
 {
-    Sluice__Position__Kind kind = start != NULL ? start->kind : SLUICE__POSITION__KIND__LATEST;
-    return kind == SLUICE__POSITION__KIND__TRIM_HORIZON || kind == SLUICE__POSITION__KIND__LATEST ||
-           kind == SLUICE__POSITION__KIND__AT_TIME ||
-           err_fail(why, "a query starts at the oldest record, after the newest, or at a time");
-}
-
-bool query_ok(const Sluice__Query *q, char why[ERR_MAX])
-{
+    const Sluice__Query *q = job->query;
     size_t n = strlen(q->text);
+    if (job->stream[0] != '\0') {
+        return err_fail(err, "a query's inputs name the streams that it reads");
+    }
     if ((n == 0 && !comes_in_parts(q)) || n > TEXT_BYTES) {
-        return err_fail(why, "a query's text has 1 to %d bytes; this one has %zu", TEXT_BYTES, n);
+        return err_fail(err, "a query's text has 1 to %d bytes; this one has %zu", TEXT_BYTES, n);
     }
     if (!utf8_valid(q->text, n)) {
-        return err_fail(why, "the query's text is not UTF-8");
-    }
-    if ((unsigned)q->dialect > SLUICE__QUERY__DIALECT__KINESIS) {
-        return err_fail(why, "a query's dialect is sluice or kinesis");
+        return err_fail(err, "the query's text is not UTF-8");
     }
     if (q->aws.len > AWS_BYTES) {
-        return err_fail(why, "what AWS's API was told has %zu bytes; at most %d are taken",
+        return err_fail(err, "the settings from AWS's API have %zu bytes; at most %d are taken",
                         q->aws.len, AWS_BYTES);
     }
-    return job_range_ok("the number of partitions", q->partitions, 1, PARTITIONS_MOST, "", why) &&
-           job_range_ok("the memory", q->memory_mib, MEMORY_LEAST, MEMORY_MOST, "MiB", why) &&
-           numbers_ok(q, why) && inputs_ok(q, why) && outputs_ok(q, why) && tables_ok(q, why) &&
-           start_ok(q->start, why);
+    return numbers_ok(q, err) && inputs_ok(q, err) && outputs_ok(q, err) && tables_ok(q, err);
 }
+
+static bool merge_update(const Sluice__JobInfo *stored, Sluice__JobInfo *next, char err[ERR_MAX])
+{
+    uint32_t partitions = stored->query->partitions;
+    if (next->query->partitions != 0 && next->query->partitions != partitions) {
+        return err_fail(err,
+                        "query:%s has %u partitions, which never change: another number needs "
+                        "another query",
+                        stored->name, partitions);
+    }
+    next->query->partitions = partitions;
+    return true;
+}
+
+/* The streams and deliveries that the statements write to are only known to the planner. */
+static void list_references(const Sluice__JobInfo *job, struct job_references *out)
+{
+    Sluice__Query *q = job->query;
+    for (size_t i = 0; i < q->n_tables; i++) {
+        Sluice__QueryTable *t = q->tables[i];
+        if (t->data.len == 0) {
+            job_references_add_connection(out,
+                                          t->sql[0] != '\0' ? SLUICE__CONNECTION__KIND__POSTGRES
+                                                            : SLUICE__CONNECTION__KIND__S3,
+                                          &t->connection);
+        }
+    }
+    job_references_add(out, JOB_WRITES_STREAM, &q->errors, "for errors");
+    for (size_t i = 0; i < q->n_inputs; i++) {
+        job_references_add(out, JOB_READS_STREAM, &q->inputs[i]->stream, "");
+    }
+    for (size_t i = 0; i < q->n_outputs; i++) {
+        job_references_add(out, JOB_WRITES_STREAM, &q->outputs[i]->stream, "to write to");
+        job_references_add(out, JOB_WRITES_DELIVERY, &q->outputs[i]->delivery, "to write to");
+    }
+}
+
+static bool has_partitions(const Sluice__JobInfo *job)
+{
+    return job->query->partitions > 0;
+}
+
+static void write_summary(const Sluice__JobInfo *job, struct strbuf *out)
+{
+    for (size_t i = 0; i < job->query->n_inputs; i++) {
+        strbuf_printf(out, "%s%s", i == 0 ? "from " : ", ", job->query->inputs[i]->stream);
+    }
+}
+
+/* The hidden stream has rows from all inputs, so only callers who may run any job can access it. */
+static const struct job_stream_action stream_actions[] = {
+    {"kinesis:PutRecords", "sluice:RunJobs"},
+    {"kinesis:PutRecord", "sluice:RunJobs"},
+    {"kinesis:GetRecords", "sluice:RunJobs"},
+    {0},
+};
+
+const struct job_descriptor query_descriptor = {
+    .kind = SLUICE__JOB_KIND__QUERY,
+    .noun = "query",
+    .feature_level = 9,
+    .size_max = 240 << 10, /* includes the statements and small tables */
+    .options = options,
+    /* The planner or AWS's API sets these. */
+    .internal_fields = "query.aws query.inputs.format query.inputs.separator "
+                       "query.inputs.columns query.outputs.format query.tables.separator",
+    .check = check_query,
+    .merge_update = merge_update,
+    .list_references = list_references,
+    .has_records = has_partitions,
+    .write_summary = write_summary,
+    .arn_service = "kinesisanalytics",
+    .arn_type = "application/",
+    .permissions =
+        {
+            [JOB_OP_CREATE] = {.action = "kinesisanalytics:CreateApplication"},
+            [JOB_OP_UPDATE] = {.action = "kinesisanalytics:UpdateApplication"},
+            [JOB_OP_PAUSE] = {.action = "kinesisanalytics:StopApplication"},
+            [JOB_OP_RESUME] = {.action = "kinesisanalytics:StartApplication"},
+            [JOB_OP_DELETE] = {.action = "kinesisanalytics:DeleteApplication"},
+            [JOB_OP_TAG] = {.action = "kinesisanalytics:TagResource"},
+            [JOB_OP_UNTAG] = {.action = "kinesisanalytics:UntagResource"},
+            [JOB_OP_LIST] = {.action = "kinesisanalytics:ListApplications", .on_all = true},
+            [JOB_OP_DESCRIBE] = {.action = "kinesisanalytics:DescribeApplication"},
+        },
+    .stream_actions = stream_actions,
+};

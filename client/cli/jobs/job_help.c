@@ -1,0 +1,267 @@
+/* job_help.c: derives flags, the reference page, parts of the man page and completion from the
+ * descriptors (job_options.h). */
+#include "client/cli/jobs/job_options.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/jobs/destination.h"
+
+static const struct command_pair {
+    struct cli_command *create, *update;
+    const struct job_descriptor *descriptor; /* NULL for connections */
+} pairs[] = {
+    {&cli_delivery_create, &cli_delivery_update, &delivery_descriptor},
+    {&cli_function_create, &cli_function_update, &function_descriptor},
+    {&cli_mapping_create, &cli_mapping_update, &mapping_descriptor},
+    {&cli_query_create, &cli_query_update, &query_descriptor},
+    {&cli_connection_create, &cli_connection_update, NULL},
+};
+
+static const struct command_pair *find_pair(const char *noun)
+{
+    for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
+        if (strcmp(pairs[i].create->noun, noun) == 0) {
+            return &pairs[i];
+        }
+    }
+    return NULL;
+}
+
+bool cli_job_has_descriptor(const struct cli_command *k)
+{
+    const struct command_pair *p = find_pair(k->noun);
+    return p != NULL && (k == p->create || k == p->update);
+}
+
+static const struct job_option *get_own_options(const struct command_pair *p)
+{
+    return p->descriptor != NULL ? p->descriptor->options : connection_options;
+}
+
+/* Returns destination i if the pair's kind has destinations, otherwise NULL. */
+static const struct job_destination *get_destination(const struct command_pair *p, size_t i)
+{
+    return p->descriptor == &delivery_descriptor ? destination_get(i) : NULL;
+}
+
+/* ---- flags ---- */
+
+/* Writes the help of a flag of destinations. Those with the same help share one sentence. */
+static void write_destination_help(const char *flag, struct strbuf *out)
+{
+    const struct job_option *pending = NULL;
+    for (size_t i = 0; destination_get(i) != NULL; i++) {
+        const struct job_option *o = job_option_find(destination_get(i)->options, flag);
+        if (o == NULL) {
+            continue;
+        }
+        if (pending != NULL && strcmp(pending->help, o->help) != 0) {
+            strbuf_puts(out, ": ");
+            job_option_write_help(pending, out);
+            strbuf_puts(out, ". ");
+        } else if (pending != NULL) {
+            strbuf_puts(out, ", ");
+        }
+        strbuf_puts(out, destination_get(i)->noun);
+        pending = o;
+    }
+    if (pending != NULL) {
+        strbuf_puts(out, ": ");
+        job_option_write_help(pending, out);
+    }
+}
+
+static void add_flags(struct cli_command *k, const struct job_option *options, bool creating,
+                      bool of_destination)
+{
+    for (const struct job_option *o = options; o->name != NULL; o++) {
+        size_t i = 0;
+        while (k->options[i].name != NULL && strcmp(k->options[i].name, o->name) != 0) {
+            i++;
+        }
+        if (k->options[i].name != NULL || !job_option_is_flag(o, creating)) {
+            continue;
+        }
+        struct strbuf help = {0};
+        if (of_destination) {
+            write_destination_help(o->name, &help);
+        } else {
+            job_option_write_help(o, &help);
+        }
+        sluice_assert(i + 1 < CLI_OPTIONS_MAX);
+        k->options[i] = (struct cli_option){o->name, o->arg, strbuf_detach(&help)};
+    }
+}
+
+void cli_job_define_options(void)
+{
+    for (const struct command_pair *p = pairs; p < pairs + ARRAY_LEN(pairs); p++) {
+        add_flags(p->create, get_own_options(p), true, false);
+        add_flags(p->update, get_own_options(p), false, false);
+        for (size_t i = 0; get_destination(p, i) != NULL; i++) {
+            add_flags(p->create, get_destination(p, i)->options, true, true);
+            add_flags(p->update, get_destination(p, i)->options, false, true);
+        }
+    }
+}
+
+/* ---- the reference page ---- */
+
+static void print_reference_row(const struct job_option *o)
+{
+    struct strbuf help = {0};
+    job_option_write_help(o, &help);
+    if ((o->flags & JOB_OPTION_API_ONLY) != 0) {
+        printf("| %s (API only)", o->name);
+    } else {
+        printf("| `--%s%s%s`", o->name, o->arg != NULL ? " " : "", o->arg != NULL ? o->arg : "");
+    }
+    printf(" | %s%s%s%s | `%s` |\n", help.data,
+           (o->flags & JOB_OPTION_REQUIRED) != 0 ? ". Required" : "",
+           (o->flags & JOB_OPTION_CREATE_ONLY) != 0 ? ". Only for `create`" : "",
+           (o->flags & JOB_OPTION_UPDATE_ONLY) != 0 ? ". Only for `update`" : "", o->field);
+    strbuf_free(&help);
+}
+
+/* `first` precedes the options; it may be NULL. */
+static void print_reference_table(const struct job_option *first, const struct job_option *options)
+{
+    puts("| option | meaning | field in the API |\n|---|---|---|");
+    if (first != NULL) {
+        print_reference_row(first);
+    }
+    for (const struct job_option *o = options; o->name != NULL; o++) {
+        print_reference_row(o);
+    }
+    putchar('\n');
+}
+
+static void print_permissions(const struct job_descriptor *d)
+{
+    printf("### Permissions for a %s\n\nIts ARN is `arn:aws:%s:REGION:ACCOUNT:%sNAME`.\n\n"
+           "| operation | action |\n|---|---|\n",
+           d->noun, d->arn_service, d->arn_type);
+    for (enum job_operation op = 0; op < JOB_OP_COUNT; op++) {
+        const struct job_permission *p = &d->permissions[op];
+        if (p->action == NULL) {
+            continue;
+        }
+        printf("| %s | `%s`", job_operation_name(op), p->action);
+        if (p->alternative != NULL) {
+            printf(" or `%s`", p->alternative);
+        }
+        puts(p->on_all ? " on `*` |" : " |");
+    }
+    putchar('\n');
+}
+
+static void print_reference(void)
+{
+    for (const struct command_pair *p = pairs; p < pairs + ARRAY_LEN(pairs); p++) {
+        const struct job_destination *d;
+        printf("## %s\n\n", p->create->noun);
+        print_reference_table(NULL, get_own_options(p));
+        for (size_t i = 0; (d = get_destination(p, i)) != NULL; i++) {
+            printf("### To %s\n\n", d->title);
+            print_reference_table(&d->target, d->options);
+        }
+        if (p->descriptor != NULL) {
+            print_permissions(p->descriptor);
+        }
+    }
+}
+
+/* ---- the man page ---- */
+
+static void print_roff(const char *text)
+{
+    for (; *text != '\0'; text++) {
+        fputs(*text == '-' ? "\\" : "", stdout);
+        putchar(*text);
+    }
+}
+
+static void print_man_options(const struct cli_command *k)
+{
+    puts(".RS");
+    for (const struct cli_option *o = k->options; o->name != NULL; o++) {
+        fputs(".TP\n\\fB\\-\\-", stdout);
+        print_roff(o->name);
+        fputs("\\fR \\fI", stdout);
+        print_roff(o->arg != NULL ? o->arg : "");
+        fputs("\\fR\n\\&", stdout);
+        print_roff(o->help);
+        putchar('\n');
+    }
+    puts(".RE");
+}
+
+/* Copies standard input, and replaces each comment "options of NOUN" with those of its `create`. */
+static void expand_man_page(void)
+{
+    static const char marker[] = ".\\\" options of ";
+    char *line = NULL;
+    size_t capacity = 0;
+    while (getline(&line, &capacity, stdin) > 0) {
+        line[strcspn(line, "\n")] = '\0';
+        const struct command_pair *p =
+            strncmp(line, marker, strlen(marker)) == 0 ? find_pair(line + strlen(marker)) : NULL;
+        if (p != NULL) {
+            print_man_options(p->create);
+        } else {
+            puts(line);
+        }
+    }
+    free(line);
+}
+
+/* ---- completion ---- */
+
+/* Prints the words of an option, or "<KIND>" for a name that the shell has to look up. */
+static void print_option_words(const struct command_pair *p, const char *name)
+{
+    const struct job_option *o = job_option_find(get_own_options(p), name);
+    for (size_t i = 0; o == NULL && get_destination(p, i) != NULL; i++) {
+        o = job_option_find(get_destination(p, i)->options, name);
+    }
+    if (o == NULL || o->arg == NULL) {
+        return;
+    }
+    if (o->refers_to != NULL) {
+        printf("<%s>\n", o->refers_to);
+    } else if (job_option_get_word(o, 0) == NULL) {
+        puts("<any>");
+    }
+    for (size_t i = 0; job_option_get_word(o, i) != NULL; i++) {
+        puts(job_option_get_word(o, i));
+    }
+}
+
+/* `words` are NOUN and VERB for the command's flags, and also OPTION for the values of a flag. */
+static void print_completions(char **words, int n)
+{
+    const struct command_pair *p = find_pair(words[0]);
+    if (p != NULL && n == 3) {
+        print_option_words(p, words[2]);
+    } else if (p != NULL) {
+        const struct cli_command *k = strcmp(words[1], "create") == 0 ? p->create : p->update;
+        for (const struct cli_option *o = k->options; o->name != NULL; o++) {
+            printf("--%s\n", o->name);
+        }
+    }
+}
+
+bool cli_job_run_help(char **words, int n)
+{
+    if (n == 1 && strcmp(words[0], "job-options") == 0) {
+        print_reference();
+    } else if (n == 1 && strcmp(words[0], "man") == 0) {
+        expand_man_page();
+    } else if ((n == 3 || n == 4) && strcmp(words[0], "complete") == 0) {
+        print_completions(words + 1, n - 1);
+    } else {
+        return false;
+    }
+    return true;
+}

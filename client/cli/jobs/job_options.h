@@ -1,0 +1,39 @@
+/* job_options.h: the command line's use of the descriptors of jobs and connections (proto/jobs). */
+#ifndef SLUICE_CLI_JOB_OPTIONS_H
+#define SLUICE_CLI_JOB_OPTIONS_H
+
+#include "client/cli/cli.h"
+#include "proto/jobs/descriptor.h"
+
+/* ---- job_options.c: settings from a command line, and their display ---- */
+
+/* Both store the command's options in a message that owns its contents. Settings that are not
+ * given keep their values. They return false after printing an error. */
+bool cli_job_apply_options(struct cli *c, Sluice__JobInfo *job, bool creating);
+bool cli_connection_apply_options(struct cli *c, Sluice__Connection *connection, bool creating);
+
+/* Returns an empty job, to be freed with cli_free(). */
+Sluice__JobInfo *cli_job_new(Sluice__JobKind kind);
+/* Like cli_job_apply_options(), and validates the result. */
+bool cli_job_read_options(struct cli *c, Sluice__JobInfo *job, bool creating);
+/* Sends the settings of `job` as an update of job->version. Returns the exit status. */
+int cli_job_send_update(struct cli *c, Sluice__JobInfo *job, const char *done);
+/* The commands `create` and `update` of a kind that needs nothing but its options. */
+int cli_job_create(struct cli *c, Sluice__JobKind kind);
+int cli_job_update(struct cli *c, Sluice__JobKind kind);
+
+/* Prints a line for each option that is set or has a default. */
+void cli_job_print_settings(const Sluice__JobInfo *job);
+/* Adds the options that have a JSON key to `out`, and all that are set as "options". */
+void cli_job_add_settings_json(json_t *out, const Sluice__JobInfo *job);
+
+/* ---- job_help.c: the flags of the commands, and their documentation ---- */
+
+/* Fills in the options of the commands `create` and `update`. Call it once, before parsing. */
+void cli_job_define_options(void);
+/* Returns true if the command's options come from a descriptor. */
+bool cli_job_has_descriptor(const struct cli_command *k);
+/* Runs `sluice help job-options|man|complete ...`. Returns false if the words are none of these. */
+bool cli_job_run_help(char **words, int n);
+
+#endif

@@ -1,0 +1,16 @@
+/* columns.h: options and validation of the columns of database tables and Parquet objects. */
+#ifndef SLUICE_JOBS_COLUMNS_H
+#define SLUICE_JOBS_COLUMNS_H
+
+#include "proto/jobs/option.h"
+
+/* "COLUMN=FIELD,..." for a DeliveryTable, and "COLUMN:TYPE=FIELD,..." for a DeliveryObjects. */
+extern const struct job_option_type columns_type_table, columns_type_parquet;
+/* Writes one DeliveryColumn in either form. */
+bool columns_format_item(const void *item, struct strbuf *out);
+
+bool columns_check(Sluice__DeliveryColumn *const *columns, size_t n, char err[ERR_MAX]);
+/* Validates the table of a delivery to a database. */
+bool columns_check_table(const Sluice__Delivery *d, char err[ERR_MAX]);
+
+#endif

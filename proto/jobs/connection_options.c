@@ -1,0 +1,99 @@
+/* connection_options.c: options and validation of connections. proto/connection.h has the rules
+ * for TLS and secrets. */
+#include <string.h>
+
+#include "proto/jobs/destination.h"
+
+static bool parse_no_default(const struct job_option_value *v)
+{
+    job_field_set_number(v->field, false);
+    return true;
+}
+
+static const struct job_option_type type_no_default = {.parse = parse_no_default,
+                                                       .summarized = true};
+
+const struct job_option connection_options[] = {
+    {"kind", "KIND", "kind of server", "kind", .type = &destination_type_kind,
+     .flags = JOB_OPTION_CREATE_ONLY | JOB_OPTION_REQUIRED, .title = "a connection's kind"},
+    {"address", "ADDRESS", "a URL, or HOST:PORT/DATABASE for a database", "address",
+     .type = &job_type_string, .flags = JOB_OPTION_REQUIRED},
+    {"user", "NAME", "user name or access key", "user", .type = &job_type_string},
+    {"secret-file", "FILE",
+     "file with the password or secret key, or - for standard input. Without it the secret is "
+     "read from SLUICE_SECRET in the environment, or from the terminal",
+     "secret", .type = &job_type_external, .refers_to = "file"},
+    {"region", "REGION", "region of S3", "region", .type = &job_type_string},
+    {"ca", "FILE", "PEM file of the CA certificates that verify the server", "ca",
+     .type = &job_type_string, .default_text = "the worker's", .refers_to = "file", .file_kib = 16},
+    {"verify", NULL, "verify the TLS server's certificate and host name (default)", "tls",
+     .type = &job_type_external},
+    {"no-verify", NULL, "accept any TLS certificate; an impostor could receive the secret", "tls",
+     .type = &job_type_external},
+    {"default", NULL, "use it for jobs that name no connection of this kind", "by_default",
+     .type = &job_type_flag},
+    {"no-default", NULL, "stop using it as the default", "by_default", .type = &type_no_default,
+     .flags = JOB_OPTION_UPDATE_ONLY},
+    {0},
+};
+const char connection_internal_fields[] =
+    "name account sealed created_ms updated_ms warning author";
+
+enum { ADDRESS_MAX = 1024, CA_MAX = 16384, USER_MAX = 256 };
+
+static bool plain(const char *text)
+{
+    for (const char *p = text; *p != '\0'; p++) {
+        if ((unsigned char)*p <= ' ' || *p == 0x7f) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The host after the scheme, without a user: secrets have a place of their own. */
+static bool url_ok(const char *address, char why[ERR_MAX])
+{
+    size_t scheme = strncmp(address, "https://", 8) == 0  ? 8
+                    : strncmp(address, "http://", 7) == 0 ? 7
+                                                          : 0;
+    const char *host = address + scheme;
+    if (scheme == 0 || *host == '\0' || *host == '/' || *host == ':') {
+        return err_fail(why, "the address must be a URL such as https://host:9000");
+    }
+    if (memchr(host, '@', strcspn(host, "/?#")) != NULL) {
+        return err_fail(why,
+                        "the address must not have a user or password in it: they have settings of "
+                        "their own");
+    }
+    return true;
+}
+
+static bool database_ok(const char *address, char why[ERR_MAX])
+{
+    const char *slash = strchr(address, '/');
+    bool ok =
+        slash != NULL && slash > address && slash[1] != '\0' && strchr(slash + 1, '/') == NULL;
+    return ok || err_fail(why, "the address must be host:port/database");
+}
+
+bool connection_ok(const Sluice__Connection *c, char why[ERR_MAX])
+{
+    if (!job_options_check(connection_options, &c->base, why)) {
+        return false;
+    }
+    if (strlen(c->address) > ADDRESS_MAX || !plain(c->address)) {
+        return err_fail(why, "the address has at most %d characters, and no blanks", ADDRESS_MAX);
+    }
+    if (strlen(c->user) > USER_MAX || strlen(c->region) > 64 || !plain(c->region)) {
+        return err_fail(why, "the user has at most %d characters, the region 64", USER_MAX);
+    }
+    if (strlen(c->ca) > CA_MAX) {
+        return err_fail(why, "the authorities' certificates have more than %d bytes", CA_MAX);
+    }
+    if (c->ca[0] != '\0' && strstr(c->ca, "-----BEGIN CERTIFICATE-----") == NULL) {
+        return err_fail(why, "the authorities (ca) must be certificates in PEM");
+    }
+    bool database = destination_find(c->kind)->address == DESTINATION_DATABASE;
+    return database ? database_ok(c->address, why) : url_ok(c->address, why);
+}

@@ -1,0 +1,17 @@
+/* defaults.h: the values that apply to a job's settings of 0. Descriptors show them to users, and
+ * workers use them. A function's defaults are in proto/function.h. */
+#ifndef SLUICE_JOBS_DEFAULTS_H
+#define SLUICE_JOBS_DEFAULTS_H
+
+enum {
+    DELIVERY_DEFAULT_BUFFER_BYTES = 5 << 20,
+    DELIVERY_DEFAULT_BUFFER_MS = 300000,
+    DELIVERY_DEFAULT_RETRY_MS = 300000,
+    DELIVERY_DEFAULT_TRANSFORM_BYTES = 1 << 20,
+    DELIVERY_DEFAULT_TRANSFORM_RETRIES = 3,
+    MAPPING_DEFAULT_BATCH_RECORDS = 100,
+    QUERY_DEFAULT_MEMORY_MIB = 512,
+    QUERY_DEFAULT_REFRESH_MS = 3600000
+};
+
+#endif

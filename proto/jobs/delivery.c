@@ -1,0 +1,187 @@
+/* delivery.c: the descriptor of deliveries. Each destination adds options of its own. */
+#include <string.h>
+
+#include "proto/jobs/columns.h"
+#include "proto/jobs/defaults.h"
+#include "proto/jobs/destination.h"
+#include "proto/jobs/objects.h"
+
+/* "function:NAME", or the name of a connection. */
+static bool parse_transform(const struct job_option_value *v)
+{
+    Sluice__DeliveryTransform *t = job_field_open_message(v->field);
+    const char *function;
+    bool is_function = job_split(v->text, &function) == SLUICE__JOB_KIND__FUNCTION;
+    job_string_set(&t->connection, v->text, is_function ? 0 : strlen(v->text));
+    job_string_set(&t->function, function, is_function ? strlen(function) : 0);
+    return true;
+}
+
+static bool format_transform(const struct job_option *o, const ProtobufCMessage *root,
+                             struct strbuf *out)
+{
+    const Sluice__DeliveryTransform *t = job_field_get_message(job_field_find(root, o->field));
+    if (t == NULL || (t->function[0] == '\0' && t->connection[0] == '\0')) {
+        return false;
+    }
+    bool is_function = t->function[0] != '\0';
+    strbuf_printf(out, "%s%s", is_function ? "function:" : "",
+                  is_function ? t->function : t->connection);
+    return true;
+}
+
+static const struct job_option_type type_transform = {.parse = parse_transform,
+                                                      .format = format_transform};
+
+/* The ranges are those of Amazon Data Firehose. */
+static const struct job_option options[] = {
+    {"from", "STREAM", "stream to read", "stream", .type = &job_type_string,
+     .flags = JOB_OPTION_CREATE_ONLY, .default_text = "records that are put to it directly",
+     .refers_to = "stream", .json_key = "from"},
+    {"to", "TARGET", "where to write", "delivery.to", .type = &destination_type_to,
+     .flags = JOB_OPTION_REQUIRED, .json_key = "to"},
+    {"connection", "NAME", "connection to the destination", "delivery.connection",
+     .type = &job_type_string, .default_text = "the default of its kind",
+     .refers_to = "connection"},
+    JOB_OPTION_START("delivery"),
+    {"every", "TIME", "write after this time", "delivery.buffer_ms", .type = &job_type_duration,
+     .max = 900000, .title = "the buffer's time", .unit = "ms",
+     .default_number = DELIVERY_DEFAULT_BUFFER_MS},
+    {"buffer", "BYTES", "write as soon as a shard has this many bytes", "delivery.buffer_bytes",
+     .type = &job_type_size, .min = 1 << 20, .max = 128 << 20, .title = "the buffer",
+     .unit = "bytes", .default_number = DELIVERY_DEFAULT_BUFFER_BYTES},
+    {"retry", "TIME", "how long to retry a failed write", "delivery.retry_ms",
+     .type = &job_type_duration, .max = 7200000, .title = "the time for retries", .unit = "ms",
+     .default_number = DELIVERY_DEFAULT_RETRY_MS},
+    {"backup", "s3://BUCKET/PREFIX", "where to store records that cannot be written",
+     "delivery.backup", "bucket prefix", .type = &objects_type_location},
+    {"backup-connection", "NAME", "connection for --backup, instead of the default for S3",
+     "delivery.backup_connection", .type = &job_type_string, .refers_to = "connection"},
+    {"backup-all", NULL, "also store all other records in --backup", "delivery.backup_all",
+     .type = &job_type_flag},
+    OBJECTS_OPTIONS("delivery.backup", "backup-", JOB_OPTION_API_ONLY),
+    {"backup-columns", "COLUMN:TYPE=FIELD,...", "Parquet columns of the backup",
+     "delivery.backup.columns", .type = &columns_type_parquet, .flags = JOB_OPTION_API_ONLY},
+    {"transform", "FUNCTION",
+     "transform the records first, with function:NAME or a connection of kind http",
+     "delivery.transform", "connection function", .type = &type_transform,
+     .refers_to = "connection"},
+    {"transform-buffer", "BYTES", "size of the batches for --transform",
+     "delivery.transform.buffer_bytes", .type = &job_type_size, .flags = JOB_OPTION_API_ONLY,
+     .min = 1, .max = 6 << 20, .title = "the buffer of the transformation", .unit = "bytes",
+     .default_number = DELIVERY_DEFAULT_TRANSFORM_BYTES},
+    {"transform-retries", "N", "retries of a failed --transform", "delivery.transform.retries",
+     .type = &job_type_number, .flags = JOB_OPTION_API_ONLY, .min = 1, .max = 300,
+     .title = "the retries of the transformation",
+     .default_number = DELIVERY_DEFAULT_TRANSFORM_RETRIES},
+    {"keep-aggregates", NULL, "write aggregated records without unpacking them",
+     "delivery.keep_aggregates", .type = &job_type_flag, .flags = JOB_OPTION_API_ONLY},
+    JOB_OPTION_TAGS,
+    {0},
+};
+
+static bool check_delivery(const Sluice__JobInfo *job, char err[ERR_MAX])
+{
+    const Sluice__Delivery *d = job->delivery;
+    if (!destination_check(job, err)) {
+        return false;
+    }
+    if (d->backup != NULL) {
+        return objects_check(d->backup, "backup ", err);
+    }
+    return (!d->backup_all && d->backup_connection[0] == '\0') ||
+           err_fail(err, "a backup needs a bucket");
+}
+
+bool delivery_ok(const Sluice__Delivery *d, char err[ERR_MAX])
+{
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    job.kind = SLUICE__JOB_KIND__DELIVERY;
+    job.delivery = (Sluice__Delivery *)(uintptr_t)d;
+    return job_ok(&job, err);
+}
+
+static bool check_change(const Sluice__JobChange *change, char err[ERR_MAX])
+{
+    return change->change != SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION ||
+           change->job->encryption == SLUICE__JOB_INFO__ENCRYPTION__ENABLED ||
+           change->job->encryption == SLUICE__JOB_INFO__ENCRYPTION__DISABLED ||
+           err_fail(err, "a delivery's encryption is ENABLED or DISABLED");
+}
+
+static void list_references(const Sluice__JobInfo *job, struct job_references *out)
+{
+    Sluice__Delivery *d = job->delivery;
+    const struct job_destination *destination = job_get_destination(job);
+    job_references_add_connection(out, d->to, &d->connection);
+    if (destination != NULL && destination->list_references != NULL) {
+        destination->list_references(d, out);
+    }
+    if (d->backup != NULL) {
+        job_references_add_connection(out, SLUICE__CONNECTION__KIND__S3, &d->backup_connection);
+    }
+    if (d->transform != NULL && d->transform->connection[0] != '\0') {
+        job_references_add_connection(out, SLUICE__CONNECTION__KIND__HTTP,
+                                      &d->transform->connection);
+    }
+    if (d->transform != NULL) {
+        job_references_add(out, JOB_CALLS_FUNCTION, &d->transform->function, "");
+    }
+}
+
+bool delivery_sends_staging_key(const Sluice__Delivery *d)
+{
+    const struct job_destination *destination = destination_find(d->to);
+    return destination != NULL && destination->shares_secret != NULL &&
+           destination->shares_secret(d);
+}
+
+static bool takes_direct_puts(const Sluice__JobInfo *job)
+{
+    return job->stream[0] == '\0';
+}
+
+static void write_summary(const Sluice__JobInfo *job, struct strbuf *out)
+{
+    strbuf_printf(out, "%s → ", takes_direct_puts(job) ? "direct puts" : job->stream);
+    job_option_format(job_option_find(options, "to"), &job->base, out);
+}
+
+static const struct job_stream_action stream_actions[] = {
+    {"kinesis:PutRecords", "firehose:PutRecordBatch"},
+    {"kinesis:PutRecord", "firehose:PutRecord"},
+    {"kinesis:StartStreamEncryption", "firehose:StartDeliveryStreamEncryption"},
+    {"kinesis:StopStreamEncryption", "firehose:StopDeliveryStreamEncryption"},
+    {0},
+};
+
+const struct job_descriptor delivery_descriptor = {
+    .kind = SLUICE__JOB_KIND__DELIVERY,
+    .noun = "delivery",
+    .feature_level = 8,
+    .size_max = 24 << 10,
+    .options = options,
+    .internal_fields = "delivery.aws",
+    .check = check_delivery,
+    .check_change = check_change,
+    .list_references = list_references,
+    .has_records = takes_direct_puts,
+    .write_summary = write_summary,
+    .arn_service = "firehose",
+    .arn_type = "deliverystream/",
+    .permissions =
+        {
+            [JOB_OP_CREATE] = {.action = "firehose:CreateDeliveryStream"},
+            [JOB_OP_UPDATE] = {.action = "firehose:UpdateDestination"},
+            [JOB_OP_PAUSE] = {.action = "firehose:UpdateDestination"},
+            [JOB_OP_RESUME] = {.action = "firehose:UpdateDestination"},
+            [JOB_OP_DELETE] = {.action = "firehose:DeleteDeliveryStream"},
+            [JOB_OP_TAG] = {.action = "firehose:TagDeliveryStream"},
+            [JOB_OP_UNTAG] = {.action = "firehose:UntagDeliveryStream"},
+            [JOB_OP_START_ENCRYPTION] = {.action = "firehose:StartDeliveryStreamEncryption"},
+            [JOB_OP_STOP_ENCRYPTION] = {.action = "firehose:StopDeliveryStreamEncryption"},
+            [JOB_OP_LIST] = {.action = "firehose:ListDeliveryStreams", .on_all = true},
+            [JOB_OP_DESCRIBE] = {.action = "firehose:DescribeDeliveryStream"},
+        },
+    .stream_actions = stream_actions,
+};

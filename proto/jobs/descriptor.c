@@ -1,0 +1,220 @@
+/* descriptor.c: the table of job kinds, and the operations that are the same for all of them. */
+#include "proto/jobs/descriptor.h"
+
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/jobs/destination.h"
+
+#define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
+
+static const struct job_descriptor *const descriptors[JOB_KIND_COUNT + 1] = {
+    [SLUICE__JOB_KIND__DELIVERY] = &delivery_descriptor,
+    [SLUICE__JOB_KIND__MAPPING] = &mapping_descriptor,
+    [SLUICE__JOB_KIND__QUERY] = &query_descriptor,
+    [SLUICE__JOB_KIND__FUNCTION] = &function_descriptor,
+};
+
+const struct job_descriptor *job_descriptor_find(int kind)
+{
+    return (unsigned)kind < ARRAY_LEN(descriptors) ? descriptors[kind] : NULL;
+}
+
+const char *job_operation_name(enum job_operation operation)
+{
+    static const char *const names[JOB_OP_COUNT] = {
+        [JOB_OP_CREATE] = "create",
+        [JOB_OP_UPDATE] = "update",
+        [JOB_OP_PAUSE] = "pause",
+        [JOB_OP_RESUME] = "resume",
+        [JOB_OP_DELETE] = "delete",
+        [JOB_OP_TAG] = "tag",
+        [JOB_OP_SET_CODE] = "set code",
+        [JOB_OP_SET_CONCURRENCY] = "set concurrency",
+        [JOB_OP_START_ENCRYPTION] = "start encryption",
+        [JOB_OP_DELETE_CONCURRENCY] = "delete concurrency",
+        [JOB_OP_STOP_ENCRYPTION] = "stop encryption",
+        [JOB_OP_UNTAG] = "untag",
+        [JOB_OP_LIST] = "list",
+        [JOB_OP_DESCRIBE] = "describe",
+        [JOB_OP_INVOKE] = "invoke",
+    };
+    return names[operation];
+}
+
+ProtobufCMessage **job_settings_member(const struct job_descriptor *d, Sluice__JobInfo *job)
+{
+    return (void *)((char *)job + job_field_find(&job->base, d->noun).descriptor->offset);
+}
+
+static bool has_settings(const struct job_descriptor *d, const Sluice__JobInfo *job)
+{
+    return job_field_get_message(job_field_find(&job->base, d->noun)) != NULL;
+}
+
+const struct job_descriptor *job_get_descriptor(const Sluice__JobInfo *job)
+{
+    const struct job_descriptor *d = job_descriptor_find((int)job->kind);
+    return d != NULL && has_settings(d, job) ? d : NULL;
+}
+
+bool job_has_records(const Sluice__JobInfo *job)
+{
+    const struct job_descriptor *d = job_get_descriptor(job);
+    return d != NULL && d->has_records != NULL && d->has_records(job);
+}
+
+unsigned job_get_feature_level(const Sluice__JobInfo *job)
+{
+    const struct job_descriptor *d = job_descriptor_find((int)job->kind);
+    const struct job_destination *destination = job_get_destination(job);
+    return (unsigned)max_u64(d != NULL ? d->feature_level : 0,
+                             destination != NULL ? destination->feature_level : 0);
+}
+
+/* ---- validation ---- */
+
+bool job_ok(const Sluice__JobInfo *job, char err[ERR_MAX])
+{
+    const struct job_descriptor *d = job_descriptor_find((int)job->kind);
+    if (d == NULL) {
+        return err_fail(err, "this version runs deliveries, functions, mappings and queries");
+    }
+    if (!has_settings(d, job)) {
+        return err_fail(err, "a %s needs its settings", d->noun);
+    }
+    return job_options_check(d->options, &job->base, err) && d->check(job, err);
+}
+
+static bool has_foreign_settings(const Sluice__JobInfo *job)
+{
+    for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
+        if (kind != (int)job->kind && has_settings(descriptors[kind], job)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool job_change_ok(const Sluice__JobChange *change, char err[ERR_MAX])
+{
+    const Sluice__JobInfo *job = change->job;
+    const struct job_descriptor *d = job != NULL ? job_descriptor_find((int)job->kind) : NULL;
+    if (d == NULL || (unsigned)change->change > CHANGE(ENCRYPTION)) {
+        return err_fail(err,
+                        "a job has a kind (delivery, mapping, query, function), and is created, "
+                        "updated, paused, resumed, deleted, tagged, or given code");
+    }
+    if (d->permissions[change->change].action == NULL) {
+        return err_fail(err, "a %s does not have the operation '%s'", d->noun,
+                        job_operation_name((enum job_operation)change->change));
+    }
+    bool sets_all = change->change == CHANGE(CREATE) || change->change == CHANGE(UPDATE);
+    if (sets_all && !job_ok(job, err)) {
+        return false;
+    }
+    if (sets_all && has_foreign_settings(job)) {
+        return err_fail(err, "a job has only the settings of its own kind");
+    }
+    return d->check_change == NULL || d->check_change(change, err);
+}
+
+/* ---- references ---- */
+
+static void add_reference(struct job_references *list, struct job_reference reference)
+{
+    if (list->n < JOB_REFERENCES_MAX) {
+        list->v[list->n++] = reference;
+    }
+}
+
+void job_references_add(struct job_references *list, enum job_reference_type type, char **name,
+                        const char *purpose)
+{
+    if ((*name)[0] != '\0') {
+        add_reference(list, (struct job_reference){type, name, .purpose = purpose});
+    }
+}
+
+void job_references_add_connection(struct job_references *list, Sluice__Connection__Kind kind,
+                                   char **name)
+{
+    add_reference(list, (struct job_reference){JOB_USES_CONNECTION, name, kind, ""});
+}
+
+void job_list_references(const Sluice__JobInfo *job, struct job_references *out)
+{
+    const struct job_descriptor *d = job_get_descriptor(job);
+    out->n = 0;
+    if (d != NULL) {
+        d->list_references(job, out);
+    }
+}
+
+bool job_refers_to(const Sluice__JobInfo *job, enum job_reference_type type, const char *name)
+{
+    struct job_references list;
+    job_list_references(job, &list);
+    for (size_t i = 0; i < list.n; i++) {
+        if (list.v[i].type == type && strcmp(*list.v[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool job_reads(const Sluice__JobInfo *job, const char *stream)
+{
+    return strcmp(job->stream, stream) == 0 || job_refers_to(job, JOB_READS_STREAM, stream);
+}
+
+size_t job_needs(Sluice__JobInfo *job, struct job_need out[JOB_NEEDS_MAX])
+{
+    struct job_references list;
+    size_t n = 0;
+    job_list_references(job, &list);
+    for (size_t i = 0; i < list.n && n < JOB_NEEDS_MAX; i++) {
+        if (list.v[i].type == JOB_USES_CONNECTION) {
+            out[n++] = (struct job_need){list.v[i].kind, list.v[i].name};
+        }
+    }
+    return n;
+}
+
+const char *job_function(const Sluice__JobInfo *job)
+{
+    struct job_references list;
+    job_list_references(job, &list);
+    for (size_t i = 0; i < list.n; i++) {
+        if (list.v[i].type == JOB_CALLS_FUNCTION) {
+            return *list.v[i].name;
+        }
+    }
+    return "";
+}
+
+/* ---- options ---- */
+
+bool job_apply_options(Sluice__JobInfo *job, bool creating, const struct job_option_input *input,
+                       char err[ERR_MAX])
+{
+    const struct job_descriptor *d = descriptors[job->kind];
+    job_field_open_message(job_field_find(&job->base, d->noun));
+    if (!job_options_apply(d->options, creating, input, &job->base, err)) {
+        return false;
+    }
+    return job->kind != SLUICE__JOB_KIND__DELIVERY ||
+           destination_apply_options(job, creating, input, err);
+}
+
+void job_visit_options(const Sluice__JobInfo *job, job_option_visitor *visit, void *arg)
+{
+    const struct job_descriptor *d = job_descriptor_find((int)job->kind);
+    const struct job_destination *destination = job_get_destination(job);
+    if (d != NULL) {
+        job_options_visit(d->options, &job->base, visit, arg);
+    }
+    if (destination != NULL) {
+        job_options_visit(destination->options, &job->base, visit, arg);
+    }
+}

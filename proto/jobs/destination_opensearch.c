@@ -1,0 +1,42 @@
+/* destination_opensearch.c: deliveries that index each record as a document. */
+#include <string.h>
+
+#include "proto/jobs/destination.h"
+
+static const char *const rotations[] = {"never", "hour", "day", "week", "month", NULL};
+
+static const struct job_option options[] = {
+    {"rotate", "TIME", "how often to start a new index", "delivery.index.rotation",
+     .type = &job_type_choice, .title = "rotation", .words = rotations},
+    {"id", "FIELD", "field of a record that is its document's id", "delivery.index.id_path",
+     .type = &job_type_string, .max = 512, .title = "the path of the id"},
+    {0},
+};
+
+static bool check_index(const Sluice__Delivery *d, char err[ERR_MAX])
+{
+    const char *name = d->index != NULL ? d->index->name : "";
+    if (name[0] == '\0') {
+        return err_fail(err, "a delivery to OpenSearch needs the name of an index");
+    }
+    if (strpbrk(name, " \"*\\<|,>/?#:ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL) {
+        return err_fail(
+            err, "index '%.64s': no capitals, spaces or any of \" * \\ < | , > / ? # :", name);
+    }
+    return strchr("-_+.", name[0]) == NULL ||
+           err_fail(err, "index '%.64s' must not begin with - _ + or .", name);
+}
+
+const struct job_destination destination_opensearch = {
+    .kind = SLUICE__CONNECTION__KIND__OPENSEARCH,
+    .noun = "opensearch",
+    .title = "OpenSearch",
+    .target = {"to", "opensearch:INDEX", "name of the index", "delivery.index.name",
+               .type = &destination_type_named, .max = 80, .title = "the index's name"},
+    .options = options,
+    .ignored_options = "copy-options staging staging-connection",
+    .check = check_index,
+    .firehose_kind = SLUICE__CONNECTION__KIND__OPENSEARCH,
+    .address = DESTINATION_URL,
+    .secret_needs_user = true,
+};

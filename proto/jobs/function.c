@@ -1,0 +1,267 @@
+/* function.c: the descriptor of functions: code that workers run, or an HTTP address. */
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/function.h"
+#include "proto/jobs/descriptor.h"
+#include "proto/utf8.h"
+
+#define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
+enum { ENVIRONMENT_MAX = 4096, RUNTIME_MAX = 64 };
+
+/* ---- options ---- */
+
+/* Each line is NAME=VALUE, a comment that starts with '#', or empty. */
+static bool parse_environment(const struct job_option_value *v)
+{
+    job_field_clear(v->field);
+    for (const char *line = v->text; *line != '\0'; line += strspn(line, "\n")) {
+        size_t line_len = strcspn(line, "\n"), key_len = strcspn(line, "=\n");
+        size_t len = line_len - (line_len > 0 && line[line_len - 1] == '\r');
+        if (len > 0 && line[0] != '#') {
+            if (key_len >= len) {
+                return err_fail(v->err,
+                                "--%s: a line has no '=': NAME=VALUE is needed, or # for a comment",
+                                v->option->name);
+            }
+            Sluice__Tag *variable = job_field_append_message(v->field);
+            job_string_set(&variable->key, line, key_len);
+            job_string_set(&variable->value, line + key_len + 1, len - key_len - 1);
+        }
+        line += line_len;
+    }
+    return true;
+}
+
+/* Values may be secrets, so only the names are displayed. */
+static bool format_variable(const void *item, struct strbuf *out)
+{
+    strbuf_printf(out, "%s=...", ((const Sluice__Tag *)item)->key);
+    return true;
+}
+
+static const struct job_option_type type_environment = {
+    .parse = parse_environment, .format_item = format_variable, .summarized = true};
+
+static const char *const runtimes[] = {"python3.12", "nodejs20.x", "provided.al2023", NULL};
+
+/* The ranges are those of AWS Lambda. */
+static const struct job_option options[] = {
+    {"zip", "FILE", "the code, as a zip archive for AWS Lambda of up to 50 MiB", "function.code",
+     .type = &job_type_external, .refers_to = "file"},
+    {"folder", "DIR", "the code, as the files in this directory", "function.code",
+     .type = &job_type_external, .refers_to = "directory"},
+    {"http", "CONNECTION", "call this connection of kind http instead of running code",
+     "function.connection", .type = &job_type_string, .refers_to = "connection",
+     .json_key = "http"},
+    {"runtime", "NAME", "runtime of the code, for example", "function.runtime",
+     .type = &job_type_string, .words = runtimes, .json_key = "runtime"},
+    {"handler", "NAME", "entry point; app.handler is handler() in app.py", "function.handler",
+     .type = &job_type_string, .max = 128, .title = "the handler", .json_key = "handler"},
+    {"timeout", "TIME", "time limit of a call", "function.timeout_ms", .type = &job_type_duration,
+     .max = 900000, .title = "the timeout", .unit = "ms",
+     .default_number = FUNCTION_DEFAULT_TIMEOUT_MS, .json_key = "timeout_ms"},
+    {"memory", "BYTES", "memory limit of a process", "function.memory_mib",
+     .type = &job_type_mebibytes, .min = 128, .max = 10240, .title = "the memory", .unit = "MiB",
+     .default_number = FUNCTION_DEFAULT_MEMORY_MIB, .json_key = "memory_mib"},
+    {"processes", "N", "concurrent processes on each worker", "function.processes",
+     .type = &job_type_number, .max = FUNCTION_PROCESSES_MAX, .title = "the number of processes",
+     .default_text = "as many as are needed", .json_key = "processes"},
+    {"env-file", "FILE", "environment variables, one NAME=VALUE per line, up to 4 KiB",
+     "function.environment", .type = &type_environment, .refers_to = "file", .file_kib = 16},
+    {"about", "TEXT", "description of the function", "function.description",
+     .type = &job_type_string, .max = 256, .title = "the description", .json_key = "description"},
+    JOB_OPTION_TAGS,
+    {0},
+};
+
+/* ---- validation ---- */
+
+/* A name that a folder of runtime clients may have: which there are is the workers' affair. */
+static bool runtime_ok(const char *runtime, char why[ERR_MAX])
+{
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyz0123456789.-_";
+    size_t n = strlen(runtime);
+    return (n > 0 && n <= RUNTIME_MAX && runtime[0] != '.' && strspn(runtime, letters) == n) ||
+           err_fail(why,
+                    "a function needs a runtime such as python3.12, nodejs20.x or provided.al2023, "
+                    "not '%.40s'",
+                    runtime);
+}
+
+/* Returns true for a variable that the runtime sets. Unlike in AWS, credentials and the region are
+ * not reserved: a function only has those that its environment provides. */
+static bool reserved(const char *key)
+{
+    static const char *const names[] = {"_HANDLER", "_X_AMZN_TRACE_ID", "AWS_EXECUTION_ENV",
+                                        "LAMBDA_TASK_ROOT", "LAMBDA_RUNTIME_DIR"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (strcmp(key, names[i]) == 0) {
+            return true;
+        }
+    }
+    return strncmp(key, "AWS_LAMBDA_", strlen("AWS_LAMBDA_")) == 0;
+}
+
+static bool environment_ok(Sluice__Tag *const *all, size_t n, char why[ERR_MAX])
+{
+    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ",
+                      more[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
+    size_t bytes = 0;
+    for (size_t i = 0; i < n; i++) {
+        const char *key = all[i]->key;
+        bytes += strlen(key) + strlen(all[i]->value);
+        if (key[0] == '\0' || strchr(letters, key[0]) == NULL || strspn(key, more) != strlen(key)) {
+            return err_fail(
+                why,
+                "variable '%.64s': its name begins with a letter and has letters, digits "
+                "and _",
+                key);
+        }
+        if (reserved(key)) {
+            return err_fail(why, "variable %.64s is set by the runtime, and cannot be changed",
+                            key);
+        }
+        if (!utf8_valid(all[i]->value, strlen(all[i]->value))) {
+            return err_fail(why, "the value of variable %.64s is not UTF-8", key);
+        }
+        for (size_t k = 0; k < i; k++) {
+            if (strcmp(all[k]->key, key) == 0) {
+                return err_fail(why, "variable %.64s is given twice", key);
+            }
+        }
+    }
+    return bytes <= ENVIRONMENT_MAX ||
+           err_fail(why, "the environment has %zu bytes; at most %d are taken", bytes,
+                    ENVIRONMENT_MAX);
+}
+
+static bool function_code_ok(const Sluice__FunctionCode *c, char why[ERR_MAX])
+{
+    return (c->sha256.len == FUNCTION_HASH && c->size > 0 && c->size <= FUNCTION_ARCHIVE_MAX) ||
+           err_fail(why, "code is a zip archive of at most %d MiB, named by its SHA-256",
+                    FUNCTION_ARCHIVE_MAX >> 20);
+}
+
+static bool has_records(const Sluice__JobInfo *job)
+{
+    return job->function->connection[0] == '\0';
+}
+
+static bool check_function(const Sluice__JobInfo *job, char err[ERR_MAX])
+{
+    const Sluice__Function *f = job->function;
+    bool http = !has_records(job);
+    if (job->stream[0] != '\0') {
+        return err_fail(err, "a function reads no stream");
+    }
+    if (http && (f->runtime[0] != '\0' || f->handler[0] != '\0' || f->code != NULL)) {
+        return err_fail(err, "a function over HTTP has no runtime, handler or code");
+    }
+    if (!http && !runtime_ok(f->runtime, err)) {
+        return false;
+    }
+    if (!http && (f->handler[0] == '\0' || strpbrk(f->handler, " \t") != NULL)) {
+        return err_fail(err, "a function needs a handler without whitespace, such as app.handler");
+    }
+    return environment_ok(f->environment, f->n_environment, err) &&
+           (f->code == NULL || function_code_ok(f->code, err));
+}
+
+static bool has_code(const Sluice__JobInfo *job)
+{
+    return job->function != NULL && job->function->code != NULL;
+}
+
+static bool check_change(const Sluice__JobChange *change, char err[ERR_MAX])
+{
+    const Sluice__Function *f = change->job->function;
+    switch (change->change) {
+    case CHANGE(CREATE):
+        return !has_code(change->job) || err_fail(err, "code is given to a function that is there");
+    case CHANGE(CODE):
+        return has_code(change->job)
+                   ? function_code_ok(f->code, err)
+                   : err_fail(err, "a change of a function's code must name the code");
+    case CHANGE(CONCURRENCY):
+        return (f != NULL && f->processes <= FUNCTION_PROCESSES_MAX) ||
+               err_fail(err, "a function's concurrency is at most %d processes",
+                        FUNCTION_PROCESSES_MAX);
+    default:
+        return true;
+    }
+}
+
+static bool merge_update(const Sluice__JobInfo *stored, Sluice__JobInfo *next, char err[ERR_MAX])
+{
+    next->function->code = stored->function->code; /* has a change of its own */
+    return has_records(next) == has_records(stored) ||
+           err_fail(err, "function:%s is %s. That cannot change: it needs another function",
+                    stored->name,
+                    has_records(stored) ? "code that workers run" : "called over HTTP");
+}
+
+/* ---- the descriptor ---- */
+
+static void list_references(const Sluice__JobInfo *job, struct job_references *out)
+{
+    if (!has_records(job)) {
+        job_references_add_connection(out, SLUICE__CONNECTION__KIND__HTTP,
+                                      &job->function->connection);
+    }
+}
+
+static void write_summary(const Sluice__JobInfo *job, struct strbuf *out)
+{
+    const Sluice__Function *f = job->function;
+    if (has_records(job)) {
+        strbuf_printf(out, "%s %s", f->runtime, f->handler);
+    } else {
+        strbuf_printf(out, "over HTTP, connection %s", f->connection);
+    }
+}
+
+/* The hidden stream holds the function's code. */
+static const struct job_stream_action stream_actions[] = {
+    {"kinesis:PutRecords", "lambda:UpdateFunctionCode"},
+    {"kinesis:PutRecord", "lambda:CreateFunction"},
+    {"kinesis:GetRecords", "lambda:GetFunction"},
+    {0},
+};
+
+const struct job_descriptor function_descriptor = {
+    .kind = SLUICE__JOB_KIND__FUNCTION,
+    .noun = "function",
+    .feature_level = 8,
+    .size_max = 24 << 10,
+    .options = options,
+    .internal_fields = "function.aws function.environment_sealed",
+    .check = check_function,
+    .check_change = check_change,
+    .merge_update = merge_update,
+    .list_references = list_references,
+    .has_records = has_records,
+    .write_summary = write_summary,
+    .arn_service = "lambda",
+    .arn_type = "function:",
+    .permissions =
+        {
+            [JOB_OP_CREATE] = {.action = "lambda:CreateFunction"},
+            [JOB_OP_UPDATE] = {.action = "lambda:UpdateFunctionConfiguration"},
+            [JOB_OP_PAUSE] = {.action = "lambda:PutFunctionConcurrency"},
+            [JOB_OP_RESUME] = {.action = "lambda:DeleteFunctionConcurrency"},
+            [JOB_OP_SET_CONCURRENCY] = {.action = "lambda:PutFunctionConcurrency"},
+            [JOB_OP_DELETE_CONCURRENCY] = {.action = "lambda:DeleteFunctionConcurrency"},
+            [JOB_OP_DELETE] = {.action = "lambda:DeleteFunction"},
+            [JOB_OP_TAG] = {.action = "lambda:TagResource"},
+            [JOB_OP_UNTAG] = {.action = "lambda:UntagResource"},
+            [JOB_OP_SET_CODE] = {.action = "lambda:UpdateFunctionCode",
+                                 .alternative = "lambda:CreateFunction"},
+            [JOB_OP_LIST] = {.action = "lambda:ListFunctions", .on_all = true},
+            [JOB_OP_DESCRIBE] = {.action = "lambda:GetFunction",
+                                 .alternative = "lambda:GetFunctionConfiguration"},
+            [JOB_OP_INVOKE] = {.action = "lambda:InvokeFunction"},
+        },
+    .stream_actions = stream_actions,
+    .has_code = has_code,
+};

@@ -1,0 +1,248 @@
+/* mapping.c: the descriptor of mappings, which call a function with the records of a stream. */
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/jobs/defaults.h"
+#include "proto/jobs/descriptor.h"
+
+enum { FILTERS_MAX = 10, FILTER_MAX = 4096 };
+
+/* ---- options ---- */
+
+/* The on-failure destinations, of which a mapping has at most one. */
+static const struct {
+    const char *prefix, *field;
+} failure_targets[] = {
+    {"stream:", "mapping.failures.stream"},
+    {"delivery:", "mapping.failures.delivery"},
+    {"http:", "mapping.failures.connection"},
+};
+static const char failure_forms[] = "stream:NAME, delivery:NAME, http:CONNECTION or none";
+
+static bool parse_failures(const struct job_option_value *v)
+{
+    job_field_clear(v->field);
+    for (size_t i = 0; i < ARRAY_LEN(failure_targets); i++) {
+        size_t len = strlen(failure_targets[i].prefix);
+        if (strncmp(v->text, failure_targets[i].prefix, len) == 0 && v->text[len] != '\0') {
+            job_field_set_string(job_field_open(v->root, failure_targets[i].field), v->text + len);
+            return true;
+        }
+    }
+    return strcmp(v->text, "none") == 0 || job_option_refuse(v, failure_forms);
+}
+
+static bool format_failures(const struct job_option *o, const ProtobufCMessage *root,
+                            struct strbuf *out)
+{
+    (void)o;
+    for (size_t i = 0; i < ARRAY_LEN(failure_targets); i++) {
+        const char *name = job_field_get_string(job_field_find(root, failure_targets[i].field));
+        if (name[0] != '\0') {
+            strbuf_printf(out, "%s%s", failure_targets[i].prefix, name);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void write_failure_forms(struct strbuf *out)
+{
+    strbuf_puts(out, failure_forms);
+}
+
+static const struct job_option_type type_failures = {
+    .parse = parse_failures, .format = format_failures, .write_forms = write_failure_forms};
+
+/* 0 is a valid number of retries, so `gives_up` records that the option is set. */
+static bool parse_retries(const struct job_option_value *v)
+{
+    ((Sluice__Mapping *)v->field.parent)->gives_up = true;
+    return job_type_number.parse(v);
+}
+
+static bool check_retries(const struct job_option *o, struct job_field f, char err[ERR_MAX])
+{
+    const Sluice__Mapping *m = f.parent;
+    if (m->retries != 0 && !m->gives_up) {
+        return err_fail(err, "a number of retries means that the mapping gives up after them");
+    }
+    return job_type_number.check(o, f, err);
+}
+
+static void format_count(uint64_t n, struct strbuf *out)
+{
+    job_type_number.format_number(n, out);
+}
+
+static bool format_retries(const struct job_option *o, const ProtobufCMessage *root,
+                           struct strbuf *out)
+{
+    const Sluice__Mapping *m = job_field_find(root, o->field).parent;
+    if (m == NULL || !m->gives_up) {
+        return false;
+    }
+    format_count(m->retries, out);
+    return true;
+}
+
+static const struct job_option_type type_retries = {.parse = parse_retries,
+                                                    .check = check_retries,
+                                                    .format = format_retries,
+                                                    .format_number = format_count};
+
+/* The flag sets one filter or, if it is empty, none. The APIs can set several. */
+static bool parse_filter(const struct job_option_value *v)
+{
+    job_field_clear(v->field);
+    if (v->text[0] != '\0') {
+        job_field_append_string(v->field, v->text);
+    }
+    return true;
+}
+
+static bool format_filter(const void *item, struct strbuf *out)
+{
+    strbuf_puts(out, item);
+    return true;
+}
+
+static const struct job_option_type type_filter = {.parse = parse_filter,
+                                                   .format_item = format_filter};
+
+/* The ranges are those of AWS Lambda, except that its smallest maximum age is a minute. */
+static const struct job_option options[] = {
+    {"from", "STREAM", "stream to read", "stream", .type = &job_type_string,
+     .flags = JOB_OPTION_CREATE_ONLY | JOB_OPTION_REQUIRED, .refers_to = "stream",
+     .json_key = "from"},
+    {"function", "NAME", "function to call", "mapping.function", .type = &job_type_string,
+     .flags = JOB_OPTION_REQUIRED, .refers_to = "function", .json_key = "function"},
+    {"consumer", "NAME", "registered consumer of the stream, to which records are pushed",
+     "mapping.consumer", .type = &job_type_string, .flags = JOB_OPTION_CREATE_ONLY,
+     .json_key = "consumer"},
+    JOB_OPTION_START("mapping"),
+    {"batch", "N", "records per call", "mapping.batch_records", .type = &job_type_number, .min = 1,
+     .max = 10000, .title = "the batch", .unit = "records",
+     .default_number = MAPPING_DEFAULT_BATCH_RECORDS, .json_key = "batch"},
+    {"window", "TIME", "how long to wait for a batch to fill", "mapping.window_ms",
+     .type = &job_type_duration, .max = 300000, .title = "the window", .unit = "ms",
+     .default_text = "no waiting", .json_key = "window_ms"},
+    {"parallel", "N", "concurrent batches per shard; per-key order is preserved",
+     "mapping.parallel", .type = &job_type_number, .min = 1, .max = 10,
+     .title = "the number of batches at once", .default_number = 1, .json_key = "parallel"},
+    {"bisect", NULL, "retry a failed batch in halves", "mapping.bisect", .type = &job_type_flag,
+     .json_key = "bisect"},
+    {"retries", "N", "discard a batch after this many retries", "mapping.retries",
+     .type = &type_retries, .max = 10000, .title = "the number of retries",
+     .default_text = "unlimited"},
+    {"max-age", "TIME", "discard records that are older", "mapping.age_ms",
+     .type = &job_type_duration, .min = 1000, .max = 604800000, .title = "the greatest age",
+     .unit = "ms", .json_key = "max_age_ms"},
+    {"partial", NULL, "the function reports the records that failed (batchItemFailures)",
+     "mapping.partial", .type = &job_type_flag, .json_key = "partial"},
+    {"filter", "JSON", "pass on only records that match this pattern", "mapping.filters",
+     .type = &type_filter},
+    {"failures", "DEST", "on-failure destination for discarded batches", "mapping.failures",
+     "stream delivery connection", .type = &type_failures, .default_text = "only the log",
+     .json_key = "failures"},
+    {"tumbling", "TIME", "length of windows whose state is passed from call to call",
+     "mapping.tumbling_ms", .type = &job_type_duration, .min = 1000, .max = 900000,
+     .title = "the tumbling window", .unit = "ms", .json_key = "tumbling_ms"},
+    JOB_OPTION_TAGS,
+    {0},
+};
+
+/* ---- validation ---- */
+
+static bool filters_ok(const Sluice__Mapping *m, char why[ERR_MAX])
+{
+    if (m->n_filters > FILTERS_MAX) {
+        return err_fail(why, "there are %zu filters; at most %d are taken", m->n_filters,
+                        FILTERS_MAX);
+    }
+    for (size_t i = 0; i < m->n_filters; i++) {
+        size_t n = strlen(m->filters[i]);
+        if (n == 0 || n > FILTER_MAX) {
+            return err_fail(why, "a filter is a pattern of JSON of 1 to %d bytes", FILTER_MAX);
+        }
+    }
+    return true;
+}
+
+static bool check_failures(const Sluice__JobInfo *job, char err[ERR_MAX])
+{
+    unsigned n = 0;
+    for (size_t i = 0; i < ARRAY_LEN(failure_targets); i++) {
+        n += job_field_get_string(job_field_find(&job->base, failure_targets[i].field))[0] != '\0';
+    }
+    return job->mapping->failures == NULL || n == 1 ||
+           err_fail(err, "failures go to a stream, to a delivery or to a connection of kind "
+                         "http: to one of them");
+}
+
+static bool check_mapping(const Sluice__JobInfo *job, char err[ERR_MAX])
+{
+    const Sluice__Mapping *m = job->mapping;
+    if (m->function[0] == '\0') {
+        return err_fail(err, "a mapping needs the name of a function");
+    }
+    if (m->tumbling_ms != 0 && m->parallel > 1) {
+        return err_fail(err, "tumbling windows need one batch of a shard at a time (parallel 1)");
+    }
+    return filters_ok(m, err) && check_failures(job, err);
+}
+
+static bool check_change(const Sluice__JobChange *change, char err[ERR_MAX])
+{
+    return change->change != SLUICE__JOB_CHANGE__CHANGE__CREATE || change->job->stream[0] != '\0' ||
+           err_fail(err, "a mapping needs the name of a stream");
+}
+
+/* ---- the descriptor ---- */
+
+static void list_references(const Sluice__JobInfo *job, struct job_references *out)
+{
+    Sluice__MappingFailures *f = job->mapping->failures;
+    job_references_add(out, JOB_CALLS_FUNCTION, &job->mapping->function, "");
+    job_references_add(out, JOB_USES_CONSUMER, &job->mapping->consumer, "");
+    if (f == NULL) {
+        return;
+    }
+    job_references_add(out, JOB_WRITES_STREAM, &f->stream, "for failures");
+    job_references_add(out, JOB_WRITES_DELIVERY, &f->delivery, "for failures");
+    if (f->connection[0] != '\0') {
+        job_references_add_connection(out, SLUICE__CONNECTION__KIND__HTTP, &f->connection);
+    }
+}
+
+static void write_summary(const Sluice__JobInfo *job, struct strbuf *out)
+{
+    strbuf_printf(out, "%s → %s", job->stream, job->mapping->function);
+}
+
+const struct job_descriptor mapping_descriptor = {
+    .kind = SLUICE__JOB_KIND__MAPPING,
+    .noun = "mapping",
+    .feature_level = 8,
+    .size_max = 24 << 10,
+    .options = options,
+    .internal_fields = "mapping.aws mapping.gives_up",
+    .check = check_mapping,
+    .check_change = check_change,
+    .list_references = list_references,
+    .write_summary = write_summary,
+    .arn_service = "lambda",
+    .arn_type = "event-source-mapping:",
+    .permissions =
+        {
+            [JOB_OP_CREATE] = {.action = "lambda:CreateEventSourceMapping", .on_all = true},
+            [JOB_OP_UPDATE] = {.action = "lambda:UpdateEventSourceMapping"},
+            [JOB_OP_PAUSE] = {.action = "lambda:UpdateEventSourceMapping"},
+            [JOB_OP_RESUME] = {.action = "lambda:UpdateEventSourceMapping"},
+            [JOB_OP_DELETE] = {.action = "lambda:DeleteEventSourceMapping"},
+            [JOB_OP_TAG] = {.action = "lambda:TagResource"},
+            [JOB_OP_UNTAG] = {.action = "lambda:UntagResource"},
+            [JOB_OP_LIST] = {.action = "lambda:ListEventSourceMappings", .on_all = true},
+            [JOB_OP_DESCRIBE] = {.action = "lambda:GetEventSourceMapping"},
+        },
+};

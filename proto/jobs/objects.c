@@ -1,0 +1,261 @@
+/* objects.c: see objects.h. */
+#include "proto/jobs/objects.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/job_check.h"
+#include "proto/jobs/columns.h"
+
+enum { PREFIX_MAX = 1024, PARTITIONS_MAX = 50 };
+
+const char *const objects_compressions[] = {"none",          "gzip", "zstd", "snappy",
+                                            "hadoop-snappy", "zip",  NULL};
+const char *const objects_formats[] = {"as-is", "lines", "parquet", NULL};
+
+/* ---- validation ---- */
+
+/* As S3 has them: 3 to 63 of a-z 0-9 . -, with a letter or digit at both ends. */
+static bool bucket_ok(const char *what, const char *name, char why[ERR_MAX])
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyz0123456789.-";
+    size_t n = strlen(name);
+    bool ok = n >= 3 && n <= 63 && strspn(name, allowed) == n && strchr(".-", name[0]) == NULL &&
+              strchr(".-", name[n - 1]) == NULL && strstr(name, "..") == NULL;
+    return ok ||
+           err_fail(
+               why,
+               "%s '%.64s' is no name of a bucket: it has 3 to 63 characters of a-z 0-9 . - and "
+               "begins and ends with a letter or digit",
+               what, name);
+}
+
+static bool named_partition(const Sluice__DeliveryObjects *o, const char *name, size_t n)
+{
+    for (size_t i = 0; i < o->n_partitions; i++) {
+        if (strlen(o->partitions[i]->name) == n && memcmp(o->partitions[i]->name, name, n) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ICU leaves out letters without a meaning, where Java refuses them. */
+bool delivery_time_ok(const char *p, size_t len)
+{
+    bool quoted = false;
+    for (size_t i = 0; i < len; i++) {
+        if (p[i] == '\'') {
+            quoted = !quoted;
+        } else if (!quoted && (strchr("[]{}#", p[i]) != NULL ||
+                               (((p[i] | 32) >= 'a' && (p[i] | 32) <= 'z') &&
+                                strchr("GuyDMLdQqYwWEecFahKkHmsSAVvzOXxZ", p[i]) == NULL))) {
+            return false;
+        }
+    }
+    return len > 0 && !quoted;
+}
+
+/* What stands in !{...}. */
+static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bool errors,
+                          const char *text, size_t n, char why[ERR_MAX])
+{
+    static const char time[] = "timestamp:", query[] = "partitionKeyFromQuery:",
+                      lambda[] = "partitionKeyFromLambda:", firehose[] = "firehose:";
+    if (n > strlen(time) && strncmp(text, time, strlen(time)) == 0) {
+        const char *pattern = text + strlen(time);
+        size_t len = n - strlen(time);
+        return delivery_time_ok(pattern, len) ||
+               err_fail(why, "%s: '%.*s' is no pattern of a time, such as yyyy/MM/dd", what,
+                        (int)(len > 64 ? 64 : len), pattern);
+    }
+    if (n > strlen(firehose) && strncmp(text, firehose, strlen(firehose)) == 0) {
+        const char *of = text + strlen(firehose);
+        size_t left = n - strlen(firehose);
+        bool type =
+            left == strlen("error-output-type") && strncmp(of, "error-output-type", left) == 0;
+        bool random = left == strlen("random-string") && strncmp(of, "random-string", left) == 0;
+        if (type && !errors) {
+            return err_fail(why, "%s: !{firehose:error-output-type} is for the error prefix", what);
+        }
+        return type || random ||
+               err_fail(why, "%s: of firehose there are error-output-type and random-string", what);
+    }
+    bool by_query = n > strlen(query) && strncmp(text, query, strlen(query)) == 0;
+    if ((by_query || (n > strlen(lambda) && strncmp(text, lambda, strlen(lambda)) == 0)) &&
+        errors) {
+        return err_fail(why, "%s cannot have partition keys: a failed record may have none", what);
+    }
+    if (by_query) {
+        const char *key = text + strlen(query);
+        int left = (int)(n - strlen(query));
+        return named_partition(o, key, (size_t)left) ||
+               err_fail(why, "%s: there is no partition key '%.*s'", what, left > 64 ? 64 : left,
+                        key);
+    }
+    if (n > strlen(lambda) && strncmp(text, lambda, strlen(lambda)) == 0) {
+        return true;
+    }
+    return err_fail(
+        why,
+        "%s: !{%.*s} is unknown; there are !{timestamp:...}, !{partitionKeyFromQuery:...}, "
+        "!{partitionKeyFromLambda:...} and !{firehose:...}",
+        what, (int)(n > 40 ? 40 : n), text);
+}
+
+static bool prefix_ok(const Sluice__DeliveryObjects *o, const char *what, bool errors,
+                      const char *prefix, char why[ERR_MAX])
+{
+    if (!job_text_ok(what, prefix, PREFIX_MAX, why)) {
+        return false;
+    }
+    for (const char *at = strstr(prefix, "!{"); at != NULL; at = strstr(at, "!{")) {
+        const char *end = strchr(at, '}');
+        if (end == NULL) {
+            return err_fail(why, "%s: '!{' without '}'", what);
+        }
+        if (!expression_ok(o, what, errors, at + 2, (size_t)(end - at - 2), why)) {
+            return false;
+        }
+        at = end;
+    }
+    return !errors || strstr(prefix, "!{timestamp:") == NULL ||
+           strstr(prefix, "!{firehose:error-output-type}") != NULL ||
+           err_fail(why, "%s: a time needs !{firehose:error-output-type} beside it", what);
+}
+
+static bool partitions_ok(const Sluice__DeliveryObjects *o, char why[ERR_MAX])
+{
+    if (o->n_partitions > PARTITIONS_MAX) {
+        return err_fail(why, "there are %zu partition keys; at most %d are taken", o->n_partitions,
+                        PARTITIONS_MAX);
+    }
+    for (size_t i = 0; i < o->n_partitions; i++) {
+        const Sluice__DeliveryObjects__Partition *p = o->partitions[i];
+        if (p->name[0] == '\0' || strpbrk(p->name, "{}!:/") != NULL || p->query[0] == '\0') {
+            return err_fail(why, "a partition key has a name without { } ! : / and a query");
+        }
+        if (!job_text_ok("a partition key's name", p->name, 64, why) ||
+            !job_text_ok("a partition key's query", p->query, 512, why)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool types_ok(const Sluice__DeliveryObjects *o, char why[ERR_MAX])
+{
+    for (size_t i = 0; i < o->n_columns; i++) {
+        if (delivery_column_type(o->columns[i]->type) == NULL) {
+            return err_fail(
+                why,
+                "column '%.64s' has the unknown type '%.64s'; there are string, int, bigint, "
+                "double, boolean, timestamp, date, json and decimal(P,S)",
+                o->columns[i]->name, o->columns[i]->type);
+        }
+    }
+    return true;
+}
+
+bool objects_check(const Sluice__DeliveryObjects *o, const char *role, char err[ERR_MAX])
+{
+    char bucket[32], prefix[32], error_prefix[32];
+    snprintf(bucket, sizeof bucket, "%sbucket", role);
+    snprintf(prefix, sizeof prefix, "%sprefix", role);
+    snprintf(error_prefix, sizeof error_prefix, "%serror prefix", role);
+    if (o->format == SLUICE__DELIVERY_OBJECTS__FORMAT__PARQUET &&
+        o->compression == SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZIP) {
+        return err_fail(err, "Parquet has no compression zip");
+    }
+    if (strchr(o->extension, '/') != NULL || (o->extension[0] != '\0' && o->extension[0] != '.')) {
+        return err_fail(err, "the extension begins with a dot and has no slash: .json.gz");
+    }
+    return bucket_ok(bucket, o->bucket, err) && partitions_ok(o, err) &&
+           prefix_ok(o, prefix, false, o->prefix, err) &&
+           prefix_ok(o, error_prefix, true, o->error_prefix, err) &&
+           columns_check(o->columns, o->n_columns, err) && types_ok(o, err);
+}
+
+/* ---- options ---- */
+
+static bool parse_location(const struct job_option_value *v)
+{
+    if (strncmp(v->text, "s3://", 5) != 0 || v->text[5] == '\0' || v->text[5] == '/') {
+        return job_option_refuse(v, "s3://BUCKET/PREFIX");
+    }
+    Sluice__DeliveryObjects *o = job_field_open_message(v->field);
+    const char *bucket = v->text + 5;
+    size_t len = strcspn(bucket, "/");
+    const char *prefix = bucket + len + (bucket[len] == '/');
+    job_string_set(&o->bucket, bucket, len);
+    job_string_set(&o->prefix, prefix, strlen(prefix));
+    return true;
+}
+
+static bool format_location(const struct job_option *option, const ProtobufCMessage *root,
+                            struct strbuf *out)
+{
+    const Sluice__DeliveryObjects *o = job_field_get_message(job_field_find(root, option->field));
+    if (o != NULL) {
+        strbuf_printf(out, "s3://%s/%s", o->bucket, o->prefix);
+    }
+    return o != NULL;
+}
+
+const struct job_option_type objects_type_location = {.parse = parse_location,
+                                                      .format = format_location};
+
+static bool parse_gzip(const struct job_option_value *v)
+{
+    const char *other = job_option_get_input(v->input, "compression");
+    if (other != NULL && strcmp(other, "gzip") != 0) {
+        return err_fail(v->err, "--gzip and --compression %s exclude each other", other);
+    }
+    job_field_set_number(v->field, SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP);
+    return true;
+}
+
+/* The value is displayed as --compression. */
+const struct job_option_type objects_type_gzip = {.parse = parse_gzip, .summarized = true};
+
+/* Returns the comma or NUL after a jq query. Commas in brackets or quotes belong to the query. */
+static const char *find_query_end(const char *p)
+{
+    int depth = 0;
+    for (bool quoted = false; *p != '\0' && (*p != ',' || depth > 0 || quoted); p++) {
+        quoted = *p == '"' ? !quoted : quoted;
+        if (!quoted) {
+            depth += (strchr("([{", *p) != NULL) - (strchr(")]}", *p) != NULL);
+        }
+    }
+    return p;
+}
+
+static bool parse_partitions(const struct job_option_value *v)
+{
+    if (v->text[0] != '\0') {
+        job_field_clear(v->field);
+    }
+    for (const char *p = v->text; *p != '\0';) {
+        const char *equals = strchr(p, '='), *end = find_query_end(p);
+        if (equals == NULL || equals == p || equals > end) {
+            return job_option_refuse(
+                v, "NAME=QUERY, separated by commas, with jq queries such as kind=.kind");
+        }
+        Sluice__DeliveryObjects__Partition *partition = job_field_append_message(v->field);
+        job_string_set(&partition->name, p, (size_t)(equals - p));
+        job_string_set(&partition->query, equals + 1, (size_t)(end - equals - 1));
+        p = end + (*end == ',');
+    }
+    return true;
+}
+
+static bool format_partition(const void *item, struct strbuf *out)
+{
+    const Sluice__DeliveryObjects__Partition *partition = item;
+    strbuf_printf(out, "%s=%s", partition->name, partition->query);
+    return true;
+}
+
+const struct job_option_type objects_type_partitions = {
+    .parse = parse_partitions, .format_item = format_partition, .joined = true};

@@ -1,0 +1,318 @@
+/* option_types.c: the types of values that several descriptors use (option.h). */
+#include "proto/jobs/option.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base.h"
+#include "proto/job_check.h"
+#include "proto/util/calendar.h"
+
+const struct job_option_type job_type_external = {.summarized = true};
+
+/* ---- strings and flags ---- */
+
+static bool parse_string(const struct job_option_value *v)
+{
+    job_field_set_string(v->field, v->text);
+    return true;
+}
+
+static bool check_string(const struct job_option *o, struct job_field f, char err[ERR_MAX])
+{
+    return o->max == 0 || job_text_ok(o->title, job_field_get_string(f), o->max, err);
+}
+
+static bool format_string(const struct job_option *o, const ProtobufCMessage *root,
+                          struct strbuf *out)
+{
+    const char *value = job_field_get_string(job_field_find(root, o->field));
+    strbuf_puts(out, value);
+    return value[0] != '\0';
+}
+
+const struct job_option_type job_type_string = {
+    .parse = parse_string, .check = check_string, .format = format_string};
+
+static bool parse_flag(const struct job_option_value *v)
+{
+    job_field_set_number(v->field, true);
+    return true;
+}
+
+static bool format_flag(const struct job_option *o, const ProtobufCMessage *root,
+                        struct strbuf *out)
+{
+    bool set = job_field_get_number(job_field_find(root, o->field)) != 0;
+    strbuf_puts(out, set ? "yes" : "");
+    return set;
+}
+
+const struct job_option_type job_type_flag = {.parse = parse_flag, .format = format_flag};
+
+/* ---- numbers ---- */
+
+struct unit_suffix {
+    const char *suffix;
+    uint64_t factor;
+};
+
+/* Each list of units starts with the largest, and ends with a NULL suffix. */
+static const struct unit_suffix no_units[] = {{"", 1}, {NULL, 0}};
+static const struct unit_suffix size_units[] = {
+    {"g", 1 << 30}, {"G", 1 << 30}, {"m", 1 << 20}, {"M", 1 << 20},
+    {"k", 1 << 10}, {"K", 1 << 10}, {"", 1},        {NULL, 0},
+};
+static const struct unit_suffix time_units[] = {
+    {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"", 1000}, {"ms", 1}, {NULL, 0},
+};
+
+static bool parse_with_unit(const char *text, const struct unit_suffix *units, uint64_t *out)
+{
+    char *end;
+    errno = 0;
+    uint64_t n = strtoull(text, &end, 10);
+    while (units->suffix != NULL && strcmp(units->suffix, end) != 0) {
+        units++;
+    }
+    if (text[0] < '0' || text[0] > '9' || errno != 0 || units->suffix == NULL ||
+        n > UINT64_MAX / units->factor) {
+        return false;
+    }
+    *out = n * units->factor;
+    return true;
+}
+
+/* Uses the largest unit that divides n. */
+static void format_with_unit(uint64_t n, const struct unit_suffix *units, struct strbuf *out)
+{
+    while (n % units->factor != 0) {
+        units++;
+    }
+    strbuf_printf(out, "%" PRIu64 "%s", n / units->factor, units->suffix);
+}
+
+/* `scale` is the field's unit, in the units of the text. */
+static bool parse_in_range(const struct job_option_value *v, const struct unit_suffix *units,
+                           uint64_t scale)
+{
+    uint64_t n, min = v->option->min * scale, max = v->option->max * scale;
+    bool valid = parse_with_unit(v->text, units, &n);
+    if (!valid && units == size_units) {
+        return job_option_refuse(v, "a size is needed, in bytes or like 64k, 1m or 1g");
+    }
+    if (!valid || n < min || n > max) {
+        return err_fail(v->err,
+                        "--%s: a number from %" PRIu64 " to %" PRIu64 " is needed, not '%s'",
+                        v->option->name, min, max, v->text);
+    }
+    job_field_set_number(v->field, n / scale);
+    return true;
+}
+
+static bool check_range(const struct job_option *o, struct job_field f, char err[ERR_MAX])
+{
+    return job_range_ok(o->title, job_field_get_number(f), max_u64(o->min, 1), o->max,
+                        o->unit != NULL ? o->unit : "", err);
+}
+
+static bool parse_number(const struct job_option_value *v)
+{
+    return parse_in_range(v, no_units, 1);
+}
+
+static void format_number(uint64_t n, struct strbuf *out)
+{
+    format_with_unit(n, no_units, out);
+}
+
+const struct job_option_type job_type_number = {
+    .parse = parse_number, .check = check_range, .format_number = format_number};
+
+static bool parse_size(const struct job_option_value *v)
+{
+    return parse_in_range(v, size_units, 1);
+}
+
+static void format_size(uint64_t bytes, struct strbuf *out)
+{
+    format_with_unit(bytes, size_units, out);
+}
+
+const struct job_option_type job_type_size = {
+    .parse = parse_size, .check = check_range, .format_number = format_size};
+
+static bool parse_mebibytes(const struct job_option_value *v)
+{
+    return parse_in_range(v, size_units, 1 << 20);
+}
+
+static void format_mebibytes(uint64_t mib, struct strbuf *out)
+{
+    format_size(mib << 20, out);
+}
+
+const struct job_option_type job_type_mebibytes = {
+    .parse = parse_mebibytes, .check = check_range, .format_number = format_mebibytes};
+
+bool job_parse_duration(const char *text, uint64_t *ms)
+{
+    return parse_with_unit(text, time_units, ms);
+}
+
+void job_format_duration(uint64_t ms, struct strbuf *out)
+{
+    format_with_unit(ms, time_units, out);
+}
+
+/* The range is left to check_range(), so that 0 restores the default. */
+static bool parse_duration(const struct job_option_value *v)
+{
+    uint64_t ms;
+    if (!job_parse_duration(v->text, &ms)) {
+        return job_option_refuse(v, "a time such as 90s or 5m");
+    }
+    job_field_set_number(v->field, ms);
+    return true;
+}
+
+const struct job_option_type job_type_duration = {
+    .parse = parse_duration, .check = check_range, .format_number = job_format_duration};
+
+/* ---- enums ---- */
+
+static const char *list_words(const struct job_option *o, char words[ERR_MAX])
+{
+    struct strbuf out = strbuf_fixed(words, ERR_MAX);
+    job_option_write_words(o, &out);
+    return words;
+}
+
+static bool parse_choice(const struct job_option_value *v)
+{
+    char words[ERR_MAX];
+    for (size_t i = 0; v->option->words[i] != NULL; i++) {
+        if (strcmp(v->option->words[i], v->text) == 0) {
+            job_field_set_number(v->field, i);
+            return true;
+        }
+    }
+    return job_option_refuse(v, list_words(v->option, words));
+}
+
+static bool check_choice(const struct job_option *o, struct job_field f, char err[ERR_MAX])
+{
+    char words[ERR_MAX];
+    return job_option_get_word(o, job_field_get_number(f)) != NULL ||
+           err_fail(err, "%s: %s", o->title, list_words(o, words));
+}
+
+static bool format_choice(const struct job_option *o, const ProtobufCMessage *root,
+                          struct strbuf *out)
+{
+    uint64_t n = job_field_get_number(job_field_find(root, o->field));
+    const char *word = job_option_get_word(o, n);
+    if (word == NULL) { /* stored by a newer version */
+        format_number(n, out);
+    } else if (n != 0) {
+        strbuf_puts(out, word);
+    }
+    return n != 0;
+}
+
+const struct job_option_type job_type_choice = {
+    .parse = parse_choice, .check = check_choice, .format = format_choice};
+
+/* ---- pairs ---- */
+
+static bool parse_pairs(const struct job_option_value *v)
+{
+    job_field_clear(v->field);
+    for (const char *pair = v->text;; pair++) {
+        size_t len = strcspn(pair, ","), key_len = strcspn(pair, "=,");
+        if (key_len == 0 || key_len == len) {
+            return err_fail(v->err, "--%s: %s is needed, not '%s'", v->option->name, v->option->arg,
+                            v->text);
+        }
+        Sluice__Tag *tag = job_field_append_message(v->field);
+        job_string_set(&tag->key, pair, key_len);
+        job_string_set(&tag->value, pair + key_len + 1, len - key_len - 1);
+        pair += len;
+        if (*pair == '\0') {
+            return true;
+        }
+    }
+}
+
+static bool format_pair(const void *item, struct strbuf *out)
+{
+    const Sluice__Tag *tag = item;
+    strbuf_printf(out, "%s=%s", tag->key, tag->value);
+    return true;
+}
+
+const struct job_option_type job_type_pairs = {
+    .parse = parse_pairs, .format_item = format_pair, .joined = true};
+
+/* ---- start positions ---- */
+
+#define POSITION(name) SLUICE__POSITION__KIND__##name
+
+static bool parse_start(const struct job_option_value *v)
+{
+    job_field_clear(v->field);
+    Sluice__Position *start = job_field_open_message(v->field);
+    if (strcmp(v->text, "oldest") == 0 || strcmp(v->text, "trim-horizon") == 0) {
+        start->kind = POSITION(TRIM_HORIZON);
+    } else if (strcmp(v->text, "latest") == 0) {
+        start->kind = POSITION(LATEST);
+    } else {
+        start->kind = POSITION(AT_TIME);
+        return v->input->parse_time(v->input->arg, v->option->name, v->text, &start->time_ms);
+    }
+    return true;
+}
+
+static bool check_start(const struct job_option *o, struct job_field f, char err[ERR_MAX])
+{
+    const Sluice__Position *start = job_field_get_message(f);
+    return start == NULL || start->kind == POSITION(TRIM_HORIZON) ||
+           start->kind == POSITION(LATEST) || start->kind == POSITION(AT_TIME) ||
+           err_fail(err, "%s starts at the oldest record, after the newest, or at a time",
+                    o->title);
+}
+
+static bool format_start(const struct job_option *o, const ProtobufCMessage *root,
+                         struct strbuf *out)
+{
+    const Sluice__Position *start = job_field_get_message(job_field_find(root, o->field));
+    if (start == NULL) {
+        return false;
+    }
+    if (start->kind != POSITION(AT_TIME)) {
+        strbuf_puts(out, start->kind == POSITION(LATEST) ? "latest" : "oldest");
+        return true;
+    }
+    char time[CALENDAR_TEXT_MAX];
+    strbuf_puts(out, calendar_format_iso_ms(time, start->time_ms));
+    return true;
+}
+
+static const char *get_start_word(size_t i)
+{
+    return i == 0 ? "oldest" : i == 1 ? "latest" : NULL;
+}
+
+static void write_start_forms(struct strbuf *out)
+{
+    strbuf_puts(out, "oldest (also called trim-horizon), latest, or a time: 2026-01-31T12:00:00Z "
+                     "or +02:00, seconds or milliseconds since 1970, or -5m (s, m, h, d, w)");
+}
+
+const struct job_option_type job_type_start = {.parse = parse_start,
+                                               .check = check_start,
+                                               .format = format_start,
+                                               .get_word = get_start_word,
+                                               .write_forms = write_start_forms};

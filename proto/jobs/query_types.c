@@ -1,0 +1,173 @@
+/* query_types.c: see query_types.h. */
+#include "proto/jobs/query_types.h"
+
+#include <string.h>
+
+static bool parse_errors(const struct job_option_value *v)
+{
+    job_field_set_string(v->field, strcmp(v->text, "none") == 0 ? "" : v->text);
+    return true;
+}
+
+static bool format_errors(const struct job_option *o, const ProtobufCMessage *root,
+                          struct strbuf *out)
+{
+    return job_type_string.format(o, root, out);
+}
+
+const struct job_option_type query_type_errors = {.parse = parse_errors, .format = format_errors};
+
+/* Returns the VALUE of NAME=VALUE and stores the length of NAME, or refuses and returns NULL. */
+static const char *split_pair(const struct job_option_value *v, size_t *name_len)
+{
+    *name_len = strcspn(v->text, "=");
+    if (*name_len == 0 || v->text[*name_len] == '\0' || v->text[*name_len + 1] == '\0') {
+        job_option_refuse(v, "NAME=VALUE is needed");
+        return NULL;
+    }
+    return v->text + *name_len + 1;
+}
+
+/* ---- tables ---- */
+
+static bool format_table(const void *item, struct strbuf *out)
+{
+    const Sluice__QueryTable *t = item;
+    if (t->data.len > 0) {
+        strbuf_printf(out, "%s: a file of %zu bytes", t->name, t->data.len);
+    } else if (t->sql[0] != '\0') {
+        strbuf_printf(out, "%s: postgres:%s", t->name, t->sql);
+    } else {
+        strbuf_printf(out, "%s: s3://%s/%s", t->name, t->bucket, t->object);
+    }
+    return true;
+}
+
+const struct job_option_type query_type_table = {.format_item = format_table, .summarized = true};
+
+static bool parse_connection(const struct job_option_value *v)
+{
+    size_t len;
+    const char *connection = split_pair(v, &len);
+    if (connection == NULL) {
+        return false;
+    }
+    Sluice__QueryTable *t;
+    for (size_t i = 0; (t = job_field_get_item(v->field, i)) != NULL; i++) {
+        if (strlen(t->name) == len && memcmp(t->name, v->text, len) == 0) {
+            job_string_set(&t->connection, connection, strlen(connection));
+            return true;
+        }
+    }
+    return err_fail(v->err, "--connection: the query has no table '%.*s'", (int)len, v->text);
+}
+
+static bool format_connection(const void *item, struct strbuf *out)
+{
+    const Sluice__QueryTable *t = item;
+    if (t->connection[0] != '\0') {
+        strbuf_printf(out, "%s=%s", t->name, t->connection);
+    }
+    return t->connection[0] != '\0';
+}
+
+const struct job_option_type query_type_connection = {.parse = parse_connection,
+                                                      .format_item = format_connection};
+
+static bool parse_refresh(const struct job_option_value *v)
+{
+    uint64_t ms;
+    if (!job_parse_duration(v->text, &ms)) {
+        return job_option_refuse(v, "a time such as 90s or 5m");
+    }
+    Sluice__QueryTable *t;
+    for (size_t i = 0; ms != 0 && (t = job_field_get_item(v->field, i)) != NULL; i++) {
+        t->refresh_ms = ms;
+    }
+    return true;
+}
+
+/* The flag gives all tables the same value, so the first table represents them. */
+static bool format_refresh(const struct job_option *o, const ProtobufCMessage *root,
+                           struct strbuf *out)
+{
+    const Sluice__QueryTable *t = job_field_get_item(job_field_find(root, o->field), 0);
+    if (t == NULL || t->refresh_ms == 0) {
+        return false;
+    }
+    job_format_duration(t->refresh_ms, out);
+    return true;
+}
+
+const struct job_option_type query_type_refresh = {
+    .parse = parse_refresh, .format = format_refresh, .format_number = job_format_duration};
+
+/* ---- inputs and outputs of the Kinesis dialect ---- */
+
+/* Like split_pair(). The first occurrence of the option also empties its list. */
+static const char *begin_binding(const struct job_option_value *v, size_t *name_len)
+{
+    const Sluice__Query *q = v->field.parent;
+    if (q->dialect != SLUICE__QUERY__DIALECT__KINESIS) {
+        err_set(v->err, "--source and --target are for --dialect kinesis: other statements name "
+                        "the streams themselves");
+        return NULL;
+    }
+    if (v->first) {
+        job_field_clear(v->field);
+    }
+    return split_pair(v, name_len);
+}
+
+static bool parse_source(const struct job_option_value *v)
+{
+    size_t len;
+    const char *stream = begin_binding(v, &len);
+    if (stream == NULL) {
+        return false;
+    }
+    Sluice__QueryInput *input = job_field_append_message(v->field);
+    job_string_set(&input->name, v->text, len);
+    job_string_set(&input->stream, stream, strlen(stream));
+    return true;
+}
+
+static bool format_source(const void *item, struct strbuf *out)
+{
+    const Sluice__QueryInput *input = item;
+    bool renamed = input->name[0] != '\0' && strcmp(input->name, input->stream) != 0;
+    if (renamed) {
+        strbuf_printf(out, "%s=%s", input->name, input->stream);
+    }
+    return renamed;
+}
+
+const struct job_option_type query_type_source = {.parse = parse_source,
+                                                  .format_item = format_source};
+
+static bool parse_target(const struct job_option_value *v)
+{
+    size_t len;
+    const char *to = begin_binding(v, &len);
+    if (to == NULL) {
+        return false;
+    }
+    Sluice__QueryOutput *output = job_field_append_message(v->field);
+    size_t prefix = strncmp(to, "delivery:", 9) == 0 ? 9 : 0;
+    job_string_set(&output->name, v->text, len);
+    job_string_set(prefix > 0 ? &output->delivery : &output->stream, to + prefix,
+                   strlen(to + prefix));
+    return true;
+}
+
+static bool format_target(const void *item, struct strbuf *out)
+{
+    const Sluice__QueryOutput *output = item;
+    bool delivery = output->delivery[0] != '\0';
+    strbuf_printf(out, "%s=%s%s", output->name, delivery ? "delivery:" : "",
+                  delivery ? output->delivery : output->stream);
+    return true;
+}
+
+const struct job_option_type query_type_target = {.parse = parse_target,
+                                                  .format_item = format_target};
