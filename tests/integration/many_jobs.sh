@@ -113,8 +113,8 @@ all_are_running() {
     [ "$n" -eq "$jobs" ]
 }
 check "the cluster reports all jobs as running" until_ok 10 all_are_running
-check_size 1 100
-check_size 2 100
+check_size 1 250
+check_size 2 250
 check "idle queries have no process" eval 'has_no_engine 1 && has_no_engine 2'
 check_round 1 "every job processes a record while $blocked destinations are blocked"
 for ((i = 0; i < blocked; i++)); do echo "delivery delete b$i"; done >"$work/deletions"
@@ -130,8 +130,8 @@ check "each query wrote each result once" \
     [ "$("$sluice" get results | wc -l)" -eq $((3 * queries)) ]
 [ $# -gt 0 ] || exit 0 # the rest waits for idle timeouts, which takes too long for the gate
 
-check_size 2 100
-check_size 3 100
+check_size 2 250
+check_size 3 250
 check "queries that are idle again have no process" \
     until_ok 20 eval 'has_no_engine 2 && has_no_engine 3'
 
