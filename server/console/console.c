@@ -321,7 +321,7 @@ static void serve(struct console_call *k, const char *name)
         void (*f)(struct console_call *k);
     } own[] = {{"records", records_request},
                {"put", put_request},
-               {"job", job_request},
+               {"job", console_job_request},
                {"job_kinds", job_kinds_request},
                {"audit", audit_request},
                {"may", may_request}};

@@ -120,7 +120,7 @@ void may_request(struct console_call *k);
 void job_kinds_request(struct console_call *k);
 void records_request(struct console_call *k);
 void put_request(struct console_call *k);
-void job_request(struct console_call *k);
+void console_job_request(struct console_call *k);
 void audit_request(struct console_call *k);
 
 /* ---- console_files.c ---- */

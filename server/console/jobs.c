@@ -133,7 +133,7 @@ static Sluice__JobKind parse_kind(const char *kind)
     return SLUICE__JOB_KIND__JOB_NONE;
 }
 
-void job_request(struct console_call *k)
+void console_job_request(struct console_call *k)
 {
     static const struct console_member members[] = {{"kind", CONSOLE_TEXT, 0, 0},
                                                     {"name", CONSOLE_TEXT, 0, 0},
