@@ -1,0 +1,48 @@
+#!/bin/bash
+# tests/lint/style and tests/lint/layers accept clean files and report each kind of violation.
+set -euo pipefail
+repo=$(cd "$(dirname "$0")/../.." && pwd)
+tree=$(mktemp -d)
+trap 'rm -rf "$tree"' EXIT
+mkdir -p "$tree/tests"
+cp -r "$repo/tests/lint" "$tree/tests/"
+cd "$tree"
+
+failed=0
+# expect LINT FILE CONTENT MESSAGE: the lint prints MESSAGE, or passes if MESSAGE is empty.
+expect()
+{
+    local lint=$1 file=$2 content=$3 message=$4 output status=0 argument=.
+    mkdir -p "$(dirname "$file")"
+    printf '%b\n' "$content" >"$file"
+    [ "$lint" = layers ] || argument=$file
+    output=$("tests/lint/$lint" "$argument" 2>&1) || status=$?
+    rm "$file"
+    if [[ -z $message && $status = 0 ]] || [[ -n $message && $status = 1 &&
+        $output == "$file":*"$message"* ]]; then
+        return
+    fi
+    echo "FAIL: $lint, $file with '$content': wanted '$message', got status $status: $output"
+    failed=1
+}
+
+expect style server/a.c 'int intelligent_amendment; /* Reports a remarkable result. */' ''
+expect style server/a.c 'const char *message = "told anew";' ''
+expect style server/a.c 'void job_tell(void);' "'job_tell'"
+expect style server/a.c '/* A request is under way. */' 'in flight'
+expect style server/fate.c 'int a;' 'outcome'
+expect style server/README.md 'The node mends it.' 'repair'
+expect style server/a.c "int $(printf 'a%.0s' {1..95});" ''
+expect style server/a.c "int $(printf 'a%.0s' {1..96});" '101 columns'
+mkdir -p client
+echo 'struct entry {' >client/b.c
+expect style server/a.c 'struct entry {' 'also defined in client/b.c'
+
+expect layers client/cli/jobs/a.c '#include "client/common/lines.h"' ''
+expect layers client/consumer/a.c '#include "client/client_impl.h"' ''
+expect layers client/a.c '#include "client/common/lines.h"' 'must not depend'
+expect layers client/worker/a.c '#include "client/consumer/consumer_impl.h"' 'private'
+expect layers client/query/plan/a.c '#include "client/query/shell/streams.h"' 'must not depend'
+expect layers server/control/a.c '#include "client/worker/job.h"' 'must not depend'
+expect layers client/unlisted/a.c '' 'no entry'
+exit "$failed"
