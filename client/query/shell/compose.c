@@ -145,6 +145,9 @@ static bool find_table(const struct composing *x, Sluice__QueryTable *t)
     char told = csv ? tidy(&t->data) : '\0';
     int fd = memfd_create("table", MFD_CLOEXEC);
     if (fd < 0 || write(fd, t->data.data, t->data.len) != (ssize_t)t->data.len) {
+        if (fd >= 0) {
+            close(fd);
+        }
         return err_fail(x->why, "there is no memory for table %s", t->name);
     }
     struct sql sql;

@@ -47,7 +47,7 @@ static bool own_table(struct session *s, const char *name)
 {
     struct sql sql;
     sql_begin(&sql);
-    fputs("SELECT 'yes FROM (SELECT table_name AS name FROM duckdb_tables() UNION ALL SELECT "
+    fputs("SELECT 'yes' FROM (SELECT table_name AS name FROM duckdb_tables() UNION ALL SELECT "
           "view_name FROM duckdb_views() WHERE NOT temporary) WHERE lower(name) = lower(",
           sql.out);
     sql_text(sql.out, name);
