@@ -114,6 +114,9 @@ static int locked_up(uint16_t port, uint16_t other)
     char why[ERR_MAX] = "", byte = 0;
     int number = 0;
     expect(port == 0 ? lockdown_enter(why) : lockdown_enter_connected(&port, 1, why), why);
+    if (wrong) { /* without the lockdown, the attempts below would damage the host */
+        return wrong;
+    }
     if (LOCKED) {
         tries_everything(port);
     }
