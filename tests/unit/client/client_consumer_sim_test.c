@@ -240,7 +240,6 @@ STORY(shards_are_shared_and_nothing_comes_twice)
     CHECK(g.troubles == 0);
     uint64_t before = g.processed;
     end_all(&g);
-    worker_up(&g.workers[0]);
     sim_process_crash(g.workers[0].host, SIM_CRASH_KILL);
     worker_start(&g.workers[0]); /* one takes all that is left, where the others ended */
     run_ms(w, 5000);
