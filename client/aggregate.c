@@ -1,5 +1,5 @@
-/* Aggregates are read and written by hand: the message has three kinds of fields, and its user
- * records can so be used where they lie. */
+/* Aggregates are encoded and decoded without protobuf-c: the message has only three fields, and
+ * this lets user records be read in place, without copying. */
 #include "client/aggregate.h"
 
 #include <stdlib.h>
@@ -16,17 +16,17 @@ enum { KEY_INDEX = 1, HASH_INDEX = 2, DATA = 3, TAGS = 4 };
 
 /* ---- fields of a message ------------------------------------------------------------------ */
 
-struct field {
+struct wire_field {
     uint32_t number, wire;
-    uint64_t value;      /* WIRE_VARINT */
-    const uint8_t *data; /* WIRE_BYTES */
+    uint64_t value;      /* set for WIRE_VARINT */
+    const uint8_t *data; /* set for WIRE_BYTES */
     size_t len;
 };
-struct cursor {
+struct protobuf_cursor {
     const uint8_t *p, *end;
 };
 
-static bool varint_read(struct cursor *c, uint64_t *out)
+static bool varint_read(struct protobuf_cursor *c, uint64_t *out)
 {
     uint64_t value = 0;
     for (unsigned shift = 0; c->p < c->end && shift < 64; shift += 7) {
@@ -43,7 +43,7 @@ static bool varint_read(struct cursor *c, uint64_t *out)
     return false;
 }
 
-static bool skip(struct cursor *c, uint64_t n)
+static bool skip_bytes(struct protobuf_cursor *c, uint64_t n)
 {
     if (n > (uint64_t)(c->end - c->p)) {
         return false;
@@ -52,8 +52,9 @@ static bool skip(struct cursor *c, uint64_t n)
     return true;
 }
 
-/* 1: *f is the next field; 0: the message ends here; -1: it is malformed. */
-static int field_next(struct cursor *c, struct field *f)
+/* Reads the next protobuf field into *f. Returns 1 on success, 0 at the end of the message, or -1
+ * if it is malformed. */
+static int field_next(struct protobuf_cursor *c, struct wire_field *f)
 {
     uint64_t tag;
     if (c->p == c->end) {
@@ -62,35 +63,35 @@ static int field_next(struct cursor *c, struct field *f)
     if (!varint_read(c, &tag) || tag > UINT32_MAX || tag >> 3 == 0) {
         return -1;
     }
-    *f = (struct field){.number = (uint32_t)tag >> 3, .wire = tag & 7};
+    *f = (struct wire_field){.number = (uint32_t)tag >> 3, .wire = tag & 7};
     switch (f->wire) {
     case WIRE_VARINT:
         return varint_read(c, &f->value) ? 1 : -1;
     case WIRE_FIXED64:
-        return skip(c, 8) ? 1 : -1;
+        return skip_bytes(c, 8) ? 1 : -1;
     case WIRE_FIXED32:
-        return skip(c, 4) ? 1 : -1;
+        return skip_bytes(c, 4) ? 1 : -1;
     case WIRE_BYTES:
         if (!varint_read(c, &f->value)) {
             return -1;
         }
         f->data = c->p;
         f->len = (size_t)f->value;
-        return skip(c, f->value) ? 1 : -1;
-    default: /* groups, which nothing writes */
+        return skip_bytes(c, f->value) ? 1 : -1;
+    default: /* protobuf groups, which no producer writes */
         return -1;
     }
 }
 
-static bool field_is(const struct field *f, uint32_t number, uint32_t wire)
+static bool field_is(const struct wire_field *f, uint32_t number, uint32_t wire)
 {
     return f->number == number && f->wire == wire;
 }
 
 /* ---- reading ------------------------------------------------------------------------------ */
 
-/* Room for one more element. */
-static void *grow(void *array, size_t n, size_t *cap, size_t size)
+/* Grows the array, if needed, to hold one more element. Returns the possibly moved array. */
+static void *grow_array(void *array, size_t n, size_t *cap, size_t size)
 {
     if (n < *cap) {
         return array;
@@ -99,26 +100,27 @@ static void *grow(void *array, size_t n, size_t *cap, size_t size)
     return xrealloc(array, *cap * size);
 }
 
-static bool add_hash(struct aggregate_reader *r, const struct field *f)
+static bool add_hash(struct aggregate_reader *r, const struct wire_field *f)
 {
     char text[DECIMAL_MAX + 1] = "";
     if (f->len > DECIMAL_MAX || memchr(f->data, '\0', f->len) != NULL) {
         return false;
     }
     memcpy(text, f->data, f->len);
-    r->hashes = grow(r->hashes, r->n_hashes, &r->hashes_cap, sizeof *r->hashes);
+    r->hashes = grow_array(r->hashes, r->n_hashes, &r->hashes_cap, sizeof *r->hashes);
     return hash_from_decimal(text, &r->hashes[r->n_hashes++]);
 }
 
-/* The tables, and how many records there are. */
+/* Indexes both key tables and counts the user records. Returns false if the message is
+ * malformed. */
 static bool read_tables(struct aggregate_reader *r)
 {
-    struct cursor c = {r->message, r->end};
-    struct field f;
+    struct protobuf_cursor c = {r->message, r->end};
+    struct wire_field f;
     int more;
     while ((more = field_next(&c, &f)) == 1) {
         if (field_is(&f, KEY_TABLE, WIRE_BYTES)) {
-            r->keys = grow(r->keys, r->n_keys, &r->keys_cap, sizeof *r->keys);
+            r->keys = grow_array(r->keys, r->n_keys, &r->keys_cap, sizeof *r->keys);
             r->keys[r->n_keys++] =
                 (struct aggregate_key){(uint32_t)(f.data - r->message), (uint32_t)f.len};
         } else if (field_is(&f, HASH_TABLE, WIRE_BYTES)) {
@@ -132,10 +134,10 @@ static bool read_tables(struct aggregate_reader *r)
     return more == 0;
 }
 
-static bool tag_valid(const struct field *tag)
+static bool tag_valid(const struct wire_field *tag)
 {
-    struct cursor c = {tag->data, tag->data + tag->len};
-    struct field f;
+    struct protobuf_cursor c = {tag->data, tag->data + tag->len};
+    struct wire_field f;
     bool key = false;
     int more;
     while ((more = field_next(&c, &f)) == 1) {
@@ -144,11 +146,11 @@ static bool tag_valid(const struct field *tag)
     return more == 0 && key;
 }
 
-static bool read_record(const struct aggregate_reader *r, const struct field *record,
+static bool read_record(const struct aggregate_reader *r, const struct wire_field *record,
                         struct batch_record *out)
 {
-    struct cursor c = {record->data, record->data + record->len};
-    struct field f;
+    struct protobuf_cursor c = {record->data, record->data + record->len};
+    struct wire_field f;
     const struct aggregate_key *key = NULL;
     const struct hash128 *hash = NULL;
     const uint8_t *data = NULL;
@@ -186,8 +188,8 @@ static bool read_record(const struct aggregate_reader *r, const struct field *re
 
 bool aggregate_next(struct aggregate_reader *r, struct batch_record *out)
 {
-    struct cursor c = {r->p, r->end};
-    struct field f;
+    struct protobuf_cursor c = {r->p, r->end};
+    struct wire_field f;
     while (r->next < r->n && field_next(&c, &f) == 1) {
         r->p = c.p;
         if (field_is(&f, RECORDS, WIRE_BYTES)) {
@@ -266,7 +268,7 @@ static uint8_t *bytes_write(uint8_t *p, uint32_t number, const void *data, size_
     return p + len;
 }
 
-static bool reserve(uint8_t **buffer, size_t *cap, size_t n)
+static bool reserve_buffer(uint8_t **buffer, size_t *cap, size_t n)
 {
     if (n <= *cap) {
         return true;
@@ -281,10 +283,11 @@ static bool reserve(uint8_t **buffer, size_t *cap, size_t n)
     return true;
 }
 
-/* Half of the slots stay free. */
+/* Reserves space for one more entry of `len` bytes, keeping the hash table at most half full.
+ * Returns false if out of memory. */
 static bool table_reserve(struct aggregate_table *t, size_t len)
 {
-    if (!reserve(&t->text, &t->cap, t->len + 1 + VARINT_MAX + len)) {
+    if (!reserve_buffer(&t->text, &t->cap, t->len + 1 + VARINT_MAX + len)) {
         return false;
     }
     if (2 * (t->n + 1) <= t->n_slots) {
@@ -324,10 +327,12 @@ static uint32_t text_hash(const void *text, size_t len)
     return (uint32_t)(h >> 32);
 }
 
-/* Where the text stands in the table, which has room for it. It is added if it is new. */
+/* Returns the index of a key in the table, adding the key if it is new. table_reserve() must have
+ * been called. */
 static uint32_t table_index(struct aggregate_table *t, uint32_t field, const void *text, size_t len)
 {
-    enum { TRIES = 64 }; /* keys chosen to collide are stored twice, which the format allows */
+    /* limits comparisons: keys crafted to collide are stored twice, which the format allows */
+    enum { TRIES = 64 };
     uint32_t hash = text_hash(text, len), at = hash & (t->n_slots - 1);
     for (unsigned i = 0; t->slots[at].len > 0; i++, at = (at + 1) & (t->n_slots - 1)) {
         const struct aggregate_slot *s = &t->slots[at];
@@ -386,7 +391,7 @@ int aggregate_builder_add(struct aggregate_builder *b, const struct batch_record
     sluice_assert(r->key_len > 0);
     if (!table_reserve(&b->keys, r->key_len) ||
         (r->has_hash && !table_reserve(&b->hashes, DECIMAL_MAX)) ||
-        !reserve(&b->records, &b->cap, b->len + aggregate_record_size(r))) {
+        !reserve_buffer(&b->records, &b->cap, b->len + aggregate_record_size(r))) {
         return SLUICE_E_MEMORY;
     }
     uint32_t key = table_index(&b->keys, KEY_TABLE, r->key, r->key_len), hash = 0;
@@ -425,7 +430,7 @@ size_t aggregate_builder_size(const struct aggregate_builder *b)
     return sizeof magic + b->keys.len + b->hashes.len + b->len + DIGEST;
 }
 
-static uint8_t *append(uint8_t *p, const void *data, size_t len)
+static uint8_t *append_bytes(uint8_t *p, const void *data, size_t len)
 {
     if (len > 0) {
         memcpy(p, data, len);
@@ -435,9 +440,9 @@ static uint8_t *append(uint8_t *p, const void *data, size_t len)
 
 void aggregate_builder_write(const struct aggregate_builder *b, void *out)
 {
-    uint8_t *message = append(out, magic, sizeof magic), *p = message;
-    p = append(p, b->keys.text, b->keys.len);
-    p = append(p, b->hashes.text, b->hashes.len);
-    p = append(p, b->records, b->len);
+    uint8_t *message = append_bytes(out, magic, sizeof magic), *p = message;
+    p = append_bytes(p, b->keys.text, b->keys.len);
+    p = append_bytes(p, b->hashes.text, b->hashes.len);
+    p = append_bytes(p, b->records, b->len);
     md5(message, (size_t)(p - message), p);
 }

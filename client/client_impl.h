@@ -287,7 +287,7 @@ static inline uint64_t client_now_ns(const struct sluice_client *c)
 /* How much of it has passed since client_now_ns() was then_ns. None, if a sleep was noticed only after that: the same turn may have read answers before. */
 static inline uint64_t client_since_ns(const struct sluice_client *c, uint64_t then_ns) { return client_now_ns(c) - min_u64(then_ns, client_now_ns(c)); }
 
-/* ---- trouble.c ---- */
+/* ---- node_error.c ---- */
 
 /* words NULL: those of the cause. */
 struct trouble trouble_make(enum trouble_cause cause, const char *words);

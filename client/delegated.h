@@ -1,5 +1,5 @@
-/* Requests that a node sends for one of its users. Not installed: only server/lane/front_client.c
- * uses this interface.
+/* Requests that a node sends on behalf of one of its users. Not installed: only
+ * server/lane/front_client.c uses this interface.
  *
  * The *_for() functions work like their counterparts in sluice.h, and send `prefix`, an encoded
  * DelegationPrefix, before each request's message. They take a reference to it. NULL sends none. */
@@ -8,13 +8,14 @@
 
 #include "client/sluice.h"
 
-/* Reference-counted bytes. A resent batch may still be queued on a connection that is closing. */
+/* Reference-counted buffer. The count is needed because a resent batch may still be queued on a
+ * connection that is closing. */
 struct blob {
     unsigned refs;
     size_t len;
     uint8_t *data; /* malloc'ed */
 };
-struct blob *blob_new(void *data, size_t len); /* takes data */
+struct blob *blob_new(void *data, size_t len); /* takes ownership of data */
 struct blob *blob_ref(struct blob *b);         /* returns b, which may be NULL */
 void blob_release(struct blob *b);
 

@@ -1,23 +1,26 @@
-/* Further connections to a node. It has several event loops (lanes), and what is sent to the one that has the shard saves a step. Which of them gets a connection is chance. */
+/* Additional connections to a node. A node has several event loops (lanes), and sending to the lane
+ * that owns the shard saves a hand-off. The client cannot choose which lane accepts a
+ * connection. */
 #include "client/client_impl.h"
 
 enum { SEEK_EVERY_MS = 20, SEEK_LATER_MS = 5000, SEEKS_PER_LANE = 6, LANES_SOUGHT_MAX = 64 };
 
-struct node *node_via_ready(struct node *n, unsigned lane, const struct node *but)
+struct node *node_via_ready(struct node *n, unsigned lane, const struct node *except)
 {
     if (n->state == NODE_READY && n->lane == lane) {
         return n;
     }
     for (struct node *f = n->further; f != NULL; f = f->further_next) {
-        if (f != but && !f->polls && f->state == NODE_READY && f->lane == lane) {
+        if (f != except && !f->polls && f->state == NODE_READY && f->lane == lane) {
             return f;
         }
     }
     return NULL;
 }
 
-/* Which lane gets a connection is chance: so they are made until one is with the lane, and given up for a while after many in vain. */
-static void seek(struct node *n)
+/* Opens one more connection to the node, in the hope that the wanted lane accepts it. Attempts are
+ * rate-limited, and pause for SEEK_LATER_MS after many misses. */
+static void connect_another_lane(struct node *n)
 {
     uint64_t now = env_now_ns(n->client->env);
     if (now < n->seek_at_ns || n->n_lanes > LANES_SOUGHT_MAX) {
@@ -35,16 +38,16 @@ static void seek(struct node *n)
         idle = f->state != NODE_READY && node_usable(f) ? f : idle;
         count++;
     }
-    bool in_vain = n->seeks >= SEEKS_PER_LANE * n->n_lanes;
-    n->seeks = in_vain ? 0 : n->seeks;
-    n->seek_at_ns = now + (uint64_t)(in_vain ? SEEK_LATER_MS : SEEK_EVERY_MS) * 1000000u;
+    bool exhausted = n->seeks >= SEEKS_PER_LANE * n->n_lanes;
+    n->seeks = exhausted ? 0 : n->seeks;
+    n->seek_at_ns = now + (uint64_t)(exhausted ? SEEK_LATER_MS : SEEK_EVERY_MS) * 1000000u;
     if (idle == NULL && count < n->n_lanes) {
         idle = node_make(n->client, n->host, n->port);
         idle->first = n;
         idle->further_next = n->further;
         n->further = idle;
     }
-    if (idle != NULL && !in_vain) {
+    if (idle != NULL && !exhausted) {
         node_connect(idle);
     }
 }
@@ -56,7 +59,7 @@ struct node *node_via(struct node *n, unsigned lane)
     }
     struct node *found = node_via_ready(n, lane - 1, NULL);
     if (found == NULL) {
-        seek(n);
+        connect_another_lane(n);
     }
     return found != NULL ? found : n;
 }

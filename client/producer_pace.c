@@ -1,26 +1,31 @@
-/* producer_pace.c: how much a producer sends at a time, and how fast. */
+/* producer_pace.c: a producer's batch sizing and rate limiting. */
 #include "client/producer_impl.h"
 
 enum {
-    QUICK_MS = 500, /* a batch must get through before the node is taken for silent */
-    PUTS_MAX = 128, /* under way to a crowded lane */
-    LINE_MS = 1000, /* in line at most: what is under way may be stuck */
-    ROOM_MIN = 205 << 10,
-    RECORDS_MIN = 1000 /* with the limits of Kinesis a shard takes so many in a second */
+    /* target round trip of a batch; it must complete before the node is considered unresponsive */
+    BATCH_TARGET_MS = 500,
+    PUTS_MAX = 128, /* limit on puts in flight to a busy lane */
+    /* longest wait for a busy lane, because the puts in flight may be stuck */
+    LANE_WAIT_MAX_MS = 1000,
+    BATCH_CAPACITY_MIN = 205 << 10,
+    /* initial record limit of a batch: one second's worth at Kinesis's shard limit */
+    RECORDS_MIN = 1000
 };
 
-/* Batches and window begin small, and grow while the line is quick and the shard takes all. On a slow line a large
- * batch takes so long that the node seems silent: it would be sent again and again. And where a limit holds, a batch of
- * many records shuts other producers out for as long as the shard needs for it. */
-static uint32_t room_of(const struct sluice_producer *p, uint64_t bytes)
+/* Returns `bytes` clamped to the allowed range of batch sizes.
+ *
+ * Batches and the send window start small, and grow while the network is fast and the shard does
+ * not throttle. On a slow network a large batch would time out and be resent forever. On a
+ * throttled shard it would lock out other producers until the shard has absorbed it. */
+static uint32_t clamp_batch_capacity(const struct sluice_producer *p, uint64_t bytes)
 {
-    return (uint32_t)min_u64(max_u64(bytes, max_u64(p->options.batch_bytes, ROOM_MIN)),
+    return (uint32_t)min_u64(max_u64(bytes, max_u64(p->options.batch_bytes, BATCH_CAPACITY_MIN)),
                              p->batch_bytes_waiting);
 }
 
 void queue_room_begin(struct queue *q)
 {
-    q->batch_room = room_of(q->p, 0);
+    q->batch_room = clamp_batch_capacity(q->p, 0);
     q->batch_records = RECORDS_MIN;
 }
 
@@ -31,15 +36,16 @@ void queue_room_learn(struct queue *q, const struct out_batch *b)
     }
     uint64_t payload = b->cost - (uint64_t)b->count * RECORD_COST;
     uint64_t ms = (env_now_ns(q->p->client->env) - b->request.started_ns) / 1000000u;
-    if (payload >= q->batch_room / 2) { /* smaller ones tell little */
-        uint64_t room = payload * QUICK_MS / max_u64(ms, 1);
-        q->batch_room = room_of(q->p, min_u64(room, 2 * (uint64_t)q->batch_room));
+    if (payload >= q->batch_room / 2) { /* smaller batches are poor throughput samples */
+        uint64_t capacity = payload * BATCH_TARGET_MS / max_u64(ms, 1);
+        q->batch_room = clamp_batch_capacity(q->p, min_u64(capacity, 2 * (uint64_t)q->batch_room));
     }
 }
 
-/* With thousands of shards each batch has a record or two, and costs a node as much as a large one. So a crowded lane gets only
- * so many at a time, and those that wait for their turn grow meanwhile. */
-static bool full(const struct node *n)
+/* Returns true if the lane is busy and has PUTS_MAX puts in flight. With thousands of shards each
+ * batch has only a record or two, yet costs the node as much as a large one. Limiting the puts lets
+ * the waiting batches grow. */
+static bool lane_is_saturated(const struct node *n)
 {
     return n->puts.crowded && n->puts.n >= PUTS_MAX;
 }
@@ -47,7 +53,7 @@ static bool full(const struct node *n)
 bool queue_turn(struct queue *q)
 {
     uint64_t waits_ns = env_now_ns(q->p->client->env) - q->open->created_ns;
-    if (q->via == NULL || !full(q->via) || waits_ns >= LINE_MS * 1000000ull) {
+    if (q->via == NULL || !lane_is_saturated(q->via) || waits_ns >= LANE_WAIT_MAX_MS * 1000000ull) {
         return true;
     }
     if (!q->in_line) {
@@ -68,13 +74,14 @@ void queue_leave_line(struct queue *q)
 void node_next_in_line(struct node *n)
 {
     struct queue *q;
-    while (!full(n) && (q = TAILQ_FIRST(&n->puts.line)) != NULL) {
+    while (!lane_is_saturated(n) && (q = TAILQ_FIRST(&n->puts.line)) != NULL) {
         queue_leave_line(q);
         queue_pump(q);
     }
 }
 
-/* A producer may keep below a shard's limit by itself (rate_percent). */
+/* Applies the producer's own per-shard rate limit (rate_percent). Returns the milliseconds to wait,
+ * or 0 if the batch may be sent now, in which case it is charged to the limit. */
 uint64_t queue_pace_ms(struct queue *q, struct out_batch *b)
 {
     enum { SHARD_BYTES = 1 << 20, SHARD_RECORDS = 1000 };
@@ -82,14 +89,14 @@ uint64_t queue_pace_ms(struct queue *q, struct out_batch *b)
     if (percent == 0) {
         return 0;
     }
-    uint64_t now = env_now_ns(q->p->client->env), through = max_u64(q->paced_ns, now);
-    if (through - now > second) {
-        b->code = SLUICE_E_THROTTLED; /* in case that it waits too long */
-        return (through - now - second) / 1000000u + 1;
+    uint64_t now = env_now_ns(q->p->client->env), paced_until = max_u64(q->paced_ns, now);
+    if (paced_until - now > second) {
+        b->code = SLUICE_E_THROTTLED; /* reported if the batch times out while waiting */
+        return (paced_until - now - second) / 1000000u + 1;
     }
     uint64_t payload = b->cost - (uint64_t)b->count * RECORD_COST;
     uint64_t bytes = payload * 100 * second / SHARD_BYTES;
     uint64_t records = b->count * 100 * second / SHARD_RECORDS;
-    q->paced_ns = through + max_u64(bytes, records) / percent;
+    q->paced_ns = paced_until + max_u64(bytes, records) / percent;
     return 0;
 }

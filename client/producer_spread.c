@@ -1,7 +1,7 @@
-/* producer_spread.c: distribution AUTO: whole batches go to the open shards in turn.
+/* producer_spread.c: distribution AUTO, which sends whole batches to the open shards round-robin.
  *
- * A record is given a hash key of its shard, once, and keeps it in every attempt. So it can be there
- * only once, and if the shard is split meanwhile, the child that has the key gets it. */
+ * A record is assigned a hash key in its shard's range once, and keeps it on every retry. It is
+ * therefore stored only once, and after a split it goes to the child that covers the key. */
 #include "client/producer_impl.h"
 
 void sluice_producer_next_shard(struct sluice_producer *p)
@@ -9,8 +9,9 @@ void sluice_producer_next_shard(struct sluice_producer *p)
     p->turn_over = true;
 }
 
-/* It waits for a leader or for room: others take the records meanwhile. */
-static bool waits(const struct queue *q)
+/* Returns true if the queue is waiting for a leader or for capacity. Other queues get the records
+ * meanwhile. */
+static bool queue_is_blocked(const struct queue *q)
 {
     return q->state != QUEUE_RUN || (q->probing && q->head != NULL);
 }
@@ -29,11 +30,11 @@ int producer_turn(struct sluice_producer *p, const struct sluice_record *r, stru
             return p->error;
         }
     }
-    if (q->open == NULL || p->turn_over || waits(q)) {
+    if (q->open == NULL || p->turn_over || queue_is_blocked(q)) {
         uint32_t tried = 0;
         do {
             p->turn = (p->turn + 1) % p->n_queues;
-        } while (++tried < p->n_queues && waits(p->queues[p->turn]));
+        } while (++tried < p->n_queues && queue_is_blocked(p->queues[p->turn]));
         p->turn_over = false;
     }
     if (p->turn + 1 < p->n_queues) {
@@ -41,8 +42,8 @@ int producer_turn(struct sluice_producer *p, const struct sluice_record *r, stru
     } else {
         memset(&last, 0xff, sizeof last);
     }
-    /* 2^64 by the golden ratio: its multiples are even over all numbers, however many there are. So
-     * the keys are even over the shard's range, and a split halves its load. */
+    /* The constant is 2^64 divided by the golden ratio. Any run of its multiples is evenly
+     * distributed, so the keys cover the shard's range evenly and a split halves the load. */
     p->hash_number += 0x9e3779b97f4a7c15u;
     hash_within(&p->first[p->turn], &last, p->hash_number, hash);
     return 0;

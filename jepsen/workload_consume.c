@@ -1,7 +1,7 @@
-/* workload_consume.c: sluice-workload consume: one of W3's workers, a program of the consumer
- * library. It writes down what it was given, when it held each shard, and which checkpoints were
- * saved. As it is killed at any moment, records stand in the file before their checkpoint is asked
- * for. */
+/* workload_consume.c: `sluice-workload consume`, one worker of workload W3, built on the consumer
+ * library. It logs the records it received, when it held each shard, and which checkpoints were
+ * saved. It can be killed at any moment, so records are written to the history file before their
+ * checkpoint is requested. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -10,32 +10,33 @@
 #include "proto/base.h"
 
 enum {
-    APPLICATION = 3000, /* its number in the history; workers have the next ones */
-    LEASE_MS = 3000,    /* so that much changes hands in a short run */
-    IDLE_MS = 200,      /* then the last records are saved as well */
-    SAVED_ONE_IN = 4,   /* calls of process_records */
-    WORK_US = 3000,     /* of such a call: a pause often strikes in the midst of one */
-    BUFFER = 4 << 20    /* lines are written whole */
+    APPLICATION = 3000, /* process number of the application in the history; workers follow it */
+    LEASE_MS = 3000,    /* short, so that leases move often in a short run */
+    IDLE_MS = 200,      /* idle time after which the last records are checkpointed too */
+    SAVED_ONE_IN = 4,   /* one in this many calls of process_records saves a checkpoint */
+    WORK_US = 3000,     /* maximum work time in process_records, so that pauses often hit it */
+    BUFFER = 4 << 20    /* stdio buffer size, large enough that lines are written whole */
 };
 
-struct worker {
+struct consume_worker {
     const char *stream;
     unsigned process, tenures;
     FILE *history;
 };
 
-/* From `initialize` to the last call for a shard. */
+/* One worker's ownership of a shard, from `initialize` to the last callback. */
 struct tenure {
-    struct worker *worker;
+    struct consume_worker *worker;
     struct history_session session;
-    uint64_t from, next, saved; /* offsets */
+    uint64_t from, next, saved; /* offsets: first record, next record, last checkpoint */
     uint64_t held_from, held_to;
 };
 
-/* A line begins; the rest, and unlocking the file, is the caller's. */
-static FILE *line(const struct tenure *t, const char *op)
+/* Locks the history file and writes the start of a line. The caller writes the rest and unlocks the
+ * file. */
+static FILE *begin_history_line(const struct tenure *t, const char *op)
 {
-    const struct worker *w = t->worker;
+    const struct consume_worker *w = t->worker;
     flockfile(w->history);
     fprintf(w->history,
             "{\"op\":\"%s\",\"p\":%u,\"app\":%d,\"stream\":\"%s\",\"shard\":%u,\"sess\":%u", op,
@@ -43,14 +44,15 @@ static FILE *line(const struct tenure *t, const char *op)
     return w->history;
 }
 
-static void line_end(FILE *f)
+static void end_history_line(FILE *f)
 {
     fflush(f);
     funlockfile(f);
 }
 
-/* What it holds now it has held since it began: nobody else can have had the shard in between. */
-static void watch(const struct sluice_consumer_shard *s, struct tenure *t)
+/* Extends the tenure's hold interval to now if the lease is still held. No other worker can have
+ * owned the shard in between. */
+static void sample_lease(const struct sluice_consumer_shard *s, struct tenure *t)
 {
     uint64_t now = history_file_clock();
     if (sluice_consumer_holds(s)) {
@@ -59,37 +61,37 @@ static void watch(const struct sluice_consumer_shard *s, struct tenure *t)
     }
 }
 
-static void tell_hold(const struct tenure *t)
+static void log_hold(const struct tenure *t)
 {
     if (t->held_from != 0) {
-        FILE *f = line(t, "hold");
+        FILE *f = begin_history_line(t, "hold");
         fprintf(f, ",\"s\":%llu,\"e\":%llu,\"from\":%llu}\n", (unsigned long long)t->held_from,
                 (unsigned long long)t->held_to, (unsigned long long)t->from);
-        line_end(f);
+        end_history_line(f);
     }
 }
 
-static int save(struct sluice_consumer_shard *s, struct tenure *t)
+static int save_checkpoint(struct sluice_consumer_shard *s, struct tenure *t)
 {
     uint64_t start = history_file_clock();
     int code = sluice_consumer_checkpoint(s, NULL);
-    FILE *f = line(t, "ckpt");
+    FILE *f = begin_history_line(t, "ckpt");
     fprintf(f, ",\"s\":%llu,\"e\":%llu,\"r\":\"%s\",\"to\":%llu}\n", (unsigned long long)start,
             (unsigned long long)history_file_clock(),
             code == 0                     ? "ok"
             : code == SLUICE_E_SUPERSEDED ? "fail"
                                           : "info",
             (unsigned long long)t->next);
-    line_end(f);
+    end_history_line(f);
     t->saved = code == 0 ? t->next : t->saved;
     return code;
 }
 
-/* ---- the program's functions -------------------------------------------------------------------- */
+/* ---- consumer callbacks ---- */
 
 static int initialize(struct sluice_consumer_shard *s, const struct sluice_consumer_position *from)
 {
-    struct worker *w = s->user;
+    struct consume_worker *w = s->user;
     struct tenure *t = xcalloc(1, sizeof *t);
     t->worker = w;
     t->from = t->next = t->saved = from != NULL ? from->offset : 0;
@@ -102,8 +104,8 @@ static int initialize(struct sluice_consumer_shard *s, const struct sluice_consu
                                  .number = __atomic_add_fetch(&w->tenures, 1, __ATOMIC_RELAXED),
                                  .shard = s->shard};
     s->state = t;
-    watch(s, t);
-    tell_hold(t);
+    sample_lease(s, t);
+    log_hold(t);
     return 0;
 }
 
@@ -120,18 +122,18 @@ static int process(struct sluice_consumer_shard *s, const struct sluice_consumer
         t->next = v->offset + 1;
     }
     history_session_flush(&t->session);
-    line_end(t->worker->history);
-    watch(s, t);
+    end_history_line(t->worker->history);
+    sample_lease(s, t);
     usleep((useconds_t)(now % WORK_US));
-    watch(s, t);
-    tell_hold(t);
+    sample_lease(s, t);
+    log_hold(t);
     if (t->next != t->saved && (r->n == 0 || now % SAVED_ONE_IN == 0)) {
-        save(s, t);
+        save_checkpoint(s, t);
     }
     return 0;
 }
 
-static int lost(struct sluice_consumer_shard *s)
+static int lease_lost(struct sluice_consumer_shard *s)
 {
     struct tenure *t = s->state;
     history_records_free(&t->session.records);
@@ -144,23 +146,24 @@ static int shard_ended(struct sluice_consumer_shard *s)
     struct tenure *t = s->state;
     flockfile(t->worker->history);
     history_session_closed(&t->session, history_file_clock(), t->next);
-    line_end(t->worker->history);
-    int code = save(s, t);
-    return code == 0 ? lost(s) : code;
+    end_history_line(t->worker->history);
+    int code = save_checkpoint(s, t);
+    return code == 0 ? lease_lost(s) : code;
 }
 
 static int shutdown_requested(struct sluice_consumer_shard *s)
 {
-    watch(s, s->state);
-    tell_hold(s->state);
-    save(s, s->state);
+    sample_lease(s, s->state);
+    log_hold(s->state);
+    save_checkpoint(s, s->state);
     return 0;
 }
 
 int consume(const char *endpoints, const char *stream, unsigned worker, FILE *history)
 {
     struct sluice_client_options client = {.endpoints = endpoints, .agent = "sluice-workload"};
-    struct worker w = {.stream = stream, .process = APPLICATION + worker, .history = history};
+    struct consume_worker w = {
+        .stream = stream, .process = APPLICATION + worker, .history = history};
     sluice_client_environment(&client);
     setvbuf(history, NULL, _IOFBF, BUFFER);
     return sluice_consumer_run(
@@ -168,7 +171,7 @@ int consume(const char *endpoints, const char *stream, unsigned worker, FILE *hi
                                           .streams = stream,
                                           .initialize = initialize,
                                           .process_records = process,
-                                          .lease_lost = lost,
+                                          .lease_lost = lease_lost,
                                           .shard_ended = shard_ended,
                                           .shutdown_requested = shutdown_requested,
                                           .user = &w,

@@ -1,6 +1,6 @@
-/* workload_scaling.c: W6: a stream on demand. Its warm throughput goes up and down, so the cluster
- * splits and merges shards by its own decision, while everything goes on. The nodes' time-scale
- * makes cool-downs short, and the retention too: hence the longest one there is. */
+/* workload_scaling.c: workload W6, an on-demand stream. Its warm throughput is raised and lowered,
+ * so the cluster splits and merges shards under load. The nodes' time scale shortens cool-downs but
+ * also the retention, so the stream uses the maximum retention. */
 #include "jepsen/workload.h"
 #include "proto/base.h"
 
@@ -23,7 +23,7 @@ void scaling_create(struct run *r, struct sluice_client *c, sluice_call_cb cb, v
     sluice_assert(sluice_call(c, FRAME_STREAM_CREATE, &m.base, NULL, cb, user) == 0);
 }
 
-static void asked(const struct sluice_result *result, void *user)
+static void update_done(const struct sluice_result *result, void *user)
 {
     struct scaling *x = user;
     if (result->code != 0 && result->outcome != SLUICE_UNKNOWN &&
@@ -36,7 +36,7 @@ static void asked(const struct sluice_result *result, void *user)
     }
 }
 
-/* Up, then down for long enough that shards are merged. */
+/* Raises the warm throughput for one turn, then lowers it long enough for shards to merge. */
 static void tick(struct env_timer *t)
 {
     struct scaling *x = container_of(t, struct scaling, timer);
@@ -46,7 +46,7 @@ static void tick(struct env_timer *t)
     m.warm_mibps = x->turn++ % (1 + CALM_TURNS) == 0
                        ? MIBPS_LEAST + (uint32_t)run_random(x->run, MIBPS_SPREAD)
                        : 0;
-    sluice_assert(sluice_call(x->client, FRAME_STREAM_UPDATE, &m.base, NULL, asked, x) == 0);
+    sluice_assert(sluice_call(x->client, FRAME_STREAM_UPDATE, &m.base, NULL, update_done, x) == 0);
 }
 
 void scaling_start(struct run *r)

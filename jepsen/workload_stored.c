@@ -1,18 +1,20 @@
-/* workload_stored.c: sluice-workload values: what a delivery has written, for the judge. */
+/* workload_stored.c: `sluice-workload values`, which prints the values in a delivery's output files
+ * for the checker. */
 #include <stdlib.h>
 
 #include "jepsen/workload.h"
 #include "proto/base.h"
 
-/* NULL: said on stderr. The bytes are the caller's. */
+/* Reads a whole file into a buffer that the caller frees. Returns NULL after printing the error to
+ * stderr. */
 static uint8_t *read_whole(const char *path, size_t *n)
 {
     FILE *f = fopen(path, "rb");
     uint8_t *data = NULL;
     *n = 0;
-    for (size_t room = 1 << 16, got = 1; f != NULL && got > 0; room *= 2) {
-        data = xrealloc(data, room);
-        got = fread(data + *n, 1, room - *n, f);
+    for (size_t capacity = 1 << 16, got = 1; f != NULL && got > 0; capacity *= 2) {
+        data = xrealloc(data, capacity);
+        got = fread(data + *n, 1, capacity - *n, f);
         *n += got;
     }
     if (f == NULL || ferror(f)) {

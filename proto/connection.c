@@ -16,7 +16,7 @@ static const char sslmode_option[] = "?sslmode=";
 
 static const struct sslmode {
     const char *name;
-    enum connection_security security; /* as libpq defines the mode */
+    enum connection_security security; /* the protection that libpq defines for this mode */
 } sslmodes[] = {
     {"disable", CONNECTION_PLAIN},        {"allow", CONNECTION_OPTIONAL},
     {"prefer", CONNECTION_OPTIONAL},      {"require", CONNECTION_UNVERIFIED},
@@ -25,7 +25,8 @@ static const struct sslmode {
 
 /* ---- addresses ---- */
 
-/* Returns true unless the connection's kind has a URL as its address. */
+/* Returns true for the kinds of connection whose address is host:port/database rather than a
+ * URL. */
 static bool is_database(const Sluice__Connection *c)
 {
     const struct job_destination *d = destination_find(c->kind);
@@ -63,7 +64,7 @@ static const char *find_user_end(const char *address)
 
 /* ---- TLS ---- */
 
-/* Returns what the address and `ca` request, whatever the field `tls` is. */
+/* Returns the protection that the address and `ca` request, ignoring the field `tls`. */
 static enum connection_security get_requested_security(const Sluice__Connection *c)
 {
     if (!is_database(c)) {
@@ -118,12 +119,12 @@ const char *connection_needs_secret(const Sluice__Connection *stored,
     if (strcmp(stored->address, next->address) != 0) {
         return "another address needs the secret once more";
     }
-    if (stored->kind != next->kind) { /* S3 only signs with it; the other kinds send it */
+    if (stored->kind != next->kind) { /* S3 only signs with the secret; the other kinds send it */
         return "another kind needs the secret once more";
     }
     enum connection_security before = connection_get_security(stored);
     if (before < CONNECTION_CHAIN_ONLY) {
-        return NULL; /* any server at that address could already receive it */
+        return NULL; /* any server at that address could already receive the secret */
     }
     if (connection_get_security(next) < before) {
         return "turning verification off needs the secret once more";
@@ -144,7 +145,8 @@ bool connection_check_security(const Sluice__Connection *c, char err[ERR_MAX])
         return err_fail(err,
                         "a connection that does not verify its server takes no CA certificates");
     }
-    if (is_database(c) && find_user_end(c->address) != NULL) { /* libpq: @name is a Unix socket */
+    if (is_database(c) && find_user_end(c->address) != NULL) {
+        /* libpq takes @name for a Unix socket */
         return err_fail(err,
                         "the address must be host:port/database, without '@': user and password "
                         "have their own settings, and Unix sockets are not supported");
@@ -192,8 +194,9 @@ static void replace_string(char **field, const char *value)
     *field = copy;
 }
 
-/* Versions without the field `tls` stored database addresses with a password, although no worker
- * could connect to them. The masked address is just as unusable. */
+/* Masks a password in a database address and, for a worker, adds the effective sslmode. Versions
+ * without the field `tls` stored addresses with a password, although no worker could connect to
+ * them. The masked address is just as unusable. */
 static void rewrite_database_address(Sluice__Connection *c, bool for_worker)
 {
     const char *user_end = find_user_end(c->address), *options = find_options(c->address);

@@ -10,7 +10,7 @@
 #include "proto/job.h"
 #include "proto/util/err.h"
 
-/* In order of increasing protection. */
+/* How a connection is secured, in order of increasing protection. */
 enum connection_security {
     CONNECTION_PLAIN,      /* no TLS */
     CONNECTION_OPTIONAL,   /* TLS if the database offers it; the server is not verified */
@@ -34,12 +34,13 @@ Sluice__Connection__Tls connection_choose_tls(const Sluice__Connection *stored,
 const char *connection_needs_secret(const Sluice__Connection *stored,
                                     const Sluice__Connection *next);
 
-/* Checks what legacy connections are exempt from. Returns false and fills `err` if `c` is invalid.
- * The message does not quote the address, which may contain a password. */
+/* Applies the security checks from which legacy connections are exempt. Returns false and fills
+ * `err` if `c` is invalid. The message does not quote the address, which may contain a password. */
 bool connection_check_security(const Sluice__Connection *c, char err[ERR_MAX]);
 
-/* Writes the warning for a legacy connection, with the commands that end it. Returns false and
- * writes "" if there is none. has_secret: the connection has a secret, which `c` may omit. */
+/* connection_format_warning() writes the warning for a legacy connection, with the commands that
+ * resolve it. It returns false and writes "" if there is none. `has_secret` is true if the
+ * connection has a secret, which `c` may omit. */
 enum { CONNECTION_WARNING_MAX = 400 };
 bool connection_format_warning(const Sluice__Connection *c, bool has_secret,
                                char out[CONNECTION_WARNING_MAX]);

@@ -8,7 +8,7 @@
 
 _Static_assert(FUNCTION_ARCHIVE_MAX % FUNCTION_PART_BYTES == 0, "the last part has a place, too");
 
-bool function_path_stays(const char *name, size_t n)
+bool function_path_is_safe(const char *name, size_t n)
 {
     if (n == 0 || name[0] == '/') {
         return false;
@@ -62,8 +62,8 @@ void function_archive_deinit(struct function_archive *a)
     a->data = NULL;
 }
 
-bool function_archive_take(struct function_archive *a, const void *key, size_t key_len,
-                           const void *data, size_t len)
+bool function_archive_add(struct function_archive *a, const void *key, size_t key_len,
+                          const void *data, size_t len)
 {
     const uint8_t *p = data;
     uint64_t at = 0;
@@ -75,12 +75,12 @@ bool function_archive_take(struct function_archive *a, const void *key, size_t k
         at = at << 8 | p[i];
     }
     size_t n = len - FUNCTION_PART_HEAD, part = at / FUNCTION_PART_BYTES;
-    if (at >= a->size || at % FUNCTION_PART_BYTES != 0 || a->there[part] ||
+    if (at >= a->size || at % FUNCTION_PART_BYTES != 0 || a->received[part] ||
         n != min_u64(a->size - at, FUNCTION_PART_BYTES)) {
         return false;
     }
     memcpy(a->data + at, p + FUNCTION_PART_HEAD, n);
-    a->there[part] = true;
+    a->received[part] = true;
     a->missing -= n;
     uint8_t hash[FUNCTION_HASH];
     if (a->missing > 0) {
@@ -90,7 +90,7 @@ bool function_archive_take(struct function_archive *a, const void *key, size_t k
     if (memcmp(hash, a->hash, sizeof hash) == 0) {
         return true;
     }
-    memset(a->there, 0, sizeof a->there);
+    memset(a->received, 0, sizeof a->received);
     a->missing = a->size;
     return false;
 }

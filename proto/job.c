@@ -37,7 +37,8 @@ void job_records_name(const char *full, char *out, size_t size)
 Sluice__JobKind job_of_records(const char *stream, const char **name)
 {
     Sluice__JobKind kind = job_split(stream + 1, name);
-    if (kind == SLUICE__JOB_KIND__JOB_NONE) { /* deliveries were there first */
+    if (kind == SLUICE__JOB_KIND__JOB_NONE) {
+        /* deliveries predate the other kinds, so their stream names have no prefix */
         *name = stream + 1;
         kind = SLUICE__JOB_KIND__DELIVERY;
     }

@@ -1,5 +1,5 @@
-/* job.h: names of jobs, which settings of them can be carried out, and what they need. Shared by all that
- * make jobs or run them: nodes, the command line, AWS's API, workers. Pure. */
+/* job.h: names of jobs, validation of their settings, and their dependencies. Shared by nodes, the
+ * command line, the AWS API and workers. No I/O. */
 #ifndef SLUICE_PROTO_JOB_H
 #define SLUICE_PROTO_JOB_H
 
@@ -11,56 +11,66 @@
 
 enum { JOB_NAME_MAX = 64, JOB_FULL_NAME_MAX = 80 };
 
-/* "delivery", "mapping", "query" or "function"; "" for others. A job's application is called by it and the job's
- * name: "delivery:logs". */
+/* Returns the name of a kind of job: "delivery", "mapping", "query" or "function"; "" for others. A
+ * job's application is named after its kind and its name, as in "delivery:logs". */
 const char *job_noun(Sluice__JobKind kind);
-/* Takes "delivery:logs" or "delivery/logs" apart. *name points into the text. JOB_NONE: it is neither. */
+/* Splits "delivery:logs" or "delivery/logs". Returns the kind and points *name into `full`. Returns
+ * JOB_NONE if it has neither form. */
 Sluice__JobKind job_split(const char *full, const char **name);
 
-/* The hidden stream of its records (job_has_records()): ">logs" of a delivery, ">function:f", ">query:q". `full`: as above.
- * Cut at `size`. */
+/* Writes the name of a job's hidden stream of records (see job_has_records()): ">logs" for a
+ * delivery, ">function:f" or ">query:q". `full` is a name such as "delivery:logs". Truncates to
+ * `size`. */
 void job_records_name(const char *full, char *out, size_t size);
-/* Whose such a stream is. *name points into the text. */
+/* Returns the kind of job that owns a hidden stream of records, and points *name at the job's name
+ * in `stream`. */
 Sluice__JobKind job_of_records(const char *stream, const char **name);
 
-/* What people call a stream: "stream orders", "application billing", and of a job's hidden ones "delivery logs" and "query q".
- * Cut if it is longer. */
+/* stream_title() writes a stream's name for messages: "stream orders", "application billing", or
+ * "delivery logs" and "query q" for a job's hidden streams. Long names are truncated. */
 enum { STREAM_TITLE_MAX = 64 };
-const char *stream_title(const char *stream, char out[STREAM_TITLE_MAX]); /* out */
+const char *stream_title(const char *stream, char out[STREAM_TITLE_MAX]); /* returns `out` */
 
 /* Returns the noun of a kind of connection, such as "s3", or "" if the kind is unknown. */
 const char *connection_noun(Sluice__Connection__Kind kind);
 
-/* Can these settings be carried out, as far as that can be told without the cluster and the store? Else
- * `why` names the setting and what it may be. The ranges are those of Amazon Firehose and AWS Lambda. */
-bool job_ok(const Sluice__JobInfo *job, char why[ERR_MAX]); /* those of its kind */
-bool delivery_ok(const Sluice__Delivery *d, char why[ERR_MAX]);
-/* Of a query's inputs and tables, and what a stream was declared to have: names, types, and how much all of it is. */
+/* These functions validate settings, as far as that is possible without the cluster and the
+ * destination. They return false with a message in `err` that names the setting and its valid
+ * values. The ranges are those of Amazon Data Firehose and AWS Lambda. */
+/* validates the settings of the job's kind */
+bool job_ok(const Sluice__JobInfo *job, char err[ERR_MAX]);
+bool delivery_ok(const Sluice__Delivery *d, char err[ERR_MAX]);
+/* Limits for query_columns_ok(), which validates the names, types and total size of the columns of
+ * a query's input or table, or of a stream's declared schema. */
 enum { QUERY_COLUMNS_MAX = 1000, QUERY_COLUMNS_BYTES = 64 << 10, QUERY_TABLES_MAX = 16 };
-bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char why[ERR_MAX]);
+bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char err[ERR_MAX]);
 /* Returns true if the delivery's COPY statements carry the staging connection's keys to Redshift.
  * They do not if its options of COPY name an IAM_ROLE. */
 bool delivery_sends_staging_key(const Sluice__Delivery *d);
-/* The SQL type of a Parquet column: "BIGINT" for "bigint". NULL: there is no such type. */
+/* Returns the SQL type for a Parquet column's type name, such as "BIGINT" for "bigint", or NULL if
+ * it is unknown. */
 const char *delivery_column_type(const char *type);
-/* Can ICU write times by this pattern p of Java's DateTimeFormatter, of len bytes? */
+/* Returns true if `p`, of `len` bytes, is a pattern of Java's DateTimeFormatter that ICU can
+ * format. */
 bool delivery_time_ok(const char *p, size_t len);
-/* The same for a connection, but for its name and secret. */
-bool connection_ok(const Sluice__Connection *c, char why[ERR_MAX]);
+/* Validates a connection, except for its name and secret. Returns false and fills `err` if it is
+ * invalid. */
+bool connection_ok(const Sluice__Connection *c, char err[ERR_MAX]);
 
-/* The connections that a job needs. */
+/* A connection that a job needs. job_needs() lists them and returns their number. */
 struct job_need {
     Sluice__Connection__Kind kind;
-    char **name; /* in the job's settings; "": the default */
+    /* points to the connection's name in the job's settings; "": the default connection */
+    char **name;
 };
 enum { JOB_NEEDS_MAX = QUERY_TABLES_MAX };
 size_t job_needs(Sluice__JobInfo *job, struct job_need out[JOB_NEEDS_MAX]);
-/* Is that its source, or one of them? */
+/* Returns true if `stream` is one of the job's sources. */
 bool job_reads(const Sluice__JobInfo *job, const char *stream);
-/* The function that it calls; "": none. */
+/* Returns the name of the function that the job calls, or "" if there is none. */
 const char *job_function(const Sluice__JobInfo *job);
-/* It has a hidden stream of records beside its application: what is put to a delivery directly, a function's
- * code, or what a query groups and joins. */
+/* Returns true if the job has a hidden stream of records in addition to its application: for a
+ * delivery's direct puts, a function's code, or the rows that a query groups and joins. */
 bool job_has_records(const Sluice__JobInfo *job);
 
 #endif

@@ -1,5 +1,5 @@
-/* job_check.h: checks that the settings of all kinds of jobs need (job.h). Each returns false with `why`,
- * which names the setting. Pure. */
+/* job_check.h: helpers for validating the settings of all kinds of jobs (job.h). On failure each
+ * returns false, with a message in `err` that names the setting. No I/O. */
 #ifndef SLUICE_PROTO_JOB_CHECK_H
 #define SLUICE_PROTO_JOB_CHECK_H
 
@@ -8,10 +8,12 @@
 #include "proto/job.h"
 #include "proto/util/err.h"
 
-/* UTF-8 without control characters, of at most `max` bytes. */
-bool job_text_ok(const char *what, const char *text, size_t max, char why[ERR_MAX]);
-/* 0 is the default, and so in every range. */
-bool job_range_ok(const char *what, uint64_t value, uint64_t least, uint64_t most, const char *unit,
-                  char why[ERR_MAX]);
+/* Checks that `text` is UTF-8 without control characters, of at most `max` bytes. `what` names the
+ * setting. */
+bool job_text_ok(const char *what, const char *text, size_t max, char err[ERR_MAX]);
+/* Checks that `value` is within the inclusive range. 0 selects the default, so it is always
+ * valid. */
+bool job_range_ok(const char *what, uint64_t value, uint64_t min, uint64_t max, const char *unit,
+                  char err[ERR_MAX]);
 
 #endif

@@ -1,8 +1,8 @@
-/* json_reader.h: a strict reader of JSON (RFC 8259) that works in place, one token after another.
+/* json_reader.h: a strict pull parser for JSON (RFC 8259) that works in place.
  *
- * A reader stands in a text and is pulled. Strings are unescaped where they stand: the text is written over,
- * and nothing is allocated. What is not well-formed is refused; after a refusal (BAD, -1, false) the reader is
- * not used again. Pure. */
+ * Strings are unescaped in the input buffer, which is overwritten; nothing is allocated. Malformed
+ * input is rejected. After an error (JSON_IS_BAD, -1 or false) the reader must not be used again.
+ * No I/O. */
 #ifndef SLUICE_JSON_READER_H
 #define SLUICE_JSON_READER_H
 
@@ -13,12 +13,13 @@
 enum json_token {
     JSON_IS_BAD,
     JSON_IS_NULL,
-    JSON_IS_BOOLEAN, /* .boolean */
-    JSON_IS_INTEGER, /* .integer */
-    JSON_IS_FLOAT,   /* .number; also integers of more than 18 digits */
-    JSON_IS_TEXT,    /* to be read by json_reader_text() */
-    JSON_IS_LIST,    /* entries follow: json_reader_more() before each */
-    JSON_IS_MAP      /* the same, with json_reader_key() before each value */
+    JSON_IS_BOOLEAN, /* the value is in json_reader.boolean */
+    JSON_IS_INTEGER, /* the value is in json_reader.integer */
+    /* the value is in json_reader.number; also for integers of more than 18 digits */
+    JSON_IS_FLOAT,
+    JSON_IS_TEXT, /* a string; read it with json_reader_text() */
+    JSON_IS_LIST, /* an array; call json_reader_more() before each element */
+    JSON_IS_MAP   /* an object; call json_reader_more() and json_reader_key() before each value */
 };
 
 struct json_reader {
@@ -28,20 +29,24 @@ struct json_reader {
     double number;
 };
 
-/* Where a list or map has got to. */
+/* The parser's state within one array or object. */
 struct json_level {
-    bool map, begun; /* begun: a comma comes before the next entry */
+    /* this is an object; an entry has been read, so a comma must precede the next */
+    bool map, begun;
 };
 
-/* The head of the next value. For a list or map *level is set. */
+/* Reads the start of the next value and returns its type. For an array or object, initializes
+ * *level. */
 enum json_token json_reader_next(struct json_reader *j, struct json_level *level);
-/* 1: an entry follows, 0: the list or map ended, -1: bad. */
+/* Advances to the next entry of an array or object. Returns 1 if there is one, 0 at the end, or -1
+ * on a syntax error. */
 int json_reader_more(struct json_reader *j, struct json_level *level);
-/* The key of a map's next entry, valid UTF-8 as all texts. */
+/* Reads the key of an object's next entry. Like all strings, it is valid UTF-8. Returns false on a
+ * syntax error. */
 bool json_reader_key(struct json_reader *j, const char **text, size_t *n);
-/* After JSON_IS_TEXT: the text. */
+/* Reads the string after JSON_IS_TEXT. Returns false on a syntax error. */
 bool json_reader_text(struct json_reader *j, const char **text, size_t *n);
-/* Nothing but blanks is left. */
+/* Returns true if only whitespace remains. */
 bool json_reader_ended(struct json_reader *j);
 
 #endif

@@ -29,7 +29,7 @@ static struct origin_span span_skip(struct origin_span s, size_t n)
     return (struct origin_span){s.p + n, s.n - n};
 }
 
-/* Ignores case, as schemes, host names and header names do. */
+/* Compares two spans ignoring case, as is right for schemes, host names and header names. */
 static bool spans_equal(struct origin_span a, struct origin_span b)
 {
     return a.n == b.n && (a.n == 0 || strncasecmp(a.p, b.p, a.n) == 0);
@@ -138,8 +138,8 @@ bool origin_list_check(const char *list, struct origin_span *invalid)
     return true;
 }
 
-/* Looks for the page's origin, or for the request's Host if page is NULL. Host is compared without
- * the scheme, which a proxy that terminates TLS hides. */
+/* Returns true if the list has the page's origin, or the request's Host if `page` is NULL. Host is
+ * compared without the scheme, which a proxy that terminates TLS hides. */
 static bool list_contains(const char *list, const struct origin_span *page, struct origin_span host)
 {
     struct origin_span entry;

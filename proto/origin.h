@@ -26,7 +26,8 @@ struct origin_span {
     size_t n;
 };
 
-/* Set method and tls, zero the rest, and pass each header to origin_request_add_header(). */
+/* The parts of an HTTP request on which the decision depends. Set `method` and `tls`, zero the
+ * rest, and pass each header to origin_request_add_header(). */
 struct origin_request {
     struct origin_span method;
     bool tls;
@@ -35,7 +36,8 @@ struct origin_request {
 };
 
 struct origin_policy {
-    const char *allowed;  /* a list that origin_list_check() accepts; NULL is the empty list */
+    /* allowed origins, as a list that origin_list_check() accepts; NULL is the empty list */
+    const char *allowed;
     const char *own_host; /* the listener's configured "host" or "host:port"; may be NULL */
 };
 

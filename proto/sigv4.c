@@ -5,7 +5,7 @@
 
 #include "proto/base.h"
 
-static bool unreserved(uint8_t c)
+static bool is_unreserved(uint8_t c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
            c == '_' || c == '.' || c == '~';
@@ -17,7 +17,7 @@ size_t sigv4_encode(char *out, const void *in, size_t n, bool keep_slash)
     const uint8_t *p = in;
     size_t len = 0;
     for (size_t i = 0; i < n; i++) {
-        if (unreserved(p[i]) || (keep_slash && p[i] == '/')) {
+        if (is_unreserved(p[i]) || (keep_slash && p[i] == '/')) {
             out[len++] = (char)p[i];
         } else {
             out[len++] = '%';
@@ -28,7 +28,7 @@ size_t sigv4_encode(char *out, const void *in, size_t n, bool keep_slash)
     return len;
 }
 
-/* A text for %.*s, cut. */
+/* Expands to the two arguments of %.*s for a crypt_bytes, truncated to 256 characters. */
 #define CUT(t) (int)min_u64((t).n, 256), (t).n > 0 ? (const char *)(t).p : ""
 
 void sigv4_sign(const char *kind, struct crypt_bytes timestamp, const struct sigv4_scope *scope,

@@ -1,4 +1,4 @@
-/* sigv4.h: AWS Signature version 4: what those who sign requests share with those who check them. */
+/* sigv4.h: the parts of AWS Signature Version 4 that signing and verifying requests share. */
 #ifndef SLUICE_SIGV4_H
 #define SLUICE_SIGV4_H
 
@@ -11,18 +11,19 @@
 enum { SIGV4_HEX = 2 * CRYPT_KEY + 1 };
 #define SIGV4_ALGORITHM "AWS4-HMAC-SHA256"
 
-/* What a signature is good for; date: YYYYMMDD. */
+/* The credential scope of a signature. `date` is YYYYMMDD. */
 struct sigv4_scope {
     struct crypt_bytes date, region, service;
 };
 
-/* Percent-encodes all but unreserved characters (RFC 3986), and slashes if they are not to be kept.
- * Returns the characters written: up to 3 n, and no end mark. */
+/* Percent-encodes all but the unreserved characters of RFC 3986 and, with `keep_slash`, slashes.
+ * Returns the length of the output, which is at most 3 * n and is not NUL-terminated. */
 size_t sigv4_encode(char *out, const void *in, size_t n, bool keep_slash);
 
-/* Signs "kind, timestamp, scope, rest", each on its line. kind: SIGV4_ALGORITHM; timestamp:
- * YYYYMMDDTHHMMSSZ; rest: the hash of the canonical request, in hexadecimal digits; key: of
- * crypt_signing_key(). Parts count up to 256 characters. */
+/* Signs the string whose four lines are `kind`, `timestamp`, `scope` and `rest`, and writes the
+ * signature in hex. For a request, `kind` is SIGV4_ALGORITHM, `timestamp` is YYYYMMDDTHHMMSSZ, and
+ * `rest` is the hex hash of the canonical request. `key` comes from crypt_signing_key(). The
+ * timestamp and each part of the scope are truncated to 256 characters. */
 void sigv4_sign(const char *kind, struct crypt_bytes timestamp, const struct sigv4_scope *scope,
                 const char *rest, const uint8_t key[CRYPT_KEY], char out[SIGV4_HEX]);
 

@@ -4,14 +4,17 @@
 #include <stdio.h>
 #include <string.h>
 
-static bool same(const struct address *a, const struct address *b) { return a->port == b->port && strcmp(a->host, b->host) == 0; }
+static bool address_equal(const struct address *a, const struct address *b)
+{
+    return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
 
-/* There is none, or another source tells the same. */
-static bool needless(const struct addresses *a, unsigned source)
+/* Returns true if the source has no address, or the same one as an earlier source. */
+static bool is_redundant(const struct addresses *a, unsigned source)
 {
     bool found = a->of[source].port == 0;
     for (unsigned i = 0; i < source && !found; i++) {
-        found = same(&a->of[i], &a->of[source]);
+        found = address_equal(&a->of[i], &a->of[source]);
     }
     return found;
 }
@@ -20,7 +23,7 @@ bool addresses_set(struct addresses *a, enum address_source source, const char *
 {
     struct address new = {.port = port};
     snprintf(new.host, sizeof new.host, "%s", host);
-    bool moved = a->of[source].port != 0 && !same(&a->of[source], &new);
+    bool moved = a->of[source].port != 0 && !address_equal(&a->of[source], &new);
     a->of[source] = new;
     if (moved || a->of[a->at].port == 0) {
         a->at = source;
@@ -29,10 +32,10 @@ bool addresses_set(struct addresses *a, enum address_source source, const char *
     return moved;
 }
 
-void addresses_pass(struct addresses *a, const struct address *new, bool busy)
+void addresses_set_relayed(struct addresses *a, const struct address *new, bool busy)
 {
-    if (!busy || a->at != ADDRESS_PASSED) {
-        a->of[ADDRESS_PASSED] = *new;
+    if (!busy || a->at != ADDRESS_RELAYED) {
+        a->of[ADDRESS_RELAYED] = *new;
     }
 }
 
@@ -46,11 +49,11 @@ bool addresses_next(struct addresses *a)
 {
     unsigned count = 0;
     for (unsigned i = 0; i < ADDRESS_SOURCES; i++) {
-        count += !needless(a, i);
+        count += !is_redundant(a, i);
     }
     do {
         a->at = (a->at + 1) % ADDRESS_SOURCES;
-    } while (needless(a, a->at) && count > 0);
+    } while (is_redundant(a, a->at) && count > 0);
     a->tried = (a->tried + 1) % (count > 0 ? count : 1);
     return a->tried != 0;
 }

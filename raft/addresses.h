@@ -1,4 +1,6 @@
-/* addresses.h: where another node may be reached. Nodes move, and each source may be outdated: so all are tried in turn, until that very node answers at one of them (hellos name both nodes and the cluster). */
+/* addresses.h: the candidate addresses of a peer node. Nodes move and any source may be stale, so
+ * all are tried in turn until the right node responds; the hello names both nodes and the
+ * cluster. */
 #ifndef SLUICE_ADDRESSES_H
 #define SLUICE_ADDRESSES_H
 
@@ -6,30 +8,41 @@
 #include <stdint.h>
 
 enum address_source {
-    ADDRESS_LISTED, /* the setting `cluster` */
-    ADDRESS_TOLD,   /* what the node says itself when it calls */
-    ADDRESS_SEEN,   /* where its calls come from, with the port that it tells */
-    ADDRESS_MAP,    /* the controller's map */
-    ADDRESS_PASSED, /* where a third node reaches it right now */
-    ADDRESS_REACHED, /* where it was last reached from here, in an earlier life, too */
+    ADDRESS_LISTED,     /* from the `cluster` setting */
+    ADDRESS_ADVERTISED, /* advertised by the node when it connects */
+    ADDRESS_SEEN,       /* source address of its connections, with the advertised port */
+    ADDRESS_MAP,        /* from the controller's cluster map */
+    ADDRESS_RELAYED,    /* relayed by a third node that is currently connected to it */
+    ADDRESS_REACHED,    /* last address at which this node reached it, also before a restart */
     ADDRESS_SOURCES
 };
 
 enum { ADDRESS_HOST_MAX = 64 };
-struct address { char host[ADDRESS_HOST_MAX]; uint16_t port; }; /* port 0: none */
+struct address {
+    char host[ADDRESS_HOST_MAX];
+    uint16_t port;
+}; /* port 0 means no address */
 
 struct addresses {
     struct address of[ADDRESS_SOURCES];
-    unsigned at;    /* the source in use */
-    unsigned tried; /* in vain, in a row */
+    unsigned at;    /* index of the source in use */
+    unsigned tried; /* consecutive failed attempts */
 };
 
-/* True: the source told another one before, so the node has moved, and this is the one in use now. */
-bool addresses_set(struct addresses *a, enum address_source source, const char *host, uint16_t port);
-static inline const struct address *addresses_now(const struct addresses *a) { return &a->of[a->at]; }
-/* Another node reaches it there. It waits for its turn, and interrupts nothing: nodes may differ in how they reach it. busy: the address in use is being tried, or stands, and stays as it is. */
-void addresses_pass(struct addresses *a, const struct address *new, bool busy);
-/* The node was reached, or not: then the next one is in use. False: all have been tried since it was reached, or since this was last false. */
+/* Sets the address from one source. Returns true if it replaces a different one: the node has
+ * moved, and this address becomes current. */
+bool addresses_set(struct addresses *a, enum address_source source, const char *host,
+                   uint16_t port);
+static inline const struct address *addresses_current(const struct addresses *a)
+{
+    return &a->of[a->at];
+}
+/* Stores an address relayed by another node. It is tried in its turn and interrupts nothing,
+ * because nodes may reach a peer by different routes. If `busy` (the current address is connecting
+ * or connected), the current address is not overwritten. */
+void addresses_set_relayed(struct addresses *a, const struct address *new, bool busy);
+/* addresses_reached() records that the current address works. addresses_next() advances after a
+ * failure, and returns false each time all addresses have been tried without success. */
 void addresses_reached(struct addresses *a);
 bool addresses_next(struct addresses *a);
 

@@ -114,7 +114,7 @@ bool links_where(const struct links *l, uint32_t node, struct address *out)
     const struct links_peer *p = links_peer_find(l, node);
     bool known = p != NULL && p->state == LINKS_READY;
     if (known) {
-        *out = *addresses_now(&p->addresses);
+        *out = *addresses_current(&p->addresses);
     }
     return known;
 }

@@ -1,25 +1,35 @@
-/* links_pass.c: nodes tell each other where the third ones are, so that one peer is enough for a node that comes back after others have moved.
+/* links_pass.c: nodes relay each other's addresses, so that one reachable peer is enough for a node
+ * that returns after others have moved.
  *
- * Each liveness record tells of one more peer. Only what the sender itself has reached is told, and only while that connection stands: a wrong address is never passed on, and an outdated one
- * no longer than its node goes unmissed. The receiver keeps one such address per peer, and tries it like all others (addresses.h). */
+ * Each liveness record carries the address of one more peer. The sender relays only addresses to
+ * which it is currently connected, so a wrong address never spreads, and a stale one only until the
+ * failure is detected. The receiver keeps one relayed address per peer and tries it like the others
+ * (addresses.h). */
 #include "raft/links_impl.h"
 
-/* Such an address is another machine's own there. */
-static bool is_loopback(const struct address *a) { return strncmp(a->host, "127.", 4) == 0 || strcmp(a->host, "::1") == 0 || strcmp(a->host, "localhost") == 0; }
+/* Returns true for a loopback address, which would mean a different host on another machine. */
+static bool is_loopback(const struct address *a)
+{
+    return strncmp(a->host, "127.", 4) == 0 || strcmp(a->host, "::1") == 0 ||
+           strcmp(a->host, "localhost") == 0;
+}
 
 static bool worth_passing(const struct links_peer *p, const struct links_peer *to)
 {
     const struct address *at = &p->addresses.of[ADDRESS_REACHED];
-    return p != to && p->state == LINKS_READY && at->port != 0 && (!is_loopback(at) || is_loopback(&to->addresses.of[ADDRESS_REACHED]));
+    return p != to && p->state == LINKS_READY && at->port != 0 &&
+           (!is_loopback(at) || is_loopback(&to->addresses.of[ADDRESS_REACHED]));
 }
 
 uint32_t links_pass(struct links_peer *to, uint8_t out[LINKS_PASS_MAX])
 {
     const struct links *l = to->links;
     const struct links_peer *next = NULL;
-    for (unsigned i = 0; i < l->n_peers; i++) { /* the lowest above the last one, else the lowest of all */
+    for (unsigned i = 0; i < l->n_peers; i++) {
+        /* round-robin: the lowest node id above the last one relayed, else the lowest */
         const struct links_peer *p = l->peers[i];
-        if (worth_passing(p, to) && (next == NULL || (next->node <= to->passed && p->node > to->passed))) {
+        if (worth_passing(p, to) &&
+            (next == NULL || (next->node <= to->passed && p->node > to->passed))) {
             next = p;
         }
     }
@@ -46,7 +56,7 @@ void links_take_passed(struct links *l, const void *payload, uint32_t n)
     for (unsigned i = 0; i < l->n_peers && at.port != 0; i++) {
         struct links_peer *p = l->peers[i];
         if (p->node == get_u32(bytes)) {
-            addresses_pass(&p->addresses, &at, p->state != LINKS_IDLE);
+            addresses_set_relayed(&p->addresses, &at, p->state != LINKS_IDLE);
         }
     }
 }

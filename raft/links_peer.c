@@ -461,7 +461,7 @@ void links_peer_connect(struct links_peer *p)
     if (l->o.secure != NULL) {
         l->o.secure(l->o.arg, &c->conn, p->node);
     }
-    const struct address *at = addresses_now(&p->addresses);
+    const struct address *at = addresses_current(&p->addresses);
     int rv = env_connect(l->o.env, &c->conn, at->host, at->port);
     if (rv != 0) {
         frame_reader_deinit(&c->reader);

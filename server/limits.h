@@ -1,4 +1,4 @@
-/* limits.h: bounds of a cluster that more than one folder of the server needs. */
+/* limits.h: cluster limits that several directories of the server need. */
 #ifndef SLUICE_LIMITS_H
 #define SLUICE_LIMITS_H
 
@@ -7,15 +7,16 @@
 enum {
     NODES_MAX = 64,
     REPLICAS_MAX = 7,
-    LANES_MAX = 64,         /* journals of a node */
-    CALLER_ENDPOINT_MAX = 32 /* characters of a private endpoint's name */
+    LANES_MAX = 64,          /* maximum number of lanes (and so journals) of a node */
+    CALLER_ENDPOINT_MAX = 32 /* maximum length of a private endpoint's name */
 };
 
-/* What a shard takes in a second: above it batches are refused, and by it the load of a shard is
- * judged. From the settings, by settings_write_limits(); never 0. */
+/* Write limits of one shard, per second. Batches above them are throttled, and a shard's load is
+ * measured against them. settings_write_limits() derives them from the settings; they are never
+ * 0. */
 struct write_limits {
     uint64_t bytes_per_s, records_per_s;
 };
-enum { WRITE_BYTES_USUAL = 1 << 20, WRITE_RECORDS_USUAL = 1000 };
+enum { WRITE_BYTES_DEFAULT = 1 << 20, WRITE_RECORDS_DEFAULT = 1000 };
 
 #endif

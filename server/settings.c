@@ -210,8 +210,8 @@ bool settings_auth(const struct settings *s) { return strcmp(s->auth, "on") == 0
 
 struct write_limits settings_write_limits(const struct settings *s)
 {
-    return (struct write_limits){.bytes_per_s = s->shard_bytes_per_s != 0 ? s->shard_bytes_per_s : WRITE_BYTES_USUAL,
-                                 .records_per_s = s->shard_records_per_s != 0 ? s->shard_records_per_s : WRITE_RECORDS_USUAL};
+    return (struct write_limits){.bytes_per_s = s->shard_bytes_per_s != 0 ? s->shard_bytes_per_s : WRITE_BYTES_DEFAULT,
+                                 .records_per_s = s->shard_records_per_s != 0 ? s->shard_records_per_s : WRITE_RECORDS_DEFAULT};
 }
 
 bool settings_loopback(const char *address)

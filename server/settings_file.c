@@ -1,9 +1,10 @@
-/* settings_file.c: the configuration file, as people bring it: any line ends, a byte order mark, remarks behind values, values in quotes.
+/* settings_file.c: parser of the configuration file. It accepts any line endings, a byte order
+ * mark, trailing comments and quoted values.
  *
- *   key = value        # a remark
- *   key = "value"      ; quotes keep blanks and # in a value
+ *   key = value        # a comment
+ *   key = "value"      ; quotes preserve whitespace and # in a value
  *
- * It is read whole before a line of it counts, so a file that cannot be read to its end changes nothing. */
+ * The whole file is read before any line is applied, so a read error changes no setting. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,47 +18,53 @@
 
 enum { FILE_MAX_BYTES = 1 << 20 };
 
-static const char mark[] = "\xef\xbb\xbf"; /* UTF-8's byte order mark */
+static const char utf8_bom[] = "\xef\xbb\xbf"; /* UTF-8's byte order mark */
 
-/* code: -EIO and the like, or 0 if it is the file that is wrong. A disk may come back, so that another start helps. */
-static int refuse_file(const char *path, const char *why, int code, char err[256])
+/* Writes the message for an unreadable configuration file to `err`. `code` is a negative errno, or
+ * 0 if the content is invalid. Returns -EIO for a disk error that a restart may clear, otherwise
+ * SLUICE_E_INVALID. */
+static int file_error(const char *path, const char *reason, int code, char err[256])
 {
-    snprintf(err, 256, "cannot read the configuration file %.120s: %s", path, why);
+    snprintf(err, 256, "cannot read the configuration file %.120s: %s", path, reason);
     return code == -EIO || code == -ESTALE || code == -ETIMEDOUT ? -EIO : SLUICE_E_INVALID;
 }
 
-/* The text without its byte order mark (free *text), or why there is none. */
+/* Reads the file into *text without its byte order mark; the caller frees *text. Returns 0, or an
+ * error code with a message in `err`. */
 static int read_file(const char *path, char **text, char err[256])
 {
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        return refuse_file(path, strerror(errno), -errno, err);
+        return file_error(path, strerror(errno), -errno, err);
     }
     char *p = xmalloc(FILE_MAX_BYTES + 1);
     errno = 0;
     size_t n = fread(p, 1, FILE_MAX_BYTES + 1, file);
     int code = ferror(file) ? -errno : 0;
-    const char *why = code != 0 ? strerror(-code) : n > FILE_MAX_BYTES ? "it is larger than 1 MiB" : NULL;
+    const char *reason = code != 0            ? strerror(-code)
+                         : n > FILE_MAX_BYTES ? "it is larger than 1 MiB"
+                                              : NULL;
     fclose(file);
-    if (why == NULL && n >= 2 && (memcmp(p, "\xff\xfe", 2) == 0 || memcmp(p, "\xfe\xff", 2) == 0)) {
-        why = "it is in UTF-16: save it as UTF-8";
-    } else if (why == NULL && memchr(p, 0, n) != NULL) {
-        why = "it is no text (there are zero bytes in it): save it as UTF-8";
+    if (reason == NULL && n >= 2 &&
+        (memcmp(p, "\xff\xfe", 2) == 0 || memcmp(p, "\xfe\xff", 2) == 0)) {
+        reason = "it is in UTF-16: save it as UTF-8";
+    } else if (reason == NULL && memchr(p, 0, n) != NULL) {
+        reason = "it is no text (there are zero bytes in it): save it as UTF-8";
     }
-    if (why != NULL) {
+    if (reason != NULL) {
         free(p);
-        return refuse_file(path, why, code, err);
+        return file_error(path, reason, code, err);
     }
     p[n] = 0;
-    if (strncmp(p, mark, strlen(mark)) == 0) {
-        memmove(p, p + strlen(mark), n - strlen(mark) + 1);
+    if (strncmp(p, utf8_bom, strlen(utf8_bom)) == 0) {
+        memmove(p, p + strlen(utf8_bom), n - strlen(utf8_bom) + 1);
     }
     *text = p;
     return 0;
 }
 
-static int take_line(struct settings *s, const struct ini_reader *r, enum ini_result result,
-                     char err[ERR_MAX])
+static int parse_line(struct settings *s, const struct ini_reader *r, enum ini_result result,
+                      char err[ERR_MAX])
 {
     switch (result) {
     case INI_SECTION:
@@ -87,10 +94,10 @@ int settings_load_file(struct settings *s, const char *path, char err[256])
     }
     struct ini_reader r = ini_open(text, INI_NODE);
     for (enum ini_result result; code == 0 && (result = ini_next(&r)) != INI_END;) {
-        char why[ERR_MAX];
-        code = take_line(s, &r, result, why);
+        char reason[ERR_MAX];
+        code = parse_line(s, &r, result, reason);
         if (code != 0) {
-            snprintf(err, 256, "%.80s, line %u: %.150s", path, r.line, why);
+            snprintf(err, 256, "%.80s, line %u: %.150s", path, r.line, reason);
         }
     }
     free(text);

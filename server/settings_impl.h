@@ -1,11 +1,12 @@
-/* settings_impl.h: what the settings*.c files share. Nothing else includes it. */
+/* settings_impl.h: private declarations shared by the settings*.c files. */
 #ifndef SLUICE_SETTINGS_IMPL_H
 #define SLUICE_SETTINGS_IMPL_H
 
 #include "server/settings.h"
 
 enum setting_type { TYPE_TEXT, TYPE_NUMBER, TYPE_SIZE, TYPE_BOOL };
-enum setting_applies { APPLIES_NODE, APPLIES_FIRST, APPLIES_STREAMS, APPLIES_BOTH }; /* settings_list.h */
+/* when a setting takes effect; see settings_list.h */
+enum setting_applies { APPLIES_NODE, APPLIES_FIRST, APPLIES_STREAMS, APPLIES_BOTH };
 
 struct setting {
     const char *name;
@@ -17,19 +18,25 @@ struct setting {
     const char *text;
 };
 
-/* The i-th of the list; NULL: there are not as many. */
+/* Returns the i-th setting of the list, or NULL if i is out of range. */
 const struct setting *setting_at(size_t i);
-/* NULL: there is none. */
+/* Returns the setting with this name, or NULL. */
 const struct setting *setting_find(const char *name);
-/* The setting that a wrong name probably means; NULL: none is near. */
+/* Returns the name of the setting closest to a misspelled name, or NULL if none is close. */
 const char *setting_meant(const char *name);
 int setting_refuse_unknown(const char *name, char err[256]);
 
-/* settings_file.c: the lines of a configuration file. SLUICE_E_INVALID with the reason, which names file and line; -EIO: it cannot be read now; or 0, and err is "" or says that the file is empty. */
+/* Applies a configuration file to `s`. Returns 0, with `err` empty or holding a warning that the
+ * file is empty; SLUICE_E_INVALID, with file, line and reason in `err`; or -EIO after a transient
+ * read error. */
 int settings_load_file(struct settings *s, const char *path, char err[256]);
-/* True for what Kubernetes and container links set beside a service called `sluice`, or `sluice-...`: SLUICE_SERVICE_HOST, SLUICE_PORT=tcp://..., SLUICE_PORT_4570_TCP_ADDR. No setting may have such a name. */
-bool settings_of_service(const char *name, const char *value);
-/* What only a real node must keep to (the hosts of the simulator have names): no plain text that other machines can reach, unless the settings say so. */
+/* Returns true for the environment variables that Kubernetes and container links define for a
+ * service named `sluice` or `sluice-...`, such as SLUICE_SERVICE_HOST, SLUICE_PORT=tcp://... and
+ * SLUICE_PORT_4570_TCP_ADDR. No setting may have such a name. */
+bool settings_is_service_variable(const char *name, const char *value);
+/* Rejects unencrypted listeners that other machines can reach, unless the settings explicitly allow
+ * them. Only real nodes run this check, because simulated hosts have names instead of loopback
+ * addresses. */
 int settings_check_plain(const struct settings *s, char err[256]);
 
 #endif

@@ -1,15 +1,18 @@
-/* settings_list.h: every setting once. The program, `sluiced --help` and deploy/manual/settings.md come from this list.
+/* settings_list.h: the table of all settings. The parser, `sluiced --help` and
+ * deploy/manual/settings.md are generated from it.
  *
- *   type     TEXT (default a string), NUMBER, SIZE (bytes, accepts KiB MiB GiB), BOOL
- *   applies  NODE: to the node, from its next start on. FIRST: at the first start with an empty data folder.
- *            STREAMS: to streams that are created after the next start. BOTH: to such streams and to the node
- *   text     full sentences, subject first */
+ *   type     TEXT (string), NUMBER, SIZE (bytes, accepts KiB MiB GiB), BOOL
+ *   applies  NODE: to the node, from its next start
+ *            FIRST: only at the first start, with an empty data directory
+ *            STREAMS: to streams created after the next start
+ *            BOTH: as NODE and STREAMS
+ *   text     help text, in full sentences with the subject first */
 #ifndef SLUICE_SETTINGS_LIST_H
 #define SLUICE_SETTINGS_LIST_H
 
 /* clang-format off */
 #define SLUICE_SETTINGS(X) \
-    /* type, field, name, default, least, most, applies, text */ \
+    /* type, field, name, default, minimum, maximum, applies, text */ \
     X(NUMBER, node_id, "node-id", 1, 1, 65535, FIRST, \
       "Number of this node. Each node of a cluster has its own number and keeps it.") \
     X(TEXT, data, "data", "./sluice-data", 0, 0, NODE, \

@@ -1,4 +1,5 @@
-/* settings_load.c: where the settings come from: flags, before the environment, before the file, before the defaults. */
+/* settings_load.c: loads the settings. In order of precedence: flags, environment, configuration
+ * file, defaults. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,8 +12,11 @@ enum { NAME_MAX_BYTES = 64 };
 
 /* ---- the environment ---- */
 
-/* SLUICE_SHARD_BYTES_PER_S -> shard-bytes-per-s. False if it is no SLUICE_ variable or too long for a setting. */
-static bool environment_name(const char *variable, char name[NAME_MAX_BYTES], const char **value)
+/* Converts an environment entry to a setting name and value: SLUICE_SHARD_BYTES_PER_S becomes
+ * shard-bytes-per-s. Returns false if the entry lacks the SLUICE_ prefix or its name is too
+ * long. */
+static bool variable_to_setting_name(const char *variable, char name[NAME_MAX_BYTES],
+                                     const char **value)
 {
     if (strncmp(variable, "SLUICE_", 7) != 0) {
         return false;
@@ -31,10 +35,11 @@ static bool environment_name(const char *variable, char name[NAME_MAX_BYTES], co
     return true;
 }
 
-/* Variables that clients use; a server started from the same shell ignores them. */
-static bool environment_of_clients(const char *name)
+/* Returns true for variables that configure clients. A server started from the same shell ignores
+ * them. */
+static bool is_client_variable(const char *name)
 {
-    static const char *const names[] = { "endpoint", "endpoints", "ca", "cert", "key", "output" };
+    static const char *const names[] = {"endpoint", "endpoints", "ca", "cert", "key", "output"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (strcmp(names[i], name) == 0) {
             return true;
@@ -43,41 +48,47 @@ static bool environment_of_clients(const char *name)
     return false;
 }
 
-bool settings_of_service(const char *name, const char *value)
+bool settings_is_service_variable(const char *name, const char *value)
 {
     const char *port = strstr(name, "port-");
     size_t n = strlen(name);
-    return strstr(name, "service-host") != NULL || strstr(name, "service-port") != NULL || (port != NULL && port[5] >= '0' && port[5] <= '9') ||
+    return strstr(name, "service-host") != NULL || strstr(name, "service-port") != NULL ||
+           (port != NULL && port[5] >= '0' && port[5] <= '9') ||
            (n >= 4 && strcmp(name + n - 4, "port") == 0 && strstr(value, "://") != NULL);
 }
 
-/* Adds a variable to the list of those that are ignored. */
-static void ignore(const char *variable, const char *name, char text[256])
+/* Appends an unknown variable to the warning in `text`, with a suggested spelling if there is
+ * one. */
+static void append_ignored_variable(const char *variable, const char *name, char text[256])
 {
     size_t n = strlen(text);
     const char *meant = setting_meant(name);
-    n += (size_t)snprintf(text + n, 256 - n, "%s%.*s", n == 0 ? "ignored, as there are no settings of these names: " : ", ", (int)strcspn(variable, "="), variable);
+    n += (size_t)snprintf(text + n, 256 - n, "%s%.*s",
+                          n == 0 ? "ignored, as there are no settings of these names: " : ", ",
+                          (int)strcspn(variable, "="), variable);
     if (meant != NULL && n < 256) {
         snprintf(text + n, 256 - n, " (did you mean %s?)", meant);
     }
 }
 
-/* Other programs, and Kubernetes, may set variables that begin like ours: what is unknown stops no node. */
+/* Applies the SLUICE_ environment variables. Unknown ones only produce a warning in `text`, because
+ * Kubernetes and other programs may set variables with this prefix. */
 static int load_environment(struct settings *s, char **environment, char text[256])
 {
-    char name[NAME_MAX_BYTES], why[ERR_MAX];
+    char name[NAME_MAX_BYTES], err[ERR_MAX];
     const char *value;
     for (char **e = environment; e != NULL && *e != NULL; e++) {
-        if (!environment_name(*e, name, &value) || strcmp(name, "config") == 0 || environment_of_clients(name) || settings_of_service(name, value)) {
+        if (!variable_to_setting_name(*e, name, &value) || strcmp(name, "config") == 0 ||
+            is_client_variable(name) || settings_is_service_variable(name, value)) {
             continue;
         }
         if (setting_find(name) == NULL) {
-            ignore(*e, name, text);
+            append_ignored_variable(*e, name, text);
             continue;
         }
-        int rc = settings_set(s, name, value, why);
+        int rc = settings_set(s, name, value, err);
         if (rc != 0) {
-            snprintf(text, 256, "environment %.*s: %.180s", (int)strcspn(*e, "="), *e, why);
+            snprintf(text, 256, "environment %.*s: %.180s", (int)strcspn(*e, "="), *e, err);
             return rc;
         }
     }
@@ -86,12 +97,15 @@ static int load_environment(struct settings *s, char **environment, char text[25
 
 /* ---- flags ---- */
 
-/* Splits argv[i] into name and value; *used: further arguments taken. */
-static int flag_parse(int argc, char **argv, int i, char name[NAME_MAX_BYTES], const char **value, int *used, char err[256])
+/* Splits the flag argv[i] into name and value. *used receives the number of additional arguments
+ * consumed. */
+static int flag_parse(int argc, char **argv, int i, char name[NAME_MAX_BYTES], const char **value,
+                      int *used, char err[256])
 {
     const char *arg = argv[i];
     if (strncmp(arg, "--", 2) != 0 || arg[2] == 0) {
-        snprintf(err, 256, "unexpected argument \"%.100s\": settings are given as --name value", arg);
+        snprintf(err, 256, "unexpected argument \"%.100s\": settings are given as --name value",
+                 arg);
         return SLUICE_E_INVALID;
     }
     arg += 2;
@@ -108,7 +122,8 @@ static int flag_parse(int argc, char **argv, int i, char name[NAME_MAX_BYTES], c
         return 0;
     }
     const struct setting *t = setting_find(name);
-    if (t != NULL && t->type == TYPE_BOOL && (i + 1 >= argc || strncmp(argv[i + 1], "--", 2) == 0)) {
+    if (t != NULL && t->type == TYPE_BOOL &&
+        (i + 1 >= argc || strncmp(argv[i + 1], "--", 2) == 0)) {
         *value = "true";
         return 0;
     }
@@ -124,7 +139,8 @@ static int flag_parse(int argc, char **argv, int i, char name[NAME_MAX_BYTES], c
     return 0;
 }
 
-/* Each flag: those that settings have are set, if s is not NULL; *config is what --config says last. */
+/* Parses all flags, and applies them to `s` unless it is NULL. *config receives the value of the
+ * last --config. */
 static int load_flags(struct settings *s, int argc, char **argv, const char **config, char err[256])
 {
     char name[NAME_MAX_BYTES];
@@ -144,13 +160,15 @@ static int load_flags(struct settings *s, int argc, char **argv, const char **co
     return 0;
 }
 
-int settings_load(struct settings *s, int argc, char **argv, char **environment, bool *help, char err[256])
+int settings_load(struct settings *s, int argc, char **argv, char **environment, bool *help,
+                  char err[256])
 {
     err[0] = 0;
     *help = false;
     settings_defaults(s);
     for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0 || strcmp(argv[i], "--version") == 0) {
+        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0 ||
+            strcmp(argv[i], "--version") == 0) {
             *help = true;
             return 0;
         }
@@ -175,7 +193,8 @@ int settings_load(struct settings *s, int argc, char **argv, char **environment,
     rc = rc == 0 ? settings_check(s, err) : rc;
     rc = rc == 0 ? settings_check_plain(s, err) : rc;
     if (rc == 0) {
-        snprintf(err, 256, "%.120s%s%s", empty, empty[0] != 0 && ignored[0] != 0 ? "; " : "", ignored);
+        snprintf(err, 256, "%.120s%s%s", empty, empty[0] != 0 && ignored[0] != 0 ? "; " : "",
+                 ignored);
     }
     return rc;
 }

@@ -1,5 +1,5 @@
-/* varint.h: unsigned numbers in as few bytes as they need: 7 bits a byte, the lowest first, as protobuf
- * writes them. */
+/* varint.h: variable-length unsigned integers as in protobuf: 7 bits per byte, least significant
+ * first. */
 #ifndef SLUICE_VARINT_H
 #define SLUICE_VARINT_H
 
@@ -7,7 +7,8 @@
 
 enum { VARINT_BYTES_MAX = 10 };
 
-/* out has room for VARINT_BYTES_MAX bytes. Returns how many were written. */
+/* Encodes v into `out`, which must hold VARINT_BYTES_MAX bytes. Returns the number of bytes
+ * written. */
 static inline size_t varint_write(uint8_t *out, uint64_t v)
 {
     size_t n = 0;
@@ -38,7 +39,7 @@ static inline uint64_t cursor_varint(struct cursor *c)
     return 0;
 }
 
-/* Small numbers of both signs as small unsigned ones. */
+/* Zigzag encoding: maps signed numbers of small magnitude to small unsigned numbers. */
 static inline uint64_t zigzag(uint64_t v)
 {
     return v << 1 ^ (0 - (v >> 63));

@@ -1,29 +1,31 @@
-/* Names that lead to simulated hosts, as a name server would tell, quickly or not; and addresses that are nobody's any more.
+/* Simulated DNS: names that resolve to simulated hosts after a configurable delay, and addresses
+ * that no host has any more.
  *
- * As behind the real door (env_uv_names.c) a look-up goes on without the connection that began it, and an older answer serves while a new one takes long. */
+ * As in the real environment (env_uv_names.c), a lookup outlives the connection that started it,
+ * and the previous result is used while a new lookup is slow. */
 #include "env_sim_impl.h"
 
 #include <stdlib.h>
 
 #define SIM_FRESH_NS 1000000000u
-#define SIM_HURRY_NS 300000000u
+#define SIM_STALE_AFTER_NS 300000000u
 
-/* What one loop has asked. */
-struct sim_asked {
-    struct sim_asked *next;
+/* One loop's lookup of a name, and its cached result. */
+struct sim_lookup {
+    struct sim_lookup *next;
     const struct sim_loop *loop;
     uint64_t began, ends;
     bool known;
-    struct sim_host *host; /* if known: what the look-up before told */
+    struct sim_host *host; /* result of the previous lookup, if `known` */
 };
 
 struct sim_record {
     struct sim_record *next;
     char *name;
-    struct sim_host *host; /* NULL: there is none */
+    struct sim_host *host; /* NULL if the name does not resolve */
     uint64_t lookup_ns;
-    bool silent;           /* an address that was a host's once */
-    struct sim_asked *asked;
+    bool silent; /* a host's former address, where packets are dropped */
+    struct sim_lookup *asked;
 };
 
 static struct sim_record *record_get(struct sim *s, const char *name, bool make)
@@ -58,9 +60,10 @@ void sim_host_readdress(struct sim_host *h, const char *address)
     h->name = sim_strdup(address);
 }
 
-static struct sim_asked *ask(struct sim *s, struct sim_record *r, const struct sim_loop *loop)
+static struct sim_lookup *get_lookup(struct sim *s, struct sim_record *r,
+                                     const struct sim_loop *loop)
 {
-    struct sim_asked *a = r->asked;
+    struct sim_lookup *a = r->asked;
     while (a != NULL && a->loop != loop) {
         a = a->next;
     }
@@ -83,7 +86,8 @@ static struct sim_asked *ask(struct sim *s, struct sim_record *r, const struct s
 struct sim_found sim_resolve(struct sim_loop *loop, const char *name)
 {
     struct sim *s = loop->sim;
-    if (strcmp(name, "127.0.0.1") == 0 || strcmp(name, "::1") == 0 || strcmp(name, "localhost") == 0) {
+    if (strcmp(name, "127.0.0.1") == 0 || strcmp(name, "::1") == 0 ||
+        strcmp(name, "localhost") == 0) {
         return (struct sim_found){.host = loop->proc->host, .at = s->now};
     }
     struct sim_host *h = sim_host_find(s, name);
@@ -91,10 +95,10 @@ struct sim_found sim_resolve(struct sim_loop *loop, const char *name)
     if (r == NULL || r->silent) {
         return (struct sim_found){.host = h, .at = s->now, .silent = r != NULL};
     }
-    struct sim_asked *a = ask(s, r, loop);
-    uint64_t hurry = max_u64(s->now, a->began + SIM_HURRY_NS);
-    if (a->known && hurry < a->ends) {
-        return (struct sim_found){.host = a->host, .at = hurry};
+    struct sim_lookup *a = get_lookup(s, r, loop);
+    uint64_t stale_at = max_u64(s->now, a->began + SIM_STALE_AFTER_NS);
+    if (a->known && stale_at < a->ends) {
+        return (struct sim_found){.host = a->host, .at = stale_at};
     }
     a->host = r->host;
     return (struct sim_found){.host = r->host, .at = max_u64(s->now, a->ends)};
@@ -106,7 +110,7 @@ void sim_names_close(struct sim *s)
         struct sim_record *r = s->records;
         s->records = r->next;
         while (r->asked != NULL) {
-            struct sim_asked *a = r->asked;
+            struct sim_lookup *a = r->asked;
             r->asked = a->next;
             free(a);
         }

@@ -1,7 +1,9 @@
-/* From the name of a host to a socket that is connected to it.
+/* Resolves a host name and connects a socket to it.
  *
- * Its addresses are tried side by side (RFC 8305): the next one when the one before has failed, or has said nothing for a moment. The first that connects wins, the others are closed. So an address
- * that swallows packets costs a moment, not the whole attempt. There is no time limit: who dials gives up by env_uv_dial_end(). */
+ * The addresses are tried concurrently, with staggered starts (Happy Eyeballs, RFC 8305): the next
+ * attempt starts when the previous one fails or after a short delay. The first to connect wins and
+ * the others are closed, so an address that drops packets costs only that delay. There is no
+ * timeout; the caller cancels with env_uv_dial_end(). */
 #include "storage/env_uv_impl.h"
 
 #include <errno.h>
@@ -10,12 +12,12 @@
 #include <unistd.h>
 
 enum {
-    NEXT_MS = 250,       /* before the next address is tried, too */
-    ALL_BEGUN_MS = 750   /* within that time each has its turn, however many there are */
+    NEXT_MS = 250,     /* delay before the next address is tried in parallel */
+    ALL_BEGUN_MS = 750 /* all attempts start within this time, however many addresses there are */
 };
 
-struct attempt {
-    LIST_ENTRY(attempt) others;
+struct dial_attempt {
+    LIST_ENTRY(dial_attempt) others;
     struct uv_dial *dial;
     uv_poll_t poll;
     int fd;
@@ -25,23 +27,26 @@ struct uv_dial {
     struct env_uv *e;
     struct uv_question question;
     struct uv_addresses to;
-    unsigned tried; /* of them */
+    unsigned tried; /* number of addresses tried so far */
     uint16_t port;
     uint64_t found_ns;
-    LIST_HEAD(, attempt) attempts;
-    struct env_timer timer; /* the next address; or, if there is nothing left to try, the end */
-    int error;              /* the first */
+    LIST_HEAD(, dial_attempt) attempts;
+    struct env_timer timer; /* starts the next attempt, or reports failure when none is left */
+    int error;              /* first error of any attempt */
     uv_dialed done;
     void *arg;
 };
 
-static void attempt_closed(uv_handle_t *handle) { free(container_of((uv_poll_t *)handle, struct attempt, poll)); }
+static void attempt_closed(uv_handle_t *handle)
+{
+    free(container_of((uv_poll_t *)handle, struct dial_attempt, poll));
+}
 
-/* Lets go of its socket, which is the caller's from then on. */
-static int attempt_end(struct attempt *a)
+/* Ends an attempt and returns its socket, which the caller then owns. */
+static int attempt_end(struct dial_attempt *a)
 {
     LIST_REMOVE(a, others);
-    uv_close((uv_handle_t *)&a->poll, attempt_closed); /* stops polling at once */
+    uv_close((uv_handle_t *)&a->poll, attempt_closed); /* stops polling immediately */
     return a->fd;
 }
 
@@ -55,7 +60,7 @@ void env_uv_dial_end(struct uv_dial *d)
     free(d);
 }
 
-static void finish(struct uv_dial *d, int result)
+static void finish_dial(struct uv_dial *d, int result)
 {
     uv_dialed done = d->done;
     void *arg = d->arg;
@@ -63,13 +68,13 @@ static void finish(struct uv_dial *d, int result)
     done(arg, result);
 }
 
-static void go_on(struct uv_dial *d);
+static void try_next_address(struct uv_dial *d);
 
 static void attempt_ready(uv_poll_t *poll, int status, int events)
 {
-    (void)status; /* the socket knows better */
+    (void)status; /* SO_ERROR gives the precise error */
     (void)events;
-    struct attempt *a = container_of(poll, struct attempt, poll);
+    struct dial_attempt *a = container_of(poll, struct dial_attempt, poll);
     struct uv_dial *d = a->dial;
     if (d->e->closing) {
         return;
@@ -82,12 +87,12 @@ static void attempt_ready(uv_poll_t *poll, int status, int events)
     }
     int fd = attempt_end(a);
     if (error == 0) {
-        finish(d, fd);
+        finish_dial(d, fd);
         return;
     }
     close(fd);
     d->error = d->error != 0 ? d->error : -error;
-    go_on(d);
+    try_next_address(d);
 }
 
 static int try_address(struct uv_dial *d, const union uv_address *to)
@@ -96,9 +101,11 @@ static int try_address(struct uv_dial *d, const union uv_address *to)
     if (fd < 0) {
         return -errno;
     }
-    struct attempt *a = calloc(1, sizeof *a);
+    struct dial_attempt *a = calloc(1, sizeof *a);
     int rc = a == NULL ? -ENOMEM : 0;
-    if (rc == 0 && connect(fd, &to->any, to->any.sa_family == AF_INET6 ? sizeof to->v6 : sizeof to->v4) != 0 && errno != EINPROGRESS && errno != EINTR) {
+    if (rc == 0 &&
+        connect(fd, &to->any, to->any.sa_family == AF_INET6 ? sizeof to->v6 : sizeof to->v4) != 0 &&
+        errno != EINPROGRESS && errno != EINTR) {
         rc = -errno;
     }
     if (rc == 0) {
@@ -111,14 +118,15 @@ static int try_address(struct uv_dial *d, const union uv_address *to)
     }
     a->dial = d;
     a->fd = fd;
-    a->poll.data = NULL; /* it belongs to a connection, and ends with it */
+    a->poll.data = NULL; /* the handle is closed with its connection, not by the loop */
     LIST_INSERT_HEAD(&d->attempts, a, others);
     uv_poll_start(&a->poll, UV_WRITABLE, attempt_ready);
     return 0;
 }
 
-/* Tries the next address that can be tried. The end is told by the timer: never inside env_connect(). */
-static void go_on(struct uv_dial *d)
+/* Starts an attempt on the next usable address. Final failure is reported from the timer, never
+ * inside env_connect(). */
+static void try_next_address(struct uv_dial *d)
 {
     while (d->tried < d->to.n) {
         union uv_address to = d->to.v[d->tried++];
@@ -141,30 +149,31 @@ static void timer_due(struct env_timer *t)
 {
     struct uv_dial *d = container_of(t, struct uv_dial, timer);
     if (d->tried == d->to.n && LIST_EMPTY(&d->attempts)) {
-        finish(d, d->error);
+        finish_dial(d, d->error);
     } else {
-        go_on(d);
+        try_next_address(d);
     }
 }
 
-static void begin(struct uv_dial *d)
+static void start_attempts(struct uv_dial *d)
 {
     d->found_ns = d->e->env.now_ns;
-    go_on(d);
+    try_next_address(d);
 }
 
-static void answered(struct uv_question *q, int status, const struct uv_addresses *a)
+static void on_resolved(struct uv_question *q, int status, const struct uv_addresses *a)
 {
     struct uv_dial *d = container_of(q, struct uv_dial, question);
     if (status != 0) {
-        finish(d, status);
+        finish_dial(d, status);
         return;
     }
     d->to = *a;
-    begin(d);
+    start_attempts(d);
 }
 
-int env_uv_dial(struct env_uv *e, const char *host, uint16_t port, uv_dialed done, void *arg, struct uv_dial **out)
+int env_uv_dial(struct env_uv *e, const char *host, uint16_t port, uv_dialed done, void *arg,
+                struct uv_dial **out)
 {
     struct uv_dial *d = calloc(1, sizeof *d);
     if (d == NULL) {
@@ -173,7 +182,7 @@ int env_uv_dial(struct env_uv *e, const char *host, uint16_t port, uv_dialed don
     *d = (struct uv_dial){.e = e, .port = port, .done = done, .arg = arg};
     int rc = env_timer_init(&e->env, &d->timer, timer_due);
     if (rc == 0 && !env_uv_address_known(host, &d->to)) {
-        rc = env_uv_ask(e, &d->question, host, &d->to, answered);
+        rc = env_uv_ask(e, &d->question, host, &d->to, on_resolved);
     }
     if (rc != 0) {
         env_timer_close(&d->timer);
@@ -182,9 +191,12 @@ int env_uv_dial(struct env_uv *e, const char *host, uint16_t port, uv_dialed don
     }
     *out = d;
     if (d->to.n > 0) {
-        begin(d);
+        start_attempts(d);
     }
     return 0;
 }
 
-uint64_t env_uv_dial_found_ns(const struct uv_dial *d) { return d->found_ns; }
+uint64_t env_uv_dial_found_ns(const struct uv_dial *d)
+{
+    return d->found_ns;
+}

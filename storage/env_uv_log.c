@@ -1,9 +1,11 @@
-/* env_uv_log.c: lines to stderr, on which no loop ever waits.
+/* env_uv_log.c: logging to stderr that never blocks an event loop.
  *
- * Whoever reads them may stop: a pipe that nobody empties, a terminal that is held, a file on a disk that hangs. So loops put lines into a buffer, and a thread of its own writes them, whole
- * lines at a time. What no longer fits is dropped and counted; a line at that place tells how many. Before the process ends, whoever ends it waits for a moment until the last lines are out.
+ * Writes to stderr can block: a full pipe, a paused terminal, a hung disk. So loops append lines to
+ * a buffer, and a dedicated thread writes whole lines. Lines that do not fit are dropped, and a
+ * line at that position reports their number. At exit, the process waits briefly for the buffer to
+ * drain.
  *
- * There is one stderr in a process, so there is one buffer: the only state of the process that loops share. */
+ * A process has one stderr and so one buffer, the only process-wide state that loops share. */
 #include "storage/env_uv.h"
 #include "storage/env_uv_impl.h"
 
@@ -15,27 +17,31 @@
 #include <unistd.h>
 
 enum {
-    ROOM = 256 << 10,      /* for lines that wait */
-    ROOM_LAST = 4 << 10,   /* beyond, for the reason of the end */
-    PIECE = 4 << 10,       /* a pipe with any room takes that much at once (PIPE_BUF), so that lines of several processes don't mix */
-    LAST_MS = 1000         /* the longest wait at the end */
+    BUFFER_BYTES = 256 << 10,      /* capacity for lines waiting to be written */
+    FATAL_RESERVE_BYTES = 4 << 10, /* extra capacity for the fatal error message */
+    /* PIPE_BUF: writes up to this size are atomic, so lines of several processes do not mix */
+    WRITE_BYTES_MAX = 4 << 10,
+    EXIT_WAIT_MS = 1000 /* longest wait for the buffer to drain at exit */
 };
 
 static struct {
-    pthread_mutex_t mutex;          /* guards all that follows */
+    pthread_mutex_t mutex; /* protects all following fields */
     pthread_cond_t filled, written;
     bool started, writing;
-    bool broken;                    /* the last write failed: nobody is there to be told of a gap */
+    bool broken; /* the last write failed, so a gap cannot be reported now */
     size_t n;
-    char lines[ROOM + ROOM_LAST];
-    uint64_t gap;                   /* lines dropped and not yet told of */
-    size_t gap_at;                  /* where: before this byte of `lines` */
-    uint64_t dropped;               /* ever */
+    char lines[BUFFER_BYTES + FATAL_RESERVE_BYTES];
+    uint64_t gap;     /* dropped lines not yet reported */
+    size_t gap_at;    /* offset in `lines` at which they were dropped */
+    uint64_t dropped; /* total of dropped lines */
     env_uv_wording wording;
     void *wording_arg;
-} err_log = {.mutex = PTHREAD_MUTEX_INITIALIZER, .filled = PTHREAD_COND_INITIALIZER, .written = PTHREAD_COND_INITIALIZER};
+} err_log = {.mutex = PTHREAD_MUTEX_INITIALIZER,
+             .filled = PTHREAD_COND_INITIALIZER,
+             .written = PTHREAD_COND_INITIALIZER};
 
-/* False if not all could be written. timeout_ms -1: as long as it takes; else a reader that takes nothing for that long ends it. */
+/* Writes n bytes to stderr. Returns false on an error, or if the reader accepts nothing for
+ * timeout_ms (-1: no timeout). */
 static bool write_all(const char *p, size_t n, int timeout_ms)
 {
     while (n > 0) {
@@ -44,8 +50,9 @@ static bool write_all(const char *p, size_t n, int timeout_ms)
         if (rc == 0) {
             return false;
         }
-        ssize_t r = rc < 0 ? rc : write(STDERR_FILENO, p, min_u64(n, PIECE));
-        if (r < 0 && errno != EINTR && errno != EAGAIN) { /* somebody may have set the shared file to O_NONBLOCK */
+        ssize_t r = rc < 0 ? rc : write(STDERR_FILENO, p, min_u64(n, WRITE_BYTES_MAX));
+        if (r < 0 && errno != EINTR && errno != EAGAIN) {
+            /* another process may have set O_NONBLOCK on the shared file */
             return false;
         }
         p += r > 0 ? r : 0;
@@ -54,9 +61,11 @@ static bool write_all(const char *p, size_t n, int timeout_ms)
     return true;
 }
 
-static size_t word(char *line, size_t size, bool fatal, const char *text)
+static size_t format_line(char *line, size_t size, bool fatal, const char *text)
 {
-    size_t n = err_log.wording != NULL ? err_log.wording(err_log.wording_arg, line, size - 1, fatal, text) : (size_t)snprintf(line, size - 1, "%s", text);
+    size_t n = err_log.wording != NULL
+                   ? err_log.wording(err_log.wording_arg, line, size - 1, fatal, text)
+                   : (size_t)snprintf(line, size - 1, "%s", text);
     n = min_u64(n, size - 2);
     line[n] = '\n';
     return n + 1;
@@ -64,10 +73,13 @@ static size_t word(char *line, size_t size, bool fatal, const char *text)
 
 /* ---- the thread ---- */
 
-/* As many whole lines as fit into a piece, or the start of a long one. */
-static size_t take(char piece[PIECE])
+/* Moves as many whole lines as fit from the buffer into `piece`, or the start of an overlong line.
+ * Returns the number of bytes. */
+static size_t dequeue_lines(char piece[WRITE_BYTES_MAX])
 {
-    size_t n = min_u64(err_log.gap > 0 && err_log.gap_at > 0 ? min_u64(err_log.n, err_log.gap_at) : err_log.n, PIECE);
+    size_t n = min_u64(err_log.gap > 0 && err_log.gap_at > 0 ? min_u64(err_log.n, err_log.gap_at)
+                                                             : err_log.n,
+                       WRITE_BYTES_MAX);
     size_t whole = n;
     while (whole > 0 && err_log.lines[whole - 1] != '\n') {
         whole--;
@@ -80,7 +92,7 @@ static size_t take(char piece[PIECE])
     return n;
 }
 
-static void lose(const char *piece, size_t n)
+static void count_lost_lines(const char *piece, size_t n)
 {
     uint64_t lines = 0;
     for (size_t i = 0; i < n; i++) {
@@ -95,39 +107,41 @@ static void *write_lines(void *arg)
 {
     (void)arg;
     pthread_setname_np(pthread_self(), "log");
-    char piece[PIECE];
+    char piece[WRITE_BYTES_MAX];
     pthread_mutex_lock(&err_log.mutex);
     for (;;) {
-        bool tell = err_log.gap > 0 && err_log.gap_at == 0 && !err_log.broken;
-        if (err_log.n == 0 && !tell) {
+        bool report_gap = err_log.gap > 0 && err_log.gap_at == 0 && !err_log.broken;
+        if (err_log.n == 0 && !report_gap) {
             err_log.writing = false;
             pthread_cond_broadcast(&err_log.written);
             pthread_cond_wait(&err_log.filled, &err_log.mutex);
             continue;
         }
         err_log.writing = true;
-        uint64_t told = tell ? err_log.gap : 0;
-        size_t n = tell ? 0 : take(piece);
+        uint64_t reported = report_gap ? err_log.gap : 0;
+        size_t n = report_gap ? 0 : dequeue_lines(piece);
         pthread_mutex_unlock(&err_log.mutex);
-        if (tell) {
+        if (report_gap) {
             char text[128];
-            snprintf(text, sizeof text, "%llu lines of the log were dropped here, because nothing took them", (unsigned long long)told);
-            n = word(piece, sizeof piece, false, text);
+            snprintf(text, sizeof text,
+                     "%llu lines of the log were dropped here, because nothing took them",
+                     (unsigned long long)reported);
+            n = format_line(piece, sizeof piece, false, text);
         }
         bool ok = write_all(piece, n, -1);
         pthread_mutex_lock(&err_log.mutex);
         err_log.broken = !ok;
         if (ok) {
-            err_log.gap -= told;
-        } else if (!tell) {
-            lose(piece, n);
+            err_log.gap -= reported;
+        } else if (!report_gap) {
+            count_lost_lines(piece, n);
         }
     }
     return NULL;
 }
 
-/* A forked child has the buffer, but not the thread. */
-static void forked(void)
+/* Resets the logger in a forked child, which inherits the buffer but not the thread. */
+static void reset_after_fork(void)
 {
     pthread_mutex_init(&err_log.mutex, NULL);
     pthread_cond_init(&err_log.filled, NULL);
@@ -137,8 +151,9 @@ static void forked(void)
     err_log.gap = 0;
 }
 
-/* At the first line, so that it has the restrictions that the process gave itself before (server/node/sandbox.h). */
-static bool start(void)
+/* Starts the writer thread, if needed. This is deferred to the first line so that the thread
+ * inherits the process's sandbox (server/node/sandbox.h). Returns false on failure. */
+static bool start_thread(void)
 {
     if (err_log.started) {
         return true;
@@ -151,20 +166,21 @@ static bool start(void)
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     if (err_log.started) {
         pthread_detach(thread);
-        pthread_atfork(NULL, NULL, forked);
+        pthread_atfork(NULL, NULL, reset_after_fork);
     }
     return err_log.started;
 }
 
 /* ---- lines ---- */
 
-static void put(const char *line, size_t n, size_t room)
+static void enqueue_line(const char *line, size_t n, size_t capacity)
 {
     bool ends = n > 0 && line[n - 1] == '\n';
     pthread_mutex_lock(&err_log.mutex);
-    if (!start()) {
-        write_all(line, n, 0); /* out of threads: what is said now is said without one, if it can be at once */
-    } else if (err_log.n + n + !ends > room) {
+    if (!start_thread()) {
+        /* no thread could be created: write directly, but only if that does not block */
+        write_all(line, n, 0);
+    } else if (err_log.n + n + !ends > capacity) {
         err_log.gap_at = err_log.gap > 0 ? err_log.gap_at : err_log.n;
         err_log.gap++;
         err_log.dropped++;
@@ -183,9 +199,10 @@ void env_uv_log_flush(void)
 {
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += LAST_MS / 1000;
+    until.tv_sec += EXIT_WAIT_MS / 1000;
     pthread_mutex_lock(&err_log.mutex);
-    while (err_log.started && (err_log.n > 0 || err_log.writing) && pthread_cond_clockwait(&err_log.written, &err_log.mutex, CLOCK_MONOTONIC, &until) == 0) {
+    while (err_log.started && (err_log.n > 0 || err_log.writing) &&
+           pthread_cond_clockwait(&err_log.written, &err_log.mutex, CLOCK_MONOTONIC, &until) == 0) {
     }
     pthread_mutex_unlock(&err_log.mutex);
 }
@@ -193,38 +210,39 @@ void env_uv_log_flush(void)
 void env_uv_log(struct env *env, const char *line, size_t n)
 {
     (void)env;
-    put(line, n, ROOM);
+    enqueue_line(line, n, BUFFER_BYTES);
 }
 
 void env_uv_warn(struct env *env, const char *text)
 {
     (void)env;
     char line[1024];
-    size_t n = word(line, sizeof line, false, text);
-    put(line, n, ROOM);
+    size_t n = format_line(line, sizeof line, false, text);
+    enqueue_line(line, n, BUFFER_BYTES);
 }
 
-/* In the place of that of proto/base.c. */
+/* Logs a fatal message and waits briefly for it to be written. Overrides the default in
+ * proto/base.c. */
 void last_words(const char *text)
 {
     char line[1024];
-    size_t n = word(line, sizeof line, true, text);
+    size_t n = format_line(line, sizeof line, true, text);
     pthread_mutex_lock(&err_log.mutex);
     bool started = err_log.started;
     pthread_mutex_unlock(&err_log.mutex);
     if (started) {
-        put(line, n, ROOM + ROOM_LAST);
+        enqueue_line(line, n, BUFFER_BYTES + FATAL_RESERVE_BYTES);
         env_uv_log_flush();
     } else {
-        write_all(line, n, LAST_MS);
+        write_all(line, n, EXIT_WAIT_MS);
     }
 }
 
-void env_uv_fatal(struct env *env, int exit_code, const char *why)
+void env_uv_fatal(struct env *env, int exit_code, const char *err)
 {
     (void)env;
     char text[900];
-    snprintf(text, sizeof text, "fatal (exit code %d): %s", exit_code, why);
+    snprintf(text, sizeof text, "fatal (exit code %d): %s", exit_code, err);
     last_words(text);
     _exit(exit_code);
 }

@@ -1,12 +1,15 @@
-/* From the name of a host to its addresses.
+/* Asynchronous host name resolution, with a cache.
  *
- * getaddrinfo() asks whatever the system is set up to ask: /etc/hosts, name servers, mDNS. It may take many seconds, if the first name server is dead, and cannot be called off. So each look-up has a
- * thread of its own, which nobody waits for: those who ask may give up, and the answer is remembered for who asks next.
+ * getaddrinfo() uses whatever the system is configured for: /etc/hosts, DNS, mDNS. It can take many
+ * seconds if the first name server is down, and cannot be canceled. So each lookup runs on a
+ * detached thread. Callers may give up, and the result is cached for the next one.
  *
- * The normal course: a question starts a look-up and is answered by it. Names may get new addresses at any time, so what is remembered does not spare the next look-up; it is the answer if that
- * takes long, and addresses are so too if it fails, unless the system says that there is no such host.
+ * A query normally starts a lookup and waits for it, because addresses may change at any time. The
+ * cached result is used if the lookup is slow. Cached addresses are also used if it fails, unless
+ * the host is reported not to exist.
  *
- * The loop may be closed before a look-up ends. Both sides meet at the desk, which lives as long as either. */
+ * The loop may close before a lookup ends. Both sides share a struct uv_desk, which is
+ * reference-counted. */
 #include "storage/env_uv_impl.h"
 
 #include <errno.h>
@@ -18,24 +21,26 @@
 #include <strings.h>
 
 enum {
-    NAMES_MAX = 256,   /* remembered by a loop */
-    LOOKUPS_MAX = 32   /* threads of a loop */
+    NAMES_MAX = 256, /* names cached per loop */
+    LOOKUPS_MAX = 32 /* concurrent lookup threads per loop */
 };
-#define FRESH_NS 1000000000u  /* so long an answer spares the next look-up: nodes have several connections each */
-#define HURRY_NS 300000000u   /* so long a look-up may take while an older answer is known */
+/* a result this recent is reused without a lookup, since nodes open several connections each */
+#define FRESH_NS 1000000000u
+/* a lookup that takes longer is bypassed with the cached result */
+#define STALE_AFTER_NS 300000000u
 
 struct uv_desk {
     pthread_mutex_t mutex;
-    struct env_uv *e; /* NULL: closed */
-    unsigned holders; /* the loop, and each look-up */
+    struct env_uv *e; /* NULL once the loop is closed */
+    unsigned holders; /* reference count: one for the loop and one per lookup */
 };
 
-/* One thread's work. Its own until it is posted to the loop. */
-struct lookup {
+/* One lookup. Its thread owns it until it is posted to the loop. */
+struct uv_lookup {
     struct env_msg msg;
     struct uv_desk *desk;
-    struct uv_name *name; /* the loop's */
-    bool posted;          /* guarded by the desk */
+    struct uv_name *name; /* cache entry, which only the loop may access */
+    bool posted;          /* protected by the desk's mutex */
     int status;
     struct uv_addresses found;
     char host[];
@@ -44,18 +49,20 @@ struct lookup {
 struct uv_name {
     struct uv_name *next;
     char *host;
-    int status;                /* the last answer: */
-    struct uv_addresses known; /* if it is 0 */
-    uint64_t answered_ns;      /* 0: never */
-    struct lookup *lookup;   /* under way */
+    int status;                /* result of the last lookup */
+    struct uv_addresses known; /* addresses, valid if status is 0 */
+    uint64_t resolved_ns;      /* time of the last result; 0 if none */
+    struct uv_lookup *lookup;  /* lookup in progress, or NULL */
     uint64_t began_ns;
     struct uv_question *questions;
-    struct env_timer hurry;  /* until they are answered as before */
+    /* completes the waiting queries with the cached result if the lookup is slow */
+    struct env_timer stale_timer;
 };
 
-/* ---- looking up ------------------------------------------------------------------------------------------------------- */
+/* ---- resolving ---- */
 
-/* Alternates between the families, beginning with the first one: if one of them leads nowhere, the second attempt is by the other (RFC 8305). */
+/* Reorders the addresses to alternate between families, keeping the first. If one family is
+ * unreachable, the second attempt uses the other (RFC 8305). */
 static void interleave(struct uv_addresses *a)
 {
     for (unsigned i = 1; i < a->n; i++) {
@@ -71,7 +78,7 @@ static void interleave(struct uv_addresses *a)
     }
 }
 
-static void take_list(const struct addrinfo *list, struct uv_addresses *out)
+static void copy_addresses(const struct addrinfo *list, struct uv_addresses *out)
 {
     out->n = 0;
     for (const struct addrinfo *i = list; i != NULL && out->n < UV_ADDRESSES_MAX; i = i->ai_next) {
@@ -107,12 +114,14 @@ static bool is_ascii(const char *text)
     return *text == '\0';
 }
 
-/* Names in other letters than ASCII are UTF-8, whatever the locale of the process. */
-static int look_up(const char *host, struct uv_addresses *out)
+/* Resolves a name with getaddrinfo(), blocking. Non-ASCII names are treated as UTF-8 whatever the
+ * locale. Returns 0 or a negative error. */
+static int resolve_blocking(const char *host, struct uv_addresses *out)
 {
     locale_t utf8 = is_ascii(host) ? (locale_t)0 : newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
     locale_t before = utf8 != (locale_t)0 ? uselocale(utf8) : (locale_t)0;
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_IDN};
+    const struct addrinfo hints = {
+        .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_IDN};
     struct addrinfo *list = NULL;
     errno = 0;
     int rc = getaddrinfo(host, NULL, &hints, &list);
@@ -122,7 +131,7 @@ static int look_up(const char *host, struct uv_addresses *out)
         freelocale(utf8);
     }
     if (status == 0) {
-        take_list(list, out);
+        copy_addresses(list, out);
         freeaddrinfo(list);
         interleave(out);
     }
@@ -131,32 +140,39 @@ static int look_up(const char *host, struct uv_addresses *out)
 
 bool env_uv_address_known(const char *host, struct uv_addresses *out)
 {
-    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
+    const struct addrinfo hints = {
+        .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
     struct addrinfo *list = NULL;
-    if (strcasecmp(host, "localhost") == 0) { /* wherever the system would find it, or not (RFC 6761) */
+    if (strcasecmp(host, "localhost") == 0) {
+        /* always loopback, whatever the system's resolver would return (RFC 6761) */
         *out = (struct uv_addresses){.n = 2};
-        out->v[0].v4 = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-        out->v[1].v6 = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+        out->v[0].v4 =
+            (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+        out->v[1].v6 =
+            (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
         return true;
     }
     if (getaddrinfo(host, NULL, &hints, &list) != 0) {
         return false;
     }
-    take_list(list, out);
+    copy_addresses(list, out);
     freeaddrinfo(list);
     return out->n > 0;
 }
 
-int env_uv_addresses(const char *host, struct uv_addresses *out) { return env_uv_address_known(host, out) ? 0 : look_up(host, out); }
+int env_uv_addresses(const char *host, struct uv_addresses *out)
+{
+    return env_uv_address_known(host, out) ? 0 : resolve_blocking(host, out);
+}
 
 void env_uv_address_port(union uv_address *a, uint16_t port)
 {
     *(a->any.sa_family == AF_INET6 ? &a->v6.sin6_port : &a->v4.sin_port) = htons(port);
 }
 
-/* ---- the desk ---------------------------------------------------------------------------------------------------------- */
+/* ---- lookup threads ---- */
 
-static void desk_leave(struct uv_desk *d) /* locked */
+static void desk_unref_and_unlock(struct uv_desk *d) /* the caller holds d->mutex */
 {
     bool last = --d->holders == 0;
     pthread_mutex_unlock(&d->mutex);
@@ -170,10 +186,10 @@ static void lookup_ended(struct env_msg *m);
 
 static void *lookup_main(void *arg)
 {
-    struct lookup *l = arg;
+    struct uv_lookup *l = arg;
     struct uv_desk *d = l->desk;
     pthread_setname_np(pthread_self(), "sluice-names");
-    l->status = look_up(l->host, &l->found);
+    l->status = resolve_blocking(l->host, &l->found);
     pthread_mutex_lock(&d->mutex);
     if (d->e != NULL) {
         l->posted = true;
@@ -181,7 +197,7 @@ static void *lookup_main(void *arg)
     } else {
         free(l);
     }
-    desk_leave(d);
+    desk_unref_and_unlock(d);
     return NULL;
 }
 
@@ -191,7 +207,7 @@ static int lookup_start(struct env_uv *e, struct uv_name *n)
         return -EAGAIN;
     }
     size_t size = strlen(n->host) + 1;
-    struct lookup *l = calloc(1, sizeof *l + size);
+    struct uv_lookup *l = calloc(1, sizeof *l + size);
     if (l == NULL) {
         return -ENOMEM;
     }
@@ -206,7 +222,7 @@ static int lookup_start(struct env_uv *e, struct uv_name *n)
     pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
     sigset_t all, old;
     sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &old); /* signals are the loops' business */
+    pthread_sigmask(SIG_SETMASK, &all, &old); /* only the loops handle signals */
     pthread_t thread;
     int rc = pthread_create(&thread, &attr, lookup_main, l);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
@@ -214,7 +230,7 @@ static int lookup_start(struct env_uv *e, struct uv_name *n)
     if (rc != 0) {
         free(l);
         pthread_mutex_lock(&e->desk->mutex);
-        desk_leave(e->desk);
+        desk_unref_and_unlock(e->desk);
         return -rc;
     }
     n->lookup = l;
@@ -223,7 +239,7 @@ static int lookup_start(struct env_uv *e, struct uv_name *n)
     return 0;
 }
 
-/* ---- questions --------------------------------------------------------------------------------------------------------- */
+/* ---- queries ---- */
 
 static void question_put(struct uv_question **list, struct uv_question *q)
 {
@@ -246,8 +262,9 @@ void env_uv_ask_no_more(struct uv_question *q)
     }
 }
 
-/* The callbacks may ask anew, or call off other questions: so these are a list of their own, and the answer a copy. */
-static void answer_all(struct uv_name *n)
+/* Completes all queries that wait for the name. Callbacks may start or cancel queries, so this
+ * works on a separate list and a copy of the result. */
+static void complete_questions(struct uv_name *n)
 {
     const int status = n->status;
     const struct uv_addresses found = n->known;
@@ -257,7 +274,7 @@ static void answer_all(struct uv_name *n)
         env_uv_ask_no_more(q);
         question_put(&list, q);
     }
-    env_timer_stop(&n->hurry);
+    env_timer_stop(&n->stale_timer);
     while (list != NULL) {
         struct uv_question *q = list;
         env_uv_ask_no_more(q);
@@ -265,32 +282,32 @@ static void answer_all(struct uv_name *n)
     }
 }
 
-static void hurry(struct env_timer *t)
+static void on_stale_timer(struct env_timer *t)
 {
-    struct uv_name *n = container_of(t, struct uv_name, hurry);
-    answer_all(n);
+    struct uv_name *n = container_of(t, struct uv_name, stale_timer);
+    complete_questions(n);
 }
 
 static void lookup_ended(struct env_msg *m)
 {
-    struct lookup *l = container_of(m, struct lookup, msg);
+    struct uv_lookup *l = container_of(m, struct uv_lookup, msg);
     struct uv_name *n = l->name;
-    struct env_uv *e = env_uv_of(n->hurry.env);
+    struct env_uv *e = env_uv_of(n->stale_timer.env);
     e->n_lookups--;
     n->lookup = NULL;
     if (l->status == 0) {
         n->known = l->found;
     }
-    bool keep = n->answered_ns != 0 && n->status == 0 && l->status != ENV_NO_HOST;
+    bool keep = n->resolved_ns != 0 && n->status == 0 && l->status != ENV_NO_HOST;
     n->status = keep ? 0 : l->status;
-    n->answered_ns = e->env.now_ns;
+    n->resolved_ns = e->env.now_ns;
     free(l);
-    answer_all(n);
+    complete_questions(n);
 }
 
 static void name_free(struct uv_name *n)
 {
-    env_timer_close(&n->hurry);
+    env_timer_close(&n->stale_timer);
     free(n->host);
     free(n);
 }
@@ -298,14 +315,18 @@ static void name_free(struct uv_name *n)
 static struct uv_name *name_get(struct env_uv *e, const char *host)
 {
     unsigned count = 0;
-    struct uv_name **oldest = NULL; /* nobody needs it now, and it was asked for before the others */
+    /* eviction candidate: the idle entry that was looked up longest ago */
+    struct uv_name **oldest = NULL;
     for (struct uv_name **at = &e->names; *at != NULL; at = &(*at)->next) {
         struct uv_name *n = *at;
         if (strcmp(n->host, host) == 0) {
             return n;
         }
         count++;
-        oldest = n->lookup == NULL && n->questions == NULL && (oldest == NULL || n->began_ns < (*oldest)->began_ns) ? at : oldest;
+        oldest = n->lookup == NULL && n->questions == NULL &&
+                         (oldest == NULL || n->began_ns < (*oldest)->began_ns)
+                     ? at
+                     : oldest;
     }
     if (count >= NAMES_MAX && oldest != NULL) {
         struct uv_name *n = *oldest;
@@ -313,7 +334,7 @@ static struct uv_name *name_get(struct env_uv *e, const char *host)
         name_free(n);
     }
     struct uv_name *n = xcalloc(1, sizeof *n);
-    if (env_timer_init(&e->env, &n->hurry, hurry) != 0) {
+    if (env_timer_init(&e->env, &n->stale_timer, on_stale_timer) != 0) {
         free(n);
         return NULL;
     }
@@ -323,26 +344,27 @@ static struct uv_name *name_get(struct env_uv *e, const char *host)
     return n;
 }
 
-int env_uv_ask(struct env_uv *e, struct uv_question *q, const char *host, struct uv_addresses *known, uv_answered answered)
+int env_uv_ask(struct env_uv *e, struct uv_question *q, const char *host,
+               struct uv_addresses *known, uv_answered answered)
 {
     struct uv_name *n = name_get(e, host);
     if (n == NULL) {
         return -ENOMEM;
     }
     uint64_t now = e->env.now_ns;
-    bool answered_before = n->answered_ns != 0;
-    if (n->lookup == NULL && (!answered_before || now - n->answered_ns >= FRESH_NS)) {
+    bool has_result = n->resolved_ns != 0;
+    if (n->lookup == NULL && (!has_result || now - n->resolved_ns >= FRESH_NS)) {
         int rc = lookup_start(e, n);
-        if (rc != 0 && !answered_before) {
+        if (rc != 0 && !has_result) {
             return rc;
         }
     }
-    if (answered_before && (n->lookup == NULL || now - n->began_ns >= HURRY_NS)) {
+    if (has_result && (n->lookup == NULL || now - n->began_ns >= STALE_AFTER_NS)) {
         *known = n->known;
         return n->status;
     }
-    if (answered_before && n->questions == NULL) {
-        env_timer_start_ns(&n->hurry, n->began_ns + HURRY_NS - now);
+    if (has_result && n->questions == NULL) {
+        env_timer_start_ns(&n->stale_timer, n->began_ns + STALE_AFTER_NS - now);
     }
     q->answered = answered;
     question_put(&n->questions, q);
@@ -350,7 +372,7 @@ int env_uv_ask(struct env_uv *e, struct uv_question *q, const char *host, struct
     return 0;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------------- */
+/* ---- opening and closing ---- */
 
 int env_uv_names_open(struct env_uv *e)
 {
@@ -372,9 +394,10 @@ void env_uv_names_stop(struct env_uv *e)
     pthread_mutex_lock(&e->desk->mutex);
     e->desk->e = NULL;
     for (struct uv_name *n = e->names; n != NULL; n = n->next) {
-        n->lookup = n->lookup != NULL && n->lookup->posted ? n->lookup : NULL; /* else its thread frees it */
+        /* a lookup that is not posted is freed by its thread */
+        n->lookup = n->lookup != NULL && n->lookup->posted ? n->lookup : NULL;
     }
-    desk_leave(e->desk);
+    desk_unref_and_unlock(e->desk);
     e->desk = NULL;
 }
 
@@ -383,7 +406,7 @@ void env_uv_names_close(struct env_uv *e)
     while (e->names != NULL) {
         struct uv_name *n = e->names;
         e->names = n->next;
-        free(n->lookup); /* it lies in the inbox, which nobody reads any more */
+        free(n->lookup); /* still in the loop's inbox, which is no longer read */
         name_free(n);
     }
 }

@@ -1,4 +1,5 @@
-/* How many processors this process may use: of the machine's, those that its affinity allows, and no more than the quota of its cgroups gives time for. */
+/* Determines how many CPUs this process may use: those in its affinity mask, limited by its
+ * cgroups' CPU quota. */
 #include <limits.h>
 #include <sched.h>
 #include <stdio.h>
@@ -8,11 +9,13 @@
 #include "proto/base.h"
 #include "storage/env_uv.h"
 
-/* "QUOTA PERIOD" of version 2, or one number per file of version 1. False: no such file, or no limit ("max", -1). */
-static bool read_numbers(const char *folder, const char *name, long long *first, long long *second)
+/* Reads "QUOTA PERIOD" from a cgroup v2 file, or one number from a v1 file. Returns false if the
+ * file is missing or sets no limit ("max" or -1). */
+static bool read_numbers(const char *directory, const char *name, long long *first,
+                         long long *second)
 {
     char path[PATH_MAX], line[64] = "", *end;
-    int n = snprintf(path, sizeof path, "%s/%s", folder, name);
+    int n = snprintf(path, sizeof path, "%s/%s", directory, name);
     FILE *f = n > 0 && (size_t)n < sizeof path ? fopen(path, "re") : NULL;
     if (f == NULL) {
         return false;
@@ -26,11 +29,12 @@ static bool read_numbers(const char *folder, const char *name, long long *first,
     return got && *first > 0;
 }
 
-static unsigned quota_of(const char *folder, unsigned limit)
+static unsigned apply_cgroup_quota(const char *directory, unsigned limit)
 {
     long long quota, period;
-    bool found = read_numbers(folder, "cpu.max", &quota, &period) ||
-                 (read_numbers(folder, "cpu.cfs_quota_us", &quota, NULL) && read_numbers(folder, "cpu.cfs_period_us", &period, NULL));
+    bool found = read_numbers(directory, "cpu.max", &quota, &period) ||
+                 (read_numbers(directory, "cpu.cfs_quota_us", &quota, NULL) &&
+                  read_numbers(directory, "cpu.cfs_period_us", &period, NULL));
     if (!found || period <= 0) {
         return limit;
     }
@@ -38,18 +42,19 @@ static unsigned quota_of(const char *folder, unsigned limit)
     return processors < (long long)limit ? (unsigned)processors : limit;
 }
 
-/* A cgroup and all above it. In a container the path can be the host's: then only its root is there, which is the container's own. */
-static unsigned quota_above(const char *root, const char *path, unsigned limit)
+/* Returns `limit` lowered to the CPU quotas of a cgroup and its ancestors. In a container the path
+ * may be the host's; then only the root exists, which is the container's own cgroup. */
+static unsigned apply_ancestor_quotas(const char *root, const char *path, unsigned limit)
 {
-    char folder[PATH_MAX];
-    int n = snprintf(folder, sizeof folder, "%s%s", root, path);
-    if (n < 0 || (size_t)n >= sizeof folder) {
+    char directory[PATH_MAX];
+    int n = snprintf(directory, sizeof directory, "%s%s", root, path);
+    if (n < 0 || (size_t)n >= sizeof directory) {
         return limit;
     }
     size_t root_len = strlen(root);
     for (;;) {
-        limit = quota_of(folder, limit);
-        char *slash = strrchr(folder + root_len, '/');
+        limit = apply_cgroup_quota(directory, limit);
+        char *slash = strrchr(directory + root_len, '/');
         if (slash == NULL) {
             return limit;
         }
@@ -57,7 +62,7 @@ static unsigned quota_above(const char *root, const char *path, unsigned limit)
     }
 }
 
-static bool names_cpu(char *controllers)
+static bool has_cpu_controller(char *controllers)
 {
     char *rest = NULL;
     for (char *c = strtok_r(controllers, ",", &rest); c != NULL; c = strtok_r(NULL, ",", &rest)) {
@@ -75,15 +80,16 @@ unsigned env_uv_quota(const char *cgroups_of_process, const char *mount, unsigne
     snprintf(v1, sizeof v1, "%s/cpu", mount);
     while (f != NULL && fgets(line, sizeof line, f) != NULL) {
         line[strcspn(line, "\n")] = '\0';
-        char *controllers = strchr(line, ':'), *path = controllers != NULL ? strchr(controllers + 1, ':') : NULL;
+        char *controllers = strchr(line, ':'),
+             *path = controllers != NULL ? strchr(controllers + 1, ':') : NULL;
         if (path == NULL) {
             continue;
         }
         *path++ = '\0';
         if (controllers[1] == '\0') {
-            limit = quota_above(mount, path, limit);
-        } else if (names_cpu(controllers + 1)) {
-            limit = quota_above(v1, path, limit);
+            limit = apply_ancestor_quotas(mount, path, limit);
+        } else if (has_cpu_controller(controllers + 1)) {
+            limit = apply_ancestor_quotas(v1, path, limit);
         }
     }
     if (f != NULL) {
@@ -96,7 +102,7 @@ unsigned env_uv_processors(void)
 {
     cpu_set_t set;
     CPU_ZERO(&set);
-    /* With more than 1,024 processors the call fails; a quota still counts. */
+    /* The call fails with more than 1,024 CPUs; a quota still applies. */
     int allowed = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : CPU_SETSIZE;
     return env_uv_quota("/proc/self/cgroup", "/sys/fs/cgroup", allowed > 0 ? (unsigned)allowed : 1);
 }

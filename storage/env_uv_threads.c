@@ -1,4 +1,4 @@
-/* Threads that share memory with a loop wait here, by the kernel's futexes. */
+/* Futex-based waiting for threads that share memory with an event loop; see env_uv_threads.h. */
 #include "storage/env_uv_threads.h"
 
 #include <errno.h>
@@ -29,7 +29,7 @@ bool env_uv_word_wait(const uint32_t *word, uint32_t value, uint64_t until_ns)
 {
     struct timespec until = {.tv_sec = (time_t)(until_ns / 1000000000u),
                              .tv_nsec = (long)(until_ns % 1000000000u)};
-    /* The only one of these calls that takes a point in time rather than a length. */
+    /* FUTEX_WAIT_BITSET takes an absolute deadline, whereas FUTEX_WAIT takes a duration. */
     long rc = syscall(SYS_futex, word, FUTEX_WAIT_BITSET_PRIVATE, value,
                       until_ns == UINT64_MAX ? NULL : &until, NULL, FUTEX_BITSET_MATCH_ANY);
     return rc == 0 || errno != ETIMEDOUT;

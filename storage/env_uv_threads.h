@@ -1,7 +1,7 @@
-/* env_uv_threads.h: for layers that any thread may call, above a loop: a lock, waiting until a word
- * changes, and whether this process is a fork. What runs on a loop alone needs none of it.
+/* env_uv_threads.h: primitives for thread-safe layers on top of an event loop: a mutex, futex wait
+ * and wake, and fork detection. Code that runs only on a loop needs none of them.
  *
- * Words are read and written by __atomic_ functions. */
+ * Futex words are read and written with the __atomic builtins. */
 #ifndef SLUICE_ENV_UV_THREADS_H
 #define SLUICE_ENV_UV_THREADS_H
 
@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Held for some instructions only, never while anything is waited for. */
+/* A mutex for very short critical sections. Never block while holding it. */
 struct env_uv_lock {
     pthread_mutex_t mutex;
 };
@@ -30,19 +30,19 @@ static inline void env_uv_unlock(struct env_uv_lock *l)
     pthread_mutex_unlock(&l->mutex);
 }
 
-/* Waits while *word is `value`, at most until until_ns (env_uv_after_ms()); UINT64_MAX: for
- * ever. May also return early: look at the word again. False: the time is over. */
+/* Blocks while *word equals `value`, at most until until_ns (from env_uv_after_ms(); UINT64_MAX:
+ * forever). It may return spuriously, so check the word again. Returns false on timeout. */
 bool env_uv_word_wait(const uint32_t *word, uint32_t value, uint64_t until_ns);
-/* Lets everybody go who waits for the word, which was changed before. The memory may be gone
- * already: nothing is read there. */
+/* Wakes all threads that wait on the word; change its value first. The word is not read, so its
+ * memory may already be freed. */
 void env_uv_word_wake(const uint32_t *word);
-/* The point in time that is so far ahead; UINT64_MAX stays what it is. */
+/* Returns the monotonic deadline `ms` from now, in ns. UINT64_MAX maps to UINT64_MAX. */
 uint64_t env_uv_after_ms(uint64_t ms);
-/* A number of the calling thread that no other thread of the process has now. Never 0. */
+/* Returns an id of the calling thread, unique among the process's live threads and never 0. */
 uint64_t env_uv_thread(void);
 
-/* A word that is 1 in this process, and 0 in each fork of it: threads do not survive a fork, and
- * locks may stay held for ever. NULL: no memory. */
+/* Returns a word that reads 1 in this process and 0 in a forked child, where threads are missing
+ * and locks may be held forever. Returns NULL if out of memory. */
 const uint32_t *env_uv_fork_mark_open(void);
 void env_uv_fork_mark_close(const uint32_t *mark);
 

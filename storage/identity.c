@@ -8,7 +8,7 @@
 
 #include "proto/base.h"
 #include "proto/crc32c.h"
-#include "storage/kept.h"
+#include "storage/reserve_file.h"
 
 #define IDENTITY_MAGIC 0x4449454349554c53ull /* "SLUICEID" */
 enum { IDENTITY_VERSION = 1, PATH_BYTES = 512, KEPT_BYTES = 32 << 10 };
@@ -83,15 +83,15 @@ static int save(struct env *env, const char *dir, const struct identity *id)
 int identity_save(struct env *env, const char *dir, const struct identity *id)
 {
     char kept[PATH_BYTES], beside[PATH_BYTES];
-    snprintf(kept, sizeof kept, "%s/" KEPT_NAME, dir);
+    snprintf(kept, sizeof kept, "%s/" RESERVE_FILE_NAME, dir);
     snprintf(beside, sizeof beside, "%s/identity.new", dir);
     int e = save(env, dir, id);
-    if (no_room(e) && env_rename(env, kept, beside) == 0) { /* the kept file becomes the new one, which so needs neither bytes nor an inode; those of the old one are free then */
+    if (is_no_space(e) && env_rename(env, kept, beside) == 0) { /* the kept file becomes the new one, which so needs neither bytes nor an inode; those of the old one are free then */
         e = save(env, dir, id);
     }
-    uint64_t have = e == 0 ? kept_bytes(env, kept) : KEPT_BYTES;
+    uint64_t have = e == 0 ? reserve_file_bytes(env, kept) : KEPT_BYTES;
     if (have < KEPT_BYTES) {
-        kept_add(env, kept, KEPT_BYTES - have); /* if that fails, the next time may do better */
+        reserve_file_grow(env, kept, KEPT_BYTES - have); /* if that fails, the next time may do better */
     }
     return e;
 }

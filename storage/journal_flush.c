@@ -307,7 +307,7 @@ static void anew_work(struct env_job *job)
 /* What was written behind a unit that found no room is written again with it, as the journal tells of units in their order. */
 static bool is_repeated(struct journal *j, struct unit *u)
 {
-    if (!no_room(u->io.status) && !(j->hungry && u->io.status == 0)) {
+    if (!is_no_space(u->io.status) && !(j->hungry && u->io.status == 0)) {
         return false;
     }
     u->submitted = false;
@@ -357,13 +357,13 @@ static int write_blocking(struct journal *j, const struct unit *u)
 static void unit_write_blocking(struct journal *j, struct unit *u)
 {
     int e = write_blocking(j, u);
-    while (no_room(e) && j->kept > 0) {
+    while (is_no_space(e) && j->kept > 0) {
         char path[JOURNAL_PATH_MAX];
         kept_path(j, path);
-        j->kept = kept_give(j->env, path, u->length);
+        j->kept = reserve_file_release(j->env, path, u->length);
         e = write_anew(j, u);
     }
-    if (no_room(e)) {
+    if (is_no_space(e)) {
         u->submitted = false;
         u->anew = true;
         space_denied(j);

@@ -1,31 +1,37 @@
-/* Holes: what is dead of a sealed segment is given back to the file system, which takes no copy of what is alive. For a disk so full of large segments that no copy fits.
+/* Hole punching: releases the dead parts of a sealed segment to the file system without copying the
+ * live ones. It is for a disk so full of large segments that no copy fits.
  *
- *   footer and block headers are read -> what is dead? -> the note of the holes is written and synced (F9) -> readers, scrubber and recovery go by it -> the holes are punched
+ * The steps are: read the footer and block headers; find the dead pages; write and sync the note
+ * that lists the holes (F9); let readers, the scrubber and recovery use it; punch the holes.
  *
- * Of a block in which something is alive the first page and the directory stay, so a punched segment tells what it holds in as many places as any other. The last block stays likewise:
- * the footer is missed if it is gone. Whatever crash follows the note, the holes are in it. They are punched anew, if room is still short: that does no harm.
+ * A block with any live record keeps its first page and its directory, so a punched segment
+ * describes its contents as redundantly as any other. So does the last block, because without it
+ * the footer would be missed. After any crash the note covers all holes. They are punched again if
+ * space is still short, which is harmless.
  *
- * What is dead stays so, whatever crash follows: needs, state records and truncates count here only as they are durable. So nothing has to be written before, for which there may be no room.
- * The file is deleted in the end, never used again. */
+ * Dead data stays dead across crashes, because needs, state records and truncates count here only
+ * once they are durable. So nothing has to be written first, for which there might be no space. A
+ * punched file is eventually deleted, never reused. */
 #include <stdlib.h>
 
 #include "storage/journal_impl.h"
 
-enum { WORTH_PART = 16, GIVE_MORE = 16 << 10 };
+enum { MIN_GAIN_DIVISOR = 16, RESERVE_MARGIN_BYTES = 16 << 10 };
 
-struct span {
+struct block_span {
     uint32_t pos, end, directory;
 };
 struct punch {
     struct env_job job;
     struct journal *journal;
-    struct segment *segment; /* pinned */
+    struct segment *segment; /* pinned until the job ends */
     struct jf_dirent *dir;
     size_t n_dir;
-    struct span *blocks;
+    struct block_span *blocks;
     size_t n_blocks, cap_blocks;
-    struct hole_map *holes; /* as they will be */
-    uint64_t kept;          /* bytes left of the file that gives room (kept.h), if it was asked */
+    struct hole_map *holes; /* hole map after this round */
+    /* remaining size of the reserve file (reserve_file.h), or UINT64_MAX if it was not used */
+    uint64_t kept;
     int status;
 };
 
@@ -81,7 +87,7 @@ uint64_t holes_bytes(const struct hole_map *m)
     return n * JF_ALIGN;
 }
 
-static void keep(struct hole_map *m, uint64_t pos, uint64_t end)
+static void keep_range(struct hole_map *m, uint64_t pos, uint64_t end)
 {
     for (uint64_t page = pos / JF_ALIGN; page * JF_ALIGN < end; page++) {
         m->bits[page / 8] &= (uint8_t) ~(1u << page % 8);
@@ -97,7 +103,7 @@ int holes_read(struct journal *j, const struct jf_segment_header *h, uint64_t fi
     size_t len = jf_holes_length(h->size);
     *out = NULL;
     if (file_size <= h->size || scan_open_direct(j, h->number, &file) != 0) {
-        return 0; /* what is dead then looks alive, and is needed by nobody */
+        return 0; /* dead records then appear live, which is harmless because nothing needs them */
     }
     uint8_t *buf = aligned_alloc(JF_ALIGN, len);
     buf = buf != NULL ? buf : memory_exhausted(NULL, len);
@@ -122,7 +128,7 @@ int holes_read(struct journal *j, const struct jf_segment_header *h, uint64_t fi
     return e;
 }
 
-/* ---- what is alive ---- */
+/* ---- finding live records ---- */
 
 static bool is_known_truncate(struct journal *j, const struct jf_dirent *d)
 {
@@ -145,16 +151,17 @@ static bool is_alive(struct journal *j, const struct segment *s, const struct jf
     }
     const struct state_record *r = state_of(j, d);
     if (r == NULL) {
-        return false; /* the journal's own, of which there are newer ones */
+        return false; /* an internal record of the journal, superseded by newer ones */
     }
     if (r->segment == 0) {
-        return record_is_needed(j, d); /* of a group that was removed, once that is durable */
+        return record_is_needed(j, d); /* its group was removed; dead once the removal is durable */
     }
     struct place newest = {.segment = r->segment, .pos = r->d.pos, .len = r->d.len};
     return !place_is_durable(j, &newest) || (r->segment == s->number && r->d.pos == d->pos);
 }
 
-/* False: the segment is not what its directory says. */
+/* Builds p->holes from the segment's directory and blocks. Returns false if the two are
+ * inconsistent. */
 static bool find_holes(struct punch *p)
 {
     const struct segment *s = p->segment;
@@ -164,8 +171,8 @@ static bool find_holes(struct punch *p)
     m->n_pages = n_pages;
     m->round = s->holes != NULL ? s->holes->round + 1 : 1;
     memset(m->bits, 0xff, (n_pages + 7) / 8);
-    keep(m, 0, JF_DATA);
-    keep(m, end, ALIGN_UP(n_pages, 8) * (uint64_t)JF_ALIGN);
+    keep_range(m, 0, JF_DATA);
+    keep_range(m, end, ALIGN_UP(n_pages, 8) * (uint64_t)JF_ALIGN);
     size_t b = 0;
     for (size_t i = 0; i < p->n_dir; i++) {
         const struct jf_dirent *d = &p->dir[i];
@@ -178,14 +185,14 @@ static bool find_holes(struct punch *p)
         if (b == p->n_blocks || d->pos < p->blocks[b].pos) {
             return false;
         }
-        keep(m, d->pos - JF_RECORD_HEADER_SIZE, (uint64_t)d->pos + d->len);
-        keep(m, p->blocks[b].pos, p->blocks[b].pos + 1);
-        keep(m, p->blocks[b].directory, p->blocks[b].end);
+        keep_range(m, d->pos - JF_RECORD_HEADER_SIZE, (uint64_t)d->pos + d->len);
+        keep_range(m, p->blocks[b].pos, p->blocks[b].pos + 1);
+        keep_range(m, p->blocks[b].directory, p->blocks[b].end);
     }
     if (p->n_blocks > 0) {
-        const struct span *last = &p->blocks[p->n_blocks - 1];
-        keep(m, last->pos, last->pos + 1);
-        keep(m, last->directory, last->end);
+        const struct block_span *last = &p->blocks[p->n_blocks - 1];
+        keep_range(m, last->pos, last->pos + 1);
+        keep_range(m, last->directory, last->end);
     }
     return true;
 }
@@ -200,7 +207,7 @@ static void punch_free(struct punch *p)
     free(p);
 }
 
-static void finish(struct punch *p)
+static void finish_punch(struct punch *p)
 {
     struct journal *j = p->journal;
     struct segment *s = p->segment;
@@ -211,13 +218,13 @@ static void finish(struct punch *p)
     journal_unref(j);
 }
 
-static bool goes_on(const struct punch *p)
+static bool punch_can_continue(const struct punch *p)
 {
     return p->status == 0 && !p->journal->closed && !p->journal->dead &&
            p->segment->state == SEGMENT_SEALED;
 }
 
-static void submit(struct punch *p, env_job_work work, env_job_cb done)
+static void submit_job(struct punch *p, env_job_work work, env_job_cb done)
 {
     env_job_submit(p->journal->env, ENV_QUEUE_BULK, &p->job, work, done);
 }
@@ -227,8 +234,7 @@ static void punch_work(struct env_job *job)
     struct punch *p = container_of(job, struct punch, job);
     struct env *env = p->journal->env;
     uint64_t size = (uint64_t)p->holes->n_pages * JF_ALIGN;
-    if (p->segment->tail <
-        size) { /* nothing was written there, but the file system may have provided for it */
+    if (p->segment->tail < size) { /* never written, but the file system may have allocated it */
         p->status =
             env_file_punch(env, p->segment->file, p->segment->tail, size - p->segment->tail);
     }
@@ -238,34 +244,37 @@ static void punch_work(struct env_job *job)
         p->status = end > pos ? env_file_punch(env, p->segment->file, pos, end - pos) : 0;
     }
     env_point(env, POINT_HOLES_PUNCHED);
-    p->status = p->status == 0
-                    ? env_file_sync(env, p->segment->file)
-                    : p->status; /* some file systems give what was freed to others only then */
+    /* some file systems release freed blocks only on sync */
+    p->status = p->status == 0 ? env_file_sync(env, p->segment->file) : p->status;
 }
 
-static void punched(struct env_job *job)
+static void punch_done(struct env_job *job)
 {
     struct punch *p = container_of(job, struct punch, job);
     struct journal *j = p->journal;
     j->no_holes = j->no_holes || p->status == -EOPNOTSUPP;
-    if (goes_on(p)) {
+    if (punch_can_continue(p)) {
         uint64_t bytes = holes_bytes(p->holes);
         j->stats.punched_bytes += bytes - min_u64(bytes, p->segment->punched);
         p->segment->punched = bytes;
         space_look(j);
     }
-    finish(p);
+    finish_punch(p);
 }
 
-/* A file that grows by being written gets room beyond its end on some file systems (xfs), as much as it has. To cut it there gives that back. */
-static int make_place(struct env *env, struct env_file *file, uint64_t size)
+/* Extends the file to `size`. It first truncates it at its current length, which releases the
+ * speculative preallocation that XFS adds past the end of a growing file. Returns 0 or a negative
+ * errno. */
+static int extend_for_note(struct env *env, struct env_file *file, uint64_t size)
 {
     int64_t now = env_file_size(env, file);
     int e = now < 0 ? (int)now : env_file_truncate(env, file, (uint64_t)now);
     return e == 0 && (uint64_t)now < size ? env_file_truncate(env, file, size) : e;
 }
 
-/* The note before this one may be in the page cache alone, if a life ended there: it is synced before the place of the one before that is written to. */
+/* Writes and syncs the note of the holes, alternating between two slots. After a process crash the
+ * previous note may be only in the page cache, so it is synced before the other slot is
+ * overwritten. */
 static void note_work(struct env_job *job)
 {
     struct punch *p = container_of(job, struct punch, job);
@@ -279,13 +288,13 @@ static void note_work(struct env_job *job)
     size_t len = jf_holes_length(s->size);
     uint8_t *buf = xmalloc(len);
     jf_holes_encode(buf, len, s->salt, &h);
-    int e = make_place(env, s->file, s->size + 2 * len);
+    int e = extend_for_note(env, s->file, s->size + 2 * len);
     e = e == 0 && h.round > 1 ? env_file_sync(env, s->file) : e;
     e = e == 0 ? env_file_pwrite(env, s->file, buf, len, jf_holes_pos(s->size, h.round)) : e;
-    if (no_room(e)) {
+    if (is_no_space(e)) {
         char path[JOURNAL_PATH_MAX];
         kept_path(p->journal, path);
-        p->kept = kept_give(env, path, len + GIVE_MORE);
+        p->kept = reserve_file_release(env, path, len + RESERVE_MARGIN_BYTES);
         e = env_file_pwrite(env, s->file, buf, len, jf_holes_pos(s->size, h.round));
     }
     p->status = e == 0 ? env_file_sync(env, s->file) : e;
@@ -293,24 +302,24 @@ static void note_work(struct env_job *job)
     env_point(env, POINT_HOLES_NOTED);
 }
 
-static void noted(struct env_job *job)
+static void note_done(struct env_job *job)
 {
     struct punch *p = container_of(job, struct punch, job);
     struct segment *s = p->segment;
-    if (!goes_on(p)) {
-        if (no_room(p->status)) {
-            s->stable = 0; /* again after some looks */
+    if (!punch_can_continue(p)) {
+        if (is_no_space(p->status)) {
+            s->stable = 0; /* retry after a few more checks */
             s->holes_seen = 0;
         }
-        finish(p);
+        finish_punch(p);
         return;
     }
     free(s->holes);
     s->holes = holes_copy(p->holes);
-    submit(p, punch_work, punched);
+    submit_job(p, punch_work, punch_done);
 }
 
-static void look_work(struct env_job *job)
+static void scan_work(struct env_job *job)
 {
     struct punch *p = container_of(job, struct punch, job);
     struct segment *s = p->segment;
@@ -334,41 +343,43 @@ static void look_work(struct env_job *job)
             p->cap_blocks = p->cap_blocks > 0 ? 2 * p->cap_blocks : 256;
             p->blocks = xrealloc(p->blocks, p->cap_blocks * sizeof *p->blocks);
         }
-        p->blocks[p->n_blocks++] = (struct span){.pos = (uint32_t)pos,
-                                                 .end = (uint32_t)pos + h.length,
-                                                 .directory = (uint32_t)pos + h.dir_pos};
+        p->blocks[p->n_blocks++] = (struct block_span){.pos = (uint32_t)pos,
+                                                       .end = (uint32_t)pos + h.length,
+                                                       .directory = (uint32_t)pos + h.dir_pos};
     }
 }
 
-static void looked(struct env_job *job)
+static void scan_done(struct env_job *job)
 {
     struct punch *p = container_of(job, struct punch, job);
     struct segment *s = p->segment;
     s->holes_seen = max_u64(s->live_seen, 1);
-    if (goes_on(p) && find_holes(p) &&
-        holes_bytes(p->holes) >= s->punched + (s->tail - s->punched) / WORTH_PART) {
-        submit(p, note_work, noted);
+    if (punch_can_continue(p) && find_holes(p) &&
+        holes_bytes(p->holes) >= s->punched + (s->tail - s->punched) / MIN_GAIN_DIVISOR) {
+        submit_job(p, note_work, note_done);
     } else {
-        finish(p);
+        finish_punch(p);
     }
 }
 
-/* ---- which segment ---- */
+/* ---- choosing a segment ---- */
 
-/* Bytes that holes in it would give, at least; 0: not worth it. */
-static uint64_t would_give(const struct journal *j, const struct segment *s)
+/* Returns a lower limit on the bytes that punching the segment would free, or 0 if it is not
+ * worthwhile. */
+static uint64_t reclaimable_bytes(const struct journal *j, const struct segment *s)
 {
     uint64_t size = s->tail - JF_DATA, taken = size - min_u64(size, s->punched),
-             alive = s->live_seen + s->state_bytes, part = size / WORTH_PART;
+             alive = s->live_seen + s->state_bytes, part = size / MIN_GAIN_DIVISOR;
     bool settled = s->state == SEGMENT_SEALED && s->number < j->durable_segment &&
                    s->stable >= JOURNAL_STABLE_CALLS;
-    bool looked_before = s->holes_seen != 0 && s->live_seen + part > s->holes_seen;
-    return settled && !looked_before && !s->gaps && !s->damaged && taken > alive + part
+    bool scanned_before = s->holes_seen != 0 && s->live_seen + part > s->holes_seen;
+    return settled && !scanned_before && !s->gaps && !s->damaged && taken > alive + part
                ? taken - alive
                : 0;
 }
 
-/* A record that says nothing: the newest segment then has a block, and with it a manifest. Until that is durable the segment before it tells which segments there are. */
+/* Appends an empty record, so that the active segment has a block and therefore a manifest. Until
+ * that is durable, the previous segment lists which segments exist. */
 static void begin_manifest(struct journal *j)
 {
     if (j->active->n_dir == 0) {
@@ -386,7 +397,8 @@ void holes_make(struct journal *j)
     struct segment *best = NULL;
     for (size_t i = 0; i < j->n_segments; i++) {
         struct segment *s = j->segments[i];
-        if (would_give(j, s) > (best != NULL ? would_give(j, best) : 0) && !carry_is_busy(j, s)) {
+        if (reclaimable_bytes(j, s) > (best != NULL ? reclaimable_bytes(j, best) : 0) &&
+            !carry_is_busy(j, s)) {
             best = s;
         }
     }
@@ -408,7 +420,7 @@ void holes_make(struct journal *j)
     }
     best->pins++;
     j->refs++;
-    submit(p, look_work, looked);
+    submit_job(p, scan_work, scan_done);
 }
 
 bool holes_busy(const struct journal *j, const struct segment *s)

@@ -26,7 +26,7 @@
 #include "storage/env.h"
 #include "storage/journal.h"
 #include "storage/journal_format.h"
-#include "storage/kept.h"
+#include "storage/reserve_file.h"
 
 enum {
     JOURNAL_IN_FLIGHT_MAX = 2,             /* blocks being written at once; what comes meanwhile gathers in the next one */
@@ -266,7 +266,7 @@ struct journal {
     uint64_t disk_free;           /* as of the last look */
     uint64_t grown;               /* bytes by which files grew since */
     bool no_descriptor;           /* as of the last look: this process can open no file */
-    uint64_t kept;                /* bytes of the file that gives what writes lack (kept.h) */
+    uint64_t kept;                /* bytes of the file that gives what writes lack (reserve_file.h) */
     bool kept_busy;               /* something is done to it */
     struct segment_job kept_job;
     bool hungry;                  /* a write found no room: nothing more is written before it was repeated */

@@ -178,13 +178,13 @@ static int spare_from_kept(struct segment_job *s)
 {
     struct env *env = s->journal->env;
     kept_path(s->journal, s->from);
-    uint64_t have = kept_bytes(env, s->from);
+    uint64_t have = reserve_file_bytes(env, s->from);
     if (have == 0) {
         return -ENOSPC;
     }
-    s->kept = have > 2 * JF_DATA ? kept_give(env, s->from, JF_DATA) : have;
+    s->kept = have > 2 * JF_DATA ? reserve_file_release(env, s->from, JF_DATA) : have;
     int rc = env_file_open(env, s->to, ENV_OPEN_READ | ENV_OPEN_WRITE | ENV_OPEN_CREATE, &s->file);
-    if (no_room(rc) && env_rename(env, s->from, s->to) == 0) {
+    if (is_no_space(rc) && env_rename(env, s->from, s->to) == 0) {
         s->size = s->kept;
         s->kept = 0;
         rc = env_file_open(env, s->to, ENV_OPEN_READ | ENV_OPEN_WRITE, &s->file);
@@ -206,7 +206,7 @@ static void spare_work(struct env_job *job)
     if (s->status == 0 && s->size > s->step && env_file_truncate(env, s->file, s->step) == 0) {
         s->size = s->step; /* made when there was more room than now */
     }
-    if (no_room(s->status)) {
+    if (is_no_space(s->status)) {
         s->status = spare_from_kept(s);
     }
     s->status = s->status == 0 ? env_dir_sync(env, s->journal->dir) : s->status;
@@ -254,7 +254,7 @@ static void spare_wait(struct journal *j, int status)
         j->spare_short = true;
         char line[160];
         snprintf(line, sizeof line, "journal of lane %u: %s; what does not fit into the present segment waits", j->o.lane,
-                 no_room(status) ? "no room for another file" : "out of file descriptors");
+                 is_no_space(status) ? "no room for another file" : "out of file descriptors");
         env_warn(j->env, line);
     }
     env_timer_start_ms(&j->spare_timer, SPARE_AGAIN_MS);
@@ -268,7 +268,7 @@ static bool spare_ended(struct journal *j)
     j->spare_state = s->status == 0 ? SPARE_READY : SPARE_NONE;
     if (s->status == 0) {
         j->spare_short = false;
-    } else if (!j->closed && (out_of_descriptors(s->status) || no_room(s->status))) {
+    } else if (!j->closed && (out_of_descriptors(s->status) || is_no_space(s->status))) {
         spare_wait(j, s->status);
     } else if (!j->closed) {
         journal_disk_error(j, "making a segment file", s->status);

@@ -1,9 +1,9 @@
-/* What was written for others to read leaves the page cache: a follower's copy of a record is read when this node comes to lead
- * the shard, and hardly before. The pages that come free take the next block, which costs a third of what fresh ones do, and what
- * consumers do read stays in memory for longer. */
+/* Evicts follower writes from the page cache. A follower's copy of a record is rarely read before
+ * the node becomes the shard's leader. Reusing the freed pages for the next block costs a third as
+ * much as fresh pages, and data that consumers do read stays cached longer. */
 #include "storage/journal_impl.h"
 
-enum { TOGETHER = 256 * 1024 }; /* bytes that are worth a job */
+enum { JOB_BYTES_MIN = 256 * 1024 }; /* bytes to collect before a job is worthwhile */
 
 static void uncache_work(struct env_job *job)
 {
@@ -26,7 +26,7 @@ static void uncache_done(struct env_job *job)
     journal_unref(j);
 }
 
-static void submit(struct journal *j)
+static void submit_uncache(struct journal *j)
 {
     struct uncache *u = &j->uncache;
     for (size_t i = 0; i < u->n; i++) {
@@ -45,8 +45,9 @@ static void submit(struct journal *j)
     }
 }
 
-/* Whole pages between the two places in s. If too many wait, these stay in the page cache. */
-static void add(struct uncache *u, const struct segment *s, uint64_t from, uint64_t to)
+/* Queues the whole pages between `from` and `to` in the segment for eviction. If the queue is full,
+ * they stay cached. */
+static void add_range(struct uncache *u, const struct segment *s, uint64_t from, uint64_t to)
 {
     from = ALIGN_UP(from, JF_ALIGN);
     to = to / JF_ALIGN * JF_ALIGN;
@@ -68,19 +69,19 @@ static void add(struct uncache *u, const struct segment *s, uint64_t from, uint6
 void uncache_unit(struct journal *j, const struct unit *unit)
 {
     if (unit->length <= JF_ALIGN) {
-        return; /* a record now and then */
+        return; /* small, occasional writes are not worth it */
     }
     struct uncache *u = &j->uncache;
     const struct jf_dirent *dir = unit->segment->dir + unit->first_dir;
     uint64_t from = unit->pos;
     for (size_t i = 0; i < unit->n; i++) {
         if (kind_is_stored(dir[i].kind) && !unit->records[i].unread) {
-            add(u, unit->segment, from, dir[i].pos);
+            add_range(u, unit->segment, from, dir[i].pos);
             from = (uint64_t)dir[i].pos + dir[i].len;
         }
     }
-    add(u, unit->segment, from, unit->pos + unit->length);
-    if (u->n_sent == 0 && (u->bytes >= TOGETHER || u->n == ARRAY_LEN(u->next))) {
-        submit(j);
+    add_range(u, unit->segment, from, unit->pos + unit->length);
+    if (u->n_sent == 0 && (u->bytes >= JOB_BYTES_MIN || u->n == ARRAY_LEN(u->next))) {
+        submit_uncache(j);
     }
 }

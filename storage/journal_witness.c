@@ -1,13 +1,18 @@
-/* The witness (rule F43): a small file beside the segments that says up to where the journal was durable.
+/* The witness file (rule F43): a small file next to the segments that records how far the journal
+ * was durable.
  *
- * The newest flush is vouched for by the next one only, so a torn tail after a crash and a durable tail that is gone look alike in the segments. The witness tells them apart: it
- * is written some time after a flush, never in the way of one, and only says what was true before. So a journal that ends below it has lost what was acknowledged:
+ * Only the next flush confirms the previous one, so in the segments a torn tail after a crash looks
+ * like a durable tail that was lost. The witness distinguishes them. It is written some time after
+ * a flush, never delays one, and records only what was already true.
  *
- *   position above the end of what recovery accepts, or its segment is gone and none came after it -> a loss: written down, before anything is appended
- *   -> every record older than that moment may be followed by a lost one
- *   -> the groups are handed over as lost, at every start, until all of them have joined anew (journal_forget_loss()) or an operator gave up what is missing (accept_loss)
+ * Acknowledged data was lost if the witness's position is past the end that recovery accepts, or if
+ * its segment is missing and no later one exists. The loss is recorded before anything is appended.
+ * Any older record may then have lost successors, so at every start the groups are reported as
+ * lost, until all have rejoined (journal_forget_loss()) or an operator accepts the loss
+ * (accept_loss).
  *
- * Two copies, written in turn, so that a torn write leaves the other. A journal without one, or one that an older program went on with, opens as it did before. */
+ * Two copies are written alternately, so that a torn write leaves one intact. A journal that has no
+ * witness, or that an older version has since written to, opens without this check. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,12 +21,14 @@
 #include "storage/journal_impl.h"
 
 #define WITNESS_MAGIC 0x53454e5457434c53ull /* "SLCWTNES" */
-/* A loss moves the journal's position by this much: so peers never take this disk for an older copy of itself (F27), whose replicas all join anew anyway. */
+/* A loss advances the journal's position by this much, so that peers never mistake this disk for an
+ * older copy of itself (F27). All its replicas rejoin anyway. */
 #define LOSS_JUMP ((uint64_t)1 << 40)
 
-enum { WITNESS_VERSION = 1, WITNESS_BYTES = 512, WITNESS_APART = 4096, WITNESS_MS = 100 };
+enum { WITNESS_VERSION = 1, WITNESS_BYTES = 512, WITNESS_COPY_STRIDE = 4096, WITNESS_MS = 100 };
 
-static void encode(const struct journal *j, const struct witness *w, uint8_t buf[WITNESS_BYTES])
+static void encode_witness(const struct journal *j, const struct witness *w,
+                           uint8_t buf[WITNESS_BYTES])
 {
     memset(buf, 0, WITNESS_BYTES);
     put_u64(buf, WITNESS_MAGIC);
@@ -42,14 +49,24 @@ static void encode(const struct journal *j, const struct witness *w, uint8_t buf
     put_u32(buf + 12, crc32c(crc32c(0, buf, 12), buf + 16, WITNESS_BYTES - 16));
 }
 
-static bool decode(const struct journal *j, const uint8_t buf[WITNESS_BYTES], struct witness *w)
+static bool decode_witness(const struct journal *j, const uint8_t buf[WITNESS_BYTES],
+                           struct witness *w)
 {
-    if (get_u64(buf) != WITNESS_MAGIC || get_u32(buf + 8) != WITNESS_VERSION || get_u32(buf + 12) != crc32c(crc32c(0, buf, 12), buf + 16, WITNESS_BYTES - 16) ||
+    if (get_u64(buf) != WITNESS_MAGIC || get_u32(buf + 8) != WITNESS_VERSION ||
+        get_u32(buf + 12) != crc32c(crc32c(0, buf, 12), buf + 16, WITNESS_BYTES - 16) ||
         get_u32(buf + 16) != j->o.node_id || get_u32(buf + 20) != j->o.lane) {
         return false;
     }
-    *w = (struct witness){.number = get_u64(buf + 24), .incarnation = get_u64(buf + 32), .position = get_u64(buf + 40), .segment = get_u64(buf + 48),
-                          .lost = {.from = get_u64(buf + 56), .to = get_u64(buf + 64), .below = get_u64(buf + 72), .segment = get_u64(buf + 80)}, .given_up = get_u64(buf + 88), .held = get_u64(buf + 96),
+    *w = (struct witness){.number = get_u64(buf + 24),
+                          .incarnation = get_u64(buf + 32),
+                          .position = get_u64(buf + 40),
+                          .segment = get_u64(buf + 48),
+                          .lost = {.from = get_u64(buf + 56),
+                                   .to = get_u64(buf + 64),
+                                   .below = get_u64(buf + 72),
+                                   .segment = get_u64(buf + 80)},
+                          .given_up = get_u64(buf + 88),
+                          .held = get_u64(buf + 96),
                           .given_up_from = get_u64(buf + 104)};
     return true;
 }
@@ -58,23 +75,31 @@ int witness_open(struct journal *j)
 {
     char path[JOURNAL_PATH_MAX];
     snprintf(path, sizeof path, "%s/witness", j->dir);
-    int e = env_file_open(j->env, path, ENV_OPEN_READ | ENV_OPEN_WRITE | ENV_OPEN_CREATE, &j->witness_file);
+    int e = env_file_open(j->env, path, ENV_OPEN_READ | ENV_OPEN_WRITE | ENV_OPEN_CREATE,
+                          &j->witness_file);
     if (e != 0) {
-        return e == -ENOSPC ? 0 : e; /* it does without */
+        return e == -ENOSPC ? 0 : e; /* on a full disk, run without a witness */
     }
     uint8_t buf[WITNESS_BYTES];
-    for (unsigned i = 0; i < 6; i++) { /* each copy three times: a bit may flip on the way */
+    for (unsigned i = 0; i < 6; i++) {
+        /* read each copy three times, in case of a transient bit flip */
         struct witness w;
-        ssize_t n = env_file_pread(j->env, j->witness_file, buf, sizeof buf, i % 2 * WITNESS_APART);
+        ssize_t n =
+            env_file_pread(j->env, j->witness_file, buf, sizeof buf, i % 2 * WITNESS_COPY_STRIDE);
         e = n < 0 ? (int)n : e;
-        if (n == (ssize_t)sizeof buf && decode(j, buf, &w) && w.number > j->witness.number) {
+        if (n == (ssize_t)sizeof buf && decode_witness(j, buf, &w) &&
+            w.number > j->witness.number) {
             j->witness = w;
         }
     }
-    return j->witness.number != 0 ? 0 : e; /* what the disk does not give now may say that records are missing */
+    /* fail on a read error: the unreadable copy might show that records are missing */
+    return j->witness.number != 0 ? 0 : e;
 }
 
-static uint64_t next_copy(struct journal *j) { return ++j->witness.number % 2 * WITNESS_APART; }
+static uint64_t next_copy(struct journal *j)
+{
+    return ++j->witness.number % 2 * WITNESS_COPY_STRIDE;
+}
 
 static int write_now(struct journal *j)
 {
@@ -83,24 +108,27 @@ static int write_now(struct journal *j)
     }
     uint8_t buf[WITNESS_BYTES];
     uint64_t at = next_copy(j);
-    encode(j, &j->witness, buf);
+    encode_witness(j, &j->witness, buf);
     int e = env_file_pwrite(j->env, j->witness_file, buf, sizeof buf, at);
     return e == 0 ? env_file_sync(j->env, j->witness_file) : e;
 }
 
 /* ---- recovery ---- */
 
-static bool counts(const struct journal *j, uint64_t newest_life)
+static bool witness_is_current(const struct journal *j, uint64_t newest_incarnation)
 {
-    return newest_life <= j->witness.incarnation && !rule_off(j, JOURNAL_RULE_F43);
+    return newest_incarnation <= j->witness.incarnation && !rule_off(j, JOURNAL_RULE_F43);
 }
 
-uint64_t witness_position(const struct journal *j, uint64_t newest_life)
+uint64_t witness_position(const struct journal *j, uint64_t newest_incarnation)
 {
-    return counts(j, newest_life) ? j->witness.position : 0;
+    return witness_is_current(j, newest_incarnation) ? j->witness.position : 0;
 }
 
-bool witness_expects(const struct journal *j, uint64_t segment) { return segment != 0 && (segment == j->witness.segment || segment == j->witness.lost.segment); }
+bool witness_expects(const struct journal *j, uint64_t segment)
+{
+    return segment != 0 && (segment == j->witness.segment || segment == j->witness.lost.segment);
+}
 
 uint64_t witness_given_up_from(const struct journal *j)
 {
@@ -108,25 +136,31 @@ uint64_t witness_given_up_from(const struct journal *j)
     return lost->to != 0 && lost->to == j->o.accept_loss ? lost->from : j->witness.given_up_from;
 }
 
-/* The newest segment is gone as a whole. Its first records may have been acknowledged before the
- * witness told of them: then peers know of more than it does. */
-static bool newest_gone(const struct journal *j)
+/* Returns true if the newest segment is missing entirely. Its first records may have been
+ * acknowledged before the witness recorded them, so peers may know of more than it does. */
+static bool newest_segment_missing(const struct journal *j)
 {
     return j->n_segments == 0 || j->segments[j->n_segments - 1]->number < j->witness.segment;
 }
 
-int witness_judge(struct journal *j, uint64_t newest_life, struct recovered *rec)
+int witness_judge(struct journal *j, uint64_t newest_incarnation, struct recovered *rec)
 {
     struct journal_loss *lost = &j->witness.lost;
-    uint64_t durable = witness_position(j, newest_life);
-    if (counts(j, newest_life) && j->witness.segment != 0 && newest_gone(j)) {
-        durable = max_u64(durable, j->end + JF_ALIGN); /* a block at least */
+    uint64_t durable = witness_position(j, newest_incarnation);
+    if (witness_is_current(j, newest_incarnation) && j->witness.segment != 0 &&
+        newest_segment_missing(j)) {
+        durable = max_u64(durable, j->end + JF_ALIGN); /* assume that at least one block was lost */
     }
     bool found = j->end < durable;
     if (found) {
-        *lost = (struct journal_loss){.from = lost->to != 0 ? lost->from : j->end, .to = durable, .below = j->next_jseq, .segment = segment_find(j, j->witness.segment) == NULL ? j->witness.segment : 0};
+        *lost = (struct journal_loss){
+            .from = lost->to != 0 ? lost->from : j->end,
+            .to = durable,
+            .below = j->next_jseq,
+            .segment = segment_find(j, j->witness.segment) == NULL ? j->witness.segment : 0};
     }
-    if (j->end < lost->to) { /* also if an earlier start noted the loss and ended before its segment began */
+    if (j->end < lost->to) {
+        /* also if an earlier start recorded the loss but stopped before creating its segment */
         j->end = lost->to + LOSS_JUMP;
     }
     rec->missing_from = lost->from;
@@ -136,14 +170,14 @@ int witness_judge(struct journal *j, uint64_t newest_life, struct recovered *rec
         j->witness.given_up_from = lost->from;
         rec->given_up = true;
     }
-    if (j->witness.held != 0) { /* else the journal is not opened */
+    if (j->witness.held != 0) { /* a held journal is only opened if its loss is accepted */
         rec->missing_from = rec->missing_to = j->witness.held;
         rec->given_up = true;
     }
     return found ? write_now(j) : 0;
 }
 
-static void take_durable(struct journal *j)
+static void record_durable_position(struct journal *j)
 {
     j->witness.incarnation = j->o.incarnation;
     j->witness.position = j->durable;
@@ -153,11 +187,14 @@ static void take_durable(struct journal *j)
 int witness_begin(struct journal *j)
 {
     if (j->witness.lost.to != 0 && !j->active->header_durable) {
-        return 0; /* the disk is full: no segment begins at the position that follows a loss, so the next start would take it for another loss */
+        /* the disk is full and no segment starts at the position after the loss, so the next start
+         * would see a second loss */
+        return 0;
     }
-    take_durable(j);
+    record_durable_position(j);
     if (j->active->header_durable) {
-        j->witness.segment = j->active->number; /* from now on it is missed, whatever comes into it */
+        /* from now on this segment's absence counts as a loss, even if it is empty */
+        j->witness.segment = j->active->number;
     }
     int e = write_now(j);
     return e == -ENOSPC ? 0 : e;
@@ -178,43 +215,52 @@ int journal_hold(struct journal *j)
 
 /* ---- while the journal runs ---- */
 
-static void written(struct env_io *io)
+static void on_witness_written(struct env_io *io)
 {
     struct journal *j = container_of(io, struct journal, witness_io);
     j->witness_busy = false;
-    if (io->status != 0 && !no_room(io->status) && !j->closed) {
-        journal_disk_error(j, "a write of the witness", io->status); /* the disk fails: whatever was synced before is in doubt (F3) */
-    } else if (!j->closed && !j->dead && io->status == 0 && (j->witness.position < j->acknowledged || j->witness_again)) {
+    if (io->status != 0 && !is_no_space(io->status) && !j->closed) {
+        /* the disk is failing, so earlier syncs are in doubt (F3) */
+        journal_disk_error(j, "a write of the witness", io->status);
+    } else if (!j->closed && !j->dead && io->status == 0 &&
+               (j->witness.position < j->acknowledged || j->witness_again)) {
         witness_later(j);
-    } /* without room nothing is lost: what was said before is still true, and the next flush tries again */
+    } /* lack of space is harmless: the old witness is still true, and the next flush retries */
     journal_unref(j);
 }
 
-static void due(struct env_timer *t)
+static void on_witness_timer(struct env_timer *t)
 {
     struct journal *j = container_of(t, struct journal, witness_timer);
     j->witness_armed = false;
     if (j->closed || j->dead || j->witness_busy) {
         return;
     }
-    take_durable(j);
+    record_durable_position(j);
     j->witness_again = false;
     uint64_t at = next_copy(j);
-    encode(j, &j->witness, j->witness_bytes);
+    encode_witness(j, &j->witness, j->witness_bytes);
     j->witness_iov = (struct iovec){.iov_base = j->witness_bytes, .iov_len = WITNESS_BYTES};
-    j->witness_io = (struct env_io){.file = j->witness_file, .op = ENV_IO_WRITE_SYNC, .iov = &j->witness_iov, .n_iov = 1, .pos = at};
+    j->witness_io = (struct env_io){.file = j->witness_file,
+                                    .op = ENV_IO_WRITE_SYNC,
+                                    .iov = &j->witness_iov,
+                                    .n_iov = 1,
+                                    .pos = at};
     j->witness_busy = true;
     j->refs++;
-    env_io_submit(j->env, ENV_QUEUE_BULK, &j->witness_io, written);
+    env_io_submit(j->env, ENV_QUEUE_BULK, &j->witness_io, on_witness_written);
 }
 
 int witness_init(struct journal *j)
 {
     j->witness_bytes = xmalloc(WITNESS_BYTES);
-    return env_timer_init(j->env, &j->witness_timer, due);
+    return env_timer_init(j->env, &j->witness_timer, on_witness_timer);
 }
 
-void witness_close(struct journal *j) { env_timer_close(&j->witness_timer); }
+void witness_close(struct journal *j)
+{
+    env_timer_close(&j->witness_timer);
+}
 
 void witness_free(struct journal *j)
 {

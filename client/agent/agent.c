@@ -18,9 +18,10 @@
 #include "proto/util/err.h"
 
 enum {
-    NOTE_MS = 1000, /* between two checkpoints; more if there are many files */
+    /* minimum interval between checkpoints; multiplied when there are many files */
+    CHECKPOINT_MS = 1000,
     METRICS_MS = 10000,
-    TELL_MS = 60000, /* the same trouble is told again after so long */
+    WARN_REPEAT_MS = 60000, /* interval at which a persistent error is logged again */
     POLL_MIN_MS = 1
 };
 
@@ -28,16 +29,17 @@ struct agent {
     const struct agent_options *options;
     struct flow *flows;
     size_t n;
-    struct reader reader;
+    struct flow_reader reader;
     struct sluice_publisher *publisher;
-    int wake;
-    bool changed; /* since the last checkpoint */
-    uint64_t note_ms, metrics_ms;
-    int note_code, metrics_code; /* of the last time that they were written */
+    int wake_fd;
+    bool changed; /* the flows have changed since the last checkpoint */
+    uint64_t checkpoint_due_ms, metrics_due_ms;
+    /* result of the last write of the checkpoint and of the metrics file: 0 or -errno */
+    int checkpoint_code, metrics_code;
     struct strbuf out;
 };
 
-void say(const char *format, ...)
+void agent_log(const char *format, ...)
 {
     char line[1200];
     va_list args;
@@ -45,7 +47,8 @@ void say(const char *format, ...)
     int n = vsnprintf(line, sizeof line - 1, format, args);
     va_end(args);
     size_t len = min_u64(n > 0 ? (uint64_t)n : 0, sizeof line - 2);
-    for (size_t i = 0; i < len; i++) { /* users' text stays on its line */
+    for (size_t i = 0; i < len; i++) {
+        /* replace control characters, so that user data cannot break the log line */
         line[i] = (unsigned char)line[i] < ' ' || line[i] == 0x7f ? ' ' : line[i];
     }
     line[len] = '\n';
@@ -57,33 +60,34 @@ static uint64_t now_ms(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000 + 1; /* never 0 */
+    /* +1, because 0 means "not set" in timestamps */
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000 + 1;
 }
 
-/* ---- what is written ---------------------------------------------------------------------------------- */
+/* ---- checkpoints, metrics and warnings ---- */
 
 static void write_file(struct agent *a, const char *path, const char *what, int *last)
 {
     int code = file_replace(path, a->out.data, a->out.len);
     if (code != 0 && code != *last) {
-        say("cannot write %s to %s: %s. Reading goes on", what, path, strerror(-code));
+        agent_log("cannot write %s to %s: %s. Reading goes on", what, path, strerror(-code));
     } else if (code == 0 && *last != 0) {
-        say("%s is written again", path);
+        agent_log("%s is written again", path);
     }
     *last = code;
 }
 
-static void note(struct agent *a, uint64_t now)
+static void write_checkpoints(struct agent *a, uint64_t now)
 {
     size_t files = 0;
     strbuf_truncate(&a->out, 0);
     checkpoint_print(a->flows, a->n, &a->out);
-    write_file(a, a->options->checkpoint_file, "the checkpoints", &a->note_code);
+    write_file(a, a->options->checkpoint_file, "the checkpoints", &a->checkpoint_code);
     for (size_t i = 0; i < a->n; i++) {
-        files += a->flows[i].n_contents;
+        files += a->flows[i].n_files;
     }
-    a->changed = a->note_code != 0;
-    a->note_ms = now + NOTE_MS * (1 + files / 1000);
+    a->changed = a->checkpoint_code != 0;
+    a->checkpoint_due_ms = now + CHECKPOINT_MS * (1 + files / 1000);
 }
 
 static void write_metrics(struct agent *a, uint64_t now)
@@ -94,58 +98,60 @@ static void write_metrics(struct agent *a, uint64_t now)
     size_t n = sluice_publisher_metrics(a->publisher, strbuf_reserve(&a->out, size), size);
     strbuf_commit(&a->out, min_u64(n, size - 1));
     write_file(a, a->options->settings->metrics_file, "the metrics", &a->metrics_code);
-    a->metrics_ms = now + METRICS_MS;
+    a->metrics_due_ms = now + METRICS_MS;
 }
 
-/* What its stream refuses, when that changes. */
-static void tell_trouble(struct flow *f, uint64_t now)
+/* Logs newly rejected records, and logs when the flow's stream stops or resumes accepting
+ * records. */
+static void log_send_errors(struct flow *f, uint64_t now)
 {
-    const struct way *w = &f->way;
+    const struct send_queue *w = &f->queue;
     bool delivery = f->settings->stream[0] == '>';
     const char *kind = delivery ? "delivery" : "stream", *name = f->settings->stream + delivery;
-    if (w->refused != f->told_refused) {
-        say("the %s %s can never take %llu records, which are lost: %s", kind, name,
-            (unsigned long long)(w->refused - f->told_refused), w->why);
-        f->told_refused = w->refused;
+    if (w->refused != f->logged_rejected) {
+        agent_log("the %s %s can never take %llu records, which are lost: %s", kind, name,
+                  (unsigned long long)(w->refused - f->logged_rejected), w->err);
+        f->logged_rejected = w->refused;
     }
-    if (w->stuck && (!f->told_stuck || now - f->told_ms > TELL_MS)) {
-        say("the %s %s does not take records: %s. They are kept, and sent again", kind, name,
-            w->why);
+    if (w->stuck && (!f->logged_stuck || now - f->told_ms > WARN_REPEAT_MS)) {
+        agent_log("the %s %s does not take records: %s. They are kept, and sent again", kind, name,
+                  w->err);
         f->told_ms = now;
-    } else if (!w->stuck && f->told_stuck) {
-        say("the %s %s takes records again", kind, name);
+    } else if (!w->stuck && f->logged_stuck) {
+        agent_log("the %s %s takes records again", kind, name);
     }
-    f->told_stuck = w->stuck;
+    f->logged_stuck = w->stuck;
 }
 
-/* ---- the loop -------------------------------------------------------------------------------------------- */
+/* ---- main loop ---- */
 
-/* A turn: true if there is more to do at once. */
-static bool turn(struct agent *a, uint64_t now)
+/* Runs one iteration of the main loop: collects acknowledgements, scans, reads, and writes
+ * checkpoints and metrics when due. Returns true if more data may be ready to read. */
+static bool poll_flows(struct agent *a, uint64_t now)
 {
     bool more = false;
     for (size_t i = 0; i < a->n; i++) {
         struct flow *f = &a->flows[i];
-        struct content *c, *next;
-        a->changed = way_collect(&f->way, now) || a->changed;
-        tell_trouble(f, now);
+        struct logfile *c, *next;
+        a->changed = send_queue_collect(&f->queue, now) || a->changed;
+        log_send_errors(f, now);
         if (now >= f->scan_ms) {
-            size_t before = f->n_contents;
+            size_t before = f->n_files;
             uint64_t rotations = f->counts.rotations;
             bool first = !f->scanned;
             flow_scan(f, now);
             a->changed =
-                a->changed || first || before != f->n_contents || rotations != f->counts.rotations;
+                a->changed || first || before != f->n_files || rotations != f->counts.rotations;
         }
-        TAILQ_FOREACH_SAFE(c, &f->contents, others, next)
+        TAILQ_FOREACH_SAFE(c, &f->files, flow_link, next)
         {
             more = flow_read(f, &a->reader, c, now) || more;
         }
     }
-    if (a->changed && now >= a->note_ms) {
-        note(a, now);
+    if (a->changed && now >= a->checkpoint_due_ms) {
+        write_checkpoints(a, now);
     }
-    if (a->options->settings->metrics_file != NULL && now >= a->metrics_ms) {
+    if (a->options->settings->metrics_file != NULL && now >= a->metrics_due_ms) {
         write_metrics(a, now);
     }
     return more;
@@ -160,27 +166,27 @@ static int shortest_poll(const struct agent *a)
     return (int)max_u64((uint64_t)least, POLL_MIN_MS);
 }
 
-static void loop(struct agent *a)
+static void run_main_loop(struct agent *a)
 {
     int pause = shortest_poll(a);
-    struct pollfd fds[] = {{.fd = a->options->stop, .events = POLLIN},
-                           {.fd = a->wake, .events = POLLIN}};
+    struct pollfd fds[] = {{.fd = a->options->stop_fd, .events = POLLIN},
+                           {.fd = a->wake_fd, .events = POLLIN}};
     while ((fds[0].revents & POLLIN) == 0) {
-        bool more = turn(a, now_ms());
+        bool more = poll_flows(a, now_ms());
         if (poll(fds, ARRAY_LEN(fds), more ? 0 : pause) > 0 && (fds[1].revents & POLLIN) != 0) {
             uint64_t n;
-            ssize_t got = read(a->wake, &n, sizeof n);
+            ssize_t got = read(a->wake_fd, &n, sizeof n);
             (void)got;
         }
     }
 }
 
-/* ---- beginning and end ------------------------------------------------------------------------------------ */
+/* ---- startup and shutdown ---- */
 
-static void trouble(void *user, const char *address, const char *why)
+static void log_client_error(void *user, const char *address, const char *err)
 {
     (void)user;
-    say(address[0] != '\0' ? "node %s: %s" : "%s%s", address, why);
+    agent_log(address[0] != '\0' ? "node %s: %s" : "%s%s", address, err);
 }
 
 static bool open_publisher(struct agent *a)
@@ -190,17 +196,17 @@ static bool open_publisher(struct agent *a)
                                            .access_key = s->access_key,
                                            .secret_key = s->secret_key,
                                            .agent = "sluice-agent/" SLUICE_VERSION,
-                                           .trouble = trouble};
+                                           .trouble = log_client_error};
     sluice_client_environment(&client);
     const struct sluice_publisher_options o = {.client = &client,
-                                               .buffered_bytes_max =
-                                                   SIZE_MAX / 4, /* the ways are bounded */
+                                               /* the send queues have their own limits */
+                                               .buffered_bytes_max = SIZE_MAX / 4,
                                                .when_full = SLUICE_FULL_FAILS,
                                                .lifetime_ms = UINT64_MAX};
     int code = sluice_publisher_open(&o, &a->publisher);
     if (code != 0) {
-        say("cannot begin: %s. Addresses: %s", sluice_error_text(code),
-            client.endpoints != NULL ? client.endpoints : "127.0.0.1:4570");
+        agent_log("cannot begin: %s. Addresses: %s", sluice_error_text(code),
+                  client.endpoints != NULL ? client.endpoints : "127.0.0.1:4570");
     }
     return code == 0;
 }
@@ -211,96 +217,102 @@ static bool open_flows(struct agent *a)
     uint64_t seed = now_ms();
     a->n = s->n_flows;
     a->flows = xcalloc(a->n, sizeof *a->flows);
-    a->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    a->reader.way_bytes = max_u64(min_u64(WAY_BYTES, WAY_BYTES_ALL / a->n), PARCEL_BYTES);
+    a->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    a->reader.queue_bytes_max =
+        max_u64(min_u64(SEND_QUEUE_BYTES_MAX, SEND_QUEUE_BYTES_TOTAL / a->n), SEND_BATCH_BYTES);
     for (size_t i = 0; i < a->n; i++) {
         struct flow *f = &a->flows[i];
         flow_open(f, &s->flows[i]);
         f->keep_days = (uint64_t)s->checkpoint_days;
-        f->way.stream = sluice_publisher_stream(a->publisher, s->flows[i].stream);
-        f->way.wake = a->wake;
-        f->way.deterministic_keys = s->flows[i].deterministic_keys;
-        if (getrandom(&f->way.random, sizeof f->way.random, GRND_NONBLOCK) < 0) {
-            f->way.random = seed + i;
+        f->queue.stream = sluice_publisher_stream(a->publisher, s->flows[i].stream);
+        f->queue.wake_fd = a->wake_fd;
+        f->queue.deterministic_keys = s->flows[i].deterministic_keys;
+        if (getrandom(&f->queue.random, sizeof f->queue.random, GRND_NONBLOCK) < 0) {
+            f->queue.random = seed + i;
         }
-        if (f->way.stream == NULL) {
-            say("cannot put into the stream %s: its name is too long, or there are too many",
-                s->flows[i].stream);
+        if (f->queue.stream == NULL) {
+            agent_log("cannot put into the stream %s: its name is too long, or there are too many",
+                      s->flows[i].stream);
             return false;
         }
     }
     return true;
 }
 
-/* The first start beside a Kinesis Agent that was stopped. */
-static bool take_over(struct agent *a)
+/* Imports the read positions of a stopped Kinesis Agent, if there is one. Called when the agent has
+ * no checkpoint file yet. Returns false on error. */
+static bool import_kinesis_checkpoints(struct agent *a)
 {
-    const char *path = a->options->former;
-    char why[ERR_MAX];
-    int files = path != NULL ? takeover(path, a->flows, a->n, now_ms(), why) : 0;
+    const char *path = a->options->kinesis_checkpoints;
+    char err[ERR_MAX];
+    int files = path != NULL ? takeover_import(path, a->flows, a->n, now_ms(), err) : 0;
     if (files < 0) {
-        say("cannot read the Kinesis Agent's checkpoints in %s: %s. Delete the file to begin as "
+        agent_log(
+            "cannot read the Kinesis Agent's checkpoints in %s: %s. Delete the file to begin as "
             "initialPosition says",
-            path, why);
+            path, err);
     } else if (path != NULL) {
-        say("going on where the Kinesis Agent stopped, in %d files", files);
+        agent_log("going on where the Kinesis Agent stopped, in %d files", files);
     }
     return files >= 0;
 }
 
-/* Where former runs of the agent have stopped. */
-static bool take_checkpoints(struct agent *a)
+/* Restores the read positions from the checkpoint file. Returns false, after logging the reason, if
+ * it is unreadable. */
+static bool load_checkpoints(struct agent *a)
 {
     const char *path = a->options->checkpoint_file;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     size_t n;
     char *text = file_read(path, CHECKPOINT_FILE_MAX, &n);
     if (text == NULL && errno == ENOENT) {
-        return take_over(a);
+        return import_kinesis_checkpoints(a);
     }
     if (text == NULL) {
-        say("cannot read the checkpoints in %s: %s", path, strerror(errno));
+        agent_log("cannot read the checkpoints in %s: %s", path, strerror(errno));
         return false;
     }
-    int code = checkpoint_take(a->flows, a->n, text, n, now_ms(), why);
+    int code = checkpoint_load(a->flows, a->n, text, n, now_ms(), err);
     free(text);
     if (code != 0) {
-        say("%s has no checkpoints that can be read: %s. Name another file, or delete it to begin "
+        agent_log(
+            "%s has no checkpoints that can be read: %s. Name another file, or delete it to begin "
             "as initialPosition says",
-            path, why);
+            path, err);
     }
     return code == 0;
 }
 
 int agent_run(const struct agent_options *o)
 {
-    struct agent a = {.options = o, .wake = -1};
-    bool good = open_publisher(&a) && open_flows(&a) && take_checkpoints(&a);
+    struct agent a = {.options = o, .wake_fd = -1};
+    bool good = open_publisher(&a) && open_flows(&a) && load_checkpoints(&a);
     if (good) {
-        say("reading for %zu flow%s", a.n, a.n == 1 ? "" : "s");
-        loop(&a);
-        say("stopping");
+        agent_log("reading for %zu flow%s", a.n, a.n == 1 ? "" : "s");
+        run_main_loop(&a);
+        agent_log("stopping");
     }
     if (a.publisher != NULL) {
         sluice_publisher_close(a.publisher, (uint64_t)o->settings->stop_ms);
         a.publisher = NULL;
     }
-    for (size_t i = 0; i < a.n; i++) { /* what arrived until now is noted, the rest comes again */
-        way_collect(&a.flows[i].way, 0);
+    for (size_t i = 0; i < a.n; i++) {
+        /* checkpoint the acknowledged records; the rest is sent again after a restart */
+        send_queue_collect(&a.flows[i].queue, 0);
     }
     if (good) {
-        note(&a, 0);
+        write_checkpoints(&a, 0);
     }
     for (size_t i = 0; i < a.n; i++) {
-        way_drop(&a.flows[i].way);
+        send_queue_free(&a.flows[i].queue);
         flow_close(&a.flows[i]);
     }
     free(a.flows);
     free(a.reader.block);
-    strbuf_free(&a.reader.plain);
+    strbuf_free(&a.reader.decoded);
     strbuf_free(&a.out);
-    if (a.wake >= 0) {
-        close(a.wake);
+    if (a.wake_fd >= 0) {
+        close(a.wake_fd);
     }
     return good ? 0 : 1;
 }

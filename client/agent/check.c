@@ -7,18 +7,19 @@
 #include "client/agent/flow.h"
 #include "proto/base.h"
 
-enum { FILES = 3, LINES = 3, SHOWN = 300 };
+enum { SAMPLE_FILES = 3, SAMPLE_RECORDS = 3, SAMPLE_BYTES = 300 };
 
-static void sample(struct flow *f, struct reader *r, const char *path, struct strbuf *out)
+static void print_sample(struct flow *f, struct flow_reader *r, const char *path,
+                         struct strbuf *out)
 {
     int code;
     size_t n;
-    struct parcel *p = flow_sample(f, r, path, &code);
+    struct send_batch *p = flow_sample(f, r, path, &code);
     strbuf_printf(out, "\n  %s%s%s\n", path, code != 0 ? ": " : "",
                   code != 0 ? strerror(-code) : "");
-    for (size_t i = 0; i < parcel_records(p) && i < LINES; i++) {
-        const char *record = parcel_record(p, i, &n);
-        size_t shown = min_u64(n, SHOWN);
+    for (size_t i = 0; i < send_batch_records(p) && i < SAMPLE_RECORDS; i++) {
+        const char *record = send_batch_record(p, i, &n);
+        size_t shown = min_u64(n, SAMPLE_BYTES);
         shown -= shown > 0 && record[shown - 1] == '\n';
         strbuf_puts(out, "    > ");
         for (size_t k = 0; k < shown; k++) {
@@ -29,15 +30,15 @@ static void sample(struct flow *f, struct reader *r, const char *path, struct st
                                          : &record[k],
                        record[k] == '\n' ? 7 : 1);
         }
-        strbuf_printf(out, "%s\n", n > SHOWN ? " ..." : "");
+        strbuf_printf(out, "%s\n", n > SAMPLE_BYTES ? " ..." : "");
     }
-    if (code == 0 && parcel_records(p) == 0) {
+    if (code == 0 && send_batch_records(p) == 0) {
         strbuf_puts(out, "    nothing is sent of its first lines\n");
     }
-    parcel_free(p);
+    send_batch_free(p);
 }
 
-static void explain_files(struct flow *f, struct reader *r, struct strbuf *out)
+static void explain_files(struct flow *f, struct flow_reader *r, struct strbuf *out)
 {
     const struct flow_settings *s = f->settings;
     size_t found = 0;
@@ -45,8 +46,8 @@ static void explain_files(struct flow *f, struct reader *r, struct strbuf *out)
         glob_t g = {0};
         if (glob(s->patterns[i], 0, NULL, &g) == 0) {
             for (size_t k = 0; k < g.gl_pathc; k++) {
-                if (!is_compressed(g.gl_pathv[k]) && found++ < FILES) {
-                    sample(f, r, g.gl_pathv[k], out);
+                if (!is_compressed(g.gl_pathv[k]) && found++ < SAMPLE_FILES) {
+                    print_sample(f, r, g.gl_pathv[k], out);
                 }
             }
         }
@@ -54,8 +55,8 @@ static void explain_files(struct flow *f, struct reader *r, struct strbuf *out)
     }
     if (found == 0) {
         strbuf_puts(out, "\n  There is no such file now.\n");
-    } else if (found > FILES) {
-        strbuf_printf(out, "\n  and %zu more files\n", found - FILES);
+    } else if (found > SAMPLE_FILES) {
+        strbuf_printf(out, "\n  and %zu more files\n", found - SAMPLE_FILES);
     }
 }
 
@@ -92,7 +93,7 @@ static void explain_flow(const struct flow_settings *s, size_t i, struct strbuf 
 
 void check_explain(const struct agent_settings *s, const char *checkpoint_file, struct strbuf *out)
 {
-    struct reader r = {0};
+    struct flow_reader r = {0};
     const char *nodes = s->endpoints != NULL ? s->endpoints : getenv("SLUICE_ENDPOINTS");
     strbuf_printf(out, "Nodes: %s\nCheckpoints: %s\n", nodes != NULL ? nodes : "127.0.0.1:4570",
                   checkpoint_file);
@@ -104,5 +105,5 @@ void check_explain(const struct agent_settings *s, const char *checkpoint_file, 
         flow_close(&f);
     }
     free(r.block);
-    strbuf_free(&r.plain);
+    strbuf_free(&r.decoded);
 }

@@ -16,9 +16,10 @@
 
 enum { VERSION = 1, RESERVE = 64 << 10 };
 
-/* ---- writing ------------------------------------------------------------------------------------------ */
+/* ---- writing
+ * ------------------------------------------------------------------------------------------ */
 
-static void add_name(struct strbuf *out, const char *key, const char *value)
+static void add_string_member(struct strbuf *out, const char *key, const char *value)
 {
     struct strbuf plain = {0};
     strbuf_printf(out, "\"%s\": ", key);
@@ -27,31 +28,31 @@ static void add_name(struct strbuf *out, const char *key, const char *value)
     strbuf_free(&plain);
 }
 
-/* "POSITION:HASH" */
-static void add_marks(struct strbuf *out, const struct content *c)
+/* Appends the "marks" array of c, with each mark as "POSITION:HASH". */
+static void add_marks(struct strbuf *out, const struct logfile *c)
 {
     strbuf_puts(out, ", \"marks\": [");
-    for (size_t i = 0; i < CONTENT_MARKS && c->marks[i].position > 0; i++) {
+    for (size_t i = 0; i < LOGFILE_MARKS && c->marks[i].position > 0; i++) {
         strbuf_printf(out, "%s\"%" PRIu64 ":%016" PRIx64 "\"", i > 0 ? ", " : "",
                       c->marks[i].position, c->marks[i].before.hash);
     }
     strbuf_puts(out, "]");
 }
 
-static void add_content(struct strbuf *out, const struct flow *f, const struct content *c)
+static void add_logfile(struct strbuf *out, const struct flow *f, const struct logfile *c)
 {
-    const struct place *at = &c->noted;
+    const struct read_position *at = &c->acked;
     strbuf_puts(out, "  {");
-    add_name(out, "stream", f->settings->stream);
+    add_string_member(out, "stream", f->settings->stream);
     strbuf_puts(out, ", ");
-    add_name(out, "name", c->name);
+    add_string_member(out, "name", c->name);
     strbuf_puts(out, ", ");
-    add_name(out, "file", c->real != NULL ? c->real : c->path);
+    add_string_member(out, "file", c->real_path != NULL ? c->real_path : c->path);
     strbuf_printf(out,
                   ", \"position\": %" PRIu64 ", \"size\": %" PRIu64 ", \"modified\": %" PRIu64
                   ", \"device\": %" PRIu64 ", \"inode\": %" PRIu64 ", \"head\": \"%" PRIu32
                   ":%016" PRIx64 "\", \"before\": \"%" PRIu32 ":%016" PRIx64 "\"%s%s%s",
-                  at->position, c->size, c->time_ns, (uint64_t)c->dev, (uint64_t)c->ino, c->head.n,
+                  at->position, c->size, c->mtime_ns, (uint64_t)c->dev, (uint64_t)c->ino, c->head.n,
                   c->head.hash, at->before.n, at->before.hash,
                   at->in_long_line ? ", \"in_long_line\": true" : "",
                   c->rotated ? ", \"rotated\": true" : "",
@@ -70,63 +71,65 @@ void checkpoint_print(struct flow *flows, size_t n, struct strbuf *out)
         const struct flow_settings *s = flows[i].settings;
         for (size_t k = 0; k < s->n_patterns && flows[i].scanned; k++, comma = ",") {
             strbuf_printf(out, "%s\n  {", comma);
-            add_name(out, "stream", s->stream);
+            add_string_member(out, "stream", s->stream);
             strbuf_puts(out, ", ");
-            add_name(out, "pattern", s->patterns[k]);
+            add_string_member(out, "pattern", s->patterns[k]);
             strbuf_printf(out, ", \"since\": %" PRIu64 "}", flows[i].since_ns);
         }
     }
     strbuf_puts(out, "],\n \"files\": [");
     comma = "";
     for (size_t i = 0; i < n; i++) {
-        const struct content *c;
-        TAILQ_FOREACH(c, &flows[i].contents, others)
+        const struct logfile *c;
+        TAILQ_FOREACH(c, &flows[i].files, flow_link)
         {
             strbuf_printf(out, "%s\n", comma);
-            add_content(out, &flows[i], c);
+            add_logfile(out, &flows[i], c);
             comma = ",";
         }
     }
     strbuf_puts(out, "]}\n");
 }
 
-/* ---- reading ------------------------------------------------------------------------------------------ */
+/* ---- reading
+ * ------------------------------------------------------------------------------------------ */
 
-/* "BYTES:HASH" */
-static struct print read_print(const json_t *o, const char *key)
+/* Parses the member `key` of o as a fingerprint, "BYTES:HASH". Returns an empty fingerprint if it
+ * is missing or invalid. */
+static struct fingerprint read_fingerprint(const json_t *o, const char *key)
 {
     const char *text = json_string_value(json_object_get(o, key));
     char *end = NULL;
     unsigned long n = text != NULL ? strtoul(text, &end, 10) : 0;
-    if (text == NULL || *end != ':' || n > CONTENT_HEAD) {
-        return (struct print){0};
+    if (text == NULL || *end != ':' || n > LOGFILE_HEAD_BYTES) {
+        return (struct fingerprint){0};
     }
-    return (struct print){.n = (uint32_t)n, .hash = strtoull(end + 1, NULL, 16)};
+    return (struct fingerprint){.n = (uint32_t)n, .hash = strtoull(end + 1, NULL, 16)};
 }
 
-static void read_marks(const json_t *o, struct content *c)
+static void read_marks(const json_t *o, struct logfile *c)
 {
     const json_t *all = json_object_get(o, "marks");
-    for (size_t i = 0; i < min_u64(json_array_size(all), CONTENT_MARKS); i++) {
+    for (size_t i = 0; i < min_u64(json_array_size(all), LOGFILE_MARKS); i++) {
         const char *text = json_string_value(json_array_get(all, i));
         char *end = NULL;
         uint64_t position = text != NULL ? strtoull(text, &end, 10) : 0;
-        if (position < CONTENT_BEFORE || *end != ':') {
+        if (position < LOGFILE_BEFORE_BYTES || *end != ':') {
             return;
         }
-        c->marks[i] =
-            (struct mark){.position = position,
-                          .before = {.n = CONTENT_BEFORE, .hash = strtoull(end + 1, NULL, 16)}};
+        c->marks[i] = (struct logfile_mark){
+            .position = position,
+            .before = {.n = LOGFILE_BEFORE_BYTES, .hash = strtoull(end + 1, NULL, 16)}};
     }
 }
 
-static uint64_t number(const json_t *o, const char *key)
+static uint64_t read_number(const json_t *o, const char *key)
 {
     json_int_t v = json_integer_value(json_object_get(o, key));
     return v > 0 ? (uint64_t)v : 0;
 }
 
-static bool finds(const struct flow *f, const char *name)
+static bool flow_matches_name(const struct flow *f, const char *name)
 {
     for (size_t i = 0; i < f->settings->n_patterns; i++) {
         if (fnmatch(f->settings->patterns[i], name, FNM_PATHNAME | FNM_PERIOD) == 0) {
@@ -136,60 +139,60 @@ static bool finds(const struct flow *f, const char *name)
     return false;
 }
 
-struct flow *checkpoint_owner(struct flow *flows, size_t n, const char *stream, const char *name,
-                              dev_t dev, ino_t ino)
+struct flow *checkpoint_find_flow(struct flow *flows, size_t n, const char *stream,
+                                  const char *name, dev_t dev, ino_t ino)
 {
     for (size_t i = 0; i < n; i++) {
-        if (strcmp(flows[i].settings->stream, stream) == 0 && finds(&flows[i], name) &&
+        if (strcmp(flows[i].settings->stream, stream) == 0 && flow_matches_name(&flows[i], name) &&
             (ino == 0 || flow_find(&flows[i], dev, ino) == NULL) &&
-            flows[i].n_contents < CONTENTS_MAX) {
+            flows[i].n_files < FLOW_FILES_MAX) {
             return &flows[i];
         }
     }
     return NULL;
 }
 
-static bool take_file(struct flow *flows, size_t n, const json_t *o, uint64_t now_ms)
+static bool load_file_entry(struct flow *flows, size_t n, const json_t *o, uint64_t now_ms)
 {
     const char *stream = json_string_value(json_object_get(o, "stream")),
                *name = json_string_value(json_object_get(o, "name")),
                *file = json_string_value(json_object_get(o, "file"));
-    uint64_t time_ns = number(o, "modified");
+    uint64_t time_ns = read_number(o, "modified");
     const struct stat st = {
-        .st_dev = number(o, "device"),
-        .st_ino = number(o, "inode"),
-        .st_size = (off_t)number(o, "size"),
+        .st_dev = read_number(o, "device"),
+        .st_ino = read_number(o, "inode"),
+        .st_size = (off_t)read_number(o, "size"),
         .st_mtim = {(time_t)(time_ns / 1000000000u), (long)(time_ns % 1000000000u)}};
     if (stream == NULL || name == NULL || file == NULL || name[0] != '/' || file[0] != '/') {
         return false;
     }
-    struct place at = {.position = number(o, "position"),
-                       .before = read_print(o, "before"),
-                       .in_long_line = json_is_true(json_object_get(o, "in_long_line"))};
-    struct flow *f = checkpoint_owner(flows, n, stream, name, st.st_dev, st.st_ino);
+    struct read_position at = {.position = read_number(o, "position"),
+                               .before = read_fingerprint(o, "before"),
+                               .in_long_line = json_is_true(json_object_get(o, "in_long_line"))};
+    struct flow *f = checkpoint_find_flow(flows, n, stream, name, st.st_dev, st.st_ino);
     if (at.before.n > at.position) {
         return false;
     }
-    if (f == NULL) { /* nobody reads it any more */
+    if (f == NULL) { /* no configured flow reads this file any more */
         return true;
     }
-    struct content *c = content_new(file, &st);
+    struct logfile *c = logfile_new(file, &st);
     free(c->name);
     c->name = xstrdup(name);
-    c->real = xstrdup(file);
-    c->head = read_print(o, "head");
+    c->real_path = xstrdup(file);
+    c->head = read_fingerprint(o, "head");
     read_marks(o, c);
-    c->read = c->noted = at;
+    c->read = c->acked = at;
     c->rotated = json_is_true(json_object_get(o, "rotated"));
     c->finished = json_is_true(json_object_get(o, "finished"));
-    c->look_ms = c->finished || c->ino == 0 ? UINT64_MAX : 0;
-    c->grew_ms = now_ms;
+    c->poll_due_ms = c->finished || c->ino == 0 ? UINT64_MAX : 0;
+    c->changed_ms = now_ms;
     flow_add(f, c);
     return true;
 }
 
-/* A flow was there before if one of its patterns was, for the same stream. */
-static void take_flow(struct flow *flows, size_t n, const json_t *o)
+/* Loads one element of "flows": sets `continued` on each flow with the same stream and pattern. */
+static void load_flow_entry(struct flow *flows, size_t n, const json_t *o)
 {
     const char *stream = json_string_value(json_object_get(o, "stream")),
                *pattern = json_string_value(json_object_get(o, "pattern"));
@@ -198,14 +201,14 @@ static void take_flow(struct flow *flows, size_t n, const json_t *o)
         for (size_t k = 0; k < s->n_patterns && strcmp(s->stream, stream) == 0; k++) {
             if (strcmp(s->patterns[k], pattern) == 0) {
                 flows[i].continued = true;
-                flows[i].since_ns = number(o, "since");
+                flows[i].since_ns = read_number(o, "since");
             }
         }
     }
 }
 
-int checkpoint_take(struct flow *flows, size_t n, const char *text, size_t len, uint64_t now_ms,
-                    char why[ERR_MAX])
+int checkpoint_load(struct flow *flows, size_t n, const char *text, size_t len, uint64_t now_ms,
+                    char err[ERR_MAX])
 {
     json_error_t e;
     json_t *root = json_loadb(text, len, 0, &e);
@@ -213,23 +216,23 @@ int checkpoint_take(struct flow *flows, size_t n, const char *text, size_t len, 
     size_t i;
     int code = 0;
     if (root == NULL || !json_is_array(json_object_get(root, "files"))) {
-        err_set(why, "%s", root == NULL ? e.text : "it has no list of files");
+        err_set(err, "%s", root == NULL ? e.text : "it has no list of files");
         json_decref(root);
         return -1;
     }
-    if (number(root, "version") != VERSION) {
-        err_set(why, "a later version of the agent wrote it");
+    if (read_number(root, "version") != VERSION) {
+        err_set(err, "a later version of the agent wrote it");
         json_decref(root);
         return -1;
     }
     json_array_foreach(json_object_get(root, "flows"), i, o)
     {
-        take_flow(flows, n, o);
+        load_flow_entry(flows, n, o);
     }
     json_array_foreach(json_object_get(root, "files"), i, o)
     {
-        if (!take_file(flows, n, o, now_ms)) {
-            err_set(why, "its file %zu cannot be read", i + 1);
+        if (!load_file_entry(flows, n, o, now_ms)) {
+            err_set(err, "its file %zu cannot be read", i + 1);
             code = -1;
             break;
         }
@@ -238,7 +241,8 @@ int checkpoint_take(struct flow *flows, size_t n, const char *text, size_t len, 
     return code;
 }
 
-/* ---- files --------------------------------------------------------------------------------------------- */
+/* ---- files
+ * --------------------------------------------------------------------------------------------- */
 
 static int write_all(int fd, const char *p, size_t n)
 {
@@ -253,8 +257,9 @@ static int write_all(int fd, const char *p, size_t n)
     return 0;
 }
 
-/* The former version keeps its place on the disk, and some more, for the next one. */
-static int write_over(int fd, const char *text, size_t n)
+/* Overwrites and syncs the file in place, reusing its disk blocks, and preallocates space for a
+ * larger version. Returns 0 or -errno. */
+static int overwrite_and_reserve(int fd, const char *text, size_t n)
 {
     struct stat st;
     int code = write_all(fd, text, n);
@@ -262,7 +267,7 @@ static int write_over(int fd, const char *text, size_t n)
         (fstat(fd, &st) != 0 || (st.st_size > (off_t)n && ftruncate(fd, (off_t)n) != 0))) {
         code = -errno;
     }
-    if (code == 0) { /* a full disk, or one that cannot do it, is no failure yet */
+    if (code == 0) { /* best effort: the disk may be full, or may not support fallocate() */
         int reserved = fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)(2 * n + RESERVE));
         (void)reserved;
     }
@@ -277,11 +282,12 @@ int file_replace(const char *path, const char *text, size_t n)
     }
     int fd = open(new, O_WRONLY | O_CREAT | O_CLOEXEC, 0644), code = fd >= 0 ? 0 : -errno;
     if (code == 0) {
-        code = write_over(fd, text, n);
+        code = overwrite_and_reserve(fd, text, n);
         close(fd);
     }
     if (code == 0 && renameat2(AT_FDCWD, new, AT_FDCWD, path, RENAME_EXCHANGE) != 0 &&
-        rename(new, path) != 0) { /* there is none yet, or the file system cannot exchange them */
+        rename(new, path) != 0) {
+        /* fall back to rename() if path does not exist or the exchange is unsupported */
         code = -errno;
     }
     free(new);

@@ -1,7 +1,8 @@
-/* checkpoint.h: how far the files are read, in a file: JSON, a line for each of them.
+/* checkpoint.h: the checkpoint file, which stores the read positions as JSON, one line per log
+ * file.
  *
- * It is replaced as a whole, so it is always one of its versions, also after a loss of power. What came into
- * the streams after the last one was written comes again after kill -9. */
+ * The file is replaced atomically, so it is complete even after a power loss. Records sent after
+ * the last checkpoint are sent again after kill -9. */
 #ifndef SLUICE_AGENT_CHECKPOINT_H
 #define SLUICE_AGENT_CHECKPOINT_H
 
@@ -10,18 +11,21 @@
 
 enum { CHECKPOINT_FILE_MAX = 64 << 20 };
 
-/* What a checkpoint file says of these flows. */
+/* Appends the contents of the checkpoint file for the n flows to out. */
 void checkpoint_print(struct flow *flows, size_t n, struct strbuf *out);
-/* Takes it into flows that have no contents yet. 0, or -1: it is damaged, and why says how. */
-int checkpoint_take(struct flow *flows, size_t n, const char *text, size_t len, uint64_t now_ms,
-                    char why[ERR_MAX]);
-/* The flow to that stream which reads the file: the first of several that has not got it already. */
-struct flow *checkpoint_owner(struct flow *flows, size_t n, const char *stream, const char *name,
-                              dev_t dev, ino_t ino);
-/* Writes a file anew: all of it or nothing. 0, or -errno. PATH.new beside it keeps room for the next time, when
- * the disk may be full. */
+/* Loads a checkpoint file's contents into flows that have no log files yet. Returns 0, or -1 and
+ * fills err if the contents are corrupt. */
+int checkpoint_load(struct flow *flows, size_t n, const char *text, size_t len, uint64_t now_ms,
+                    char err[ERR_MAX]);
+/* Returns the first flow that sends to `stream`, has a pattern that matches `name`, does not yet
+ * follow the inode and is not full. Returns NULL if there is none. */
+struct flow *checkpoint_find_flow(struct flow *flows, size_t n, const char *stream,
+                                  const char *name, dev_t dev, ino_t ino);
+/* Replaces a file atomically. PATH.new is kept to reserve disk space for the next call, in case the
+ * disk fills up. Returns 0 or -errno. */
 int file_replace(const char *path, const char *text, size_t n);
-/* Reads all of a file: *n bytes, the caller's. NULL: errno says why (EFBIG: it has more than max). */
+/* Reads a whole file and sets *n to its length. The caller frees the result. Returns NULL and sets
+ * errno on failure (EFBIG if the file exceeds max bytes). */
 char *file_read(const char *path, size_t max, size_t *n);
 
 #endif

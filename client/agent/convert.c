@@ -7,10 +7,10 @@
 #include "proto/base.h"
 
 struct convert {
-    struct step *steps;
+    struct convert_step *steps;
     size_t n;
-    struct strbuf made[2]; /* by the last step and the one before, in turn */
-    struct source source;
+    struct strbuf outputs[2]; /* output buffers, which consecutive steps use alternately */
+    struct record_origin source;
 };
 
 struct convert *convert_open(const json_t *options, const char *host, struct convert_error *e)
@@ -39,20 +39,20 @@ void convert_close(struct convert *c)
     for (size_t i = 0; i < c->n; i++) {
         step_close(&c->steps[i]);
     }
-    strbuf_free(&c->made[0]);
-    strbuf_free(&c->made[1]);
+    strbuf_free(&c->outputs[0]);
+    strbuf_free(&c->outputs[1]);
     free(c->steps);
     free(c);
 }
 
-enum converted convert_text(struct convert *c, const char *path, const char *p, size_t n,
-                            const char **out, size_t *out_n)
+enum convert_result convert_text(struct convert *c, const char *path, const char *p, size_t n,
+                                 const char **out, size_t *out_n)
 {
     c->source.path = path;
     for (size_t i = 0; i < c->n; i++) {
-        struct strbuf *made = &c->made[i % 2];
+        struct strbuf *made = &c->outputs[i % 2];
         strbuf_truncate(made, 0);
-        enum converted done = step_run(&c->steps[i], &c->source, p, n, made);
+        enum convert_result done = step_run(&c->steps[i], &c->source, p, n, made);
         if (done != CONVERT_DONE) {
             return done;
         }
@@ -64,11 +64,11 @@ enum converted convert_text(struct convert *c, const char *path, const char *p, 
     return CONVERT_DONE;
 }
 
-const char *convert_doubt(const struct convert *c)
+const char *convert_warning(const struct convert *c)
 {
     const char *doubt = NULL;
     for (size_t i = 0; i < c->n && doubt == NULL; i++) {
-        doubt = c->steps[i].doubt;
+        doubt = c->steps[i].warning;
     }
     return doubt;
 }

@@ -1,5 +1,5 @@
-/* convert.h: what becomes of a line before it is sent: dataProcessingOptions, in their order. Each step
- * takes a text without its line's end, in UTF-8, and makes another of it. */
+/* convert.h: transforms a record before it is sent, by applying the dataProcessingOptions in order.
+ * Each step maps a UTF-8 string without a final line terminator to another. */
 #ifndef SLUICE_AGENT_CONVERT_H
 #define SLUICE_AGENT_CONVERT_H
 
@@ -11,28 +11,32 @@
 
 struct convert;
 
-enum converted {
+enum convert_result {
     CONVERT_DONE,
-    CONVERT_DROPPED,  /* KEEP or DROP wants it so */
-    CONVERT_UNMATCHED /* LOGTOJSON cannot read it: the Kinesis Agent leaves such lines out */
+    CONVERT_DROPPED, /* filtered out by KEEP or DROP */
+    /* LOGTOJSON cannot parse the line, which is skipped as in the Kinesis Agent */
+    CONVERT_UNMATCHED
 };
 
-/* What is wrong with the options: which one, which name in it (NULL: the option as a whole), and why. */
+/* An error in dataProcessingOptions: the option's index, the offending key (NULL for the whole
+ * option), and the message. */
 struct convert_error {
     size_t option;
     const char *name;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
 };
 
-/* options: a JSON array, which must outlive it. host: the machine's name. NULL: e says why. */
+/* Creates a converter from the JSON array `options`, which must outlive it. `host` is this
+ * machine's name. Returns NULL and fills e on error. */
 struct convert *convert_open(const json_t *options, const char *host, struct convert_error *e);
-void convert_close(struct convert *c); /* NULL: nothing */
-/* Converts n bytes of a line or of several. path: its file. *out and *out_n are valid until the next call. */
-enum converted convert_text(struct convert *c, const char *path, const char *p, size_t n,
-                            const char **out, size_t *out_n);
-/* Why the last text may have been read wrongly; NULL: nothing says so. */
-const char *convert_doubt(const struct convert *c);
-/* One sentence for each step. */
+void convert_close(struct convert *c); /* accepts NULL */
+/* Converts one record of n bytes, read from the file `path`. On CONVERT_DONE, sets *out and *out_n,
+ * which are valid until the next call. */
+enum convert_result convert_text(struct convert *c, const char *path, const char *p, size_t n,
+                                 const char **out, size_t *out_n);
+/* Returns a warning if the last record may have been parsed wrongly, otherwise NULL. */
+const char *convert_warning(const struct convert *c);
+/* Appends a one-sentence description of each step to out. */
 void convert_explain(const struct convert *c, struct strbuf *out);
 
 #endif

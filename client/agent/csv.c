@@ -5,21 +5,21 @@
 #include "proto/util/csv.h"
 #include "proto/util/err.h"
 
-bool csv_open(struct csv *c, const char *delimiter, char why[ERR_MAX])
+bool csv_open(struct csv *c, const char *delimiter, char err[ERR_MAX])
 {
     *c = (struct csv){0};
     bool pattern = false;
     const char *p = delimiter;
     size_t n = 0, len = strlen(delimiter);
     if (len == 0) {
-        return err_fail(why, "it is empty");
+        return err_fail(err, "it is empty");
     }
     for (; *p != '\0' && n < sizeof c->text && !pattern; n++) {
         if (p[0] == '\\' && p[1] != '\0') {
             pattern = strchr("sSdDwWbBxu", p[1]) != NULL;
             c->text[n] = p[1] == 't' ? '\t' : p[1];
             p += 2;
-        } else { /* one character alone is meant as it is, "|" above all */
+        } else { /* a single character, such as "|", is always literal */
             pattern = len > 1 && strchr("[](){}+*?.^$|", *p) != NULL;
             c->text[n] = *p++;
         }
@@ -28,7 +28,7 @@ bool csv_open(struct csv *c, const char *delimiter, char why[ERR_MAX])
         c->n = n;
         return true;
     }
-    c->pattern = pattern_open(delimiter, PATTERN_ANYWHERE, why);
+    c->pattern = pattern_open(delimiter, PATTERN_ANYWHERE, err);
     return c->pattern != NULL;
 }
 
@@ -37,8 +37,8 @@ void csv_close(struct csv *c)
     pattern_close(c->pattern);
 }
 
-/* Where the next delimiter begins, n if there is none; *len is its length. */
-static size_t find(struct csv *c, const char *p, size_t n, size_t *len)
+/* Returns the offset of the next delimiter, or n if there is none. Sets *len to its length. */
+static size_t find_delimiter(struct csv *c, const char *p, size_t n, size_t *len)
 {
     size_t from = n;
     *len = 0;
@@ -46,7 +46,7 @@ static size_t find(struct csv *c, const char *p, size_t n, size_t *len)
         if (pattern_match(c->pattern, p, n) == 1) {
             pattern_group(c->pattern, 0, &from, len);
         }
-        return *len > 0 ? from : n; /* an empty one would go on for ever */
+        return *len > 0 ? from : n; /* ignore an empty match, which would loop forever */
     }
     const char *found = n > 0 ? memmem(p, n, c->text, c->n) : NULL;
     if (found == NULL) {
@@ -63,16 +63,16 @@ bool csv_next(struct csv *c, const char *p, size_t n, size_t *at, struct strbuf 
     if (i > n) {
         return false;
     }
-    if (i < n && p[i] == '"') { /* two quotes inside stand for one */
+    if (i < n && p[i] == '"') { /* quoted column; a doubled quote is a literal quote */
         size_t quoted = quoted_length(p + i + 1, n - i - 1, '"'), end = i + quoted + 2;
         /* Unless the column ends with the closing quote, the quotes are part of its text. */
-        if (end == n || (end < n && find(c, p + end, n - end, &len) == 0)) {
+        if (end == n || (end < n && find_delimiter(c, p + end, n - end, &len) == 0)) {
             char *out = strbuf_reserve(column, quoted);
             strbuf_commit(column, quoted_decode(out, p + i + 1, quoted, '"'));
             i = end;
         }
     }
-    size_t more = find(c, p + i, n - i, &len);
+    size_t more = find_delimiter(c, p + i, n - i, &len);
     strbuf_add(column, p + i, more);
     *at = i + more + (len > 0 ? len : 1);
     return true;

@@ -1,4 +1,4 @@
-/* csv.h: cuts a line of a table into its columns. */
+/* csv.h: splits a delimited line into columns. */
 #ifndef SLUICE_AGENT_CSV_H
 #define SLUICE_AGENT_CSV_H
 
@@ -9,17 +9,17 @@
 #include "proto/util/err.h"
 #include "proto/util/strbuf.h"
 
-struct csv {       /* one of the two */
-    char text[16]; /* stands between two columns */
+struct csv {       /* a column delimiter: either a literal string or a pattern */
+    char text[16]; /* literal delimiter of n bytes */
     size_t n;
-    struct pattern *pattern; /* or whatever matches this; n is 0 */
+    struct pattern *pattern; /* delimiter pattern, or NULL; if it is set, n is 0 */
 };
-/* Reads a delimiter: a text, or a pattern such as "\\t" or "[,;] *", which the Kinesis Agent takes. False:
- * it can be neither. */
-bool csv_open(struct csv *c, const char *delimiter, char why[ERR_MAX]);
+/* Parses a delimiter: a literal string, or a pattern such as "\\t" or "[,;] *", as the Kinesis
+ * Agent accepts. Returns false and fills err if it is invalid. */
+bool csv_open(struct csv *c, const char *delimiter, char err[ERR_MAX]);
 void csv_close(struct csv *c);
-/* The next column of the n bytes at p, of which *at are used up: written to column, without its quotes if
- * it had some. False: there is none any more. *at is 0 at first. */
+/* Copies the next column of the n-byte line p to `column`, without its quotes. *at is the offset to
+ * continue from, initially 0. Returns false if there are no more columns. */
 bool csv_next(struct csv *c, const char *p, size_t n, size_t *at, struct strbuf *column);
 
 #endif

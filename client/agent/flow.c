@@ -7,51 +7,51 @@
 
 void flow_open(struct flow *f, const struct flow_settings *settings)
 {
-    char why[ERR_MAX]; /* settings.c has tried them */
+    char err[ERR_MAX]; /* unused: settings.c has already validated the patterns */
     *f = (struct flow){.settings = settings};
-    f->cutter.as_is = settings->as_is;
+    f->splitter.as_is = settings->as_is;
     if (settings->record_start != NULL) {
-        f->cutter.start = pattern_open(settings->record_start, PATTERN_AT_START, why);
+        f->splitter.start = pattern_open(settings->record_start, PATTERN_AT_START, err);
     }
     if (settings->footer != NULL) {
-        f->footer = pattern_open(settings->footer, PATTERN_WHOLE, why);
+        f->footer = pattern_open(settings->footer, PATTERN_WHOLE, err);
     }
-    TAILQ_INIT(&f->contents);
+    TAILQ_INIT(&f->files);
 }
 
 void flow_close(struct flow *f)
 {
-    while (!TAILQ_EMPTY(&f->contents)) {
-        flow_remove(f, TAILQ_FIRST(&f->contents));
+    while (!TAILQ_EMPTY(&f->files)) {
+        flow_remove(f, TAILQ_FIRST(&f->files));
     }
-    pattern_close(f->cutter.start);
+    pattern_close(f->splitter.start);
     pattern_close(f->footer);
 }
 
-static struct content_bucket *bucket(const struct flow *f, dev_t dev, ino_t ino)
+static struct content_bucket *inode_bucket(const struct flow *f, dev_t dev, ino_t ino)
 {
     return (struct content_bucket *)&f->table[(ino ^ dev * 31) % FLOW_TABLE];
 }
 
-void flow_add(struct flow *f, struct content *c)
+void flow_add(struct flow *f, struct logfile *c)
 {
-    TAILQ_INSERT_TAIL(&f->contents, c, others);
-    LIST_INSERT_HEAD(bucket(f, c->dev, c->ino), c, same_hash);
-    f->n_contents++;
+    TAILQ_INSERT_TAIL(&f->files, c, flow_link);
+    LIST_INSERT_HEAD(inode_bucket(f, c->dev, c->ino), c, bucket_link);
+    f->n_files++;
 }
 
-void flow_remove(struct flow *f, struct content *c)
+void flow_remove(struct flow *f, struct logfile *c)
 {
-    TAILQ_REMOVE(&f->contents, c, others);
-    LIST_REMOVE(c, same_hash);
-    f->n_contents--;
-    content_free(c);
+    TAILQ_REMOVE(&f->files, c, flow_link);
+    LIST_REMOVE(c, bucket_link);
+    f->n_files--;
+    logfile_free(c);
 }
 
-struct content *flow_find(const struct flow *f, dev_t dev, ino_t ino)
+struct logfile *flow_find(const struct flow *f, dev_t dev, ino_t ino)
 {
-    struct content *c;
-    LIST_FOREACH(c, bucket(f, dev, ino), same_hash)
+    struct logfile *c;
+    LIST_FOREACH(c, inode_bucket(f, dev, ino), bucket_link)
     {
         if (c->ino == ino && c->dev == dev) {
             return c;
@@ -60,23 +60,23 @@ struct content *flow_find(const struct flow *f, dev_t dev, ino_t ino)
     return NULL;
 }
 
-void flow_move(struct flow *f, struct content *c, const char *path, const struct stat *st)
+void flow_move(struct flow *f, struct logfile *c, const char *path, const struct stat *st)
 {
-    LIST_REMOVE(c, same_hash);
-    content_close(c);
-    content_moved(c, path, st);
-    c->look_ms = 0;
-    LIST_INSERT_HEAD(bucket(f, c->dev, c->ino), c, same_hash);
+    LIST_REMOVE(c, bucket_link);
+    logfile_close(c);
+    logfile_set_path(c, path, st);
+    c->poll_due_ms = 0;
+    LIST_INSERT_HEAD(inode_bucket(f, c->dev, c->ino), c, bucket_link);
 }
 
-void flow_part(struct flow *f, struct content *c)
+void flow_detach(struct flow *f, struct logfile *c)
 {
-    uint64_t size = c->size, time_ns = c->time_ns;
+    uint64_t size = c->size, time_ns = c->mtime_ns;
     flow_move(f, c, c->path, &(struct stat){0});
     c->size = size;
-    c->time_ns = time_ns;
-    c->look_ms = UINT64_MAX;
+    c->mtime_ns = time_ns;
+    c->poll_due_ms = UINT64_MAX;
     f->counts.rotations += !c->rotated;
     c->rotated = true;
-    c->finished = c->finished || content_is_nothing(c);
+    c->finished = c->finished || logfile_vanished_empty(c);
 }

@@ -1,88 +1,97 @@
-/* flow.h: the files of a flow, and how far each is read.
+/* flow.h: a flow, which is a set of file patterns that feed one stream, and its log files.
  *
- * scan.c looks for files, beside.c finds out what rotation has done to them, and read.c makes records of what
- * is new in them. All of it runs on one thread. */
+ * scan.c discovers files, rotation_scan.c tracks them through rotation, and read.c turns new data
+ * into records. All three run on one thread. */
 #ifndef SLUICE_AGENT_FLOW_H
 #define SLUICE_AGENT_FLOW_H
 
-#include "client/agent/content.h"
-#include "client/agent/cut.h"
-#include "client/agent/parcel.h"
+#include "client/agent/logfile.h"
+#include "client/agent/record_split.h"
+#include "client/agent/send_queue.h"
 #include "client/agent/settings.h"
 
 enum {
-    CONTENTS_MAX = 10000, /* of a flow; those that are finished make room for new ones */
+    /* maximum number of log files per flow; finished ones are evicted for new ones */
+    FLOW_FILES_MAX = 10000,
     FLOW_TABLE = 1024,
     SCAN_MS = 1000
 };
 
-TAILQ_HEAD(content_list, content);
-LIST_HEAD(content_bucket, content);
+TAILQ_HEAD(content_list, logfile);
+LIST_HEAD(content_bucket, logfile);
 
 struct flow_counts {
-    uint64_t lines, bytes; /* read */
-    uint64_t dropped;      /* left out by KEEP or DROP */
-    uint64_t unmatched;    /* left out by LOGTOJSON */
-    uint64_t truncated;    /* cut off, since they were longer than a record may be */
+    uint64_t lines, bytes; /* lines and bytes read from the files */
+    uint64_t dropped;      /* lines filtered out by KEEP or DROP */
+    uint64_t unmatched;    /* lines skipped because LOGTOJSON could not parse them */
+    uint64_t truncated;    /* lines truncated to the maximum record size */
     uint64_t rotations;
-    uint64_t lost_bytes; /* of files that went before they were read */
+    uint64_t lost_bytes; /* unread bytes of files that were deleted or replaced */
 };
 
 struct flow {
     const struct flow_settings *settings;
-    struct cutter cutter;
+    struct record_splitter splitter;
     struct pattern *footer;
-    struct content_list contents;
-    struct content_bucket table[FLOW_TABLE]; /* by device and inode */
-    size_t n_contents;
-    bool continued; /* its patterns were looked for before: a new file is read from its beginning */
-    uint64_t
-        read_before_ns; /* at the first look, what was written last before this is read already */
+    struct content_list files;
+    struct content_bucket table[FLOW_TABLE]; /* hash table of the log files, by device and inode */
+    size_t n_files;
+    /* an earlier run scanned these patterns, so unknown files are read from their start */
+    bool continued;
+    /* in the first scan, files last modified before this time count as already read */
+    uint64_t read_before_ns;
     bool scanned, full;
-    uint64_t looked_ns; /* when that was done last, by the clock of the files */
-    uint64_t since_ns;  /* rotated files that were written last before this are nobody's business */
-    uint64_t looks;     /* beside logs, until now */
-    uint64_t scan_ms;   /* when to look for files again */
-    uint64_t keep_days; /* of what is gone: checkpointTimeToLiveDays */
-    struct way way;
+    uint64_t scanned_ns;     /* time of the last scan, on the clock of file mtimes */
+    uint64_t since_ns;       /* rotated files last modified before this time are ignored */
+    uint64_t rotation_scans; /* number of rotation scans so far */
+    uint64_t scan_ms;        /* monotonic time of the next scan for files */
+    /* days to keep the checkpoint of a missing file (checkpointTimeToLiveDays) */
+    uint64_t keep_days;
+    struct send_queue queue;
     struct flow_counts counts;
-    uint64_t told_ms, told_line_ms, told_full_ms;
-    uint64_t told_refused;
-    bool told_stuck;
+    uint64_t told_ms, line_logged_ms, unreadable_logged_ms;
+    uint64_t logged_rejected;
+    bool logged_stuck;
 };
 
 void flow_open(struct flow *f, const struct flow_settings *settings);
 void flow_close(struct flow *f);
-/* Takes a content into the flow's lists, or out of them and frees it. */
-void flow_add(struct flow *f, struct content *c);
-void flow_remove(struct flow *f, struct content *c);
-struct content *flow_find(const struct flow *f, dev_t dev, ino_t ino); /* NULL: none */
-/* The content lies in another file now. */
-void flow_move(struct flow *f, struct content *c, const char *path, const struct stat *st);
-/* No file is known to have the content now; it is kept, and looked for. */
-void flow_part(struct flow *f, struct content *c);
+/* flow_add() adds a log file to the flow, which then owns it. flow_remove() removes and frees
+ * it. */
+void flow_add(struct flow *f, struct logfile *c);
+void flow_remove(struct flow *f, struct logfile *c);
+/* returns NULL if no log file has this inode */
+struct logfile *flow_find(const struct flow *f, dev_t dev, ino_t ino);
+/* Closes the log file c and associates it with another path and inode. */
+void flow_move(struct flow *f, struct logfile *c, const char *path, const struct stat *st);
+/* Detaches the log file c from its inode and marks it as rotated. It stays in the flow, so that
+ * rotation scans can search for a copy. */
+void flow_detach(struct flow *f, struct logfile *c);
 
-/* Looks for files (scan.c). now_ms: monotonic. */
+/* Scans for new, rotated and deleted files (scan.c). now_ms is monotonic time. */
 void flow_scan(struct flow *f, uint64_t now_ms);
-/* The file of c has other text now: finds where its content went, and begins with the new one. */
-void flow_replaced(struct flow *f, struct content *c, uint64_t now_ms);
-/* The first bytes are in a file that was empty: others may have come and gone before them, with a copy that
- * nobody has seen. True: there is one, which is read now. */
-bool flow_missed(struct flow *f, const struct content *c, uint64_t now_ms);
+/* Handles a log file that was truncated or rewritten: searches for a copy of its old data, and
+ * starts to follow the new data. */
+void flow_handle_replaced(struct flow *f, struct logfile *c, uint64_t now_ms);
+/* Called when a file that was empty has its first bytes. Earlier data may have been written, copied
+ * and truncated between two polls. Returns true if such a copy was found and is now followed. */
+bool flow_find_missed_copy(struct flow *f, const struct logfile *c, uint64_t now_ms);
 
-/* What several flows read with, one after another. */
-struct reader {
+/* Read buffers, which all flows share. */
+struct flow_reader {
     char *block;
-    size_t room;
-    struct strbuf plain;
-    size_t way_bytes; /* of a flow */
+    size_t capacity;
+    struct strbuf decoded;
+    size_t queue_bytes_max; /* maximum number of bytes in each flow's send queue */
 };
-/* Reads what is new in c, a block at most, and sends it (read.c). True: there may be more at once. */
-bool flow_read(struct flow *f, struct reader *r, struct content *c, uint64_t now_ms);
-/* The first records of the file at path, which nothing is noted of. The caller's. *code: 0, or -errno. */
-struct parcel *flow_sample(struct flow *f, struct reader *r, const char *path, int *code);
+/* Reads at most one block of new data from c and sends its records (read.c). Returns true if more
+ * data may be ready. */
+bool flow_read(struct flow *f, struct flow_reader *r, struct logfile *c, uint64_t now_ms);
+/* Returns the first records of the file at path, without sending or checkpointing them. The caller
+ * frees the batch. Sets *code to 0 or -errno. */
+struct send_batch *flow_sample(struct flow *f, struct flow_reader *r, const char *path, int *code);
 
-/* A line of the agent's log, on standard error. */
-void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Writes one line to the agent's log, which is standard error. */
+void agent_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 #endif

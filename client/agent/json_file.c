@@ -7,7 +7,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-/* Blanks the comments of a text that ends with a NUL. */
+/* Replaces the comments in the NUL-terminated JSON at p with spaces, keeping newlines. */
 static void blank_comments(char *p)
 {
     while (*p != '\0') {
@@ -23,7 +23,7 @@ static void blank_comments(char *p)
         } else if (p[0] == '/' && p[1] == '*') {
             char *end = strstr(p + 2, "*/");
             if (end == NULL) {
-                return; /* jansson complains, with the line */
+                return; /* unterminated comment: jansson reports it, with the line number */
             }
             for (; p < end + 2; p++) {
                 *p = *p == '\n' ? '\n' : ' ';
@@ -34,12 +34,12 @@ static void blank_comments(char *p)
     }
 }
 
-int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[ERR_MAX],
+int json_file_read(struct json_file *f, const char *bytes, size_t n, char err[ERR_MAX],
                    unsigned *line)
 {
     size_t mark;
     struct strbuf t = {0};
-    struct encoding_decoder decoder = {.kind = encoding_find(bytes, n, &mark)};
+    struct encoding_decoder decoder = {.kind = encoding_detect(bytes, n, &mark)};
     *f = (struct json_file){0};
     *line = 0;
     bytes += mark;
@@ -48,18 +48,18 @@ int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[ER
         text_add_utf8(&t, bytes, n);
     } else {
         size_t made;
-        bool good =
-            encoding_decode(&decoder, bytes, n, strbuf_reserve(&t, ENCODING_ROOM(n)), &made) &&
-            encoding_whole(&decoder);
+        bool good = encoding_decode(&decoder, bytes, n, strbuf_reserve(&t, ENCODING_OUTPUT_MAX(n)),
+                                    &made) &&
+                    encoding_is_complete(&decoder);
         strbuf_commit(&t, made);
         if (!good) {
             strbuf_free(&t);
-            return err_code(-1, why, "begins like %s, but is not", encoding_name(decoder.kind));
+            return err_code(-1, err, "begins like %s, but is not", encoding_name(decoder.kind));
         }
     }
     if (t.len > 0 && memchr(t.data, '\0', t.len) != NULL) {
         strbuf_free(&t);
-        return err_code(-1, why, "has NUL characters: it is no text");
+        return err_code(-1, err, "has NUL characters: it is no text");
     }
     blank_comments(t.data);
     json_error_t e;
@@ -67,7 +67,7 @@ int json_file_read(struct json_file *f, const char *bytes, size_t n, char why[ER
     f->root = json_loads(f->text, 0, &e);
     if (f->root == NULL) {
         *line = e.line > 0 ? (unsigned)e.line : 0;
-        err_set(why, "%s", e.text);
+        err_set(err, "%s", e.text);
         json_file_free(f);
         return -1;
     }
@@ -81,7 +81,7 @@ void json_file_free(struct json_file *f)
     *f = (struct json_file){0};
 }
 
-/* ---- lines: the text is known to be JSON ----------------------------------------------------- */
+/* ---- line numbers; the input is known to be valid JSON ---- */
 
 static const char *skip_space(const char *p)
 {
@@ -96,7 +96,7 @@ static const char *skip_string(const char *p)
     return p + 1;
 }
 
-/* Behind the value at p. */
+/* Returns the position after the JSON value at p. */
 static const char *skip_value(const char *p)
 {
     size_t depth = 0;
@@ -118,27 +118,28 @@ static const char *skip_value(const char *p)
     return p;
 }
 
-/* The member of that place in the object or array at p: where its key, or else it, begins. *value: the
- * value. NULL: there is none. Of equal keys the last counts, as for jansson. */
-static const char *member(const char *p, const struct json_place *place, const char **value)
+/* Finds the member that `path` names in the object or array at p, and sets *value to the start of
+ * its value. Of duplicate keys the last wins, as in jansson. Returns the start of the key or array
+ * element, or NULL if there is none. */
+static const char *find_member(const char *p, const struct json_file_path *path, const char **value)
 {
     const char *found = NULL;
     bool object = *p == '{';
-    size_t i = 0, len = place->key != NULL ? strlen(place->key) : 0;
-    if ((*p != '{' && *p != '[') || object != (place->key != NULL)) {
+    size_t i = 0, len = path->key != NULL ? strlen(path->key) : 0;
+    if ((*p != '{' && *p != '[') || object != (path->key != NULL)) {
         return NULL;
     }
     for (p = skip_space(p + 1); *p != '}' && *p != ']'; i++) {
         const char *begin = p;
         if (object) {
             p = skip_string(p);
-            bool same = (size_t)(p - begin) == len + 2 && memcmp(begin + 1, place->key, len) == 0;
+            bool same = (size_t)(p - begin) == len + 2 && memcmp(begin + 1, path->key, len) == 0;
             p = skip_space(skip_space(p) + 1);
             if (same) {
                 found = begin;
                 *value = p;
             }
-        } else if (i == place->index) {
+        } else if (i == path->index) {
             *value = p;
             return begin;
         }
@@ -148,28 +149,28 @@ static const char *member(const char *p, const struct json_place *place, const c
     return found;
 }
 
-/* Where the value of that place begins, or of the nearest around it that can be found; *line_at: the
- * same for its key. */
-static const char *locate(const struct json_file *f, const struct json_place *place,
-                          const char **line_at)
+/* Returns the start of the value at `path`, or of its nearest ancestor that can be found. Sets
+ * *line_at to the start of that value's key. */
+static const char *locate_value(const struct json_file *f, const struct json_file_path *path,
+                                const char **line_at)
 {
-    if (place == NULL) {
+    if (path == NULL) {
         return *line_at = skip_space(f->text);
     }
-    const char *around = locate(f, place->parent, line_at), *value;
-    const char *begin = member(around, place, &value);
-    if (begin == NULL) { /* a key with escapes */
+    const char *around = locate_value(f, path->parent, line_at), *value;
+    const char *begin = find_member(around, path, &value);
+    if (begin == NULL) { /* not found, because the key contains escapes */
         return around;
     }
     *line_at = begin;
     return value;
 }
 
-unsigned json_file_line(const struct json_file *f, const struct json_place *place)
+unsigned json_file_line(const struct json_file *f, const struct json_file_path *path)
 {
     const char *at;
     unsigned line = 1;
-    locate(f, place, &at);
+    locate_value(f, path, &at);
     for (const char *p = f->text; p < at; p++) {
         line += *p == '\n';
     }

@@ -3,13 +3,14 @@
 #include <stddef.h>
 #include <string.h>
 
-#define INSIDE "(?:[^\"\\\\]++|\\\\.)*+" /* of quotes */
+#define INSIDE "(?:[^\"\\\\]++|\\\\.)*+" /* the contents of a double-quoted string */
 #define QUOTED "\"(" INSIDE ")\""
 #define ACCESS "(\\S+) (\\S+) ([^\\[]+?) \\[([^\\]]+)\\] " QUOTED " (\\d+|-) (\\d+|-)"
-#define TAG \
-    "(?:([^\\s:\\[]+)(?:\\[(\\d+)\\])?: ?)?" /* program and process; a repetition has none */
-#define FACILITY "(?:<\\d+\\.\\d+> )?"       /* as FreeBSD writes it */
-#define MESSAGE "((?s:.*))"                  /* also of several lines */
+/* program name and pid; absent in "message repeated" lines */
+/* optional <facility.priority>, as FreeBSD writes it */
+#define TAG "(?:([^\\s:\\[]+)(?:\\[(\\d+)\\])?: ?)?"
+#define FACILITY "(?:<\\d+\\.\\d+> )?"
+#define MESSAGE "((?s:.*))" /* the rest of the record, which may span lines */
 
 const struct log_format log_formats[] = {
     {"COMMONAPACHELOG",

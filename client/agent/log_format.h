@@ -1,4 +1,4 @@
-/* log_format.h: how the lines of usual logs are built, and what their parts are called. */
+/* log_format.h: the patterns and field names of the log formats that LOGTOJSON supports. */
 #ifndef SLUICE_AGENT_LOG_FORMAT_H
 #define SLUICE_AGENT_LOG_FORMAT_H
 
@@ -6,11 +6,12 @@
 
 struct log_format {
     const char *name;
-    const char *pattern;    /* of a whole record; a group for each field */
-    const char *fields[10]; /* as the Kinesis Agent calls them; ends with NULL */
-    bool dash_is_null;      /* "-" stands for a part that there is none of */
+    /* regular expression for a whole record, with one capture group per field */
+    const char *pattern;
+    const char *fields[10]; /* field names as in the Kinesis Agent; NULL-terminated */
+    bool dash_is_null;      /* a field of "-" becomes JSON null */
 };
-extern const struct log_format log_formats[];               /* ends with name NULL */
-const struct log_format *log_format_find(const char *name); /* NULL: none */
+extern const struct log_format log_formats[]; /* terminated by an entry whose name is NULL */
+const struct log_format *log_format_find(const char *name); /* returns NULL for an unknown name */
 
 #endif

@@ -1,4 +1,5 @@
-/* sluice-agent: follows log files and puts their lines into streams. This file reads the command line. */
+/* sluice-agent: follows log files and puts their lines into streams. This file parses the command
+ * line. */
 #include <errno.h>
 #include <getopt.h>
 #include <signal.h>
@@ -37,16 +38,16 @@ static const char usage[] =
     "or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. SLUICE_ENDPOINTS has addresses, too.\n";
 
 enum { EXIT_USAGE = 2 };
-/* Where the Kinesis Agent keeps its checkpoints if its configuration does not say it. */
+/* The Kinesis Agent's default checkpoint path. */
 #define KINESIS_AGENT "/var/run/aws-kinesis-agent/checkpoints"
 
-struct words {
+struct agent_args {
     const char *config, *check, *stream, *endpoints, *checkpoints;
     char **files;
 };
 
-/* True: the program goes on. */
-static bool read_words(struct words *w, int argc, char **argv, int *status)
+/* Parses the command line into w. Returns false if the program should exit with *status. */
+static bool parse_args(struct agent_args *w, int argc, char **argv, int *status)
 {
     static const struct option options[] = {{"config", required_argument, NULL, 'c'},
                                             {"configuration", required_argument, NULL, 'c'},
@@ -89,25 +90,25 @@ static bool read_words(struct words *w, int argc, char **argv, int *status)
     }
     w->files = argv + optind;
     if ((w->stream != NULL) != (w->files[0] != NULL) || (w->stream != NULL && w->config != NULL)) {
-        say("%s", w->stream == NULL   ? "files need a --stream; sluice-agent --help shows how"
-                  : w->config == NULL ? "--stream needs the files that are read"
-                                      : "give either --config or --stream");
+        agent_log("%s", w->stream == NULL   ? "files need a --stream; sluice-agent --help shows how"
+                        : w->config == NULL ? "--stream needs the files that are read"
+                                            : "give either --config or --stream");
         *status = EXIT_USAGE;
         return false;
     }
     return true;
 }
 
-/* The configuration that --stream NAME FILE... stands for. */
-static struct strbuf config_of(const struct words *w)
+/* Returns the JSON configuration that is equivalent to --stream NAME FILE... */
+static struct strbuf config_from_args(const struct agent_args *w)
 {
     struct strbuf t = {0}, path = {0};
-    char folder[4096] = "";
+    char cwd[4096] = "";
     strbuf_puts(&t, "{\"files\": {");
     for (size_t i = 0; w->files[i] != NULL; i++) {
         strbuf_truncate(&path, 0);
-        if (w->files[i][0] != '/' && getcwd(folder, sizeof folder) != NULL) {
-            strbuf_printf(&path, "%s/", folder);
+        if (w->files[i][0] != '/' && getcwd(cwd, sizeof cwd) != NULL) {
+            strbuf_printf(&path, "%s/", cwd);
         }
         text_add_utf8(&path, w->files[i], strlen(w->files[i]));
         strbuf_add(&t, ",", i > 0);
@@ -120,43 +121,46 @@ static struct strbuf config_of(const struct words *w)
     return t;
 }
 
-/* 0, or the exit status. */
-static int read_settings(const struct words *w, struct agent_settings *s)
+/* Loads the configuration into s and logs its warnings. Returns 0, or the exit status on error. */
+static int read_settings(const struct agent_args *w, struct agent_settings *s)
 {
     const char *name = w->check != NULL    ? w->check
                        : w->config != NULL ? w->config
                                            : "/etc/sluice/agent.json";
     struct strbuf t = {0};
-    struct notes notes = {0};
-    char *why = NULL;
+    struct settings_warnings notes = {0};
+    char *err = NULL;
     if (w->stream != NULL) {
         name = "command line";
-        t = config_of(w);
+        t = config_from_args(w);
     } else if ((t.data = file_read(name, FILE_MAX, &t.len)) == NULL) {
-        say("cannot read the configuration %s: %s", name, strerror(errno));
+        agent_log("cannot read the configuration %s: %s", name, strerror(errno));
         return EXIT_USAGE;
     }
-    int code = settings_read(s, name, t.data, t.len, &notes, &why);
+    int code = settings_read(s, name, t.data, t.len, &notes, &err);
     for (size_t i = 0; i < notes.n; i++) {
-        say("%s", notes.v[i]);
+        agent_log("%s", notes.v[i]);
     }
     if (code != 0) {
-        say("%s", why);
+        agent_log("%s", err);
     } else if (w->endpoints != NULL) {
         free(s->endpoints);
         s->endpoints = xstrdup(w->endpoints);
     }
-    free(why);
-    notes_free(&notes);
+    free(err);
+    settings_warnings_free(&notes);
     strbuf_free(&t);
     return code != 0 ? EXIT_USAGE : 0;
 }
 
-/* ---- checkpoints ---------------------------------------------------------------------------------------- */
+/* ---- checkpoints
+ * ---------------------------------------------------------------------------------------- */
 
-/* *former: the Kinesis Agent's database, if that is at the place. It stays as it is; ours is beside it. */
-static struct strbuf checkpoint_path(const struct words *w, const struct agent_settings *s,
-                                     struct strbuf *former)
+/* Returns the path of the checkpoint file. Sets *kinesis_db to the path of a Kinesis Agent database
+ * to import, if there is one. A database at the chosen path is left untouched, and ".sluice" is
+ * appended to the result. */
+static struct strbuf checkpoint_path(const struct agent_args *w, const struct agent_settings *s,
+                                     struct strbuf *kinesis_db)
 {
     struct strbuf t = {0};
     const char *named = w->checkpoints != NULL ? w->checkpoints : s->checkpoint_file;
@@ -164,7 +168,7 @@ static struct strbuf checkpoint_path(const struct words *w, const struct agent_s
                *own = getenv("XDG_STATE_HOME");
     if (named != NULL) {
         strbuf_puts(&t, named);
-    } else if (state != NULL) { /* systemd's */
+    } else if (state != NULL) { /* set by systemd */
         strbuf_printf(&t, "%s/checkpoints", state);
     } else if (geteuid() == 0 || home == NULL) {
         strbuf_puts(&t, "/var/lib/sluice-agent/checkpoints");
@@ -174,16 +178,17 @@ static struct strbuf checkpoint_path(const struct words *w, const struct agent_s
         strbuf_printf(&t, "%s/.local/state/sluice-agent/checkpoints", home);
     }
     if (takeover_possible(t.data)) {
-        strbuf_add(former, t.data, t.len);
+        strbuf_add(kinesis_db, t.data, t.len);
         strbuf_puts(&t, ".sluice");
     } else if (named == NULL && takeover_possible(KINESIS_AGENT)) {
-        strbuf_puts(former, KINESIS_AGENT);
+        strbuf_puts(kinesis_db, KINESIS_AGENT);
     }
     return t;
 }
 
-/* Makes its folder, and sees to it that one agent alone uses the file. */
-static bool claim(const char *path)
+/* Creates the checkpoint file's directory and locks PATH.lock, so that only one agent uses the
+ * file. Returns false on failure. */
+static bool lock_checkpoints(const char *path)
 {
     char *copy = xstrdup(path), *lock = NULL;
     for (char *p = strchr(copy + 1, '/'); p != NULL; p = strchr(p + 1, '/')) {
@@ -195,14 +200,16 @@ static bool claim(const char *path)
     if (asprintf(&lock, "%s.lock", path) < 0) {
         return false;
     }
-    int fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0644); /* stays open */
+    int fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0644); /* never closed, to hold the lock */
     bool locked = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;
     if (fd < 0) {
-        say("cannot write beside the checkpoints %s: %s. Name another file by checkpointFile or "
+        agent_log(
+            "cannot write beside the checkpoints %s: %s. Name another file by checkpointFile or "
             "--checkpoints",
             path, strerror(errno));
     } else if (!locked) {
-        say("another agent uses the checkpoints %s. Name a file for each by checkpointFile or "
+        agent_log(
+            "another agent uses the checkpoints %s. Name a file for each by checkpointFile or "
             "--checkpoints",
             path);
     }
@@ -210,10 +217,11 @@ static bool claim(const char *path)
     return locked;
 }
 
-/* ---- the program ------------------------------------------------------------------------------------------ */
+/* ---- main ---- */
 
-/* A file stays open while it is read, and those that were renamed a while longer. */
-static void raise_limit(void)
+/* Raises the soft limit on open files to the hard limit. Each followed file stays open, and rotated
+ * files stay open for a while too. */
+static void raise_file_limit(void)
 {
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
@@ -222,43 +230,43 @@ static void raise_limit(void)
     }
 }
 
-static int stop_signals(void)
+static int open_stop_signalfd(void)
 {
     sigset_t set;
     sigemptyset(&set);
     sigaddset(&set, SIGTERM);
     sigaddset(&set, SIGINT);
-    sigprocmask(SIG_BLOCK, &set, NULL); /* before the publisher's thread begins */
+    sigprocmask(SIG_BLOCK, &set, NULL); /* must precede the start of the publisher's thread */
     return signalfd(-1, &set, SFD_CLOEXEC);
 }
 
 int main(int argc, char **argv)
 {
-    struct words w = {0};
+    struct agent_args w = {0};
     struct agent_settings s = {0};
     int status;
-    if (!read_words(&w, argc, argv, &status)) {
+    if (!parse_args(&w, argc, argv, &status)) {
         return status;
     }
     status = read_settings(&w, &s);
     if (status == 0) {
-        struct strbuf former = {0}, path = checkpoint_path(&w, &s, &former);
+        struct strbuf kinesis_db = {0}, path = checkpoint_path(&w, &s, &kinesis_db);
         if (w.check != NULL) {
             struct strbuf out = {0};
             check_explain(&s, path.data, &out);
             fwrite(out.data, 1, out.len, stdout);
             strbuf_free(&out);
-        } else if (claim(path.data)) {
-            raise_limit();
+        } else if (lock_checkpoints(path.data)) {
+            raise_file_limit();
             status = agent_run(&(struct agent_options){.settings = &s,
                                                        .checkpoint_file = path.data,
-                                                       .former = former.data,
-                                                       .stop = stop_signals()});
+                                                       .kinesis_checkpoints = kinesis_db.data,
+                                                       .stop_fd = open_stop_signalfd()});
         } else {
             status = 1;
         }
         strbuf_free(&path);
-        strbuf_free(&former);
+        strbuf_free(&kinesis_db);
     }
     settings_free(&s);
     return status;

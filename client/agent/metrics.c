@@ -4,23 +4,23 @@
 
 #include "proto/base.h"
 
-uint64_t flow_behind(const struct flow *f)
+uint64_t flow_lag_bytes(const struct flow *f)
 {
-    const struct content *c;
+    const struct logfile *c;
     uint64_t n = 0;
-    TAILQ_FOREACH(c, &f->contents, others)
+    TAILQ_FOREACH(c, &f->files, flow_link)
     {
-        bool counts = c->unzip == NULL && !c->footer && c->ino != 0 && c->size > c->noted.position;
-        n += counts ? c->size - c->noted.position : 0;
+        bool counts = c->unzip == NULL && !c->footer && c->ino != 0 && c->size > c->acked.position;
+        n += counts ? c->size - c->acked.position : 0;
     }
     return n;
 }
 
-static uint64_t files(const struct flow *f)
+static uint64_t count_followed_files(const struct flow *f)
 {
-    const struct content *c;
+    const struct logfile *c;
     uint64_t n = 0;
-    TAILQ_FOREACH(c, &f->contents, others)
+    TAILQ_FOREACH(c, &f->files, flow_link)
     {
         n += c->matched || c->fd >= 0;
     }
@@ -54,10 +54,18 @@ void metrics_print(struct flow *flows, size_t n, struct strbuf *out)
         for (size_t i = 0; i < n; i++) {
             const struct flow *f = &flows[i];
             const struct flow_counts *c = &f->counts;
-            const uint64_t values[ARRAY_LEN(metrics)] = {
-                c->lines,     c->bytes,       f->way.records, flow_behind(f),
-                files(f),     c->rotations,   c->dropped,     c->unmatched,
-                c->truncated, f->way.refused, c->lost_bytes,  f->way.again};
+            const uint64_t values[ARRAY_LEN(metrics)] = {c->lines,
+                                                         c->bytes,
+                                                         f->queue.records,
+                                                         flow_lag_bytes(f),
+                                                         count_followed_files(f),
+                                                         c->rotations,
+                                                         c->dropped,
+                                                         c->unmatched,
+                                                         c->truncated,
+                                                         f->queue.refused,
+                                                         c->lost_bytes,
+                                                         f->queue.retried};
             strbuf_printf(out, "sluice_agent_%s{flow=\"%zu\",stream=\"%s\"} %" PRIu64 "\n",
                           metrics[m].name, i + 1, f->settings->stream, values[m]);
         }

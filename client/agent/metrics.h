@@ -1,11 +1,11 @@
-/* metrics.h: what the agent does, as text for Prometheus. */
+/* metrics.h: the agent's metrics in the Prometheus text format. */
 #ifndef SLUICE_AGENT_METRICS_H
 #define SLUICE_AGENT_METRICS_H
 
 #include "client/agent/flow.h"
 
 void metrics_print(struct flow *flows, size_t n, struct strbuf *out);
-/* Bytes in the files of a flow that are not in its stream yet. */
-uint64_t flow_behind(const struct flow *f);
+/* Returns the number of bytes in the flow's files that are not yet stored in its stream. */
+uint64_t flow_lag_bytes(const struct flow *f);
 
 #endif

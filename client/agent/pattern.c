@@ -7,7 +7,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-/* Steps of a match. A line of an access log takes some 500; a million take a few ms. */
+/* Limits for one match. An access log line takes about 500 steps; a million take a few ms. */
 enum { STEPS_MAX = 1000000, HEAP_MAX_KIB = 4096 };
 
 struct pattern {
@@ -17,7 +17,7 @@ struct pattern {
     unsigned groups;
 };
 
-struct pattern *pattern_open(const char *text, enum pattern_where where, char why[ERR_MAX])
+struct pattern *pattern_open(const char *text, enum pattern_anchor where, char err[ERR_MAX])
 {
     const uint32_t options[] = {[PATTERN_ANYWHERE] = 0,
                                 [PATTERN_AT_START] = PCRE2_ANCHORED,
@@ -29,9 +29,9 @@ struct pattern *pattern_open(const char *text, enum pattern_where where, char wh
                                          PCRE2_NEVER_BACKSLASH_C,
                                      &error, &at, NULL);
     if (code == NULL) {
-        char said[120];
-        pcre2_get_error_message(error, (PCRE2_UCHAR *)said, sizeof said);
-        err_set(why, "%s, at character %zu", said, at + 1);
+        char message[120];
+        pcre2_get_error_message(error, (PCRE2_UCHAR *)message, sizeof message);
+        err_set(err, "%s, at character %zu", message, at + 1);
         return NULL;
     }
     struct pattern *p = xcalloc(1, sizeof *p);

@@ -1,4 +1,5 @@
-/* pattern.h: users' patterns on users' text, by PCRE2 with a bound on the work that a match may cost. */
+/* pattern.h: matches user-supplied regular expressions with PCRE2, with a limit on the cost of each
+ * match. */
 #ifndef SLUICE_AGENT_PATTERN_H
 #define SLUICE_AGENT_PATTERN_H
 
@@ -8,18 +9,21 @@
 #include "proto/util/err.h"
 
 struct pattern;
-enum pattern_where {
+enum pattern_anchor {
     PATTERN_ANYWHERE,
-    PATTERN_AT_START, /* the text begins with it */
-    PATTERN_WHOLE     /* it is the whole text */
+    PATTERN_AT_START, /* the match must start at the start of the subject */
+    PATTERN_WHOLE     /* the match must cover the whole subject */
 };
-/* NULL: it cannot be read, and why says where. Java's patterns mean the same here, but for rare forms. */
-struct pattern *pattern_open(const char *text, enum pattern_where where, char why[ERR_MAX]);
-void pattern_close(struct pattern *p); /* NULL: nothing */
+/* Compiles a pattern. Java's syntax has the same meaning here, apart from rare constructs. Returns
+ * NULL on a syntax error, with the reason and position in err. */
+struct pattern *pattern_open(const char *text, enum pattern_anchor where, char err[ERR_MAX]);
+void pattern_close(struct pattern *p); /* accepts NULL */
 unsigned pattern_groups(const struct pattern *p);
-/* 1: it matches; 0: it does not; -1: given up, since it takes too long on this text. */
+/* Matches the pattern against n bytes. Returns 1 on a match, 0 on none, or -1 if the cost limit was
+ * exceeded. */
 int pattern_match(struct pattern *p, const char *text, size_t n);
-/* Group i of the last match, 0 is all of it. False: it took no part. */
+/* Gets the offset and length of capture group i of the last match (0 is the whole match). Returns
+ * false if the group did not participate. */
 bool pattern_group(const struct pattern *p, unsigned i, size_t *from, size_t *n);
 
 #endif

@@ -12,14 +12,14 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-struct reading {
+struct settings_parser {
     struct agent_settings *s;
-    const char *name; /* of the file */
-    struct notes *notes;
-    char **why;
+    const char *name; /* name of the configuration file, for messages */
+    struct settings_warnings *warnings;
+    char **err;
 };
 
-void notes_add(struct notes *notes, const char *format, ...)
+void settings_warn(struct settings_warnings *warnings, const char *format, ...)
 {
     va_list args;
     char *text = NULL;
@@ -27,31 +27,33 @@ void notes_add(struct notes *notes, const char *format, ...)
     int n = vasprintf(&text, format, args);
     va_end(args);
     if (n >= 0) {
-        notes->v = xrealloc(notes->v, (notes->n + 1) * sizeof *notes->v);
-        notes->v[notes->n++] = text;
+        warnings->v = xrealloc(warnings->v, (warnings->n + 1) * sizeof *warnings->v);
+        warnings->v[warnings->n++] = text;
     }
 }
 
-void notes_free(struct notes *notes)
+void settings_warnings_free(struct settings_warnings *warnings)
 {
-    for (size_t i = 0; i < notes->n; i++) {
-        free(notes->v[i]);
+    for (size_t i = 0; i < warnings->n; i++) {
+        free(warnings->v[i]);
     }
-    free(notes->v);
-    *notes = (struct notes){0};
+    free(warnings->v);
+    *warnings = (struct settings_warnings){0};
 }
 
-/* Says what is wrong at a place, and returns false. */
-static bool wrong(const struct reading *r, const struct json_place *at, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-static bool wrong(const struct reading *r, const struct json_place *at, const char *format, ...)
+/* Sets the parser's error message, prefixed with the file name and the line and key of `at`.
+ * Returns false. */
+static bool fail_at(const struct settings_parser *r, const struct json_file_path *at,
+                    const char *format, ...) __attribute__((format(printf, 3, 4)));
+static bool fail_at(const struct settings_parser *r, const struct json_file_path *at,
+                    const char *format, ...)
 {
     va_list args;
     char text[600];
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    if (asprintf(r->why, "%s:%u: %s%s%s", r->name, json_file_line(&r->s->file, at),
+    if (asprintf(r->err, "%s:%u: %s%s%s", r->name, json_file_line(&r->s->file, at),
                  at != NULL && at->key != NULL ? at->key : "",
                  at != NULL && at->key != NULL ? ": " : "", text) < 0) {
         memory_exhausted(NULL, sizeof text);
@@ -59,11 +61,13 @@ static bool wrong(const struct reading *r, const struct json_place *at, const ch
     return false;
 }
 
-/* ---- single values ----------------------------------------------------------------------------- */
+/* ---- single values
+ * ----------------------------------------------------------------------------- */
 
-/* A number, or one in quotes, as the Kinesis Agent takes it. */
-static bool read_number(const struct reading *r, const struct json_place *at, const json_t *v,
-                        const struct setting *k, long *out)
+/* Parses an integer, which may be quoted as the Kinesis Agent allows, and checks its range. Returns
+ * false on error. */
+static bool read_number(const struct settings_parser *r, const struct json_file_path *at,
+                        const json_t *v, const struct agent_setting *k, long *out)
 {
     const char *text = json_string_value(v);
     char *end = NULL;
@@ -74,24 +78,24 @@ static bool read_number(const struct reading *r, const struct json_place *at, co
     }
     if ((!json_is_integer(v) && (end == NULL || end == text || *end != '\0')) || *out < k->min ||
         *out > k->max) {
-        return wrong(r, at, "expected a number from %ld to %ld", k->min, k->max);
+        return fail_at(r, at, "expected a number from %ld to %ld", k->min, k->max);
     }
     return true;
 }
 
-static bool read_word(const struct reading *r, const struct json_place *at, const json_t *v,
-                      const struct setting *k, bool *out)
+static bool read_word(const struct settings_parser *r, const struct json_file_path *at,
+                      const json_t *v, const struct agent_setting *k, bool *out)
 {
     const char *text = json_string_value(v);
     *out = text != NULL && strcmp(text, k->words[1]) == 0;
     return *out || (text != NULL && strcmp(text, k->words[0]) == 0) ||
-           wrong(r, at, "expected \"%s\" or \"%s\"", k->words[0], k->words[1]);
+           fail_at(r, at, "expected \"%s\" or \"%s\"", k->words[0], k->words[1]);
 }
 
-static bool read_value(const struct reading *r, const struct json_place *at, const json_t *v,
-                       const struct setting *k, void *into)
+static bool read_value(const struct settings_parser *r, const struct json_file_path *at,
+                       const json_t *v, const struct agent_setting *k, void *into)
 {
-    void *out = (char *)into + k->at;
+    void *out = (char *)into + k->offset;
     if (json_is_null(v)) {
         return true;
     }
@@ -102,46 +106,47 @@ static bool read_value(const struct reading *r, const struct json_place *at, con
         return read_word(r, at, v, k, out);
     case SETTING_TEXT:
         if (!json_is_string(v)) {
-            return wrong(r, at, "expected a text in quotes");
+            return fail_at(r, at, "expected a text in quotes");
         }
         free(*(char **)out);
         *(char **)out = json_string_length(v) > 0 ? xstrdup(json_string_value(v)) : NULL;
         return true;
-    case SETTING_OTHER: /* read by name */
-    case SETTING_QUIET:
+    case SETTING_OTHER: /* parsed separately */
+    case SETTING_IGNORED:
         return true;
-    case SETTING_VOID:
+    case SETTING_UNSUPPORTED:
     default:
-        notes_add(r->notes, "%s:%u: %s has no effect: %s", r->name, json_file_line(&r->s->file, at),
-                  k->name, k->text);
+        settings_warn(r->warnings, "%s:%u: %s has no effect: %s", r->name,
+                      json_file_line(&r->s->file, at), k->name, k->text);
         return true;
     }
 }
 
-/* All values of an object that the list names; the others are told. */
-static bool read_object(const struct reading *r, const struct json_place *around, json_t *object,
-                        const struct setting *list, void *into)
+/* Parses the members of `object` that `list` describes into the struct `into`, and warns about the
+ * others. Returns false on error. */
+static bool read_object(const struct settings_parser *r, const struct json_file_path *parent,
+                        json_t *object, const struct agent_setting *list, void *into)
 {
     const char *key;
     json_t *v;
-    for (const struct setting *k = list; k->name != NULL; k++) {
+    for (const struct agent_setting *k = list; k->name != NULL; k++) {
         if (k->type == SETTING_NUMBER) {
-            *(long *)((char *)into + k->at) = k->normal;
+            *(long *)((char *)into + k->offset) = k->default_value;
         }
     }
     json_object_foreach(object, key, v)
     {
-        const struct json_place at = {.parent = around, .key = key};
-        const struct setting *k = list;
+        const struct json_file_path at = {.parent = parent, .key = key};
+        const struct agent_setting *k = list;
         while (k->name != NULL && strcmp(k->name, key) != 0) {
             k++;
         }
         if (k->name == NULL) {
-            const char *near = setting_near(list, key);
-            notes_add(r->notes, "%s:%u: there is no setting '%s', so it has no effect%s%s%s",
-                      r->name, json_file_line(&r->s->file, &at), key,
-                      near != NULL ? "; did you mean '" : "", near != NULL ? near : "",
-                      near != NULL ? "'?" : "");
+            const char *near = setting_suggest(list, key);
+            settings_warn(r->warnings, "%s:%u: there is no setting '%s', so it has no effect%s%s%s",
+                          r->name, json_file_line(&r->s->file, &at), key,
+                          near != NULL ? "; did you mean '" : "", near != NULL ? near : "",
+                          near != NULL ? "'?" : "");
         } else if (!read_value(r, &at, v, k, into)) {
             return false;
         }
@@ -149,9 +154,10 @@ static bool read_object(const struct reading *r, const struct json_place *around
     return true;
 }
 
-/* ---- patterns of files --------------------------------------------------------------------------- */
+/* ---- file patterns ---- */
 
-/* Adds a pattern; braces are taken apart: a{b,c}d is abd and acd. */
+/* Adds a file pattern to the flow, expanding braces: a{b,c}d becomes abd and acd. Returns false if
+ * PATTERNS_MAX is exceeded. */
 static bool add_pattern(struct flow_settings *f, const char *pattern)
 {
     const char *open = strchr(pattern, '{'), *end = open;
@@ -191,56 +197,57 @@ static bool add_pattern(struct flow_settings *f, const char *pattern)
     return true;
 }
 
-static bool read_pattern(const struct reading *r, const struct json_place *at, const json_t *v,
-                         struct flow_settings *f)
+static bool read_pattern(const struct settings_parser *r, const struct json_file_path *at,
+                         const json_t *v, struct flow_settings *f)
 {
     const char *text = json_string_value(v);
     if (text == NULL || text[0] != '/' || text[strlen(text) - 1] == '/') {
-        return wrong(r, at, "expected the whole path of files, such as \"/var/log/app/*.log\"");
+        return fail_at(r, at, "expected the whole path of files, such as \"/var/log/app/*.log\"");
     }
     return add_pattern(f, text) ||
-           wrong(r, at, "it stands for more than %d patterns", PATTERNS_MAX);
+           fail_at(r, at, "it stands for more than %d patterns", PATTERNS_MAX);
 }
 
-static bool read_patterns(const struct reading *r, const struct json_place *flow, const json_t *v,
-                          struct flow_settings *f)
+static bool read_patterns(const struct settings_parser *r, const struct json_file_path *flow,
+                          const json_t *v, struct flow_settings *f)
 {
-    const struct json_place at = {.parent = flow, .key = "filePattern"};
+    const struct json_file_path at = {.parent = flow, .key = "filePattern"};
     size_t i;
     const json_t *one;
     if (v == NULL) {
-        return wrong(r, flow, "this flow has no filePattern, which says what files it reads");
+        return fail_at(r, flow, "this flow has no filePattern, which says what files it reads");
     }
     if (!json_is_array(v)) {
         return read_pattern(r, &at, v, f);
     }
     json_array_foreach(v, i, one)
     {
-        if (!read_pattern(r, &(struct json_place){.parent = &at, .index = i}, one, f)) {
+        if (!read_pattern(r, &(struct json_file_path){.parent = &at, .index = i}, one, f)) {
             return false;
         }
     }
-    return f->n_patterns > 0 || wrong(r, &at, "the list is empty");
+    return f->n_patterns > 0 || fail_at(r, &at, "the list is empty");
 }
 
-/* ---- flows --------------------------------------------------------------------------------------- */
+/* ---- flows
+ * --------------------------------------------------------------------------------------- */
 
-static bool read_destination(const struct reading *r, const struct json_place *flow,
+static bool read_destination(const struct settings_parser *r, const struct json_file_path *flow,
                              const json_t *o, struct flow_settings *f)
 {
     const char *stream = json_string_value(json_object_get(o, "kinesisStream"));
     const char *delivery = json_string_value(json_object_get(o, "deliveryStream"));
     const char *name = stream != NULL ? stream : delivery;
-    const struct json_place at = {.parent = flow,
-                                  .key = stream != NULL ? "kinesisStream" : "deliveryStream"};
+    const struct json_file_path at = {.parent = flow,
+                                      .key = stream != NULL ? "kinesisStream" : "deliveryStream"};
     if ((stream != NULL) == (delivery != NULL)) {
-        return wrong(r, flow,
-                     "expected one of kinesisStream and deliveryStream, with a name in quotes");
+        return fail_at(r, flow,
+                       "expected one of kinesisStream and deliveryStream, with a name in quotes");
     }
     size_t len = strlen(name);
     if (len == 0 || len > 127 ||
         strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-") != len) {
-        return wrong(r, &at, "expected a name of up to 127 letters, digits, '_', '.' and '-'");
+        return fail_at(r, &at, "expected a name of up to 127 letters, digits, '_', '.' and '-'");
     }
     if (asprintf(&f->stream, "%s%s", delivery != NULL ? ">" : "", name) < 0) {
         memory_exhausted(NULL, len);
@@ -248,10 +255,10 @@ static bool read_destination(const struct reading *r, const struct json_place *f
     return true;
 }
 
-static bool read_options(const struct reading *r, const struct json_place *flow, json_t *list,
-                         struct flow_settings *f)
+static bool read_options(const struct settings_parser *r, const struct json_file_path *flow,
+                         json_t *list, struct flow_settings *f)
 {
-    const struct json_place at = {.parent = flow, .key = "dataProcessingOptions"};
+    const struct json_file_path at = {.parent = flow, .key = "dataProcessingOptions"};
     struct convert_error e = {0};
     char host[256] = "";
     size_t i;
@@ -261,25 +268,26 @@ static bool read_options(const struct reading *r, const struct json_place *flow,
         return true;
     }
     if (!json_is_array(list)) {
-        return wrong(r, &at, "expected a list, such as [{\"optionName\": \"SINGLELINE\"}]");
+        return fail_at(r, &at, "expected a list, such as [{\"optionName\": \"SINGLELINE\"}]");
     }
     gethostname(host, sizeof host - 1);
     f->options = list;
     f->host = xstrdup(host);
     f->convert = convert_open(list, f->host, &e);
     if (f->convert == NULL) {
-        const struct json_place one = {.parent = &at, .index = e.option};
-        const struct json_place name = {.parent = &one, .key = e.name};
-        return wrong(r, e.name != NULL ? &name : &one, "%s", e.why);
+        const struct json_file_path one = {.parent = &at, .index = e.option};
+        const struct json_file_path name = {.parent = &one, .key = e.name};
+        return fail_at(r, e.name != NULL ? &name : &one, "%s", e.err);
     }
     json_array_foreach(list, i, option)
     {
-        const struct json_place one = {.parent = &at, .index = i};
+        const struct json_file_path one = {.parent = &at, .index = i};
         json_object_foreach(option, key, v)
         {
-            if (!step_knows(key)) {
-                notes_add(r->notes, "%s:%u: no option has a '%s', so it has no effect", r->name,
-                          json_file_line(&r->s->file, &(struct json_place){&one, key, 0}), key);
+            if (!step_is_known_key(key)) {
+                settings_warn(
+                    r->warnings, "%s:%u: no option has a '%s', so it has no effect", r->name,
+                    json_file_line(&r->s->file, &(struct json_file_path){&one, key, 0}), key);
             }
         }
     }
@@ -294,77 +302,81 @@ static struct flow_settings *flow_new(struct agent_settings *s)
     return f;
 }
 
-static bool pattern_reads(const struct reading *r, const struct json_place *flow, const char *key,
-                          const char *pattern)
+static bool check_regex(const struct settings_parser *r, const struct json_file_path *flow,
+                        const char *key, const char *pattern)
 {
-    char why[ERR_MAX];
-    struct pattern *p = pattern != NULL ? pattern_open(pattern, PATTERN_ANYWHERE, why) : NULL;
-    const struct json_place at = {.parent = flow, .key = key};
+    char err[ERR_MAX];
+    struct pattern *p = pattern != NULL ? pattern_open(pattern, PATTERN_ANYWHERE, err) : NULL;
+    const struct json_file_path at = {.parent = flow, .key = key};
     if (pattern != NULL && p == NULL) {
-        return wrong(r, &at, "it is no pattern: %s", why);
+        return fail_at(r, &at, "it is no pattern: %s", err);
     }
     pattern_close(p);
     return true;
 }
 
-static bool read_flow(const struct reading *r, const struct json_place *at, json_t *o)
+static bool read_flow(const struct settings_parser *r, const struct json_file_path *at, json_t *o)
 {
     if (!json_is_object(o)) {
-        return wrong(r, at, "expected a flow: {\"filePattern\": ..., \"kinesisStream\": ...}");
+        return fail_at(r, at, "expected a flow: {\"filePattern\": ..., \"kinesisStream\": ...}");
     }
     struct flow_settings *f = flow_new(r->s);
     bool good = read_object(r, at, o, flow_settings_list, f) &&
                 read_patterns(r, at, json_object_get(o, "filePattern"), f) &&
                 read_destination(r, at, o, f) &&
-                pattern_reads(r, at, "multiLineStartPattern", f->record_start) &&
-                pattern_reads(r, at, "fileFooterPattern", f->footer) &&
+                check_regex(r, at, "multiLineStartPattern", f->record_start) &&
+                check_regex(r, at, "fileFooterPattern", f->footer) &&
                 read_options(r, at, json_object_get(o, "dataProcessingOptions"), f);
     if (good && f->terminator != NULL && strlen(f->terminator) > 1000) {
-        return wrong(r, &(struct json_place){at, "truncatedRecordTerminator", 0},
-                     "expected up to 1000 bytes");
+        return fail_at(r, &(struct json_file_path){at, "truncatedRecordTerminator", 0},
+                       "expected up to 1000 bytes");
     }
     return good;
 }
 
-/* The short form. */
-static bool read_short(const struct reading *r, json_t *files)
+/* Parses the short form, {"PATTERN": "STREAM", ...}, into one flow per member. Returns false on
+ * error. */
+static bool read_short_form(const struct settings_parser *r, json_t *files)
 {
-    const struct json_place at = {.key = "files"};
+    const struct json_file_path at = {.key = "files"};
     const char *pattern;
     json_t *v;
     if (!json_is_object(files)) {
-        return wrong(r, &at, "expected {\"/var/log/app/*.log\": \"STREAM\"}");
+        return fail_at(r, &at, "expected {\"/var/log/app/*.log\": \"STREAM\"}");
     }
     json_object_foreach(files, pattern, v)
     {
-        const struct json_place one = {.parent = &at, .key = pattern};
+        const struct json_file_path one = {.parent = &at, .key = pattern};
         json_t *o = json_pack("{s:s, s:O}", "filePattern", pattern, "kinesisStream", v);
         bool good = json_is_string(v) ? read_flow(r, &one, o)
-                                      : wrong(r, &one, "expected the name of a stream");
+                                      : fail_at(r, &one, "expected the name of a stream");
         json_decref(o);
         if (!good) {
             return false;
         }
         struct flow_settings *f = &r->s->flows[r->s->n_flows - 1];
-        f->from_start = f->no_ends = true; /* so that `sluice get` shows the files as they are */
+        /* so that `sluice get` prints the files unchanged */
+        f->from_start = f->drop_line_ends = true;
     }
     return true;
 }
 
-/* ---- the whole file ------------------------------------------------------------------------------- */
+/* ---- the whole file
+ * ------------------------------------------------------------------------------- */
 
-/* Addresses, also written as URLs. */
-static bool read_endpoint(const struct reading *r, const char *key, const char *text)
+/* Sets the agent's endpoints from a list of addresses or URLs, which may be NULL. Returns false if
+ * it names an AWS host or conflicts with an earlier endpoint setting. */
+static bool read_endpoint(const struct settings_parser *r, const char *key, const char *text)
 {
-    const struct json_place at = {.key = key};
+    const struct json_file_path at = {.key = key};
     struct strbuf all = {0};
     if (text == NULL) {
         return true;
     }
     if (strstr(text, "amazonaws.com") != NULL) {
-        return wrong(r, &at,
-                     "this is Amazon's; expected the addresses of your cluster's nodes, such as "
-                     "\"node1:4570,node2:4570\"");
+        return fail_at(r, &at,
+                       "this is Amazon's; expected the addresses of your cluster's nodes, such as "
+                       "\"node1:4570,node2:4570\"");
     }
     for (const char *p = text + strspn(text, ", "); *p != '\0'; p += strspn(p, ", ")) {
         size_t n = strcspn(p, ", ");
@@ -376,60 +388,61 @@ static bool read_endpoint(const struct reading *r, const char *key, const char *
     strbuf_add(&all, "", 1);
     if (r->s->endpoints != NULL && strcmp(r->s->endpoints, all.data) != 0) {
         strbuf_free(&all);
-        return wrong(r, &at, "kinesis.endpoint names another cluster: run an agent for each");
+        return fail_at(r, &at, "kinesis.endpoint names another cluster: run an agent for each");
     }
     free(r->s->endpoints);
     r->s->endpoints = all.data;
     return true;
 }
 
-static bool read_all(const struct reading *r)
+static bool read_root(const struct settings_parser *r)
 {
     struct agent_settings *s = r->s;
     json_t *root = s->file.root, *flows = json_object_get(root, "flows"),
            *files = json_object_get(root, "files"), *flow;
-    const struct json_place at = {.key = "flows"};
+    const struct json_file_path at = {.key = "flows"};
     size_t i;
     if (!json_is_object(root)) {
-        return wrong(r, NULL, "expected {\"flows\": [...]} or {\"files\": {...}}");
+        return fail_at(r, NULL, "expected {\"flows\": [...]} or {\"files\": {...}}");
     }
     bool good = read_object(r, NULL, root, agent_settings_list, s) &&
                 read_endpoint(r, "kinesis.endpoint", s->kinesis) &&
                 read_endpoint(r, "firehose.endpoint", s->firehose);
     if (good && flows != NULL && !json_is_array(flows)) {
-        return wrong(r, &at, "expected a list of flows");
+        return fail_at(r, &at, "expected a list of flows");
     }
     json_array_foreach(flows, i, flow)
     {
-        good = good && read_flow(r, &(struct json_place){.parent = &at, .index = i}, flow);
+        good = good && read_flow(r, &(struct json_file_path){.parent = &at, .index = i}, flow);
     }
-    good = good && (files == NULL || read_short(r, files));
+    good = good && (files == NULL || read_short_form(r, files));
     if (good && s->n_flows == 0) {
-        return wrong(r, NULL, "there is nothing to read: it has neither flows nor files");
+        return fail_at(r, NULL, "there is nothing to read: it has neither flows nor files");
     }
     if (good && s->n_flows > FLOWS_MAX) {
-        return wrong(r, &at, "these are %zu flows; an agent takes up to %d", s->n_flows, FLOWS_MAX);
+        return fail_at(r, &at, "these are %zu flows; an agent takes up to %d", s->n_flows,
+                       FLOWS_MAX);
     }
     return good;
 }
 
 int settings_read(struct agent_settings *s, const char *name, const char *bytes, size_t n,
-                  struct notes *notes, char **why)
+                  struct settings_warnings *warnings, char **err)
 {
-    const struct reading r = {.s = s, .name = name, .notes = notes, .why = why};
-    char said[ERR_MAX];
+    const struct settings_parser r = {.s = s, .name = name, .warnings = warnings, .err = err};
+    char message[ERR_MAX];
     unsigned line;
     *s = (struct agent_settings){0};
-    *why = NULL;
-    if (json_file_read(&s->file, bytes, n, said, &line) != 0) {
-        int made = line > 0 ? asprintf(why, "%s:%u: %s", name, line, said)
-                            : asprintf(why, "%s: %s", name, said);
+    *err = NULL;
+    if (json_file_read(&s->file, bytes, n, message, &line) != 0) {
+        int made = line > 0 ? asprintf(err, "%s:%u: %s", name, line, message)
+                            : asprintf(err, "%s: %s", name, message);
         if (made < 0) {
-            memory_exhausted(NULL, sizeof said);
+            memory_exhausted(NULL, sizeof message);
         }
         return -1;
     }
-    return read_all(&r) ? 0 : -1;
+    return read_root(&r) ? 0 : -1;
 }
 
 void settings_free(struct agent_settings *s)

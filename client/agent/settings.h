@@ -1,5 +1,5 @@
-/* settings.h: the agent's configuration: the Kinesis Agent's own file (agent.json), and the short form
- * {"files": {"/var/log/app.log": "STREAM"}}. Reading it has no effect on anything else. */
+/* settings.h: parses the agent's configuration, either in the Kinesis Agent's format (agent.json)
+ * or in the short form {"files": {"/var/log/app.log": "STREAM"}}. Parsing has no side effects. */
 #ifndef SLUICE_AGENT_SETTINGS_H
 #define SLUICE_AGENT_SETTINGS_H
 
@@ -10,54 +10,58 @@
 #include "client/agent/json_file.h"
 
 enum {
-    FLOWS_MAX = 256,           /* also the streams of one publisher */
-    PATTERNS_MAX = 1024,       /* of a flow, with braces taken apart */
-    RECORD_MAX = 1 << 20,      /* key and data of a record */
-    DELIVERY_MAX = 1000 << 10, /* data of a record for a delivery */
-    FILE_MAX = 4 << 20         /* bytes of a configuration */
+    FLOWS_MAX = 256,           /* equals the maximum number of streams of one publisher */
+    PATTERNS_MAX = 1024,       /* maximum number of patterns per flow, after brace expansion */
+    RECORD_MAX = 1 << 20,      /* maximum bytes of a record's key and data together */
+    DELIVERY_MAX = 1000 << 10, /* maximum bytes of data in a record for a delivery */
+    FILE_MAX = 4 << 20         /* maximum size of the configuration file, in bytes */
 };
 
-/* A flow: files whose lines go to one stream. */
+/* The settings of a flow: a set of files whose lines go to one stream. */
 struct flow_settings {
-    char **patterns; /* for glob(3) and fnmatch(3), without braces */
+    char **patterns; /* patterns for glob(3) and fnmatch(3), with braces expanded */
     size_t n_patterns;
-    char *stream;    /* of a delivery: '>' and its name, the hidden stream of its direct puts */
-    bool from_start; /* initialPosition START_OF_FILE */
+    /* destination stream; for a delivery, its hidden stream: '>' followed by its name */
+    char *stream;
+    bool from_start; /* initialPosition is START_OF_FILE */
     bool deterministic_keys;
-    char *record_start, *footer; /* multiLineStartPattern, fileFooterPattern; NULL: none */
+    char *record_start, *footer; /* multiLineStartPattern and fileFooterPattern; NULL if not set */
     char *terminator;            /* truncatedRecordTerminator */
-    bool as_is;                  /* encoding BYTES: no byte is changed but by the options */
-    bool no_ends; /* lineEnds DROP: records without the \n that the Kinesis Agent sends with each */
+    bool as_is; /* encoding is BYTES: only dataProcessingOptions may change the data */
+    /* lineEnds is DROP: omit the \n that the Kinesis Agent sends with each record */
+    bool drop_line_ends;
     long header_lines, poll_ms, scan_ms, age_ms, aggregated_bytes, ignored;
-    json_t *options;         /* dataProcessingOptions, borrowed from the file; NULL: none */
-    struct convert *convert; /* made of them, NULL: none */
-    char *host;              /* this machine, for convert */
+    json_t *options; /* dataProcessingOptions, borrowed from the parsed file; NULL if not set */
+    struct convert *convert; /* converter built from `options`; NULL if there are none */
+    char *host;              /* this machine's host name, used by the converter */
 };
 
 struct agent_settings {
-    char *endpoints;          /* "host:port,..."; NULL: as the environment says */
-    char *kinesis, *firehose; /* as they are written there */
+    char *endpoints;          /* node addresses as "host:port,..."; NULL to use SLUICE_ENDPOINTS */
+    char *kinesis, *firehose; /* raw values of kinesis.endpoint and firehose.endpoint */
     char *access_key, *secret_key;
-    char *checkpoint_file, *metrics_file; /* NULL: none is named */
+    /* paths of the checkpoint and metrics files; NULL if not set */
+    char *checkpoint_file, *metrics_file;
     long checkpoint_days, stop_ms;
     struct flow_settings *flows;
     size_t n_flows;
-    struct json_file file; /* what it was read from */
+    struct json_file file; /* the parsed configuration file */
 };
 
-/* A list that grows, for what is no error but should be known. */
-struct notes {
+/* A growable list of warnings about a configuration. */
+struct settings_warnings {
     char **v;
     size_t n;
 };
 
-/* Reads a configuration of n bytes; name is that of its file, for messages. 0, or -1: *why (freed by the
- * caller) says "FILE:LINE: what is wrong and what is expected". s is valid until settings_free(), which is
- * called in both cases. Names that are unknown, and those without an effect here, are told in notes. */
+/* Parses a configuration of n bytes. `name` is its file name, for messages. Unknown and unsupported
+ * settings are reported in `warnings`. Returns 0, or -1 with "FILE:LINE: message" in *err, which
+ * the caller frees. The caller must call settings_free() in both cases. */
 int settings_read(struct agent_settings *s, const char *name, const char *bytes, size_t n,
-                  struct notes *notes, char **why);
+                  struct settings_warnings *warnings, char **err);
 void settings_free(struct agent_settings *s);
-void notes_add(struct notes *notes, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void notes_free(struct notes *notes);
+void settings_warn(struct settings_warnings *warnings, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void settings_warnings_free(struct settings_warnings *warnings);
 
 #endif

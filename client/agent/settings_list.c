@@ -25,18 +25,18 @@
     }
 #define QUIET(name) \
     { \
-        name, SETTING_QUIET, 0, 0, 0, 0, {0}, NULL \
+        name, SETTING_IGNORED, 0, 0, 0, 0, {0}, NULL \
     }
-#define VOID(name, why) \
+#define VOID(name, err) \
     { \
-        name, SETTING_VOID, 0, 0, 0, 0, {0}, why \
+        name, SETTING_UNSUPPORTED, 0, 0, 0, 0, {0}, err \
     }
 
 static const char roles[] =
     "the agent is the user of its certificate or access key; a policy gives him his rights";
 static const char classes[] = "it is a Java class; give a certificate or an access key";
 
-const struct setting agent_settings_list[] = {
+const struct agent_setting agent_settings_list[] = {
     OTHER("flows"),
     OTHER("files"),
     TEXT("kinesis.endpoint", AGENT(kinesis)),
@@ -79,7 +79,7 @@ const struct setting agent_settings_list[] = {
     QUIET("userAgentOverride"),
     {.name = NULL}};
 
-const struct setting flow_settings_list[] = {
+const struct agent_setting flow_settings_list[] = {
     OTHER("filePattern"),
     OTHER("kinesisStream"),
     OTHER("deliveryStream"),
@@ -96,7 +96,7 @@ const struct setting flow_settings_list[] = {
     NUMBER("maxBufferSizeRecords", FLOW(ignored), 1, 500, 500),
     NUMBER("minTimeBetweenFilePollsMillis", FLOW(poll_ms), 1, 3600000, 100),
     NUMBER("maxTimeBetweenFileTrackerRefreshMillis", FLOW(scan_ms), 1, 3600000, 10000),
-    WORD("lineEnds", FLOW(no_ends), "KEEP", "DROP"),
+    WORD("lineEnds", FLOW(drop_line_ends), "KEEP", "DROP"),
     WORD("encoding", FLOW(as_is), "TEXT", "BYTES"),
     QUIET("waitOnFullPublishQueueMillis"),
     QUIET("waitOnEmptyPublishQueueMillis"),
@@ -107,11 +107,11 @@ const struct setting flow_settings_list[] = {
     QUIET("log.emitInternalMetrics"),
     {.name = NULL}};
 
-const char *setting_near(const struct setting *list, const char *name)
+const char *setting_suggest(const struct agent_setting *list, const char *name)
 {
     const char *near = NULL;
     unsigned best = (unsigned)(strlen(name) + 2) / 3;
-    for (const struct setting *k = list; k->name != NULL; k++) {
+    for (const struct agent_setting *k = list; k->name != NULL; k++) {
         unsigned d = spelling_distance(name, k->name);
         if (d <= best) {
             best = d;

@@ -11,32 +11,35 @@
 
 struct step_kind {
     const char *name;
-    bool (*open)(struct step *s, const json_t *option, struct convert_error *e);
-    enum converted (*run)(struct step *s, const struct source *from, const char *p, size_t n,
-                          struct strbuf *out);
-    const char *text; /* what it does; NULL: it cannot be had, for the reason `refused` */
-    const char *refused;
+    bool (*open)(struct convert_step *s, const json_t *option, struct convert_error *e);
+    enum convert_result (*run)(struct convert_step *s, const struct record_origin *from,
+                               const char *p, size_t n, struct strbuf *out);
+    /* description for --check; NULL if the step is unsupported, for the reason in `unsupported` */
+    const char *text;
+    const char *unsupported;
 };
 
-/* ---- reading an option ------------------------------------------------------------------------- */
+/* ---- reading an option
+ * ------------------------------------------------------------------------- */
 
-static bool wrong(struct convert_error *e, const char *name, const char *why)
+static bool option_error(struct convert_error *e, const char *name, const char *err)
 {
     e->name = name;
-    return err_fail(e->why, "%s", why);
+    return err_fail(e->err, "%s", err);
 }
 
-/* A text or NULL, if there is none of that name. */
+/* Sets *out to the option's string member `name`, or to NULL if it is absent. Returns false if the
+ * member has another type. */
 static bool read_text(const json_t *option, const char *name, const char **out,
                       struct convert_error *e)
 {
     const json_t *v = json_object_get(option, name);
     *out = json_string_value(v);
     return v == NULL || *out != NULL || json_is_null(v) ||
-           wrong(e, name, "expected a text in quotes");
+           option_error(e, name, "expected a text in quotes");
 }
 
-static bool read_names(struct step *s, const json_t *option, struct convert_error *e)
+static bool read_names(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
     static const char key[] = "customFieldNames";
     const json_t *list = json_object_get(option, key);
@@ -45,13 +48,13 @@ static bool read_names(struct step *s, const json_t *option, struct convert_erro
         return true;
     }
     if (s->n_names == 0) {
-        return wrong(e, key, "expected a list of names, such as [\"time\", \"user\"]");
+        return option_error(e, key, "expected a list of names, such as [\"time\", \"user\"]");
     }
     s->names = xcalloc(s->n_names, sizeof *s->names);
     for (size_t i = 0; i < s->n_names; i++) {
         const json_t *name = json_array_get(list, i);
         if (!json_is_string(name)) {
-            return wrong(e, key, "expected names in quotes");
+            return option_error(e, key, "expected names in quotes");
         }
         json_add_string(&s->names[i], json_string_value(name), json_string_length(name));
         strbuf_add(&s->names[i], ":", 1);
@@ -59,7 +62,7 @@ static bool read_names(struct step *s, const json_t *option, struct convert_erro
     return true;
 }
 
-static bool read_json_format(struct step *s, const json_t *option, struct convert_error *e)
+static bool read_json_format(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
     const char *format;
     if (!read_text(option, "jsonFormat", &format, e)) {
@@ -67,31 +70,32 @@ static bool read_json_format(struct step *s, const json_t *option, struct conver
     }
     s->pretty = format != NULL && strcmp(format, "PRETTYPRINT") == 0;
     return format == NULL || s->pretty || strcmp(format, "COMPACT") == 0 ||
-           wrong(e, "jsonFormat", "expected COMPACT or PRETTYPRINT");
+           option_error(e, "jsonFormat", "expected COMPACT or PRETTYPRINT");
 }
 
-static bool read_pattern(struct step *s, const json_t *option, enum pattern_where where,
+static bool read_pattern(struct convert_step *s, const json_t *option, enum pattern_anchor where,
                          struct convert_error *e)
 {
     const char *text;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     if (!read_text(option, "matchPattern", &text, e)) {
         return false;
     }
     if (text == NULL) {
         return true;
     }
-    s->pattern = pattern_open(text, where, why);
+    s->pattern = pattern_open(text, where, err);
     if (s->pattern == NULL) {
         e->name = "matchPattern";
-        err_set(e->why, "it is no pattern: %s", why);
+        err_set(e->err, "it is no pattern: %s", err);
     }
     return s->pattern != NULL;
 }
 
-/* ---- objects ------------------------------------------------------------------------------------- */
+/* ---- objects
+ * ------------------------------------------------------------------------------------- */
 
-static void field(struct strbuf *out, const struct strbuf *name, const char *p, size_t n)
+static void add_field(struct strbuf *out, const struct strbuf *name, const char *p, size_t n)
 {
     strbuf_add(out, out->len > 1 ? "," : "", out->len > 1);
     strbuf_add(out, name->data, name->len);
@@ -102,8 +106,8 @@ static void field(struct strbuf *out, const struct strbuf *name, const char *p, 
     }
 }
 
-/* The object in out as people read it, if that is wanted. */
-static void finish(const struct step *s, struct strbuf *out)
+/* Reformats the JSON object in out with indentation if jsonFormat is PRETTYPRINT. */
+static void pretty_print_if_set(const struct convert_step *s, struct strbuf *out)
 {
     json_t *object = s->pretty ? json_loadb(out->data, out->len, JSON_ALLOW_NUL, NULL) : NULL;
     char *pretty = object != NULL ? json_dumps(object, JSON_INDENT(2)) : NULL;
@@ -115,8 +119,8 @@ static void finish(const struct step *s, struct strbuf *out)
     json_decref(object);
 }
 
-/* NULL: the text is no JSON object. */
-static json_t *object_of(const char *p, size_t n)
+/* Parses n bytes as a JSON object. Returns a new reference, or NULL if they are not one. */
+static json_t *parse_object(const char *p, size_t n)
 {
     size_t i = 0;
     while (i < n && strchr(" \t\r\n", p[i]) != NULL && p[i] != '\0') {
@@ -128,9 +132,10 @@ static json_t *object_of(const char *p, size_t n)
     return json_loadb(p, n, JSON_ALLOW_NUL, NULL);
 }
 
-/* ---- SINGLELINE ---------------------------------------------------------------------------------- */
+/* ---- SINGLELINE
+ * ---------------------------------------------------------------------------------- */
 
-static bool has(const json_t *list, const char *word)
+static bool list_contains(const json_t *list, const char *word)
 {
     size_t i;
     const json_t *v;
@@ -143,19 +148,19 @@ static bool has(const json_t *list, const char *word)
     return false;
 }
 
-static bool single_line_open(struct step *s, const json_t *option, struct convert_error *e)
+static bool single_line_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
     const json_t *list = json_object_get(option, "parseOptions");
     if (list != NULL && !json_is_array(list)) {
-        return wrong(e, "parseOptions", "expected a list of NO_TRIM and ESCAPE_NEW_LINE");
+        return option_error(e, "parseOptions", "expected a list of NO_TRIM and ESCAPE_NEW_LINE");
     }
-    s->no_trim = has(list, "NO_TRIM");
-    s->escape = has(list, "ESCAPE_NEW_LINE");
+    s->no_trim = list_contains(list, "NO_TRIM");
+    s->escape = list_contains(list, "ESCAPE_NEW_LINE");
     return true;
 }
 
-static enum converted single_line(struct step *s, const struct source *from, const char *p,
-                                  size_t n, struct strbuf *out)
+static enum convert_result single_line(struct convert_step *s, const struct record_origin *from,
+                                       const char *p, size_t n, struct strbuf *out)
 {
     (void)from;
     while (n > 0) {
@@ -177,29 +182,30 @@ static enum converted single_line(struct step *s, const struct source *from, con
     return CONVERT_DONE;
 }
 
-/* ---- CSVTOJSON ----------------------------------------------------------------------------------- */
+/* ---- CSVTOJSON
+ * ----------------------------------------------------------------------------------- */
 
-static bool csv_step_open(struct step *s, const json_t *option, struct convert_error *e)
+static bool csv_step_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     if (!read_names(s, option, e) || !read_json_format(s, option, e) ||
         !read_text(option, "delimiter", &s->delimiter, e)) {
         return false;
     }
     if (s->n_names == 0) {
-        return wrong(e, NULL, "CSVTOJSON needs customFieldNames, a name for each column");
+        return option_error(e, NULL, "CSVTOJSON needs customFieldNames, a name for each column");
     }
     s->delimiter = s->delimiter != NULL ? s->delimiter : ",";
-    return csv_open(&s->csv, s->delimiter, why) || wrong(e, "delimiter", why);
+    return csv_open(&s->csv, s->delimiter, err) || option_error(e, "delimiter", err);
 }
 
-static enum converted csv_to_json(struct step *s, const struct source *from, const char *p,
-                                  size_t n, struct strbuf *out)
+static enum convert_result csv_to_json(struct convert_step *s, const struct record_origin *from,
+                                       const char *p, size_t n, struct strbuf *out)
 {
     (void)from;
     struct strbuf column = {0};
     size_t at = 0, columns = 0, filled = 0;
-    s->doubt = NULL;
+    s->warning = NULL;
     strbuf_add(out, "{", 1);
     for (size_t i = 0; i < s->n_names; i++) {
         bool there = csv_next(&s->csv, p, n, &at, &column);
@@ -207,45 +213,49 @@ static enum converted csv_to_json(struct step *s, const struct source *from, con
         filled += column.len > 0;
         if (there && column.len > 0 && column.data[0] == '"' &&
             column.data[column.len - 1] != '"' && at > n) {
-            s->doubt = "a text in quotes goes on in the next line: multiLineStartPattern can join "
-                       "such lines";
+            s->warning =
+                "a text in quotes goes on in the next line: multiLineStartPattern can join "
+                "such lines";
         }
-        field(out, &s->names[i], there ? column.len > 0 ? column.data : "" : NULL, column.len);
+        add_field(out, &s->names[i], there ? column.len > 0 ? column.data : "" : NULL, column.len);
     }
     if (columns == 1 && s->n_names > 1) {
-        s->doubt = "only one column was found: is the delimiter another one?";
+        s->warning = "only one column was found: is the delimiter another one?";
     }
     strbuf_add(out, "}", 1);
     strbuf_free(&column);
-    finish(s, out);
+    pretty_print_if_set(s, out);
     return filled > 0 ? CONVERT_DONE : CONVERT_DROPPED;
 }
 
-/* ---- LOGTOJSON ----------------------------------------------------------------------------------- */
+/* ---- LOGTOJSON
+ * ----------------------------------------------------------------------------------- */
 
-static bool log_open(struct step *s, const json_t *option, struct convert_error *e)
+static bool log_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
     const char *format;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     if (!read_text(option, "logFormat", &format, e) || !read_names(s, option, e) ||
         !read_json_format(s, option, e) || !read_pattern(s, option, PATTERN_WHOLE, e)) {
         return false;
     }
     s->format = format != NULL ? log_format_find(format) : NULL;
     if (format != NULL && s->format == NULL) {
-        return wrong(e, "logFormat",
-                     "expected COMMONAPACHELOG, COMBINEDAPACHELOG, APACHEERRORLOG, SYSLOG, "
-                     "RFC3339SYSLOG or RFC5424SYSLOG");
+        return option_error(e, "logFormat",
+                            "expected COMMONAPACHELOG, COMBINEDAPACHELOG, APACHEERRORLOG, SYSLOG, "
+                            "RFC3339SYSLOG or RFC5424SYSLOG");
     }
     if (s->pattern == NULL && s->format == NULL) {
-        return wrong(e, NULL, "LOGTOJSON needs logFormat, or matchPattern and customFieldNames");
+        return option_error(e, NULL,
+                            "LOGTOJSON needs logFormat, or matchPattern and customFieldNames");
     }
     s->dash_is_null = s->format != NULL && s->format->dash_is_null;
     if (s->pattern != NULL && s->n_names == 0) {
-        return wrong(e, "matchPattern", "it needs customFieldNames, a name for each of its groups");
+        return option_error(e, "matchPattern",
+                            "it needs customFieldNames, a name for each of its groups");
     }
     if (s->pattern == NULL) {
-        s->pattern = pattern_open(s->format->pattern, PATTERN_WHOLE, why);
+        s->pattern = pattern_open(s->format->pattern, PATTERN_WHOLE, err);
         sluice_assert(s->pattern != NULL);
     }
     if (s->n_names == 0) {
@@ -256,7 +266,7 @@ static bool log_open(struct step *s, const json_t *option, struct convert_error 
         }
     }
     if (s->n_names != pattern_groups(s->pattern)) {
-        err_set(e->why, "it has %zu names, but a line has %u fields", s->n_names,
+        err_set(e->err, "it has %zu names, but a line has %u fields", s->n_names,
                 pattern_groups(s->pattern));
         e->name = "customFieldNames";
         return false;
@@ -264,8 +274,8 @@ static bool log_open(struct step *s, const json_t *option, struct convert_error 
     return true;
 }
 
-static enum converted log_to_json(struct step *s, const struct source *from, const char *p,
-                                  size_t n, struct strbuf *out)
+static enum convert_result log_to_json(struct convert_step *s, const struct record_origin *from,
+                                       const char *p, size_t n, struct strbuf *out)
 {
     (void)from;
     if (pattern_match(s->pattern, p, n) != 1) {
@@ -276,16 +286,17 @@ static enum converted log_to_json(struct step *s, const struct source *from, con
         size_t at, len;
         bool there = pattern_group(s->pattern, (unsigned)i + 1, &at, &len) &&
                      !(s->dash_is_null && len == 1 && p[at] == '-');
-        field(out, &s->names[i], there ? p + at : NULL, len);
+        add_field(out, &s->names[i], there ? p + at : NULL, len);
     }
     strbuf_add(out, "}", 1);
-    finish(s, out);
+    pretty_print_if_set(s, out);
     return CONVERT_DONE;
 }
 
-/* ---- ADDMETADATA, ADDBRACKETS ---------------------------------------------------------------------- */
+/* ---- ADDMETADATA, ADDBRACKETS
+ * ---------------------------------------------------------------------- */
 
-static bool metadata_open(struct step *s, const json_t *option, struct convert_error *e)
+static bool metadata_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
     const json_t *data = json_object_get(option, "metadata"),
                  *when = json_object_get(option, "timestamp");
@@ -295,8 +306,8 @@ static bool metadata_open(struct step *s, const json_t *option, struct convert_e
     return read_json_format(s, option, e);
 }
 
-static enum converted add_metadata(struct step *s, const struct source *from, const char *p,
-                                   size_t n, struct strbuf *out)
+static enum convert_result add_metadata(struct convert_step *s, const struct record_origin *from,
+                                        const char *p, size_t n, struct strbuf *out)
 {
     (void)from;
     strbuf_add(out, "{", 1);
@@ -310,18 +321,19 @@ static enum converted add_metadata(struct step *s, const struct source *from, co
     strbuf_printf(out, "\"metadata\":%s,\"data\":", s->metadata);
     json_add_string(out, p, n);
     strbuf_add(out, "}", 1);
-    finish(s, out);
+    pretty_print_if_set(s, out);
     return CONVERT_DONE;
 }
 
-static bool nothing_open(struct step *s, const json_t *option, struct convert_error *e)
+static bool open_without_options(struct convert_step *s, const json_t *option,
+                                 struct convert_error *e)
 {
     (void)s, (void)option, (void)e;
     return true;
 }
 
-static enum converted add_brackets(struct step *s, const struct source *from, const char *p,
-                                   size_t n, struct strbuf *out)
+static enum convert_result add_brackets(struct convert_step *s, const struct record_origin *from,
+                                        const char *p, size_t n, struct strbuf *out)
 {
     (void)s, (void)from;
     strbuf_add(out, "{", 1);
@@ -330,35 +342,35 @@ static enum converted add_brackets(struct step *s, const struct source *from, co
     return CONVERT_DONE;
 }
 
-/* ---- the agent's own ------------------------------------------------------------------------------- */
+/* ---- steps that the Kinesis Agent does not have ---- */
 
-static bool filter_open(struct step *s, const json_t *option, struct convert_error *e)
+static bool filter_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
     return read_pattern(s, option, PATTERN_ANYWHERE, e) &&
-           (s->pattern != NULL || wrong(e, NULL, "it needs a matchPattern"));
+           (s->pattern != NULL || option_error(e, NULL, "it needs a matchPattern"));
 }
 
-static enum converted keep(struct step *s, const struct source *from, const char *p, size_t n,
-                           struct strbuf *out)
+static enum convert_result keep_matching(struct convert_step *s, const struct record_origin *from,
+                                         const char *p, size_t n, struct strbuf *out)
 {
     (void)from;
     strbuf_add(out, p, n);
     return pattern_match(s->pattern, p, n) == 0 ? CONVERT_DROPPED : CONVERT_DONE;
 }
 
-static enum converted drop(struct step *s, const struct source *from, const char *p, size_t n,
-                           struct strbuf *out)
+static enum convert_result drop_matching(struct convert_step *s, const struct record_origin *from,
+                                         const char *p, size_t n, struct strbuf *out)
 {
     (void)from;
     strbuf_add(out, p, n);
     return pattern_match(s->pattern, p, n) == 1 ? CONVERT_DROPPED : CONVERT_DONE;
 }
 
-static enum converted to_json(struct step *s, const struct source *from, const char *p, size_t n,
-                              struct strbuf *out)
+static enum convert_result to_json(struct convert_step *s, const struct record_origin *from,
+                                   const char *p, size_t n, struct strbuf *out)
 {
     (void)s, (void)from;
-    json_t *object = object_of(p, n);
+    json_t *object = parse_object(p, n);
     if (object != NULL) {
         strbuf_add(out, p, n);
         json_decref(object);
@@ -370,12 +382,13 @@ static enum converted to_json(struct step *s, const struct source *from, const c
     return CONVERT_DONE;
 }
 
-static enum converted add_source(struct step *s, const struct source *from, const char *p, size_t n,
-                                 struct strbuf *out)
+static enum convert_result add_source(struct convert_step *s, const struct record_origin *from,
+                                      const char *p, size_t n, struct strbuf *out)
 {
     (void)s;
-    json_t *object = object_of(p, n);
-    if (object != NULL && json_object_get(object, "source") != NULL) { /* its own counts */
+    json_t *object = parse_object(p, n);
+    if (object != NULL && json_object_get(object, "source") != NULL) {
+        /* keep the record's own "source" member */
         strbuf_add(out, p, n);
         json_decref(object);
         return CONVERT_DONE;
@@ -398,7 +411,7 @@ static enum converted add_source(struct step *s, const struct source *from, cons
     return CONVERT_DONE;
 }
 
-/* ---- all of them ------------------------------------------------------------------------------------ */
+/* ---- the table of steps ---- */
 
 static const struct step_kind kinds[] = {
     {"SINGLELINE", single_line_open, single_line, "joins the lines of a record to one", NULL},
@@ -409,13 +422,13 @@ static const struct step_kind kinds[] = {
      NULL},
     {"ADDMETADATA", metadata_open, add_metadata,
      "puts the line into a JSON object, beside your metadata", NULL},
-    {"ADDBRACKETS", nothing_open, add_brackets, "puts the line into braces", NULL},
-    {"KEEP", filter_open, keep, "leaves out lines without the pattern", NULL},
-    {"DROP", filter_open, drop, "leaves out lines with the pattern", NULL},
-    {"TOJSON", nothing_open, to_json,
+    {"ADDBRACKETS", open_without_options, add_brackets, "puts the line into braces", NULL},
+    {"KEEP", filter_open, keep_matching, "leaves out lines without the pattern", NULL},
+    {"DROP", filter_open, drop_matching, "leaves out lines with the pattern", NULL},
+    {"TOJSON", open_without_options, to_json,
      "keeps JSON objects as they are, and makes {\"data\": LINE} of other lines", NULL},
-    {"ADDSOURCE", nothing_open, add_source, "adds the names of machine and file, as \"source\"",
-     NULL},
+    {"ADDSOURCE", open_without_options, add_source,
+     "adds the names of machine and file, as \"source\"", NULL},
     {"ADDEC2METADATA", NULL, NULL, NULL,
      "it asks Amazon's metadata service, which there is none of here: take ADDSOURCE or "
      "ADDMETADATA"},
@@ -424,28 +437,28 @@ static const struct step_kind kinds[] = {
      "read from the stream"},
 };
 
-bool step_open(struct step *s, const json_t *option, struct convert_error *e)
+bool step_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
     const char *name = json_string_value(json_object_get(option, "optionName"));
-    *s = (struct step){0};
+    *s = (struct convert_step){0};
     for (size_t i = 0; i < ARRAY_LEN(kinds) && name != NULL && s->kind == NULL; i++) {
         s->kind = strcmp(kinds[i].name, name) == 0 ? &kinds[i] : NULL;
     }
     if (s->kind == NULL) {
-        size_t n = (size_t)snprintf(e->why, sizeof e->why, "expected an optionName of");
-        for (size_t i = 0; i < ARRAY_LEN(kinds) && n < sizeof e->why; i++) {
+        size_t n = (size_t)snprintf(e->err, sizeof e->err, "expected an optionName of");
+        for (size_t i = 0; i < ARRAY_LEN(kinds) && n < sizeof e->err; i++) {
             if (kinds[i].text != NULL) {
-                n += (size_t)snprintf(e->why + n, sizeof e->why - n, " %s", kinds[i].name);
+                n += (size_t)snprintf(e->err + n, sizeof e->err - n, " %s", kinds[i].name);
             }
         }
         e->name = name != NULL ? "optionName" : NULL;
         return false;
     }
     return s->kind->text != NULL ? s->kind->open(s, option, e)
-                                 : wrong(e, "optionName", s->kind->refused);
+                                 : option_error(e, "optionName", s->kind->unsupported);
 }
 
-void step_close(struct step *s)
+void step_close(struct convert_step *s)
 {
     pattern_close(s->pattern);
     csv_close(&s->csv);
@@ -456,13 +469,13 @@ void step_close(struct step *s)
     free(s->metadata);
 }
 
-enum converted step_run(struct step *s, const struct source *from, const char *p, size_t n,
-                        struct strbuf *out)
+enum convert_result step_run(struct convert_step *s, const struct record_origin *from,
+                             const char *p, size_t n, struct strbuf *out)
 {
     return s->kind->run(s, from, p, n, out);
 }
 
-void step_explain(const struct step *s, struct strbuf *out)
+void step_explain(const struct convert_step *s, struct strbuf *out)
 {
     strbuf_printf(out, "%s %s", s->kind->name, s->kind->text);
     if (s->format != NULL) {
@@ -470,7 +483,7 @@ void step_explain(const struct step *s, struct strbuf *out)
     }
 }
 
-bool step_knows(const char *name)
+bool step_is_known_key(const char *name)
 {
     static const char *const names[] = {
         "optionName", "customFieldNames", "jsonFormat", "matchPattern", "parseOptions",

@@ -1,4 +1,4 @@
-/* steps.h: the single steps of convert.h, by the optionName that they have in a configuration. */
+/* steps.h: the conversion steps of convert.h, one for each optionName in dataProcessingOptions. */
 #ifndef SLUICE_AGENT_STEPS_H
 #define SLUICE_AGENT_STEPS_H
 
@@ -8,31 +8,31 @@
 #include "client/agent/csv.h"
 #include "client/agent/log_format.h"
 
-struct source { /* where a text comes from */
+struct record_origin { /* the host and file that a record was read from */
     const char *host, *path;
 };
 
-struct step {
+struct convert_step {
     const struct step_kind *kind;
     struct pattern *pattern;
     struct csv csv;
-    struct strbuf *names; /* of the fields, as `"name":` */
+    struct strbuf *names; /* field names, each formatted as `"name":` */
     size_t n_names;
     const struct log_format *format;
     const char *delimiter;
-    char *metadata;    /* JSON */
-    const char *doubt; /* about the last text; NULL: none */
+    char *metadata;      /* the metadata of ADDMETADATA, serialized as JSON */
+    const char *warning; /* warning about the last record, or NULL */
     bool pretty, no_trim, escape, time, dash_is_null;
 };
 
-/* option: one of dataProcessingOptions, which must outlive the step. False: e says what is wrong with it;
- * step_close() is called also then. */
-bool step_open(struct step *s, const json_t *option, struct convert_error *e);
-void step_close(struct step *s);
-enum converted step_run(struct step *s, const struct source *from, const char *p, size_t n,
-                        struct strbuf *out);
-void step_explain(const struct step *s, struct strbuf *out);
-/* Is there such a name in any option? */
-bool step_knows(const char *name);
+/* Initializes a step from one element of dataProcessingOptions, which must outlive it. Returns
+ * false and fills e if the option is invalid. The caller must call step_close() in both cases. */
+bool step_open(struct convert_step *s, const json_t *option, struct convert_error *e);
+void step_close(struct convert_step *s);
+enum convert_result step_run(struct convert_step *s, const struct record_origin *from,
+                             const char *p, size_t n, struct strbuf *out);
+void step_explain(const struct convert_step *s, struct strbuf *out);
+/* Returns true if any kind of option has a key with this name. */
+bool step_is_known_key(const char *name);
 
 #endif

@@ -22,8 +22,8 @@ bool takeover_possible(const char *path)
     return n == sizeof first && memcmp(first, begin, sizeof first) == 0;
 }
 
-/* "(dev=HEX,ino=NUMBER)", as Java writes it. */
-static bool read_id(const char *text, uint64_t *dev, uint64_t *ino)
+/* Parses a Java file key, "(dev=HEX,ino=NUMBER)". Returns false if it is malformed. */
+static bool parse_file_id(const char *text, uint64_t *dev, uint64_t *ino)
 {
     char *end;
     if (strncmp(text, "(dev=", 5) != 0) {
@@ -37,9 +37,10 @@ static bool read_id(const char *text, uint64_t *dev, uint64_t *ino)
     return *end == ')';
 }
 
-/* A row: "kinesis:STREAM:PATTERN" or "fh:DELIVERY:PATTERN", path, which file that is, offset, size, and
- * when it was written. */
-static bool take_row(sqlite3_stmt *row, struct flow *flows, size_t n, uint64_t now_ms)
+/* Imports one row, whose columns are the flow ("kinesis:STREAM:PATTERN" or "fh:DELIVERY:PATTERN"),
+ * path, file key, offset, size and time of the last update. Returns false if the row is invalid or
+ * no flow reads the file. */
+static bool import_row(sqlite3_stmt *row, struct flow *flows, size_t n, uint64_t now_ms)
 {
     const char *flow = (const char *)sqlite3_column_text(row, 0),
                *path = (const char *)sqlite3_column_text(row, 1),
@@ -49,30 +50,31 @@ static bool take_row(sqlite3_stmt *row, struct flow *flows, size_t n, uint64_t n
     uint64_t dev, ino;
     char stream[200];
     if (flow == NULL || path == NULL || path[0] != '/' || file == NULL || offset < 0 || size < 0 ||
-        written_s < 0 || !read_id(file, &dev, &ino)) {
+        written_s < 0 || !parse_file_id(file, &dev, &ino)) {
         return false;
     }
     bool delivery = strncmp(flow, "fh:", 3) == 0;
     const char *name = strchr(flow, ':');
     name = name != NULL ? name + 1 : flow;
     snprintf(stream, sizeof stream, "%s%.*s", delivery ? ">" : "", (int)strcspn(name, ":"), name);
-    struct flow *f = checkpoint_owner(flows, n, stream, path, dev, ino);
+    struct flow *f = checkpoint_find_flow(flows, n, stream, path, dev, ino);
     if (f == NULL) {
         return false;
     }
-    struct content *c = content_new(
+    struct logfile *c = logfile_new(
         path, &(struct stat){.st_dev = dev,
                              .st_ino = ino,
                              .st_size = (off_t)max_u64((uint64_t)size, (uint64_t)offset)});
-    c->read.position = c->noted.position = (uint64_t)offset;
-    c->grew_ms = now_ms;
+    c->read.position = c->acked.position = (uint64_t)offset;
+    c->changed_ms = now_ms;
     flow_add(f, c);
     f->continued = true;
     f->read_before_ns = max_u64(f->read_before_ns, (uint64_t)written_s * 1000000000u);
     return true;
 }
 
-int takeover(const char *path, struct flow *flows, size_t n, uint64_t now_ms, char why[ERR_MAX])
+int takeover_import(const char *path, struct flow *flows, size_t n, uint64_t now_ms,
+                    char err[ERR_MAX])
 {
     static const char query[] =
         "select flow, path, fileId, offset, size, cast(strftime('%s', lastUpdated) as integer)"
@@ -85,10 +87,10 @@ int takeover(const char *path, struct flow *flows, size_t n, uint64_t now_ms, ch
     }
     while (code == SQLITE_OK || code == SQLITE_ROW) {
         code = sqlite3_step(row);
-        files += code == SQLITE_ROW && take_row(row, flows, n, now_ms);
+        files += code == SQLITE_ROW && import_row(row, flows, n, now_ms);
     }
     if (code != SQLITE_DONE) {
-        err_set(why, "%s", db != NULL ? sqlite3_errmsg(db) : sqlite3_errstr(code));
+        err_set(err, "%s", db != NULL ? sqlite3_errmsg(db) : sqlite3_errstr(code));
         files = -1;
     }
     sqlite3_finalize(row);

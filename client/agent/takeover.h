@@ -1,14 +1,16 @@
-/* takeover.h: how far the Kinesis Agent has read, from its database of checkpoints. */
+/* takeover.h: imports read positions from the Kinesis Agent's SQLite checkpoint database. */
 #ifndef SLUICE_AGENT_TAKEOVER_H
 #define SLUICE_AGENT_TAKEOVER_H
 
 #include "client/agent/flow.h"
 #include "proto/util/err.h"
 
-/* Is there such a database? */
+/* Returns true if the file at path is an SQLite database. */
 bool takeover_possible(const char *path);
-/* Lets flows that have no contents yet go on where it stopped. The database stays as it is. How many files
- * it knew, or -1: it cannot be read, and why says so. */
-int takeover(const char *path, struct flow *flows, size_t n, uint64_t now_ms, char why[ERR_MAX]);
+/* Loads the Kinesis Agent's read positions into flows that have no log files yet. Does not modify
+ * the database. Returns the number of files imported, or -1 and fills err if the database is
+ * unreadable. */
+int takeover_import(const char *path, struct flow *flows, size_t n, uint64_t now_ms,
+                    char err[ERR_MAX]);
 
 #endif

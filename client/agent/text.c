@@ -3,7 +3,7 @@
 #include "proto/utf8.h"
 #include "proto/util/strbuf.h"
 
-/* How many bytes at p are one UTF-8 character; 0: they are none. */
+/* Returns the length of the UTF-8 character at p, or 0 if it is invalid. */
 static size_t character(const char *p, size_t n)
 {
     unsigned char c = (unsigned char)p[0];
@@ -13,7 +13,8 @@ static size_t character(const char *p, size_t n)
 
 void text_add_utf8(struct strbuf *t, const char *p, size_t n)
 {
-    /* 0x80 to 0x9f; the five that Windows-1252 leaves open are control characters there, as in Latin-1. */
+    /* Code points of the bytes 0x80 to 0x9f. The five that Windows-1252 leaves undefined map to
+     * control characters, as in Latin-1. */
     static const uint16_t windows[32] = {
         0x20ac, 0x81,   0x201a, 0x192,  0x201e, 0x2026, 0x2020, 0x2021, 0x2c6,  0x2030, 0x160,
         0x2039, 0x152,  0x8d,   0x17d,  0x8f,   0x90,   0x2018, 0x2019, 0x201c, 0x201d, 0x2022,

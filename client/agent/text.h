@@ -6,7 +6,8 @@
 
 #include "proto/util/strbuf.h"
 
-/* p as UTF-8: a byte that is none counts as Windows-1252, which Latin-1 is a part of. */
+/* Appends the n bytes at p as UTF-8. Invalid bytes are decoded as Windows-1252, a superset of
+ * Latin-1. */
 void text_add_utf8(struct strbuf *t, const char *p, size_t n);
 
 #endif

@@ -7,15 +7,15 @@
 
 #include "proto/base.h"
 
-/* The reader of lines asks for the bytes behind its last whole line again. Going back means unpacking all
- * from the beginning, so the last bytes are kept. */
-enum { KEPT = 2 << 20 };
+/* Maximum number of decompressed bytes that are cached. The line reader rereads the bytes after its
+ * last complete line, and seeking backward would mean decompressing from the start. */
+enum { WINDOW_BYTES = 2 << 20 };
 
 struct unzip {
     gzFile file;
-    uint64_t at; /* unpacked so far; the last n of these bytes are in kept */
-    char *kept;
-    size_t n, room;
+    uint64_t at; /* number of bytes decompressed so far; the last n of them are in `window` */
+    char *window;
+    size_t n, capacity;
 };
 
 struct unzip *unzip_open(int fd)
@@ -37,25 +37,26 @@ void unzip_close(struct unzip *u)
 {
     if (u != NULL) {
         gzclose(u->file);
-        free(u->kept);
+        free(u->window);
         free(u);
     }
 }
 
-/* Unpacks the next bytes. 0: there are none; or -EIO. */
-static long more(struct unzip *u, size_t wanted)
+/* Decompresses more data into the window. Returns the number of bytes added, 0 at the end, or
+ * -EIO. */
+static long decompress_more(struct unzip *u, size_t wanted)
 {
-    size_t add = min_u64(max_u64(wanted, 16384), KEPT / 2);
-    if (u->n + add > KEPT) {
-        size_t drop = u->n - KEPT / 2;
-        memmove(u->kept, u->kept + drop, u->n - drop);
+    size_t add = min_u64(max_u64(wanted, 16384), WINDOW_BYTES / 2);
+    if (u->n + add > WINDOW_BYTES) {
+        size_t drop = u->n - WINDOW_BYTES / 2;
+        memmove(u->window, u->window + drop, u->n - drop);
         u->n -= drop;
     }
-    if (u->room < u->n + add) {
-        u->room = min_u64(KEPT, (u->n + add) * 2);
-        u->kept = xrealloc(u->kept, u->room);
+    if (u->capacity < u->n + add) {
+        u->capacity = min_u64(WINDOW_BYTES, (u->n + add) * 2);
+        u->window = xrealloc(u->window, u->capacity);
     }
-    int got = gzread(u->file, u->kept + u->n, (unsigned)add), error = Z_OK;
+    int got = gzread(u->file, u->window + u->n, (unsigned)add), error = Z_OK;
     gzerror(u->file, &error);
     if (got < 0 || (got == 0 && error != Z_OK)) {
         return -EIO;
@@ -68,14 +69,14 @@ static long more(struct unzip *u, size_t wanted)
 long unzip_read(struct unzip *u, uint64_t from, char *p, size_t n)
 {
     size_t done = 0;
-    if (from + u->n < u->at) { /* from the beginning */
+    if (from + u->n < u->at) { /* the offset is before the window: restart from the beginning */
         gzrewind(u->file);
         u->at = u->n = 0;
     }
     while (done < n) {
         uint64_t begin = u->at - u->n, want = from + done;
         if (want >= u->at) {
-            long got = more(u, n - done);
+            long got = decompress_more(u, n - done);
             if (got < 0) {
                 return got;
             }
@@ -85,7 +86,7 @@ long unzip_read(struct unzip *u, uint64_t from, char *p, size_t n)
             continue;
         }
         size_t len = min_u64(n - done, u->at - want);
-        memcpy(p + done, u->kept + (want - begin), len);
+        memcpy(p + done, u->window + (want - begin), len);
         done += len;
     }
     return (long)done;

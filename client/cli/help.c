@@ -1,4 +1,5 @@
-/* help.c: what the commands say of themselves: in the terminal, and in Markdown for deploy/manual/commands.md. */
+/* help.c: prints the commands' help, for the terminal and as Markdown for
+ * deploy/manual/commands.md. */
 #include "client/cli/cli.h"
 
 #include <string.h>
@@ -7,7 +8,8 @@
 
 enum { COLUMNS = 100, OPTION_WIDTH = 28 };
 
-/* Goes on behind `at` characters of a line; further lines begin after `indent` blanks. */
+/* Prints word-wrapped text, starting at column `at`. Continuation lines are indented by `indent`
+ * spaces. */
 static void print_wrapped(const char *text, int at, int indent, FILE *to)
 {
     bool first = true;
@@ -26,7 +28,7 @@ static void print_wrapped(const char *text, int at, int indent, FILE *to)
     fputc('\n', to);
 }
 
-static void title(const struct cli_command *k, char text[64])
+static void format_command_name(const struct cli_command *k, char text[64])
 {
     snprintf(text, 64, "%s%s%s", k->noun, k->verb != NULL ? " " : "",
              k->verb != NULL ? k->verb : "");
@@ -35,7 +37,7 @@ static void title(const struct cli_command *k, char text[64])
 void cli_help_usage(const struct cli_command *k, FILE *to)
 {
     char name[64];
-    title(k, name);
+    format_command_name(k, name);
     fprintf(to, "sluice %s%s%s%s\n", name, k->words[0] != '\0' ? " " : "", k->words,
             k->options[0].name != NULL ? " [options]" : "");
 }
@@ -59,7 +61,7 @@ void cli_help_command(const struct cli_command *k, FILE *to)
 void cli_help_line(const struct cli_command *k, FILE *to)
 {
     char name[64];
-    title(k, name);
+    format_command_name(k, name);
     fprintf(to, "  %-20s %.*s\n", name, (int)strcspn(k->summary, ".:;("), k->summary);
 }
 
@@ -90,7 +92,7 @@ void cli_help_all(FILE *to)
           to);
 }
 
-/* In a cell of a table a bar must not end it. */
+/* Prints text for a Markdown table cell, escaping '|'. */
 static void print_cell(const char *text)
 {
     for (; *text != '\0'; text++) {
@@ -111,7 +113,7 @@ void cli_help_manual(void)
             noun = now;
             printf("## %s\n\n", noun);
         }
-        title(*k, name);
+        format_command_name(*k, name);
         printf("### sluice %s\n\n    ", name);
         cli_help_usage(*k, stdout);
         printf("\n%s\n\n", (*k)->summary);

@@ -1,20 +1,23 @@
-/* What does not exist, by its name, with the nearest name that does. */
+/* Builds "does not exist" messages that name the missing object and suggest the closest existing
+ * name. */
 #include "client/cli/cli.h"
 #include "client/common/spelling.h"
 
-enum { NAME_MAX_BYTES = 128, PAGES_MAX = 10, PAGE = 1000, ASK_MS = 3000 };
+enum { NAME_MAX_BYTES = 128, PAGES_MAX = 10, PAGE = 1000, LIST_TIMEOUT_MS = 3000 };
 
 void cli_nearest_offer(struct cli_nearest *n, const char *name)
 {
-    unsigned d = spelling_distance(n->wanted, name), most = (unsigned)(strlen(n->wanted) + 2) / 3;
+    unsigned d = spelling_distance(n->wanted, name),
+             max_distance = (unsigned)(strlen(n->wanted) + 2) / 3;
     n->there = n->there || strcmp(n->wanted, name) == 0;
-    if (d <= most && (n->name[0] == '\0' || d < n->distance)) {
+    if (d <= max_distance && (n->name[0] == '\0' || d < n->distance)) {
         n->distance = d;
         snprintf(n->name, sizeof n->name, "%s", name);
     }
 }
 
-/* Offers the names of all streams. False: the list cannot be had now, or only a part of it. */
+/* Passes every stream name to cli_nearest_offer(). Returns false if the list is unavailable or
+ * incomplete. */
 static bool offer_streams(struct cli *c, struct cli_nearest *n)
 {
     char after[NAME_MAX_BYTES + 1] = "";
@@ -24,7 +27,9 @@ static bool offer_streams(struct cli *c, struct cli_nearest *n)
         Sluice__StreamListReply *reply;
         m.after = after;
         m.limit = PAGE;
-        if (cli_ask(c, FRAME_STREAM_LIST, &m.base, &(struct sluice_call_options){.timeout_ms = ASK_MS}, &reply, NULL, 0) != 0) {
+        if (cli_ask(c, FRAME_STREAM_LIST, &m.base,
+                    &(struct sluice_call_options){.timeout_ms = LIST_TIMEOUT_MS}, &reply, NULL,
+                    0) != 0) {
             return false;
         }
         for (size_t i = 0; i < reply->n_streams; i++) {
@@ -40,23 +45,34 @@ static bool offer_streams(struct cli *c, struct cli_nearest *n)
 const char *cli_missing(struct cli *c, const char *message, char text[CLI_MISSING_MAX])
 {
     const struct cli_command *k = c->command;
-    bool says = message[0] != '\0' && strcmp(message, sluice_error_text(SLUICE_E_NOT_FOUND)) != 0;
-    bool of_stream = strncmp(k->words + (k->words[0] == '['), "STREAM", 6) == 0 || strcmp(k->noun, "stream") == 0;
+    bool has_message =
+        message[0] != '\0' && strcmp(message, sluice_error_text(SLUICE_E_NOT_FOUND)) != 0;
+    bool is_stream = strncmp(k->words + (k->words[0] == '['), "STREAM", 6) == 0 ||
+                     strcmp(k->noun, "stream") == 0;
     struct cli_nearest near = {.wanted = c->words[0]};
-    snprintf(text, CLI_MISSING_MAX, "%s", says ? message : sluice_error_text(SLUICE_E_NOT_FOUND));
+    snprintf(text, CLI_MISSING_MAX, "%s",
+             has_message ? message : sluice_error_text(SLUICE_E_NOT_FOUND));
     if (strcmp(k->noun, "node") == 0 && c->n_words > 0) {
-        snprintf(text, CLI_MISSING_MAX, "the cluster has no node %s; 'sluice node list' tells which it has", c->words[0]);
+        snprintf(text, CLI_MISSING_MAX,
+                 "the cluster has no node %s; 'sluice node list' tells which it has", c->words[0]);
     } else if (strcmp(k->noun, "app") == 0 && c->n_words > 0) {
-        snprintf(text, CLI_MISSING_MAX, "application '%s' does not exist; 'sluice app list' tells which do", c->words[0]);
-    } else if (of_stream && c->n_words > 0) {
-        bool listed = c->client != NULL && offer_streams(c, &near), shard = strcmp(k->noun, "shard") == 0 && c->n_words > 1;
+        snprintf(text, CLI_MISSING_MAX,
+                 "application '%s' does not exist; 'sluice app list' tells which do", c->words[0]);
+    } else if (is_stream && c->n_words > 0) {
+        bool listed = c->client != NULL && offer_streams(c, &near),
+             shard = strcmp(k->noun, "shard") == 0 && c->n_words > 1;
         if (listed && !near.there && near.name[0] != '\0') {
-            snprintf(text, CLI_MISSING_MAX, "stream '%s' does not exist; did you mean '%s'?", c->words[0], near.name);
+            snprintf(text, CLI_MISSING_MAX, "stream '%s' does not exist; did you mean '%s'?",
+                     c->words[0], near.name);
         } else if (listed && !near.there) {
-            snprintf(text, CLI_MISSING_MAX, "stream '%s' does not exist; 'sluice stream list' tells which do", c->words[0]);
-        } else if (!says && shard) {
-            snprintf(text, CLI_MISSING_MAX, "stream '%s' has no shard %s; 'sluice shard list %s' tells which it has", c->words[0], c->words[1], c->words[0]);
-        } else if (!says) {
+            snprintf(text, CLI_MISSING_MAX,
+                     "stream '%s' does not exist; 'sluice stream list' tells which do",
+                     c->words[0]);
+        } else if (!has_message && shard) {
+            snprintf(text, CLI_MISSING_MAX,
+                     "stream '%s' has no shard %s; 'sluice shard list %s' tells which it has",
+                     c->words[0], c->words[1], c->words[0]);
+        } else if (!has_message) {
             snprintf(text, CLI_MISSING_MAX, "stream '%s' does not exist", c->words[0]);
         }
     }

@@ -1,4 +1,5 @@
-/* secret.c: secrets that people give to a command. They never stand on the command line. */
+/* secret.c: reads secrets from a file, the environment or the terminal, never from the command
+ * line. */
 #include <stdlib.h>
 #include <string.h>
 #include <termios.h>
@@ -8,7 +9,7 @@
 
 enum { SECRET_MAX = 4096 };
 
-static char *typed(const char *prompt)
+static char *prompt_for_secret(const char *prompt)
 {
     char *line = xcalloc(1, SECRET_MAX + 2);
     struct termios saved, quiet;
@@ -43,7 +44,7 @@ char *cli_secret(struct cli *c, const char *option, const char *prompt)
     if (variable != NULL) {
         return xstrdup(variable);
     }
-    return prompt != NULL && isatty(STDIN_FILENO) == 1 ? typed(prompt) : xstrdup("");
+    return prompt != NULL && isatty(STDIN_FILENO) == 1 ? prompt_for_secret(prompt) : xstrdup("");
 }
 
 void cli_forget(char *secret)

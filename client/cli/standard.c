@@ -1,4 +1,5 @@
-/* Standard input and output that another program left non-blocking. The flag belongs to all who share them, so it stays: we wait instead. */
+/* Handles standard input and output that another program left non-blocking. O_NONBLOCK is shared
+ * with that program, so it is left set and poll() is used to wait. */
 #include "client/cli/cli.h"
 
 #include <errno.h>
@@ -6,7 +7,7 @@
 #include <poll.h>
 #include <unistd.h>
 
-static bool waited(int fd, short events)
+static bool wait_for_retry(int fd, short events)
 {
     if (errno == EINTR) {
         return true;
@@ -23,7 +24,7 @@ ssize_t cli_read(int fd, void *data, size_t n)
     ssize_t r;
     do {
         r = read(fd, data, n);
-    } while (r < 0 && waited(fd, POLLIN));
+    } while (r < 0 && wait_for_retry(fd, POLLIN));
     return r;
 }
 
@@ -31,7 +32,7 @@ bool cli_write(int fd, const void *data, size_t n)
 {
     for (const char *p = data; n > 0;) {
         ssize_t r = write(fd, p, n);
-        if (r < 0 && !waited(fd, POLLOUT)) {
+        if (r < 0 && !wait_for_retry(fd, POLLOUT)) {
             return false;
         }
         p += r > 0 ? r : 0;
@@ -40,18 +41,30 @@ bool cli_write(int fd, const void *data, size_t n)
     return true;
 }
 
-static ssize_t stream_read(void *fd, char *data, size_t n) { return cli_read((int)(intptr_t)fd, data, n); }
-static ssize_t stream_write(void *fd, const char *data, size_t n) { return cli_write((int)(intptr_t)fd, data, n) ? (ssize_t)n : 0; }
+static ssize_t stream_read(void *fd, char *data, size_t n)
+{
+    return cli_read((int)(intptr_t)fd, data, n);
+}
+static ssize_t stream_write(void *fd, const char *data, size_t n)
+{
+    return cli_write((int)(intptr_t)fd, data, n) ? (ssize_t)n : 0;
+}
 
 void cli_standard_streams(void)
 {
-    struct { FILE **stream; int fd; const char *mode; } all[] = {{&stdin, STDIN_FILENO, "r"}, {&stdout, STDOUT_FILENO, "w"}, {&stderr, STDERR_FILENO, "w"}};
+    struct {
+        FILE **stream;
+        int fd;
+        const char *mode;
+    } all[] = {
+        {&stdin, STDIN_FILENO, "r"}, {&stdout, STDOUT_FILENO, "w"}, {&stderr, STDERR_FILENO, "w"}};
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
         int flags = fcntl(all[i].fd, F_GETFL);
         if (flags < 0 || (flags & O_NONBLOCK) == 0) {
             continue;
         }
-        FILE *f = fopencookie((void *)(intptr_t)all[i].fd, all[i].mode, (cookie_io_functions_t){.read = stream_read, .write = stream_write});
+        FILE *f = fopencookie((void *)(intptr_t)all[i].fd, all[i].mode,
+                              (cookie_io_functions_t){.read = stream_read, .write = stream_write});
         if (f != NULL) {
             setvbuf(f, NULL, i == 2 ? _IONBF : isatty(all[i].fd) ? _IOLBF : _IOFBF, BUFSIZ);
             *all[i].stream = f;

@@ -11,20 +11,21 @@
 #include "proto/util/csv.h"
 #include "proto/util/err.h"
 
-static const char *blanks(const char *p)
+static const char *skip_whitespace(const char *p)
 {
     return p + strspn(p, " \t\r\n");
 }
 
-/* Behind the text whose first quote is at p; two quotes stand for one. NULL: it has no end. */
+/* Returns the position after the quoted string that starts at p, or NULL if it is unterminated. A
+ * doubled quote is an escaped quote. */
 static const char *quote_end(const char *p)
 {
     size_t n = strlen(p + 1), quoted = quoted_length(p + 1, n, *p);
     return quoted < n ? p + quoted + 2 : NULL;
 }
 
-/* What stands between the quotes at p and before end. */
-static char *unquoted(const char *p, const char *end)
+/* Returns a malloc'ed copy of the quoted string [p, end), without its quotes and unescaped. */
+static char *copy_unquoted(const char *p, const char *end)
 {
     size_t n = (size_t)(end - p) - 2;
     char *out = xmalloc(n + 1);
@@ -32,7 +33,7 @@ static char *unquoted(const char *p, const char *end)
     return out;
 }
 
-static char *copied(const char *p, const char *end)
+static char *copy_trimmed(const char *p, const char *end)
 {
     while (end > p && strchr(" \t\r\n", end[-1]) != NULL) {
         end--;
@@ -42,7 +43,8 @@ static char *copied(const char *p, const char *end)
     return out;
 }
 
-/* Behind the type at p: commas in its brackets belong to it. NULL: a bracket has no partner. */
+/* Returns the position after the type at p, or NULL if its parentheses are unbalanced. Commas
+ * inside parentheses are part of the type. */
 static const char *type_end(const char *p)
 {
     int depth = 0;
@@ -52,7 +54,7 @@ static const char *type_end(const char *p)
     return depth == 0 ? p : NULL;
 }
 
-static Sluice__QueryColumn *add(Sluice__StreamColumns *to)
+static Sluice__QueryColumn *append_column(Sluice__StreamColumns *to)
 {
     Sluice__QueryColumn *c = xmalloc(sizeof *c);
     sluice__query_column__init(c);
@@ -61,41 +63,42 @@ static Sluice__QueryColumn *add(Sluice__StreamColumns *to)
     return c;
 }
 
-/* One column at *p, which moves behind it. */
-static bool read_one(const char **p, Sluice__StreamColumns *to, char why[ERR_MAX])
+/* Parses one column at *p and advances *p past it. Returns false and fills `err` on a syntax
+ * error. */
+static bool parse_column(const char **p, Sluice__StreamColumns *to, char err[ERR_MAX])
 {
     const char *at = *p, *end = *at == '"' ? quote_end(at) : at + strcspn(at, " \t\r\n,'\"");
     if (end == NULL || end == at) {
-        return err_fail(why, "a column is wanted at '%.40s', such as id BIGINT", at);
+        return err_fail(err, "a column is wanted at '%.40s', such as id BIGINT", at);
     }
-    Sluice__QueryColumn *c = add(to);
-    c->name = *at == '"' ? unquoted(at, end) : copied(at, end);
-    at = blanks(end);
+    Sluice__QueryColumn *c = append_column(to);
+    c->name = *at == '"' ? copy_unquoted(at, end) : copy_trimmed(at, end);
+    at = skip_whitespace(end);
     end = type_end(at);
     if (end == NULL) {
-        return err_fail(why, "the type of column %.60s has a bracket without its partner: %.40s",
+        return err_fail(err, "the type of column %.60s has a bracket without its partner: %.40s",
                         c->name, at);
     }
-    c->type = copied(at, end);
+    c->type = copy_trimmed(at, end);
     if (*end == '\'') {
         at = end;
         end = quote_end(at);
         if (end == NULL) {
-            return err_fail(why, "the path of column %.60s has no end: %.40s", c->name, at);
+            return err_fail(err, "the path of column %.60s has no end: %.40s", c->name, at);
         }
-        c->path = unquoted(at, end);
+        c->path = copy_unquoted(at, end);
     }
-    *p = blanks(end);
+    *p = skip_whitespace(end);
     return **p == ',' || **p == '\0' ||
-           err_fail(why, "a comma is wanted at '%.40s', behind column %.60s", *p, c->name);
+           err_fail(err, "a comma is wanted at '%.40s', behind column %.60s", *p, c->name);
 }
 
-static bool names_differ(const Sluice__StreamColumns *c, char why[ERR_MAX])
+static bool names_differ(const Sluice__StreamColumns *c, char err[ERR_MAX])
 {
     for (size_t i = 0; i < c->n_columns; i++) {
         for (size_t k = 0; k < i; k++) {
             if (strcasecmp(c->columns[i]->name, c->columns[k]->name) == 0) {
-                return err_fail(why,
+                return err_fail(err,
                                 "two columns are called %.100s: SQL does not tell upper and lower "
                                 "case apart",
                                 c->columns[i]->name);
@@ -105,20 +108,20 @@ static bool names_differ(const Sluice__StreamColumns *c, char why[ERR_MAX])
     return true;
 }
 
-Sluice__StreamColumns *column_text_read(const char *text, char why[ERR_MAX])
+Sluice__StreamColumns *column_text_read(const char *text, char err[ERR_MAX])
 {
     Sluice__StreamColumns *all = xmalloc(sizeof *all);
     sluice__stream_columns__init(all);
-    const char *p = blanks(text);
+    const char *p = skip_whitespace(text);
     bool ok = true, more = true;
     while (ok && more) {
         ok = all->n_columns < QUERY_COLUMNS_MAX
-                 ? read_one(&p, all, why)
-                 : err_fail(why, "at most %d columns are taken", QUERY_COLUMNS_MAX);
+                 ? parse_column(&p, all, err)
+                 : err_fail(err, "at most %d columns are taken", QUERY_COLUMNS_MAX);
         more = *p == ',';
-        p = more ? blanks(p + 1) : p;
+        p = more ? skip_whitespace(p + 1) : p;
     }
-    ok = ok && query_columns_ok(all->columns, all->n_columns, why) && names_differ(all, why);
+    ok = ok && query_columns_ok(all->columns, all->n_columns, err) && names_differ(all, err);
     if (!ok) {
         sluice__stream_columns__free_unpacked(all, NULL);
         return NULL;

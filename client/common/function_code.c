@@ -8,7 +8,7 @@
 #include "proto/job.h"
 #include "proto/seqno.h"
 
-static void stream_of(const char *function, char out[JOB_FULL_NAME_MAX + 2])
+static void code_stream_name(const char *function, char out[JOB_FULL_NAME_MAX + 2])
 {
     char full[JOB_FULL_NAME_MAX + 1];
     snprintf(full, sizeof full, "function:%.*s", JOB_NAME_MAX, function);
@@ -23,14 +23,15 @@ int function_code_put(struct sluice *s, const char *function, const void *archiv
     struct seqno at;
     int rc = 0;
     size_t n;
-    stream_of(function, stream);
+    code_stream_name(function, stream);
     function_hash(archive, size, hash);
     sluice__function_code__init(code);
     code->sha256 = (ProtobufCBinaryData){FUNCTION_HASH, hash};
     code->size = size;
     code->first_offset = UINT64_MAX;
-    for (size_t place = 0; rc == 0 && (n = function_part_write(archive, size, place, part)) > 0;
-         place += FUNCTION_PART_BYTES) {
+    for (size_t position = 0;
+         rc == 0 && (n = function_part_write(archive, size, position, part)) > 0;
+         position += FUNCTION_PART_BYTES) {
         rc = sluice_put(s, stream, hash, FUNCTION_HASH, part, n, number);
         if (rc == 0 && seqno_parse(number, &at)) {
             code->first_offset = min_u64(code->first_offset, at.offset);
@@ -40,11 +41,12 @@ int function_code_put(struct sluice *s, const char *function, const void *archiv
     return rc;
 }
 
-/* False: it is whole. */
-static bool take(const struct sluice_records *batch, size_t i, void *user)
+/* sluice_get() callback that adds a record to the archive. Returns false, to stop reading, once the
+ * archive is complete. */
+static bool add_archive_part(const struct sluice_records *batch, size_t i, void *user)
 {
     const struct batch_record *r = &batch->v[i];
-    return !function_archive_take(user, r->key, r->key_len, r->data, r->data_len);
+    return !function_archive_add(user, r->key, r->key_len, r->data, r->data_len);
 }
 
 int function_code_get(struct sluice *s, const char *function, const Sluice__FunctionCode *code,
@@ -56,8 +58,8 @@ int function_code_get(struct sluice *s, const char *function, const Sluice__Func
     if (!function_archive_init(&a, code)) {
         return SLUICE_E_INVALID;
     }
-    stream_of(function, stream);
-    int rc = sluice_get(s, stream, 0, &from, take, &a);
+    code_stream_name(function, stream);
+    int rc = sluice_get(s, stream, 0, &from, add_archive_part, &a);
     rc = rc == 0 && a.missing > 0 ? SLUICE_E_NOT_FOUND : rc;
     if (rc == 0) {
         *archive = a.data;

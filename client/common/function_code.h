@@ -1,17 +1,18 @@
-/* function_code.h: code of functions into their hidden streams, and out of them (proto/function.h). For the
- * command line and for workers. */
+/* function_code.h: uploads and downloads a function's code, which is stored in its hidden stream
+ * (proto/function.h). Used by the CLI and by workers. */
 #ifndef SLUICE_FUNCTION_CODE_H
 #define SLUICE_FUNCTION_CODE_H
 
 #include "client/sluice.h"
 #include "proto/function.h"
 
-/* Puts all parts of an archive, and says in *code what the function is to be told (JobChange.CODE); its hash
- * is *hash. The stream must be there (JobInfo.ready). 0, or a code: sluice_message(s) says more. */
+/* Uploads an archive in parts, and fills *code for a JobChange.CODE request; *code points to
+ * `hash`. The hidden stream must exist (JobInfo.ready). Returns 0, or an error code with details in
+ * sluice_message(s). */
 int function_code_put(struct sluice *s, const char *function, const void *archive, size_t size,
                       uint8_t hash[FUNCTION_HASH], Sluice__FunctionCode *code);
-/* Reads the archive that `code` names: malloc'ed, code->size bytes. 0, or a code; NOT_FOUND: the stream does
- * not have all of it. */
+/* Downloads the archive that `code` describes into *archive (malloc'ed, code->size bytes). Returns
+ * 0 or an error code; SLUICE_E_NOT_FOUND if parts are missing from the stream. */
 int function_code_get(struct sluice *s, const char *function, const Sluice__FunctionCode *code,
                       uint8_t **archive);
 

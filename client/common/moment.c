@@ -1,4 +1,4 @@
-/* Reading times. */
+/* Timestamp parsing; see moment.h. */
 #include "client/common/moment.h"
 
 #include <ctype.h>
@@ -8,9 +8,12 @@
 
 #include "proto/base.h"
 
-static bool before_now(const char *text, uint64_t now_ms, uint64_t *ms)
+static bool parse_relative_time(const char *text, uint64_t now_ms, uint64_t *ms)
 {
-    static const struct { char unit; double ms; } units[] = {{'s', 1e3}, {'m', 60e3}, {'h', 3600e3}, {'d', 86400e3}, {'w', 604800e3}};
+    static const struct {
+        char unit;
+        double ms;
+    } units[] = {{'s', 1e3}, {'m', 60e3}, {'h', 3600e3}, {'d', 86400e3}, {'w', 604800e3}};
     const char *unit = text + strspn(text, "0123456789.");
     for (size_t i = 0; isdigit((unsigned char)text[0]) && i < ARRAY_LEN(units); i++) {
         if (unit[0] == units[i].unit && unit[1] == '\0') {
@@ -22,7 +25,8 @@ static bool before_now(const char *text, uint64_t now_ms, uint64_t *ms)
     return false;
 }
 
-/* "+02:00", "+0200", "+02" or "Z", and nothing behind it. */
+/* Parses a UTC offset ("+02:00", "+0200", "+02", "Z" or empty) that must end the string. Returns
+ * false if it is invalid. */
 static bool read_offset(const char *p, int64_t *offset_s)
 {
     *offset_s = 0;
@@ -66,7 +70,8 @@ static bool read_date(const char *rest, struct tm *tm, uint64_t *ms)
         return false;
     }
     int day = tm->tm_mday;
-    int64_t s = timegm(tm); /* which makes the 31st of February a day in March */
+    /* normalizes February 31 to a day in March, which the next line detects */
+    int64_t s = timegm(tm);
     if (tm->tm_mday != day || s - offset_s < 0) {
         return false;
     }
@@ -79,7 +84,7 @@ bool moment_parse(const char *text, uint64_t now_ms, uint64_t *ms)
     enum { SECONDS_DIGITS_MAX = 11 };
     struct tm tm = {0};
     if (text[0] == '-') {
-        return before_now(text + 1, now_ms, ms);
+        return parse_relative_time(text + 1, now_ms, ms);
     }
     char *end = strptime(text, "%Y-%m-%d", &tm);
     if (end != NULL) {

@@ -1,13 +1,15 @@
-/* moment.h: times as people type them and as programs print them. */
+/* moment.h: parses timestamps in the forms that users type and other programs print. */
 #ifndef SLUICE_MOMENT_H
 #define SLUICE_MOMENT_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define MOMENT_FORMS "2026-01-31T12:00:00Z or +02:00, seconds or milliseconds since 1970, or -5m (s, m, h, d, w)"
+#define MOMENT_FORMS \
+    "2026-01-31T12:00:00Z or +02:00, seconds or milliseconds since 1970, or -5m (s, m, h, d, w)"
 
-/* Without an offset a date is UTC; a number from 10^11 on counts milliseconds; "-5m" is so long before now_ms. */
+/* Parses a time into ms since the epoch. A date without an offset is UTC. A number is seconds, or
+ * milliseconds from 10^11 up. "-5m" is relative to now_ms. Returns false if the text is invalid. */
 bool moment_parse(const char *text, uint64_t now_ms, uint64_t *ms);
 
 #endif

@@ -7,7 +7,8 @@
 
 unsigned spelling_distance(const char *a, const char *b)
 {
-    unsigned rows[3][SPELLING_MAX + 1]; /* of the last three letters of a */
+    /* rows of the distance matrix for the last three characters of a */
+    unsigned rows[3][SPELLING_MAX + 1];
     size_t n = strlen(a), m = strlen(b);
     if (n > SPELLING_MAX || m > SPELLING_MAX) {
         return UINT_MAX;

@@ -1,10 +1,10 @@
-/* spelling.h: how far one name is from another, for "did you mean". */
+/* spelling.h: edit distance between names, for "did you mean" suggestions. */
 #ifndef SLUICE_SPELLING_H
 #define SLUICE_SPELLING_H
 
 enum { SPELLING_MAX = 128 };
-/* How many letters must be changed, added, left out or swapped to make one of the other; upper and lower case are
- * the same. UINT_MAX if one has more than SPELLING_MAX. */
+/* Returns the case-insensitive edit distance: the number of substitutions, insertions, deletions
+ * and adjacent swaps. Returns UINT_MAX if a string is longer than SPELLING_MAX. */
 unsigned spelling_distance(const char *a, const char *b);
 
 #endif

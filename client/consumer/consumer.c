@@ -1,7 +1,8 @@
-/* A worker of an application, from its options to its end.
+/* Startup and shutdown of one worker (consumer instance) of an application.
  *
- *   are the streams there? -> heartbeats (consumer_sync.c) bring leases -> ... -> end: every shard is
- *   given back -> the last heartbeat says that the worker leaves -> ended */
+ * It first checks that the streams exist. Heartbeats (consumer_sync.c) then bring leases. On
+ * shutdown every lease is released, a final heartbeat announces that the worker leaves, and `ended`
+ * is called. */
 #include "client/consumer/consumer_impl.h"
 
 #include <stdarg.h>
@@ -11,14 +12,14 @@
 #include "proto/util/backoff.h"
 
 enum {
-    APPLICATION_MAX = 127, /* with '@' it is the name of a stream */
+    APPLICATION_MAX = 127, /* with '@' in front it must be a valid stream name */
     STREAMS_MAX = 100,
     WORKER_MAX = 100,
     LEASE_MS_MIN = 2000,
     LEASE_MS_MAX = 300000
 };
 
-void consumer_trouble(const struct sluice_consumer *c, const char *format, ...)
+void consumer_report_error(const struct sluice_consumer *c, const char *format, ...)
 {
     if (c->options.trouble == NULL) {
         return;
@@ -31,13 +32,13 @@ void consumer_trouble(const struct sluice_consumer *c, const char *format, ...)
     c->options.trouble(text, c->options.user);
 }
 
-uint64_t consumer_again_ms(struct sluice_consumer *c, unsigned failures)
+uint64_t consumer_retry_ms(struct sluice_consumer *c, unsigned failures)
 {
-    uint64_t top = backoff_delay(CONSUMER_AGAIN_MIN_MS, CONSUMER_AGAIN_MAX_MS, failures);
+    uint64_t top = backoff_delay(CONSUMER_RETRY_MIN_MS, CONSUMER_RETRY_MAX_MS, failures);
     return top / 2 + env_random_below(c->env, top / 2 + 1);
 }
 
-/* ---- the end ---------------------------------------------------------------------------------- */
+/* ---- shutdown ---- */
 
 static void consumer_free(struct sluice_consumer *c)
 {
@@ -69,7 +70,7 @@ static void consumer_task(struct env_task *t)
     }
 }
 
-bool consumer_called(struct sluice_consumer *c)
+bool consumer_request_done(struct sluice_consumer *c)
 {
     c->calls--;
     if (c->closing) {
@@ -79,7 +80,7 @@ bool consumer_called(struct sluice_consumer *c)
     return !c->ended;
 }
 
-void consumer_left(struct sluice_consumer *c)
+void consumer_finish_if_idle(struct sluice_consumer *c)
 {
     if (!c->ending || c->n_leases > 0 || c->closing) {
         return;
@@ -87,7 +88,8 @@ void consumer_left(struct sluice_consumer *c)
     if (c->end_code != 0 || c->run == 0 || (c->leaving && !c->syncing)) {
         env_defer(c->env, &c->task, consumer_task);
     } else if (!c->leaving) {
-        consumer_sync_now(c); /* others need not find out by themselves */
+        /* announce the departure, so that others need not wait for the lease timeout */
+        consumer_sync_now(c);
     }
 }
 
@@ -105,7 +107,7 @@ void consumer_fail(struct sluice_consumer *c, int code, const char *message)
     {
         consumer_lease_lose(l);
     }
-    consumer_left(c);
+    consumer_finish_if_idle(c);
 }
 
 void sluice_consumer_end(struct sluice_consumer *c)
@@ -117,9 +119,9 @@ void sluice_consumer_end(struct sluice_consumer *c)
     struct lease *l;
     LIST_FOREACH(l, &c->leases, others)
     {
-        consumer_lease_soon(l);
+        consumer_lease_schedule(l);
     }
-    consumer_left(c);
+    consumer_finish_if_idle(c);
 }
 
 void sluice_consumer_close(struct sluice_consumer *c)
@@ -132,15 +134,16 @@ void sluice_consumer_close(struct sluice_consumer *c)
     env_timer_close(&c->sync_timer);
     env_timer_close(&c->save_timer);
     stream_put(c->group);
-    env_defer(c->env, &c->task, consumer_task); /* the caller may be inside a callback of it */
+    /* deferred, because the caller may be inside one of this consumer's callbacks */
+    env_defer(c->env, &c->task, consumer_task);
 }
 
-/* ---- the beginning ---------------------------------------------------------------------------- */
+/* ---- startup ---- */
 
 static void describe_next(struct sluice_consumer *c);
 
-/* The next stream that is looked up; NULL: all are known. */
-static const char *stream_to_know(const struct sluice_consumer *c)
+/* Returns the next stream to look up, or NULL once all are known to exist. */
+static const char *next_stream_to_describe(const struct sluice_consumer *c)
 {
     size_t i = c->streams_known, targets = c->above != NULL ? c->above->n_targets : 0;
     return i < c->n_streams             ? c->streams[i]
@@ -148,14 +151,15 @@ static const char *stream_to_know(const struct sluice_consumer *c)
                                         : NULL;
 }
 
-/* A name that does not exist is told before an application is made for it. */
-static void described(const struct sluice_result *r, void *user)
+/* Handles the reply to a stream lookup. A missing stream is reported before an application is
+ * created for it. */
+static void on_described(const struct sluice_result *r, void *user)
 {
     struct sluice_consumer *c = user;
-    if (!consumer_called(c) || c->ending) {
+    if (!consumer_request_done(c) || c->ending) {
         return;
     }
-    const char *stream = stream_to_know(c);
+    const char *stream = next_stream_to_describe(c);
     if (r->code == 0) {
         c->streams_known++;
     } else if (sluice_error_retry(r->code) == SLUICE_RETRY_NEVER) {
@@ -168,36 +172,38 @@ static void described(const struct sluice_result *r, void *user)
         consumer_fail(c, r->code, text);
         return;
     } else {
-        consumer_trouble(c, "stream '%s' cannot be looked up and is tried again: %s", stream,
-                         r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
+        consumer_report_error(c, "stream '%s' cannot be looked up and is tried again: %s", stream,
+                              r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
     }
     describe_next(c);
 }
 
 static void describe_next(struct sluice_consumer *c)
 {
-    const char *stream = stream_to_know(c);
+    const char *stream = next_stream_to_describe(c);
     if (stream == NULL) {
         consumer_sync_now(c);
         return;
     }
-    int code = sluice_stream_describe(c->client, stream, described, c);
+    int code = sluice_stream_describe(c->client, stream, on_described, c);
     c->calls += code == 0;
     if (code != 0) {
         consumer_fail(c, code, "");
     }
 }
 
-/* Copies what stands between the commas. False: an empty name, one twice, or too many. */
-static bool streams_take(struct sluice_consumer *c, const char *list)
+/* Copies a comma-separated list of stream names into c. Returns false for an empty name, a
+ * duplicate, or too many. */
+static bool parse_stream_list(struct sluice_consumer *c, const char *list)
 {
     for (const char *p = list;; p++) {
         size_t n = strcspn(p, ",");
-        bool again = false;
+        bool duplicate = false;
         for (size_t i = 0; i < c->n_streams; i++) {
-            again = again || (strlen(c->streams[i]) == n && memcmp(c->streams[i], p, n) == 0);
+            duplicate =
+                duplicate || (strlen(c->streams[i]) == n && memcmp(c->streams[i], p, n) == 0);
         }
-        if (n == 0 || again || c->n_streams == STREAMS_MAX) {
+        if (n == 0 || duplicate || c->n_streams == STREAMS_MAX) {
             return false;
         }
         c->streams = xrealloc(c->streams, (c->n_streams + 1) * sizeof *c->streams);
@@ -212,29 +218,31 @@ static bool streams_take(struct sluice_consumer *c, const char *list)
     }
 }
 
-/* Each start of a worker has a name of its own: a lease never passes from one to the next unseen. */
-static char *worker_name(struct env *env, const char *called)
+/* Returns a malloc'ed worker name with a random suffix. Every start gets a new name, so a restarted
+ * worker never silently inherits a lease. */
+static char *worker_name(struct env *env, const char *prefix)
 {
     uint8_t random[6];
     env_random(env, random, sizeof random);
-    called = called != NULL && called[0] != '\0' ? called : "worker";
-    size_t n = strlen(called);
+    prefix = prefix != NULL && prefix[0] != '\0' ? prefix : "worker";
+    size_t n = strlen(prefix);
     n = n < WORKER_MAX ? n : WORKER_MAX;
     char *name = xmalloc(n + 1 + 2 * sizeof random + 1);
-    memcpy(name, called, n);
+    memcpy(name, prefix, n);
     name[n] = '-';
     *hex_write(name + n + 1, random, sizeof random) = '\0';
     return name;
 }
 
-static bool application_fits(const char *name)
+static bool application_name_is_valid(const char *name)
 {
     return name != NULL && name[0] != '\0' && name[0] != '@' && strlen(name) <= APPLICATION_MAX;
 }
 
-static bool options_fit(const struct sluice_consumer_options *o)
+static bool options_are_valid(const struct sluice_consumer_options *o)
 {
-    return application_fits(o->application) && o->streams != NULL && o->process_records != NULL &&
+    return application_name_is_valid(o->application) && o->streams != NULL &&
+           o->process_records != NULL &&
            (o->start.kind == SLUICE_TRIM_HORIZON || o->start.kind == SLUICE_LATEST ||
             o->start.kind == SLUICE_AT_TIME) &&
            (unsigned)o->checkpoints <= SLUICE_CONSUMER_MANUAL &&
@@ -242,13 +250,13 @@ static bool options_fit(const struct sluice_consumer_options *o)
            o->leases_max <= CONSUMER_LEASES_MAX;
 }
 
-const char *consumer_options_fault(const struct sluice_consumer_options *o)
+const char *consumer_options_error(const struct sluice_consumer_options *o)
 {
-    if (!application_fits(o->application)) {
+    if (!application_name_is_valid(o->application)) {
         return "an application's name has 1 to 127 characters of a-z A-Z 0-9 _ . -";
     }
     struct sluice_consumer *c = xcalloc(1, sizeof *c);
-    bool streams = o->streams != NULL && streams_take(c, o->streams);
+    bool streams = o->streams != NULL && parse_stream_list(c, o->streams);
     consumer_free(c);
     return streams ? "the nodes' addresses are not host:port,host:port,..., or another option is "
                      "invalid: see consumer.h"
@@ -256,15 +264,15 @@ const char *consumer_options_fault(const struct sluice_consumer_options *o)
 }
 
 int consumer_open(struct sluice_client *client, const struct sluice_consumer_options *o,
-                  const struct consumer_above *above, struct sluice_consumer **out)
+                  const struct consumer_hooks *above, struct sluice_consumer **out)
 {
-    if (!options_fit(o) || client->closing) {
+    if (!options_are_valid(o) || client->closing) {
         return SLUICE_E_INVALID;
     }
     struct sluice_consumer *c = xcalloc(1, sizeof *c);
     c->client = client;
     c->env = client->env;
-    if (!streams_take(c, o->streams)) {
+    if (!parse_stream_list(c, o->streams)) {
         consumer_free(c);
         return SLUICE_E_INVALID;
     }

@@ -1,9 +1,10 @@
-/* consumer.h: programs that share the records of streams.
+/* consumer.h: consumer groups, in which several processes share the shards of streams.
  *
- * An application is a name. All programs that run under it are its workers: each gets some of the
- * streams' shards, and the shards of one that ends or fails go to the others. A checkpoint says how
- * far a shard is processed; whoever has the shard next goes on there. So every record is processed
- * at least once, and the records of a key in their order.
+ * An application is a named consumer group. Each process that runs under the name is a worker (a
+ * consumer instance) and leases some of the streams' shards. The shards of a worker that stops or
+ * fails move to the others. A checkpoint records how far a shard has been processed, and the next
+ * lease holder resumes there. Every record is processed at least once, and per-key order is
+ * preserved.
  *
  *     static int process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
  *     {
@@ -18,10 +19,10 @@
  *             .application = "billing", .streams = "orders", .process_records = process});
  *     }
  *
- * There are two layers with the same options and the same functions for a shard's records:
+ * Two APIs share the same options and callbacks:
  *
- *   threads   sluice_consumer_run(), or _start() and _stop(): the functions may take their time
- *   core      sluice_consumer_open(): on an event loop of the program's own, without threads
+ *   threaded  sluice_consumer_run(), or _start() and _stop(): callbacks may block
+ *   core      sluice_consumer_open(): runs on the program's own event loop, without threads
  *
  * Errors are the codes of proto/error.h; 0 is success. */
 #ifndef SLUICE_CONSUMER_H
@@ -35,25 +36,26 @@ extern "C" {
 
 struct sluice_consumer;
 
-/* ---- what is processed ---- */
+/* ---- shards and records ---- */
 
-/* A shard, as long as this worker has it. */
+/* A shard leased by this worker. Valid until the shard's last callback has finished. */
 struct sluice_consumer_shard {
     const char *stream;
     uint32_t shard;
-    void *user;  /* sluice_consumer_options.user */
-    void *state; /* the program's own, NULL at first. `initialize` may set it, `lease_lost` and
-                           `shard_ended` free it: one of these two is the last call for a shard */
-    uint64_t created_s; /* when the shard was made, s since 1970 */
-    /* What sluice_consumer_note() saved beside the last checkpoint, by whomever. Valid in
-     * `initialize`, until that saves something itself. */
+    void *user; /* sluice_consumer_options.user */
+    /* for the program's use, initially NULL. `initialize` may set it. Free it in `lease_lost` and
+     * `shard_ended`: one of them is the shard's last callback */
+    void *state;
+    uint64_t created_s; /* creation time of the shard, in seconds since the epoch */
+    /* The note that any worker saved with the last checkpoint through sluice_consumer_note(). Valid
+     * during `initialize`, until it saves a note or checkpoint itself. */
     const void *note;
     size_t note_len;
-    const uint8_t *stream_id; /* 16 bytes: which one of that name */
+    const uint8_t *stream_id; /* 16-byte id that distinguishes streams with the same name */
 };
 
-/* Everything in front of it is processed: the records before `offset`, and the first `sub` of those
- * that are aggregated in the record at `offset`. */
+/* A position in a shard. Everything before it has been processed: the records before `offset`, and
+ * the first `sub` user records of the aggregate at `offset`. */
 struct sluice_consumer_position {
     uint64_t offset;
     uint32_t sub;
@@ -63,172 +65,194 @@ struct sluice_consumer_record {
     const void *key;
     const void *data;
     size_t key_len, data_len;
-    uint64_t offset;  /* in the shard, without gaps */
-    uint64_t time_ms; /* when it arrived, since 1970 */
-    /* Producers may put many records into one (the format of AWS's KPL). They come one by one: this
-     * is number `sub` of `subs`, all with the same offset. Any other record is 0 of 1. */
+    uint64_t offset;  /* position in the shard; offsets have no gaps */
+    uint64_t time_ms; /* arrival time, in ms since the epoch */
+    /* User records of an aggregate (AWS's KPL format) are delivered individually, all with the same
+     * offset. This record is number `sub` of `subs`. A plain record is 0 of 1. */
     uint32_t sub, subs;
 };
 
-/* Records of one shard in their order. Valid until the function that got them has ended. */
+/* A batch of one shard's records, in order. Valid until the callback that received it has
+ * finished. */
 struct sluice_consumer_records {
-    size_t n; /* at least 1, but for idle_ms */
+    size_t n; /* number of records; 0 only in calls caused by idle_ms */
     const struct sluice_consumer_record *v;
-    uint64_t millis_behind; /* how far the last one was behind the shard's end */
-    uint64_t expired;       /* so many records before the first one were deleted before this
-                               application had read them, by the stream's retention */
-    uint64_t tip_ms;        /* for transformations of this project; else 0 */
+    uint64_t millis_behind; /* lag of the last record behind the shard's end, in ms */
+    /* number of records before this batch that retention deleted before the application read
+     * them */
+    uint64_t expired;
+    uint64_t tip_ms; /* reserved for Sluice's own transforms; otherwise 0 */
 };
-/* The record's sequence number as decimal text. */
+/* Writes the record's sequence number to `text` as a decimal string. */
 void sluice_consumer_sequence(const struct sluice_consumer_shard *s,
                               const struct sluice_consumer_record *r, char text[SEQNO_TEXT_MAX]);
 
 /* ---- options ---- */
 
-/* When it is saved that records are processed. */
+/* Policy for when checkpoints are saved. */
 enum sluice_consumer_checkpoints {
-    SLUICE_CONSUMER_TIMED =
-        0, /* by itself, every checkpoint_ms and whenever a shard is given away */
-    SLUICE_CONSUMER_EACH = 1,  /* by itself, at once after each call of process_records */
+    SLUICE_CONSUMER_TIMED = 0, /* automatically, every checkpoint_ms and when a lease is released */
+    SLUICE_CONSUMER_EACH = 1,  /* automatically, after each call of process_records */
     SLUICE_CONSUMER_MANUAL = 2 /* only when the program calls sluice_consumer_checkpoint() */
 };
 
-/* Answers with a meaning of their own. */
+/* Special return values of the shard callbacks. */
 enum {
-    SLUICE_CONSUMER_LATER = -1, /* ends later, by sluice_consumer_done(). In the core only */
-    /* Of process_records or shard_ended: what the program knew of the shard is lost; `initialize`
-     * comes again, at the last checkpoint. Nobody is told. */
+    /* core API only: the callback completes later, with sluice_consumer_done() */
+    SLUICE_CONSUMER_LATER = -1,
+    /* From process_records or shard_ended: the program has lost its state for the shard.
+     * `initialize` is called again with the last checkpoint. No error is reported. */
     SLUICE_CONSUMER_RESTART = -2,
-    /* Of the same two: not now. The same call comes again, as after a failure, and nobody is told. */
+    /* From process_records or shard_ended: retry later. The call is repeated as after a failure,
+     * but no error is reported. */
     SLUICE_CONSUMER_AGAIN = -3
 };
 
 struct sluice_consumer_options {
-    const char *application; /* 1 to 127 characters, as in names of streams. Made when it is new */
-    const char *streams;     /* "orders" or "orders,payments"; the same for all workers */
+    /* 1 to 127 characters, as in stream names; created if it does not exist */
+    const char *application;
+    const char *streams; /* "orders" or "orders,payments"; the same for all workers */
 
-    /* What to do with a shard. Never two calls for the same shard at a time. All but process_records
-     * may be NULL. 0: done. Any other answer is a failure: then the same call comes again after a
-     * pause that grows up to 30 s (lease_lost and shutdown_requested are not repeated). */
+    /* Shard callbacks. Calls for the same shard never overlap. All but process_records may be NULL.
+     * A callback returns 0 on success. After a failure the same call is repeated, with a backoff of
+     * up to 30 s; lease_lost and shutdown_requested are not repeated. */
 
-    /* The shard is this worker's now. checkpoint: where it goes on; NULL: nobody had it before. */
+    /* Called when this worker has acquired the shard's lease. `checkpoint` is the position at which
+     * it resumes, or NULL if the shard has none. */
     int (*initialize)(struct sluice_consumer_shard *s,
                       const struct sluice_consumer_position *checkpoint);
     int (*process_records)(struct sluice_consumer_shard *s,
                            const struct sluice_consumer_records *records);
-    /* Another worker may have it already: nothing can be checkpointed any more. */
+    /* Called when the lease has ended. Another worker may already hold it, so checkpoints are no
+     * longer possible. */
     int (*lease_lost)(struct sluice_consumer_shard *s);
-    /* The shard was split or merged, and all of its records are processed. Its children begin when
-     * that is checkpointed, which SLUICE_CONSUMER_MANUAL leaves to this function. */
+    /* Called when the shard was split or merged and all its records are processed. Its children
+     * start once the end is checkpointed; with SLUICE_CONSUMER_MANUAL this callback must do
+     * that. */
     int (*shard_ended)(struct sluice_consumer_shard *s);
-    /* This worker stops, or another one gets the shard: the last chance to checkpoint. lease_lost
-     * follows. */
+    /* Called before this worker stops or hands the shard over: the last chance to checkpoint.
+     * lease_lost follows. */
     int (*shutdown_requested)(struct sluice_consumer_shard *s);
     void *user;
 
-    struct sluice_position
-        start; /* of a new application: SLUICE_TRIM_HORIZON, _LATEST or _AT_TIME */
+    /* start position of a new application: SLUICE_TRIM_HORIZON, _LATEST or _AT_TIME */
+    struct sluice_position start;
     enum sluice_consumer_checkpoints checkpoints;
-    uint32_t checkpoint_ms; /* 0: 1000 */
-    bool push; /* nodes push new records to a registered consumer, which is named as the
-                                application and made if need be. Else records are fetched */
-    uint64_t prefetch_bytes; /* what may wait in memory, of all shards together; 0: 64 MiB */
-    uint32_t records_max;    /* of one call of process_records; 0: 10,000 */
-    uint32_t gather_ms;      /* between two calls of a shard, unless many records wait; 0: none */
-    uint32_t idle_ms;        /* process_records comes with n = 0 when nothing else came for so long:
-                                for programs that gather records and must end that in time; 0: no */
-    uint32_t leases_max;     /* shards that this worker takes; 0: 1,000, which is the most */
-    uint32_t lease_ms;       /* how soon the shards of a worker that failed go to others, 2,000 to
-                                300,000; 0: 6,000. The same for all workers */
-    uint32_t patience_ms; /* a function that runs for so long is told to `trouble`, and again when
-                                it has taken twice as long; 0: 60,000 */
-    const char *worker;   /* what the worker is called in lists. Something random is added */
-    bool keep_aggregates; /* aggregated records come as the one that they are stored as */
-    /* What went wrong, in words, and is tried again. On the loop's thread; must not call the
-     * consumer. May be NULL. */
+    uint32_t checkpoint_ms; /* interval of SLUICE_CONSUMER_TIMED; 0: 1000 */
+    /* true: nodes push records to a registered consumer, which is named after the application and
+     * created if needed. false: records are fetched */
+    bool push;
+    uint64_t prefetch_bytes; /* limit on buffered records over all shards; 0: 64 MiB */
+    uint32_t records_max;    /* limit on records per call of process_records; 0: 10,000 */
+    /* minimum time between two batches of a shard, unless many records are waiting; 0: none */
+    uint32_t gather_ms;
+    /* process_records is called with n = 0 after this long without records, so that a program that
+     * buffers records can flush on time; 0: never */
+    uint32_t idle_ms;
+    /* limit on shards that this worker leases; 0: 1,000, which is the maximum */
+    uint32_t leases_max;
+    /* lease duration, after which a failed worker's shards move to others: 2,000 to 300,000; 0:
+     * 6,000. Must be the same for all workers */
+    uint32_t lease_ms;
+    /* a callback that runs this long is reported to `trouble`, and again each time the duration
+     * doubles; 0: 60,000 */
+    uint32_t patience_ms;
+    const char *worker; /* the worker's name in listings; a random suffix is added */
+    /* deliver aggregates as stored, without splitting them into user records */
+    bool keep_aggregates;
+    /* Receives a message about each error that the consumer will retry. Runs on the event loop's
+     * thread and must not call the consumer. May be NULL. */
     void (*trouble)(const char *text, void *user);
 
-    /* Of the threads alone. */
-    const struct sluice_client_options *client; /* NULL: from the environment
-                                                   (sluice_client_environment()) */
-    unsigned threads; /* shards that are processed at the same time; 0: as many as processors */
+    /* Options of the threaded API only. */
+    /* NULL: taken from the environment by sluice_client_environment() */
+    const struct sluice_client_options *client;
+    unsigned threads; /* number of shards processed concurrently; 0: one per CPU */
 
-    /* The last callback. 0: sluice_consumer_end() was called, and everything is given back. Else why
-     * the application cannot be worked for. With threads it comes only then, on the loop's thread and
-     * with c NULL; sluice_consumer_stop() is still needed. */
+    /* The last callback. `code` is 0 if sluice_consumer_end() was called and all leases are
+     * released; otherwise it is the fatal error. The threaded API calls it only for a fatal error,
+     * on the event loop's thread and with c NULL; sluice_consumer_stop() must still be called. */
     void (*ended)(struct sluice_consumer *c, int code, const char *message, void *user);
 };
 
-/* ---- in the functions above ---- */
+/* ---- for use in the shard callbacks ---- */
 
-/* Saves that `last` and everything before it is processed; NULL: all that was given so far. Returns
- * when a majority has it. 0; SLUICE_E_SUPERSEDED: the shard is another worker's; SLUICE_E_INVALID:
- * `last` was not given yet, or comes before the last checkpoint; or the cluster could not be reached.
- * In threads only. */
+/* Saves a checkpoint after `last`, or after all records delivered so far if `last` is NULL, and
+ * waits until a majority of replicas has it. Threaded API only.
+ * Returns 0; SLUICE_E_SUPERSEDED if another worker holds the lease; SLUICE_E_INVALID if `last` has
+ * not been delivered or precedes the last checkpoint; or another error if the cluster is
+ * unreachable. */
 int sluice_consumer_checkpoint(struct sluice_consumer_shard *s,
                                const struct sluice_consumer_record *last);
-/* Saves up to SLUICE_CONSUMER_NOTE_MAX bytes beside the last checkpoint, which stays where it is; the
- * next checkpoint clears them. `initialize` gives them to whoever has the shard next. So a program can
- * say what it is about to do with the records behind the checkpoint, and its successor ends exactly
- * that first. Returns as sluice_consumer_checkpoint(). SLUICE_E_LIMIT: the notes of all shards of the
- * application would take more than 3 MiB; the one before stays. After another error it may have been
- * saved, or may be yet. In threads only. */
+/* Saves a note of up to SLUICE_CONSUMER_NOTE_MAX bytes with the last checkpoint, without moving it.
+ * The next checkpoint clears the note, and the next lease holder receives it in `initialize`. A
+ * program can thus record what it is about to do with the records after the checkpoint, so that its
+ * successor completes exactly that first. Threaded API only.
+ * Returns as sluice_consumer_checkpoint(), or SLUICE_E_LIMIT if the application's notes would
+ * exceed 3 MiB in total; the previous note then remains. After other errors the note may have been
+ * saved, or may still be. */
 enum { SLUICE_CONSUMER_NOTE_MAX = 4096 };
 int sluice_consumer_note(struct sluice_consumer_shard *s, const void *note, size_t len);
-/* False: the lease has run out, so that another worker may have the shard. For functions that take
- * long and have effects elsewhere. Any thread. */
+/* Returns false if the lease has expired, so that another worker may hold the shard. Useful in long
+ * callbacks with external side effects. Thread-safe. */
 bool sluice_consumer_holds(const struct sluice_consumer_shard *s);
 
 struct sluice_consumer_stats {
-    uint32_t leases, workers;   /* of this worker; of the application */
-    uint64_t records, bytes;    /* processed */
-    uint64_t checkpoints, lost; /* saved; leases that others took without being asked for */
-    uint64_t buffered_bytes;    /* fetched, not processed */
+    uint32_t leases, workers;   /* leases held by this worker; workers in the application */
+    uint64_t records, bytes;    /* totals processed */
+    uint64_t checkpoints, lost; /* checkpoints saved; leases lost without an orderly handover */
+    uint64_t buffered_bytes;    /* fetched but not yet processed */
 };
 
-/* ---- threads ---- */
+/* ---- threaded API ---- */
 
-/* Works until SIGINT or SIGTERM, then gives every shard back in order; a second signal ends the
- * program at once. 0, or why it could not work: that is told to `trouble`, or without it on the
- * standard error. */
+/* Runs a consumer until SIGINT or SIGTERM, then releases all leases in an orderly way. A second
+ * signal terminates the program immediately. Returns 0, or a fatal error, which is also reported to
+ * `trouble`, or to standard error if that is NULL. */
 int sluice_consumer_run(const struct sluice_consumer_options *o);
 /* Like sluice_consumer_run(), but also stops when should_stop(o->user) returns true. It is called
  * on the caller's thread five times a second. */
 int sluice_consumer_run_until(const struct sluice_consumer_options *o,
                               bool (*should_stop)(void *user));
 
-/* The same in the background. */
+/* sluice_consumer_start() runs a consumer on background threads and returns this handle. */
 struct sluice_consumer_threads;
 int sluice_consumer_start(const struct sluice_consumer_options *o,
                           struct sluice_consumer_threads **out);
-/* Lets the functions that run end, has every shard checkpointed and given back, and waits for that.
- * Returns as sluice_consumer_run(). On the thread that started it, and not in a shard's function. */
+/* Waits for running callbacks, then checkpoints and releases every shard. Call it on the thread
+ * that started the consumer, not from a shard callback. Returns as sluice_consumer_run(). */
 int sluice_consumer_stop(struct sluice_consumer_threads *t);
 
-/* How it goes, as of the last function that ended. Any thread, before sluice_consumer_stop(). */
+/* Copies the statistics as of the last finished callback. Any thread may call it before
+ * sluice_consumer_stop(). */
 void sluice_consumer_threads_stats(struct sluice_consumer_threads *t,
                                    struct sluice_consumer_stats *out);
 
-/* ---- core ---- */
+/* ---- core API ---- */
 
-/* Works on the client's loop: every function of the options runs there. 0, SLUICE_E_INVALID. */
+/* Starts a consumer on the client's event loop, where all its callbacks run. Returns 0 or
+ * SLUICE_E_INVALID. */
 int sluice_consumer_open(struct sluice_client *c, const struct sluice_consumer_options *o,
                          struct sluice_consumer **out);
-/* Gives everything back in order; then `ended` runs. */
+/* Begins an orderly shutdown that releases all leases. `ended` is called when it is complete. */
 void sluice_consumer_end(struct sluice_consumer *c);
-/* No callback after it returned, and no call of sluice_consumer_done(). Needed after `ended`, also in
- * it. Before: the leases run out by themselves. */
+/* Frees the consumer. Afterwards no callback runs, and sluice_consumer_done() must not be called.
+ * Call it after `ended` or from within it. If it is called earlier, the leases are left to
+ * expire. */
 void sluice_consumer_close(struct sluice_consumer *c);
-/* Ends a function that answered SLUICE_CONSUMER_LATER, with the code that it would have returned. */
+/* Completes a callback that returned SLUICE_CONSUMER_LATER. `code` is the callback's result. */
 void sluice_consumer_done(struct sluice_consumer_shard *s, int code);
-/* As sluice_consumer_checkpoint(); cb (may be NULL) is told how it went. 0: cb will run, unless the
- * consumer is closed before. From `initialize` on until the shard's last function has ended, also between
- * two functions: so a program can return from process_records at once, and save when it has done the work. */
+/* Asynchronous form of sluice_consumer_checkpoint(); cb, which may be NULL, receives the result. It
+ * may be called from `initialize` until the shard's last callback has finished, also between
+ * callbacks, so a program can return from process_records at once and checkpoint when the work is
+ * done.
+ * Returns 0 if cb will be called, unless the consumer is closed first. */
 int sluice_consumer_checkpoint_begin(struct sluice_consumer_shard *s,
                                      const struct sluice_consumer_record *last,
                                      void (*cb)(int code, void *user), void *user);
 
-/* The same for sluice_consumer_note(), with a copy of the note. */
+/* Asynchronous form of sluice_consumer_note(). Copies the note, and otherwise works like
+ * sluice_consumer_checkpoint_begin(). */
 int sluice_consumer_note_begin(struct sluice_consumer_shard *s, const void *note, size_t len,
                                void (*cb)(int code, void *user), void *user);
 

@@ -1,17 +1,18 @@
-/* Checkpoints of all leases, in one request at a time: what is done meanwhile travels in the next. */
+/* Saves the checkpoints of all leases, one request at a time. Progress made meanwhile goes into the
+ * next request. */
 #include "client/consumer/consumer_impl.h"
 
 #include <stdlib.h>
 
-enum { CHECKPOINTS_MAX = 500 }; /* of a request; the rest follows at once */
+enum { CHECKPOINTS_MAX = 500 }; /* per request; the rest follows immediately in the next */
 
-static void save(struct sluice_consumer *c);
+static void send_checkpoints(struct sluice_consumer *c);
 
 static void save_timer(struct env_timer *t)
 {
     struct sluice_consumer *c = container_of(t, struct sluice_consumer, save_timer);
     c->save_armed = false;
-    save(c);
+    send_checkpoints(c);
 }
 
 void consumer_checkpoint_open(struct sluice_consumer *c)
@@ -25,7 +26,8 @@ static void save_after(struct sluice_consumer *c, uint64_t ms)
     env_timer_start_ms(&c->save_timer, ms);
 }
 
-/* At the end of the turn, so that what is done in it travels together. */
+/* Schedules a save for the end of this loop iteration, so that the iteration's checkpoints share
+ * one request. */
 void consumer_checkpoint_now(struct sluice_consumer *c)
 {
     if (!c->saving && c->save_failures == 0) {
@@ -33,12 +35,12 @@ void consumer_checkpoint_now(struct sluice_consumer *c)
     }
 }
 
-bool consumer_checkpoint_waits(const struct lease *l)
+bool consumer_checkpoint_pending(const struct lease *l)
 {
     return l->dirty || l->in_flight;
 }
 
-void place_set_note(struct place *p, const void *note, size_t len)
+void lease_checkpoint_set_note(struct lease_checkpoint *p, const void *note, size_t len)
 {
     void *copy = len > 0 ? xmalloc(len) : NULL;
     if (len > 0) {
@@ -49,16 +51,16 @@ void place_set_note(struct place *p, const void *note, size_t len)
     p->note_len = len;
 }
 
-static void place_copy(struct place *to, const struct place *from)
+static void checkpoint_copy(struct lease_checkpoint *to, const struct lease_checkpoint *from)
 {
     to->position = from->position;
     to->end = from->end;
-    place_set_note(to, from->note, from->note_len);
+    lease_checkpoint_set_note(to, from->note, from->note_len);
 }
 
-void consumer_checkpoint_saved(struct lease *l, const struct place *p)
+void consumer_checkpoint_saved(struct lease *l, const struct lease_checkpoint *p)
 {
-    place_copy(&l->saved, p);
+    checkpoint_copy(&l->saved, p);
     l->shard.note = l->saved.note;
     l->shard.note_len = l->saved.note_len;
 }
@@ -69,7 +71,7 @@ void consumer_checkpoint_mark(struct lease *l, struct sluice_consumer_position n
     struct sluice_consumer *c = l->consumer;
     l->done.position = next;
     l->done.end = l->done.end || end;
-    place_set_note(&l->done, NULL, 0);
+    lease_checkpoint_set_note(&l->done, NULL, 0);
     l->marks++;
     l->dirty = true;
     l->had_checkpoint = l->had_checkpoint || l->began;
@@ -80,24 +82,26 @@ void consumer_checkpoint_mark(struct lease *l, struct sluice_consumer_position n
     }
 }
 
-/* ---- who waits ---------------------------------------------------------------------------------- */
+/* ---- checkpoint waiters ---- */
 
 static void wait_for_mark(struct lease *l, void (*cb)(int code, void *user), void *user)
 {
-    struct saver *s = xmalloc(sizeof *s);
-    *s = (struct saver){.mark = l->marks, .cb = cb, .user = user};
-    STAILQ_INSERT_TAIL(&l->savers, s, next);
+    struct checkpoint_waiter *s = xmalloc(sizeof *s);
+    *s = (struct checkpoint_waiter){.mark = l->marks, .cb = cb, .user = user};
+    STAILQ_INSERT_TAIL(&l->checkpoint_waiters, s, next);
 }
 
-static void tell(struct lease *l, uint64_t upto, int code)
+static void notify_waiters(struct lease *l, uint64_t upto, int code)
 {
-    STAILQ_HEAD(, saver) told = STAILQ_HEAD_INITIALIZER(told);
-    for (struct saver *s; (s = STAILQ_FIRST(&l->savers)) != NULL && s->mark <= upto;) {
-        STAILQ_REMOVE_HEAD(&l->savers, next);
-        STAILQ_INSERT_TAIL(&told, s, next);
+    STAILQ_HEAD(, checkpoint_waiter) due = STAILQ_HEAD_INITIALIZER(due);
+    for (struct checkpoint_waiter *s;
+         (s = STAILQ_FIRST(&l->checkpoint_waiters)) != NULL && s->mark <= upto;) {
+        STAILQ_REMOVE_HEAD(&l->checkpoint_waiters, next);
+        STAILQ_INSERT_TAIL(&due, s, next);
     }
-    for (struct saver *s; (s = STAILQ_FIRST(&told)) != NULL;) { /* the callbacks may add others */
-        STAILQ_REMOVE_HEAD(&told, next);
+    for (struct checkpoint_waiter *s; (s = STAILQ_FIRST(&due)) != NULL;) {
+        /* use a separate list, because the callbacks may add waiters */
+        STAILQ_REMOVE_HEAD(&due, next);
         if (s->cb != NULL) {
             s->cb(code, s->user);
         }
@@ -107,7 +111,7 @@ static void tell(struct lease *l, uint64_t upto, int code)
 
 void consumer_checkpoint_lost(struct lease *l)
 {
-    tell(l, UINT64_MAX, SLUICE_E_SUPERSEDED);
+    notify_waiters(l, UINT64_MAX, SLUICE_E_SUPERSEDED);
 }
 
 void consumer_checkpoint_close(struct lease *l)
@@ -116,13 +120,14 @@ void consumer_checkpoint_close(struct lease *l)
     for (size_t i = 0; i < c->n_sent; i++) {
         c->sent[i] = c->sent[i] == l ? NULL : c->sent[i];
     }
-    for (struct saver *s; (s = STAILQ_FIRST(&l->savers)) != NULL;) {
-        STAILQ_REMOVE_HEAD(&l->savers, next);
+    for (struct checkpoint_waiter *s; (s = STAILQ_FIRST(&l->checkpoint_waiters)) != NULL;) {
+        STAILQ_REMOVE_HEAD(&l->checkpoint_waiters, next);
         free(s);
     }
 }
 
-/* In a function, or between two of them while the shard is processed. */
+/* Returns true if a checkpoint or note is allowed now: in a callback, or between callbacks while
+ * the shard is being processed. */
 static bool may_save(const struct lease *l)
 {
     return l->step != STEP_NONE || (l->began && !l->over && !l->asked);
@@ -161,7 +166,7 @@ int sluice_consumer_note_begin(struct sluice_consumer_shard *shard, const void *
     if (l->lost || l->step == STEP_LOST) {
         return SLUICE_E_SUPERSEDED;
     }
-    place_set_note(&l->done, note, len);
+    lease_checkpoint_set_note(&l->done, note, len);
     l->marks++;
     l->dirty = l->had_checkpoint = true;
     wait_for_mark(l, cb, user);
@@ -169,9 +174,10 @@ int sluice_consumer_note_begin(struct sluice_consumer_shard *shard, const void *
     return 0;
 }
 
-/* ---- requests ------------------------------------------------------------------------------------ */
+/* ---- requests
+ * ------------------------------------------------------------------------------------ */
 
-static void take(struct sluice_consumer *c, struct lease *l, int code)
+static void apply_result(struct sluice_consumer *c, struct lease *l, int code)
 {
     if (code == SLUICE_E_SUPERSEDED) {
         c->stats.lost += !l->lost;
@@ -179,36 +185,39 @@ static void take(struct sluice_consumer *c, struct lease *l, int code)
         return;
     }
     if (code != 0) {
-        consumer_trouble(c, "stream '%s', shard %u: the checkpoint was refused: %s",
-                         l->shard.stream, l->shard.shard,
-                         code == SLUICE_E_LIMIT ? "the notes of an application take 3 MiB at most"
-                                                : sluice_error_text(code));
+        consumer_report_error(c, "stream '%s', shard %u: the checkpoint was refused: %s",
+                              l->shard.stream, l->shard.shard,
+                              code == SLUICE_E_LIMIT
+                                  ? "the notes of an application take 3 MiB at most"
+                                  : sluice_error_text(code));
     }
     c->stats.checkpoints += code == 0;
     l->in_flight = false;
     if (code != SLUICE_E_LIMIT) {
-        consumer_checkpoint_saved(l, &l->sending); /* also if it was refused: it would be again */
-    } else if (l->marks == l->sending_mark) {      /* the former note stays, the checkpoint moves */
-        place_set_note(&l->done, l->saved.note, l->saved.note_len);
+        /* also after a refusal, which a retry would only repeat */
+        consumer_checkpoint_saved(l, &l->sending);
+    } else if (l->marks == l->sending_mark) {
+        /* keep the previous note, but still advance the checkpoint */
+        lease_checkpoint_set_note(&l->done, l->saved.note, l->saved.note_len);
         l->dirty = true;
     }
-    tell(l, l->sending_mark, code);
-    consumer_lease_soon(l);
+    notify_waiters(l, l->sending_mark, code);
+    consumer_lease_schedule(l);
 }
 
 static void save_failed(struct sluice_consumer *c, const struct sluice_result *r)
 {
     int code = r->code != 0 ? r->code : SLUICE_E_PROTOCOL;
     for (size_t i = 0; i < c->n_sent; i++) {
-        if (c->sent[i] != NULL) { /* it goes on by itself, but the program may want to know */
+        if (c->sent[i] != NULL) { /* the save is retried automatically, but waiters get the error */
             c->sent[i]->in_flight = false;
             c->sent[i]->dirty = true;
-            tell(c->sent[i], c->sent[i]->sending_mark, code);
+            notify_waiters(c->sent[i], c->sent[i]->sending_mark, code);
         }
     }
     if (c->save_failures++ == 0) {
-        consumer_trouble(c, "checkpoints cannot be saved now: %s",
-                         r->message[0] != '\0' ? r->message : sluice_error_text(code));
+        consumer_report_error(c, "checkpoints cannot be saved now: %s",
+                              r->message[0] != '\0' ? r->message : sluice_error_text(code));
     }
 }
 
@@ -216,7 +225,7 @@ static void saved(const struct sluice_result *r, void *user)
 {
     struct sluice_consumer *c = user;
     c->saving = false;
-    if (!consumer_called(c)) {
+    if (!consumer_request_done(c)) {
         return;
     }
     const Sluice__ApplicationCheckpointReply *m =
@@ -224,54 +233,53 @@ static void saved(const struct sluice_result *r, void *user)
     if (r->code != 0 || m->n_codes != c->n_sent) {
         save_failed(c, r);
         c->n_sent = 0;
-        save_after(c, consumer_again_ms(c, c->save_failures));
+        save_after(c, consumer_retry_ms(c, c->save_failures));
         return;
     }
     c->save_failures = 0;
     for (size_t i = 0; i < c->n_sent; i++) {
         if (c->sent[i] != NULL) {
-            take(c, c->sent[i], (int)m->codes[i]);
+            apply_result(c, c->sent[i], (int)m->codes[i]);
         }
     }
     c->n_sent = 0;
-    bool waits = false, wanted = c->options.checkpoints != SLUICE_CONSUMER_TIMED;
+    bool pending = false, wanted = c->options.checkpoints != SLUICE_CONSUMER_TIMED;
     const struct lease *l;
     LIST_FOREACH(l, &c->leases, others)
     {
-        bool has = !l->lost && consumer_checkpoint_waits(l);
-        waits = waits || has;
-        wanted =
-            wanted ||
-            (has && (l->leave || l->over || c->ending || !l->began || !STAILQ_EMPTY(&l->savers)));
+        bool has = !l->lost && consumer_checkpoint_pending(l);
+        pending = pending || has;
+        wanted = wanted || (has && (l->leave || l->over || c->ending || !l->began ||
+                                    !STAILQ_EMPTY(&l->checkpoint_waiters)));
     }
-    if (waits) {
+    if (pending) {
         save_after(c, wanted ? 0 : c->options.checkpoint_ms);
     }
 }
 
-static void save(struct sluice_consumer *c)
+static void send_checkpoints(struct sluice_consumer *c)
 {
     if (c->saving || c->ended) {
         return;
     }
-    unsigned most = c->n_leases < CHECKPOINTS_MAX ? c->n_leases : CHECKPOINTS_MAX;
+    unsigned limit = c->n_leases < CHECKPOINTS_MAX ? c->n_leases : CHECKPOINTS_MAX;
     Sluice__ApplicationCheckpoint m = SLUICE__APPLICATION_CHECKPOINT__INIT;
     struct one {
         Sluice__ApplicationCheckpoint__One one;
         Sluice__LeaseId id;
         Sluice__Checkpoint checkpoint;
-    } *v = xcalloc(most + 1, sizeof *v);
-    m.checkpoints = xcalloc(most + 1, sizeof *m.checkpoints);
-    c->sent = xrealloc(c->sent, (most + 1) * sizeof *c->sent);
+    } *v = xcalloc(limit + 1, sizeof *v);
+    m.checkpoints = xcalloc(limit + 1, sizeof *m.checkpoints);
+    c->sent = xrealloc(c->sent, (limit + 1) * sizeof *c->sent);
     struct lease *l;
     LIST_FOREACH(l, &c->leases, others)
     {
-        if (l->lost || l->released || !l->dirty || m.n_checkpoints == most) {
+        if (l->lost || l->released || !l->dirty || m.n_checkpoints == limit) {
             continue;
         }
         l->dirty = false;
         l->in_flight = true;
-        place_copy(&l->sending, &l->done);
+        checkpoint_copy(&l->sending, &l->done);
         l->sending_mark = l->marks;
         struct one *o = &v[m.n_checkpoints];
         sluice__application_checkpoint__one__init(&o->one);
@@ -299,7 +307,8 @@ static void save(struct sluice_consumer *c)
         c->calls += c->saving;
         sluice_assert(c->saving);
     } else {
-        c->save_failures = 0; /* those whose turn it was are lost: the next one need not wait */
+        /* the leases that awaited a retry are lost, so the next save needs no backoff */
+        c->save_failures = 0;
     }
     free(m.checkpoints);
     free(v);

@@ -36,7 +36,7 @@ int consumer_step_run(struct sluice_consumer_shard *s)
 void consumer_step_finish(struct sluice_consumer_shard *s, int code)
 {
     struct lease *l = container_of(s, struct lease, shard);
-    const struct consumer_above *above = l->consumer->above;
+    const struct consumer_hooks *above = l->consumer->above;
     if (above != NULL && l->step == STEP_PROCESS && code == SLUICE_CONSUMER_LATER) {
         above->later(l);
     } else {

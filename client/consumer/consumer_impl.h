@@ -1,12 +1,12 @@
-/* consumer_impl.h: what the files of the consumer library share.
+/* consumer_impl.h: internal declarations of the consumer library.
  *
- *   consumer.c             options; which streams there are; the application is made if need be; the end
- *   consumer_sync.c        heartbeats: which leases this worker has, and until when
- *   consumer_lease.c       one shard: which of the program's functions runs next
- *   consumer_checkpoint.c  the checkpoints of all leases, in one request at a time
- *   consumer_source.c      a shard's records, fetched or pushed ahead
- *   consumer_unpack.c      stored batches and aggregates as the records that the program gets
- *   consumer_threads.c     threads above all that */
+ *   consumer.c             options, stream lookup, shutdown
+ *   consumer_sync.c        heartbeats: which leases this worker holds, and until when
+ *   consumer_lease.c       per-shard state machine that chooses the next callback
+ *   consumer_checkpoint.c  checkpoints of all leases, one request at a time
+ *   consumer_source.c      read-ahead of a shard's records, fetched or pushed
+ *   consumer_unpack.c      decompression and de-aggregation
+ *   consumer_threads.c     the threaded API */
 #ifndef SLUICE_CONSUMER_IMPL_H
 #define SLUICE_CONSUMER_IMPL_H
 
@@ -16,94 +16,96 @@
 #include "client/consumer/consumer_host.h"
 
 enum {
-    CONSUMER_LEASES_MAX = 1000, /* so that a heartbeat is far below a frame's limit */
-    CONSUMER_AGAIN_MIN_MS = 100,
-    CONSUMER_AGAIN_MAX_MS = 30000
+    CONSUMER_LEASES_MAX = 1000, /* keeps a heartbeat far below the frame size limit */
+    CONSUMER_RETRY_MIN_MS = 100,
+    CONSUMER_RETRY_MAX_MS = 30000
 };
 
 /* ---- one shard ---- */
 
-/* What the program is doing with a shard. */
+/* The callback that is running for a shard. */
 enum lease_step { STEP_NONE, STEP_INITIALIZE, STEP_PROCESS, STEP_SHUTDOWN, STEP_ENDED, STEP_LOST };
 
-/* An answer of a node: whole stored batches. */
-struct chunk {
-    STAILQ_ENTRY(chunk) next;
+/* The data of one fetch reply or push: whole stored batches. */
+struct consumer_chunk {
+    STAILQ_ENTRY(consumer_chunk) next;
     uint8_t *data;
-    size_t len, pos; /* in front of pos it is unpacked */
-    uint64_t offset; /* the first record that is wanted */
+    size_t len, pos; /* size of data, and how many bytes of it are unpacked */
+    uint64_t offset; /* offset of the first wanted record */
     uint64_t millis_behind, expired;
 };
-STAILQ_HEAD(chunks, chunk);
+STAILQ_HEAD(chunks, consumer_chunk);
 
-struct source {
+struct consumer_source {
     struct chunks chunks;
-    uint64_t offset;    /* to be asked for next */
-    uint64_t created_s; /* of the shard */
-    size_t bytes;       /* that wait or are being processed */
-    uint64_t expired;   /* records that were deleted in front of the next one */
+    uint64_t offset;    /* next offset to request */
+    uint64_t created_s; /* creation time of the shard, in seconds since the epoch */
+    size_t bytes;       /* bytes buffered or being processed */
+    uint64_t expired;   /* number of records that retention deleted before the next one */
     bool open, closed;
-    bool fetch_once; /* although pushes are wanted: it tells where the shard begins now */
+    bool fetch_once; /* fetch once even in push mode, to learn where the shard now begins */
     bool registering;
     struct sluice_fetch *fetch;
     struct sluice_subscription *subscription;
     struct env_timer timer;
-    bool waiting; /* for the timer */
+    bool waiting; /* a retry timer is pending */
     unsigned failures;
 };
 
-struct unpacked {
-    struct sluice_consumer_record *v; /* [at, n) were not processed yet */
+struct consumer_unpacked {
+    struct sluice_consumer_record *v; /* records; [at, n) are not processed yet */
     size_t n, cap, at;
     size_t bytes;
-    struct chunks chunks; /* that v points into, */
-    struct chunk *last;   /* of them; NULL: there is none */
-    void **bodies;        /* and what was decompressed of them */
+    struct chunks chunks;        /* chunks that v points into */
+    struct consumer_chunk *last; /* last element of `chunks`, or NULL */
+    void **bodies;               /* decompressed batch bodies that v points into */
     size_t n_bodies, bodies_cap;
     uint64_t millis_behind, expired;
 };
 
-/* What the cluster keeps of a shard. */
-struct place {
+/* A shard's checkpoint and note, as the cluster stores them. */
+struct lease_checkpoint {
     struct sluice_consumer_position position;
-    bool end; /* with the shard's end */
+    bool end; /* the shard has been processed to its end */
     void *note;
     size_t note_len;
 };
 
-/* Who waits until a place is saved. */
-struct saver {
-    STAILQ_ENTRY(saver) next;
+/* A callback that waits until checkpoint number `mark` is saved. */
+struct checkpoint_waiter {
+    STAILQ_ENTRY(checkpoint_waiter) next;
     uint64_t mark;
     void (*cb)(int code, void *user);
     void *user;
 };
 
 struct lease {
-    struct sluice_consumer_shard shard; /* the program's */
+    struct sluice_consumer_shard shard; /* the part that callbacks see */
     struct sluice_consumer *consumer;
     LIST_ENTRY(lease) others;
-    struct stream *stream; /* held, so that its map stays known */
+    struct stream *stream; /* reference that keeps the stream's shard map cached */
     uint8_t stream_id[16];
     uint64_t counter;
-    uint64_t until_ns; /* env_boot_ns(); atomic, as any thread may ask */
-    bool seen;         /* in the answer that is being taken */
+    /* lease expiry on the env_boot_ns() clock; atomic, because any thread may read it */
+    uint64_t until_ns;
+    bool seen; /* listed in the heartbeat reply being applied */
 
-    enum lease_step step;      /* runs now, */
-    uint64_t step_ns;          /* since then; 0: it waits for a thread */
-    uint64_t patience_ms;      /* it is told when it has taken so long */
-    STAILQ_ENTRY(lease) ready; /* of consumer_threads.c: waits for a thread */
-    bool began;                /* initialize has ended well */
-    bool over;                 /* so has shard_ended: no more calls */
-    bool asked;                /* shutdown_requested was called */
-    bool restart;              /* begins anew at the last checkpoint */
-    bool leave;                /* to be given back */
-    bool released;             /* the next heartbeat says so, or the last one did */
+    enum lease_step step; /* callback that is running now */
+    uint64_t step_ns;     /* start time of that callback; 0 while it waits for a pool thread */
+    uint64_t patience_ms; /* callback duration at which the next warning is reported */
+    /* link in consumer_threads.c's queue of leases that wait for a thread */
+    STAILQ_ENTRY(lease) ready;
+    bool began;    /* initialize has succeeded */
+    bool over;     /* shard_ended succeeded or lease_lost ran: no more callbacks */
+    bool asked;    /* shutdown_requested was called */
+    bool restart;  /* restart from the last checkpoint */
+    bool leave;    /* the lease is to be released */
+    bool released; /* released: the next heartbeat reports it, or the last one did */
     bool lost;
-    bool gone;   /* freed by its task */
-    bool asking; /* where it starts */
+    bool gone;   /* closed; the lease's task frees it */
+    bool asking; /* a position or consumer registration request is in flight */
     struct env_task task;
-    struct env_timer timer; /* the same function again */
+    struct env_timer timer; /* schedules retries, gather_ms and idle_ms */
     bool waiting;
     unsigned failures;
 
@@ -111,49 +113,54 @@ struct lease {
     bool had_checkpoint;
     struct sluice_position start;
     char *start_sequence;
-    struct sluice_consumer_position next;  /* to be processed */
-    struct sluice_consumer_position given; /* behind the last record that the program has seen */
-    struct place done, sending, saved;
-    uint64_t marks, sending_mark; /* how often `done` was set; as of `sending` */
-    bool dirty, in_flight;        /* `done` is to be saved; is under way */
-    STAILQ_HEAD(, saver) savers;
+    struct sluice_consumer_position next; /* next position to process */
+    /* position after the last record delivered to the program */
+    struct sluice_consumer_position given;
+    struct lease_checkpoint done, sending, saved;
+    /* number of updates to `done`, and its value when `sending` was copied */
+    uint64_t marks, sending_mark;
+    bool dirty, in_flight; /* `done` needs saving; a save is in flight */
+    STAILQ_HEAD(, checkpoint_waiter) checkpoint_waiters;
 
-    struct source source;
-    struct unpacked unpacked;
-    struct sluice_consumer_records records; /* of STEP_PROCESS */
-    uint64_t processed_ns;                  /* end of the last STEP_PROCESS */
-    uint64_t idle_ns;                       /* nothing has come since then */
-    struct sluice_fetch *tip;               /* asks for tip_ms */
-    uint64_t tip_ms;                        /* as it was answered; */
-    bool tipped;                            /* it was, and process_records has not had it yet */
-    uint64_t bytes, bytes_per_s;            /* since the last heartbeat; smoothed */
-    void *above;                            /* of the layer above */
+    struct consumer_source source;
+    struct consumer_unpacked unpacked;
+    struct sluice_consumer_records records; /* batch passed to process_records */
+    uint64_t processed_ns;                  /* time at which the last process_records finished */
+    uint64_t idle_ns;                       /* start of the current period without records */
+    struct sluice_fetch *tip;               /* fetch in flight that requests tip_ms */
+    uint64_t tip_ms; /* earliest arrival time that the shard's next record can have; 0 if unknown */
+    bool tip_ready;  /* tip_ms has arrived and is not yet passed to process_records */
+    /* bytes processed since the last heartbeat, and their smoothed rate */
+    uint64_t bytes, bytes_per_s;
+    void *above; /* private data of the consumer_hooks layer */
 };
 
 /* ---- the consumer ---- */
 
-/* A layer above, as client/transform/. Its functions run on the loop. With one, a call of
- * process_records never ends amid an aggregate. */
-struct consumer_above {
-    char *const *targets; /* streams that must exist beside those that are read */
+/* Hooks for a layer built on the consumer, such as client/transform. They run on the event loop.
+ * When hooks are set, a batch for process_records never ends inside an aggregate. */
+struct consumer_hooks {
+    char *const *targets; /* streams that must exist in addition to those that are read */
     unsigned n_targets;
-    bool tips;                       /* with idle_ms: sluice_consumer_records.tip_ms is wanted */
-    void (*leased)(struct lease *l); /* before any other call for it */
-    /* process_records answered SLUICE_CONSUMER_LATER, also on a thread of the pool. */
+    bool tips; /* fill in sluice_consumer_records.tip_ms in the calls caused by idle_ms */
+    void (*leased)(struct lease *l); /* called for a new lease, before any other callback */
+    /* Called when process_records has returned SLUICE_CONSUMER_LATER, even if it ran on a pool
+     * thread. */
     void (*later)(struct lease *l);
-    void (*lost)(struct lease *l); /* another worker may have the shard: what runs shall end soon */
-    void (*left)(struct lease *l); /* nothing runs any more: the last call for it */
+    /* another worker may hold the shard: running work should end soon */
+    void (*lost)(struct lease *l);
+    void (*left)(struct lease *l); /* last call for a lease; nothing runs for it any more */
 };
 
 struct sluice_consumer {
     struct sluice_client *client;
     struct env *env;
     struct sluice_consumer_options options;
-    char *application; /* '@' and its name: the hidden stream */
-    char *registered;  /* the consumer that records are pushed to */
+    char *application; /* name of the hidden stream: '@' and the application's name */
+    char *registered;  /* name of the registered consumer that records are pushed to */
     char *worker, **streams;
     size_t n_streams, streams_known;
-    struct stream *group; /* the hidden stream, held so that its map stays known */
+    struct stream *group; /* reference that keeps the hidden stream's shard map cached */
     LIST_HEAD(, lease) leases;
     unsigned n_leases;
     struct sluice_consumer_stats stats;
@@ -161,95 +168,109 @@ struct sluice_consumer {
     bool ending, ended, closing;
     int end_code;
     char end_message[SLUICE_MESSAGE_MAX];
-    unsigned calls; /* under way: they cannot be taken back */
+    unsigned calls; /* requests in flight; they cannot be canceled */
     struct env_task task;
 
     uint64_t run;
     uint32_t lease_ms;
     struct env_timer sync_timer;
     bool syncing, sync_again, leaving, making;
-    uint64_t sync_ns, sync_done_ns; /* env_boot_ns() */
+    uint64_t sync_ns, sync_done_ns; /* heartbeat times on the env_boot_ns() clock */
     uint64_t made_ns;
     unsigned sync_failures;
 
     struct env_timer save_timer;
     bool save_armed, saving;
-    struct lease **sent; /* of the checkpoints under way; NULL: gone since */
+    /* leases in the checkpoint request in flight; an entry is NULL if its lease was closed since */
+    struct lease **sent;
     size_t n_sent;
     unsigned save_failures;
 
-    /* Runs the function of l->step: consumer_lease_call(), on whatever thread. Returns its answer. */
+    /* Runs the callback for l->step through consumer_lease_call(), on the loop or a pool thread.
+     * Returns its result, or SLUICE_CONSUMER_LATER. */
     int (*run_step)(struct lease *l);
     void *threads;                      /* not NULL: the steps run on other threads */
-    struct consumer_host *host;         /* NULL: none */
+    struct consumer_host *host;         /* hooks of the layer built on this consumer, or NULL */
     uint64_t synced_records;            /* stats.records at the previous heartbeat */
-    const struct consumer_above *above; /* NULL: none */
+    const struct consumer_hooks *above; /* NULL: none */
 };
 
 /* consumer.c */
 int consumer_open(struct sluice_client *client, const struct sluice_consumer_options *o,
-                  const struct consumer_above *above, struct sluice_consumer **out);
-void consumer_trouble(const struct sluice_consumer *c, const char *format, ...)
+                  const struct consumer_hooks *above, struct sluice_consumer **out);
+void consumer_report_error(const struct sluice_consumer *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Why SLUICE_E_INVALID is the answer to these options, for people. */
-const char *consumer_options_fault(const struct sluice_consumer_options *o);
-/* The application cannot be worked for: the program is told when all shards have been left. */
+/* Returns a message for users that explains why these options gave SLUICE_E_INVALID. */
+const char *consumer_options_error(const struct sluice_consumer_options *o);
+/* Stops the consumer with a fatal error. `ended` reports it once all leases are closed. */
 void consumer_fail(struct sluice_consumer *c, int code, const char *message);
-/* Ends a consumer whose last lease has gone. */
-void consumer_left(struct sluice_consumer *c);
-/* A call has come back. False: the consumer was closed meanwhile, and may be gone now. */
-bool consumer_called(struct sluice_consumer *c);
-/* How long to wait after so many failures in a row: twice as long as the last time, more or less. */
-uint64_t consumer_again_ms(struct sluice_consumer *c, unsigned failures);
+/* Continues the shutdown if no lease is left: sends the final heartbeat, then schedules `ended`. */
+void consumer_finish_if_idle(struct sluice_consumer *c);
+/* Accounts for a completed request; every reply callback calls it first. Returns false if the
+ * consumer has ended or was closed meanwhile, so that it must not be used. */
+bool consumer_request_done(struct sluice_consumer *c);
+/* Returns the retry delay after this many consecutive failures: exponential backoff with jitter. */
+uint64_t consumer_retry_ms(struct sluice_consumer *c, unsigned failures);
 
 /* consumer_sync.c */
 void consumer_sync_open(struct sluice_consumer *c);
-void consumer_sync_now(
-    struct sluice_consumer *c); /* at once, or when the one under way is answered */
+/* sends a heartbeat now, or after the reply to the one in flight */
+void consumer_sync_now(struct sluice_consumer *c);
 
 /* consumer_lease.c */
 struct lease *consumer_lease_add(struct sluice_consumer *c, const Sluice__Lease *m);
-void consumer_lease_soon(
-    struct lease *l); /* looks at the end of the turn what is to be done next */
+/* runs the lease's state machine at the end of this loop iteration */
+void consumer_lease_schedule(struct lease *l);
 void consumer_lease_lose(struct lease *l);
-void consumer_lease_close(struct lease *l); /* no call any more */
+void consumer_lease_close(struct lease *l); /* removes the lease without further callbacks */
 int consumer_lease_call(struct lease *l);
-void consumer_lease_look(struct lease *l); /* now and then: does its function come to an end? */
+/* called on each heartbeat; reports a callback that runs too long */
+void consumer_lease_warn_if_slow(struct lease *l);
 bool consumer_lease_held(const struct lease *l);
 
 /* consumer_checkpoint.c */
 void consumer_checkpoint_open(struct sluice_consumer *c);
-/* `next` and all before it: processed up to there. Saved by the options' policy, or at once. */
+/* Records that everything before `next` is processed, and the shard's end too if `end` is set. It
+ * is saved according to the checkpoint policy, or immediately if `at_once`. */
 void consumer_checkpoint_mark(struct lease *l, struct sluice_consumer_position next, bool end,
                               bool at_once);
 void consumer_checkpoint_now(struct sluice_consumer *c);
-bool consumer_checkpoint_waits(const struct lease *l);
-void consumer_checkpoint_lost(struct lease *l); /* tells who waits for one that the shard is lost */
-void consumer_checkpoint_close(struct lease *l); /* nobody is told any more */
-void consumer_checkpoint_saved(struct lease *l, const struct place *p); /* the cluster has it */
-void place_set_note(struct place *p, const void *note, size_t len);     /* a copy */
+bool consumer_checkpoint_pending(const struct lease *l);
+/* fails all checkpoint waiters with SLUICE_E_SUPERSEDED */
+void consumer_checkpoint_lost(struct lease *l);
+/* drops the checkpoint waiters without calling them */
+void consumer_checkpoint_close(struct lease *l);
+/* records that the cluster has stored p */
+void consumer_checkpoint_saved(struct lease *l, const struct lease_checkpoint *p);
+/* stores a copy of the note */
+void lease_checkpoint_set_note(struct lease_checkpoint *p, const void *note, size_t len);
 
 /* consumer_source.c */
 void consumer_source_open(struct lease *l, uint64_t offset);
-void consumer_source_more(struct lease *l); /* asks for more if there is room */
-struct chunk *consumer_source_take(struct lease *l);
-void consumer_source_free(struct lease *l, struct chunk *k); /* a chunk that was taken */
-/* What came is damaged: asks anew from there on. */
-void consumer_source_restart(struct lease *l, uint64_t offset, const char *why);
+void consumer_source_prefetch(struct lease *l); /* requests more records if the buffer has space */
+struct consumer_chunk *consumer_source_take(struct lease *l);
+/* frees a chunk from consumer_source_take() */
+void consumer_source_free(struct lease *l, struct consumer_chunk *k);
+/* Discards the buffered data because it is corrupt, and reads again from `offset`. */
+void consumer_source_restart(struct lease *l, uint64_t offset, const char *err);
 void consumer_source_close(struct lease *l);
-size_t consumer_source_room(const struct lease *l); /* bytes that a shard may hold */
+/* limit on the bytes buffered for this shard */
+size_t consumer_source_capacity(const struct lease *l);
 
 /* consumer_threads.c */
 int consumer_threads_start(const struct sluice_consumer_options *o,
-                           const struct consumer_above *above,
+                           const struct consumer_hooks *above,
                            struct sluice_consumer_threads **out);
-/* Tells why it did not start; why NULL: what the code and the options tell. */
-void consumer_threads_refused(const struct sluice_consumer_options *o, int code, const char *why);
-/* Works until a signal comes, then ends it: t is gone. */
+/* Reports why the consumer did not start. If `err` is NULL, the message is derived from the code
+ * and the options. */
+void consumer_threads_report_start_error(const struct sluice_consumer_options *o, int code,
+                                         const char *err);
+/* Runs until a signal or a fatal error stops the consumer, then frees t. Returns 0 or the error. */
 int consumer_threads_run(struct sluice_consumer_threads *t);
 
 /* consumer_unpack.c */
-bool consumer_unpack_next(struct lease *l); /* false: no record waits */
+/* unpacks more records if needed; returns false if none is available */
+bool consumer_unpack_next(struct lease *l);
 void consumer_unpack_free(struct lease *l);
 
 static inline int position_compare(struct sluice_consumer_position a,
@@ -258,7 +279,7 @@ static inline int position_compare(struct sluice_consumer_position a,
     return a.offset != b.offset ? (a.offset < b.offset ? -1 : 1)
                                 : (a.sub > b.sub) - (a.sub < b.sub);
 }
-/* The one behind a record. */
+/* Returns the position after a record. */
 static inline struct sluice_consumer_position position_after(const struct sluice_consumer_record *r)
 {
     bool inside = r->sub + 1 < r->subs;

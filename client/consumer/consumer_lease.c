@@ -1,22 +1,20 @@
-/* One shard: which of the program's functions runs next.
+/* The state machine of one leased shard, which chooses the next callback.
  *
- *   where does it start? -> initialize -> process_records, again and again -> shard_ended -> given back
+ *   normal    find the start -> initialize -> process_records, repeatedly -> shard_ended -> release
+ *   release   (the worker stops, or the shard moves to another worker)
+ *             shutdown_requested -> save the checkpoint -> release -> lease_lost
+ *   lost      (another worker holds it, or may) lease_lost
  *
- *   to be given back (the worker ends, or another one shall have the shard):
- *       shutdown_requested -> its checkpoint is saved -> given back -> lease_lost
- *   lost (another worker has it, or may have it):
- *       lease_lost
- *
- * A function that runs is never interrupted; what happens meanwhile is looked at when it has ended. */
+ * A running callback is never interrupted. Events during it are handled after it finishes. */
 #include "client/consumer/consumer_impl.h"
 
 #include <stdlib.h>
 
-enum { TIP_MS = 2000 /* after which nothing is known of it */ };
+enum { TIP_MS = 2000 /* timeout of the request for tip_ms, which is then reported as unknown */ };
 
 static void lease_next(struct lease *l);
 
-/* ---- life -------------------------------------------------------------------------------------- */
+/* ---- lifecycle ---- */
 
 static void lease_free(struct lease *l)
 {
@@ -33,12 +31,12 @@ static void lease_task(struct env_task *t)
     struct lease *l = container_of(t, struct lease, task);
     if (!l->gone) {
         lease_next(l);
-    } else if (!l->asking) { /* else when that came back */
+    } else if (!l->asking) { /* otherwise the reply's callback reschedules this task */
         lease_free(l);
     }
 }
 
-void consumer_lease_soon(struct lease *l)
+void consumer_lease_schedule(struct lease *l)
 {
     env_defer(l->consumer->env, &l->task, lease_task);
 }
@@ -66,8 +64,8 @@ struct lease *consumer_lease_add(struct sluice_consumer *c, const Sluice__Lease 
         l->next.offset = m->checkpoint->offset;
         l->next.sub = m->checkpoint->sub;
         l->over = m->checkpoint->ended;
-        l->done = (struct place){.position = l->next, .end = l->over};
-        place_set_note(&l->done, m->checkpoint->note.data, m->checkpoint->note.len);
+        l->done = (struct lease_checkpoint){.position = l->next, .end = l->over};
+        lease_checkpoint_set_note(&l->done, m->checkpoint->note.data, m->checkpoint->note.len);
         consumer_checkpoint_saved(l, &l->done);
     } else if (c->host != NULL && c->host->from_horizon != NULL &&
                strcmp(m->id->stream, c->host->from_horizon) == 0) {
@@ -77,7 +75,7 @@ struct lease *consumer_lease_add(struct sluice_consumer *c, const Sluice__Lease 
                                             .time_ms = m->start->time_ms};
         l->start_sequence = xstrdup(m->start->sequence);
     }
-    STAILQ_INIT(&l->savers);
+    STAILQ_INIT(&l->checkpoint_waiters);
     STAILQ_INIT(&l->source.chunks);
     STAILQ_INIT(&l->unpacked.chunks);
     env_timer_init(c->env, &l->timer, lease_timer);
@@ -89,13 +87,13 @@ struct lease *consumer_lease_add(struct sluice_consumer *c, const Sluice__Lease 
     return l;
 }
 
-static void tip_forget(struct lease *l)
+static void tip_cancel(struct lease *l)
 {
     if (l->tip != NULL) {
         sluice_fetch_cancel(l->tip);
     }
     l->tip = NULL;
-    l->tipped = false;
+    l->tip_ready = false;
 }
 
 void consumer_lease_close(struct lease *l)
@@ -106,19 +104,20 @@ void consumer_lease_close(struct lease *l)
     }
     consumer_checkpoint_close(l);
     consumer_source_close(l);
-    tip_forget(l);
+    tip_cancel(l);
     consumer_unpack_free(l);
     env_timer_close(&l->timer);
     stream_put(l->stream);
     LIST_REMOVE(l, others);
     c->n_leases--;
     l->gone = true;
-    consumer_lease_soon(l);
+    consumer_lease_schedule(l);
     struct lease *other;
     LIST_FOREACH(other, &c->leases, others)
     {
         if (other->shard.shard == l->shard.shard) {
-            consumer_lease_soon(other); /* the same shard, granted anew, waits for this one's end */
+            /* a new lease on the same shard waits for this one to close */
+            consumer_lease_schedule(other);
         }
     }
 }
@@ -128,7 +127,7 @@ void consumer_lease_lose(struct lease *l)
     l->lost = true;
     __atomic_store_n(&l->until_ns, 0, __ATOMIC_RELAXED);
     consumer_source_close(l);
-    consumer_lease_soon(l);
+    consumer_lease_schedule(l);
     consumer_checkpoint_lost(l);
     if (l->consumer->above != NULL) {
         l->consumer->above->lost(l);
@@ -151,14 +150,14 @@ bool consumer_wants_back(const struct sluice_consumer_shard *s)
     return l->leave || l->lost || l->consumer->ending;
 }
 
-/* ---- the program's functions -------------------------------------------------------------------- */
+/* ---- callbacks ---- */
 
-static const char *const functions[] = {[STEP_NONE] = "nothing",
-                                        [STEP_INITIALIZE] = "initialize",
-                                        [STEP_PROCESS] = "process_records",
-                                        [STEP_SHUTDOWN] = "shutdown_requested",
-                                        [STEP_ENDED] = "shard_ended",
-                                        [STEP_LOST] = "lease_lost"};
+static const char *const callback_names[] = {[STEP_NONE] = "nothing",
+                                             [STEP_INITIALIZE] = "initialize",
+                                             [STEP_PROCESS] = "process_records",
+                                             [STEP_SHUTDOWN] = "shutdown_requested",
+                                             [STEP_ENDED] = "shard_ended",
+                                             [STEP_LOST] = "lease_lost"};
 
 int consumer_lease_call(struct lease *l)
 {
@@ -191,23 +190,24 @@ static void lease_run(struct lease *l, enum lease_step step)
     int code = c->run_step(l);
     if (code != SLUICE_CONSUMER_LATER) {
         sluice_consumer_done(&l->shard, code);
-    } else if (c->above != NULL && c->threads == NULL) { /* else the thread's answer does it */
+    } else if (c->above != NULL && c->threads == NULL) {
+        /* with threads, the hook is called when the pool thread finishes */
         c->above->later(l);
     }
 }
 
-void consumer_lease_look(struct lease *l)
+void consumer_lease_warn_if_slow(struct lease *l)
 {
     uint64_t ms = (env_now_ns(l->consumer->env) - l->step_ns) / 1000000u;
     if (l->step != STEP_NONE && l->step_ns != 0 && ms >= l->patience_ms) {
-        consumer_trouble(l->consumer,
-                         "stream '%s', shard %u: %s has not ended for %.0f s, and the shard waits",
-                         l->shard.stream, l->shard.shard, functions[l->step], (double)ms / 1000);
+        consumer_report_error(
+            l->consumer, "stream '%s', shard %u: %s has not ended for %.0f s, and the shard waits",
+            l->shard.stream, l->shard.shard, callback_names[l->step], (double)ms / 1000);
         l->patience_ms = 2 * ms;
     }
 }
 
-static void processed(struct lease *l)
+static void finish_process(struct lease *l)
 {
     struct sluice_consumer *c = l->consumer;
     const struct sluice_consumer_records *r = &l->records;
@@ -228,39 +228,43 @@ static void processed(struct lease *l)
     }
 }
 
-/* The same call comes again. why NULL: it wanted that. */
-static void failed(struct lease *l, const char *function, const char *why)
+/* Schedules a retry of the callback after a backoff. Reports `err`, which is NULL if the callback
+ * requested the retry. */
+static void schedule_retry(struct lease *l, const char *function, const char *err)
 {
-    uint64_t ms = consumer_again_ms(l->consumer, ++l->failures);
-    if (!l->lost && why != NULL) {
-        consumer_trouble(l->consumer, "stream '%s', shard %u: %s %s; it is called again in %.1f s",
-                         l->shard.stream, l->shard.shard, function, why, (double)ms / 1000);
+    uint64_t ms = consumer_retry_ms(l->consumer, ++l->failures);
+    if (!l->lost && err != NULL) {
+        consumer_report_error(l->consumer,
+                              "stream '%s', shard %u: %s %s; it is called again in %.1f s",
+                              l->shard.stream, l->shard.shard, function, err, (double)ms / 1000);
     }
     l->waiting = true;
     env_timer_start_ms(&l->timer, ms);
 }
 
-static void ended(struct lease *l)
+static void finish_shard_ended(struct lease *l)
 {
     if (l->consumer->options.checkpoints != SLUICE_CONSUMER_MANUAL) {
         consumer_checkpoint_mark(l, l->next, true, true);
     } else if (!l->done.end) {
-        failed(l, "shard_ended", "did not checkpoint, so the shard's children cannot begin");
+        schedule_retry(l, "shard_ended",
+                       "did not checkpoint, so the shard's children cannot begin");
         return;
     }
     l->failures = 0;
     l->over = true;
 }
 
-/* The program has lost its state, and whatever it had not saved yet. */
-static void restart(struct lease *l)
+/* Resets the lease to its last checkpoint, because the program has lost its state and unsaved
+ * work. */
+static void restart_lease(struct lease *l)
 {
     l->restart = true;
     l->began = false;
     consumer_source_close(l);
-    tip_forget(l);
+    tip_cancel(l);
     consumer_unpack_free(l);
-    consumer_checkpoint_now(l->consumer); /* what is under way counts */
+    consumer_checkpoint_now(l->consumer); /* save progress that was already marked */
 }
 
 void sluice_consumer_done(struct sluice_consumer_shard *s, int code)
@@ -272,44 +276,44 @@ void sluice_consumer_done(struct sluice_consumer_shard *s, int code)
     bool repeated = step == STEP_INITIALIZE || step == STEP_PROCESS || step == STEP_ENDED;
     if (code != 0 && repeated) {
         bool wanted = code == SLUICE_CONSUMER_AGAIN || code == SLUICE_CONSUMER_RESTART;
-        failed(l, functions[step], wanted ? NULL : "failed");
+        schedule_retry(l, callback_names[step], wanted ? NULL : "failed");
         if (code == SLUICE_CONSUMER_RESTART && step != STEP_INITIALIZE) {
-            restart(l);
+            restart_lease(l);
         }
     } else if (step == STEP_INITIALIZE) {
         l->began = true;
         l->idle_ns = env_now_ns(l->consumer->env);
     } else if (step == STEP_PROCESS) {
-        processed(l);
+        finish_process(l);
         l->failures = 0;
     } else if (step == STEP_ENDED) {
-        ended(l);
+        finish_shard_ended(l);
     } else if (step == STEP_LOST) {
         l->over = true;
     }
     if (step == STEP_PROCESS && code == 0) {
-        env_timer_start_ns(&l->timer, 0); /* the loop looks around first */
+        env_timer_start_ns(&l->timer, 0); /* let the loop handle I/O before the next batch */
     } else {
-        consumer_lease_soon(l);
+        consumer_lease_schedule(l);
     }
 }
 
-/* ---- where it starts ----------------------------------------------------------------------------- */
+/* ---- start position ---- */
 
-static void positioned(const struct sluice_result *r, void *user)
+static void on_position(const struct sluice_result *r, void *user)
 {
     struct lease *l = user;
     l->asking = false;
-    bool open = consumer_called(l->consumer);
+    bool open = consumer_request_done(l->consumer);
     if (l->gone || !open) {
-        consumer_lease_soon(l);
+        consumer_lease_schedule(l);
         return;
     }
     if (r->code != 0) {
-        uint64_t ms = consumer_again_ms(l->consumer, ++l->failures);
-        consumer_trouble(l->consumer, "stream '%s', shard %u: cannot tell where to start: %s",
-                         l->shard.stream, l->shard.shard,
-                         r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
+        uint64_t ms = consumer_retry_ms(l->consumer, ++l->failures);
+        consumer_report_error(l->consumer, "stream '%s', shard %u: cannot tell where to start: %s",
+                              l->shard.stream, l->shard.shard,
+                              r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
         l->waiting = true;
         env_timer_start_ms(&l->timer, ms);
         return;
@@ -319,10 +323,11 @@ static void positioned(const struct sluice_result *r, void *user)
     l->next.offset = ((const Sluice__PositionReply *)r->reply)->offset;
     l->done.position = l->saved.position = l->next;
     if (l->start.kind != SLUICE_TRIM_HORIZON) {
-        /* Saved before anything is processed: whoever comes next must not start at a later "latest". */
+        /* Save the start before processing anything, so that the next holder does not start at a
+         * later "latest". */
         consumer_checkpoint_mark(l, l->next, false, true);
     }
-    consumer_lease_soon(l);
+    consumer_lease_schedule(l);
 }
 
 static void find_start(struct lease *l)
@@ -334,15 +339,15 @@ static void find_start(struct lease *l)
     m.time_ms = l->start.time_ms;
     m.sequence = l->start_sequence != NULL ? l->start_sequence : m.sequence;
     const struct sluice_call_options o = {.stream = l->shard.stream, .shard = l->shard.shard};
-    l->asking = sluice_call(l->consumer->client, FRAME_POSITION, &m.base, &o, positioned, l) == 0;
+    l->asking = sluice_call(l->consumer->client, FRAME_POSITION, &m.base, &o, on_position, l) == 0;
     l->consumer->calls += l->asking;
     sluice_assert(l->asking);
 }
 
-/* ---- what is next --------------------------------------------------------------------------------- */
+/* ---- choosing the next step ---- */
 
-/* This worker had the shard before, lost it, and has not ended that yet. */
-static bool former_runs(const struct lease *l)
+/* Returns true if this worker's earlier, lost lease on the same shard has not been closed yet. */
+static bool previous_lease_active(const struct lease *l)
 {
     const struct lease *other;
     LIST_FOREACH(other, &l->consumer->leases, others)
@@ -355,15 +360,15 @@ static bool former_runs(const struct lease *l)
     return false;
 }
 
-static void give_back(struct lease *l)
+static void release_lease(struct lease *l)
 {
     consumer_source_close(l);
     if (l->began && !l->over && !l->asked) {
         l->asked = true;
         lease_run(l, STEP_SHUTDOWN);
     } else if (!consumer_lease_held(l)) {
-        consumer_lease_lose(l); /* nothing can be saved any more */
-    } else if (consumer_checkpoint_waits(l)) {
+        consumer_lease_lose(l); /* the lease has expired, so nothing can be saved */
+    } else if (consumer_checkpoint_pending(l)) {
         consumer_checkpoint_now(l->consumer);
     } else if (!l->released) {
         l->released = true;
@@ -371,13 +376,14 @@ static void give_back(struct lease *l)
     }
 }
 
-/* Calls of a shard are gather_ms apart, unless so much waits that it cannot grow any more. */
-static bool gathers(struct lease *l)
+/* Keeps a shard's batches gather_ms apart, unless the buffer is half full or the shard has ended.
+ * Returns true, and starts the timer, if the next batch must wait. */
+static bool wait_to_gather(struct lease *l)
 {
     struct sluice_consumer *c = l->consumer;
     uint64_t now = env_now_ns(c->env),
              due = l->processed_ns + (uint64_t)c->options.gather_ms * 1000000u;
-    if (now >= due || l->source.closed || l->source.bytes >= consumer_source_room(l) / 2 ||
+    if (now >= due || l->source.closed || l->source.bytes >= consumer_source_capacity(l) / 2 ||
         l->unpacked.at < l->unpacked.n) {
         return false;
     }
@@ -385,20 +391,20 @@ static bool gathers(struct lease *l)
     return true;
 }
 
-/* How many of the records that wait are given at once. */
-static size_t portion(const struct lease *l)
+/* Returns how many of the unpacked records go into the next process_records call. */
+static size_t batch_size(const struct lease *l)
 {
-    const struct unpacked *u = &l->unpacked;
+    const struct consumer_unpacked *u = &l->unpacked;
     const struct sluice_consumer_record *v = u->v + u->at;
     size_t left = u->n - u->at, n = min_u64(left, l->consumer->options.records_max);
     while (l->consumer->above != NULL && n < left && v[n - 1].sub + 1 < v[n - 1].subs) {
-        n++; /* the rest of an aggregate */
+        n++; /* include the rest of the aggregate */
     }
     return n;
 }
 
-/* Nothing has come for idle_ms. Else the timer looks again then. */
-static bool idles(struct lease *l)
+/* Returns true if no record has arrived for idle_ms. Otherwise sets the timer for that time. */
+static bool idle_time_elapsed(struct lease *l)
 {
     struct sluice_consumer *c = l->consumer;
     if (c->host != NULL && c->host->is_idle != NULL && c->host->is_idle(&l->shard)) {
@@ -411,20 +417,21 @@ static bool idles(struct lease *l)
     return c->options.idle_ms != 0 && now >= due;
 }
 
-static void tipped(struct sluice_fetched *f, void *user)
+static void on_tip(struct sluice_fetched *f, void *user)
 {
     struct lease *l = user;
     l->tip = NULL;
     l->tip_ms = f->code == 0 && f->len == 0 ? f->tip_ms : 0;
-    l->tipped = true;
-    consumer_lease_soon(l);
+    l->tip_ready = true;
+    consumer_lease_schedule(l);
 }
 
-/* A layer above wants to know how late the next record can be. True: that is being asked. */
-static bool asks_tip(struct lease *l)
+/* Requests tip_ms, the earliest arrival time that the next record can have, if the hooks need it.
+ * Returns true while the request is in flight. */
+static bool request_tip(struct lease *l)
 {
     const struct sluice_consumer *c = l->consumer;
-    if (c->above == NULL || !c->above->tips || l->tipped) {
+    if (c->above == NULL || !c->above->tips || l->tip_ready) {
         return false;
     }
     const struct sluice_fetch_options o = {.offset = l->next.offset,
@@ -433,18 +440,18 @@ static bool asks_tip(struct lease *l)
                                            .fresh = true,
                                            .timeout_ms = TIP_MS};
     return l->tip != NULL ||
-           sluice_fetch(c->client, l->shard.stream, l->shard.shard, &o, tipped, l, &l->tip) == 0;
+           sluice_fetch(c->client, l->shard.stream, l->shard.shard, &o, on_tip, l, &l->tip) == 0;
 }
 
-static void process(struct lease *l)
+static void process_next(struct lease *l)
 {
-    consumer_source_more(l);
-    if (gathers(l)) {
+    consumer_source_prefetch(l);
+    if (wait_to_gather(l)) {
         return;
     }
     if (consumer_unpack_next(l)) {
-        struct unpacked *u = &l->unpacked;
-        l->records = (struct sluice_consumer_records){.n = portion(l),
+        struct consumer_unpacked *u = &l->unpacked;
+        l->records = (struct sluice_consumer_records){.n = batch_size(l),
                                                       .v = u->v + u->at,
                                                       .millis_behind = u->millis_behind,
                                                       .expired = u->expired};
@@ -452,8 +459,8 @@ static void process(struct lease *l)
         lease_run(l, STEP_PROCESS);
     } else if (l->source.closed && STAILQ_EMPTY(&l->source.chunks)) {
         lease_run(l, STEP_ENDED);
-    } else if (idles(l) && !asks_tip(l)) {
-        l->tipped = false;
+    } else if (idle_time_elapsed(l) && !request_tip(l)) {
+        l->tip_ready = false;
         l->records = (struct sluice_consumer_records){.millis_behind = l->unpacked.millis_behind,
                                                       .tip_ms = l->tip_ms};
         lease_run(l, STEP_PROCESS);
@@ -467,30 +474,31 @@ static void lease_next(struct lease *l)
         return;
     }
     if (l->lost) {
-        bool known = l->began || l->shard.state != NULL; /* state: `initialize` was to come again */
+        /* state is also set while `initialize` awaits a retry */
+        bool known = l->began || l->shard.state != NULL;
         if (known && !l->over) {
             lease_run(l, STEP_LOST);
         } else {
             consumer_lease_close(l);
-            consumer_left(c);
+            consumer_finish_if_idle(c);
         }
         return;
     }
-    if (former_runs(l)) {
+    if (previous_lease_active(l)) {
         return;
     }
     if (l->over || l->leave || c->ending) {
-        give_back(l);
+        release_lease(l);
         return;
     }
     if (l->waiting || l->asking || !consumer_lease_held(l)) {
-        return; /* a heartbeat's answer goes on */
+        return; /* a timer or the next reply resumes this lease */
     }
     if (!l->started) {
         find_start(l);
     } else if (!l->began) {
-        if (consumer_checkpoint_waits(l)) {
-            return; /* for where it starts, or starts anew */
+        if (consumer_checkpoint_pending(l)) {
+            return; /* the start or restart position must be saved first */
         }
         if (l->restart) {
             l->restart = false;
@@ -501,6 +509,6 @@ static void lease_next(struct lease *l)
         }
         lease_run(l, STEP_INITIALIZE);
     } else {
-        process(l);
+        process_next(l);
     }
 }

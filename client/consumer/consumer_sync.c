@@ -1,8 +1,9 @@
-/* Heartbeats: this worker lives, has these leases, gives those back. The answer says which it has now.
+/* Heartbeats. Each one reports that this worker is alive, which leases it holds and which it
+ * releases. The reply lists the leases that it holds now.
  *
- * A lease counts from when the heartbeat was sent, less a tenth, by a clock that goes on while the
- * machine sleeps. The cluster counts from when it heard of it. So this worker stops before another
- * one can begin, whatever happens to it or to the network. */
+ * The worker counts a lease from when it sent the heartbeat, shortened by a tenth, on a clock that
+ * keeps running during suspend. The cluster counts from when it received it. So this worker stops
+ * before another can start, whatever happens to it or to the network. */
 #include "client/consumer/consumer_impl.h"
 
 #include <stdlib.h>
@@ -10,7 +11,7 @@
 enum {
     LEASE_MS_DEFAULT = 6000,
     SYNC_MIN_MS = 20,
-    MADE_MS = 10000 /* so long nodes may not know of an application that was just made */
+    CREATE_GRACE_MS = 10000 /* how long nodes may be unaware of a newly created application */
 };
 
 static void sync_send(struct sluice_consumer *c);
@@ -30,7 +31,7 @@ static void sync_timer_over(struct env_timer *t)
 void consumer_sync_now(struct sluice_consumer *c)
 {
     c->sync_again = c->syncing || c->making;
-    if (!c->sync_again && c->sync_failures == 0) { /* else it comes when the pause is over */
+    if (!c->sync_again && c->sync_failures == 0) { /* after a failure, the backoff timer sends it */
         sync_after(c, 0);
     }
 }
@@ -43,13 +44,13 @@ void consumer_sync_open(struct sluice_consumer *c)
 
 static void sync_failed(struct sluice_consumer *c, const struct sluice_result *r);
 
-/* ---- the application is new -------------------------------------------------------------------- */
+/* ---- creating the application ---- */
 
-static void made(const struct sluice_result *r, void *user)
+static void on_created(const struct sluice_result *r, void *user)
 {
     struct sluice_consumer *c = user;
     c->making = false;
-    if (!consumer_called(c)) {
+    if (!consumer_request_done(c)) {
         return;
     }
     if (r->code != 0 && r->code != SLUICE_E_EXISTS) {
@@ -61,18 +62,18 @@ static void made(const struct sluice_result *r, void *user)
     sync_after(c, 0);
 }
 
-static void make(struct sluice_consumer *c)
+static void create_application(struct sluice_consumer *c)
 {
-    c->making = sluice_stream_create(c->client, c->application, 1, 0, 0, made, c) == 0;
+    c->making = sluice_stream_create(c->client, c->application, 1, 0, 0, on_created, c) == 0;
     c->calls += c->making;
     if (!c->making) {
         consumer_fail(c, SLUICE_E_MEMORY, "");
     }
 }
 
-/* ---- answers ----------------------------------------------------------------------------------- */
+/* ---- replies ---- */
 
-static struct lease *find(const struct sluice_consumer *c, const Sluice__Lease *m)
+static struct lease *find_lease(const struct sluice_consumer *c, const Sluice__Lease *m)
 {
     struct lease *l;
     LIST_FOREACH(l, &c->leases, others)
@@ -85,10 +86,11 @@ static struct lease *find(const struct sluice_consumer *c, const Sluice__Lease *
     return NULL;
 }
 
-static void take(struct sluice_consumer *c, const Sluice__ApplicationSyncReply *m)
+static void apply_heartbeat_reply(struct sluice_consumer *c, const Sluice__ApplicationSyncReply *m)
 {
     struct lease *l, *next;
-    bool anew = c->run != 0 && m->run != c->run; /* the application was reset: all is lost */
+    /* the application was reset, which revokes all leases */
+    bool was_reset = c->run != 0 && m->run != c->run;
     c->lease_ms = m->lease_ms != 0 ? m->lease_ms : c->lease_ms;
     c->run = m->run;
     c->stats.workers = m->workers;
@@ -102,7 +104,7 @@ static void take(struct sluice_consumer *c, const Sluice__ApplicationSyncReply *
         if (one->id == NULL || one->id->stream_id.len != sizeof l->stream_id) {
             continue;
         }
-        l = anew ? NULL : find(c, one);
+        l = was_reset ? NULL : find_lease(c, one);
         l = l != NULL ? l : consumer_lease_add(c, one);
         l->seen = true;
         l->leave = l->leave || one->wanted;
@@ -114,38 +116,40 @@ static void take(struct sluice_consumer *c, const Sluice__ApplicationSyncReply *
             c->stats.lost += !l->released;
             consumer_lease_lose(l);
         } else {
-            consumer_lease_soon(l);
+            consumer_lease_schedule(l);
         }
     }
 }
 
 static void sync_failed(struct sluice_consumer *c, const struct sluice_result *r)
 {
-    bool young = c->made_ns != 0 && env_now_ns(c->env) - c->made_ns < MADE_MS * 1000000ull;
-    if (r->code == SLUICE_E_NOT_FOUND && c->run == 0 && young) {
+    bool just_created =
+        c->made_ns != 0 && env_now_ns(c->env) - c->made_ns < CREATE_GRACE_MS * 1000000ull;
+    if (r->code == SLUICE_E_NOT_FOUND && c->run == 0 && just_created) {
         stream_refresh(c->group);
-        sync_after(c, CONSUMER_AGAIN_MIN_MS);
+        sync_after(c, CONSUMER_RETRY_MIN_MS);
         return;
     }
-    bool upgrade = r->code == SLUICE_E_NOT_SUPPORTED; /* until all nodes can do it */
+    bool upgrade = r->code == SLUICE_E_NOT_SUPPORTED; /* temporary, until all nodes are upgraded */
     if (sluice_error_retry(r->code) == SLUICE_RETRY_NEVER && !upgrade) {
         bool deleted = r->code == SLUICE_E_NOT_FOUND && c->run != 0;
         consumer_fail(c, r->code, deleted ? "the application was deleted" : r->message);
         return;
     }
-    if (c->sync_failures++ == 1) { /* a failover is no trouble */
-        consumer_trouble(c, "%s, and shards wait: %s",
-                         upgrade ? "the cluster is being upgraded"
-                                 : "the cluster cannot be reached",
-                         r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
+    if (c->sync_failures++ == 1) {
+        /* report only the second failure: one is normal during a failover */
+        consumer_report_error(c, "%s, and shards wait: %s",
+                              upgrade ? "the cluster is being upgraded"
+                                      : "the cluster cannot be reached",
+                              r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
     }
     struct lease *l;
     LIST_FOREACH(l, &c->leases, others)
     {
-        consumer_lease_soon(l); /* one that is to be given back waits no longer than it lasts */
+        consumer_lease_schedule(l); /* a lease being released stops waiting once it expires */
     }
     unsigned n = c->sync_failures < 4 ? c->sync_failures : 4;
-    sync_after(c, consumer_again_ms(c, n));
+    sync_after(c, consumer_retry_ms(c, n));
 }
 
 /* Notifies the host of a heartbeat, and returns the delay until the next one. An application's only
@@ -165,22 +169,23 @@ static uint64_t sync_notify_host(struct sluice_consumer *c, const Sluice__Applic
     return idle ? longest - (env_now_ms(c->env) + longest) % ROUND_MS : ms;
 }
 
-static void sync_answered(const struct sluice_result *r, void *user)
+static void on_heartbeat_reply(const struct sluice_result *r, void *user)
 {
     struct sluice_consumer *c = user;
     c->syncing = false;
-    if (!consumer_called(c)) {
+    if (!consumer_request_done(c)) {
         return;
     }
-    if (c->leaving && c->n_leases == 0) { /* heard or not: else the cluster finds out by itself */
-        consumer_left(c);
+    if (c->leaving && c->n_leases == 0) {
+        /* ignore errors: if the final heartbeat was lost, the cluster times the worker out */
+        consumer_finish_if_idle(c);
         return;
     }
-    /* A worker that may not even look at it asks for it as well: that refusal names the right which
-     * workers need. */
+    /* Try to create the application even if access to it was denied: that refusal names the
+     * permission that workers need. */
     bool unseen = r->code == SLUICE_E_NOT_FOUND || r->code == SLUICE_E_DENIED;
     if (unseen && c->run == 0 && c->made_ns == 0) {
-        make(c);
+        create_application(c);
         return;
     }
     if (r->code != 0) {
@@ -189,19 +194,20 @@ static void sync_answered(const struct sluice_result *r, void *user)
     }
     const Sluice__ApplicationSyncReply *m = (const Sluice__ApplicationSyncReply *)r->reply;
     c->sync_failures = 0;
-    take(c, m);
+    apply_heartbeat_reply(c, m);
     bool again = c->sync_again;
     c->sync_again = false;
     uint64_t ms = m->sync_ms != 0 ? m->sync_ms : c->lease_ms;
     ms = c->host != NULL ? sync_notify_host(c, m, ms) : ms;
     sync_after(c, again ? 0 : max_u64(SYNC_MIN_MS, min_u64(ms, c->lease_ms / 3)));
-    consumer_left(c);
+    consumer_finish_if_idle(c);
 }
 
-/* ---- asking ------------------------------------------------------------------------------------ */
+/* ---- requests ---- */
 
-/* What a lease's shard gives its reader, averaged over some heartbeats. */
-static uint64_t rate(struct lease *l, uint64_t since_ns)
+/* Updates and returns the bytes per second processed from the shard, as a moving average over
+ * heartbeats. */
+static uint64_t update_rate(struct lease *l, uint64_t since_ns)
 {
     if (since_ns >= 100000000u) {
         uint64_t now = l->bytes * 1000000000u / since_ns;
@@ -225,7 +231,7 @@ static void sync_send(struct sluice_consumer *c)
     struct lease *l;
     LIST_FOREACH(l, &c->leases, others)
     {
-        consumer_lease_look(l);
+        consumer_lease_warn_if_slow(l);
         if (l->lost) {
             continue;
         }
@@ -237,7 +243,7 @@ static void sync_send(struct sluice_consumer *c)
         held[m.n_held].counter = l->counter;
         held[m.n_held].released = l->released;
         kept += !l->released;
-        held[m.n_held].bytes_per_s = rate(l, since_ns);
+        held[m.n_held].bytes_per_s = update_rate(l, since_ns);
         list[m.n_held] = &held[m.n_held];
         m.n_held++;
     }
@@ -252,13 +258,13 @@ static void sync_send(struct sluice_consumer *c)
     start.time_ms = c->options.start.time_ms;
     m.start = &start;
     m.lease_ms = c->options.lease_ms;
-    m.leases_max =
-        c->ending ? kept : c->options.leases_max; /* what is given back must not return */
+    /* released shards must not be granted again */
+    m.leases_max = c->ending ? kept : c->options.leases_max;
     c->sync_ns = now;
-    /* Less than the lease lasts: a later attempt then counts from a time of its own. */
+    /* Time out before the lease does, so that the next attempt counts from its own send time. */
     const struct sluice_call_options o = {.stream = c->application,
                                           .timeout_ms = c->lease_ms * 2 / 3};
-    int code = sluice_call(c->client, FRAME_APPLICATION_SYNC, &m.base, &o, sync_answered, c);
+    int code = sluice_call(c->client, FRAME_APPLICATION_SYNC, &m.base, &o, on_heartbeat_reply, c);
     c->syncing = code == 0;
     c->calls += c->syncing;
     free(held);

@@ -1,9 +1,9 @@
-/* The consumer for programs that take their time: the core on a thread of its own, and a pool of threads
- * in which the program's functions run, those of different shards side by side.
+/* The threaded consumer API. The core runs on its own thread, and callbacks run in a thread pool,
+ * concurrently for different shards.
  *
- *   program's thread      start ... stop: waits for the others
- *   loop "consumer"       the core. A shard whose function shall run goes to an idle thread, or queues
- *   pool                  runs one function, and answers to the loop; one that saves a checkpoint waits */
+ *   program's thread   starts and stops the consumer, and joins the other threads
+ *   loop "consumer"    the core; hands each callback to an idle pool thread, or queues it
+ *   pool thread        runs one callback and posts the result; blocks while it checkpoints */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,35 +12,36 @@
 #include "storage/env_uv.h"
 #include "storage/env_uv_threads.h"
 
-enum { THREADS_MAX = 1000, STOP_POLL_MS = 200, SIGNAL_AGAIN_MS = 500, PATIENCE_MS = 3000 };
+enum { THREADS_MAX = 1000, STOP_POLL_MS = 200, SIGNAL_AGAIN_MS = 500, SLOW_STOP_MS = 3000 };
 
 struct pool_thread {
     struct sluice_consumer_threads *all;
     struct env *env;
-    struct env_msg msg;  /* there and back */
-    struct lease *lease; /* NULL: idle */
+    struct env_msg msg;  /* carries the job to the thread and the result back */
+    struct lease *lease; /* lease whose callback is running; NULL if idle */
     int code;
 };
 
 struct sluice_consumer_threads {
-    struct env *root; /* of the program's thread */
+    struct env *root; /* event loop of the program's thread */
     struct env *loop;
-    const struct sluice_consumer_options *options; /* until it was opened */
-    const struct consumer_above *above;
-    uint32_t opened; /* 1: the loop has begun, or could not */
+    const struct sluice_consumer_options *options; /* valid only until the consumer is opened */
+    const struct consumer_hooks *above;
+    uint32_t opened; /* futex word: 1 once the loop has opened the consumer or failed to */
     struct sluice_client *client;
     struct sluice_consumer *consumer;
     STAILQ_HEAD(, lease) ready;
     struct env_msg stop, over;
-    struct env_timer patience; /* while it stops: then it is told what that waits for */
-    bool running;              /* it was opened well */
-    bool stopping;             /* the program's thread has said so */
+    /* fires if stopping is slow, to report how many callbacks still run */
+    struct env_timer slow_stop_timer;
+    bool running;  /* the consumer was opened successfully */
+    bool stopping; /* the program's thread has requested a stop */
     int code;
     void (*ended)(struct sluice_consumer *c, int code, const char *message, void *user);
-    struct env_uv_lock lock; /* of `stats` */
+    struct env_uv_lock lock; /* protects `stats` */
     struct sluice_consumer_stats stats;
-    struct env_signal interrupt, terminate; /* of sluice_consumer_run() */
-    uint64_t signalled_ms;                  /* 0: not yet */
+    struct env_signal interrupt, terminate; /* signal handlers of sluice_consumer_run() */
+    uint64_t signalled_ms;                  /* time of the first signal; 0 if none yet */
     bool (*should_stop)(void *user);        /* polled by `poll` on the root loop; may be NULL */
     void *should_stop_arg;
     struct env_timer poll;
@@ -48,7 +49,7 @@ struct sluice_consumer_threads {
     struct pool_thread pool[];
 };
 
-/* A word is 0 until what is waited for has happened. */
+/* Blocks until another thread sets the futex word with word_set(). */
 static void word_await(const uint32_t *word)
 {
     while (__atomic_load_n(word, __ATOMIC_ACQUIRE) == 0) {
@@ -59,15 +60,16 @@ static void word_await(const uint32_t *word)
 static void word_set(uint32_t *word)
 {
     __atomic_store_n(word, 1, __ATOMIC_RELEASE);
-    env_uv_word_wake(word); /* its memory may be gone */
+    env_uv_word_wake(word); /* the waiter may already have freed the word */
 }
 
-/* ---- the pool ----------------------------------------------------------------------------------- */
+/* ---- the pool
+ * ----------------------------------------------------------------------------------- */
 
-static void worked(struct env_msg *m);
+static void on_callback_done(struct env_msg *m);
 
-/* For threads that ask. */
-static void stats_show(struct sluice_consumer_threads *t)
+/* Copies the statistics to where other threads can read them. */
+static void publish_stats(struct sluice_consumer_threads *t)
 {
     struct sluice_consumer_stats now;
     sluice_consumer_stats(t->consumer, &now);
@@ -84,21 +86,21 @@ void sluice_consumer_threads_stats(struct sluice_consumer_threads *t,
     env_uv_unlock(&t->lock);
 }
 
-static void work(struct env_msg *m)
+static void run_callback(struct env_msg *m)
 {
     struct pool_thread *t = container_of(m, struct pool_thread, msg);
     t->code = consumer_lease_call(t->lease);
-    env_post(t->all->loop, &t->msg, worked);
+    env_post(t->all->loop, &t->msg, on_callback_done);
 }
 
-static void begin(struct pool_thread *t, struct lease *l)
+static void dispatch_to_thread(struct pool_thread *t, struct lease *l)
 {
     t->lease = l;
     l->step_ns = env_now_ns(t->all->loop);
-    env_post(t->env, &t->msg, work);
+    env_post(t->env, &t->msg, run_callback);
 }
 
-static void worked(struct env_msg *m)
+static void on_callback_done(struct env_msg *m)
 {
     struct pool_thread *t = container_of(m, struct pool_thread, msg);
     struct sluice_consumer_threads *all = t->all;
@@ -107,10 +109,10 @@ static void worked(struct env_msg *m)
     t->lease = NULL;
     if (next != NULL) {
         STAILQ_REMOVE_HEAD(&all->ready, ready);
-        begin(t, next);
+        dispatch_to_thread(t, next);
     }
     consumer_step_finish(&l->shard, code);
-    stats_show(all);
+    publish_stats(all);
 }
 
 static int run_in_pool(struct lease *l)
@@ -118,7 +120,7 @@ static int run_in_pool(struct lease *l)
     struct sluice_consumer_threads *all = l->consumer->threads;
     for (unsigned i = 0; i < all->n; i++) {
         if (all->pool[i].lease == NULL) {
-            begin(&all->pool[i], l);
+            dispatch_to_thread(&all->pool[i], l);
             return SLUICE_CONSUMER_LATER;
         }
     }
@@ -127,9 +129,9 @@ static int run_in_pool(struct lease *l)
     return SLUICE_CONSUMER_LATER;
 }
 
-/* ---- a checkpoint that is waited for ------------------------------------------------------------- */
+/* ---- blocking checkpoints ---- */
 
-struct saving {
+struct checkpoint_request {
     struct env_msg msg;
     uint32_t over;
     struct sluice_consumer_shard *shard;
@@ -140,28 +142,28 @@ struct saving {
     int code;
 };
 
-static void save_over(int code, void *user)
+static void save_done(int code, void *user)
 {
-    struct saving *s = user;
+    struct checkpoint_request *s = user;
     s->code = code;
     word_set(&s->over);
 }
 
 static void save_begin(struct env_msg *m)
 {
-    struct saving *s = container_of(m, struct saving, msg);
-    int code = s->is_note ? sluice_consumer_note_begin(s->shard, s->note, s->len, save_over, s)
-                          : sluice_consumer_checkpoint_begin(s->shard, s->last, save_over, s);
+    struct checkpoint_request *s = container_of(m, struct checkpoint_request, msg);
+    int code = s->is_note ? sluice_consumer_note_begin(s->shard, s->note, s->len, save_done, s)
+                          : sluice_consumer_checkpoint_begin(s->shard, s->last, save_done, s);
     if (code != 0) {
-        save_over(code, s);
+        save_done(code, s);
     }
 }
 
-static int save_and_wait(struct saving s)
+static int save_and_wait(struct checkpoint_request s)
 {
     const struct sluice_consumer *c = container_of(s.shard, struct lease, shard)->consumer;
     if (c->threads == NULL) {
-        return SLUICE_E_NOT_SUPPORTED; /* the loop would wait for itself */
+        return SLUICE_E_NOT_SUPPORTED; /* in the core API, blocking would deadlock the loop */
     }
     env_post(c->env, &s.msg, save_begin);
     word_await(&s.over);
@@ -171,23 +173,24 @@ static int save_and_wait(struct saving s)
 int sluice_consumer_checkpoint(struct sluice_consumer_shard *shard,
                                const struct sluice_consumer_record *last)
 {
-    return save_and_wait((struct saving){.shard = shard, .last = last});
+    return save_and_wait((struct checkpoint_request){.shard = shard, .last = last});
 }
 
 int sluice_consumer_note(struct sluice_consumer_shard *shard, const void *note, size_t len)
 {
     return save_and_wait(
-        (struct saving){.shard = shard, .is_note = true, .note = note, .len = len});
+        (struct checkpoint_request){.shard = shard, .is_note = true, .note = note, .len = len});
 }
 
-/* ---- the loop ------------------------------------------------------------------------------------ */
+/* ---- the loop
+ * ------------------------------------------------------------------------------------ */
 
 static void thread_end(struct env_msg *m)
 {
     env_stop(container_of(m, struct pool_thread, msg)->env);
 }
 
-static void run_over(struct env_msg *m)
+static void stop_root_loop(struct env_msg *m)
 {
     env_stop(container_of(m, struct sluice_consumer_threads, over)->root);
 }
@@ -198,8 +201,8 @@ static void loop_end(void *user)
     for (unsigned i = 0; i < t->n; i++) {
         env_post(t->pool[i].env, &t->pool[i].msg, thread_end);
     }
-    env_post(t->root, &t->over, run_over);
-    env_timer_close(&t->patience);
+    env_post(t->root, &t->over, stop_root_loop);
+    env_timer_close(&t->slow_stop_timer);
     env_stop(t->loop);
 }
 
@@ -209,35 +212,36 @@ static void consumer_ended(struct sluice_consumer *c, int code, const char *mess
     struct sluice_consumer_threads *t = c->threads;
     t->code = code;
     if (code != 0) {
-        consumer_trouble(c, "application '%s': %s", c->options.application, message);
+        consumer_report_error(c, "application '%s': %s", c->options.application, message);
         if (t->ended != NULL) {
             t->ended(NULL, code, message, c->options.user);
         }
     }
     t->consumer = NULL;
-    env_timer_stop(&t->patience);
+    env_timer_stop(&t->slow_stop_timer);
     sluice_consumer_close(c);
     sluice_client_close(t->client, loop_end, t);
 }
 
-static void trouble_printed(const char *text, void *user)
+static void print_error(const char *text, void *user)
 {
     (void)user;
     fprintf(stderr, "sluice: %s\n", text);
 }
 
-static void still_stopping(struct env_timer *timer)
+static void report_slow_stop(struct env_timer *timer)
 {
     struct sluice_consumer_threads *t =
-        container_of(timer, struct sluice_consumer_threads, patience);
+        container_of(timer, struct sluice_consumer_threads, slow_stop_timer);
     unsigned busy = 0;
     for (unsigned i = 0; i < t->n; i++) {
         busy += t->pool[i].lease != NULL;
     }
     if (busy > 0) {
-        consumer_trouble(t->consumer, "the end waits for the processing of %u %s%s", busy,
-                         busy == 1 ? "shard" : "shards",
-                         t->signalled_ms != 0 ? "; another signal ends the program at once" : "");
+        consumer_report_error(t->consumer, "the end waits for the processing of %u %s%s", busy,
+                              busy == 1 ? "shard" : "shards",
+                              t->signalled_ms != 0 ? "; another signal ends the program at once"
+                                                   : "");
     }
 }
 
@@ -253,9 +257,9 @@ static void loop_main(struct env *env, void *arg)
     }
     t->ended = o.ended;
     o.ended = consumer_ended;
-    o.trouble = o.trouble != NULL ? o.trouble : trouble_printed;
+    o.trouble = o.trouble != NULL ? o.trouble : print_error;
     t->loop = env;
-    env_timer_init(env, &t->patience, still_stopping);
+    env_timer_init(env, &t->slow_stop_timer, report_slow_stop);
     t->code = sluice_client_open(env, &co, &t->client);
     if (t->code == 0) {
         t->code = consumer_open(t->client, &o, t->above, &t->consumer);
@@ -275,13 +279,14 @@ static void loop_main(struct env *env, void *arg)
 static void loop_stop(struct env_msg *m)
 {
     struct sluice_consumer_threads *t = container_of(m, struct sluice_consumer_threads, stop);
-    if (t->consumer != NULL) { /* else it has just ended by itself */
-        env_timer_start_ms(&t->patience, PATIENCE_MS);
+    if (t->consumer != NULL) { /* otherwise it has just ended on its own */
+        env_timer_start_ms(&t->slow_stop_timer, SLOW_STOP_MS);
         sluice_consumer_end(t->consumer);
     }
 }
 
-/* ---- the program's thread ------------------------------------------------------------------------ */
+/* ---- the program's thread
+ * ------------------------------------------------------------------------ */
 
 static void thread_main(struct env *env, void *arg)
 {
@@ -303,7 +308,7 @@ static int threads_join(struct sluice_consumer_threads *t)
 }
 
 int consumer_threads_start(const struct sluice_consumer_options *o,
-                           const struct consumer_above *above, struct sluice_consumer_threads **out)
+                           const struct consumer_hooks *above, struct sluice_consumer_threads **out)
 {
     unsigned n = o->threads != 0 ? o->threads : env_uv_processors();
     if (n > THREADS_MAX) {
@@ -355,7 +360,7 @@ static void threads_stop(struct sluice_consumer_threads *t)
 {
     if (!t->stopping) {
         t->stopping = true;
-        env_post(t->loop, &t->stop, loop_stop); /* not taken any more if the loop has ended */
+        env_post(t->loop, &t->stop, loop_stop); /* ignored if the loop has already ended */
     }
 }
 
@@ -365,8 +370,9 @@ int sluice_consumer_stop(struct sluice_consumer_threads *t)
     return threads_join(t);
 }
 
-/* Another one that comes later ends the program at once. (Some programs send two at the same time.) */
-static void signalled(struct sluice_consumer_threads *t, int signum)
+/* The first signal starts an orderly stop; a later one terminates the program. A second signal
+ * within SIGNAL_AGAIN_MS is ignored, because some programs send two at once. */
+static void handle_signal(struct sluice_consumer_threads *t, int signum)
 {
     uint64_t now = env_now_ms(t->root);
     if (t->signalled_ms == 0) {
@@ -379,14 +385,14 @@ static void signalled(struct sluice_consumer_threads *t, int signum)
     }
 }
 
-static void interrupted(struct env_signal *s)
+static void on_sigint(struct env_signal *s)
 {
-    signalled(container_of(s, struct sluice_consumer_threads, interrupt), SIGINT);
+    handle_signal(container_of(s, struct sluice_consumer_threads, interrupt), SIGINT);
 }
 
-static void terminated(struct env_signal *s)
+static void on_sigterm(struct env_signal *s)
 {
-    signalled(container_of(s, struct sluice_consumer_threads, terminate), SIGTERM);
+    handle_signal(container_of(s, struct sluice_consumer_threads, terminate), SIGTERM);
 }
 
 static void poll_stop(struct env_timer *timer)
@@ -401,8 +407,8 @@ static void poll_stop(struct env_timer *timer)
 
 int consumer_threads_run(struct sluice_consumer_threads *t)
 {
-    env_signal_start(t->root, &t->interrupt, SIGINT, interrupted);
-    env_signal_start(t->root, &t->terminate, SIGTERM, terminated);
+    env_signal_start(t->root, &t->interrupt, SIGINT, on_sigint);
+    env_signal_start(t->root, &t->terminate, SIGTERM, on_sigterm);
     env_timer_init(t->root, &t->poll, poll_stop);
     if (t->should_stop != NULL) {
         env_timer_start_ms(&t->poll, STOP_POLL_MS);
@@ -412,12 +418,13 @@ int consumer_threads_run(struct sluice_consumer_threads *t)
     return threads_join(t);
 }
 
-void consumer_threads_refused(const struct sluice_consumer_options *o, int code, const char *why)
+void consumer_threads_report_start_error(const struct sluice_consumer_options *o, int code,
+                                         const char *err)
 {
-    why = why != NULL                ? why
-          : code == SLUICE_E_INVALID ? consumer_options_fault(o)
+    err = err != NULL                ? err
+          : code == SLUICE_E_INVALID ? consumer_options_error(o)
                                      : sluice_error_text(code);
-    (o->trouble != NULL ? o->trouble : trouble_printed)(why, o->user);
+    (o->trouble != NULL ? o->trouble : print_error)(err, o->user);
 }
 
 int sluice_consumer_run_until(const struct sluice_consumer_options *o,
@@ -426,7 +433,7 @@ int sluice_consumer_run_until(const struct sluice_consumer_options *o,
     struct sluice_consumer_threads *t;
     int code = sluice_consumer_start(o, &t);
     if (code != 0) {
-        consumer_threads_refused(o, code, NULL);
+        consumer_threads_report_start_error(o, code, NULL);
         return code;
     }
     t->should_stop = should_stop;

@@ -1,16 +1,19 @@
-/* Stored batches as the records that the program gets: decompressed, aggregates taken apart. An answer of
- * 1 MiB may be many times as much then, so it is done batch by batch, as far as there is room. */
+/* Decompresses and de-aggregates stored batches into the records that the program receives. A 1 MiB
+ * reply can expand many times, so batches are unpacked one by one, up to the shard's buffer
+ * limit. */
 #include "client/consumer/consumer_impl.h"
 
 #include <stdlib.h>
 
 #include "client/aggregate.h"
 
-/* What was given. all: also the rest of a chunk that is not unpacked to its end. */
-static void release(struct lease *l, bool all)
+/* Frees the records already delivered and their chunks. With `all`, also frees a chunk that is only
+ * partly unpacked. */
+static void release_unpacked(struct lease *l, bool all)
 {
-    struct unpacked *u = &l->unpacked;
-    for (struct chunk *k; (k = STAILQ_FIRST(&u->chunks)) != NULL && (all || k->pos == k->len);) {
+    struct consumer_unpacked *u = &l->unpacked;
+    for (struct consumer_chunk *k;
+         (k = STAILQ_FIRST(&u->chunks)) != NULL && (all || k->pos == k->len);) {
         STAILQ_REMOVE_HEAD(&u->chunks, next);
         consumer_source_free(l, k);
     }
@@ -23,18 +26,18 @@ static void release(struct lease *l, bool all)
 
 void consumer_unpack_free(struct lease *l)
 {
-    release(l, true);
+    release_unpacked(l, true);
     free(l->unpacked.v);
     free(l->unpacked.bodies);
-    l->unpacked = (struct unpacked){.chunks = STAILQ_HEAD_INITIALIZER(l->unpacked.chunks)};
+    l->unpacked = (struct consumer_unpacked){.chunks = STAILQ_HEAD_INITIALIZER(l->unpacked.chunks)};
 }
 
-static void add(struct lease *l, const struct batch_record *r, uint64_t time_ms, uint32_t sub,
-                uint32_t subs)
+static void add_record(struct lease *l, const struct batch_record *r, uint64_t time_ms,
+                       uint32_t sub, uint32_t subs)
 {
-    struct unpacked *u = &l->unpacked;
+    struct consumer_unpacked *u = &l->unpacked;
     if (r->offset == l->next.offset && sub < l->next.sub && subs > 1) {
-        return; /* of an aggregate of which the first records are processed */
+        return; /* skip user records that precede the checkpoint inside this aggregate */
     }
     if (u->n == u->cap) {
         u->cap = u->cap > 0 ? 2 * u->cap : 64;
@@ -54,25 +57,26 @@ static void add_stored(struct lease *l, const struct batch_record *r, uint64_t t
                        struct aggregate_reader *a)
 {
     if (l->consumer->options.keep_aggregates || !aggregate_open(a, r->data, r->data_len)) {
-        add(l, r, time_ms, 0, 1);
+        add_record(l, r, time_ms, 0, 1);
         return;
     }
     struct batch_record one = {.offset = r->offset};
     for (uint32_t sub = 0; aggregate_next(a, &one); sub++) {
-        add(l, &one, time_ms, sub, a->n);
+        add_record(l, &one, time_ms, sub, a->n);
     }
 }
 
-/* One batch at `data`. Its length, or 0 and *why: it is damaged. */
+/* Unpacks the batch at `data`, skipping offsets below `from`. Returns its length, or 0 with *err
+ * set if it is corrupt. */
 static uint32_t add_batch(struct lease *l, const uint8_t *data, uint64_t from,
-                          struct aggregate_reader *a, const char **why)
+                          struct aggregate_reader *a, const char **err)
 {
-    struct unpacked *u = &l->unpacked;
-    uint32_t len = get_u32(data + 4); /* was checked when it came, as the checksum was */
+    struct consumer_unpacked *u = &l->unpacked;
+    uint32_t len = get_u32(data + 4); /* the length and the checksum were validated on receipt */
     struct batch_reader br;
     void *body = NULL;
     size_t size = 0;
-    int code = batch_reader_open_verified(&br, data, len, &body, &size, why);
+    int code = batch_reader_open_verified(&br, data, len, &body, &size, err);
     if (body != NULL) {
         if (u->n_bodies == u->bodies_cap) {
             u->bodies_cap = u->bodies_cap > 0 ? 2 * u->bodies_cap : 16;
@@ -91,22 +95,22 @@ static uint32_t add_batch(struct lease *l, const uint8_t *data, uint64_t from,
             add_stored(l, &r, br.header.time_ms, a);
         }
     }
-    *why = "a batch's records are malformed";
+    *err = "a batch's records are malformed";
     return got < 0 ? 0 : len;
 }
 
-/* The chunk whose batches come next. NULL: none has come. */
-static struct chunk *chunk_next(struct lease *l)
+/* Returns the chunk that holds the next batch, or NULL if none can be unpacked now. */
+static struct consumer_chunk *chunk_next(struct lease *l)
 {
-    struct unpacked *u = &l->unpacked;
+    struct consumer_unpacked *u = &l->unpacked;
     if (u->last != NULL && u->last->pos < u->last->len) {
         return u->last;
     }
-    const struct chunk *first = STAILQ_FIRST(&l->source.chunks);
+    const struct consumer_chunk *first = STAILQ_FIRST(&l->source.chunks);
     if (first == NULL || (first->expired > 0 && u->n > 0)) {
-        return NULL; /* a gap is told in front of a call's records, not amid them */
+        return NULL; /* expired records are reported before a batch, so end the batch at the gap */
     }
-    struct chunk *k = u->last = consumer_source_take(l);
+    struct consumer_chunk *k = u->last = consumer_source_take(l);
     STAILQ_INSERT_TAIL(&u->chunks, k, next);
     u->millis_behind = k->millis_behind;
     u->expired += k->expired;
@@ -115,28 +119,28 @@ static struct chunk *chunk_next(struct lease *l)
 
 bool consumer_unpack_next(struct lease *l)
 {
-    struct unpacked *u = &l->unpacked;
+    struct consumer_unpacked *u = &l->unpacked;
     if (u->at < u->n) {
         return true;
     }
-    release(l, false);
+    release_unpacked(l, false);
     struct aggregate_reader a = {0};
-    const char *why = "";
+    const char *err = "";
     bool good = true;
-    size_t room = consumer_source_room(l);
-    while (good && (u->n == 0 || u->bytes + u->n * sizeof *u->v < room)) {
-        struct chunk *k = chunk_next(l);
+    size_t capacity = consumer_source_capacity(l);
+    while (good && (u->n == 0 || u->bytes + u->n * sizeof *u->v < capacity)) {
+        struct consumer_chunk *k = chunk_next(l);
         if (k == NULL) {
             break;
         }
-        uint32_t len = add_batch(l, k->data + k->pos, k->offset, &a, &why);
+        uint32_t len = add_batch(l, k->data + k->pos, k->offset, &a, &err);
         good = len > 0;
         k->pos += len;
     }
     aggregate_reader_deinit(&a);
-    if (!good) { /* nothing of it is given: the next copy may be better */
-        release(l, true);
-        consumer_source_restart(l, l->next.offset, why);
+    if (!good) { /* deliver none of it: reading again may give an intact copy */
+        release_unpacked(l, true);
+        consumer_source_restart(l, l->next.offset, err);
         return false;
     }
     return u->n > 0;

@@ -1,4 +1,4 @@
-/* Records in blocks of 256 KiB; a larger record has a block for itself. */
+/* Stores records in 256 KiB blocks; a larger record gets a block of its own. */
 #include "client/publisher/backlog.h"
 
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 
 enum { BLOCK_BYTES = 256 << 10, SPARE_MAX = 16 };
 
-static size_t aligned(const struct backlog_record *r)
+static size_t aligned_size(const struct backlog_record *r)
 {
     return ALIGN_UP(backlog_cost(r->key_len, r->data_len), sizeof(void *));
 }
@@ -34,7 +34,7 @@ static struct backlog_block *block_new(size_t n, struct backlog_spare *spare)
 bool backlog_add(struct backlog *b, const struct backlog_record *head, const void *key,
                  const void *data, struct backlog_spare *spare)
 {
-    size_t n = aligned(head);
+    size_t n = aligned_size(head);
     if (b->last == NULL || n > b->last->cap - b->last->len) {
         struct backlog_block *block = block_new(n, spare);
         if (block == NULL) {
@@ -63,7 +63,7 @@ size_t backlog_oldest(struct backlog *b, struct backlog_record **out, size_t max
 {
     size_t n = 0;
     for (size_t pos = b->first != NULL ? b->first->pos : 0;
-         b->first != NULL && n < max && pos < b->first->len; pos += aligned(out[n++])) {
+         b->first != NULL && n < max && pos < b->first->len; pos += aligned_size(out[n++])) {
         out[n] = (struct backlog_record *)(b->first->records + pos);
     }
     return n;
@@ -75,7 +75,7 @@ void backlog_drop(struct backlog *b, struct backlog_spare *spare)
     sluice_assert(block != NULL);
     const struct backlog_record *r = (struct backlog_record *)(block->records + block->pos);
     b->bytes -= backlog_cost(r->key_len, r->data_len);
-    block->pos += aligned(r);
+    block->pos += aligned_size(r);
     if (block->pos < block->len) {
         return;
     }

@@ -1,5 +1,5 @@
-/* backlog.h: records one behind another in large blocks of memory, first in, first out. No allocation
- * per record. For one thread at a time. */
+/* backlog.h: a FIFO queue of records, packed into large blocks to avoid an allocation per record.
+ * For one thread at a time. */
 #ifndef SLUICE_BACKLOG_H
 #define SLUICE_BACKLOG_H
 
@@ -16,7 +16,7 @@ struct backlog_record {
     uint16_t key_len;
     bool has_hash;
     struct hash128 hash;
-    uint8_t bytes[]; /* key, data */
+    uint8_t bytes[]; /* the key, followed by the data */
 };
 
 struct backlog_block {
@@ -27,37 +27,38 @@ struct backlog_block {
 
 struct backlog {
     struct backlog_block *first, *last;
-    size_t bytes; /* what the records cost */
+    size_t bytes; /* sum of backlog_cost() over the queued records */
 };
 
-/* Blocks for reuse. */
+/* Free list of blocks for reuse. */
 struct backlog_spare {
     struct backlog_block *first;
     unsigned n;
 };
 void backlog_spare_free(struct backlog_spare *s);
-void backlog_spare_move(struct backlog_spare *to,
-                        struct backlog_spare *from); /* as many as it takes */
+/* moves blocks until `to` is full */
+void backlog_spare_move(struct backlog_spare *to, struct backlog_spare *from);
 
 static inline size_t backlog_cost(size_t key_len, size_t data_len)
 {
     return sizeof(struct backlog_record) + key_len + data_len;
 }
 
-/* Copies a record to the end. False: no memory. */
+/* Appends a copy of a record. Returns false if out of memory. */
 bool backlog_add(struct backlog *b, const struct backlog_record *head, const void *key,
                  const void *data, struct backlog_spare *spare);
-/* The oldest record, until backlog_drop(). NULL: there is none. */
+/* Returns the oldest record, valid until backlog_drop(), or NULL if the backlog is empty. */
 struct backlog_record *backlog_first(struct backlog *b);
-/* Up to `max` of the oldest, in order. At least one if there is any. */
+/* Stores pointers to up to `max` of the oldest records in `out`, in order. Returns their number,
+ * which is 0 only if the backlog is empty. */
 size_t backlog_oldest(struct backlog *b, struct backlog_record **out, size_t max);
-/* Forgets the oldest record. */
+/* Removes the oldest record. */
 void backlog_drop(struct backlog *b, struct backlog_spare *spare);
-/* Moves all of `from` behind `to`. */
+/* Appends all records of `from` to `to`, leaving `from` empty. */
 void backlog_move(struct backlog *to, struct backlog *from);
 void backlog_free(struct backlog *b);
 
-/* The record as producers and aggregates want it. Points into it. */
+/* Returns the record as a batch_record, for producers and aggregates. The result points into r. */
 static inline struct batch_record backlog_view(const struct backlog_record *r)
 {
     return (struct batch_record){.key = r->bytes,

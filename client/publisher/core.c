@@ -1,8 +1,9 @@
-/* Streams of a publisher: records go to a producer each, or wait until it knows the stream's shards.
+/* A publisher's streams. Each has one producer; records wait in a backlog until it knows the
+ * stream's shards.
  *
- * A producer that has failed is closed, and a new one begins with the next record: the stream may have
- * been made meanwhile. What a stream that does not exist is sent within the next second fails at once,
- * so that nobody is asked again for each record. */
+ * A failed producer is closed, and the next record opens a new one, because the stream may have
+ * been created meanwhile. For one second after a permanent error, such as a missing stream, puts
+ * fail immediately, so that the cluster is not queried for every record. */
 #include "client/publisher/core_impl.h"
 
 #include <stdio.h>
@@ -14,14 +15,14 @@ enum { TICK_MS = 100, FAILED_MS = 1000 };
 
 struct core_flush {
     LIST_ENTRY(core_flush) others;
-    unsigned left; /* streams */
+    unsigned left; /* streams that are not flushed yet */
     void (*cb)(void *user);
     void *user;
 };
 
 static void core_task(struct env_task *t);
 
-static void core_soon(struct core *c)
+static void core_schedule(struct publisher_core *c)
 {
     if (!c->closing) {
         env_defer(c->client->env, &c->task, core_task);
@@ -35,10 +36,10 @@ static struct sluice_publisher_stream *stream_of(struct producer_hooks *h)
 
 /* ---- outcomes ----------------------------------------------------------------------------- */
 
-static void ended(struct producer_hooks *h, const struct out_batch *b, int code,
-                  enum sluice_outcome outcome)
+static void on_batch_ended(struct producer_hooks *h, const struct out_batch *b, int code,
+                           enum sluice_outcome outcome)
 {
-    struct core *c = stream_of(h)->core;
+    struct publisher_core *c = stream_of(h)->core;
     struct core_counts *n = c->counts;
     if (b->count == 0) {
         return;
@@ -52,11 +53,12 @@ static void ended(struct producer_hooks *h, const struct out_batch *b, int code,
     counts_add(&n->resent, b->attempts > 1 ? b->attempts - 1 : 0);
     counts_add(&n->duplicates, b->duplicate);
     counts_add(&n->throttled, b->throttled);
-    counts_took(n, b->count, env_now_ns(c->client->env) - b->created_ns);
-    core_soon(c);
+    counts_add_latency(n, b->count, env_now_ns(c->client->env) - b->created_ns);
+    core_schedule(c);
 }
 
-void core_refuse(struct core *c, int code, const char *message, sluice_put_cb cb, void *user)
+void core_refuse(struct publisher_core *c, int code, const char *message, sluice_put_cb cb,
+                 void *user)
 {
     counts_add(&c->counts->rejected[code % COUNTS_CODES], 1);
     if (cb != NULL) {
@@ -68,7 +70,7 @@ void core_refuse(struct core *c, int code, const char *message, sluice_put_cb cb
     }
 }
 
-/* The oldest record that waits is given up. */
+/* Rejects the oldest record in the stream's backlog. */
 static void refuse_first(struct sluice_publisher_stream *s, int code, const char *message)
 {
     const struct backlog_record *r = backlog_first(&s->waiting);
@@ -83,21 +85,21 @@ static void refuse_first(struct sluice_publisher_stream *s, int code, const char
 
 static void flush_ended(void *user)
 {
-    struct core_flushing *f = user;
-    struct core *c = f->stream->core;
+    struct core_stream_flush *f = user;
+    struct publisher_core *c = f->stream->core;
     if (--f->all->left == 0) {
         LIST_INSERT_HEAD(&c->flushed, f->all, others);
-        core_soon(c);
+        core_schedule(c);
     }
     LIST_REMOVE(f, others);
     free(f);
 }
 
-/* Ends the producer. All that it had has an outcome then. */
+/* Closes the stream's producer. Every record that it held has an outcome afterwards. */
 static void producer_end(struct sluice_publisher_stream *s, int code, const char *message)
 {
     struct sluice_producer *p = s->producer;
-    struct core_flushing *f, *next;
+    struct core_stream_flush *f, *next;
     pack_refuse_all(s, code, message);
     s->producer = NULL;
     sluice_producer_close(p);
@@ -109,11 +111,11 @@ static void producer_end(struct sluice_publisher_stream *s, int code, const char
     }
 }
 
-static void hand_over(struct sluice_publisher_stream *s);
+static void drain_backlog(struct sluice_publisher_stream *s);
 
 static void producer_failed(struct sluice_publisher_stream *s)
 {
-    struct core *c = s->core;
+    struct publisher_core *c = s->core;
     const char *message;
     s->failed_code = sluice_producer_error(s->producer, &message);
     snprintf(s->failed_text, sizeof s->failed_text, "%s", message);
@@ -124,47 +126,49 @@ static void producer_failed(struct sluice_publisher_stream *s)
             refuse_first(s, s->failed_code, s->failed_text);
         }
     }
-    hand_over(s);
+    drain_backlog(s);
 }
 
-static void writable(struct sluice_producer *p, void *user)
+static void on_writable(struct sluice_producer *p, void *user)
 {
     (void)user;
     struct sluice_publisher_stream *s = stream_of(p->hooks);
     if (sluice_producer_error(p, NULL) != 0) {
         producer_failed(s);
     } else {
-        hand_over(s);
+        drain_backlog(s);
     }
-    core_soon(s->core);
+    core_schedule(s->core);
 }
 
-/* False: nothing can be put to this stream, by what was found a moment ago. */
+/* Opens a producer for the stream. Returns false if the last one failed permanently less than
+ * FAILED_MS ago. */
 static bool producer_begin(struct sluice_publisher_stream *s)
 {
-    struct core *c = s->core;
+    struct publisher_core *c = s->core;
     uint64_t now = env_now_ns(c->client->env);
     if (s->failed_ns != 0 && now - s->failed_ns < FAILED_MS * 1000000ull) {
         return false;
     }
-    const struct sluice_producer_options o = {.buffered_bytes_max =
-                                                  SIZE_MAX / 2, /* the bound is the publisher's */
+    /* the publisher enforces the buffer limit */
+    const struct sluice_producer_options o = {.buffered_bytes_max = SIZE_MAX / 2,
                                               .delivery_timeout_ms = c->options.lifetime_ms,
                                               .rate_percent = c->options.rate_percent,
-                                              .writable = writable,
+                                              .writable = on_writable,
                                               .user = c->options.user};
     s->failed_ns = 0;
     struct sluice_producer *p = NULL;
     int code = sluice_producer_open(c->client, s->name, &o, &p);
     sluice_assert(code == 0 && p != NULL); /* the name is not empty */
-    s->hooks = (struct producer_hooks){.ended = ended, .recut = pack_recut, .closed = pack_closed};
+    s->hooks = (struct producer_hooks){
+        .ended = on_batch_ended, .recut = pack_recut, .closed = pack_closed};
     p->hooks = &s->hooks;
     s->producer = p;
     return true;
 }
 
-/* Why a record was refused with this code; "" if the code says it all. */
-static const char *why(const struct sluice_publisher_stream *s, int code)
+/* Returns the message for a record rejected with this code, or "" if there are no details. */
+static const char *rejection_message(const struct sluice_publisher_stream *s, int code)
 {
     const char *message = "";
     if (s->producer == NULL) {
@@ -176,9 +180,10 @@ static const char *why(const struct sluice_publisher_stream *s, int code)
     return message;
 }
 
-/* 0; SLUICE_E_BUSY: the record has to wait; another code: it is refused. */
-static int give(struct sluice_publisher_stream *s, const struct batch_record *r,
-                const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns)
+/* Passes a record to the stream's producer. Returns 0, SLUICE_E_BUSY if the record must wait, or
+ * another code if it is rejected. */
+static int try_put(struct sluice_publisher_stream *s, const struct batch_record *r,
+                   const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns)
 {
     if (s->producer == NULL && !producer_begin(s)) {
         return s->failed_code;
@@ -187,28 +192,30 @@ static int give(struct sluice_publisher_stream *s, const struct batch_record *r,
     if (code == 0 || code == SLUICE_E_BUSY || sluice_producer_error(s->producer, NULL) == 0) {
         return code;
     }
-    /* It has failed: what it had is told after this, and this record with it or by another one. */
-    core_soon(s->core);
+    /* The producer has failed. The task fails its records first; this record then fails too, or
+     * goes to a new producer. */
+    core_schedule(s->core);
     return SLUICE_E_BUSY;
 }
 
-/* Gives what waits to the producer, as far as it takes it. */
-static void hand_over(struct sluice_publisher_stream *s)
+/* Moves backlog records to the producer until it is busy, then starts the flushes that waited for
+ * them. */
+static void drain_backlog(struct sluice_publisher_stream *s)
 {
-    struct core *c = s->core;
+    struct publisher_core *c = s->core;
     for (struct backlog_record *r; (r = backlog_first(&s->waiting)) != NULL;) {
         const struct batch_record view = backlog_view(r);
-        int code = give(s, &view, NULL, r->cb, r->user, r->created_ns);
+        int code = try_put(s, &view, NULL, r->cb, r->user, r->created_ns);
         if (code == SLUICE_E_BUSY) {
             return;
         }
         if (code != 0) {
-            refuse_first(s, code, why(s, code));
+            refuse_first(s, code, rejection_message(s, code));
         } else {
             backlog_drop(&s->waiting, &c->blocks);
         }
     }
-    struct core_flushing *f, *next;
+    struct core_stream_flush *f, *next;
     LIST_FOREACH_SAFE(f, &s->flushes, others, next)
     {
         if (f->given) {
@@ -227,7 +234,7 @@ static void hand_over(struct sluice_publisher_stream *s)
 void core_put(struct sluice_publisher_stream *s, const struct batch_record *r,
               const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns)
 {
-    struct core *c = s->core;
+    struct publisher_core *c = s->core;
     if (c->closing) {
         core_refuse(c, SLUICE_E_SHUTTING_DOWN, "the publisher was closed", cb, user);
         return;
@@ -236,7 +243,7 @@ void core_put(struct sluice_publisher_stream *s, const struct batch_record *r,
         s->known = true;
         LIST_INSERT_HEAD(&c->streams, s, others);
     }
-    int code = s->waiting.first != NULL ? SLUICE_E_BUSY : give(s, r, own, cb, user, created_ns);
+    int code = s->waiting.first != NULL ? SLUICE_E_BUSY : try_put(s, r, own, cb, user, created_ns);
     if (code == SLUICE_E_BUSY) {
         const struct backlog_record head = {.stream = s,
                                             .cb = cb,
@@ -249,14 +256,14 @@ void core_put(struct sluice_publisher_stream *s, const struct batch_record *r,
         code = backlog_add(&s->waiting, &head, r->key, r->data, &c->blocks) ? 0 : SLUICE_E_MEMORY;
     }
     if (code != 0) {
-        core_refuse(c, code, why(s, code), cb, user);
+        core_refuse(c, code, rejection_message(s, code), cb, user);
     }
-    core_soon(c);
+    core_schedule(c);
 }
 
-/* ---- the end of a turn, and what is due ---------------------------------------------------- */
+/* ---- deferred work and timeouts ---- */
 
-static void tell_flushed(struct core *c)
+static void complete_flushes(struct publisher_core *c)
 {
     while (!LIST_EMPTY(&c->flushed)) {
         struct core_flush *f = LIST_FIRST(&c->flushed);
@@ -268,7 +275,7 @@ static void tell_flushed(struct core *c)
 
 static void core_task(struct env_task *t)
 {
-    struct core *c = container_of(t, struct core, task);
+    struct publisher_core *c = container_of(t, struct publisher_core, task);
     struct sluice_publisher_stream *s;
     size_t holds = 0;
     bool due = false;
@@ -284,7 +291,7 @@ static void core_task(struct env_task *t)
         holds += s->waiting.bytes + (s->producer != NULL ? s->producer->buffered : 0);
         due = due || s->waiting.first != NULL || !LIST_EMPTY(&s->packs);
     }
-    tell_flushed(c);
+    complete_flushes(c);
     if (c->options.holds != NULL) {
         c->options.holds(c->options.arg, holds + c->packed_bytes);
     }
@@ -294,45 +301,45 @@ static void core_task(struct env_task *t)
     }
 }
 
-/* Records whose stream did not become known in time. */
-static void give_up_old(struct sluice_publisher_stream *s, uint64_t now)
+/* Rejects the backlog records whose lifetime ran out before the stream's shards were known. */
+static void expire_waiting_records(struct sluice_publisher_stream *s, uint64_t now)
 {
-    struct core *c = s->core;
-    char why[ERR_MAX] = "";
+    struct publisher_core *c = s->core;
+    char err[ERR_MAX] = "";
     for (const struct backlog_record *r;
          (r = backlog_first(&s->waiting)) != NULL &&
          (now - r->created_ns) / 1000000u >= c->options.lifetime_ms;) {
-        if (why[0] == '\0') {
-            size_t n = (size_t)snprintf(why, sizeof why, "not delivered in time. ");
-            nodes_out_of_reach(c->client, why + n, sizeof why - n);
+        if (err[0] == '\0') {
+            size_t n = (size_t)snprintf(err, sizeof err, "not delivered in time. ");
+            nodes_out_of_reach(c->client, err + n, sizeof err - n);
         }
-        refuse_first(s, SLUICE_E_NO_CONNECTION, why);
+        refuse_first(s, SLUICE_E_NO_CONNECTION, err);
     }
 }
 
 static void core_tick(struct env_timer *t)
 {
-    struct core *c = container_of(t, struct core, tick);
+    struct publisher_core *c = container_of(t, struct publisher_core, tick);
     struct sluice_publisher_stream *s;
     uint64_t now = env_now_ns(c->client->env);
     c->ticking = false;
     LIST_FOREACH(s, &c->streams, others)
     {
-        give_up_old(s, now);
+        expire_waiting_records(s, now);
         if (s->waiting.first == NULL) {
-            hand_over(s); /* flushes that waited for those records */
+            drain_backlog(s); /* starts the flushes that waited for those records */
         }
         pack_send(s, true);
     }
-    core_soon(c);
+    core_schedule(c);
 }
 
 /* ---- opening, flushing, closing ------------------------------------------------------------ */
 
-struct core *core_open(struct sluice_client *client, const struct core_options *o,
-                       struct core_counts *counts)
+struct publisher_core *core_open(struct sluice_client *client,
+                                 const struct publisher_core_options *o, struct core_counts *counts)
 {
-    struct core *c = xcalloc(1, sizeof *c);
+    struct publisher_core *c = xcalloc(1, sizeof *c);
     c->client = client;
     c->options = *o;
     c->counts = counts;
@@ -340,7 +347,7 @@ struct core *core_open(struct sluice_client *client, const struct core_options *
     return c;
 }
 
-struct sluice_publisher_stream *core_stream_new(struct core *c, const char *name)
+struct sluice_publisher_stream *core_stream_new(struct publisher_core *c, const char *name)
 {
     struct sluice_publisher_stream *s = xcalloc(1, sizeof *s);
     s->name = xstrdup(name);
@@ -359,12 +366,12 @@ bool core_wants_hash(const struct sluice_publisher_stream *s)
     return s->producer != NULL && !producer_spreads(s->producer);
 }
 
-struct backlog_spare *core_blocks(struct core *c)
+struct backlog_spare *core_blocks(struct publisher_core *c)
 {
     return &c->blocks;
 }
 
-void core_flush(struct core *c, void (*cb)(void *user), void *user)
+void core_flush(struct publisher_core *c, void (*cb)(void *user), void *user)
 {
     struct core_flush *all = xcalloc(1, sizeof *all);
     struct sluice_publisher_stream *s;
@@ -374,45 +381,45 @@ void core_flush(struct core *c, void (*cb)(void *user), void *user)
         if (s->producer == NULL && s->waiting.first == NULL) {
             continue;
         }
-        struct core_flushing *f = xcalloc(1, sizeof *f);
-        *f = (struct core_flushing){.all = all, .stream = s};
+        struct core_stream_flush *f = xcalloc(1, sizeof *f);
+        *f = (struct core_stream_flush){.all = all, .stream = s};
         LIST_INSERT_HEAD(&s->flushes, f, others);
         all->left++;
-        hand_over(s);
+        drain_backlog(s);
     }
     if (--all->left == 0) {
         LIST_INSERT_HEAD(&c->flushed, all, others);
     }
-    if (c->closing) { /* no task follows any more */
-        tell_flushed(c);
+    if (c->closing) { /* no task will run any more */
+        complete_flushes(c);
     }
-    core_soon(c);
+    core_schedule(c);
 }
 
-void core_close(struct core *c)
+void core_close(struct publisher_core *c)
 {
-    static const char why[] = "the publisher was closed";
+    static const char message[] = "the publisher was closed";
     struct sluice_publisher_stream *s;
-    struct core_flushing *f, *next;
+    struct core_stream_flush *f, *next;
     c->closing = true;
     LIST_FOREACH(s, &c->streams, others)
     {
         if (s->producer != NULL) {
-            producer_end(s, SLUICE_E_SHUTTING_DOWN, why);
+            producer_end(s, SLUICE_E_SHUTTING_DOWN, message);
         }
         while (s->waiting.first != NULL) {
-            refuse_first(s, SLUICE_E_SHUTTING_DOWN, why);
+            refuse_first(s, SLUICE_E_SHUTTING_DOWN, message);
         }
         LIST_FOREACH_SAFE(f, &s->flushes, others, next)
         {
             flush_ended(f);
         }
     }
-    tell_flushed(c);
+    complete_flushes(c);
     env_timer_close(&c->tick);
 }
 
-void core_free(struct core *c)
+void core_free(struct publisher_core *c)
 {
     pack_free_spare(c);
     aggregate_reader_deinit(&c->reader);

@@ -1,5 +1,5 @@
-/* core.h: the part of a publisher that runs on a loop: streams, aggregates, outcomes. Without threads,
- * so that the simulator can run it, and commands with a loop of their own. */
+/* core.h: the event-loop part of a publisher: streams, aggregation and outcomes. It uses no
+ * threads, so the simulator and commands with their own loop can run it. */
 #ifndef SLUICE_PUBLISHER_CORE_H
 #define SLUICE_PUBLISHER_CORE_H
 
@@ -7,40 +7,42 @@
 #include "client/publisher/counts.h"
 #include "client/sluice.h"
 
-struct core;
+struct publisher_core;
 struct sluice_publisher_stream;
 
-struct core_options {
+struct publisher_core_options {
     uint64_t lifetime_ms;
     unsigned rate_percent;
-    uint32_t aggregate_bytes; /* 0: none */
-    void *user;               /* producer_user of all results */
-    /* Bytes that the core holds, at the end of a turn in which that may have changed. NULL: nobody asks. */
+    uint32_t aggregate_bytes; /* size limit of an aggregate; 0 disables aggregation */
+    void *user;               /* passed as producer_user in every result */
+    /* Receives the number of bytes that the core buffers, at the end of each loop iteration in
+     * which it may have changed. May be NULL. */
     void (*holds)(void *arg, size_t bytes);
     void *arg;
 };
 
-/* client and counts are the caller's, and outlive the core. */
-struct core *core_open(struct sluice_client *client, const struct core_options *o,
-                       struct core_counts *counts);
-/* A stream by its name (not empty), for core_put(). Any thread. */
-struct sluice_publisher_stream *core_stream_new(struct core *c, const char *name);
-/* After core_free() alone. */
+/* Creates a publisher core. The caller owns `client` and `counts`, which must outlive it. */
+struct publisher_core *core_open(struct sluice_client *client,
+                                 const struct publisher_core_options *o,
+                                 struct core_counts *counts);
+/* Creates a handle for core_put() to the named stream (not empty). Any thread may call it. */
+struct sluice_publisher_stream *core_stream_new(struct publisher_core *c, const char *name);
+/* Frees a stream handle. Allowed only after core_free(). */
 void core_stream_free(struct sluice_publisher_stream *s);
-/* Does it help to know the hash keys of its records? */
+/* Returns true if passing precomputed hash keys to core_put() saves work for this stream. */
 bool core_wants_hash(const struct sluice_publisher_stream *s);
-/* One record. cb (may be NULL) runs later, or within this call if the record is refused. own: its hash
- * key, if that is known. */
+/* Puts one record. `own` is its hash key, or NULL if not yet computed. cb, which may be NULL, runs
+ * later, or within this call if the record is refused. */
 void core_put(struct sluice_publisher_stream *s, const struct batch_record *r,
               const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns);
-/* cb runs when every record put before has its outcome: never within this call, but for a core that is
- * closed. */
-void core_flush(struct core *c, void (*cb)(void *user), void *user);
-/* Gives up what is left: each record has its outcome when this returns. What is put later is refused. */
-void core_close(struct core *c);
-/* Frees a closed core when its loop has made another turn, or has ended. */
-void core_free(struct core *c);
-/* Blocks for reuse by backlogs. */
-struct backlog_spare *core_blocks(struct core *c);
+/* Calls cb once every record put so far has an outcome. cb runs within this call only if the core
+ * is closed. */
+void core_flush(struct publisher_core *c, void (*cb)(void *user), void *user);
+/* Abandons the pending records: each has an outcome when this returns. Later puts are refused. */
+void core_close(struct publisher_core *c);
+/* Frees a closed core. Its loop must have run one more iteration, or have ended. */
+void core_free(struct publisher_core *c);
+/* Returns the core's free list of backlog blocks. */
+struct backlog_spare *core_blocks(struct publisher_core *c);
 
 #endif

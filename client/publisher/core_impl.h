@@ -1,8 +1,8 @@
-/* core_impl.h: the insides of a publisher's core.
+/* core_impl.h: internals of a publisher's core.
  *
- * core.c     streams: a producer each; records that wait until a stream is known
- * pack.c     aggregates: gathering records, taking them apart after a reshard
- * counts.c   what is counted, and its text for Prometheus */
+ *   core.c     one producer per stream; the backlog until its shards are known
+ *   pack.c     building aggregates, and rebuilding them after a reshard
+ *   counts.c   counters and their Prometheus text */
 #ifndef SLUICE_PUBLISHER_CORE_IMPL_H
 #define SLUICE_PUBLISHER_CORE_IMPL_H
 
@@ -12,76 +12,80 @@
 
 struct pack;
 
-/* A flush waits for one stream. */
-struct core_flushing {
-    LIST_ENTRY(core_flushing) others;
+/* The part of a flush that waits for one stream. */
+struct core_stream_flush {
+    LIST_ENTRY(core_stream_flush) others;
     struct core_flush *all;
     struct sluice_publisher_stream *stream;
-    bool given; /* to the producer; else it waits until the stream is known */
+    bool given; /* passed to the producer; otherwise it waits for the backlog to drain */
 };
 
 struct sluice_publisher_stream {
-    struct sluice_publisher_stream *next; /* the owner's list */
-    struct sluice_publisher *publisher;   /* the owner's */
+    struct sluice_publisher_stream *next; /* link in the owning publisher's list */
+    struct sluice_publisher *publisher;   /* owning publisher; not used by the core */
     char *name;
-    struct core *core;
-    bool known; /* in its list: it was put to */
+    struct publisher_core *core;
+    bool known; /* in the core's list of streams, since the first put */
     LIST_ENTRY(sluice_publisher_stream) others;
     struct sluice_producer *producer;
     struct producer_hooks hooks;
-    struct backlog waiting; /* until the stream is known; later records stand behind them */
+    /* records waiting for the stream's shards to be known; later ones queue after them */
+    struct backlog waiting;
     LIST_HEAD(, pack) packs;
-    LIST_HEAD(, core_flushing) flushes;
-    uint64_t failed_ns; /* when it was found that nothing can be put; 0: not so */
+    LIST_HEAD(, core_stream_flush) flushes;
+    uint64_t failed_ns; /* time of the last permanent failure; 0 if none */
     int failed_code;
     char failed_text[SLUICE_MESSAGE_MAX];
 };
 
-struct core {
+struct publisher_core {
     struct sluice_client *client;
-    struct core_options options;
+    struct publisher_core_options options;
     struct core_counts *counts;
     LIST_HEAD(, sluice_publisher_stream) streams;
-    LIST_HEAD(, core_flush) flushed; /* done, and to be told */
+    LIST_HEAD(, core_flush) flushed; /* finished flushes whose callbacks have yet to run */
     struct env_task task;
     struct env_timer tick;
     bool ticking, closing;
-    size_t packed_bytes; /* in aggregates that are being built */
+    size_t packed_bytes; /* bytes in aggregates that are being built */
     struct pack *spare;
     unsigned n_spare;
     struct aggregate_reader reader;
     struct backlog_spare blocks;
-    uint8_t *scratch; /* where an aggregate is written */
+    uint8_t *scratch; /* buffer for encoding an aggregate */
     size_t scratch_size;
 };
 
 /* ---- between core.c and pack.c ---- */
 
-/* Records for one shard that will travel as one. */
+/* An aggregate being built from records for one shard. */
 struct pack {
-    LIST_ENTRY(pack) others; /* of the stream, while it is being built */
+    LIST_ENTRY(pack) others; /* link in the stream's list while it is being built */
     struct pack *next_spare;
     struct sluice_publisher_stream *stream;
     struct queue *queue;
     struct aggregate_builder builder;
-    struct hash128 first; /* hash key of the first record: the aggregate's */
+    struct hash128 first; /* hash key of the first record, used for the whole aggregate */
     struct done_entry *entries;
     size_t entries_cap;
     uint64_t created_ns;
 };
 
-/* Ends a record without a producer. */
-void core_refuse(struct core *c, int code, const char *message, sluice_put_cb cb, void *user);
-/* core_put() to a producer that is open. 0 or why not, and then cb does not run. */
+/* Rejects a record that no producer has taken: counts it and calls cb. */
+void core_refuse(struct publisher_core *c, int code, const char *message, sluice_put_cb cb,
+                 void *user);
+/* Passes a record to the stream's open producer, aggregating it if enabled. Returns 0, or an error
+ * code, in which case cb is not called. */
 int pack_put(struct sluice_publisher_stream *s, const struct batch_record *r,
              const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns);
-/* Sends what was gathered; all: also for shards that have something on its way, so that more could be
- * gathered. */
+/* Sends the aggregates of idle shards. With `all`, also those of shards that have batches pending,
+ * which would otherwise keep growing. */
 void pack_send(struct sluice_publisher_stream *s, bool all);
-/* The producer has failed or is being closed. */
+/* Rejects the records of all unsent aggregates, because the producer has failed or is closing. */
 void pack_refuse_all(struct sluice_publisher_stream *s, int code, const char *message);
-void pack_free_spare(struct core *c);
-/* Parts of struct producer_hooks. */
+void pack_free_spare(struct publisher_core *c);
+/* The `recut` and `closed` callbacks of struct producer_hooks, which rebuild aggregates after a
+ * reshard. */
 bool pack_recut(struct producer_hooks *h, const struct out_batch *b, uint32_t i,
                 const struct batch_record *r);
 void pack_closed(struct producer_hooks *h, struct queue *q);

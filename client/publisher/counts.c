@@ -1,4 +1,4 @@
-/* Counters of a publisher, and their text for Prometheus. */
+/* A publisher's counters and their Prometheus text. */
 #include "client/publisher/counts.h"
 
 #include <stdio.h>
@@ -18,7 +18,7 @@ uint64_t counts_rejected(const struct core_counts *c)
     return n;
 }
 
-void counts_took(struct core_counts *c, uint64_t n, uint64_t ns)
+void counts_add_latency(struct core_counts *c, uint64_t n, uint64_t ns)
 {
     uint64_t us = ns / 1000;
     unsigned step = 0;
@@ -26,11 +26,11 @@ void counts_took(struct core_counts *c, uint64_t n, uint64_t ns)
         step++;
     }
     counts_add(&c->took[step], n);
-    counts_add(&c->took_us, n * us);
+    counts_add(&c->latency_sum_us, n * us);
 }
 
-static void add_one(struct strbuf *o, const char *name, const char *type, const char *help,
-                    uint64_t value)
+static void append_metric(struct strbuf *o, const char *name, const char *type, const char *help,
+                          uint64_t value)
 {
     strbuf_printf(
         o,
@@ -72,28 +72,32 @@ static void add_times(struct strbuf *o, const struct core_counts *c)
         o,
         "sluice_publisher_seconds_bucket{le=\"+Inf\"} %llu\nsluice_publisher_seconds_sum %.6f\n"
         "sluice_publisher_seconds_count %llu\n",
-        (unsigned long long)n, (double)counts_read(&c->took_us) / 1e6, (unsigned long long)n);
+        (unsigned long long)n, (double)counts_read(&c->latency_sum_us) / 1e6,
+        (unsigned long long)n);
 }
 
 size_t counts_text(const struct core_counts *c, const struct sluice_publisher_stats *s, char *text,
                    size_t size)
 {
     struct strbuf o = strbuf_fixed(text, size);
-    add_one(&o, "records_total", "counter", "records accepted", s->records);
-    add_one(&o, "bytes_total", "counter", "keys and data of them", s->bytes);
+    append_metric(&o, "records_total", "counter", "records accepted", s->records);
+    append_metric(&o, "bytes_total", "counter", "keys and data of them", s->bytes);
     add_outcomes(&o, c);
     add_times(&o, c);
-    add_one(&o, "refused_total", "counter", "puts that were refused for want of room", s->refused);
-    add_one(&o, "dropped_total", "counter", "records dropped for want of room", s->dropped);
-    add_one(&o, "waits_total", "counter", "puts that waited for room", s->waits);
-    add_one(&o, "stored_total", "counter", "records stored, each aggregate as one", s->stored);
-    add_one(&o, "batches_total", "counter", "batches that the records travelled in", s->batches);
-    add_one(&o, "resent_total", "counter", "batches sent again", s->resent);
-    add_one(&o, "duplicates_total", "counter", "batches sent again that were stored already",
-            s->duplicates);
-    add_one(&o, "throttled_total", "counter", "times that a shard's limit held a batch back",
-            s->throttled);
-    add_one(&o, "buffered_bytes", "gauge", "bytes of records without an outcome yet",
-            s->buffered_bytes);
+    append_metric(&o, "refused_total", "counter", "puts that were refused for want of room",
+                  s->refused);
+    append_metric(&o, "dropped_total", "counter", "records dropped for want of room", s->dropped);
+    append_metric(&o, "waits_total", "counter", "puts that waited for room", s->waits);
+    append_metric(&o, "stored_total", "counter", "records stored, each aggregate as one",
+                  s->stored);
+    append_metric(&o, "batches_total", "counter", "batches that the records travelled in",
+                  s->batches);
+    append_metric(&o, "resent_total", "counter", "batches sent again", s->resent);
+    append_metric(&o, "duplicates_total", "counter", "batches sent again that were stored already",
+                  s->duplicates);
+    append_metric(&o, "throttled_total", "counter", "times that a shard's limit held a batch back",
+                  s->throttled);
+    append_metric(&o, "buffered_bytes", "gauge", "bytes of records without an outcome yet",
+                  s->buffered_bytes);
     return o.len + o.dropped;
 }

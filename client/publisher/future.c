@@ -1,4 +1,4 @@
-/* Futures: a callback that writes the result down, and threads that wait for it. */
+/* Futures: a put callback stores the result, and other threads wait for it. */
 #include <stdio.h>
 
 #include "client/publisher/publisher_impl.h"
@@ -6,7 +6,8 @@
 
 enum { FUTURE_OPEN, FUTURE_WAITED_FOR, FUTURE_DONE };
 
-/* The future may be gone as soon as it is done. */
+/* Stores the result and wakes the waiters. The owner may free the future as soon as its state is
+ * FUTURE_DONE. */
 static void future_done(const struct sluice_put_result *r, void *user)
 {
     struct sluice_future *f = user;
@@ -50,7 +51,7 @@ const struct sluice_put_result *sluice_future_wait(struct sluice_future *f, uint
             continue;
         }
         if (!env_uv_word_wait(&f->state, FUTURE_WAITED_FOR, until)) {
-            timeout_ms = 0; /* a last look */
+            timeout_ms = 0; /* check once more before returning NULL */
         }
     }
 }

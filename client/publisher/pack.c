@@ -1,21 +1,22 @@
-/* Aggregates of a publisher: records for one shard gather while the shard has something on its way.
+/* Aggregation in a publisher: records for a shard accumulate while the shard has batches pending.
  *
- * A consumer drops an aggregate of which one record lies outside the shard. So an aggregate belongs to
- * one shard, and after a reshard it is taken apart and built anew for each of the new ones. A record
- * with a key that is no UTF-8 travels alone: consumers would compute another hash key. */
+ * A consumer drops an aggregate if any of its records is outside the shard's range. So an aggregate
+ * belongs to one shard, and after a reshard it is split and rebuilt for the new shards. A record
+ * whose key is not UTF-8 is sent unaggregated, because consumers would compute a different hash
+ * key. */
 #include <stdlib.h>
 
 #include "client/publisher/core_impl.h"
 #include "proto/list.h"
 #include "proto/utf8.h"
 
-enum { SPARE_MAX = 64, FRAME = 20 /* bytes of an aggregate of nothing */ };
+enum { SPARE_MAX = 64, AGGREGATE_OVERHEAD = 20 /* size of an empty aggregate: magic and MD5 */ };
 
 /* ---- memory -------------------------------------------------------------------------------- */
 
-static struct pack *pack_take(struct sluice_publisher_stream *s, struct queue *q)
+static struct pack *pack_acquire(struct sluice_publisher_stream *s, struct queue *q)
 {
-    struct core *c = s->core;
+    struct publisher_core *c = s->core;
     struct pack *pack = c->spare;
     if (pack != NULL) {
         c->spare = pack->next_spare;
@@ -38,7 +39,7 @@ static void pack_free(struct pack *pack)
     free(pack);
 }
 
-static void pack_give_back(struct core *c, struct pack *pack)
+static void pack_release(struct publisher_core *c, struct pack *pack)
 {
     if (c->n_spare == SPARE_MAX || c->closing) {
         pack_free(pack);
@@ -50,7 +51,7 @@ static void pack_give_back(struct core *c, struct pack *pack)
     c->n_spare++;
 }
 
-void pack_free_spare(struct core *c)
+void pack_free_spare(struct publisher_core *c)
 {
     while (c->spare != NULL) {
         struct pack *pack = c->spare;
@@ -65,7 +66,7 @@ static size_t pack_cost(const struct pack *pack)
     return aggregate_builder_size(&pack->builder) + pack->builder.n * sizeof *pack->entries;
 }
 
-/* Nothing is added any more. */
+/* Detaches an aggregate from its stream and queue, so that no more records are added. */
 static void pack_finish(struct pack *pack)
 {
     LIST_REMOVE(pack, others);
@@ -80,14 +81,15 @@ static void pack_finish(struct pack *pack)
 static void pack_done(const struct sluice_put_result *r, void *user)
 {
     struct pack *pack = user;
-    struct core *c = pack->stream->core;
+    struct publisher_core *c = pack->stream->core;
     struct core_counts *n = c->counts;
-    uint32_t more = pack->builder.n - 1; /* one was counted with its batch */
+    /* the batch has already counted the aggregate as one record */
+    uint32_t more = pack->builder.n - 1;
     counts_add(r->code == 0                   ? &n->acked
                : r->outcome == SLUICE_UNKNOWN ? &n->unknown
                                               : &n->rejected[r->code % COUNTS_CODES],
                more);
-    counts_took(n, more, env_now_ns(c->client->env) - pack->created_ns);
+    counts_add_latency(n, more, env_now_ns(c->client->env) - pack->created_ns);
     struct sluice_put_result one = *r;
     one.aggregated = true;
     for (uint32_t i = 0; i < pack->builder.n; i++) {
@@ -96,16 +98,16 @@ static void pack_done(const struct sluice_put_result *r, void *user)
             pack->entries[i].cb(&one, pack->entries[i].user);
         }
     }
-    pack_give_back(c, pack);
+    pack_release(c, pack);
 }
 
 static void pack_refuse(struct pack *pack, int code, const char *message)
 {
-    struct core *c = pack->stream->core;
+    struct publisher_core *c = pack->stream->core;
     for (uint32_t i = 0; i < pack->builder.n; i++) {
         core_refuse(c, code, message, pack->entries[i].cb, pack->entries[i].user);
     }
-    pack_give_back(c, pack);
+    pack_release(c, pack);
 }
 
 void pack_refuse_all(struct sluice_publisher_stream *s, int code, const char *message)
@@ -119,7 +121,7 @@ void pack_refuse_all(struct sluice_publisher_stream *s, int code, const char *me
 
 /* ---- sending ------------------------------------------------------------------------------- */
 
-static uint8_t *scratch(struct core *c, size_t n)
+static uint8_t *reserve_scratch(struct publisher_core *c, size_t n)
 {
     if (n > c->scratch_size) {
         c->scratch = xrealloc(c->scratch, n);
@@ -131,7 +133,7 @@ static uint8_t *scratch(struct core *c, size_t n)
 static void pack_send_one(struct pack *pack)
 {
     struct sluice_publisher_stream *s = pack->stream;
-    struct core *c = s->core;
+    struct publisher_core *c = s->core;
     struct queue *q = pack->queue;
     struct sluice_record r;
     struct batch_record only;
@@ -146,12 +148,12 @@ static void pack_send_one(struct pack *pack)
         code = producer_add(s->producer, q, &r, &pack->first, pack->entries[0].cb,
                             pack->entries[0].user, pack->created_ns);
         if (code == 0) {
-            pack_give_back(c, pack);
+            pack_release(c, pack);
             return;
         }
     } else {
         size_t size = aggregate_builder_size(&pack->builder);
-        uint8_t *bytes = scratch(c, size);
+        uint8_t *bytes = reserve_scratch(c, size);
         aggregate_builder_write(&pack->builder, bytes);
         r = (struct sluice_record){
             .key = "a", .key_len = 1, .data = bytes, .data_len = size, .hash = &pack->first};
@@ -169,7 +171,7 @@ void pack_send(struct sluice_publisher_stream *s, bool all)
     {
         const struct queue *q = pack->queue;
         if (s->producer == NULL || s->producer->error != 0) {
-            return; /* they are refused soon */
+            return; /* the core rejects them shortly */
         }
         if (all || (q->n_sent == 0 && q->unsent == NULL && q->open == NULL)) {
             pack_send_one(pack);
@@ -185,7 +187,8 @@ static uint32_t pack_limit(const struct sluice_publisher_stream *s)
                              producer_record_max(s->producer) - 1);
 }
 
-/* The record belongs to q and fits an aggregate. */
+/* Adds a record to q's aggregate, first sending the aggregate if it is full. The record must route
+ * to q and fit an empty aggregate. Returns 0 or an error code. */
 static int pack_add(struct sluice_publisher_stream *s, struct queue *q,
                     const struct batch_record *r, const struct hash128 *hash, sluice_put_cb cb,
                     void *user, uint64_t created_ns)
@@ -200,7 +203,7 @@ static int pack_add(struct sluice_publisher_stream *s, struct queue *q,
         pack = NULL;
     }
     if (pack == NULL) {
-        pack = pack_take(s, q);
+        pack = pack_acquire(s, q);
         pack->first = *hash;
         pack->created_ns = created_ns;
         s->core->packed_bytes += pack_cost(pack);
@@ -215,13 +218,14 @@ static int pack_add(struct sluice_publisher_stream *s, struct queue *q,
     s->core->packed_bytes += pack_cost(pack) - before;
     if (pack->builder.n == 0) {
         pack_finish(pack);
-        pack_give_back(s->core, pack);
+        pack_release(s->core, pack);
     }
     return code;
 }
 
-static int put_alone(struct sluice_publisher_stream *s, const struct batch_record *r,
-                     const struct hash128 *own, sluice_put_cb cb, void *user, uint64_t created_ns)
+static int put_unaggregated(struct sluice_publisher_stream *s, const struct batch_record *r,
+                            const struct hash128 *own, sluice_put_cb cb, void *user,
+                            uint64_t created_ns)
 {
     const struct sluice_record plain = {.key = r->key,
                                         .key_len = r->key_len,
@@ -237,7 +241,7 @@ int pack_put(struct sluice_publisher_stream *s, const struct batch_record *r,
     struct sluice_producer *p = s->producer;
     bool keyed = r->key_len > 0 && r->key_len <= BATCH_KEY_MAX;
     if (s->core->options.aggregate_bytes == 0 || !p->open || p->error != 0 || !keyed) {
-        return put_alone(s, r, own, cb, user, created_ns);
+        return put_unaggregated(s, r, own, cb, user, created_ns);
     }
     struct batch_record in = *r;
     if (producer_spreads(p)) {
@@ -255,20 +259,20 @@ int pack_put(struct sluice_publisher_stream *s, const struct batch_record *r,
     const struct hash128 hash = in.hash;
     struct queue *q = producer_route(p, &hash);
     if (utf8_valid((const char *)r->key, r->key_len) &&
-        FRAME + aggregate_record_size(&in) <= pack_limit(s)) {
+        AGGREGATE_OVERHEAD + aggregate_record_size(&in) <= pack_limit(s)) {
         return pack_add(s, q, &in, &hash, cb, user, created_ns);
     }
-    if (q->pack != NULL) { /* it came first */
+    if (q->pack != NULL) { /* send the earlier records first, to preserve order */
         pack_send_one(q->pack);
     }
-    return put_alone(s, r, own, cb, user, created_ns);
+    return put_unaggregated(s, r, own, cb, user, created_ns);
 }
 
 /* ---- after a reshard ----------------------------------------------------------------------- */
 
-/* Each record that the reader has goes to the pack of the shard that has its key now. */
-static void scatter(struct sluice_publisher_stream *s, struct aggregate_reader *reader,
-                    const struct done_entry *entries, uint64_t created_ns)
+/* Adds each user record of `reader` to the aggregate of the shard that now covers its key. */
+static void reroute_records(struct sluice_publisher_stream *s, struct aggregate_reader *reader,
+                            const struct done_entry *entries, uint64_t created_ns)
 {
     struct batch_record r;
     for (uint32_t i = 0; aggregate_next(reader, &r); i++) {
@@ -285,8 +289,8 @@ static void scatter(struct sluice_publisher_stream *s, struct aggregate_reader *
     }
 }
 
-/* Do all records of the aggregate belong to one shard still? */
-static bool one_shard(const struct sluice_producer *p, struct aggregate_reader *reader)
+/* Returns true if all records of the aggregate still route to the same shard. */
+static bool fits_one_shard(const struct sluice_producer *p, struct aggregate_reader *reader)
 {
     struct aggregate_reader again = *reader;
     const struct queue *first = NULL;
@@ -306,18 +310,19 @@ bool pack_recut(struct producer_hooks *h, const struct out_batch *b, uint32_t i,
                 const struct batch_record *r)
 {
     struct sluice_publisher_stream *s = container_of(h, struct sluice_publisher_stream, hooks);
-    struct core *c = s->core;
+    struct publisher_core *c = s->core;
     if (b->entries[i].cb != pack_done) {
         return false;
     }
     bool opened = aggregate_open(&c->reader, r->data, r->data_len);
-    sluice_assert(opened); /* it was built here */
-    if (one_shard(s->producer, &c->reader)) {
+    sluice_assert(opened); /* this file built the aggregate */
+    if (fits_one_shard(s->producer, &c->reader)) {
         return false;
     }
     struct pack *old = b->entries[i].user, *pack, *next;
-    scatter(s, &c->reader, old->entries, b->created_ns);
-    /* At once: what stands behind in the old queue comes after it, and a flush may wait for it. */
+    reroute_records(s, &c->reader, old->entries, b->created_ns);
+    /* Send immediately: later records of the old queue must follow these, and a flush may be
+     * waiting for them. */
     LIST_FOREACH_SAFE(pack, &s->packs, others, next)
     {
         struct queue *q = pack->queue;
@@ -328,14 +333,14 @@ bool pack_recut(struct producer_hooks *h, const struct out_batch *b, uint32_t i,
             }
         }
     }
-    pack_give_back(c, old);
+    pack_release(c, old);
     return true;
 }
 
 void pack_closed(struct producer_hooks *h, struct queue *q)
 {
     struct sluice_publisher_stream *s = container_of(h, struct sluice_publisher_stream, hooks);
-    struct core *c = s->core;
+    struct publisher_core *c = s->core;
     struct pack *old = q->pack;
     if (old == NULL) {
         return;
@@ -346,7 +351,7 @@ void pack_closed(struct producer_hooks *h, struct queue *q)
     aggregate_builder_write(&old->builder, bytes);
     bool opened = aggregate_open(&c->reader, bytes, size);
     sluice_assert(opened);
-    scatter(s, &c->reader, old->entries, old->created_ns);
+    reroute_records(s, &c->reader, old->entries, old->created_ns);
     free(bytes);
-    pack_give_back(c, old);
+    pack_release(c, old);
 }

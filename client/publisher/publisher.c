@@ -1,4 +1,4 @@
-/* Puts from any thread, and the thread that takes them over. */
+/* The thread-safe put functions, and the loop thread that takes over their records. */
 #include "client/publisher/publisher_impl.h"
 
 #include <stdlib.h>
@@ -10,7 +10,7 @@ enum {
     LIFETIME_DEFAULT_MS = 30000,
     AGGREGATE_MAX = 1 << 20,
     NAME_MAX_BYTES = 128,
-    GATHER_NS = 100000 /* after a turn with little to do, records gather for so long */
+    GATHER_NS = 100000 /* delay after draining the backlog, so that new records accumulate */
 };
 
 /* ---- putting ------------------------------------------------------------------------------- */
@@ -21,8 +21,9 @@ static bool is_full(const struct sluice_publisher *p, size_t cost)
     return has > 0 && has + cost > p->options.buffered_bytes_max;
 }
 
-/* Waits for room, and gives up the lock meanwhile. */
-static int wait_for_room(struct sluice_publisher *p, size_t cost)
+/* Waits for buffer space, releasing the lock meanwhile. Returns 0 if there is space or the
+ * publisher was closed, or SLUICE_E_BUSY on timeout. */
+static int wait_for_space(struct sluice_publisher *p, size_t cost)
 {
     uint64_t wait_ms = p->options.wait_ms;
     uint64_t until = env_uv_after_ms(wait_ms > 0 ? wait_ms : UINT64_MAX);
@@ -30,20 +31,21 @@ static int wait_for_room(struct sluice_publisher *p, size_t cost)
     p->waits++;
     p->n_waiting++;
     while (!p->closed && in_time && is_full(p, cost)) {
-        uint32_t room = p->room;
+        uint32_t room = p->space_futex;
         env_uv_unlock(&p->lock);
-        in_time = env_uv_word_wait(&p->room, room, until);
+        in_time = env_uv_word_wait(&p->space_futex, room, until);
         env_uv_lock(&p->lock);
     }
     if (--p->n_waiting == 0 && p->closed) {
-        p->room++;
-        env_uv_word_wake(&p->room);
+        p->space_futex++;
+        env_uv_word_wake(&p->space_futex);
     }
     return p->closed || !is_full(p, cost) ? 0 : SLUICE_E_BUSY;
 }
 
-/* What the user wants if there is no room. */
-static int find_room(struct sluice_publisher *p, size_t cost, bool *dropped)
+/* Applies the when_full policy. Returns 0 if there is now space or the record was dropped
+ * (*dropped), otherwise SLUICE_E_BUSY. */
+static int handle_full_buffer(struct sluice_publisher *p, size_t cost, bool *dropped)
 {
     int code = SLUICE_E_BUSY;
     if (p->options.when_full == SLUICE_FULL_DROPS) {
@@ -52,24 +54,25 @@ static int find_room(struct sluice_publisher *p, size_t cost, bool *dropped)
         return 0;
     }
     if (p->options.when_full == SLUICE_FULL_WAITS && env_uv_thread() != p->thread) {
-        code = wait_for_room(p, cost);
+        code = wait_for_space(p, cost);
     }
     p->refused += code != 0;
     return code;
 }
 
-static void woken(struct env_msg *m);
+static void on_wake(struct env_msg *m);
 
-/* Under the lock. *rouse: the loop must be woken after it. */
-static int hand_over(struct sluice_publisher *p, const struct backlog_record *head,
-                     const struct sluice_record *r, bool *rouse)
+/* Appends a record to the shared backlog; the caller holds the lock. Sets *must_wake if the caller
+ * must wake the loop after unlocking. Returns 0 or SLUICE_E_MEMORY. */
+static int enqueue_locked(struct sluice_publisher *p, const struct backlog_record *head,
+                          const struct sluice_record *r, bool *must_wake)
 {
     if (!backlog_add(&p->in, head, r->key, r->data, &p->spare)) {
         return SLUICE_E_MEMORY;
     }
-    *rouse = !p->roused && !p->posted;
-    p->posted = p->posted || *rouse;
-    p->roused = true;
+    *must_wake = !p->loop_awake && !p->posted;
+    p->posted = p->posted || *must_wake;
+    p->loop_awake = true;
     return 0;
 }
 
@@ -95,16 +98,16 @@ int publisher_put(struct sluice_publisher_stream *s, const struct sluice_record 
         head.hash = *r->hash;
     }
     env_uv_lock(&p->lock);
-    int code = !p->closed && is_full(p, cost) ? find_room(p, cost, dropped) : 0;
-    bool rouse = false;
+    int code = !p->closed && is_full(p, cost) ? handle_full_buffer(p, cost, dropped) : 0;
+    bool must_wake = false;
     if (code == 0 && !*dropped) {
-        code = p->closed ? SLUICE_E_SHUTTING_DOWN : hand_over(p, &head, r, &rouse);
+        code = p->closed ? SLUICE_E_SHUTTING_DOWN : enqueue_locked(p, &head, r, &must_wake);
         p->records += code == 0;
         p->bytes += code == 0 ? r->key_len + r->data_len : 0;
     }
     env_uv_unlock(&p->lock);
-    if (rouse) {
-        env_post(p->env, &p->wake, woken);
+    if (must_wake) {
+        env_post(p->env, &p->wake, on_wake);
     }
     return code;
 }
@@ -116,12 +119,13 @@ int sluice_publisher_put(struct sluice_publisher_stream *s, const struct sluice_
     return publisher_put(s, r, cb, user, &dropped);
 }
 
-/* ---- the loop takes over ------------------------------------------------------------------- */
+/* ---- the loop thread ---- */
 
-static void flushed(void *user);
+static void on_flushed(void *user);
 
-/* A block's records go to the core. Hash keys of several cost little more than one. */
-static void deliver(struct sluice_publisher *p)
+/* Passes one block's records to the core. Keys are hashed in groups, which costs little more than
+ * hashing one. */
+static void deliver_block(struct sluice_publisher *p)
 {
     struct backlog_record *r[HASH_KEYS_MAX];
     struct batch_record view[HASH_KEYS_MAX];
@@ -141,8 +145,8 @@ static void deliver(struct sluice_publisher *p)
         for (i = 0; i < n; i++) {
             core_put(r[i]->stream, &view[i], hashed ? &hash[i] : NULL, r[i]->cb, r[i]->user, now);
         }
-        if (n == 0) { /* a flush has its place among the records */
-            core_flush(p->core, flushed, r[0]->user);
+        if (n == 0) { /* an entry without a stream is a flush marker */
+            core_flush(p->core, on_flushed, r[0]->user);
             n = 1;
         }
         for (; n > 0; n--) {
@@ -151,44 +155,45 @@ static void deliver(struct sluice_publisher *p)
     }
 }
 
-/* One block a turn, so that answers are read between them. */
-static void take(struct sluice_publisher *p, bool posted)
+/* Takes the shared backlog and delivers one block per loop iteration, so that replies are read in
+ * between. */
+static void take_records(struct sluice_publisher *p, bool posted)
 {
     env_uv_lock(&p->lock);
     size_t bytes = p->in.bytes;
     backlog_move(&p->taken, &p->in);
     p->holds += bytes;
-    p->roused = p->taken.first != NULL;
+    p->loop_awake = p->taken.first != NULL;
     p->posted = p->posted && !posted;
     backlog_spare_move(&p->spare, core_blocks(p->core));
     env_uv_unlock(&p->lock);
     if (p->taken.first != NULL) {
-        deliver(p);
+        deliver_block(p);
         env_timer_start_ns(&p->again, p->taken.first != NULL ? 0 : GATHER_NS);
     }
 }
 
-static void woken(struct env_msg *m)
+static void on_wake(struct env_msg *m)
 {
-    take(container_of(m, struct sluice_publisher, wake), true);
+    take_records(container_of(m, struct sluice_publisher, wake), true);
 }
 
-static void look_again(struct env_timer *t)
+static void on_poll_timer(struct env_timer *t)
 {
-    take(container_of(t, struct sluice_publisher, again), false);
+    take_records(container_of(t, struct sluice_publisher, again), false);
 }
 
-static void core_holds(void *arg, size_t bytes)
+static void on_core_buffered_bytes(void *arg, size_t bytes)
 {
     struct sluice_publisher *p = arg;
     bytes += p->taken.bytes;
     env_uv_lock(&p->lock);
     p->holds = bytes;
     bool room = p->n_waiting > 0 && p->in.bytes + bytes <= p->options.buffered_bytes_max / 4 * 3;
-    p->room += room;
+    p->space_futex += room;
     env_uv_unlock(&p->lock);
     if (room) {
-        env_uv_word_wake(&p->room);
+        env_uv_word_wake(&p->space_futex);
     }
 }
 
@@ -251,21 +256,22 @@ size_t sluice_publisher_metrics(struct sluice_publisher *p, char *text, size_t s
 
 /* ---- flushing ------------------------------------------------------------------------------ */
 
-/* Belongs to the loop and to the thread that waits, which may give up first. */
-struct flushing {
+/* State of one flush. It is reference-counted by the loop and the waiting thread, which may time
+ * out first. */
+struct publisher_flush {
     uint32_t done, owners;
 };
 
-static void flushing_release(struct flushing *f)
+static void flushing_release(struct publisher_flush *f)
 {
     if (__atomic_sub_fetch(&f->owners, 1, __ATOMIC_ACQ_REL) == 0) {
         free(f);
     }
 }
 
-static void flushed(void *user)
+static void on_flushed(void *user)
 {
-    struct flushing *f = user;
+    struct publisher_flush *f = user;
     __atomic_store_n(&f->done, 1, __ATOMIC_RELEASE);
     env_uv_word_wake(&f->done);
     flushing_release(f);
@@ -279,20 +285,20 @@ int sluice_publisher_flush(struct sluice_publisher *p, uint64_t timeout_ms)
     if (env_uv_thread() == p->thread) {
         return SLUICE_E_INVALID;
     }
-    struct flushing *f = xcalloc(1, sizeof *f);
+    struct publisher_flush *f = xcalloc(1, sizeof *f);
     f->owners = 2;
     uint64_t until = env_uv_after_ms(timeout_ms);
-    const struct backlog_record place = {.user = f};
-    bool rouse;
+    const struct backlog_record marker = {.user = f};
+    bool must_wake;
     env_uv_lock(&p->lock);
-    int code = hand_over(p, &place, &(struct sluice_record){.key = ""}, &rouse);
+    int code = enqueue_locked(p, &marker, &(struct sluice_record){.key = ""}, &must_wake);
     env_uv_unlock(&p->lock);
     if (code != 0) {
         free(f);
         return code;
     }
-    if (rouse) {
-        env_post(p->env, &p->wake, woken);
+    if (must_wake) {
+        env_post(p->env, &p->wake, on_wake);
     }
     bool done = false, in_time = true;
     while (!done && in_time) {
@@ -318,14 +324,14 @@ static void loop_main(struct env *env, void *arg)
     p->thread = env_uv_thread();
     p->code = sluice_client_open(env, &client, &p->client);
     if (p->code == 0) {
-        const struct core_options o = {.lifetime_ms = p->options.lifetime_ms,
-                                       .rate_percent = p->options.rate_percent,
-                                       .aggregate_bytes = p->options.aggregate_bytes,
-                                       .user = p->options.user,
-                                       .holds = core_holds,
-                                       .arg = p};
+        const struct publisher_core_options o = {.lifetime_ms = p->options.lifetime_ms,
+                                                 .rate_percent = p->options.rate_percent,
+                                                 .aggregate_bytes = p->options.aggregate_bytes,
+                                                 .user = p->options.user,
+                                                 .holds = on_core_buffered_bytes,
+                                                 .arg = p};
         p->core = core_open(p->client, &o, &p->counts);
-        env_timer_init(env, &p->again, look_again);
+        env_timer_init(env, &p->again, on_poll_timer);
     } else {
         env_stop(env);
     }
@@ -379,7 +385,7 @@ int sluice_publisher_open(const struct sluice_publisher_options *options,
     while (__atomic_load_n(&p->started, __ATOMIC_ACQUIRE) == 0) {
         env_uv_word_wait(&p->started, 0, UINT64_MAX);
     }
-    o->client = NULL; /* the caller's */
+    o->client = NULL; /* points to the caller's memory, which is not kept */
     if (p->code != 0) {
         int code = p->code;
         env_lane_join(lane);
@@ -400,8 +406,8 @@ static void close_loop(struct env_msg *m)
 {
     struct sluice_publisher *p = container_of(m, struct sluice_publisher, close);
     core_close(p->core);
-    do { /* what did not get there is refused */
-        take(p, false);
+    do { /* reject the records that have not reached the core */
+        take_records(p, false);
     } while (p->taken.first != NULL);
     env_timer_close(&p->again);
     sluice_client_close(p->client, client_closed, p);
@@ -417,12 +423,12 @@ int sluice_publisher_close(struct sluice_publisher *p, uint64_t timeout_ms)
     }
     env_uv_lock(&p->lock);
     p->closed = true;
-    p->room++;
-    env_uv_word_wake(&p->room);
+    p->space_futex++;
+    env_uv_word_wake(&p->space_futex);
     while (p->n_waiting > 0) {
-        uint32_t room = p->room;
+        uint32_t room = p->space_futex;
         env_uv_unlock(&p->lock);
-        env_uv_word_wait(&p->room, room, UINT64_MAX);
+        env_uv_word_wait(&p->space_futex, room, UINT64_MAX);
         env_uv_lock(&p->lock);
     }
     env_uv_unlock(&p->lock);

@@ -1,8 +1,8 @@
-/* publisher.h: records from any thread to any stream.
+/* publisher.h: a thread-safe producer for any number of streams.
  *
- * A put copies the record and returns at once; a thread of the publisher's own sends it, with many
- * others. What became of it is told to a callback or to a future. It stands on sluice_producer_* of
- * sluice.h, which is for programs with a loop of their own.
+ * A put copies the record and returns immediately. The publisher's own thread sends records in
+ * batches, and reports each outcome to a callback or a future. It is built on sluice_producer_* in
+ * sluice.h, which is for programs with their own event loop.
  *
  *   struct sluice_publisher *p;
  *   if (sluice_publisher_open(NULL, &p) == 0) {
@@ -16,14 +16,16 @@
  *       sluice_publisher_close(p, 10000);
  *   }
  *
- * Threads: any thread may call any function at any time, but for sluice_publisher_close(). Callbacks
- * run on the publisher's thread, one at a time. They may put, but there a put never waits. They must
- * not wait for anything themselves.
- * Signals: none is handled on the publisher's threads. No function may be called in a signal's
- * handler. SIGPIPE is ignored in the whole process.
- * Forks: the child has no publisher. Puts, flushes and closing answer SLUICE_E_SHUTTING_DOWN there;
- * what the parent had not sent, the parent sends. A child opens a publisher of its own.
- * Order: records of one key are stored in the order in which they were put, by whatever thread, unless
+ * Threads: all functions except sluice_publisher_close() are thread-safe. Callbacks run on the
+ * publisher's thread, one at a time, and must not block. They may put; such a put never waits.
+ *
+ * Signals: the publisher's threads handle none. No function is async-signal-safe. SIGPIPE is
+ * ignored in the whole process.
+ *
+ * Forks: a child does not inherit the publisher and must open its own. In the child, put, flush and
+ * close return SLUICE_E_SHUTTING_DOWN; the parent sends the pending records.
+ *
+ * Order: records with the same key are stored in the order of their puts, across threads, unless
  * one of them is rejected or the stream's distribution is AUTO. */
 #ifndef SLUICE_PUBLISHER_H
 #define SLUICE_PUBLISHER_H
@@ -37,85 +39,91 @@ extern "C" {
 struct sluice_publisher;
 struct sluice_publisher_stream;
 
-/* What a put does when as many bytes wait as may. */
+/* Behavior of a put when the buffer is full (backpressure). */
 enum sluice_when_full {
-    SLUICE_FULL_WAITS = 0, /* it waits for room */
-    SLUICE_FULL_FAILS = 1, /* it answers SLUICE_E_BUSY */
-    SLUICE_FULL_DROPS =
-        2 /* it answers 0, and the record is only counted: no callback runs. A future
-                              ends at once, with SLUICE_E_BUSY */
+    SLUICE_FULL_WAITS = 0, /* block until there is space */
+    SLUICE_FULL_FAILS = 1, /* return SLUICE_E_BUSY */
+    /* drop and count the record, and return 0. No callback runs; a future completes immediately
+     * with SLUICE_E_BUSY */
+    SLUICE_FULL_DROPS = 2
 };
 
 struct sluice_publisher_options {
-    const struct sluice_client_options *client; /* NULL: as the environment says
-                                                 * (sluice_client_environment()) */
-    size_t buffered_bytes_max; /* records that were put and have no outcome yet, each with some 50
-                                   * bytes; 0: 64 MiB. One record may always wait */
+    /* NULL: taken from the environment by sluice_client_environment() */
+    const struct sluice_client_options *client;
+    /* limit on records without an outcome, each counted with about 50 bytes of overhead; 0: 64 MiB.
+     * An empty buffer accepts any one record */
+    size_t buffered_bytes_max;
     enum sluice_when_full when_full;
-    uint64_t wait_ms;      /* SLUICE_FULL_WAITS: for how long, then SLUICE_E_BUSY; 0: for ever */
-    uint64_t lifetime_ms;  /* what was not delivered so long after its put is given up; 0: 30000 */
+    uint64_t wait_ms; /* longest wait with SLUICE_FULL_WAITS, then SLUICE_E_BUSY; 0: unlimited */
+    /* a record that is not delivered this long after its put fails; 0: 30000 */
+    uint64_t lifetime_ms;
     unsigned rate_percent; /* as in sluice_producer_options; 0: no limit */
-    uint32_t aggregate_bytes; /* pack records into aggregates of up to so many bytes, which AWS's
-                                   * consumer library and `sluice get --deaggregate` take apart; at most
-                                   * 1 MiB; 0: no. Without, more records a second get through: use it
-                                   * where the limit of 1,000 records a second and shard counts */
-    void *user;               /* told to callbacks as producer_user */
+    /* size limit of KPL aggregates, at most 1 MiB; 0: no aggregation. AWS's consumer library and
+     * `sluice get --deaggregate` unpack them. Aggregation lowers throughput, so use it only where
+     * the limit of 1,000 records per second and shard matters */
+    uint32_t aggregate_bytes;
+    void *user; /* passed to callbacks as producer_user */
 };
 
-/* Starts the publisher's thread. Does not wait for a connection. options NULL: all defaults. 0,
- * SLUICE_E_INVALID, SLUICE_E_UNAUTHENTICATED or SLUICE_E_MEMORY. */
+/* Starts the publisher's thread, without waiting for a connection. NULL options select all
+ * defaults. Returns 0, SLUICE_E_INVALID, SLUICE_E_UNAUTHENTICATED or SLUICE_E_MEMORY. */
 int sluice_publisher_open(const struct sluice_publisher_options *options,
                           struct sluice_publisher **out);
-/* The stream of that name, which need not exist yet. Valid until the publisher is closed; the same one
- * each time. NULL: no such name can be, or there are SLUICE_PUBLISHER_STREAMS already. */
+/* sluice_publisher_stream() returns the handle for a stream, which need not exist yet. A name
+ * always gives the same handle, valid until the publisher is closed. It returns NULL if the name is
+ * invalid or SLUICE_PUBLISHER_STREAMS handles already exist. */
 enum { SLUICE_PUBLISHER_STREAMS = 256 };
 struct sluice_publisher_stream *sluice_publisher_stream(struct sluice_publisher *p,
                                                         const char *name);
-/* Copies the record. 0: cb (may be NULL) runs once, as soon as the record is durable, refused or
- * given up. Other codes: nothing happened, and cb does not run: SLUICE_E_BUSY (full),
- * SLUICE_E_INVALID, SLUICE_E_TOO_LARGE, SLUICE_E_SHUTTING_DOWN, SLUICE_E_MEMORY. */
+/* Copies the record and queues it. Returns 0 if cb (may be NULL) will run once, when the record is
+ * durable, rejected or timed out. Otherwise nothing is queued and cb does not run: SLUICE_E_BUSY
+ * (buffer full), SLUICE_E_INVALID, SLUICE_E_TOO_LARGE, SLUICE_E_SHUTTING_DOWN or
+ * SLUICE_E_MEMORY. */
 int sluice_publisher_put(struct sluice_publisher_stream *s, const struct sluice_record *r,
                          sluice_put_cb cb, void *user);
 
-/* What will have become of a record. The caller's memory, which must stay until there is a result:
- * closing the publisher is the latest time. */
+/* The future outcome of a put. The caller owns the memory and must keep it until the result is set,
+ * which happens at the latest when the publisher is closed. */
 struct sluice_future {
-    struct sluice_put_result result; /* valid when sluice_future_wait() has returned it */
+    struct sluice_put_result result; /* valid once sluice_future_wait() has returned it */
     char message[SLUICE_MESSAGE_MAX];
-    uint32_t state; /* the library's own */
+    uint32_t state; /* private to the library */
 };
-/* As sluice_publisher_put(). After an error the future is not used. */
+/* Like sluice_publisher_put(), but delivers the outcome to a future. If it returns an error, the
+ * future is not used. */
 int sluice_publisher_put_future(struct sluice_publisher_stream *s, const struct sluice_record *r,
                                 struct sluice_future *f);
-/* The result, as soon as it is there, or NULL after timeout_ms. 0: only looks. UINT64_MAX: waits for
- * ever. The result stays valid as long as the future. Any number of threads may wait. */
+/* Waits for the result and returns it, or NULL after timeout_ms. A timeout of 0 only polls, and
+ * UINT64_MAX waits forever. The result is valid as long as the future. Any number of threads may
+ * wait. */
 const struct sluice_put_result *sluice_future_wait(struct sluice_future *f, uint64_t timeout_ms);
 
-/* Waits until every record that was put before has an outcome. 0, SLUICE_E_TIMEOUT after timeout_ms
- * (UINT64_MAX: never), or SLUICE_E_SHUTTING_DOWN; SLUICE_E_INVALID in a callback. */
+/* Waits until every record put so far has an outcome. Returns 0, SLUICE_E_TIMEOUT after timeout_ms
+ * (UINT64_MAX: no limit), SLUICE_E_SHUTTING_DOWN, or SLUICE_E_INVALID if called from a callback. */
 int sluice_publisher_flush(struct sluice_publisher *p, uint64_t timeout_ms);
-/* Takes no more records, delivers what it has for up to timeout_ms, and ends what is left: as rejected
- * what was never sent, as unknown what was. So each record has had its outcome when this returns; then
- * the publisher and its streams are gone. Puts that wait for room are let go with
- * SLUICE_E_SHUTTING_DOWN. Other threads must not begin a call once this has begun. 0; SLUICE_E_TIMEOUT:
- * something was left; SLUICE_E_INVALID in a callback: nothing was done. */
+/* Stops accepting records, flushes for up to timeout_ms, and frees the publisher and its streams.
+ * Remaining records complete as rejected if they were never sent, and as unknown otherwise. Blocked
+ * puts return SLUICE_E_SHUTTING_DOWN. No other thread may start a call once this one has begun.
+ * Returns 0; SLUICE_E_TIMEOUT if records remained; or SLUICE_E_INVALID, with no effect, if called
+ * from a callback. */
 int sluice_publisher_close(struct sluice_publisher *p, uint64_t timeout_ms);
 
 struct sluice_publisher_stats {
-    uint64_t records, bytes;           /* accepted; keys and data */
-    uint64_t acked, rejected, unknown; /* outcomes */
-    uint64_t refused, dropped;         /* puts that found no room: told, or only counted */
-    uint64_t waits;                    /* puts that waited for room */
-    uint64_t stored,
-        batches; /* records as the stream has them, so an aggregate is one; and what they travelled in */
-    uint64_t resent, duplicates,
-        throttled; /* batches sent again; found to be done already; held back by a shard's limit */
+    uint64_t records, bytes;           /* records accepted, and the size of their keys and data */
+    uint64_t acked, rejected, unknown; /* records by outcome */
+    /* puts that found the buffer full: returned an error, or were dropped */
+    uint64_t refused, dropped;
+    uint64_t waits;           /* puts that blocked on a full buffer */
+    uint64_t stored, batches; /* records stored, counting an aggregate as one; batches sent */
+    /* batches that were resent; recognized as duplicates; throttled by a shard's limit */
+    uint64_t resent, duplicates, throttled;
     uint64_t buffered_bytes;
 };
 void sluice_publisher_stats(struct sluice_publisher *p, struct sluice_publisher_stats *out);
-/* The same and more as text for Prometheus: rejected records by error, and a histogram of the time
- * from put to outcome. Writes as much as fits, always with a NUL, and returns the whole length, as
- * snprintf() does. */
+/* Writes the statistics in Prometheus text format, plus rejected records by error and a histogram
+ * of the time from put to outcome. Like snprintf(), it truncates, always adds a NUL, and returns
+ * the full length. */
 size_t sluice_publisher_metrics(struct sluice_publisher *p, char *text, size_t size);
 
 #ifdef __cplusplus

@@ -1,5 +1,6 @@
-/* publisher_impl.h: the threads' side of a publisher. Records wait in one backlog, under a lock that is
- * held for a copy; the loop takes all of them at once, and is woken only when it had run dry. */
+/* publisher_impl.h: the thread-safe side of a publisher. Puts append to one backlog under a lock
+ * that is held only for the copy. The loop takes the whole backlog at once, and is woken only if it
+ * was idle. */
 #ifndef SLUICE_PUBLISHER_IMPL_H
 #define SLUICE_PUBLISHER_IMPL_H
 
@@ -8,35 +9,37 @@
 #include "storage/env_uv_threads.h"
 
 struct sluice_publisher {
-    const uint32_t *alive;  /* 0 in a fork */
-    struct env *root, *env; /* root only starts the other one's thread */
+    const uint32_t *alive;  /* points to a word that reads 0 in a forked child */
+    struct env *root, *env; /* `env` is the publisher's loop; `root` only starts its thread */
     struct sluice_publisher_options options;
-    uint32_t started; /* 1 when the loop's thread has set `code` */
+    uint32_t started; /* futex word: 1 once the loop's thread has set `code` */
     int code;
-    /* The loop's: */
+    /* Fields owned by the loop's thread. */
     uint64_t thread;
     struct sluice_client *client;
-    struct core *core;
+    struct publisher_core *core;
     struct core_counts counts;
     struct env_msg wake, close;
     struct env_timer again;
-    struct backlog taken; /* from `in`, and on its way to the core */
-    /* Under the lock: */
+    struct backlog taken; /* records taken from `in` and not yet passed to the core */
+    /* Fields protected by `lock`. */
     struct env_uv_lock lock;
     struct backlog in;
     struct backlog_spare spare;
-    size_t holds;       /* bytes that the loop has */
-    bool roused;        /* the loop will look by itself */
-    bool posted;        /* `wake` is on its way: it cannot be sent twice */
-    bool closed;        /* no more records */
-    uint32_t room;      /* changes when there is room, and when the publisher closes */
-    unsigned n_waiting; /* puts that wait for that */
+    size_t holds;    /* bytes buffered on the loop's side */
+    bool loop_awake; /* the loop will check `in` without being woken */
+    bool posted;     /* `wake` is posted and must not be posted twice */
+    bool closed;     /* no more records are accepted */
+    /* futex word that changes when space becomes free or the publisher closes */
+    uint32_t space_futex;
+    unsigned n_waiting; /* number of puts waiting for space */
     uint64_t records, bytes, refused, dropped, waits;
     struct sluice_publisher_stream *streams;
     unsigned n_streams;
 };
 
-/* sluice_publisher_put(); *dropped is set if the record was only counted. */
+/* Implements sluice_publisher_put(). Sets *dropped if the record was dropped because the buffer is
+ * full. */
 int publisher_put(struct sluice_publisher_stream *s, const struct sluice_record *r,
                   sluice_put_cb cb, void *user, bool *dropped);
 

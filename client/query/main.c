@@ -1,5 +1,5 @@
-/* main.c: sluice-query, the program that has DuckDB. It runs apart from whoever needs it, so that neither its memory nor
- * its faults are theirs. */
+/* main.c: sluice-query, the program that embeds DuckDB. It is a separate process so that DuckDB's
+ * memory use and crashes do not affect its callers. */
 #include <locale.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 int main(int argc, char **argv)
 {
     setenv("TZ", "UTC0", 1);        /* times without an offset are UTC */
-    setlocale(LC_CTYPE, "C.UTF-8"); /* libedit leaves out letters that the locale lacks */
+    setlocale(LC_CTYPE, "C.UTF-8"); /* libedit drops characters that the locale cannot represent */
     if (argc >= 5 && (argc - 5) % 3 == 0 && strcmp(argv[1], "parquet") == 0) {
         return command_parquet(argc - 2, argv + 2);
     }

@@ -1,4 +1,5 @@
-/* http.c: see http.h. Each call has a libcurl handle, whose connection stays open for the next call. */
+/* http.c: see http.h. Each call borrows a libcurl handle, whose connection stays open for the next
+ * call. */
 #include "client/remote/http.h"
 
 #include <curl/curl.h>
@@ -10,7 +11,7 @@
 #include <strings.h>
 #include <time.h>
 
-#include "client/remote/answer.h"
+#include "client/remote/response.h"
 #include "client/remote/sign.h"
 #include "proto/base.h"
 #include "proto/error.h"
@@ -19,47 +20,49 @@ enum {
     CONNECT_MS = 5000,
     TIMEOUT_MS = 60000,
     CONNECTIONS_MAX = 64,
-    ANSWER_MAX = 1 << 20,
+    RESPONSE_MAX = 1 << 20,
     RETRY_AFTER_MAX_S = 3600,
-    LOOK_MS = 100 /* between looks at `cancel`, while all connections are in use */
+    /* interval between checks for cancellation while all connections are in use */
+    CANCEL_POLL_MS = 100
 };
 
 struct remote {
     struct remote_options o;
     bool tls;
-    char *place;  /* "https://host:port": what messages name, as a path may hold a secret */
-    char *host;   /* of the header Host */
-    char *prefix; /* of all paths: "" or "/a/b" */
-    char *whole;  /* the address's own path and query: "/a/b/?c=d" */
+    char *origin; /* "https://host:port"; messages show only this, since a path may hold a secret */
+    char *host;   /* value of the Host header */
+    char *prefix; /* prefix of every request path: "" or "/a/b" */
+    char *default_target; /* the address's own path and query, such as "/a/b/?c=d" */
     pthread_mutex_t lock;
-    pthread_cond_t given_back;
+    pthread_cond_t connection_released;
     unsigned connections, n_idle;
-    CURL **idle; /* the one that was used last is the last */
+    CURL **idle; /* stack of idle handles, with the most recently used on top */
 };
 
-/* ---- opening ------------------------------------------------------------------------------------ */
+/* ---- opening
+ * ------------------------------------------------------------------------------------ */
 
 static pthread_once_t curl_once = PTHREAD_ONCE_INIT;
-static CURLcode curl_begun;
-static void begin_curl(void)
+static CURLcode curl_init_result;
+static void init_curl(void)
 {
-    curl_begun = curl_global_init(CURL_GLOBAL_DEFAULT);
+    curl_init_result = curl_global_init(CURL_GLOBAL_DEFAULT);
 }
 
 const char *remote_get_system_ca_file(void)
 {
-    pthread_once(&curl_once, begin_curl);
+    pthread_once(&curl_once, init_curl);
     const char *file = curl_version_info(CURLVERSION_NOW)->cainfo;
     return file != NULL ? file : "/etc/ssl/certs/ca-certificates.crt";
 }
 
-/* Settings that nobody made come as "". */
-static char *copy(const char *s)
+/* Returns a copy of an option's string, or NULL if it is NULL or "", as unset settings are. */
+static char *copy_option(const char *s)
 {
     return s != NULL && s[0] != '\0' ? xstrdup(s) : NULL;
 }
 
-static char *part(CURLU *u, CURLUPart which)
+static char *url_part(CURLU *u, CURLUPart which)
 {
     char *p = NULL, *out;
     curl_url_get(u, which, &p, 0);
@@ -68,40 +71,40 @@ static char *part(CURLU *u, CURLUPart which)
     return out;
 }
 
-/* Takes the address apart. NULL, or what is wrong with it. */
-static const char *take_address(struct remote *r, const char *address)
+/* Parses the address into r. Returns NULL on success, or a static error message. */
+static const char *parse_address(struct remote *r, const char *address)
 {
     CURLU *u = curl_url();
-    const char *why = NULL;
+    const char *err = NULL;
     char *scheme = NULL, *host = NULL, *port = NULL, *query = NULL, *fragment = NULL, *user = NULL;
     if (u == NULL || address == NULL || curl_url_set(u, CURLUPART_URL, address, 0) != CURLUE_OK) {
-        why = "the address is no URL, such as https://host:port/path";
+        err = "the address is no URL, such as https://host:port/path";
     } else {
-        scheme = part(u, CURLUPART_SCHEME);
-        host = part(u, CURLUPART_HOST);
-        port = part(u, CURLUPART_PORT);
-        query = part(u, CURLUPART_QUERY);
-        fragment = part(u, CURLUPART_FRAGMENT);
-        user = part(u, CURLUPART_USER);
-        r->prefix = part(u, CURLUPART_PATH);
+        scheme = url_part(u, CURLUPART_SCHEME);
+        host = url_part(u, CURLUPART_HOST);
+        port = url_part(u, CURLUPART_PORT);
+        query = url_part(u, CURLUPART_QUERY);
+        fragment = url_part(u, CURLUPART_FRAGMENT);
+        user = url_part(u, CURLUPART_USER);
+        r->prefix = url_part(u, CURLUPART_PATH);
         r->tls = strcmp(scheme, "https") == 0;
         if (!r->tls && strcmp(scheme, "http") != 0) {
-            why = "the address must begin with https:// or http://";
+            err = "the address must begin with https:// or http://";
         } else if (user[0] != '\0') {
-            why = "the address has a user in it: give user and secret apart from it";
+            err = "the address has a user in it: give user and secret apart from it";
         } else if (fragment[0] != '\0' || (query[0] != '\0' && r->o.service != NULL)) {
-            why = "the address must end with its path";
+            err = "the address must end with its path";
         }
     }
-    if (why == NULL) {
+    if (err == NULL) {
         size_t n = strlen(host) + strlen(port) + 16;
         r->host = xmalloc(n);
-        r->place = xmalloc(n);
+        r->origin = xmalloc(n);
         snprintf(r->host, n, "%s%s%s", host, port[0] != '\0' ? ":" : "", port);
-        snprintf(r->place, n, "%s://%s", scheme, r->host);
+        snprintf(r->origin, n, "%s://%s", scheme, r->host);
         n = strlen(r->prefix) + strlen(query) + 2;
-        r->whole = xmalloc(n);
-        snprintf(r->whole, n, "%s%s%s", r->prefix, query[0] != '\0' ? "?" : "", query);
+        r->default_target = xmalloc(n);
+        snprintf(r->default_target, n, "%s%s%s", r->prefix, query[0] != '\0' ? "?" : "", query);
         n = strlen(r->prefix);
         while (n > 0 && r->prefix[n - 1] == '/') {
             r->prefix[--n] = '\0';
@@ -114,37 +117,37 @@ static const char *take_address(struct remote *r, const char *address)
     free(fragment);
     free(user);
     curl_url_cleanup(u);
-    return why;
+    return err;
 }
 
-int remote_open(const struct remote_options *o, struct remote **out, const char **why)
+int remote_open(const struct remote_options *o, struct remote **out, const char **err)
 {
     *out = NULL;
-    pthread_once(&curl_once, begin_curl);
-    if (curl_begun != CURLE_OK) {
-        *why = "libcurl cannot start";
+    pthread_once(&curl_once, init_curl);
+    if (curl_init_result != CURLE_OK) {
+        *err = "libcurl cannot start";
         return SLUICE_E_INTERNAL;
     }
     struct remote *r = xcalloc(1, sizeof *r);
     pthread_mutex_init(&r->lock, NULL);
-    pthread_cond_init(&r->given_back, NULL);
+    pthread_cond_init(&r->connection_released, NULL);
     r->o = (struct remote_options){
-        .user = copy(o->user),
-        .secret = copy(o->secret),
-        .region = copy(o->region != NULL && o->region[0] != '\0' ? o->region : "us-east-1"),
-        .service = copy(o->service),
-        .ca = copy(o->ca),
+        .user = copy_option(o->user),
+        .secret = copy_option(o->secret),
+        .region = copy_option(o->region != NULL && o->region[0] != '\0' ? o->region : "us-east-1"),
+        .service = copy_option(o->service),
+        .ca = copy_option(o->ca),
         .no_verify = o->no_verify,
         .connect_ms = o->connect_ms > 0 ? o->connect_ms : CONNECT_MS,
         .timeout_ms = o->timeout_ms > 0 ? o->timeout_ms : TIMEOUT_MS,
         .connections_max = o->connections_max > 0 ? o->connections_max : CONNECTIONS_MAX,
     };
     r->idle = xcalloc(r->o.connections_max, sizeof *r->idle);
-    *why = take_address(r, o->address);
-    if (*why == NULL && r->o.service != NULL && (r->o.user == NULL || r->o.secret == NULL)) {
-        *why = "requests to this service are signed: access key and secret key are needed";
+    *err = parse_address(r, o->address);
+    if (*err == NULL && r->o.service != NULL && (r->o.user == NULL || r->o.secret == NULL)) {
+        *err = "requests to this service are signed: access key and secret key are needed";
     }
-    if (*why != NULL) {
+    if (*err != NULL) {
         remote_close(r);
         return SLUICE_E_INVALID;
     }
@@ -164,22 +167,23 @@ void remote_close(struct remote *r)
     if (r->o.secret != NULL) {
         explicit_bzero((char *)(uintptr_t)r->o.secret, strlen(r->o.secret));
     }
-    const char *const texts[] = {r->o.user, r->o.secret, r->o.region, r->o.service, r->o.ca,
-                                 r->place,  r->host,     r->prefix,   r->whole};
+    const char *const texts[] = {r->o.user, r->o.secret, r->o.region, r->o.service,     r->o.ca,
+                                 r->origin, r->host,     r->prefix,   r->default_target};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         free((char *)(uintptr_t)texts[i]);
     }
     free(r->idle);
-    pthread_cond_destroy(&r->given_back);
+    pthread_cond_destroy(&r->connection_released);
     pthread_mutex_destroy(&r->lock);
     free(r);
 }
 
-/* ---- connections -------------------------------------------------------------------------------- */
+/* ---- connections
+ * -------------------------------------------------------------------------------- */
 
-struct call {
+struct remote_transfer {
     const struct remote_request *q;
-    struct answer_gather gather;
+    struct response_builder builder;
 };
 
 static bool cancelled(const struct remote_request *q)
@@ -188,44 +192,45 @@ static bool cancelled(const struct remote_request *q)
            (q->cancelled != NULL && q->cancelled(q->user));
 }
 
-/* In LOOK_MS. */
-static struct timespec soon(void)
+/* Returns the time CANCEL_POLL_MS from now, for pthread_cond_timedwait(). */
+static struct timespec next_poll_time(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_REALTIME, &t);
-    t.tv_nsec += LOOK_MS * 1000000;
+    t.tv_nsec += CANCEL_POLL_MS * 1000000;
     return (struct timespec){t.tv_sec + t.tv_nsec / 1000000000, t.tv_nsec % 1000000000};
 }
 
-/* Waits while all are in use. NULL: the time is up, or the call was cancelled. */
-static CURL *take_connection(struct remote *r, const struct remote_request *q, uint32_t ms)
+/* Returns an idle or new libcurl handle, waiting up to ms while all are in use. Returns NULL on
+ * timeout or cancellation. */
+static CURL *acquire_connection(struct remote *r, const struct remote_request *q, uint32_t ms)
 {
     CURL *c = NULL;
-    bool mine = true;
+    bool available = true;
     pthread_mutex_lock(&r->lock);
     for (uint32_t waited = 0; r->n_idle == 0 && r->connections == r->o.connections_max;
-         waited += LOOK_MS) {
+         waited += CANCEL_POLL_MS) {
         if (waited >= ms || cancelled(q)) {
-            mine = false;
+            available = false;
             break;
         }
-        struct timespec until = soon();
-        pthread_cond_timedwait(&r->given_back, &r->lock, &until);
+        struct timespec until = next_poll_time();
+        pthread_cond_timedwait(&r->connection_released, &r->lock, &until);
     }
-    if (mine && r->n_idle > 0) {
+    if (available && r->n_idle > 0) {
         c = r->idle[--r->n_idle];
-    } else if (mine && (c = curl_easy_init()) != NULL) {
+    } else if (available && (c = curl_easy_init()) != NULL) {
         r->connections++;
     }
     pthread_mutex_unlock(&r->lock);
     return c;
 }
 
-static void give_back(struct remote *r, CURL *c)
+static void release_connection(struct remote *r, CURL *c)
 {
     pthread_mutex_lock(&r->lock);
     r->idle[r->n_idle++] = c;
-    pthread_cond_signal(&r->given_back);
+    pthread_cond_signal(&r->connection_released);
     pthread_mutex_unlock(&r->lock);
 }
 
@@ -238,33 +243,39 @@ void remote_close_idle(struct remote *r)
     pthread_mutex_unlock(&r->lock);
 }
 
-static size_t take_body(char *data, size_t size, size_t n, void *arg)
+static size_t on_body(char *data, size_t size, size_t n, void *arg)
 {
     (void)size;
-    return answer_body(&((struct call *)arg)->gather, data, n) ? n : CURL_WRITEFUNC_ERROR;
+    return response_add_body(&((struct remote_transfer *)arg)->builder, data, n)
+               ? n
+               : CURL_WRITEFUNC_ERROR;
 }
 
-static size_t take_header(char *line, size_t size, size_t n, void *arg)
+static size_t on_header(char *line, size_t size, size_t n, void *arg)
 {
     (void)size;
-    return answer_header(&((struct call *)arg)->gather, line, n) ? n : CURL_WRITEFUNC_ERROR;
+    return response_add_header(&((struct remote_transfer *)arg)->builder, line, n)
+               ? n
+               : CURL_WRITEFUNC_ERROR;
 }
 
-static int watch(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
 {
     (void)a, (void)b, (void)c, (void)d;
-    return cancelled(((struct call *)arg)->q);
+    return cancelled(((struct remote_transfer *)arg)->q);
 }
 
-/* ---- calls ---------------------------------------------------------------------------------------- */
+/* ---- calls
+ * ---------------------------------------------------------------------------------------- */
 
-static bool one_line(const char *s)
+static bool is_single_line(const char *s)
 {
     return s == NULL || strpbrk(s, "\r\n") == NULL;
 }
 
-/* What would make another request of it: users' text goes into paths, queries and headers. */
-static const char *what_is_wrong(const struct remote_request *q)
+/* Checks the path, query and headers, which may contain user input, for characters that would alter
+ * the request. Returns NULL if they are safe, or a static error message. */
+static const char *validate_request(const struct remote_request *q)
 {
     if (q->path != NULL && (q->path[0] != '/' || strpbrk(q->path, "?# \r\n") != NULL)) {
         return "the request's path is not encoded";
@@ -273,7 +284,7 @@ static const char *what_is_wrong(const struct remote_request *q)
         return "the request's query is not encoded";
     }
     for (size_t i = 0; i < q->n_headers; i++) {
-        if (!one_line(q->headers[i].name) || !one_line(q->headers[i].value)) {
+        if (!is_single_line(q->headers[i].name) || !is_single_line(q->headers[i].value)) {
             return "a header of the request has a line feed in it";
         }
     }
@@ -294,20 +305,22 @@ static void add_header(struct curl_slist **list, const char *name, const char *v
     *list = longer;
 }
 
-static struct curl_slist *all_headers(struct remote *r, const struct remote_request *q,
-                                      const char *path, const char **why)
+static struct curl_slist *build_headers(struct remote *r, const struct remote_request *q,
+                                        const char *path, const char **err)
 {
-    struct curl_slist *list = curl_slist_append(NULL, "Expect:"); /* servers make us wait for it */
+    /* avoid waiting for 100 Continue */
+    struct curl_slist *list = curl_slist_append(NULL, "Expect:");
     bool typed = false;
     for (size_t i = 0; i < q->n_headers; i++) {
         typed = typed || strcasecmp(q->headers[i].name, "content-type") == 0;
         add_header(&list, q->headers[i].name, q->headers[i].value);
     }
     if (!typed) {
-        list = curl_slist_append(list, "Content-Type:"); /* libcurl would call it a form */
+        /* suppress libcurl's default, the form content type */
+        list = curl_slist_append(list, "Content-Type:");
     }
     if (r->o.service != NULL) {
-        struct remote_header signs[SIGN_HEADERS];
+        struct remote_header signature_headers[SIGN_HEADERS];
         char text[SIGN_TEXT];
         const struct sign_request s = {
             .method = q->method,
@@ -325,31 +338,32 @@ static struct curl_slist *all_headers(struct remote *r, const struct remote_requ
             .tls = r->tls,
             .now_s = (uint64_t)time(NULL),
         };
-        if (!sign_request(&s, signs, text)) {
-            *why = "the request is too large to be signed";
+        if (!sign_request(&s, signature_headers, text)) {
+            *err = "the request is too large to be signed";
             return list;
         }
         for (size_t i = 0; i < SIGN_HEADERS; i++) {
-            add_header(&list, signs[i].name, signs[i].value);
+            add_header(&list, signature_headers[i].name, signature_headers[i].value);
         }
     }
     add_header(&list, "Host", r->host);
     return list;
 }
 
-static void prepare(struct remote *r, CURL *c, struct call *call, const char *url,
-                    struct curl_slist *headers, char error[CURL_ERROR_SIZE])
+static void configure_handle(struct remote *r, CURL *c, struct remote_transfer *call,
+                             const char *url, struct curl_slist *headers,
+                             char error[CURL_ERROR_SIZE])
 {
     const struct remote_request *q = call->q;
-    curl_easy_reset(c); /* its connection stays */
+    curl_easy_reset(c); /* keeps the connection open */
     curl_easy_setopt(c, CURLOPT_URL, url);
     curl_easy_setopt(c, CURLOPT_PATH_AS_IS, 1L);
     curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, 0L); /* credentials go to this server alone */
+    curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, 0L); /* never send credentials to another server */
     curl_easy_setopt(c, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(c, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
     curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* a name server that hangs is not waited for */
+    curl_easy_setopt(c, CURLOPT_QUICK_EXIT, 1L); /* do not wait for a hanging DNS lookup */
     curl_easy_setopt(c, CURLOPT_ERRORBUFFER, error);
     curl_easy_setopt(c, CURLOPT_USERAGENT, "sluice/" SLUICE_VERSION);
     curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers);
@@ -357,11 +371,11 @@ static void prepare(struct remote *r, CURL *c, struct call *call, const char *ur
     curl_easy_setopt(c, CURLOPT_TIMEOUT_MS,
                      (long)(q->timeout_ms > 0 ? q->timeout_ms : r->o.timeout_ms));
     curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
-    curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, watch);
+    curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(c, CURLOPT_XFERINFODATA, call);
-    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, take_body);
+    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(c, CURLOPT_WRITEDATA, call);
-    curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, take_header);
+    curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
     curl_easy_setopt(c, CURLOPT_HEADERDATA, call);
     curl_easy_setopt(c, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, r->o.no_verify ? 0L : 1L);
@@ -369,7 +383,8 @@ static void prepare(struct remote *r, CURL *c, struct call *call, const char *ur
     if (r->o.ca != NULL) {
         struct curl_blob ca = {.data = (void *)(uintptr_t)r->o.ca, .len = strlen(r->o.ca)};
         curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &ca);
-        curl_easy_setopt(c, CURLOPT_CAPATH, NULL); /* not the system's as well */
+        /* do not also trust the system's CA certificates */
+        curl_easy_setopt(c, CURLOPT_CAPATH, NULL);
     }
     if (r->o.service == NULL && r->o.user != NULL) {
         curl_easy_setopt(c, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
@@ -387,8 +402,8 @@ static void prepare(struct remote *r, CURL *c, struct call *call, const char *ur
     curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, q->method);
 }
 
-__attribute__((format(printf, 3, 4))) static int failed(struct remote_answer *a, int code,
-                                                        const char *format, ...)
+__attribute__((format(printf, 3, 4))) static int fail_call(struct remote_response *a, int code,
+                                                           const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -401,73 +416,76 @@ __attribute__((format(printf, 3, 4))) static int failed(struct remote_answer *a,
     return code;
 }
 
-/* A code of sluice_error, and the reason in words. */
-static int explain(struct remote *r, CURL *c, CURLcode code, const struct call *call,
-                   const char *error)
+/* Writes the message for a libcurl error to the response. Returns the matching SLUICE_E_ code. */
+static int map_curl_error(struct remote *r, CURL *c, CURLcode code,
+                          const struct remote_transfer *call, const char *error)
 {
-    struct remote_answer *a = call->gather.a;
+    struct remote_response *a = call->builder.a;
     curl_off_t begun = 0;
     long os = 0;
     curl_easy_getinfo(c, CURLINFO_PRETRANSFER_TIME_T, &begun);
     curl_easy_getinfo(c, CURLINFO_OS_ERRNO, &os);
     a->received = begun > 0;
-    if (call->gather.too_large) {
-        return failed(a, SLUICE_E_TOO_LARGE, "%s: the answer is larger than %zu bytes", r->place,
-                      call->gather.max);
+    if (call->builder.too_large) {
+        return fail_call(a, SLUICE_E_TOO_LARGE, "%s: the answer is larger than %zu bytes",
+                         r->origin, call->builder.max);
     }
     switch (code) {
     case CURLE_ABORTED_BY_CALLBACK:
-        return failed(a, SLUICE_E_SHUTTING_DOWN, "%s: the request was ended", r->place);
+        return fail_call(a, SLUICE_E_SHUTTING_DOWN, "%s: the request was ended", r->origin);
     case CURLE_OPERATION_TIMEDOUT:
         return a->received
-                   ? failed(a, SLUICE_E_TIMEOUT, "%s: no whole answer in time", r->place)
-                   : failed(a, SLUICE_E_NO_CONNECTION, "%s: no connection in time", r->place);
+                   ? fail_call(a, SLUICE_E_TIMEOUT, "%s: no whole answer in time", r->origin)
+                   : fail_call(a, SLUICE_E_NO_CONNECTION, "%s: no connection in time", r->origin);
     case CURLE_COULDNT_RESOLVE_HOST:
-        return failed(a, SLUICE_E_NO_CONNECTION, "%s: the name of the host is not known", r->place);
+        return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: the name of the host is not known",
+                         r->origin);
     case CURLE_COULDNT_RESOLVE_PROXY:
-        return failed(a, SLUICE_E_NO_CONNECTION, "%s: the name of the proxy is not known",
-                      r->place);
+        return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: the name of the proxy is not known",
+                         r->origin);
     case CURLE_COULDNT_CONNECT:
-        return failed(a, SLUICE_E_NO_CONNECTION, "%s: %s", r->place,
-                      os != 0 ? strerrordesc_np((int)os) : "no connection");
+        return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: %s", r->origin,
+                         os != 0 ? strerrordesc_np((int)os) : "no connection");
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_CONNECT_ERROR:
     case CURLE_SSL_CACERT_BADFILE:
     case CURLE_SSL_CERTPROBLEM:
-        return failed(a, SLUICE_E_UNAUTHENTICATED, "%s: no TLS: %.150s", r->place,
-                      error[0] != '\0' ? error : curl_easy_strerror(code));
+        return fail_call(a, SLUICE_E_UNAUTHENTICATED, "%s: no TLS: %.150s", r->origin,
+                         error[0] != '\0' ? error : curl_easy_strerror(code));
     case CURLE_GOT_NOTHING:
     case CURLE_PARTIAL_FILE:
     case CURLE_RECV_ERROR:
     case CURLE_SEND_ERROR:
-        return failed(a, SLUICE_E_NO_CONNECTION,
-                      "%s: the connection ended before the answer was whole", r->place);
+        return fail_call(a, SLUICE_E_NO_CONNECTION,
+                         "%s: the connection ended before the answer was whole", r->origin);
     default:
-        return failed(a, SLUICE_E_NO_CONNECTION, "%s: %.150s", r->place,
-                      error[0] != '\0' ? error : curl_easy_strerror(code));
+        return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: %.150s", r->origin,
+                         error[0] != '\0' ? error : curl_easy_strerror(code));
     }
 }
 
-/* Sends it and waits for its answer, on this connection. */
+/* Sends the request on the handle c and waits for the response. Returns 0 or a SLUICE_E_ code. */
 static int send_and_wait(struct remote *r, CURL *c, const struct remote_request *q,
-                         struct remote_answer *a)
+                         struct remote_response *a)
 {
-    const char *query = q->query != NULL ? q->query : "", *why = NULL;
-    size_t place = strlen(r->place);
-    size_t n = place + strlen(r->prefix) + strlen(q->path != NULL ? q->path : r->whole) + 1;
+    const char *query = q->query != NULL ? q->query : "", *err = NULL;
+    size_t origin_len = strlen(r->origin);
+    size_t n =
+        origin_len + strlen(r->prefix) + strlen(q->path != NULL ? q->path : r->default_target) + 1;
     char *url = xmalloc(n + 1 + strlen(query)), error[CURL_ERROR_SIZE] = "";
-    n = (size_t)snprintf(url, n, "%s%s%s", r->place, q->path != NULL ? r->prefix : "",
-                         q->path != NULL ? q->path : r->whole);
-    struct curl_slist *headers = all_headers(r, q, url + place, &why);
+    n = (size_t)snprintf(url, n, "%s%s%s", r->origin, q->path != NULL ? r->prefix : "",
+                         q->path != NULL ? q->path : r->default_target);
+    struct curl_slist *headers = build_headers(r, q, url + origin_len, &err);
     if (query[0] != '\0') {
         snprintf(url + n, strlen(query) + 2, "?%s", query);
     }
     int status = 0;
-    if (why != NULL) {
-        status = failed(a, SLUICE_E_INVALID, "%s: %s", r->place, why);
+    if (err != NULL) {
+        status = fail_call(a, SLUICE_E_INVALID, "%s: %s", r->origin, err);
     } else {
-        struct call call = {q, {.a = a, .max = q->answer_max > 0 ? q->answer_max : ANSWER_MAX}};
-        prepare(r, c, &call, url, headers, error);
+        struct remote_transfer call = {
+            q, {.a = a, .max = q->response_max > 0 ? q->response_max : RESPONSE_MAX}};
+        configure_handle(r, c, &call, url, headers, error);
         CURLcode code = curl_easy_perform(c);
         if (code == CURLE_OK) {
             long http = 0;
@@ -478,32 +496,32 @@ static int send_and_wait(struct remote *r, CURL *c, const struct remote_request 
             a->received = true;
             a->retry_after_ms =
                 retry_after_s <= 0 ? 0 : min_u64((uint64_t)retry_after_s, RETRY_AFTER_MAX_S) * 1000;
-            answer_body(&call.gather, "", 0); /* so that there is one */
+            response_add_body(&call.builder, "", 0); /* ensure that the body is not NULL */
         } else {
-            status = explain(r, c, code, &call, error);
+            status = map_curl_error(r, c, code, &call, error);
         }
-        curl_easy_reset(c); /* nothing in it points here any more */
+        curl_easy_reset(c); /* drop the handle's pointers to local variables */
     }
     curl_slist_free_all(headers);
     free(url);
     return status;
 }
 
-int remote_call(struct remote *r, const struct remote_request *q, struct remote_answer *a)
+int remote_call(struct remote *r, const struct remote_request *q, struct remote_response *a)
 {
-    *a = (struct remote_answer){0};
-    const char *why = what_is_wrong(q);
-    if (why != NULL) {
-        return failed(a, SLUICE_E_INVALID, "%s: %s", r->place, why);
+    *a = (struct remote_response){0};
+    const char *err = validate_request(q);
+    if (err != NULL) {
+        return fail_call(a, SLUICE_E_INVALID, "%s: %s", r->origin, err);
     }
-    CURL *c = take_connection(r, q, q->timeout_ms > 0 ? q->timeout_ms : r->o.timeout_ms);
+    CURL *c = acquire_connection(r, q, q->timeout_ms > 0 ? q->timeout_ms : r->o.timeout_ms);
     if (c == NULL) {
         return cancelled(q)
-                   ? failed(a, SLUICE_E_SHUTTING_DOWN, "%s: the request was ended", r->place)
-                   : failed(a, SLUICE_E_TIMEOUT, "%s: all %u connections are in use", r->place,
-                            r->o.connections_max);
+                   ? fail_call(a, SLUICE_E_SHUTTING_DOWN, "%s: the request was ended", r->origin)
+                   : fail_call(a, SLUICE_E_TIMEOUT, "%s: all %u connections are in use", r->origin,
+                               r->o.connections_max);
     }
     int status = send_and_wait(r, c, q, a);
-    give_back(r, c);
+    release_connection(r, c);
     return status;
 }

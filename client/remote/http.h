@@ -1,10 +1,12 @@
-/* http.h: requests to servers outside the cluster: stores, functions, endpoints.
+/* http.h: HTTP requests to servers outside the cluster, such as object stores, functions and
+ * endpoints.
  *
- * A remote is one server with its connections. remote_call() blocks the calling thread; any number of
- * threads may call at the same time, each on a connection of its own. Stands on libcurl, which knows
- * proxies, TLS and how to use connections again. The process must ignore SIGPIPE.
+ * A remote is one server and a pool of connections to it. remote_call() blocks. Any number of
+ * threads may call it concurrently, each on its own connection. libcurl handles proxies, TLS and
+ * connection reuse. The process must ignore SIGPIPE.
  *
- * Requests go to this server alone: a redirect is an answer like any other, and nobody follows it. */
+ * Requests go only to the configured server: redirects are returned to the caller and never
+ * followed. */
 #ifndef SLUICE_REMOTE_HTTP_H
 #define SLUICE_REMOTE_HTTP_H
 
@@ -15,23 +17,26 @@
 
 struct remote;
 
-/* Texts may be NULL or "" for their default. */
+/* Options of a remote. A string that is NULL or "" selects its default. */
 struct remote_options {
-    /* URL: http or https, host, port, and a path that stands before all others. A query is for requests
-     * without a path of their own. */
+    /* Base URL: http or https, host, port, and a path that prefixes every request's path. A query
+     * string applies only to requests without a path. */
     const char *address;
-    const char *user, *secret; /* of Basic authentication, or the keys of AWS's signature */
-    const char *region;        /* of the signature; us-east-1 */
-    const char *service;       /* of the signature, "s3"; without it requests are not signed */
-    const char *ca;            /* PEM, not a file; the authorities of the system */
-    bool no_verify;            /* accept any certificate of an https server */
-    uint32_t connect_ms;       /* 0: 5,000 */
-    uint32_t timeout_ms;       /* a whole request; 0: 60,000 */
-    uint32_t connections_max;  /* further calls wait; 0: 64 */
+    /* Basic authentication credentials, or the access key and secret key for SigV4 */
+    const char *user, *secret;
+    const char *region;  /* SigV4 region; default us-east-1 */
+    const char *service; /* SigV4 service name, such as "s3"; if unset, requests are not signed */
+    const char *ca;      /* CA certificates as PEM text, not a path; default: the system's */
+    bool no_verify;      /* accept any certificate of an https server */
+    uint32_t connect_ms; /* connection timeout; 0 means 5,000 */
+    uint32_t timeout_ms; /* timeout for a whole request; 0 means 60,000 */
+    /* maximum concurrent connections, beyond which calls wait; 0 means 64 */
+    uint32_t connections_max;
 };
-/* Copies the options; no I/O. 0, or SLUICE_E_INVALID with why (static text). */
-int remote_open(const struct remote_options *o, struct remote **out, const char **why);
-/* No call may be under way. */
+/* Creates a remote from a copy of the options, without any I/O. Returns 0, or a SLUICE_E_ code
+ * (INVALID for bad options) with a static message in *err. */
+int remote_open(const struct remote_options *o, struct remote **out, const char **err);
+/* Closes the connections and frees the remote. No call may be in flight. */
 void remote_close(struct remote *r);
 /* Closes the connections that no call is using. Any thread. */
 void remote_close_idle(struct remote *r);
@@ -44,37 +49,44 @@ struct remote_header {
 };
 
 struct remote_request {
-    const char *method; /* "GET" */
-    const char *path;   /* encoded, with a leading '/'; NULL: all that the address has */
-    const char *
-        query; /* encoded, without '?'; NULL: none. Of signed ones: names in order, each with '=' */
+    const char *method; /* HTTP method, such as "GET" */
+    /* URL-encoded, with a leading '/'; NULL to use the address's path and query */
+    const char *path;
+    /* URL-encoded, without '?', or NULL. If signed: sorted by name, each with '='. */
+    const char *query;
     const struct remote_header *headers;
     size_t n_headers;
     const void *body;
     size_t body_len;
-    size_t answer_max;             /* bytes of the answer's body; more is an error; 0: 1 MiB */
-    uint32_t timeout_ms;           /* 0: the remote's */
-    const atomic_bool *cancel;     /* true: the call ends soon; NULL: it cannot be ended */
-    bool (*cancelled)(void *user); /* the same, asked some times a second; may be NULL */
+    /* maximum size of the response body, beyond which the call fails; 0 means 1 MiB */
+    size_t response_max;
+    uint32_t timeout_ms;       /* 0 to use the remote's timeout */
+    const atomic_bool *cancel; /* optional flag that aborts the call soon after it is set */
+    /* optional callback, polled several times a second; returns true to abort the call */
+    bool (*cancelled)(void *user);
     void *user;
 };
 
-struct remote_answer {
-    int status;      /* HTTP's; 0: there was no whole answer */
-    bool received;   /* without an answer: the server may have received the request */
-    char error[256]; /* without an answer: why, in words */
-    uint8_t *body;   /* ended by a NUL that body_len does not count */
+struct remote_response {
+    int status;      /* HTTP status; 0 if no complete response arrived */
+    bool received;   /* if status is 0: whether the server may have received the request */
+    char error[256]; /* if status is 0: the error message */
+    uint8_t *body;   /* NUL-terminated; body_len does not count the NUL */
     size_t body_len;
-    uint64_t retry_after_ms; /* what the server asked for, up to an hour; 0: nothing */
-    char *headers;           /* "name: value\n" each, names in lower case */
+    uint64_t retry_after_ms; /* the server's Retry-After, capped at one hour; 0 if absent */
+    char *headers;           /* one "name: value\n" per header, with names in lower case */
 };
-/* 0: there is an answer, of whatever status. Else SLUICE_E_TIMEOUT, _NO_CONNECTION, _TOO_LARGE, _UNAUTHENTICATED
- * (TLS), _SHUTTING_DOWN (cancelled) or _INVALID (path, query or a header would make another request of it).
- * remote_answer_free() is needed in any case. Never tries again by itself, but for a connection that was idle
- * and that the server closes before it answers anything. */
-int remote_call(struct remote *r, const struct remote_request *q, struct remote_answer *a);
-void remote_answer_free(struct remote_answer *a);
-/* The value of a header, in the answer; NULL: it has none. *len: without the line's end. */
-const char *remote_answer_header(const struct remote_answer *a, const char *name, size_t *len);
+/* Sends a request and waits for the response. The caller must call remote_response_free() in all
+ * cases. Never retries, except when the server closes a reused idle connection before it sends
+ * anything.
+ *
+ * Returns 0 if a response arrived, whatever its status. Otherwise returns SLUICE_E_TIMEOUT,
+ * _NO_CONNECTION, _TOO_LARGE, _UNAUTHENTICATED (TLS failure), _SHUTTING_DOWN (cancelled) or
+ * _INVALID (the path, query or a header has characters that would alter the request). */
+int remote_call(struct remote *r, const struct remote_request *q, struct remote_response *a);
+void remote_response_free(struct remote_response *a);
+/* Returns the value of the response header `name` (in lower case), or NULL if it is absent. The
+ * value is not NUL-terminated; *len is its length. */
+const char *remote_response_header(const struct remote_response *a, const char *name, size_t *len);
 
 #endif

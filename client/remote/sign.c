@@ -1,5 +1,5 @@
-/* sign.c: see sign.h. Requests of ours are in canonical form but for their headers, which are sorted
- * here. server/aws/aws_canonical.c brings any request of others into it. */
+/* sign.c: see sign.h. Outgoing requests are already in canonical form except for their headers,
+ * which are sorted here. server/aws/aws_canonical.c canonicalizes arbitrary incoming requests. */
 #include "client/remote/sign.h"
 
 #include <ctype.h>
@@ -19,7 +19,8 @@ static void add_lower(struct strbuf *t, const char *s)
     }
 }
 
-/* Without blanks around it; several within it become one. */
+/* Appends a header value in canonical form: trimmed, with each run of whitespace reduced to one
+ * space. */
 static void add_value(struct strbuf *t, const char *v)
 {
     const char *end = v + strlen(v);
@@ -36,13 +37,13 @@ static void add_value(struct strbuf *t, const char *v)
     }
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_header_names(const void *a, const void *b)
 {
     const struct remote_header *x = a, *y = b;
     return strcasecmp(x->name, y->name);
 }
 
-static void digest(const void *p, size_t n, char out[SIGV4_HEX])
+static void hash_to_hex(const void *p, size_t n, char out[SIGV4_HEX])
 {
     uint8_t hash[CRYPT_HASH];
     crypt_hash(&(struct crypt_bytes){p, n}, 1, hash);
@@ -61,7 +62,7 @@ bool sign_request(const struct sign_request *q, struct remote_header headers[SIG
     if (s3 && q->tls) {
         snprintf(payload, sizeof payload, "UNSIGNED-PAYLOAD");
     } else {
-        digest(q->body, q->body_len, payload);
+        hash_to_hex(q->body, q->body_len, payload);
     }
 
     struct remote_header all[SIGN_HEADERS_MAX + 3];
@@ -72,9 +73,10 @@ bool sign_request(const struct sign_request *q, struct remote_header headers[SIG
     all[n++] = (struct remote_header){"host", q->host};
     all[n++] = (struct remote_header){"x-amz-date", stamp};
     all[n++] = (struct remote_header){"x-amz-content-sha256", payload};
-    qsort(all, n, sizeof all[0], by_name);
+    qsort(all, n, sizeof all[0], compare_header_names);
 
-    /* The path goes into it as it is sent at S3, and encoded once more elsewhere. */
+    /* For S3 the canonical request has the path as sent; for other services it is encoded once
+     * more. */
     struct strbuf canonical = {0}, names = {0};
     strbuf_puts(&canonical, q->method);
     strbuf_puts(&canonical, "\n");
@@ -97,7 +99,7 @@ bool sign_request(const struct sign_request *q, struct remote_header headers[SIG
     strbuf_add(&canonical, names.data, names.len);
     strbuf_puts(&canonical, "\n");
     strbuf_puts(&canonical, payload);
-    digest(canonical.data, canonical.len, hash);
+    hash_to_hex(canonical.data, canonical.len, hash);
     free(canonical.data);
 
     uint8_t key[CRYPT_KEY];

@@ -6,7 +6,7 @@
 
 enum { OUTPUTS_MIN = 64, BYTES_MIN = 16 << 10, KEEP_BYTES = 1 << 20 };
 
-void outputs_add(struct outputs *o, uint64_t position, const struct sluice_record *r)
+void outputs_add(struct transform_outputs *o, uint64_t position, const struct sluice_record *r)
 {
     size_t len = r->key_len + r->data_len;
     if (o->n == o->cap) {
@@ -18,12 +18,12 @@ void outputs_add(struct outputs *o, uint64_t position, const struct sluice_recor
         o->bytes_cap = o->len + len > twice ? o->len + len : twice;
         o->bytes = xrealloc(o->bytes, o->bytes_cap);
     }
-    struct output *p = &o->v[o->n++];
-    *p = (struct output){.position = position,
-                         .at = o->len,
-                         .key_len = (uint32_t)r->key_len,
-                         .data_len = (uint32_t)r->data_len,
-                         .own_hash = r->hash != NULL};
+    struct transform_output *p = &o->v[o->n++];
+    *p = (struct transform_output){.position = position,
+                                   .at = o->len,
+                                   .key_len = (uint32_t)r->key_len,
+                                   .data_len = (uint32_t)r->data_len,
+                                   .own_hash = r->hash != NULL};
     if (r->hash != NULL) {
         p->hash = *r->hash;
     } else {
@@ -36,7 +36,7 @@ void outputs_add(struct outputs *o, uint64_t position, const struct sluice_recor
     o->len += len;
 }
 
-void outputs_cut(struct outputs *o, size_t n)
+void outputs_truncate(struct transform_outputs *o, size_t n)
 {
     if (n < o->n) {
         o->len = o->v[n].at;
@@ -47,9 +47,9 @@ void outputs_cut(struct outputs *o, size_t n)
     }
 }
 
-void outputs_free(struct outputs *o)
+void outputs_free(struct transform_outputs *o)
 {
     free(o->v);
     free(o->bytes);
-    *o = (struct outputs){0};
+    *o = (struct transform_outputs){0};
 }

@@ -1,34 +1,37 @@
-/* outputs.h: what was made of a shard's records, in its order, until it is in the target. Pure. */
+/* outputs.h: ordered buffer of the records produced from one source shard, until they are written
+ * to the target. No I/O. */
 #ifndef SLUICE_OUTPUTS_H
 #define SLUICE_OUTPUTS_H
 
 #include "client/sluice.h"
 
-struct output {
-    /* Offset of the record that it was made of << OUTPUT_BITS | which of that record's outputs, from 1.
-     * So it rises, and is the same each time that the record is processed. */
+struct transform_output {
+    /* Source record's offset << OUTPUT_BITS | the output's number within that record, from 1.
+     * Positions increase, and are the same whenever the record is reprocessed. */
     uint64_t position;
     struct hash128 hash;
-    size_t at; /* its key, and the data behind that, in `bytes` */
+    size_t at; /* offset in `bytes` of the key, which the data follows */
     uint32_t data_len, key_len;
-    uint32_t next; /* the writer's: the next one for the same shard, counted from 1 */
-    bool own_hash; /* an explicit hash key, which is stored with the record */
-    bool done;     /* the writer's: it is in the target */
+    /* used by the writer: 1-based index of the next output for the same target shard */
+    uint32_t next;
+    bool own_hash; /* `hash` is an explicit hash key, stored with the record */
+    bool done;     /* used by the writer: the output is in the target */
 };
 enum { OUTPUT_BITS = 20 };
 
-struct outputs {
-    struct output *v;
+struct transform_outputs {
+    struct transform_output *v;
     uint8_t *bytes;
     size_t n, cap, len, bytes_cap;
 };
 
-/* Copies the record. */
-void outputs_add(struct outputs *o, uint64_t position, const struct sluice_record *r);
-void outputs_cut(struct outputs *o, size_t n); /* to its first n */
-void outputs_free(struct outputs *o);          /* empty again */
-/* Memory that it holds on to, more or less. */
-static inline size_t outputs_bytes(const struct outputs *o)
+/* Appends a copy of the record at the given position. */
+void outputs_add(struct transform_outputs *o, uint64_t position, const struct sluice_record *r);
+void outputs_truncate(struct transform_outputs *o, size_t n); /* keeps only the first n outputs */
+/* frees the memory and leaves the buffer empty and reusable */
+void outputs_free(struct transform_outputs *o);
+/* Returns the approximate memory used by the buffered outputs. */
+static inline size_t outputs_bytes(const struct transform_outputs *o)
 {
     return o->len + o->n * sizeof *o->v;
 }

@@ -1,10 +1,10 @@
-/* A consumer whose records become those of other streams.
+/* Setup of a transform: a consumer whose callbacks produce records for other streams.
  *
- *   pool of threads    process: the program's function puts outputs, which are gathered per shard
- *   loop "consumer"    writers of each shard bring them into the targets; then the call has ended, and the
- *                      consumer saves how far the shard is
+ *   pool threads       run the program's callback, whose outputs are buffered per shard
+ *   loop "consumer"    writes the outputs to the targets, then completes the callback, so that
+ *                      the consumer can checkpoint
  *
- * A thread that has gathered too much hands it over at once, and waits until it is written. */
+ * A thread whose buffer is full hands it to the loop immediately and blocks until it is written. */
 #include "client/transform/transform.h"
 
 #include <stdlib.h>
@@ -15,7 +15,7 @@ static const uint64_t BUFFERED_DEFAULT = 64 << 20;
 
 /* ---- options ---- */
 
-static bool reads(const char *streams, const char *target)
+static bool list_contains(const char *streams, const char *target)
 {
     size_t len = strlen(target);
     for (const char *p = streams; p != NULL; p = strchr(p, ',')) {
@@ -27,20 +27,21 @@ static bool reads(const char *streams, const char *target)
     return false;
 }
 
-static bool reads_one_of(const char *streams, const char *targets)
+static bool lists_intersect(const char *streams, const char *targets)
 {
     char *list = xstrdup(targets), *rest = list;
     bool found = false;
     for (const char *one; (one = strsep(&rest, ",")) != NULL;) {
-        found = found || reads(streams, one);
+        found = found || list_contains(streams, one);
     }
     free(list);
     return found;
 }
 
-/* Why these options cannot be; NULL: nothing of this layer is wrong. */
-static const char *fault(const struct sluice_transform_options *o,
-                         const struct transform_more *more)
+/* Validates the transform's own options, but not the consumer's. Returns an error message, or NULL
+ * if they are valid. */
+static const char *options_error(const struct sluice_transform_options *o,
+                                 const struct transform_more *more)
 {
     size_t targets = 1;
     for (const char *p = o->target; p != NULL && *p != '\0'; p++) {
@@ -53,7 +54,7 @@ static const char *fault(const struct sluice_transform_options *o,
         return "there may be 32 targets";
     }
     if (more == NULL && o->consumer.streams != NULL &&
-        reads_one_of(o->consumer.streams, o->target)) {
+        lists_intersect(o->consumer.streams, o->target)) {
         return "the target cannot be one of the streams that are read: it would never end";
     }
     if ((o->process != NULL) == (o->process_all != NULL)) {
@@ -81,9 +82,9 @@ static struct sluice_transform *transform_new(const struct sluice_transform_opti
         t->targets[t->n_targets++] = one;
     }
     t->pool = pool;
-    t->above = (struct consumer_above){
+    t->above = (struct consumer_hooks){
         .targets = t->targets, .n_targets = t->n_targets, .tips = more != NULL};
-    transform_above(&t->above);
+    transform_set_hooks(&t->above);
     return t;
 }
 
@@ -97,7 +98,7 @@ int transform_open_hosted(struct sluice_client *c, const struct sluice_transform
                           const struct transform_more *more, struct sluice_transform **out,
                           struct sluice_consumer **consumer)
 {
-    if (fault(o, more) != NULL) {
+    if (options_error(o, more) != NULL) {
         return SLUICE_E_INVALID;
     }
     struct sluice_transform *t = transform_new(o, more, more != NULL);
@@ -118,7 +119,7 @@ int transform_open(struct sluice_client *c, const struct sluice_transform_option
 
 int sluice_transform_start(const struct sluice_transform_options *o, struct sluice_transform **out)
 {
-    if (fault(o, NULL) != NULL) {
+    if (options_error(o, NULL) != NULL) {
         return SLUICE_E_INVALID;
     }
     struct sluice_transform *t = transform_new(o, NULL, true);
@@ -143,8 +144,8 @@ int sluice_transform_run(const struct sluice_transform_options *o)
     struct sluice_transform *t;
     int code = sluice_transform_start(o, &t);
     if (code != 0) {
-        const char *why = fault(o, NULL);
-        consumer_threads_refused(&o->consumer, code, why);
+        const char *err = options_error(o, NULL);
+        consumer_threads_report_start_error(&o->consumer, code, err);
         return code;
     }
     code = consumer_threads_run(t->threads);

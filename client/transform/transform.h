@@ -1,14 +1,15 @@
-/* transform.h: programs that make records of records, and write each of them exactly once.
+/* transform.h: stream-to-stream processing with exactly-once output.
  *
- * A program reads streams as a worker of an application, as client/consumer/consumer.h describes, and
- * says what shall be in another stream, the target. Workers may die, hang or lose their shards, nodes
- * may fail, and the streams may be split and merged meanwhile: what was made of a record is in the
- * target once, and what was made of a shard's records is there in their order, key by key.
+ * A program reads streams as a worker of an application (see client/consumer/consumer.h), and puts
+ * output records to another stream, the target. Each output is stored exactly once, and the outputs
+ * of one source shard keep their per-key order. This holds even if workers die, hang or lose their
+ * leases, nodes fail, or streams are resharded.
  *
  *     static int greet(struct sluice_consumer_shard *s, const struct sluice_consumer_record *r)
  *     {
  *         char text[100];
- *         int n = snprintf(text, sizeof text, "hello %.*s", (int)r->data_len, (const char *)r->data);
+ *         int n = snprintf(text, sizeof text, "hello %.*s", (int)r->data_len,
+ *                          (const char *)r->data);
  *         return sluice_transform_put(s, &(struct sluice_record){.data = text, .data_len = n});
  *     }
  *     int main(void)
@@ -18,14 +19,14 @@
  *             .target = "greetings", .process = greet});
  *     }
  *
- * What you have to do for it:
+ * Requirements:
  *
- *   - The same record always gives the same outputs, in the same order: a record that was processed by a
- *     worker that died is processed again, and what the target has already is left out by its number.
- *     So no clock, no random numbers, no look-ups whose answers change. If you change the program, stop
- *     its workers in order before you start the new ones.
- *   - The application does not stand still for longer than the target keeps its records.
- *   - Other effects of the function, as writes to a database, may happen more than once.
+ * - Processing must be deterministic: a record always gives the same outputs in the same order.
+ *   After a worker dies its records are reprocessed, and outputs that the target already has are
+ *   skipped by number. Do not use clocks, random numbers or lookups whose results change. To change
+ *   the program, stop its workers cleanly before starting the new ones.
+ * - The application must not stall for longer than the target's retention period.
+ * - Other side effects, such as database writes, may happen more than once.
  *
  * Errors are the codes of proto/error.h; 0 is success. */
 #ifndef SLUICE_TRANSFORM_H
@@ -39,69 +40,69 @@ extern "C" {
 
 struct sluice_transform;
 
-/* Outputs of one stored record. All records of an aggregate together count as one. */
+/* Limit on the outputs of one stored record. An aggregate counts as one record. */
 enum { SLUICE_TRANSFORM_OUTPUTS_MAX = (1 << 20) - 1 };
 
 struct sluice_transform_options {
-    /* As for any worker. process_records stays NULL, and checkpoints TIMED or EACH: a checkpoint is
-     * saved only when all outputs up to it are in the target. */
+    /* Options as for any consumer, except that process_records must be NULL and checkpoints TIMED
+     * or EACH. A checkpoint is saved only once all outputs before it are in the target. */
     struct sluice_consumer_options consumer;
-    const char *
-        target; /* the stream that is written to, or several: "large,small"; none of those that are read */
+    /* stream to write to, or a list such as "large,small"; must not be a source stream */
+    const char *target;
 
-    /* One of these two. Threads and failures are as for process_records of a consumer: never two calls
-     * for the same shard at a time; an answer other than 0 is a failure, and the call comes again after
-     * a pause.
+    /* Set either `process` or `process_all`. Both follow the rules of a consumer's process_records:
+     * calls for one shard never overlap, and a nonzero result is a failure that is retried after a
+     * backoff.
      *
-     * `process` gets one record after another, and puts what shall become of it. Outputs of a call that
-     * fails are dropped, those of the records before it are written. */
+     * `process` receives one record at a time and puts its outputs. If a call fails, its outputs
+     * are discarded, but those of earlier records are written. */
     int (*process)(struct sluice_consumer_shard *s, const struct sluice_consumer_record *r);
-    /* `process_all` gets a whole portion, for programs that work on many records at once. It calls
-     * sluice_transform_of() before it puts what comes of a record. */
+    /* `process_all` receives a whole batch. It calls sluice_transform_of() before putting each
+     * record's outputs. */
     int (*process_all)(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r);
 
-    uint64_t
-        buffered_bytes; /* outputs of all shards that are not written yet; 0: 64 MiB. Each shard
-                                may have 64 KiB in any case */
+    /* limit on unwritten outputs over all shards; 0: 64 MiB. Each shard may always buffer 64 KiB */
+    uint64_t buffered_bytes;
 };
 
-/* ---- in the functions above ---- */
+/* ---- for use in process and process_all ---- */
 
-/* Puts a record to the target; it is copied. Without a key (key_len 0) it gets that of the record that
- * it is made of. Its hash key decides about its shard, whatever the target's distribution is. Waits
- * while too much is unwritten.
+/* Copies a record and queues it for the target, blocking while too much is unwritten. With key_len
+ * 0 it gets the source record's key. Its hash key selects the shard, whatever the target's
+ * distribution is.
  *
- * Return its answer if it is not 0, unless you know better: SLUICE_E_TOO_LARGE (the record) and
- * SLUICE_E_INVALID (a key of more than 1,024 bytes, or no record is being processed) say that nothing
- * was put. SLUICE_E_LIMIT: more than SLUICE_TRANSFORM_OUTPUTS_MAX. After any other one the call fails,
- * whatever it answers. */
+ * The callback should normally return any error. SLUICE_E_TOO_LARGE (the record) and
+ * SLUICE_E_INVALID (a key over 1,024 bytes, or no current source record) only mean that nothing was
+ * put. After any other error the callback fails whatever it returns; SLUICE_E_LIMIT means more than
+ * SLUICE_TRANSFORM_OUTPUTS_MAX outputs. */
 int sluice_transform_put(struct sluice_consumer_shard *s, const struct sluice_record *r)
     __attribute__((warn_unused_result));
-/* What is put from now on goes to this one of the targets, counted from 0. Each call of the program's function
- * begins with the first. SLUICE_E_INVALID: there are fewer. */
+/* Selects the target, by zero-based index, for subsequent puts. Each callback starts with target 0.
+ * Returns 0, or SLUICE_E_INVALID if the index is out of range. */
 int sluice_transform_to(struct sluice_consumer_shard *s, unsigned target)
     __attribute__((warn_unused_result));
-/* In process_all: what is put from now on comes of that record of the portion. In the order of the
- * records; those without outputs may be left out. 0, or SLUICE_E_INVALID: one that comes before. */
+/* In process_all, sets the source record of subsequent puts. Records must be selected in order;
+ * those without outputs may be skipped. Returns 0, or SLUICE_E_INVALID if r precedes the current
+ * record. */
 int sluice_transform_of(struct sluice_consumer_shard *s, const struct sluice_consumer_record *r)
     __attribute__((warn_unused_result));
 
 /* ---- running ---- */
 
-/* Works until SIGINT or SIGTERM, as sluice_consumer_run() does. */
+/* Runs the transform until SIGINT or SIGTERM, like sluice_consumer_run(). */
 int sluice_transform_run(const struct sluice_transform_options *o);
 
-/* The same in the background, as sluice_consumer_start() and _stop(). */
+/* Start and stop a transform on background threads, like sluice_consumer_start() and _stop(). */
 int sluice_transform_start(const struct sluice_transform_options *o, struct sluice_transform **out);
 int sluice_transform_stop(struct sluice_transform *t);
 
 struct sluice_transform_stats {
     struct sluice_consumer_stats consumer;
-    uint64_t written,
-        written_bytes; /* outputs that are in the target by this program; keys and data */
-    uint64_t left_out; /* that were there already */
+    /* outputs that this process wrote, and the size of their keys and data */
+    uint64_t written, written_bytes;
+    uint64_t left_out; /* outputs skipped because the target already had them */
 };
-/* Any thread, before sluice_transform_stop(). */
+/* Copies the statistics. Any thread may call it before sluice_transform_stop(). */
 void sluice_transform_stats(struct sluice_transform *t, struct sluice_transform_stats *out);
 
 #ifdef __cplusplus

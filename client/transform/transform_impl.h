@@ -1,11 +1,12 @@
-/* transform_impl.h: a transformation on a loop of the caller's, for the simulator. */
+/* transform_impl.h: internal transform interfaces, for the simulator and for continuous queries. */
 #ifndef SLUICE_TRANSFORM_IMPL_H
 #define SLUICE_TRANSFORM_IMPL_H
 
 #include "client/transform/transform_host.h"
 
-/* The program's functions run on the client's loop and never wait, so outputs of one call are bounded by
- * what it puts. *consumer is ended and closed by sluice_consumer_end() and _close(); then *out is freed. */
+/* Opens a transform on the client's loop. Callbacks run there and cannot block, so buffered_bytes
+ * does not limit one call's outputs. To stop it, call sluice_consumer_end() and _close() on
+ * *consumer, then transform_free() on *out. */
 int transform_open(struct sluice_client *c, const struct sluice_transform_options *o,
                    struct sluice_transform **out, struct sluice_consumer **consumer);
 

@@ -1,4 +1,4 @@
-/* The program's functions put outputs, on whatever thread runs them. */
+/* Buffers the outputs that the program's callbacks put, on the thread that runs them. */
 #include "client/transform/transform_work.h"
 
 #include <stdio.h>
@@ -7,13 +7,14 @@
 #include "storage/env_uv_threads.h"
 
 enum {
-    SHARE_MIN = 64 << 10, /* bytes that each shard may gather */
+    SHARE_MIN = 64 << 10, /* bytes that each shard may always buffer */
     SHARE_MAX = 8 << 20
 };
 
-/* ---- outputs ----------------------------------------------------------------------------------- */
+/* ---- outputs
+ * ----------------------------------------------------------------------------------- */
 
-static void count_buffered(struct work *w)
+static void count_buffered(struct transform_work *w)
 {
     size_t now = 0;
     for (unsigned i = 0; i < w->transform->n_targets; i++) {
@@ -23,19 +24,19 @@ static void count_buffered(struct work *w)
     w->counted = now;
 }
 
-void transform_forget(struct work *w)
+void transform_discard_outputs(struct transform_work *w)
 {
     for (unsigned i = 0; i < w->transform->n_targets; i++) {
-        outputs_cut(&w->outs[i].outputs, 0);
+        outputs_truncate(&w->outs[i].outputs, 0);
     }
     count_buffered(w);
 }
 
 /* ---- waiting for the loop ---- */
 
-void transform_on_loop(struct work *w, void (*f)(struct env_msg *m))
+void transform_on_loop(struct transform_work *w, void (*f)(struct env_msg *m))
 {
-    w->handed = true;
+    w->thread_waiting = true;
     w->over = 0;
     env_post(w->lease->consumer->env, &w->msg, f);
     while (__atomic_load_n(&w->over, __ATOMIC_ACQUIRE) == 0) {
@@ -43,21 +44,21 @@ void transform_on_loop(struct work *w, void (*f)(struct env_msg *m))
     }
 }
 
-void transform_wake(struct work *w)
+void transform_wake(struct transform_work *w)
 {
-    w->handed = false;
+    w->thread_waiting = false;
     __atomic_store_n(&w->over, 1, __ATOMIC_RELEASE);
     env_uv_word_wake(&w->over);
 }
 
-/* Waits until all that was gathered is in the targets. */
-static void write_now(struct work *w)
+/* Blocks until all buffered outputs are in the targets. */
+static void write_now(struct transform_work *w)
 {
     transform_on_loop(w, transform_write_begin);
-    transform_forget(w);
+    transform_discard_outputs(w);
 }
 
-static bool gathered_enough(const struct work *w)
+static bool buffer_is_full(const struct transform_work *w)
 {
     const struct sluice_transform *t = w->transform;
     return w->counted > SHARE_MIN &&
@@ -67,7 +68,7 @@ static bool gathered_enough(const struct work *w)
 
 /* ---- putting ---- */
 
-static int output_fits(const struct work *w, const struct sluice_record *r)
+static int validate_output(const struct transform_work *w, const struct sluice_record *r)
 {
     uint32_t max = __atomic_load_n(&w->to->record_max, __ATOMIC_RELAXED);
     if ((w->record == NULL && !w->time) || r->key_len == 0 || r->key_len > BATCH_KEY_MAX) {
@@ -81,7 +82,7 @@ static int output_fits(const struct work *w, const struct sluice_record *r)
 
 int sluice_transform_put(struct sluice_consumer_shard *s, const struct sluice_record *r)
 {
-    struct work *w = work_of(s);
+    struct transform_work *w = work_of(s);
     const struct sluice_transform *t = w->transform;
     unsigned bits = transform_bits(t);
     if (w->broken != 0) {
@@ -92,7 +93,7 @@ int sluice_transform_put(struct sluice_consumer_shard *s, const struct sluice_re
         one.key = w->record->key;
         one.key_len = w->record->key_len;
     }
-    int code = output_fits(w, &one);
+    int code = validate_output(w, &one);
     if (code != 0) {
         return code;
     }
@@ -103,7 +104,7 @@ int sluice_transform_put(struct sluice_consumer_shard *s, const struct sluice_re
         w->where = t->targets[w->to - w->outs];
         return w->broken = SLUICE_E_LIMIT;
     }
-    if (t->pool && gathered_enough(w)) {
+    if (t->pool && buffer_is_full(w)) {
         write_now(w);
         if (w->broken != 0) {
             return w->broken;
@@ -116,7 +117,7 @@ int sluice_transform_put(struct sluice_consumer_shard *s, const struct sluice_re
 
 int sluice_transform_to(struct sluice_consumer_shard *s, unsigned target)
 {
-    struct work *w = work_of(s);
+    struct transform_work *w = work_of(s);
     if (target >= w->transform->n_targets) {
         return SLUICE_E_INVALID;
     }
@@ -126,7 +127,7 @@ int sluice_transform_to(struct sluice_consumer_shard *s, unsigned target)
 
 int sluice_transform_of(struct sluice_consumer_shard *s, const struct sluice_consumer_record *r)
 {
-    struct work *w = work_of(s);
+    struct transform_work *w = work_of(s);
     const struct sluice_consumer_record *last = w->record;
     if (w->time || (last != NULL && (r->offset < last->offset ||
                                      (r->offset == last->offset && r->sub < last->sub)))) {
@@ -138,12 +139,13 @@ int sluice_transform_of(struct sluice_consumer_shard *s, const struct sluice_con
     return 0;
 }
 
-/* ---- for outputs of many records ---- */
+/* ---- outputs computed from many records ---- */
 
-/* Time passes behind the last record, and behind what was said of it before, by whomever. */
+/* Numbers time-triggered outputs after those of the last record, including any that another worker
+ * has already written for it. */
 void transform_of_time(struct sluice_consumer_shard *s)
 {
-    struct work *w = work_of(s);
+    struct transform_work *w = work_of(s);
     const struct lease *l = w->lease;
     bool within = l->step == STEP_PROCESS && l->records.n > 0;
     uint64_t offset = (within ? l->given : l->next).offset - 1;
@@ -165,27 +167,28 @@ void transform_of_time(struct sluice_consumer_shard *s)
 
 int transform_write(struct sluice_consumer_shard *s)
 {
-    struct work *w = work_of(s);
+    struct transform_work *w = work_of(s);
     if (w->broken == 0) {
         write_now(w);
     }
     int code = w->broken;
-    if (w->lease->step != STEP_PROCESS) { /* else the call's end looks at it */
+    if (w->lease->step != STEP_PROCESS) {
+        /* in process_all, keep the error so that the callback fails */
         w->broken = 0;
     }
     return code;
 }
 
-static void look_begin(struct env_msg *m)
+static void read_fences_begin(struct env_msg *m)
 {
-    struct work *w = container_of(m, struct work, msg);
+    struct transform_work *w = container_of(m, struct transform_work, msg);
     w->writing = 1;
     w->failed = 0;
     w->to->writes = true;
-    writer_look(w->to->writer);
+    writer_read_fences(w->to->writer);
 }
 
-static int compare(const void *a, const void *b)
+static int compare_u64(const void *a, const void *b)
 {
     uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
     return (x > y) - (x < y);
@@ -194,13 +197,13 @@ static int compare(const void *a, const void *b)
 int transform_reached(struct sluice_consumer_shard *s, unsigned target, uint64_t *offsets,
                       size_t max, size_t *n)
 {
-    struct work *w = work_of(s);
+    struct transform_work *w = work_of(s);
     int code = sluice_transform_to(s, target);
     *n = 0;
     if (code != 0) {
         return code;
     }
-    transform_on_loop(w, look_begin);
+    transform_on_loop(w, read_fences_begin);
     code = w->broken;
     w->broken = 0;
     if (code != 0) {
@@ -208,7 +211,7 @@ int transform_reached(struct sluice_consumer_shard *s, unsigned target, uint64_t
     }
     free(w->reached);
     w->reached = writer_reached(w->to->writer, &w->n_reached);
-    qsort(w->reached, w->n_reached, sizeof *w->reached, compare);
+    qsort(w->reached, w->n_reached, sizeof *w->reached, compare_u64);
     for (size_t i = 0; i < w->n_reached && *n < max; i++) {
         uint64_t record = w->reached[i] >> transform_bits(w->transform);
         if (record > 0 && (*n == 0 || offsets[*n - 1] != record - 1)) {
@@ -218,7 +221,7 @@ int transform_reached(struct sluice_consumer_shard *s, unsigned target, uint64_t
     return 0;
 }
 
-struct checkpoint {
+struct transform_checkpoint_request {
     struct env_msg msg;
     struct sluice_consumer_shard *shard;
     const struct sluice_consumer_record *last;
@@ -230,16 +233,18 @@ struct checkpoint {
 
 static void checkpoint_saved(int code, void *user)
 {
-    struct checkpoint *c = user;
+    struct transform_checkpoint_request *c = user;
     c->code = code;
     __atomic_store_n(&c->over, 1, __ATOMIC_RELEASE);
     env_uv_word_wake(&c->over);
 }
 
-/* Both in the same turn, so they travel together. */
+/* Starts the checkpoint and the note in the same loop iteration, so that one request carries
+ * both. */
 static void checkpoint_begin(struct env_msg *m)
 {
-    struct checkpoint *c = container_of(m, struct checkpoint, msg);
+    struct transform_checkpoint_request *c =
+        container_of(m, struct transform_checkpoint_request, msg);
     int code =
         c->last != NULL ? sluice_consumer_checkpoint_begin(c->shard, c->last, NULL, NULL) : 0;
     code = code == 0 ? sluice_consumer_note_begin(c->shard, c->note, c->len, checkpoint_saved, c)
@@ -252,7 +257,7 @@ static void checkpoint_begin(struct env_msg *m)
 int transform_checkpoint(struct sluice_consumer_shard *s, const struct sluice_consumer_record *last,
                          const void *note, size_t len)
 {
-    struct checkpoint c = {.shard = s, .last = last, .note = note, .len = len};
+    struct transform_checkpoint_request c = {.shard = s, .last = last, .note = note, .len = len};
     env_post(work_of(s)->lease->consumer->env, &c.msg, checkpoint_begin);
     while (__atomic_load_n(&c.over, __ATOMIC_ACQUIRE) == 0) {
         env_uv_word_wait(&c.over, 0, UINT64_MAX);
@@ -260,20 +265,20 @@ int transform_checkpoint(struct sluice_consumer_shard *s, const struct sluice_co
     return c.code;
 }
 
-/* ---- the program's function -------------------------------------------------------------------- */
+/* ---- running the program's callback ---- */
 
-/* Outputs of a record whose call failed go; those of the records before it stay. */
-static void cut(struct work *w, const size_t *n, uint32_t count)
+/* Discards the outputs of a record whose callback failed, keeping those of earlier records. */
+static void rollback_outputs(struct transform_work *w, const size_t *n, uint32_t count)
 {
     w->count = count;
     for (unsigned i = 0; i < w->transform->n_targets; i++) {
-        outputs_cut(&w->outs[i].outputs, n[i]);
+        outputs_truncate(&w->outs[i].outputs, n[i]);
     }
     count_buffered(w);
 }
 
-static int each_record(struct work *w, struct sluice_consumer_shard *s,
-                       const struct sluice_consumer_records *r)
+static int process_each_record(struct transform_work *w, struct sluice_consumer_shard *s,
+                               const struct sluice_consumer_records *r)
 {
     size_t n[TRANSFORM_TARGETS_MAX];
     for (size_t i = 0; i < r->n; i++) {
@@ -291,7 +296,7 @@ static int each_record(struct work *w, struct sluice_consumer_shard *s,
         w->to = &w->outs[0];
         code = w->transform->options.process(s, v);
         if (code != 0 || w->broken != 0) {
-            cut(w, n, count);
+            rollback_outputs(w, n, count);
             return code;
         }
         w->next = position_after(v);
@@ -299,30 +304,30 @@ static int each_record(struct work *w, struct sluice_consumer_shard *s,
     return 0;
 }
 
-static int whole_portion(struct work *w, struct sluice_consumer_shard *s,
-                         const struct sluice_consumer_records *r)
+static int process_whole_batch(struct transform_work *w, struct sluice_consumer_shard *s,
+                               const struct sluice_consumer_records *r)
 {
     int code = w->transform->options.process_all(s, r);
     if (code != 0) {
-        transform_forget(w);
+        transform_discard_outputs(w);
     }
     return code;
 }
 
 int transform_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
-    struct work *w = work_of(s);
+    struct transform_work *w = work_of(s);
     const struct sluice_consumer_position first = {.offset = r->n > 0 ? r->v[0].offset : 0,
                                                    .sub = r->n > 0 ? r->v[0].sub : 0};
     w->time = false;
     w->to = &w->outs[0];
     if (r->n > 0 &&
         (position_compare(first, w->next) >= 0 || w->transform->options.process == NULL)) {
-        w->offset = UINT64_MAX; /* the first record has no outputs yet */
+        w->offset = UINT64_MAX; /* the first record's outputs are numbered from 1 */
         w->count = 0;
     }
     bool each = w->transform->options.process != NULL;
-    w->code = each ? each_record(w, s, r) : whole_portion(w, s, r);
+    w->code = each ? process_each_record(w, s, r) : process_whole_batch(w, s, r);
     w->code = w->code == SLUICE_CONSUMER_LATER ? 1 : w->code;
     w->record = NULL;
     return SLUICE_CONSUMER_LATER;
@@ -331,7 +336,7 @@ int transform_process(struct sluice_consumer_shard *s, const struct sluice_consu
 int transform_initialize(struct sluice_consumer_shard *s,
                          const struct sluice_consumer_position *checkpoint)
 {
-    struct work *w = work_of(s);
+    struct transform_work *w = work_of(s);
     w->next = (struct sluice_consumer_position){0};
     w->offset = UINT64_MAX;
     w->count = 0;

@@ -1,39 +1,40 @@
-/* The loop brings a shard's outputs into the targets, side by side. */
+/* Writes a shard's outputs to all targets concurrently, on the event loop. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "client/transform/transform_work.h"
 
 enum {
-    TROUBLE_MS = 5000, /* without progress, before it is told */
-    ENDING_MS = 3000   /* so long the end waits for a target that takes nothing */
+    STALL_REPORT_MS = 5000, /* time without progress before a stall is reported */
+    ENDING_MS = 3000        /* how long a shutdown waits for a stalled target */
 };
 
-/* ---- the end of a call -------------------------------------------------------------------------- */
+/* ---- completing a callback ---- */
 
-/* No worker can write to the target, whatever it does. */
-static bool hopeless(int code)
+/* Returns true if the error means that no worker can write to the target, so retrying is
+ * pointless. */
+static bool is_fatal_error(int code)
 {
     return code == SLUICE_E_NOT_FOUND || code == SLUICE_E_DENIED ||
            code == SLUICE_E_UNAUTHENTICATED || code == SLUICE_E_REFUSED ||
            code == SLUICE_E_NOT_SUPPORTED || code == SLUICE_E_VERSION;
 }
 
-static void call_failed(struct work *w, int code)
+static void call_failed(struct transform_work *w, int code)
 {
     struct lease *l = w->lease;
     struct sluice_consumer *c = l->consumer;
     w->broken = 0;
     w->next = (struct sluice_consumer_position){0};
-    if (hopeless(code)) {
+    if (is_fatal_error(code)) {
         char text[400];
         snprintf(text, sizeof text, "stream '%s' cannot be written to: %s", w->where, w->message);
         consumer_fail(c, code, text);
     } else if (code == SLUICE_E_SUPERSEDED) {
-        consumer_sync_now(c); /* says who has the shard */
+        consumer_sync_now(c); /* the heartbeat's reply shows who holds the shard */
     } else {
-        consumer_trouble(c, "stream '%s', shard %u: its outputs cannot be written to '%s': %s",
-                         l->shard.stream, l->shard.shard, w->where, w->message);
+        consumer_report_error(c, "stream '%s', shard %u: its outputs cannot be written to '%s': %s",
+                              l->shard.stream, l->shard.shard, w->where, w->message);
     }
     sluice_consumer_done(&l->shard, w->code == SLUICE_CONSUMER_RESTART ? w->code : 1);
 }
@@ -48,14 +49,14 @@ static void count_written(struct transform_out *o)
     __atomic_store_n(&o->record_max, writer_record_max(o->writer), __ATOMIC_RELAXED);
 }
 
-static void all_written(struct work *w)
+static void all_written(struct transform_work *w)
 {
-    if (w->handed) {
+    if (w->thread_waiting) {
         w->broken = w->failed;
         transform_wake(w);
         return;
     }
-    transform_forget(w);
+    transform_discard_outputs(w);
     if (w->failed != 0) {
         call_failed(w, w->failed);
     } else {
@@ -63,13 +64,13 @@ static void all_written(struct work *w)
     }
 }
 
-static void written(int code, const char *message, void *user)
+static void on_written(int code, const char *message, void *user)
 {
     struct transform_out *o = user;
-    struct work *w = o->work;
+    struct transform_work *w = o->work;
     o->writes = false;
     count_written(o);
-    w->told = w->told && code != 0;
+    w->stall_reported = w->stall_reported && code != 0;
     if (code != 0 && w->failed == 0) {
         w->failed = code;
         w->where = w->transform->targets[o - w->outs];
@@ -80,10 +81,10 @@ static void written(int code, const char *message, void *user)
     }
 }
 
-static void write_all(struct work *w)
+static void write_all(struct transform_work *w)
 {
     unsigned n = w->transform->n_targets;
-    w->writing = 1; /* this function's own */
+    w->writing = 1; /* extra count held by this function */
     w->failed = 0;
     for (unsigned i = 0; i < n; i++) {
         struct transform_out *o = &w->outs[i];
@@ -98,7 +99,7 @@ static void write_all(struct work *w)
     }
 }
 
-static void superseded(struct work *w)
+static void fail_superseded(struct transform_work *w)
 {
     w->failed = SLUICE_E_SUPERSEDED;
     w->where = w->transform->targets[0];
@@ -108,43 +109,45 @@ static void superseded(struct work *w)
 
 void transform_write_begin(struct env_msg *m)
 {
-    struct work *w = container_of(m, struct work, msg);
+    struct transform_work *w = container_of(m, struct transform_work, msg);
     if (w->lease->lost) {
-        superseded(w);
+        fail_superseded(w);
     } else {
         write_all(w);
     }
 }
 
-static void later(struct lease *l)
+static void on_callback_returned(struct lease *l)
 {
-    struct work *w = l->above;
+    struct transform_work *w = l->above;
     if (w->broken != 0 || l->lost) {
-        transform_forget(w);
+        transform_discard_outputs(w);
         call_failed(w, l->lost ? SLUICE_E_SUPERSEDED : w->broken);
     } else {
         write_all(w);
     }
 }
 
-static bool patient(uint64_t waited_ms, const char *why, void *user)
+static bool on_stall(uint64_t waited_ms, const char *err, void *user)
 {
     struct transform_out *o = user;
-    struct work *w = o->work;
+    struct transform_work *w = o->work;
     struct lease *l = w->lease;
-    if (waited_ms >= TROUBLE_MS && !w->told) {
-        w->told = true;
-        consumer_trouble(l->consumer, "stream '%s', shard %u waits, as '%s' takes no outputs: %s",
-                         l->shard.stream, l->shard.shard, w->transform->targets[o - w->outs], why);
+    if (waited_ms >= STALL_REPORT_MS && !w->stall_reported) {
+        w->stall_reported = true;
+        consumer_report_error(
+            l->consumer, "stream '%s', shard %u waits, as '%s' takes no outputs: %s",
+            l->shard.stream, l->shard.shard, w->transform->targets[o - w->outs], err);
     }
     return !(l->consumer->ending && waited_ms >= ENDING_MS);
 }
 
-/* ---- leases ------------------------------------------------------------------------------------ */
+/* ---- leases
+ * ------------------------------------------------------------------------------------ */
 
-static void leased(struct lease *l)
+static void on_leased(struct lease *l)
 {
-    struct work *w = xcalloc(1, sizeof *w);
+    struct transform_work *w = xcalloc(1, sizeof *w);
     struct sluice_transform *t = transform_of(l);
     w->transform = t;
     w->lease = l;
@@ -159,8 +162,8 @@ static void leased(struct lease *l)
                                    .run = l->consumer->run,
                                    .source_shard = l->shard.shard,
                                    .epoch = (uint32_t)l->counter,
-                                   .written = written,
-                                   .patient = patient,
+                                   .written = on_written,
+                                   .patient = on_stall,
                                    .user = &w->outs[i]};
         memcpy(o.application_id, l->consumer->group->id, sizeof o.application_id);
         memcpy(o.source_id, l->stream_id, sizeof o.source_id);
@@ -168,20 +171,20 @@ static void leased(struct lease *l)
     }
 }
 
-static void lost(struct lease *l)
+static void on_lease_lost(struct lease *l)
 {
-    struct work *w = l->above;
+    struct transform_work *w = l->above;
     for (unsigned i = 0; i < w->transform->n_targets; i++) {
         if (w->outs[i].writes) {
-            writer_give_up(w->outs[i].writer);
+            writer_abort(w->outs[i].writer);
         }
     }
 }
 
-static void left(struct lease *l)
+static void on_lease_closed(struct lease *l)
 {
-    struct work *w = l->above;
-    transform_forget(w);
+    struct transform_work *w = l->above;
+    transform_discard_outputs(w);
     for (unsigned i = 0; i < w->transform->n_targets; i++) {
         writer_close(w->outs[i].writer);
         outputs_free(&w->outs[i].outputs);
@@ -192,10 +195,10 @@ static void left(struct lease *l)
     l->above = NULL;
 }
 
-void transform_above(struct consumer_above *above)
+void transform_set_hooks(struct consumer_hooks *above)
 {
-    above->leased = leased;
-    above->later = later;
-    above->lost = lost;
-    above->left = left;
+    above->leased = on_leased;
+    above->later = on_callback_returned;
+    above->lost = on_lease_lost;
+    above->left = on_lease_closed;
 }

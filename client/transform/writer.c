@@ -1,30 +1,34 @@
-/* One call of the writer.
+/* The steps of one write.
  *
- *   IDLE -> MAP: which shard has which hash key? -> ASK: how far is this source shard written to each of
- *   them? -> PUT: batches, side by side to all shards -> written
+ *   MAP     find the shard for each hash key
+ *   FENCE   fetch how far each shard has this source shard's outputs
+ *   PUT     send batches to all shards concurrently, then call `written`
  *
- * Any step may go back to MAP, see writer_impl.h. */
+ * Any step may return to MAP; see writer_impl.h. */
 #include "client/transform/writer_impl.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { UNDER_WAY_MAX = 64 /* requests at a time; a stream may have thousands of shards */ };
+enum {
+    REQUESTS_IN_FLIGHT_MAX =
+        64 /* limits concurrency, because a stream may have thousands of shards */
+};
 
-/* ---- the end ----------------------------------------------------------------------------------- */
+/* ---- ending a write ---- */
 
-static void parts_stop(struct writer *w)
+static void parts_stop(struct transform_writer *w)
 {
     for (size_t i = 0; i < w->n_parts; i++) {
         part_stop(w->parts[i]);
         w->parts[i]->head = w->parts[i]->tail = 0;
     }
-    w->left = w->under_way = 0;
+    w->left = w->requests_in_flight = 0;
 }
 
-void writer_end(struct writer *w, int code, const char *message)
+void writer_end(struct transform_writer *w, int code, const char *message)
 {
-    char text[300]; /* the message may belong to what is stopped now */
+    char text[300]; /* copied, because stopping the parts may free the message */
     snprintf(text, sizeof text, "%s",
              message[0] != '\0' || code == 0 ? message : sluice_error_text(code));
     parts_stop(w);
@@ -34,32 +38,33 @@ void writer_end(struct writer *w, int code, const char *message)
     w->options.written(code, text, w->options.user);
 }
 
-bool writer_patient(struct writer *w, int code, const char *why)
+bool writer_should_retry(struct transform_writer *w, int code, const char *err)
 {
     uint64_t waited_ms = (env_now_ns(w->env) - w->progress_ns) / 1000000u;
-    why = why[0] != '\0' ? why : sluice_error_text(code);
-    if (w->options.patient(waited_ms, why, w->options.user)) {
+    err = err[0] != '\0' ? err : sluice_error_text(code);
+    if (w->options.patient(waited_ms, err, w->options.user)) {
         return true;
     }
-    writer_end(w, code, why);
+    writer_end(w, code, err);
     return false;
 }
 
-void writer_give_up(struct writer *w)
+void writer_abort(struct transform_writer *w)
 {
     if (w->step != WRITER_IDLE) {
         writer_end(w, SLUICE_E_SUPERSEDED, "another worker may have the shard");
     }
 }
 
-/* ---- steps ------------------------------------------------------------------------------------- */
+/* ---- steps
+ * ------------------------------------------------------------------------------------- */
 
-static void soon(struct writer *w)
+static void schedule_step(struct transform_writer *w)
 {
     env_timer_start_ns(&w->turn, 0);
 }
 
-static void let(struct writer *w, struct part *p)
+static void enqueue_part(struct transform_writer *w, struct writer_part *p)
 {
     if (!p->waits) {
         p->waits = true;
@@ -68,51 +73,51 @@ static void let(struct writer *w, struct part *p)
     }
 }
 
-/* Each output goes to its shard's list. Shards that get one are asked how far they are, and so are those
- * that had their hash keys before. */
-static void ask(struct writer *w)
+/* Routes each output to its shard's list, and queues FENCE requests for those shards and their
+ * ancestors, unless their positions are known. */
+static void begin_fence_step(struct transform_writer *w)
 {
-    w->step = WRITER_ASK;
+    w->step = WRITER_FENCE;
     for (uint32_t i = 0; w->outputs == NULL && i < w->n_routes; i++) {
-        struct part *p = parts_route(w, &w->routes[i].first);
+        struct writer_part *p = parts_route(w, &w->routes[i].first);
         if (!p->known) {
-            let(w, p);
+            enqueue_part(w, p);
         }
     }
     for (uint32_t i = 0; w->outputs != NULL && i < w->outputs->n; i++) {
-        struct output *o = &w->outputs->v[i];
+        struct transform_output *o = &w->outputs->v[i];
         o->next = 0;
         if (!o->done) {
-            struct part *p = parts_route(w, &o->hash);
+            struct writer_part *p = parts_route(w, &o->hash);
             *(p->tail != 0 ? &w->outputs->v[p->tail - 1].next : &p->head) = i + 1;
             p->tail = i + 1;
         }
     }
     for (size_t i = 0; i < w->n_parts; i++) {
-        struct part *p = w->parts[i];
+        struct writer_part *p = w->parts[i];
         if (p->head != 0 && !p->known) {
-            let(w, p);
+            enqueue_part(w, p);
         }
         for (size_t k = 0; p->head != 0 && k < p->n_older; k++) {
             if (!p->older[k]->known) {
-                let(w, p->older[k]);
+                enqueue_part(w, p->older[k]);
             }
         }
     }
 }
 
-static void put(struct writer *w)
+static void begin_put_step(struct transform_writer *w)
 {
     w->step = WRITER_PUT;
     for (size_t i = 0; i < w->n_parts; i++) {
         if (w->parts[i]->head != 0) {
-            let(w, w->parts[i]);
+            enqueue_part(w, w->parts[i]);
         }
     }
 }
 
-/* The stream that has the name now is not the one that was written to. */
-static bool replaced(struct writer *w)
+/* Ends the write and returns true if the target was deleted and recreated under the same name. */
+static bool end_if_stream_replaced(struct transform_writer *w)
 {
     if (!w->has_stream_id || memcmp(w->stream_id, w->stream->id, sizeof w->stream_id) == 0) {
         return false;
@@ -121,14 +126,15 @@ static bool replaced(struct writer *w)
     return true;
 }
 
-/* False: another map is needed, and asked for; or everything has ended. */
-static bool map_fits(struct writer *w)
+/* Applies the current shard map. Returns false if a newer map was requested, or if the write has
+ * ended. */
+static bool apply_shard_map(struct transform_writer *w)
 {
-    if (w->stream->known && replaced(w)) {
+    if (w->stream->known && end_if_stream_replaced(w)) {
         return false;
     }
     if (!parts_update(w)) {
-        if (writer_patient(w, SLUICE_E_NOT_READY, "its shards are not known yet")) {
+        if (writer_should_retry(w, SLUICE_E_NOT_READY, "its shards are not known yet")) {
             stream_refresh(w->stream);
         }
         return false;
@@ -138,46 +144,46 @@ static bool map_fits(struct writer *w)
     return true;
 }
 
-/* The present step goes on, or the next one begins. */
-static void turn(struct env_timer *t)
+/* Continues the current step, or begins the next one. */
+static void run_step(struct env_timer *t)
 {
-    struct writer *w = container_of(t, struct writer, turn);
-    if (w->step == WRITER_MAP && map_fits(w)) {
-        ask(w);
+    struct transform_writer *w = container_of(t, struct transform_writer, turn);
+    if (w->step == WRITER_MAP && apply_shard_map(w)) {
+        begin_fence_step(w);
     }
-    if (w->step == WRITER_ASK && w->left == 0 && w->outputs == NULL) {
+    if (w->step == WRITER_FENCE && w->left == 0 && w->outputs == NULL) {
         writer_end(w, 0, "");
         return;
     }
-    if (w->step == WRITER_ASK && w->left == 0) {
-        put(w);
+    if (w->step == WRITER_FENCE && w->left == 0) {
+        begin_put_step(w);
     }
     if (w->step == WRITER_PUT && w->left == 0) {
         writer_end(w, 0, "");
         return;
     }
-    while (w->under_way < UNDER_WAY_MAX && !STAILQ_EMPTY(&w->ready)) {
-        struct part *p = STAILQ_FIRST(&w->ready);
+    while (w->requests_in_flight < REQUESTS_IN_FLIGHT_MAX && !STAILQ_EMPTY(&w->ready)) {
+        struct writer_part *p = STAILQ_FIRST(&w->ready);
         STAILQ_REMOVE_HEAD(&w->ready, ready);
         p->waits = false;
-        w->under_way++;
-        part_send(p); /* may end everything, which empties the list */
+        w->requests_in_flight++;
+        part_send(p); /* may end the write, which empties the list */
     }
 }
 
-void writer_part_over(struct part *p)
+void writer_part_done(struct writer_part *p)
 {
-    struct writer *w = p->writer;
-    sluice_assert(w->left > 0 && w->under_way > 0);
+    struct transform_writer *w = p->writer;
+    sluice_assert(w->left > 0 && w->requests_in_flight > 0);
     w->left--;
-    w->under_way--;
-    soon(w);
+    w->requests_in_flight--;
+    schedule_step(w);
 }
 
-void writer_again(struct writer *w)
+void writer_restart(struct transform_writer *w)
 {
     parts_stop(w);
-    env_timer_stop(&w->turn); /* until the map has come */
+    env_timer_stop(&w->turn); /* nothing to do until the new map arrives */
     w->step = WRITER_MAP;
     w->map_version = 0;
     stream_refresh(w->stream);
@@ -185,26 +191,26 @@ void writer_again(struct writer *w)
 
 static void map_changed(struct stream_watch *watch, int code, const char *message)
 {
-    struct writer *w = container_of(watch, struct writer, watch);
+    struct transform_writer *w = container_of(watch, struct transform_writer, watch);
     if (w->step == WRITER_IDLE) {
-        return; /* the next call meets it */
+        return; /* the next write will see the change */
     }
     if (code == SLUICE_E_NOT_FOUND || (map_refused(code) && w->step == WRITER_MAP)) {
         writer_end(w, code, message);
     } else if (code == 0) {
-        if (!replaced(w) && w->step == WRITER_MAP) {
-            soon(w);
+        if (!end_if_stream_replaced(w) && w->step == WRITER_MAP) {
+            schedule_step(w);
         }
-    } else if (w->step == WRITER_MAP && writer_patient(w, code, message)) {
+    } else if (w->step == WRITER_MAP && writer_should_retry(w, code, message)) {
         stream_refresh(w->stream);
     }
 }
 
-/* ---- for the layer above ------------------------------------------------------------------------ */
+/* ---- public functions ---- */
 
-void writer_open(const struct writer_options *o, struct writer **out)
+void writer_open(const struct writer_options *o, struct transform_writer **out)
 {
-    struct writer *w = xcalloc(1, sizeof *w);
+    struct transform_writer *w = xcalloc(1, sizeof *w);
     w->options = *o;
     w->env = o->client->env;
     w->stream = stream_get(o->client, o->target);
@@ -212,19 +218,19 @@ void writer_open(const struct writer_options *o, struct writer **out)
     stream_watch_add(w->stream, &w->watch);
     STAILQ_INIT(&w->ready);
     batch_builder_init(&w->builder);
-    env_timer_init(w->env, &w->turn, turn);
+    env_timer_init(w->env, &w->turn, run_step);
     if (!w->stream->known) {
         stream_refresh(w->stream);
     }
     *out = w;
 }
 
-void writer_look(struct writer *w)
+void writer_read_fences(struct transform_writer *w)
 {
     writer_write(w, NULL);
 }
 
-uint64_t *writer_reached(const struct writer *w, size_t *n)
+uint64_t *writer_reached(const struct transform_writer *w, size_t *n)
 {
     uint64_t *all = xcalloc(w->n_parts + 1, sizeof *all);
     *n = 0;
@@ -236,16 +242,16 @@ uint64_t *writer_reached(const struct writer *w, size_t *n)
     return all;
 }
 
-void writer_write(struct writer *w, struct outputs *o)
+void writer_write(struct transform_writer *w, struct transform_outputs *o)
 {
     sluice_assert(w->step == WRITER_IDLE);
     w->outputs = o;
     w->progress_ns = env_now_ns(w->env);
     w->step = WRITER_MAP;
-    soon(w);
+    schedule_step(w);
 }
 
-void writer_close(struct writer *w)
+void writer_close(struct transform_writer *w)
 {
     parts_free(w);
     env_timer_close(&w->turn);
@@ -255,12 +261,12 @@ void writer_close(struct writer *w)
     free(w);
 }
 
-uint32_t writer_record_max(const struct writer *w)
+uint32_t writer_record_max(const struct transform_writer *w)
 {
     return w->stream->record_max;
 }
 
-struct writer_counts writer_counts(struct writer *w)
+struct writer_counts writer_counts(struct transform_writer *w)
 {
     struct writer_counts now = w->counts;
     w->counts = (struct writer_counts){0};

@@ -1,39 +1,39 @@
-/* writer_impl.h: what the files of the writer share.
+/* writer_impl.h: declarations shared by the files of the writer.
  *
- *   writer.c        one call: the map -> what do the shards have? -> batches -> written
- *   writer_parts.c  the target's shards: which one an output belongs to, and whether it is there
- *   writer_send.c   one shard: its requests, one at a time
+ *   writer.c        the steps of a write: shard map, fences, batches
+ *   writer_parts.c  routes outputs to target shards, and detects those already written
+ *   writer_send.c   the requests to one shard, one at a time
  *
- * Whatever does not fit any more (a shard was split, another batch came first) ends in the same way: all
- * shards are left, and the call begins anew with the map. That is safe at any time, since a batch names
- * the one before it: of two that begin at the same place the shard takes one. */
+ * Any conflict, such as a split or another writer's batch, cancels all requests and restarts the
+ * write from the shard map. That is always safe, because each batch names its predecessor's
+ * position: of two batches with the same predecessor, the shard accepts only one. */
 #ifndef SLUICE_WRITER_IMPL_H
 #define SLUICE_WRITER_IMPL_H
 
 #include "client/transform/writer.h"
 
-/* A shard of the target as this source shard writes to it. */
-struct part {
-    struct writer *writer;
+/* The writer's state for one shard of the target. */
+struct writer_part {
+    struct transform_writer *writer;
     uint32_t shard;
     struct hash128 first, last;
-    bool open;  /* by the map */
-    bool known; /* what follows is what the shard has */
-    bool ended; /* by the shard itself: it takes no more, and `sequence` stays */
+    bool open;  /* open according to the shard map */
+    bool known; /* ended, sequence and producer_id reflect the shard's current state */
+    bool ended; /* the shard itself reported that it is closed, so `sequence` is final */
     uint64_t sequence;
     uint8_t producer_id[16];
-    struct part **older; /* closed shards that had some of its hash keys before */
+    struct writer_part **older; /* closed ancestors that covered part of its hash key range */
     size_t n_older;
-    bool traced; /* `older` is of the present map */
+    bool traced; /* `older` matches the current shard map */
 
-    uint32_t head, tail; /* outputs that belong to it, counted from 1; 0: none */
+    uint32_t head, tail; /* list of the outputs routed here, as 1-based indexes; 0 if empty */
 
-    STAILQ_ENTRY(part) ready;
-    bool waits; /* in the writer's list of those that may send */
+    STAILQ_ENTRY(writer_part) ready;
+    bool waits; /* in the writer's `ready` list */
     struct request request;
     uint8_t *packed;
-    struct blob *batch;      /* NULL: a FENCE is under way, or nothing */
-    uint64_t batch_sequence; /* position of its last output */
+    struct blob *batch;      /* batch in flight; NULL during a FENCE request or when idle */
+    uint64_t batch_sequence; /* position of the batch's last output */
     uint32_t batch_records;
     struct target target;
     struct node *node;
@@ -43,58 +43,61 @@ struct part {
 
 enum writer_step {
     WRITER_IDLE,
-    WRITER_MAP, /* waits for a map that fits */
-    WRITER_ASK, /* the shards say how far they are */
+    WRITER_MAP,   /* waiting for a usable shard map */
+    WRITER_FENCE, /* fetching the shards' fence positions */
     WRITER_PUT
 };
 
-struct route {
+struct writer_route {
     struct hash128 first;
     uint32_t shard;
-    struct part *part; /* NULL: nothing went there yet */
+    struct writer_part *part; /* NULL until an output is routed there */
 };
 
-struct writer {
+struct transform_writer {
     struct writer_options options;
     struct env *env;
     struct stream *stream;
     struct stream_watch watch;
     bool has_stream_id;
-    uint8_t stream_id[16]; /* the incarnation that the first output went to */
-    uint64_t map_version;  /* that routes and parts are of; 0: none */
-    struct route *routes;  /* open shards by their first hash keys */
+    uint8_t stream_id[16]; /* id of the target stream at the first write, to detect recreation */
+    uint64_t map_version;  /* shard map version that routes and parts are built from; 0 if none */
+    struct writer_route *routes; /* open shards, sorted by first hash key */
     uint32_t n_routes;
-    struct part **parts; /* by shard */
+    struct writer_part **parts; /* sorted by shard number */
     size_t n_parts, parts_cap;
 
     enum writer_step step;
-    struct env_timer turn; /* looks what is next */
-    struct outputs *outputs;
-    uint64_t progress_ns; /* when something got ahead */
-    size_t left;          /* parts that have not ended this step */
-    unsigned under_way;
-    STAILQ_HEAD(, part) ready;
+    struct env_timer turn; /* timer that advances the state machine */
+    struct transform_outputs *outputs;
+    uint64_t progress_ns; /* time of the last progress */
+    size_t left;          /* parts that have not finished the current step */
+    unsigned requests_in_flight;
+    STAILQ_HEAD(, writer_part) ready;
     struct batch_builder builder;
     struct writer_counts counts;
 };
 
 /* writer.c */
-void writer_again(struct writer *w); /* begins anew with the map */
-void writer_end(struct writer *w, int code, const char *message);
-void writer_part_over(struct part *p);                            /* it has ended this step */
-bool writer_patient(struct writer *w, int code, const char *why); /* false: it has ended */
+/* cancels all requests and restarts from a new shard map */
+void writer_restart(struct transform_writer *w);
+void writer_end(struct transform_writer *w, int code, const char *message);
+void writer_part_done(struct writer_part *p); /* called when a part has finished the current step */
+/* consults the `patient` callback; if it returns false, the write has ended */
+bool writer_should_retry(struct transform_writer *w, int code, const char *err);
 
 /* writer_parts.c */
-/* Takes the stream's map over. False: it does not fit yet. */
-bool parts_update(struct writer *w);
-/* The open shard that an output belongs to, with all that it needs to know. */
-struct part *parts_route(struct writer *w, const struct hash128 *hash);
-/* Is it in that shard, or in one of the older ones? */
-bool part_has(const struct part *p, const struct output *o);
-void parts_free(struct writer *w);
+/* Updates the routes and parts from the stream's shard map. Returns false if the map is missing or
+ * stale. */
+bool parts_update(struct transform_writer *w);
+/* Returns the part for the open shard that covers the hash key, with its ancestors traced. */
+struct writer_part *parts_route(struct transform_writer *w, const struct hash128 *hash);
+/* Returns true if the output is already in this shard or in one of its ancestors. */
+bool part_contains_output(const struct writer_part *p, const struct transform_output *o);
+void parts_free(struct transform_writer *w);
 
 /* writer_send.c */
-void part_send(struct part *p); /* a FENCE, or the next batch */
-void part_stop(struct part *p); /* forgets what is under way */
+void part_send(struct writer_part *p); /* sends a FENCE request or the next batch */
+void part_stop(struct writer_part *p); /* cancels the request in flight */
 
 #endif

@@ -1,16 +1,17 @@
-/* The target's shards. At any time one open shard has a hash key. The closed ones that had it before are
- * among its ancestors, and may have outputs that their worker wrote before a split or merge. */
+/* Tracks the target's shards. Exactly one open shard covers a hash key. The closed shards that
+ * covered it earlier are among its ancestors, and may hold outputs written before a split or
+ * merge. */
 #include <stdlib.h>
 
 #include "client/transform/writer_impl.h"
 
 static void send_timer(struct env_timer *t)
 {
-    part_send(container_of(t, struct part, timer));
+    part_send(container_of(t, struct writer_part, timer));
 }
 
-/* Where a shard stands in the list, or would stand. */
-static size_t place_of(const struct writer *w, uint32_t shard)
+/* Returns the index in w->parts at which the shard is, or would be inserted. */
+static size_t lower_bound(const struct transform_writer *w, uint32_t shard)
 {
     size_t low = 0, high = w->n_parts;
     while (low < high) {
@@ -24,27 +25,27 @@ static size_t place_of(const struct writer *w, uint32_t shard)
     return low;
 }
 
-static struct part *part_of(struct writer *w, const struct shard *s)
+static struct writer_part *get_part(struct transform_writer *w, const struct shard *s)
 {
-    size_t at = place_of(w, s->id);
+    size_t at = lower_bound(w, s->id);
     if (at < w->n_parts && w->parts[at]->shard == s->id) {
         return w->parts[at];
     }
     if (w->n_parts == w->parts_cap) {
         w->parts_cap = w->parts_cap > 0 ? 2 * w->parts_cap : 8;
-        w->parts = xrealloc(w->parts, w->parts_cap * sizeof(struct part *));
+        w->parts = xrealloc(w->parts, w->parts_cap * sizeof(struct writer_part *));
     }
-    struct part *p = xcalloc(1, sizeof *p);
-    *p = (struct part){
+    struct writer_part *p = xcalloc(1, sizeof *p);
+    *p = (struct writer_part){
         .writer = w, .shard = s->id, .first = s->first, .last = s->last, .open = s->open};
     env_timer_init(w->env, &p->timer, send_timer);
-    memmove(w->parts + at + 1, w->parts + at, (w->n_parts - at) * sizeof(struct part *));
+    memmove(w->parts + at + 1, w->parts + at, (w->n_parts - at) * sizeof(struct writer_part *));
     w->parts[at] = p;
     w->n_parts++;
     return p;
 }
 
-static void part_free(struct part *p)
+static void part_free(struct writer_part *p)
 {
     part_stop(p);
     env_timer_close(&p->timer);
@@ -52,7 +53,7 @@ static void part_free(struct part *p)
     free(p);
 }
 
-void parts_free(struct writer *w)
+void parts_free(struct transform_writer *w)
 {
     for (size_t i = 0; i < w->n_parts; i++) {
         part_free(w->parts[i]);
@@ -63,18 +64,19 @@ void parts_free(struct writer *w)
 
 /* ---- a new map ---- */
 
-/* False: the map is older than what the shard itself has said. */
-static bool part_update(struct part *p, const struct shard *s)
+/* Updates a part from the shard map. Returns false if the map is stale: it lists as open a shard
+ * that has reported being closed. */
+static bool part_update(struct writer_part *p, const struct shard *s)
 {
     p->open = s->open;
     p->traced = false;
     if (!p->open && !p->ended) {
-        p->known = false; /* its end may have come behind batches of somebody else */
+        p->known = false; /* another writer's batches may have arrived before it closed */
     }
     return !(p->open && p->ended);
 }
 
-bool parts_update(struct writer *w)
+bool parts_update(struct transform_writer *w)
 {
     const struct stream *s = w->stream;
     if (!s->known) {
@@ -103,21 +105,21 @@ bool parts_update(struct writer *w)
     w->routes = xrealloc(w->routes, n * sizeof *w->routes);
     w->n_routes = n;
     for (uint32_t i = 0; i < n; i++) {
-        w->routes[i] = (struct route){.first = open[i]->first, .shard = open[i]->id};
+        w->routes[i] = (struct writer_route){.first = open[i]->first, .shard = open[i]->id};
     }
     free(open);
     w->map_version = fits ? s->map_version : 0;
     return fits;
 }
 
-/* ---- where an output belongs ---- */
+/* ---- routing outputs ---- */
 
-static bool meets(const struct part *p, const struct shard *s)
+static bool ranges_overlap(const struct writer_part *p, const struct shard *s)
 {
     return hash_compare(&s->first, &p->last) <= 0 && hash_compare(&p->first, &s->last) <= 0;
 }
 
-static bool traced(const struct part *p, const struct part *older)
+static bool has_ancestor(const struct writer_part *p, const struct writer_part *older)
 {
     for (size_t i = 0; i < p->n_older; i++) {
         if (p->older[i] == older) {
@@ -127,19 +129,21 @@ static bool traced(const struct part *p, const struct part *older)
     return false;
 }
 
-/* Goes from parent to parent. What the map does not have any more has no records either. */
-static void trace(struct part *p)
+/* Collects the shard's ancestors that overlap its range. An ancestor missing from the map has no
+ * records left. */
+static void trace_ancestors(struct writer_part *p)
 {
-    struct writer *w = p->writer;
+    struct transform_writer *w = p->writer;
     p->n_older = 0;
     p->traced = true;
     const struct shard *s = stream_shard(w->stream, p->shard);
     for (size_t at = 0; s != NULL; s = stream_shard(w->stream, p->older[at++]->shard)) {
         for (uint32_t i = 0; i < s->n_parents; i++) {
             const struct shard *parent = stream_shard(w->stream, s->parents[i]);
-            struct part *older = parent != NULL && meets(p, parent) ? part_of(w, parent) : NULL;
-            if (older != NULL && !traced(p, older)) {
-                p->older = xrealloc(p->older, (p->n_older + 1) * sizeof(struct part *));
+            struct writer_part *older =
+                parent != NULL && ranges_overlap(p, parent) ? get_part(w, parent) : NULL;
+            if (older != NULL && !has_ancestor(p, older)) {
+                p->older = xrealloc(p->older, (p->n_older + 1) * sizeof(struct writer_part *));
                 p->older[p->n_older++] = older;
             }
         }
@@ -149,32 +153,33 @@ static void trace(struct part *p)
     }
 }
 
-struct part *parts_route(struct writer *w, const struct hash128 *hash)
+struct writer_part *parts_route(struct transform_writer *w, const struct hash128 *hash)
 {
-    uint32_t low = 0, n = w->n_routes; /* the last one whose first hash key is not above this one */
+    /* find the last route whose first hash key is at most `hash` */
+    uint32_t low = 0, n = w->n_routes;
     while (n > 1) {
         uint32_t half = n / 2;
         bool above = hash_compare(&w->routes[low + half].first, hash) > 0;
         low += above ? 0 : half;
         n = above ? half : n - half;
     }
-    struct route *r = &w->routes[low];
+    struct writer_route *r = &w->routes[low];
     if (r->part == NULL) {
-        r->part = part_of(w, stream_shard(w->stream, r->shard));
+        r->part = get_part(w, stream_shard(w->stream, r->shard));
     }
     if (!r->part->traced) {
-        trace(r->part);
+        trace_ancestors(r->part);
     }
     return r->part;
 }
 
-bool part_has(const struct part *p, const struct output *o)
+bool part_contains_output(const struct writer_part *p, const struct transform_output *o)
 {
     if (o->position <= p->sequence) {
         return true;
     }
     for (size_t i = 0; i < p->n_older; i++) {
-        const struct part *q = p->older[i];
+        const struct writer_part *q = p->older[i];
         if (o->position <= q->sequence && hash_compare(&q->first, &o->hash) <= 0 &&
             hash_compare(&o->hash, &q->last) <= 0) {
             return true;

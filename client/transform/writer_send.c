@@ -1,49 +1,52 @@
-/* One shard of the target: it is asked how far it is, then gets its batches, one at a time. What fails is
- * sent again, unchanged, for as long as it may succeed. */
+/* Requests to one target shard: first a FENCE for its position, then the batches, one at a time. A
+ * request that fails with a retryable error is resent unchanged. */
 #include <stdlib.h>
 
 #include "client/transform/writer_impl.h"
 
-enum { BATCH_BYTES = 256 << 10 /* of plain records, unless one alone is larger */ };
+enum {
+    BATCH_BYTES =
+        256 << 10 /* limit on a batch's uncompressed size, unless a single record is larger */
+};
 
-void part_stop(struct part *p)
+void part_stop(struct writer_part *p)
 {
     request_cancel(&p->request);
     env_timer_stop(&p->timer);
     if (p->batch != NULL) {
-        p->known = false; /* it may arrive yet */
+        p->known = false; /* the canceled batch may still arrive */
         blob_release(p->batch);
         p->batch = NULL;
     }
     free(p->packed);
     p->packed = NULL;
     if (p->waits) {
-        STAILQ_REMOVE(&p->writer->ready, p, part, ready);
+        STAILQ_REMOVE(&p->writer->ready, p, writer_part, ready);
         p->waits = false;
     }
     p->failures = 0;
 }
 
-/* ---- answers ----------------------------------------------------------------------------------- */
+/* ---- replies ---- */
 
-static void wait_for(struct part *p, uint64_t ms)
+static void retry_after(struct writer_part *p, uint64_t ms)
 {
     env_timer_start_ms(&p->timer, ms);
 }
 
-static void failed(struct part *p, const struct answer *a)
+static void handle_failure(struct writer_part *p, const struct answer *a)
 {
-    struct writer *w = p->writer;
+    struct transform_writer *w = p->writer;
     switch (a->code) {
     case SLUICE_E_CLOSED:
     case SLUICE_E_WRONG_SHARD:
     case SLUICE_E_SEQUENCE_GAP:
     case SLUICE_E_SEQUENCE_OLD:
     case SLUICE_E_PRODUCER_UNKNOWN:
-    case SLUICE_E_NOT_FOUND: /* a new map tells whether the shard or the stream is gone */
-        if (writer_patient(w, a->code, a->message)) {
+    case SLUICE_E_NOT_FOUND: /* a new map shows whether the shard or the stream was deleted */
+        if (writer_should_retry(w, a->code, a->message)) {
             p->known = false;
-            writer_again(w);
+            writer_restart(w);
         }
         return;
     case SLUICE_E_PRODUCER_FENCED:
@@ -54,15 +57,15 @@ static void failed(struct part *p, const struct answer *a)
     }
     if (sluice_error_retry(a->code) == SLUICE_RETRY_NEVER) {
         writer_end(w, a->code, a->message);
-    } else if (writer_patient(w, a->code, a->message)) {
+    } else if (writer_should_retry(w, a->code, a->message)) {
         target_learn(&p->target, w->stream, p->shard, p->node, a);
-        wait_for(p, target_pause_ms(&p->target, w->env, p->failures++, a));
+        retry_after(p, target_pause_ms(&p->target, w->env, p->failures++, a));
     }
 }
 
-static void took(struct part *p)
+static void note_progress(struct writer_part *p)
 {
-    struct writer *w = p->writer;
+    struct transform_writer *w = p->writer;
     target_learn(&p->target, w->stream, p->shard, p->node, NULL);
     p->failures = 0;
     w->progress_ns = env_now_ns(w->env);
@@ -73,29 +76,29 @@ static void took(struct part *p)
 static const struct answer malformed = {
     .code = SLUICE_E_TIMEOUT, .message = "malformed answer", .hint = "", .leader_address = ""};
 
-static void fence_answered(struct part *p, const struct answer *a)
+static void on_fence_reply(struct writer_part *p, const struct answer *a)
 {
     Sluice__FenceReply *m =
         (Sluice__FenceReply *)answer_unpack(&sluice__fence_reply__descriptor, a->frame);
     if (m == NULL || (m->producer_id.len != sizeof p->producer_id && !m->closed)) {
-        failed(p, &malformed);
+        handle_failure(p, &malformed);
     } else if (!m->closed && !p->open) {
-        /* The map knows of an end that this node has not heard of yet. */
-        failed(p, &(struct answer){.code = SLUICE_E_NOT_READY,
-                                   .message = "a closed shard has not ended yet",
-                                   .hint = "",
-                                   .leader_address = ""});
+        /* The map lists the shard as closed, but this node has not applied that yet. */
+        handle_failure(p, &(struct answer){.code = SLUICE_E_NOT_READY,
+                                           .message = "a closed shard has not ended yet",
+                                           .hint = "",
+                                           .leader_address = ""});
     } else {
-        took(p);
+        note_progress(p);
         p->known = true;
         p->ended = m->closed;
         p->sequence = m->sequence;
         memcpy(p->producer_id, m->producer_id.data,
                min_u64(m->producer_id.len, sizeof p->producer_id));
         if (p->open && p->ended) {
-            writer_again(p->writer); /* the map is old */
+            writer_restart(p->writer); /* the map is stale */
         } else {
-            writer_part_over(p);
+            writer_part_done(p);
         }
     }
     if (m != NULL) {
@@ -103,12 +106,12 @@ static void fence_answered(struct part *p, const struct answer *a)
     }
 }
 
-/* The outputs of the batch are there, and those in front of it were before. */
-static void batch_over(struct part *p)
+/* Marks the outputs up to the acknowledged batch's last position as written. */
+static void mark_batch_written(struct writer_part *p)
 {
-    struct writer *w = p->writer;
+    struct transform_writer *w = p->writer;
     for (uint32_t i = p->head; i != 0; i = w->outputs->v[i - 1].next) {
-        struct output *o = &w->outputs->v[i - 1];
+        struct transform_output *o = &w->outputs->v[i - 1];
         if (o->position > p->batch_sequence) {
             p->head = i;
             return;
@@ -122,19 +125,19 @@ static void batch_over(struct part *p)
     p->head = 0;
 }
 
-static void put_answered(struct part *p, const struct answer *a)
+static void on_put_reply(struct writer_part *p, const struct answer *a)
 {
     Sluice__PutReply *m =
         (Sluice__PutReply *)answer_unpack(&sluice__put_reply__descriptor, a->frame);
     if (m == NULL || (!m->duplicate && m->count != p->batch_records)) {
-        failed(p, &malformed);
+        handle_failure(p, &malformed);
     } else {
-        took(p);
+        note_progress(p);
         p->lane = m->lane;
         p->sequence = p->batch_sequence;
         blob_release(p->batch);
         p->batch = NULL;
-        batch_over(p);
+        mark_batch_written(p);
         part_send(p);
     }
     if (m != NULL) {
@@ -142,23 +145,24 @@ static void put_answered(struct part *p, const struct answer *a)
     }
 }
 
-static void answered(struct request *r, const struct answer *a)
+static void on_reply(struct request *r, const struct answer *a)
 {
-    struct part *p = container_of(r, struct part, request);
+    struct writer_part *p = container_of(r, struct writer_part, request);
     if (a->code != 0) {
-        failed(p, a);
+        handle_failure(p, a);
     } else if (p->batch != NULL) {
-        put_answered(p, a);
+        on_put_reply(p, a);
     } else {
-        fence_answered(p, a);
+        on_fence_reply(p, a);
     }
 }
 
-/* ---- requests ---------------------------------------------------------------------------------- */
+/* ---- requests
+ * ---------------------------------------------------------------------------------- */
 
-static void request(struct part *p)
+static void request(struct writer_part *p)
 {
-    struct writer *w = p->writer;
+    struct transform_writer *w = p->writer;
     struct node *n = target_choose(&p->target, w->stream, p->shard, false);
     p->lane = n == p->node ? p->lane : 0;
     p->node = n;
@@ -168,19 +172,20 @@ static void request(struct part *p)
                                   .prefix = w->options.client->prefix,
                                   .payload = p->batch,
                                   .timeout_ms = w->options.client->options.request_timeout_ms,
-                                  .done = answered};
+                                  .done = on_reply};
     if (n != NULL && request_send(node_via(n, p->lane), &p->request) == 0) {
         return;
     }
-    if (writer_patient(w, SLUICE_E_NO_CONNECTION, "no node that has the shard can be reached")) {
+    if (writer_should_retry(w, SLUICE_E_NO_CONNECTION,
+                            "no node that has the shard can be reached")) {
         stream_refresh(w->stream);
-        wait_for(p, target_pause_ms(&p->target, w->env, p->failures++, NULL));
+        retry_after(p, target_pause_ms(&p->target, w->env, p->failures++, NULL));
     }
 }
 
-static void fence_make(struct part *p)
+static void fence_make(struct writer_part *p)
 {
-    struct writer *w = p->writer;
+    struct transform_writer *w = p->writer;
     struct writer_options *o = &w->options;
     Sluice__Fence m = SLUICE__FENCE__INIT;
     m.stream_id = (ProtobufCBinaryData){sizeof w->stream_id, w->stream_id};
@@ -193,15 +198,15 @@ static void fence_make(struct part *p)
     p->packed = message_pack(&m.base, &p->request.packed_len);
 }
 
-/* Gathers what is not there yet, and returns how many records that is. 0: nothing is left, or *code tells
- * why the next one cannot be taken. */
-static uint32_t batch_gather(struct part *p, int *code)
+/* Adds the shard's unwritten outputs to the batch builder and returns their number. Returns 0 if
+ * none is left, or with *code set if the next one cannot be added. */
+static uint32_t batch_gather(struct writer_part *p, int *code)
 {
-    struct writer *w = p->writer;
+    struct transform_writer *w = p->writer;
     uint32_t n = 0;
     for (uint32_t i = p->head; i != 0; i = w->outputs->v[i - 1].next) {
-        struct output *o = &w->outputs->v[i - 1];
-        if (o->done || part_has(p, o)) {
+        struct transform_output *o = &w->outputs->v[i - 1];
+        if (o->done || part_contains_output(p, o)) {
             w->counts.left_out += !o->done;
             o->done = true;
             continue;
@@ -223,9 +228,9 @@ static uint32_t batch_gather(struct part *p, int *code)
     return n;
 }
 
-static int batch_make(struct part *p)
+static int batch_make(struct writer_part *p)
 {
-    struct writer *w = p->writer;
+    struct transform_writer *w = p->writer;
     int code = 0;
     p->batch_records = batch_gather(p, &code);
     if (p->batch_records == 0) {
@@ -252,9 +257,9 @@ static int batch_make(struct part *p)
     return 0;
 }
 
-void part_send(struct part *p)
+void part_send(struct writer_part *p)
 {
-    struct writer *w = p->writer;
+    struct transform_writer *w = p->writer;
     if (p->packed == NULL && !p->known) {
         fence_make(p);
     } else if (p->packed == NULL) {
@@ -264,7 +269,7 @@ void part_send(struct part *p)
             return;
         }
         if (p->batch == NULL) {
-            writer_part_over(p);
+            writer_part_done(p);
             return;
         }
     }

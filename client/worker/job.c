@@ -15,12 +15,12 @@
 #include "proto/util/err.h"
 
 enum {
-    AGAIN_MIN_MS = 1000,
-    AGAIN_MAX_MS = 60000,
-    SOURCE_MS = 30000,
-    TURN_MS = 1000,
-    LAG_MS = 200,
-    TASK_MS = 5000,
+    RESTART_MIN_MS = 1000,
+    RESTART_MAX_MS = 60000,
+    SOURCE_CHECK_MS = 30000,
+    HOUSEKEEPING_MS = 1000,
+    STALE_RETRY_MS = 200,
+    TASK_REFETCH_MS = 5000,
     CANCEL_MS = 20000,      /* work in flight may take this long when the job stops */
     HEALTHY_MS = 10000,     /* without a failure; also the longest gap between heartbeats */
     IDLE_TRIM_MS = 300000,  /* between trims while the job's state does not change */
@@ -41,8 +41,8 @@ struct job_run {
     Sluice__JobTaskReply *task;
     void *running;
     uint64_t task_ms, source_ms, trim_ms, idle_ms, saved_ms; /* when each was last done */
-    uint64_t changes; /* worker.changes when the task was last fetched */
-    int source;       /* the last reported error of the sources; -1: none reported */
+    uint64_t changes;     /* worker.changes when the task was last fetched */
+    int source;           /* the last reported error of the sources; -1: none reported */
     char logged[ERR_MAX]; /* the last failure that was logged */
 };
 
@@ -67,10 +67,10 @@ uint64_t job_retention_ms(const struct job *j)
     return atomic_load(&j->retention_ms);
 }
 
-void job_fail(struct job *j, const char *why)
+void job_fail(struct job *j, const char *err)
 {
     pthread_mutex_lock(&j->lock);
-    err_set(j->why, "%s", why);
+    err_set(j->err, "%s", err);
     atomic_store(&j->failed, true);
     pthread_mutex_unlock(&j->lock);
 }
@@ -86,19 +86,20 @@ bool job_is_failing(const struct job *j, uint64_t now_ms)
     return atomic_load(&j->unhealthy) || (heartbeat_ms != 0 && now_ms > heartbeat_ms + HEALTHY_MS);
 }
 
-/* What concerns the job as a whole. */
-static void tell_all(struct job *j, const char *why)
+/* Reports the state of the job as a whole: stuck because of `err`, or running if `err` is NULL. */
+static void report_job_state(struct job *j, const char *err)
 {
     static const uint8_t none[16];
     Sluice__JobState state = SLUICE__JOB_STATE__INIT;
-    state.state = why != NULL ? SLUICE__JOB_STATE__STATE__STUCK : SLUICE__JOB_STATE__STATE__RUNNING;
-    state.reason = (char *)(uintptr_t)(why != NULL ? why : "");
+    state.state = err != NULL ? SLUICE__JOB_STATE__STATE__STUCK : SLUICE__JOB_STATE__STATE__RUNNING;
+    state.reason = (char *)(uintptr_t)(err != NULL ? err : "");
     state.since_ms = state.told_ms = worker_wall_ms();
-    job_tell(j, none, UINT32_MAX, &state);
+    job_report_shard_state(j, none, UINT32_MAX, &state);
 }
 
-/* NULL: *code and `why` say why not. */
-static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char why[ERR_MAX])
+/* Fetches the job's definition and connections from the cluster. Returns NULL and sets *code and
+ * `err` on failure. */
+static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char err[ERR_MAX])
 {
     Sluice__JobTask m = SLUICE__JOB_TASK__INIT;
     m.kind = j->kind->kind;
@@ -108,19 +109,21 @@ static Sluice__JobTaskReply *fetch_task(struct job *j, int *code, char why[ERR_M
     *code = job_request(j, FRAME_JOB_TASK, &m.base, NULL, &reply);
     if (*code != 0) {
         const char *message = reply.reason;
-        err_set(why, "%s", message[0] != '\0' ? message : sluice_error_text(*code));
+        err_set(err, "%s", message[0] != '\0' ? message : sluice_error_text(*code));
         return NULL;
     }
     Sluice__JobTaskReply *task = (Sluice__JobTaskReply *)reply.message;
     if (task->region[0] == '\0') {
-        task->region = xstrdup("us-east-1"); /* an older node; the empty text is nobody's memory */
+        /* older nodes send no region; protobuf's empty default string needs no free() */
+        task->region = xstrdup("us-east-1");
     }
     return task;
 }
 
-/* 0, or why the stream cannot be read. *retention_ms: what it was, or less. */
-static int look_at_stream(struct job *j, const char *stream, uint64_t *retention_ms,
-                          char why[ERR_MAX])
+/* Checks that `stream` exists and can be described, and lowers *retention_ms (0: unset) to its
+ * retention. Returns 0, or an error code with a message in `err`. */
+static int check_source_stream(struct job *j, const char *stream, uint64_t *retention_ms,
+                               char err[ERR_MAX])
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = (char *)(uintptr_t)stream;
@@ -134,35 +137,36 @@ static int look_at_stream(struct job *j, const char *stream, uint64_t *retention
         return 0;
     }
     const char *message = reply.reason;
-    err_set(why, "stream '%.100s': %.140s", stream,
+    err_set(err, "stream '%.100s': %.140s", stream,
             message[0] != '\0'           ? message
             : code == SLUICE_E_NOT_FOUND ? "it does not exist"
                                          : sluice_error_text(code));
     return code;
 }
 
-/* Their retention; and whether they are there at all, which the job's state tells. told: what was said last. */
-static void look_at_sources(struct job *j, const Sluice__JobInfo *job, int *told)
+/* Refreshes the source streams' retention. Marks the job as stuck if a stream is missing or access
+ * is denied. *last_code is the last code that was reported. */
+static void check_source_streams(struct job *j, const Sluice__JobInfo *job, int *last_code)
 {
     size_t n = job->query != NULL ? job->query->n_inputs : job->stream[0] != '\0';
     uint64_t retention_ms = 0;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     int code = 0;
     for (size_t i = 0; i < n && code == 0; i++) {
         const char *stream = job->query != NULL ? job->query->inputs[i]->stream : job->stream;
-        code = look_at_stream(j, stream, &retention_ms, why);
+        code = check_source_stream(j, stream, &retention_ms, err);
     }
     if (retention_ms != 0) {
         atomic_store(&j->retention_ms, retention_ms);
     }
-    if (n == 0 ||
-        (code != *told && (code == 0 || code == SLUICE_E_NOT_FOUND || code == SLUICE_E_DENIED))) {
-        tell_all(j, code == 0 ? NULL : why);
-        *told = code;
+    if (n == 0 || (code != *last_code &&
+                   (code == 0 || code == SLUICE_E_NOT_FOUND || code == SLUICE_E_DENIED))) {
+        report_job_state(j, code == 0 ? NULL : err);
+        *last_code = code;
     }
 }
 
-/* Secrets do not stay in memory that is given back. */
+/* Frees a task, after erasing the secrets of its connections. */
 static void task_free(Sluice__JobTaskReply *task)
 {
     for (size_t i = 0; i < task->n_connections; i++) {
@@ -182,19 +186,20 @@ static bool same_connections(const Sluice__JobTaskReply *a, const Sluice__JobTas
     return same;
 }
 
-/* Somebody changed a connection, which leaves the job's version as it is; or took away what the job needs,
- * such as the right to call a function. */
-static bool needs_changed(struct job *j, const Sluice__JobTaskReply *task)
+/* Returns true if one of the job's connections was changed, which does not change the job's
+ * version, or if the job has lost something that it needs, such as the permission to call a
+ * function. */
+static bool dependencies_changed(struct job *j, const Sluice__JobTaskReply *task)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     int code;
-    Sluice__JobTaskReply *now = fetch_task(j, &code, why);
-    bool other = now != NULL ? !same_connections(task, now)
-                             : code == SLUICE_E_DENIED || code == SLUICE_E_NOT_FOUND;
-    if (now != NULL) {
-        task_free(now);
+    Sluice__JobTaskReply *current = fetch_task(j, &code, err);
+    bool changed = current != NULL ? !same_connections(task, current)
+                                   : code == SLUICE_E_DENIED || code == SLUICE_E_NOT_FOUND;
+    if (current != NULL) {
+        task_free(current);
     }
-    return other;
+    return changed;
 }
 
 /* Logs the warning of each connection once. Older nodes send none, so the worker derives it. */
@@ -228,7 +233,7 @@ static void job_end_run(struct job *j, const char *failure)
     struct job_run *r = j->run;
     if (failure != NULL) {
         atomic_store(&j->unhealthy, true);
-        tell_all(j, failure);
+        report_job_state(j, failure);
     }
     if (failure != NULL && strcmp(failure, r->logged) != 0) {
         job_log(j, "it does not run: %s", failure);
@@ -248,15 +253,15 @@ static void job_end_run(struct job *j, const char *failure)
         r->task = NULL;
     }
     atomic_store(&j->failed, false);
-    r->pause_ms = worker_now_ms() - r->started_ms > AGAIN_MAX_MS ? AGAIN_MIN_MS : r->pause_ms;
+    r->pause_ms = worker_now_ms() - r->started_ms > RESTART_MAX_MS ? RESTART_MIN_MS : r->pause_ms;
     job_enter_phase(r, JOB_WAITING, failure != NULL ? r->pause_ms : 0);
-    r->pause_ms = backoff_next(AGAIN_MIN_MS, AGAIN_MAX_MS, r->pause_ms);
+    r->pause_ms = backoff_next(RESTART_MIN_MS, RESTART_MAX_MS, r->pause_ms);
 }
 
 static void job_step_start(struct job *j)
 {
     struct job_run *r = j->run;
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     r->started_ms = worker_now_ms();
     r->changes = atomic_load(&j->worker->changes);
     int code = job_connect(j);
@@ -264,20 +269,20 @@ static void job_step_start(struct job *j)
         job_end_run(j, sluice_error_text(code));
         return;
     }
-    r->task = fetch_task(j, &code, why);
+    r->task = fetch_task(j, &code, err);
     if (r->task != NULL && r->task->job->version < j->version) {
         /* The node that replied is behind the one that listed the job. */
         job_end_run(j, NULL);
-        job_enter_phase(r, JOB_WAITING, LAG_MS);
+        job_enter_phase(r, JOB_WAITING, STALE_RETRY_MS);
         return;
     }
     if (r->task != NULL && r->task->job->delivery != NULL && !job_versions_load(j, r->task->job)) {
-        err_set(why, "its settings cannot be saved beside its checkpoints");
+        err_set(err, "its settings cannot be saved beside its checkpoints");
     } else if (r->task != NULL) {
-        r->running = j->kind->start(j, r->task, why);
+        r->running = j->kind->start(j, r->task, err);
     }
     if (r->running == NULL) {
-        job_end_run(j, why);
+        job_end_run(j, err);
         return;
     }
     job_log(j, "started with version %llu", (unsigned long long)r->task->job->version);
@@ -285,7 +290,7 @@ static void job_step_start(struct job *j)
     job_enter_phase(r, JOB_RUNNING, 0);
     r->task_ms = r->trim_ms = r->idle_ms = r->source_ms = r->saved_ms = r->phase_ms;
     r->source = -1;
-    look_at_sources(j, r->task->job, &r->source);
+    check_source_streams(j, r->task->job, &r->source);
 }
 
 static void job_step_stop(struct job *j)
@@ -303,17 +308,17 @@ static void job_step_stop(struct job *j)
     if (!job_end_consumer(j) || (j->kind->drain != NULL && !j->kind->drain(r->running))) {
         return;
     }
-    char why[sizeof j->why];
+    char err[sizeof j->err];
     pthread_mutex_lock(&j->lock);
-    memcpy(why, j->why, sizeof why);
+    memcpy(err, j->err, sizeof err);
     pthread_mutex_unlock(&j->lock);
-    job_end_run(j, atomic_load(&j->failed) && !atomic_load(&j->stop) ? why : NULL);
+    job_end_run(j, atomic_load(&j->failed) && !atomic_load(&j->stop) ? err : NULL);
 }
 
 static bool job_task_is_stale(const struct job *j, uint64_t now_ms)
 {
     const struct job_run *r = j->run;
-    return r->changes != atomic_load(&j->worker->changes) && now_ms >= r->task_ms + TASK_MS;
+    return r->changes != atomic_load(&j->worker->changes) && now_ms >= r->task_ms + TASK_REFETCH_MS;
 }
 
 /* Checks the task and the sources, trims the job's own records, and releases idle resources. */
@@ -324,14 +329,14 @@ static void job_step_housekeeping(struct job *j)
     if (job_task_is_stale(j, now)) {
         r->changes = atomic_load(&j->worker->changes);
         r->task_ms = now;
-        if (needs_changed(j, r->task)) {
+        if (dependencies_changed(j, r->task)) {
             job_log(j, "starts anew, since a connection or a right has changed");
             job_step_stop(j);
             return;
         }
     }
-    if (now - r->source_ms >= SOURCE_MS) {
-        look_at_sources(j, r->task->job, &r->source);
+    if (now - r->source_ms >= SOURCE_CHECK_MS) {
+        check_source_streams(j, r->task->job, &r->source);
         r->source_ms = now;
     }
     uint64_t trim_ms = now - r->saved_ms < ACTIVE_TRIM_MS ? JOB_SAVE_MS : IDLE_TRIM_MS;
@@ -354,7 +359,7 @@ static void job_step_housekeeping(struct job *j)
     }
     /* A job whose requests time out gets a thread for at most half of the time. */
     uint64_t end = worker_now_ms();
-    r->not_before_ms = max_u64(now + TURN_MS, end + (end - now));
+    r->not_before_ms = max_u64(now + HOUSEKEEPING_MS, end + (end - now));
 }
 
 static bool job_must_stop(const struct job *j)
@@ -442,7 +447,7 @@ struct job *job_open(struct worker *w, const struct job_spec *spec)
     j->run = xcalloc(1, sizeof *j->run);
     j->run->step.run = job_run_step;
     j->run->job = j;
-    j->run->pause_ms = AGAIN_MIN_MS;
+    j->run->pause_ms = RESTART_MIN_MS;
     return j;
 }
 

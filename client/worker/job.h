@@ -1,8 +1,10 @@
-/* job.h: what a worker runs. Each kind of job (deliveries, mappings, queries) is a `struct job_kind`.
+/* job.h: the jobs that a worker runs. Each kind of job (delivery, mapping, query, function) is a
+ * `struct job_kind`.
  *
- * The worker asks the cluster which jobs there are, opens a client for each that acts with the rights of
- * the job's owner, and starts it. A job that changed, paused or went is stopped, and started anew. What a
- * job keeps it keeps in the cluster, so it can end anywhere at any time and go on elsewhere. */
+ * The worker polls the cluster for the list of jobs. For each job it opens a client that has the
+ * permissions of the job's owner, and starts the job. It stops a job that was paused or deleted,
+ * and restarts one that was changed. A job stores all of its state in the cluster, so it can stop
+ * at any time and resume on another worker. */
 #ifndef SLUICE_WORKER_JOB_H
 #define SLUICE_WORKER_JOB_H
 
@@ -11,17 +13,18 @@
 #include "proto/util/err.h"
 #include "storage/env.h"
 
-struct job; /* the worker's side of a running job */
+struct job; /* the worker's handle for a running job */
 struct memory;
 
 struct job_kind {
     Sluice__JobKind kind;
-    const char *noun; /* "delivery": in names of hidden streams, metrics and logs */
+    /* name of the kind, such as "delivery", in hidden stream names, metrics and logs */
+    const char *noun;
     unsigned tasks_max; /* limit of concurrent tasks of one job; see job_submit_task() */
     /* These run one at a time on a shared thread. Only `start` may wait for the network. */
     /* Starts the job. `task` stays valid until `close`. Returns NULL and fills `why` if the job
      * cannot run; it is then retried. */
-    void *(*start)(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX]);
+    void *(*start)(struct job *j, const Sluice__JobTaskReply *task, char err[ERR_MAX]);
     /* Optional. Closes connections and processes that were not used since the previous call, which
      * was JOB_IDLE_MS ago. */
     void (*release_idle)(void *running);
@@ -82,27 +85,34 @@ void job_count_prefetched(struct job *j);
 
 /* Returns the options for a separate client of the job. Close such a client when it is idle. */
 const struct sluice_client_options *job_client(const struct job *j);
-/* The name of its application, "delivery:logs". */
+/* Returns the name of the job's application (consumer group), such as "delivery:logs". */
 const char *job_application(const struct job *j);
-/* This worker's name in lists and logs. */
+/* Returns this worker's name, as shown in listings and logs. */
 const char *job_worker(const struct job *j);
-/* The bound for records in memory, which all jobs share. */
+/* Returns the memory budget for buffered records, which all jobs of the worker share. */
 struct memory *job_memory(struct job *j);
-/* How long the job's source keeps records; 0: not known yet. Any thread. */
+/* Returns the shortest retention of the job's source streams, or 0 if it is not known yet.
+ * Thread-safe. */
 uint64_t job_retention_ms(const struct job *j);
-/* A delivery as it was when it had that version; NULL: nobody knows it any more. Valid until stop. Any thread. */
+/* Returns a delivery's settings as of `version`, or NULL if that version is no longer stored. The
+ * result is valid until the job stops. Thread-safe. */
 const Sluice__JobInfo *job_version(const struct job *j, uint64_t version);
-/* It cannot go on by itself: it is stopped soon, and started anew after a pause. Any thread. */
-void job_fail(struct job *j, const char *why);
+/* Reports an error from which the job cannot recover. The worker stops the job soon and restarts it
+ * after a backoff. Thread-safe. */
+void job_fail(struct job *j, const char *err);
 
-/* For `sluice NOUN logs`, and the worker's own log. Any thread; 50 lines may come at once, and 10 a second on the long run; more are counted and left out. */
+/* Writes a line to the job's log (`sluice NOUN logs`) and to the worker's log. The rate limit is 10
+ * lines per second with bursts of 50; further lines are counted and dropped. Thread-safe. */
 void job_log(struct job *j, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* What `sluice NOUN describe` shows of a shard. Any thread; the worker saves it within a second when the state, records_in or records_out changes, else every 10 s.
- * Counts are since this worker has the shard: what was counted before is added. */
-void job_tell(struct job *j, const uint8_t stream_id[16], uint32_t shard,
-              const Sluice__JobState *state);
-/* The same for the last time: the shard is another worker's now, or has ended. Its trouble ends with it: the next worker finds out by itself. */
-void job_leave(struct job *j, const uint8_t stream_id[16], uint32_t shard,
-               const Sluice__JobState *state);
+/* Reports a shard's state and counters for `sluice NOUN describe`. The worker saves them within a
+ * second if the state, records_in or records_out changed, and otherwise every 10 s. The counters
+ * cover the time since this worker acquired the shard; earlier totals are added on saving.
+ * Thread-safe. */
+void job_report_shard_state(struct job *j, const uint8_t stream_id[16], uint32_t shard,
+                            const Sluice__JobState *state);
+/* Reports a shard's final state, because the shard has ended or moved to another worker. Clears its
+ * error, which the next worker detects again if it persists. */
+void job_report_shard_released(struct job *j, const uint8_t stream_id[16], uint32_t shard,
+                               const Sluice__JobState *state);
 
 #endif

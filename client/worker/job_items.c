@@ -1,7 +1,7 @@
 /* Stores a job's reports and log lines as items of its application (proto/job_items.h).
  *
- * Few writes: what is due travels together, once a second. That is a state that changed, or the counts of a
- * batch that is done; retries alone wait for 10 s. */
+ * Few writes: what is due travels together, once a second. That is a state that changed, or the
+ * counts of a batch that is done; retries alone wait for 10 s. */
 #include "client/worker/worker.h"
 
 #include <stdarg.h>
@@ -17,30 +17,33 @@ void job_items_open(struct job *j)
 {
     pthread_mutex_init(&j->items.lock, NULL);
     sluice__job_state__init(&j->items.past);
-    j->items.since_trim = TRIM_AFTER; /* the first save looks what others have left */
+    /* so that the first save trims the log lines of earlier workers */
+    j->items.since_trim = TRIM_AFTER;
 }
 
 void job_items_close(struct job *j)
 {
-    for (size_t i = 0; i < j->items.n_told; i++) {
-        free(j->items.told[i]);
+    for (size_t i = 0; i < j->items.n_statuses; i++) {
+        free(j->items.statuses[i]);
     }
-    free(j->items.told);
+    free(j->items.statuses);
     pthread_mutex_destroy(&j->items.lock);
 }
 
-/* ---- what is told ------------------------------------------------------------------------------------- */
+/* ---- reporting ---- */
 
-/* JOB_LINES_PER_S on the long run, and JOB_LINES_AT_ONCE after a pause. */
+/* Applies the log's rate limit, a token bucket of JOB_LINES_BURST lines that refills at
+ * JOB_LINES_PER_S. Returns true if a line may be logged now. */
 static bool line_allowed(struct job_items *i)
 {
-    uint64_t now = worker_now_ms(), ms = now - i->counted_ms;
-    i->allowed = (unsigned)min_u64(i->allowed + ms * JOB_LINES_PER_S, JOB_LINES_AT_ONCE * 1000);
-    i->counted_ms = now;
-    if (i->allowed < 1000) {
+    uint64_t now = worker_now_ms(), ms = now - i->refilled_ms;
+    i->millitokens =
+        (unsigned)min_u64(i->millitokens + ms * JOB_LINES_PER_S, JOB_LINES_BURST * 1000);
+    i->refilled_ms = now;
+    if (i->millitokens < 1000) {
         return false;
     }
-    i->allowed -= 1000;
+    i->millitokens -= 1000;
     return true;
 }
 
@@ -53,49 +56,50 @@ void job_log(struct job *j, const char *format, ...)
     int n = vsnprintf(text, sizeof text, format, args);
     va_end(args);
     pthread_mutex_lock(&i->lock);
-    bool taken = line_allowed(i) && i->n_lines < JOB_LINES_MAX;
-    if (taken) {
-        if (i->left_out > 0 && n >= 0 && (size_t)n < sizeof text) {
+    bool accepted = line_allowed(i) && i->n_lines < JOB_LINES_MAX;
+    if (accepted) {
+        if (i->dropped > 0 && n >= 0 && (size_t)n < sizeof text) {
             snprintf(text + n, sizeof text - (size_t)n, " (%u lines before it were left out)",
-                     i->left_out);
-            i->left_out = 0;
+                     i->dropped);
+            i->dropped = 0;
         }
         i->lines[i->n_lines].ms = worker_wall_ms();
         memcpy(i->lines[i->n_lines++].text, text, sizeof text);
     } else {
-        i->left_out++;
+        i->dropped++;
     }
     pthread_mutex_unlock(&i->lock);
-    if (taken) {
+    if (accepted) {
         worker_log("info", j->application, "%s", text);
     }
 }
 
-/* When nothing more is said that could tell it. */
-static void tell_left_out(struct job_items *i)
+/* Logs the number of dropped lines if no later line has carried it. */
+static void log_dropped_count(struct job_items *i)
 {
     pthread_mutex_lock(&i->lock);
-    if (i->left_out > 0 && i->n_lines < JOB_LINES_MAX && line_allowed(i)) {
+    if (i->dropped > 0 && i->n_lines < JOB_LINES_MAX && line_allowed(i)) {
         i->lines[i->n_lines].ms = worker_wall_ms();
         snprintf(i->lines[i->n_lines++].text, sizeof i->lines[0].text, "(%u lines were left out)",
-                 i->left_out);
-        i->left_out = 0;
+                 i->dropped);
+        i->dropped = 0;
     }
     pthread_mutex_unlock(&i->lock);
 }
 
-static struct told *told_find(struct job_items *i, const uint8_t id[16], uint32_t shard)
+static struct job_shard_status *status_find_or_add(struct job_items *i, const uint8_t id[16],
+                                                   uint32_t shard)
 {
-    for (size_t k = 0; k < i->n_told; k++) {
-        if (i->told[k]->shard == shard && memcmp(i->told[k]->stream_id, id, 16) == 0) {
-            return i->told[k];
+    for (size_t k = 0; k < i->n_statuses; k++) {
+        if (i->statuses[k]->shard == shard && memcmp(i->statuses[k]->stream_id, id, 16) == 0) {
+            return i->statuses[k];
         }
     }
-    if (i->n_told == i->cap) {
+    if (i->n_statuses == i->cap) {
         i->cap = max_u64(16, i->cap * 2);
-        i->told = xrealloc(i->told, i->cap * sizeof *i->told);
+        i->statuses = xrealloc(i->statuses, i->cap * sizeof *i->statuses);
     }
-    struct told *t = i->told[i->n_told++] = xcalloc(1, sizeof *t);
+    struct job_shard_status *t = i->statuses[i->n_statuses++] = xcalloc(1, sizeof *t);
     memcpy(t->stream_id, id, 16);
     t->shard = shard;
     sluice__job_state__init(&t->now);
@@ -103,20 +107,20 @@ static struct told *told_find(struct job_items *i, const uint8_t id[16], uint32_
     return t;
 }
 
-static void tell(struct job *j, const uint8_t id[16], uint32_t shard, const Sluice__JobState *s,
-                 bool gone)
+static void update_shard_status(struct job *j, const uint8_t id[16], uint32_t shard,
+                                const Sluice__JobState *s, bool released)
 {
     struct job_items *i = &j->items;
     pthread_mutex_lock(&i->lock);
-    struct told *t = told_find(i, id, shard);
-    if (t->gone) { /* it was back before that was saved */
+    struct job_shard_status *t = status_find_or_add(i, id, shard);
+    if (t->released) { /* the shard was reacquired before its release was saved */
         job_report_add(&t->base, &t->now);
         job_report_add(&i->past, &t->now);
     }
     bool changed =
         t->saved_ms == 0 || t->now.state != s->state || strcmp(t->reason, s->reason) != 0;
-    bool done = t->now.records_in != s->records_in || t->now.records_out != s->records_out;
-    bool counted = t->now.retries != s->retries;
+    bool progressed = t->now.records_in != s->records_in || t->now.records_out != s->records_out;
+    bool retried = t->now.retries != s->retries;
     bool only_failed =
         s->records_failed > t->now.records_failed && s->records_out <= t->now.records_out;
     uint64_t failed_ms = only_failed ? worker_wall_ms() : t->now.failed_ms;
@@ -124,27 +128,27 @@ static void tell(struct job *j, const uint8_t id[16], uint32_t shard, const Slui
     t->now.failed_ms = failed_ms;
     snprintf(t->reason, sizeof t->reason, "%s", s->reason);
     t->now.reason = t->reason;
-    t->gone = gone;
-    t->urgent = t->urgent || changed || done || only_failed || gone;
-    t->dirty = t->dirty || counted;
+    t->released = released;
+    t->urgent = t->urgent || changed || progressed || only_failed || released;
+    t->dirty = t->dirty || retried;
     pthread_mutex_unlock(&i->lock);
 }
 
-void job_tell(struct job *j, const uint8_t stream_id[16], uint32_t shard,
-              const Sluice__JobState *state)
+void job_report_shard_state(struct job *j, const uint8_t stream_id[16], uint32_t shard,
+                            const Sluice__JobState *state)
 {
-    tell(j, stream_id, shard, state, false);
+    update_shard_status(j, stream_id, shard, state, false);
 }
 
-void job_leave(struct job *j, const uint8_t stream_id[16], uint32_t shard,
-               const Sluice__JobState *state)
+void job_report_shard_released(struct job *j, const uint8_t stream_id[16], uint32_t shard,
+                               const Sluice__JobState *state)
 {
     Sluice__JobState last = *state;
     last.reason = (char *)"";
     if (last.state == SLUICE__JOB_STATE__STATE__STUCK) {
         last.state = SLUICE__JOB_STATE__STATE__WAITING;
     }
-    tell(j, stream_id, shard, &last, true);
+    update_shard_status(j, stream_id, shard, &last, true);
 }
 
 void job_items_sum(struct job *j, Sluice__JobState *sum, unsigned *shards, unsigned *stuck)
@@ -153,23 +157,23 @@ void job_items_sum(struct job *j, Sluice__JobState *sum, unsigned *shards, unsig
     *shards = *stuck = 0;
     pthread_mutex_lock(&i->lock);
     *sum = i->past;
-    for (size_t k = 0; k < i->n_told; k++) {
-        const struct told *t = i->told[k];
+    for (size_t k = 0; k < i->n_statuses; k++) {
+        const struct job_shard_status *t = i->statuses[k];
         job_report_add(sum, &t->now);
-        *shards += t->shard != JOB_REPORT_WHOLE && !t->gone;
-        *stuck += t->now.state == SLUICE__JOB_STATE__STATE__STUCK && !t->gone;
+        *shards += t->shard != JOB_REPORT_WHOLE && !t->released;
+        *stuck += t->now.state == SLUICE__JOB_STATE__STATE__STUCK && !t->released;
     }
     pthread_mutex_unlock(&i->lock);
 }
 
-/* ---- saving ----------------------------------------------------------------------------------------------- */
+/* ---- saving ---- */
 
-static ProtobufCBinaryData bytes(const void *p, size_t n)
+static ProtobufCBinaryData binary_data(const void *p, size_t n)
 {
     return (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)p, .len = n};
 }
 
-Sluice__ItemsReply *job_items_ask(struct job *j, Sluice__Items *m)
+Sluice__ItemsReply *job_items_request(struct job *j, Sluice__Items *m)
 {
     char stream[100];
     snprintf(stream, sizeof stream, "@%s", j->application);
@@ -179,7 +183,7 @@ Sluice__ItemsReply *job_items_ask(struct job *j, Sluice__Items *m)
     return (Sluice__ItemsReply *)reply.message;
 }
 
-static bool due(const struct told *t, bool all, uint64_t now)
+static bool status_is_due(const struct job_shard_status *t, bool all, uint64_t now)
 {
     return t->urgent || (t->dirty && (all || now - t->saved_ms >= JOB_SAVE_MS));
 }
@@ -189,16 +193,17 @@ bool job_items_are_due(struct job *j)
     struct job_items *i = &j->items;
     uint64_t now = worker_now_ms();
     pthread_mutex_lock(&i->lock);
-    bool any = i->n_lines > 0 || i->left_out > 0;
-    for (size_t k = 0; k < i->n_told && !any; k++) {
-        any = due(i->told[k], false, now);
+    bool any = i->n_lines > 0 || i->dropped > 0;
+    for (size_t k = 0; k < i->n_statuses && !any; k++) {
+        any = status_is_due(i->statuses[k], false, now);
     }
     pthread_mutex_unlock(&i->lock);
     return any;
 }
 
-/* What the shard's former workers counted. */
-static void load_bases(struct job *j, bool all)
+/* Loads the counters that earlier workers saved, for the shards that are due to be saved for the
+ * first time. */
+static void load_base_counters(struct job *j, bool all)
 {
     uint8_t keys[WRITES_MAX][JOB_ITEM_KEY_MAX];
     ProtobufCBinaryData get[WRITES_MAX];
@@ -206,21 +211,22 @@ static void load_bases(struct job *j, bool all)
     Sluice__Items m = SLUICE__ITEMS__INIT;
     m.get = get;
     pthread_mutex_lock(&i->lock);
-    for (size_t k = 0; k < i->n_told && m.n_get < WRITES_MAX; k++) {
-        if (!i->told[k]->loaded && due(i->told[k], all, worker_now_ms())) {
-            size_t len = job_report_key(keys[m.n_get], i->told[k]->stream_id, i->told[k]->shard);
-            get[m.n_get] = bytes(keys[m.n_get], len);
+    for (size_t k = 0; k < i->n_statuses && m.n_get < WRITES_MAX; k++) {
+        if (!i->statuses[k]->loaded && status_is_due(i->statuses[k], all, worker_now_ms())) {
+            size_t len =
+                job_report_key(keys[m.n_get], i->statuses[k]->stream_id, i->statuses[k]->shard);
+            get[m.n_get] = binary_data(keys[m.n_get], len);
             m.n_get++;
         }
     }
     pthread_mutex_unlock(&i->lock);
-    Sluice__ItemsReply *r = m.n_get > 0 ? job_items_ask(j, &m) : NULL;
+    Sluice__ItemsReply *r = m.n_get > 0 ? job_items_request(j, &m) : NULL;
     if (r == NULL) {
         return;
     }
     pthread_mutex_lock(&i->lock);
-    for (size_t k = 0; k < i->n_told; k++) {
-        struct told *t = i->told[k];
+    for (size_t k = 0; k < i->n_statuses; k++) {
+        struct job_shard_status *t = i->statuses[k];
         uint8_t key[JOB_ITEM_KEY_MAX];
         size_t len = job_report_key(key, t->stream_id, t->shard);
         for (size_t g = 0; g < m.n_get && !t->loaded; g++) {
@@ -242,16 +248,16 @@ static void load_bases(struct job *j, bool all)
     sluice__items_reply__free_unpacked(r, NULL);
 }
 
-struct write {
+struct job_item_write {
     Sluice__Items__Write m;
     uint8_t key[JOB_ITEM_KEY_MAX];
 };
 
-static void write_add(struct write *w, Sluice__Items *m, size_t key_len,
+static void write_add(struct job_item_write *w, Sluice__Items *m, size_t key_len,
                       const ProtobufCMessage *value)
 {
     sluice__items__write__init(&w->m);
-    w->m.key = bytes(w->key, key_len);
+    w->m.key = binary_data(w->key, key_len);
     w->m.value.len = protobuf_c_message_get_packed_size(value);
     w->m.value.data = xmalloc(w->m.value.len + 1);
     protobuf_c_message_pack(value, w->m.value.data);
@@ -259,7 +265,8 @@ static void write_add(struct write *w, Sluice__Items *m, size_t key_len,
     m->writes[m->n_writes++] = &w->m;
 }
 
-static void add_state(struct job *j, struct write *w, Sluice__Items *m, struct told *t)
+static void add_state(struct job *j, struct job_item_write *w, Sluice__Items *m,
+                      struct job_shard_status *t)
 {
     Sluice__JobState all = t->now;
     job_report_add(&all, &t->base);
@@ -269,7 +276,7 @@ static void add_state(struct job *j, struct write *w, Sluice__Items *m, struct t
     t->saved_ms = worker_now_ms();
 }
 
-static void add_line(struct job *j, struct write *w, Sluice__Items *m, size_t i)
+static void add_line(struct job *j, struct job_item_write *w, Sluice__Items *m, size_t i)
 {
     Sluice__JobLine line = SLUICE__JOB_LINE__INIT;
     line.time_ms = j->items.lines[i].ms;
@@ -278,40 +285,41 @@ static void add_line(struct job *j, struct write *w, Sluice__Items *m, size_t i)
     write_add(w, m, job_line_key(w->key, line.time_ms, (uint32_t)i, line.worker), &line.base);
 }
 
-/* Shards that went leave room; their counts stay. */
-static void drop_gone(struct job_items *i)
+/* Frees the entries of released shards that have been saved, and adds their counters to the job's
+ * totals. */
+static void drop_released_shards(struct job_items *i)
 {
     size_t left = 0;
-    for (size_t k = 0; k < i->n_told; k++) {
-        struct told *t = i->told[k];
-        if (t->gone && !t->urgent) {
+    for (size_t k = 0; k < i->n_statuses; k++) {
+        struct job_shard_status *t = i->statuses[k];
+        if (t->released && !t->urgent) {
             job_report_add(&i->past, &t->now);
             free(t);
         } else {
-            i->told[left++] = t;
+            i->statuses[left++] = t;
         }
     }
-    i->n_told = left;
+    i->n_statuses = left;
 }
 
-/* The oldest lines go when there are too many, of all workers. */
+/* Deletes the job's oldest log lines, from any worker, if there are more than JOB_LINES_KEPT. */
 static void trim_lines(struct job *j)
 {
     Sluice__Items m = SLUICE__ITEMS__INIT;
-    m.prefix = bytes(JOB_LINE_PREFIX, JOB_ITEM_PREFIX_LEN);
+    m.prefix = binary_data(JOB_LINE_PREFIX, JOB_ITEM_PREFIX_LEN);
     m.limit = JOB_LINES_KEPT + WRITES_MAX;
-    Sluice__ItemsReply *r = job_items_ask(j, &m);
+    Sluice__ItemsReply *r = job_items_request(j, &m);
     if (r != NULL && r->n_items > JOB_LINES_KEPT) {
         Sluice__Items__Write v[WRITES_MAX], *list[WRITES_MAX];
-        Sluice__Items gone = SLUICE__ITEMS__INIT;
-        gone.writes = list;
-        while (gone.n_writes < r->n_items - JOB_LINES_KEPT && gone.n_writes < WRITES_MAX) {
-            Sluice__Items__Write *w = list[gone.n_writes] = &v[gone.n_writes];
+        Sluice__Items removals = SLUICE__ITEMS__INIT;
+        removals.writes = list;
+        while (removals.n_writes < r->n_items - JOB_LINES_KEPT && removals.n_writes < WRITES_MAX) {
+            Sluice__Items__Write *w = list[removals.n_writes] = &v[removals.n_writes];
             sluice__items__write__init(w);
-            w->key = r->items[gone.n_writes++]->key;
+            w->key = r->items[removals.n_writes++]->key;
             w->remove = w->any = true;
         }
-        Sluice__ItemsReply *done = job_items_ask(j, &gone);
+        Sluice__ItemsReply *done = job_items_request(j, &removals);
         if (done != NULL) {
             sluice__items_reply__free_unpacked(done, NULL);
         }
@@ -324,9 +332,9 @@ static void trim_lines(struct job *j)
 void job_items_save(struct job *j, bool all)
 {
     struct job_items *i = &j->items;
-    tell_left_out(i);
-    load_bases(j, all);
-    struct write *v = xcalloc(WRITES_MAX + JOB_LINES_MAX, sizeof *v);
+    log_dropped_count(i);
+    load_base_counters(j, all);
+    struct job_item_write *v = xcalloc(WRITES_MAX + JOB_LINES_MAX, sizeof *v);
     Sluice__Items__Write **list = xcalloc(WRITES_MAX + JOB_LINES_MAX, sizeof *list);
     Sluice__Items m = SLUICE__ITEMS__INIT;
     m.writes = list;
@@ -335,22 +343,22 @@ void job_items_save(struct job *j, bool all)
     for (size_t k = 0; k < lines; k++) {
         add_line(j, &v[m.n_writes], &m, k);
     }
-    for (size_t k = 0; k < i->n_told && m.n_writes < WRITES_MAX; k++) {
-        if (i->told[k]->loaded && due(i->told[k], all, worker_now_ms())) {
-            add_state(j, &v[m.n_writes], &m, i->told[k]);
+    for (size_t k = 0; k < i->n_statuses && m.n_writes < WRITES_MAX; k++) {
+        if (i->statuses[k]->loaded && status_is_due(i->statuses[k], all, worker_now_ms())) {
+            add_state(j, &v[m.n_writes], &m, i->statuses[k]);
         }
     }
     pthread_mutex_unlock(&i->lock);
-    Sluice__ItemsReply *r = m.n_writes > 0 ? job_items_ask(j, &m) : NULL;
+    Sluice__ItemsReply *r = m.n_writes > 0 ? job_items_request(j, &m) : NULL;
     pthread_mutex_lock(&i->lock);
     if (r != NULL) {
         memmove(i->lines, i->lines + lines, (i->n_lines - lines) * sizeof i->lines[0]);
         i->n_lines -= lines;
         i->since_trim += (unsigned)lines;
-        drop_gone(i);
-    } else if (m.n_writes > 0) { /* all of it is due again */
-        for (size_t k = 0; k < i->n_told; k++) {
-            i->told[k]->urgent = true;
+        drop_released_shards(i);
+    } else if (m.n_writes > 0) { /* the write failed, so every shard's status is due again */
+        for (size_t k = 0; k < i->n_statuses; k++) {
+            i->statuses[k]->urgent = true;
         }
     }
     bool trim = i->since_trim >= TRIM_AFTER;

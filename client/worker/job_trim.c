@@ -1,10 +1,10 @@
-/* job_trim.c: a job's own records stay until its workers say that they are not needed any more. Every worker
- * does, since that does no harm.
+/* job_trim.c: trims a job's hidden stream, whose records stay until a worker declares them
+ * unneeded. Every worker trims, since that is idempotent.
  *
- *   direct puts       the checkpoints of the delivery say how far that is
- *   a query's rows    the same, of its partitions
- *   a function's code what lies before the current archive goes, once that is SETTLED_MS old. Till then
- *                     another upload may be under way that began before it and is to take its place */
+ * - Direct puts are trimmed up to the delivery's checkpoints.
+ * - A query's rows are trimmed up to the checkpoints of its partitions.
+ * - A function's code is trimmed up to the current archive, once that is SETTLED_MS old. Until
+ *   then, an upload that began earlier may still be in progress and replace it. */
 #include "client/worker/worker.h"
 
 #include <stdio.h>
@@ -14,8 +14,8 @@
 
 enum { SETTLED_MS = 600000 };
 
-static void trim(struct job *j, const char *stream, ProtobufCBinaryData id, uint32_t shard,
-                 uint64_t offset)
+static void trim_shard(struct job *j, const char *stream, ProtobufCBinaryData id, uint32_t shard,
+                       uint64_t offset)
 {
     Sluice__DirectTrim m = SLUICE__DIRECT_TRIM__INIT;
     const struct sluice_call_options o = {.stream = stream, .shard = shard, .timeout_ms = 5000};
@@ -24,7 +24,8 @@ static void trim(struct job *j, const char *stream, ProtobufCBinaryData id, uint
     m.shard = shard;
     m.offset = offset;
     if (job_request(j, FRAME_DIRECT_TRIM, &m.base, &o, &reply) == 0) {
-        protobuf_c_message_free_unpacked(reply.message, NULL); /* else the next time */
+        /* a failed trim is retried in the next round */
+        protobuf_c_message_free_unpacked(reply.message, NULL);
     }
 }
 
@@ -43,9 +44,11 @@ static void trim_delivered(struct job *j, const char *stream)
     for (size_t i = 0; info != NULL && i < info->n_leases; i++) {
         const Sluice__Lease *l = info->leases[i];
         const Sluice__Checkpoint *c = l->checkpoint;
-        bool own = strcmp(l->id->stream, stream) == 0; /* a query reads others, too */
+        /* a query also has leases on other streams */
+        bool own = strcmp(l->id->stream, stream) == 0;
         if (own && c != NULL && (c->offset > 0 || c->ended)) {
-            trim(j, stream, l->id->stream_id, l->id->shard, c->ended ? UINT64_MAX : c->offset);
+            trim_shard(j, stream, l->id->stream_id, l->id->shard,
+                       c->ended ? UINT64_MAX : c->offset);
         }
     }
     protobuf_c_message_free_unpacked(reply.message, NULL);
@@ -54,9 +57,10 @@ static void trim_delivered(struct job *j, const char *stream)
 static void trim_code(struct job *j, const char *stream, const Sluice__JobInfo *job)
 {
     const Sluice__FunctionCode *code = job->function->code;
-    const ProtobufCBinaryData this_one = {0}; /* the stream of that name */
+    /* an empty id selects the stream that now has this name */
+    const ProtobufCBinaryData current_stream = {0};
     if (code != NULL && code->first_offset > 0 && worker_wall_ms() > job->updated_ms + SETTLED_MS) {
-        trim(j, stream, this_one, 0, code->first_offset);
+        trim_shard(j, stream, current_stream, 0, code->first_offset);
     }
 }
 

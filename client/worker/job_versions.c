@@ -1,5 +1,6 @@
-/* job_versions.c: a job's settings by their version, as items of its application: "j/v/" and the version. What
- * a worker has begun with them its successor ends with the same, though somebody changed the job meanwhile. */
+/* job_versions.c: stores recent versions of a job's settings as items of its application, with the
+ * key "j/v/" + version. A worker can thus finish its predecessor's batch with the original
+ * settings, even if the job has changed since. */
 #include "client/worker/worker.h"
 
 #include <stdio.h>
@@ -8,7 +9,7 @@
 #include "proto/base.h"
 #include "proto/job_items.h"
 
-enum { KEPT = 16, KEY_BYTES = 12 };
+enum { VERSIONS_MAX = 16, KEY_BYTES = 12 };
 static const uint8_t prefix[JOB_ITEM_PREFIX_LEN] = JOB_VERSION_PREFIX;
 
 const Sluice__JobInfo *job_version(const struct job *j, uint64_t version)
@@ -31,17 +32,18 @@ void job_versions_free(struct job *j)
     j->n_versions = 0;
 }
 
-/* The oldest ones; it is tried again whenever a worker starts. */
-static void trim(struct job *j, const Sluice__ItemsReply *r)
+/* Deletes the oldest stored version if there are more than VERSIONS_MAX. A failure is ignored,
+ * since this runs whenever a worker starts the job. */
+static void trim_oldest_version(struct job *j, const Sluice__ItemsReply *r)
 {
-    if (r->n_items > KEPT) {
+    if (r->n_items > VERSIONS_MAX) {
         Sluice__Items__Write w = SLUICE__ITEMS__WRITE__INIT, *list[] = {&w};
         Sluice__Items m = SLUICE__ITEMS__INIT;
         w.key = r->items[0]->key;
         w.remove = w.any = true;
         m.writes = list;
         m.n_writes = 1;
-        Sluice__ItemsReply *done = job_items_ask(j, &m);
+        Sluice__ItemsReply *done = job_items_request(j, &m);
         if (done != NULL) {
             sluice__items_reply__free_unpacked(done, NULL);
         }
@@ -63,8 +65,8 @@ bool job_versions_load(struct job *j, const Sluice__JobInfo *now)
     m.writes = list;
     m.n_writes = 1;
     m.prefix = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)prefix, .len = sizeof prefix};
-    m.limit = KEPT + 1;
-    Sluice__ItemsReply *r = job_items_ask(j, &m);
+    m.limit = VERSIONS_MAX + 1;
+    Sluice__ItemsReply *r = job_items_request(j, &m);
     free(w.value.data);
     if (r == NULL) {
         return false;
@@ -77,7 +79,7 @@ bool job_versions_load(struct job *j, const Sluice__JobInfo *now)
             j->versions[j->n_versions++] = info;
         }
     }
-    trim(j, r);
+    trim_oldest_version(j, r);
     sluice__items_reply__free_unpacked(r, NULL);
     return true;
 }

@@ -5,7 +5,7 @@
 
 #include "proto/base.h"
 
-enum { SIZE_DIGITS_MAX = 12 }; /* sums of sizes, in bytes, cannot overflow */
+enum { SIZE_DIGITS_MAX = 12 }; /* small enough that sums of sizes in bytes cannot overflow */
 
 enum request_field { SQL, MEMORY, OPEN, CODE, RUNTIME, PROGRAM, FILES, FIELDS };
 static const char *const field_names[FIELDS] = {
@@ -32,7 +32,7 @@ static bool field_store(char *string, const char *values[FIELDS])
     return false;
 }
 
-/* Returns 0 if the value is missing or is not a plain decimal number. */
+/* Parses a size. Returns 0 if the value is missing or is not a plain decimal number. */
 static uint64_t size_parse(const char *value)
 {
     size_t digits = value != NULL ? strspn(value, "0123456789") : 0;
@@ -66,7 +66,7 @@ static bool request_fill_function(struct launch_request *r, const char *const va
 bool launch_request_parse(char *text, size_t len, struct launch_request *r)
 {
     *r = (struct launch_request){0};
-    if (len == 0 || len > CELL_REQUEST_MAX || text[len - 1] != '\0') {
+    if (len == 0 || len > LAUNCH_REQUEST_MAX || text[len - 1] != '\0') {
         return false;
     }
     const char *values[FIELDS] = {0};

@@ -2,7 +2,8 @@
  *
  * One connection starts one process. The worker sends the request's length as 4 bytes, together
  * with the process's descriptors, and then strings "name=value", each with a zero byte after it.
- * The launcher replies with `struct cell_news`, and kills the process when the connection closes.
+ * The launcher replies with `struct launch_reply`, and kills the process when the connection
+ * closes.
  *
  *   kind      fields                                              descriptors
  *   function  code, [runtime], program, memory, files, [open],    output pipe
@@ -11,7 +12,7 @@
  *                                                                 errors, [CA certificates]
  *
  * The launcher is root, so a request is untrusted input. The parser checks its syntax;
- * functions/cell/policy.c decides whether it is allowed. */
+ * functions/launcher/policy.c decides whether it is allowed. */
 #ifndef SLUICE_WORKER_LAUNCH_REQUEST_H
 #define SLUICE_WORKER_LAUNCH_REQUEST_H
 
@@ -21,29 +22,29 @@
 
 #include "client/worker/sql_program.h"
 
-enum { CELL_REQUEST_MAX = 64 << 10, LAUNCH_FDS_MAX = 4, LAUNCH_ERR_MAX = 248 };
+enum { LAUNCH_REQUEST_MAX = 64 << 10, LAUNCH_FDS_MAX = 4, LAUNCH_ERR_MAX = 248 };
 
-enum cell_word {
-    CELL_RUNS = 1, /* value: the process's uid; 0: it runs as the worker's user */
-    CELL_MEMORY,   /* value: a function's peak memory in KiB */
-    CELL_ENDED,    /* value: the status from waitpid(); text: why it was killed, or empty */
-    CELL_REFUSED   /* the process did not start; text: the reason */
+enum launch_reply_type {
+    LAUNCH_STARTED = 1, /* value: the process's uid; 0: it runs as the worker's user */
+    LAUNCH_PEAK_MEMORY, /* value: a function's peak memory in KiB */
+    LAUNCH_EXITED,      /* value: the status from waitpid(); text: why it was killed, or empty */
+    LAUNCH_REFUSED      /* the process did not start; text: the reason */
 };
-struct cell_news {
-    uint32_t word, value;
+struct launch_reply {
+    uint32_t type, value;
     char text[LAUNCH_ERR_MAX];
 };
 
 struct launch_request {
     const struct sql_program *sql; /* NULL: the request is for a function */
-    uint64_t memory_kib;           /* limit of a function and its children, or of DuckDB */
-    /* For functions only. */
-    bool open;           /* no sandbox, for development */
-    const char *code;    /* directory */
-    const char *runtime; /* directory; NULL: none */
-    const char *program; /* path inside the sandbox */
-    uint64_t files_kib;  /* size of /tmp */
-    char **env;          /* ends with NULL */
+    uint64_t memory_kib;           /* memory limit of a function and its children, or of DuckDB */
+    /* The remaining fields are for functions only. */
+    bool open;           /* run without a sandbox, for development */
+    const char *code;    /* directory with the function's unpacked code */
+    const char *runtime; /* directory with the language's runtime client; NULL: none */
+    const char *program; /* path of the executable inside the sandbox */
+    uint64_t files_kib;  /* size of the sandbox's /tmp */
+    char **env;          /* environment variables, terminated by NULL */
 };
 
 /* Parses a request's strings. The result points into `text`, except for the array `env`, which the

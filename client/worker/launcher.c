@@ -22,7 +22,8 @@ int launcher_connect(const char *path)
     if (fd < 0) {
         return -errno;
     }
-    const struct timeval timeout = {.tv_sec = LAUNCHER_START_MS / 1000}; /* for connect(), too */
+    /* the send timeout also applies to connect() */
+    const struct timeval timeout = {.tv_sec = LAUNCHER_START_MS / 1000};
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     if (connect(fd, (struct sockaddr *)&address, sizeof address) != 0) {
         int code = -errno;

@@ -6,7 +6,7 @@
 
 #include "proto/util/calendar.h"
 
-void worker_log(const char *level, const char *about, const char *format, ...)
+void worker_log(const char *level, const char *subject, const char *format, ...)
 {
     char text[1024], at[CALENDAR_TEXT_MAX];
     struct timespec now;
@@ -15,9 +15,10 @@ void worker_log(const char *level, const char *about, const char *format, ...)
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     for (char *p = text; *p != '\0'; p++) {
-        *p = (unsigned char)*p < ' ' ? ' ' : *p; /* a line stays one */
+        /* replace control characters, so that the message stays on one line */
+        *p = (unsigned char)*p < ' ' ? ' ' : *p;
     }
     clock_gettime(CLOCK_REALTIME, &now);
     calendar_format_iso_ms(at, (uint64_t)(now.tv_sec * 1000 + now.tv_nsec / 1000000));
-    fprintf(stderr, "%s %s %s: %s\n", at, level, about, text);
+    fprintf(stderr, "%s %s %s: %s\n", at, level, subject, text);
 }

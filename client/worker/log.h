@@ -1,9 +1,10 @@
-/* log.h: the worker's own log, on standard error: time, level, what it is about, text. Any thread. */
+/* log.h: the worker's log on standard error. A line has the time, level, subject and message.
+ * Thread-safe. */
 #ifndef SLUICE_WORKER_LOG_H
 #define SLUICE_WORKER_LOG_H
 
-/* about: "worker", or a job's "delivery:logs". */
-void worker_log(const char *level, const char *about, const char *format, ...)
+/* Writes one log line. `subject` is "worker", or a job's application such as "delivery:logs". */
+void worker_log(const char *level, const char *subject, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -1,4 +1,5 @@
-/* sluice-worker: runs jobs beside the nodes, until SIGTERM or SIGINT. */
+/* sluice-worker: runs the cluster's jobs in a process separate from the nodes, until SIGTERM or
+ * SIGINT. */
 #include <locale.h>
 #include <malloc.h>
 #include <signal.h>
@@ -11,15 +12,16 @@
 
 enum { EXIT_SETTINGS = 2 };
 
-static int refuse(const char *why)
+static int fail_settings(const char *err)
 {
-    worker_log("error", "worker", "%s", why);
+    worker_log("error", "worker", "%s", err);
     return EXIT_SETTINGS;
 }
 
-/* One arena for all threads, where blocks of batches serve again. With one for each thread, as many keep what
- * their largest batch took; blocks that go back to the system cost a third of a delivery's processor time. */
-static void memory_begin(void)
+/* Makes malloc use one arena and keep freed blocks, so that batch buffers are reused. With an arena
+ * per thread, each would retain the memory of its largest batch. Returning the blocks to the system
+ * would cost a third of a delivery's CPU time. */
+static void configure_malloc(void)
 {
     mallopt(M_ARENA_MAX, 1);
     mallopt(M_MMAP_THRESHOLD, 32 << 20);
@@ -31,42 +33,44 @@ int main(int argc, char **argv)
     if (argc == 2 && strcmp(argv[1], "--evaluate-queries") == 0) {
         return partition_run();
     }
-    setlocale(LC_CTYPE, "C.UTF-8"); /* libarchive refuses names that the locale lacks */
-    memory_begin();
+    /* libarchive rejects file names that the locale cannot represent */
+    setlocale(LC_CTYPE, "C.UTF-8");
+    configure_malloc();
     struct worker_settings settings;
-    char why[ERR_MAX] = "";
-    int code = worker_settings_load(&settings, argc, argv, why);
+    char err[ERR_MAX] = "";
+    int code = worker_settings_load(&settings, argc, argv, err);
     if (code != 0) {
-        return code > 0 ? 0 : refuse(why);
+        return code > 0 ? 0 : fail_settings(err);
     }
     signal(SIGPIPE, SIG_IGN);
-    sigset_t ends;
-    sigemptyset(&ends);
-    sigaddset(&ends, SIGTERM);
-    sigaddset(&ends, SIGINT);
-    pthread_sigmask(SIG_BLOCK, &ends, NULL); /* for all threads: sigtimedwait() has them */
+    sigset_t stop_signals;
+    sigemptyset(&stop_signals);
+    sigaddset(&stop_signals, SIGTERM);
+    sigaddset(&stop_signals, SIGINT);
+    /* inherited by all threads, so that only sigtimedwait() receives these signals */
+    pthread_sigmask(SIG_BLOCK, &stop_signals, NULL);
 
     struct worker w;
     worker_open(&w, &settings);
     struct metrics *metrics = NULL;
     if (settings.metrics[0] != '\0' &&
-        (metrics = metrics_open(&w, settings.metrics, why)) == NULL) {
-        return refuse(why);
+        (metrics = metrics_open(&w, settings.metrics, err)) == NULL) {
+        return fail_settings(err);
     }
     struct sluice *s = NULL;
     code = sluice_connect_with(&w.client, &s);
     if (code != 0) {
-        err_set(why, "endpoints, ca, cert or key cannot be used: %s", sluice_error_text(code));
-        return refuse(why);
+        err_set(err, "endpoints, ca, cert or key cannot be used: %s", sluice_error_text(code));
+        return fail_settings(err);
     }
     worker_log("info", "worker", "%s starts, nodes: %s", w.name, settings.endpoints);
     struct worker_work *work = worker_work_open(&w);
     const struct timespec pause = {.tv_sec = 1};
     do {
-        worker_turn(&w, s);
-    } while (sigtimedwait(&ends, NULL, &pause) < 0);
+        worker_sync_jobs(&w, s);
+    } while (sigtimedwait(&stop_signals, NULL, &pause) < 0);
     worker_log("info", "worker", "gives its shards back; another signal ends it at once");
-    pthread_sigmask(SIG_UNBLOCK, &ends, NULL);
+    pthread_sigmask(SIG_UNBLOCK, &stop_signals, NULL);
     worker_work_close(work);
     worker_stop(&w);
     metrics_close(metrics);

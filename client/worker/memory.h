@@ -1,7 +1,8 @@
-/* memory.h: one bound for the records that wait in all jobs of a worker.
+/* memory.h: one memory budget for the records that all jobs of a worker buffer.
  *
- * Who is refused waits. Meanwhile the others end early what they gather, and those whose store is away give
- * back what they hold: it is in the stream. */
+ * A job whose reservation fails waits and signals memory pressure. Under pressure, other jobs flush
+ * their batches early, and jobs whose destination is unavailable drop their buffers and read the
+ * records from the stream again later. */
 #ifndef SLUICE_WORKER_MEMORY_H
 #define SLUICE_WORKER_MEMORY_H
 
@@ -10,20 +11,21 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { MEMORY_SHORT_MS = 3000 };
+enum { MEMORY_PRESSURE_MS = 3000 };
 
 struct memory {
     size_t max;
     atomic_size_t used;
-    atomic_size_t
-        fetched; /* what consumers have read ahead. Up to half of `max` it leaves less for others */
-    atomic_uint_fast64_t refused_ms; /* when somebody waited last; 0: never */
+    /* bytes that consumers have prefetched; they reduce the budget by at most half of `max` */
+    atomic_size_t prefetched;
+    atomic_uint_fast64_t refused_ms; /* time at which memory pressure was last signaled; 0: never */
 };
 
-/* False: there is no room now. Something larger than the bound gets it when nobody else has anything. */
-static inline bool memory_take(struct memory *m, size_t bytes)
+/* Reserves `bytes`. Returns false if the budget has too little left. A request larger than the
+ * limit succeeds when nothing else is reserved. */
+static inline bool memory_try_reserve(struct memory *m, size_t bytes)
 {
-    size_t used = atomic_load(&m->used), fetched = atomic_load(&m->fetched);
+    size_t used = atomic_load(&m->used), fetched = atomic_load(&m->prefetched);
     size_t max = m->max - (fetched < m->max / 2 ? fetched : m->max / 2);
     do {
         if (used > 0 && (used > max || bytes > max - used)) {
@@ -33,35 +35,37 @@ static inline bool memory_take(struct memory *m, size_t bytes)
     return true;
 }
 
-/* For what is there already: the bound may be passed, and then nobody gets more. */
-static inline void memory_add(struct memory *m, size_t bytes)
+/* Accounts for memory that is already allocated. This may exceed the limit, which makes further
+ * reservations fail. */
+static inline void memory_force_reserve(struct memory *m, size_t bytes)
 {
     atomic_fetch_add(&m->used, bytes);
 }
 
-static inline void memory_give(struct memory *m, size_t bytes)
+static inline void memory_release(struct memory *m, size_t bytes)
 {
     atomic_fetch_sub(&m->used, bytes);
 }
 
-/* A consumer has read ahead `now` bytes. before: what it had at the last call; 0 at first. */
-static inline void memory_fetched(struct memory *m, atomic_size_t *before, size_t now)
+/* Records that a consumer now holds `now` prefetched bytes. *before stores the value of its
+ * previous call and starts at 0. */
+static inline void memory_set_prefetched(struct memory *m, atomic_size_t *before, size_t now)
 {
-    atomic_fetch_add(&m->fetched, now - atomic_exchange(before, now));
+    atomic_fetch_add(&m->prefetched, now - atomic_exchange(before, now));
 }
 
-/* Says that somebody waits for room who has nothing himself. now_ms: of a clock that never goes back, the
- * same for all. */
-static inline void memory_wait(struct memory *m, uint64_t now_ms)
+/* Signals that a caller who holds no memory is waiting for some. All callers must take `now_ms`
+ * from the same monotonic clock. */
+static inline void memory_signal_pressure(struct memory *m, uint64_t now_ms)
 {
     atomic_store(&m->refused_ms, now_ms);
 }
 
-/* Somebody does. */
-static inline bool memory_short(struct memory *m, uint64_t now_ms)
+/* Returns true if memory pressure was signaled within the last MEMORY_PRESSURE_MS. */
+static inline bool memory_under_pressure(struct memory *m, uint64_t now_ms)
 {
     uint64_t refused = atomic_load(&m->refused_ms);
-    return refused != 0 && now_ms < refused + MEMORY_SHORT_MS;
+    return refused != 0 && now_ms < refused + MEMORY_PRESSURE_MS;
 }
 
 #endif

@@ -1,4 +1,5 @@
-/* Metrics in Prometheus's text format, by libmicrohttpd. Jobs are labels, so their number is bounded here, too. */
+/* metrics.c: serves the worker's metrics in the Prometheus text format, with libmicrohttpd. Job
+ * names are labels, so the number of jobs shown is limited. */
 #include "client/worker/worker.h"
 
 #include <microhttpd.h>
@@ -21,7 +22,7 @@ struct metrics {
 static const struct {
     const char *name, *text;
     size_t at;
-} counts[] = {
+} counters[] = {
     {"records_in", "Records read and delivered, left out or failed.",
      offsetof(Sluice__JobState, records_in)},
     {"bytes_in", "Bytes of these.", offsetof(Sluice__JobState, bytes_in)},
@@ -37,21 +38,23 @@ static const struct {
      offsetof(Sluice__JobState, retries)},
 };
 
-struct row {
+struct job_metrics_row {
     char labels[160];
     Sluice__JobState sum;
     unsigned shards, stuck;
 };
 
-/* Jobs beyond the bound share a row. No label is called `job`: Prometheus has one of that name for whom it asks. */
-static size_t rows(struct worker *w, struct row *v)
+/* Fills `v` with one row of metrics per job and returns the number of rows. Jobs beyond JOBS_SHOWN
+ * are summed in the last row. No label is named `job`, because Prometheus uses that name for the
+ * scrape target. */
+static size_t collect_rows(struct worker *w, struct job_metrics_row *v)
 {
     size_t n = 0;
     struct job *j;
     pthread_mutex_lock(&w->lock);
     LIST_FOREACH(j, &w->jobs, others)
     {
-        struct row r;
+        struct job_metrics_row r;
         job_items_sum(j, &r.sum, &r.shards, &r.stuck);
         if (n < JOBS_SHOWN) {
             v[n] = r;
@@ -59,11 +62,11 @@ static size_t rows(struct worker *w, struct row *v)
                      j->kind->noun, j->account, j->name);
             continue;
         }
-        struct row *rest = &v[JOBS_SHOWN - 1];
+        struct job_metrics_row *rest = &v[JOBS_SHOWN - 1];
         snprintf(rest->labels, sizeof rest->labels, "kind=\"\",account=\"\",name=\"(others)\"");
-        for (size_t i = 0; i < ARRAY_LEN(counts); i++) {
-            *(uint64_t *)((char *)&rest->sum + counts[i].at) +=
-                *(uint64_t *)((char *)&r.sum + counts[i].at);
+        for (size_t i = 0; i < ARRAY_LEN(counters); i++) {
+            *(uint64_t *)((char *)&rest->sum + counters[i].at) +=
+                *(uint64_t *)((char *)&r.sum + counters[i].at);
         }
         rest->shards += r.shards;
         rest->stuck += r.stuck;
@@ -109,10 +112,10 @@ static void print_scheduling(struct worker *w, FILE *out)
                 thread_pool_count_threads(w->processing));
 }
 
-static void print(struct worker *w, FILE *out)
+static void print_metrics(struct worker *w, FILE *out)
 {
-    struct row *v = xcalloc(JOBS_SHOWN, sizeof *v);
-    size_t n = rows(w, v);
+    struct job_metrics_row *v = xcalloc(JOBS_SHOWN, sizeof *v);
+    size_t n = collect_rows(w, v);
     print_gauge(out, "connected", "1: the cluster told which jobs there are.",
                 atomic_load(&w->connected));
     print_scheduling(w, out);
@@ -124,12 +127,12 @@ static void print(struct worker *w, FILE *out)
                   atomic_load(&w->statements_done));
     print_counter(out, "statements_failed", "Those of them that failed.",
                   atomic_load(&w->statements_failed));
-    for (size_t i = 0; i < ARRAY_LEN(counts); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(counters); i++) {
         fprintf(out, "# HELP sluice_job_%s_total %s\n# TYPE sluice_job_%s_total counter\n",
-                counts[i].name, counts[i].text, counts[i].name);
+                counters[i].name, counters[i].text, counters[i].name);
         for (size_t k = 0; k < n; k++) {
-            fprintf(out, "sluice_job_%s_total{%s} %llu\n", counts[i].name, v[k].labels,
-                    (unsigned long long)*(uint64_t *)((char *)&v[k].sum + counts[i].at));
+            fprintf(out, "sluice_job_%s_total{%s} %llu\n", counters[i].name, v[k].labels,
+                    (unsigned long long)*(uint64_t *)((char *)&v[k].sum + counters[i].at));
         }
     }
     fputs("# HELP sluice_job_shards Shards that this worker has.\n# TYPE sluice_job_shards gauge\n",
@@ -146,9 +149,9 @@ static void print(struct worker *w, FILE *out)
     free(v);
 }
 
-static enum MHD_Result answer(void *user, struct MHD_Connection *c, const char *path,
-                              const char *method, const char *version, const char *data,
-                              size_t *data_len, void **state)
+static enum MHD_Result handle_request(void *user, struct MHD_Connection *c, const char *path,
+                                      const char *method, const char *version, const char *data,
+                                      size_t *data_len, void **state)
 {
     (void)version;
     (void)data;
@@ -169,7 +172,7 @@ static enum MHD_Result answer(void *user, struct MHD_Connection *c, const char *
     if (!allowed) {
         fputs("web pages cannot read these metrics; in a browser, open them by IP address\n", out);
     } else if (known) {
-        print(m->worker, out);
+        print_metrics(m->worker, out);
     } else {
         fputs("only GET /metrics is here\n", out);
     }
@@ -182,7 +185,7 @@ static enum MHD_Result answer(void *user, struct MHD_Connection *c, const char *
     return result;
 }
 
-struct metrics *metrics_open(struct worker *w, const char *address, char why[ERR_MAX])
+struct metrics *metrics_open(struct worker *w, const char *address, char err[ERR_MAX])
 {
     char host[256];
     const char *colon = strrchr(address, ':');
@@ -190,12 +193,12 @@ struct metrics *metrics_open(struct worker *w, const char *address, char why[ERR
     struct addrinfo *found = NULL;
     int code = EAI_NONAME;
     if (colon != NULL && (size_t)(colon - address) < sizeof host) {
-        bool six = address[0] == '[' && colon[-1] == ']';
-        snprintf(host, sizeof host, "%.*s", (int)(colon - address) - 2 * six, address + six);
+        bool ipv6 = address[0] == '[' && colon[-1] == ']';
+        snprintf(host, sizeof host, "%.*s", (int)(colon - address) - 2 * ipv6, address + ipv6);
         code = getaddrinfo(host[0] != '\0' ? host : NULL, colon + 1, &hints, &found);
     }
     if (code != 0) {
-        err_set(why, "'%.100s' is no address: %s", address, gai_strerror(code));
+        err_set(err, "'%.100s' is no address: %s", address, gai_strerror(code));
         return NULL;
     }
     struct metrics *m = xcalloc(1, sizeof *m);
@@ -203,12 +206,12 @@ struct metrics *metrics_open(struct worker *w, const char *address, char why[ERR
     snprintf(m->host, sizeof m->host, "%s", host);
     unsigned flags =
         MHD_USE_INTERNAL_POLLING_THREAD | (found->ai_family == AF_INET6 ? MHD_USE_IPv6 : 0);
-    m->daemon = MHD_start_daemon(flags, 0, NULL, NULL, answer, m, MHD_OPTION_SOCK_ADDR,
+    m->daemon = MHD_start_daemon(flags, 0, NULL, NULL, handle_request, m, MHD_OPTION_SOCK_ADDR,
                                  found->ai_addr, MHD_OPTION_CONNECTION_LIMIT, 16u,
                                  MHD_OPTION_CONNECTION_TIMEOUT, 10u, MHD_OPTION_END);
     freeaddrinfo(found);
     if (m->daemon == NULL) {
-        err_set(why, "cannot listen on %.100s: is it in use?", address);
+        err_set(err, "cannot listen on %.100s: is it in use?", address);
         free(m);
         return NULL;
     }

@@ -1,8 +1,8 @@
 /* process.c: see process.h.
  *
- * clone() with CLONE_VM and CLONE_VFORK, as posix_spawn() does it: the child runs in this program's memory on
- * a stack of its own, while the thread that starts it waits. fork() would copy the tables of all memory, and
- * posix_spawn() has no place for limits. */
+ * The child is created by clone() with CLONE_VM and CLONE_VFORK, as in posix_spawn(): it runs in
+ * the parent's memory on its own stack, while the calling thread waits. fork() would copy all page
+ * tables, and posix_spawn() cannot set resource limits. */
 #include "client/worker/process.h"
 
 #include <errno.h>
@@ -23,30 +23,33 @@
 enum { STACK_BYTES = 64 << 10 };
 
 #ifdef SLUICE_SANITIZED
-/* ThreadSanitizer takes clone() for fork(), and lets the child forget the locks of the thread that it shares; and it takes
- * the child's descriptors for this program's. So both are called past it. */
+/* ThreadSanitizer treats clone() as fork(), so the child would reset the lock state of the parent
+ * thread, whose memory it shares. It also confuses the child's descriptors with the parent's.
+ * Therefore clone() and dup2() bypass its interceptors. */
 int __clone(int (*run)(void *), void *stack, int flags, void *arg, ...);
 #define clone __clone
 #define dup2(from, to) (int)syscall(SYS_dup3, from, to, 0)
 #endif
 
-struct child {
+struct process_child {
     const struct process_options *o;
-    int ends[3]; /* what becomes its descriptors 0, 1 and 2 */
-    int code;    /* errno of what failed; 0: the program runs */
+    int ends[3]; /* descriptors that become the child's 0, 1 and 2 */
+    int code;    /* errno of the call that failed; 0: the program was started */
 };
 
-/* System calls alone: other threads may hold any lock. */
+/* Runs in the child: sets it up and calls execve(). Makes only system calls, because other threads
+ * may hold any lock. */
 static int child_run(void *arg)
 {
-    struct child *c = arg;
+    struct process_child *c = arg;
     const struct process_options *o = c->o;
     for (int i = 1; i < NSIG; i++) {
         signal(i, SIG_DFL);
     }
     bool ok = setpgid(0, 0) == 0;
     int ends[3];
-    for (int i = 0; ok && i < 3; i++) { /* out of the way of dup2() */
+    for (int i = 0; ok && i < 3; i++) {
+        /* move the descriptors above 2, so that dup2() cannot overwrite one */
         ends[i] = fcntl(c->ends[i], F_DUPFD, 3);
         ok = ends[i] >= 0;
     }
@@ -56,7 +59,7 @@ static int child_run(void *arg)
     if (ok) {
         closefrom(3);
     }
-    ok = ok && (o->folder == NULL || chdir(o->folder) == 0);
+    ok = ok && (o->directory == NULL || chdir(o->directory) == 0);
     c->code = ok ? 0 : errno;
     if (ok && o->prepare != NULL) {
         c->code = o->prepare(o->user);
@@ -79,8 +82,10 @@ static void close_end(int *fd)
     *fd = -1;
 }
 
-/* its: the child's end of stream i; ours: -1 if it is no pipe. False: errno says why. */
-static bool stream_open(enum process_stream kind, int i, int output, int *its, int *ours)
+/* Opens standard stream `i` for the child and stores its descriptor in *child_end. Sets *parent_end
+ * only for a pipe or socket. Returns false with errno set. */
+static bool stream_open(enum process_stream kind, int i, int output, int *child_end,
+                        int *parent_end)
 {
     int ends[2];
     switch (kind) {
@@ -91,24 +96,25 @@ static bool stream_open(enum process_stream kind, int i, int output, int *its, i
                  : socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends)) != 0) {
             return false;
         }
-        *its = ends[i == 0 ? 0 : 1];
-        *ours = ends[i == 0 ? 1 : 0];
+        *child_end = ends[i == 0 ? 0 : 1];
+        *parent_end = ends[i == 0 ? 1 : 0];
         return true;
-    case PROCESS_OURS:
-        *its = fcntl(i, F_DUPFD_CLOEXEC, 3);
+    case PROCESS_INHERIT:
+        *child_end = fcntl(i, F_DUPFD_CLOEXEC, 3);
         break;
-    case PROCESS_OUTPUT:
-        *its = fcntl(output, F_DUPFD_CLOEXEC, 3);
+    case PROCESS_TO_STDOUT:
+        *child_end = fcntl(output, F_DUPFD_CLOEXEC, 3);
         break;
     default:
-        *its = open("/dev/null", O_RDWR | O_CLOEXEC);
+        *child_end = open("/dev/null", O_RDWR | O_CLOEXEC);
         break;
     }
-    return *its >= 0;
+    return *child_end >= 0;
 }
 
-/* As posix_spawn() does, with all signals blocked: a handler would run in the child, too. */
-static pid_t child_start(struct child *c)
+/* Clones the child with all signals blocked, as posix_spawn() does, since a signal handler could
+ * otherwise run in the child. Returns its pid, or -1. */
+static pid_t child_start(struct process_child *c)
 {
     char *stack = xmalloc(STACK_BYTES);
     sigset_t all, before;
@@ -123,7 +129,7 @@ static pid_t child_start(struct child *c)
     return pid;
 }
 
-static int reap(pid_t pid)
+static int reap_child(pid_t pid)
 {
     int status = 0;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
@@ -133,7 +139,7 @@ static int reap(pid_t pid)
 
 int process_start(struct process *p, const struct process_options *o)
 {
-    struct child c = {.o = o, .ends = {-1, -1, -1}};
+    struct process_child c = {.o = o, .ends = {-1, -1, -1}};
     *p = (struct process){.in = -1, .out = -1, .err = -1};
     bool ok = stream_open(o->in, 0, -1, &c.ends[0], &p->in) &&
               stream_open(o->out, 1, -1, &c.ends[1], &p->out) &&
@@ -148,7 +154,7 @@ int process_start(struct process *p, const struct process_options *o)
     }
     if (c.code != 0) {
         if (p->pid > 0) {
-            reap(p->pid);
+            reap_child(p->pid);
         }
         close_end(&p->in);
         close_end(&p->out);
@@ -175,8 +181,8 @@ int process_end(struct process *p, int signal, unsigned ms)
     for (unsigned waited = 0; waited < ms && !has_ended(p->pid); waited++) {
         poll(NULL, 0, 1);
     }
-    kill(-p->pid, SIGKILL); /* before its number is free for others */
-    int status = reap(p->pid);
+    kill(-p->pid, SIGKILL); /* kill the group before reaping, while its id cannot be reused */
+    int status = reap_child(p->pid);
     p->pid = 0;
     return status;
 }
@@ -188,14 +194,14 @@ bool process_find(const char *name, char path[PROCESS_PATH_MAX])
     char *slash = strrchr(path, '/');
     size_t at = slash != NULL ? (size_t)(slash + 1 - path) : 0;
     snprintf(path + at, PROCESS_PATH_MAX - at, "%s", name);
-    const char *folders = getenv("PATH");
+    const char *directories = getenv("PATH");
     while (access(path, X_OK) != 0) {
-        if (folders == NULL || *folders == '\0') {
+        if (directories == NULL || *directories == '\0') {
             return false;
         }
-        size_t len = strcspn(folders, ":");
-        snprintf(path, PROCESS_PATH_MAX, "%.*s/%s", (int)len, folders, name);
-        folders += len + (folders[len] == ':');
+        size_t len = strcspn(directories, ":");
+        snprintf(path, PROCESS_PATH_MAX, "%.*s/%s", (int)len, directories, name);
+        directories += len + (directories[len] == ':');
     }
     return true;
 }

@@ -1,8 +1,9 @@
-/* process.h: another program as a child of this one, with pipes.
+/* process.h: runs another program as a child process, with pipes.
  *
- * It gets what its options name and nothing else: no descriptor above 2, no variable, no ignored or blocked
- * signal. It leads a group of processes, which ends with it. Starting one is safe beside any number of threads,
- * and takes no longer if much memory is in use: nothing of that is copied. */
+ * The child inherits only what the options specify: no descriptor above 2, no environment variable,
+ * and no ignored or blocked signal. It leads a process group, which is killed with it. Starting a
+ * child is safe in a multithreaded program, and copies no memory, so its cost does not depend on
+ * the parent's size. */
 #ifndef SLUICE_WORKER_PROCESS_H
 #define SLUICE_WORKER_PROCESS_H
 
@@ -10,40 +11,43 @@
 #include <sys/types.h>
 
 enum process_stream {
-    PROCESS_NOTHING, /* /dev/null */
-    PROCESS_PIPE,    /* its other end is in `struct process` */
-    PROCESS_SOCKET,  /* the same, and both ends can be read and written */
-    PROCESS_OURS,    /* the same as this program's */
-    PROCESS_OUTPUT   /* err only: where `out` goes */
+    PROCESS_DEV_NULL, /* connect the stream to /dev/null */
+    PROCESS_PIPE,     /* a pipe, whose other end is in `struct process` */
+    PROCESS_SOCKET,   /* a bidirectional socket pair, whose other end is in `struct process` */
+    PROCESS_INHERIT,  /* inherit the parent's descriptor */
+    PROCESS_TO_STDOUT /* for `err` only: redirect it to `out` */
 };
 
 struct process_options {
-    const char *program; /* a path; see process_find() */
-    char *const *argv;   /* its name and words, then NULL */
-    char *const *env;    /* "NAME=value" for each variable, then NULL */
-    const char *folder;  /* where it works; NULL: where this program does */
+    const char *program;   /* path of the executable; see process_find() */
+    char *const *argv;     /* program name and arguments, terminated by NULL */
+    char *const *env;      /* environment as "NAME=value" strings, terminated by NULL */
+    const char *directory; /* working directory; NULL: the parent's */
     enum process_stream in, out, err;
-    /* Runs in the child just before the program, for limits; 0 or an errno, which process_start() returns. May be
-     * NULL. The memory is still this program's: system calls alone, no locks, no malloc(), no setuid(). */
+    /* Optional hook that runs in the child just before execve(), to set limits. Returns 0, or an
+     * errno that process_start() passes on. The child still shares the parent's memory, so the hook
+     * may only make system calls: no locks, malloc() or setuid(). */
     int (*prepare)(void *user);
     void *user;
 };
 
 struct process {
     pid_t pid;
-    int in, out,
-        err; /* the pipes' ends on this side, which block; -1: none. A caller may close one and set it to -1 */
+    /* the parent's ends of the pipes, in blocking mode; -1: none. The caller may close one and set
+     * it to -1 */
+    int in, out, err;
 };
 
-/* 0 if the program runs; then process_end() must follow. Otherwise a negative errno, and nothing is left.
- * Any thread. Who writes to `in` must ignore SIGPIPE. */
+/* Starts the child. Returns 0, after which process_end() must be called, or a negative errno with
+ * nothing to clean up. A caller that writes to `in` must ignore SIGPIPE. Thread-safe. */
 int process_start(struct process *p, const struct process_options *o);
 
-/* Closes the pipes, sends `signal` (0: none), and gives the program `ms` to end. Then it is killed, with
- * all that it started. Returns its status as waitpid() does. One thread, any. */
+/* Closes the pipes, sends `signal` (0: none) and waits up to `ms` for the child to exit. Then kills
+ * its whole process group. Returns the status from waitpid(). Call it once, from any thread. */
 int process_end(struct process *p, int signal, unsigned ms);
 
-/* Finds a program beside this one, or else in PATH. False: there is none. */
+/* process_find() searches for a program in this executable's directory and then in PATH. It returns
+ * false if there is none. */
 enum { PROCESS_PATH_MAX = 4096 };
 bool process_find(const char *name, char path[PROCESS_PATH_MAX]);
 

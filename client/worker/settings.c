@@ -21,43 +21,44 @@ static const struct {
 #undef X
 };
 
-static int set(struct worker_settings *s, const char *name, const char *value, char why[ERR_MAX])
+static int set_setting(struct worker_settings *s, const char *name, const char *value,
+                       char err[ERR_MAX])
 {
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
         if (strcmp(settings[i].name, name) == 0) {
             if (strlen(value) >= sizeof s->endpoints) {
-                return err_code(-1, why, "%s: the value is longer than %zu bytes", name,
+                return err_code(-1, err, "%s: the value is longer than %zu bytes", name,
                                 sizeof s->endpoints - 1);
             }
             snprintf((char *)s + settings[i].at, sizeof s->endpoints, "%s", value);
             return 0;
         }
     }
-    return err_code(-1, why, "there is no setting '%.60s': sluice-worker --help lists them", name);
+    return err_code(-1, err, "there is no setting '%.60s': sluice-worker --help lists them", name);
 }
 
-/* ---- the file ------------------------------------------------------------------------------------ */
+/* ---- configuration file ---- */
 
-static int read_lines(struct worker_settings *s, const char *path, char *text, char why[ERR_MAX])
+static int read_lines(struct worker_settings *s, const char *path, char *text, char reason[ERR_MAX])
 {
     struct ini_reader r = ini_open(text, INI_WORKER);
     for (enum ini_result result; (result = ini_next(&r)) != INI_END;) {
         char err[ERR_MAX];
         err_set(err, result == INI_BAD_QUOTE ? "the quote is not closed"
                                              : "it is not of the form key = value");
-        if (result != INI_PAIR || set(s, r.key, r.value, err) != 0) {
-            return err_code(-1, why, "%.60s, line %u: %.160s", path, r.line, err);
+        if (result != INI_PAIR || set_setting(s, r.key, r.value, err) != 0) {
+            return err_code(-1, reason, "%.60s, line %u: %.160s", path, r.line, err);
         }
     }
     return 0;
 }
 
-static int read_file(struct worker_settings *s, const char *path, char why[ERR_MAX])
+static int read_file(struct worker_settings *s, const char *path, char err[ERR_MAX])
 {
     FILE *file = fopen(path, "re");
     char *text = xmalloc(FILE_MAX + 1);
     size_t n = file != NULL ? fread(text, 1, FILE_MAX + 1, file) : 0;
-    const char *wrong =
+    const char *problem =
         file == NULL || ferror(file) ? strerror(errno)
         : n > FILE_MAX               ? "it is larger than 1 MiB"
         : n >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)
@@ -68,17 +69,17 @@ static int read_file(struct worker_settings *s, const char *path, char why[ERR_M
         fclose(file);
     }
     int code = -1;
-    if (wrong != NULL) {
-        err_set(why, "cannot read %.100s: %s", path, wrong);
+    if (problem != NULL) {
+        err_set(err, "cannot read %.100s: %s", path, problem);
     } else {
         text[n] = '\0';
-        code = read_lines(s, path, text, why);
+        code = read_lines(s, path, text, err);
     }
     free(text);
     return code;
 }
 
-/* ---- all places ------------------------------------------------------------------------------------ */
+/* ---- flags, environment and validation ---- */
 
 static void print_help(void)
 {
@@ -95,7 +96,7 @@ static void print_help(void)
          "SLUICE_WORKER_MEMORY.");
 }
 
-static int read_environment(struct worker_settings *s, char why[ERR_MAX])
+static int read_environment(struct worker_settings *s, char err[ERR_MAX])
 {
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
         char name[64];
@@ -104,7 +105,7 @@ static int read_environment(struct worker_settings *s, char why[ERR_MAX])
             *p = (char)(*p >= 'a' && *p <= 'z' ? *p - 32 : *p == '-' ? '_' : *p);
         }
         const char *value = getenv(name);
-        if (value != NULL && set(s, settings[i].name, value, why) != 0) {
+        if (value != NULL && set_setting(s, settings[i].name, value, err) != 0) {
             return -1;
         }
     }
@@ -127,25 +128,26 @@ static int read_size(const char *text, size_t *out)
                : -1;
 }
 
-/* --name value, or --name=value. */
+/* Parses flags of the form --name value or --name=value. If `s` is NULL, only finds --config.
+ * Returns 0, or -1 with a message in `err`. */
 static int read_flags(struct worker_settings *s, int argc, char **argv, const char **config,
-                      char why[ERR_MAX])
+                      char err[ERR_MAX])
 {
     for (int i = 1; i < argc; i++) {
         char name[64];
         const char *flag = argv[i], *equals = strchr(flag, '=');
         if (strncmp(flag, "--", 2) != 0) {
-            return err_code(-1, why, "'%.60s' is no flag: --help lists them", flag);
+            return err_code(-1, err, "'%.60s' is no flag: --help lists them", flag);
         }
         if (equals == NULL && i + 1 == argc) {
-            return err_code(-1, why, "%.60s: a value is missing", flag);
+            return err_code(-1, err, "%.60s: a value is missing", flag);
         }
         const char *value = equals != NULL ? equals + 1 : argv[++i];
         size_t len = equals != NULL ? (size_t)(equals - flag) : strlen(flag);
         snprintf(name, sizeof name, "%.*s", (int)min_u64(len - 2, sizeof name - 1), flag + 2);
         if (strcmp(name, "config") == 0) {
             *config = value;
-        } else if (s != NULL && set(s, name, value, why) != 0) {
+        } else if (s != NULL && set_setting(s, name, value, err) != 0) {
             return -1;
         }
     }
@@ -157,47 +159,47 @@ static size_t half_of_memory(void)
     return (size_t)sysconf(_SC_PHYS_PAGES) * (size_t)sysconf(_SC_PAGESIZE) / 2;
 }
 
-static int take_queries(struct worker_settings *s, char why[ERR_MAX])
+static int parse_query_settings(struct worker_settings *s, char err[ERR_MAX])
 {
     char *end;
     size_t bytes = half_of_memory();
     unsigned long seconds = strtoul(s->query_seconds, &end, 10);
     if (s->query_memory[0] != '\0' && read_size(s->query_memory, &bytes) != 0) {
-        return err_code(-1, why, "query-memory: '%.60s' is no size of at least 32MiB",
+        return err_code(-1, err, "query-memory: '%.60s' is no size of at least 32MiB",
                         s->query_memory);
     }
     if (*end != '\0' || seconds < 1 || seconds > SECONDS_MAX) {
-        return err_code(-1, why, "query-seconds: '%.60s' is no number from 1 to %d",
+        return err_code(-1, err, "query-seconds: '%.60s' is no number from 1 to %d",
                         s->query_seconds, SECONDS_MAX);
     }
     s->query = (struct queries_options){.off = strcmp(s->queries, "off") == 0,
                                         .memory_kib = bytes >> 10,
-                                        .answer_ms = (uint32_t)seconds * 1000};
+                                        .reply_timeout_ms = (uint32_t)seconds * 1000};
     s->sql = (struct sql_process_settings){.launcher = s->function_service,
                                            .launcher_required =
                                                strcmp(s->query_launcher, "required") == 0,
                                            .unprotected = strcmp(s->queries, "unprotected") == 0};
     if (!s->sql.launcher_required && strcmp(s->query_launcher, "auto") != 0) {
-        return err_code(-1, why, "query-launcher: '%.60s' is neither auto nor required",
+        return err_code(-1, err, "query-launcher: '%.60s' is neither auto nor required",
                         s->query_launcher);
     }
     if (!s->query.off && !s->sql.unprotected && strcmp(s->queries, "protected") != 0) {
-        return err_code(-1, why, "queries: '%.60s' is neither protected, unprotected nor off",
+        return err_code(-1, err, "queries: '%.60s' is neither protected, unprotected nor off",
                         s->queries);
     }
     return 0;
 }
 
-static int take_functions(struct worker_settings *s, char why[ERR_MAX])
+static int parse_function_settings(struct worker_settings *s, char err[ERR_MAX])
 {
     struct functions_options *o = &s->function;
     size_t bytes = half_of_memory(), files;
     if (s->function_memory[0] != '\0' && read_size(s->function_memory, &bytes) != 0) {
-        return err_code(-1, why, "function-memory: '%.60s' is no size of at least 32MiB",
+        return err_code(-1, err, "function-memory: '%.60s' is no size of at least 32MiB",
                         s->function_memory);
     }
     if (read_size(s->function_files, &files) != 0) {
-        return err_code(-1, why, "function-files: '%.60s' is no size of at least 32MiB",
+        return err_code(-1, err, "function-files: '%.60s' is no size of at least 32MiB",
                         s->function_files);
     }
     *o = (struct functions_options){.off = strcmp(s->functions, "off") == 0,
@@ -209,25 +211,25 @@ static int take_functions(struct worker_settings *s, char why[ERR_MAX])
                                     .files_kib = files >> 10,
                                     .idle_ms = FUNCTION_IDLE_MS};
     if (!o->off && !o->open && strcmp(s->functions, "protected") != 0) {
-        return err_code(-1, why, "functions: '%.60s' is neither protected, unprotected nor off",
+        return err_code(-1, err, "functions: '%.60s' is neither protected, unprotected nor off",
                         s->functions);
     }
     return 0;
 }
 
-static int take_statements(struct worker_settings *s, char why[ERR_MAX])
+static int parse_statement_settings(struct worker_settings *s, char err[ERR_MAX])
 {
     char *end;
     unsigned long n = strtoul(s->statements, &end, 10);
     if (s->statements[0] < '0' || s->statements[0] > '9' || *end != '\0' || n > STATEMENTS_MAX) {
-        return err_code(-1, why, "statements: '%.60s' is no number from 0 to %d", s->statements,
+        return err_code(-1, err, "statements: '%.60s' is no number from 0 to %d", s->statements,
                         STATEMENTS_MAX);
     }
     s->statements_max = (unsigned)n;
     return 0;
 }
 
-int worker_settings_load(struct worker_settings *s, int argc, char **argv, char why[ERR_MAX])
+int worker_settings_load(struct worker_settings *s, int argc, char **argv, char err[ERR_MAX])
 {
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0) {
@@ -242,18 +244,20 @@ int worker_settings_load(struct worker_settings *s, int argc, char **argv, char 
     const char *config = NULL;
     memset(s, 0, sizeof *s);
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
-        set(s, settings[i].name, settings[i].def, why);
+        set_setting(s, settings[i].name, settings[i].def, err);
     }
-    if (read_flags(NULL, argc, argv, &config, why) != 0 ||
-        (config != NULL && read_file(s, config, why) != 0) || read_environment(s, why) != 0 ||
-        read_flags(s, argc, argv, &config, why) != 0) {
+    if (read_flags(NULL, argc, argv, &config, err) != 0 ||
+        (config != NULL && read_file(s, config, err) != 0) || read_environment(s, err) != 0 ||
+        read_flags(s, argc, argv, &config, err) != 0) {
         return -1;
     }
     if (read_size(s->memory, &s->memory_bytes) != 0) {
-        return err_code(-1, why, "memory: '%.60s' is no size of at least 32MiB", s->memory);
+        return err_code(-1, err, "memory: '%.60s' is no size of at least 32MiB", s->memory);
     }
     if ((s->cert[0] == '\0') != (s->key[0] == '\0')) {
-        return err_code(-1, why, "cert and key belong together: one of them is missing");
+        return err_code(-1, err, "cert and key belong together: one of them is missing");
     }
-    return take_functions(s, why) != 0 || take_statements(s, why) != 0 ? -1 : take_queries(s, why);
+    return parse_function_settings(s, err) != 0 || parse_statement_settings(s, err) != 0
+               ? -1
+               : parse_query_settings(s, err);
 }

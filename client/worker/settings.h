@@ -1,5 +1,6 @@
-/* settings.h: the settings of sluice-worker. Each is a flag (--memory), a variable (SLUICE_WORKER_MEMORY) and a
- * key of the configuration file (memory), in this order. */
+/* settings.h: the settings of sluice-worker. Each can be given, in order of precedence, as a flag
+ * (--memory), an environment variable (SLUICE_WORKER_MEMORY) or a key in the configuration file
+ * (memory). */
 #ifndef SLUICE_WORKER_SETTINGS_H
 #define SLUICE_WORKER_SETTINGS_H
 
@@ -48,7 +49,8 @@ struct worker_settings {
     struct sql_process_settings sql;
 };
 
-/* 0; 1: --help or --version was asked for and printed; -1: `why` says what is wrong. */
-int worker_settings_load(struct worker_settings *s, int argc, char **argv, char why[ERR_MAX]);
+/* Loads the settings. Returns 0 on success, 1 if it printed --help or --version, or -1 with a
+ * message in `err`. */
+int worker_settings_load(struct worker_settings *s, int argc, char **argv, char err[ERR_MAX]);
 
 #endif

@@ -46,7 +46,8 @@ static void error_pipe_prepare(const struct sql_process_options *o, int fd)
 
 /* ---- as the worker's child ---- */
 
-/* Runs in the child, and makes only system calls. */
+/* Sets the SQL process's limits. Runs in the child before execve(), so it makes only system
+ * calls. */
 static int child_prepare(void *user)
 {
     const struct sql_process_options *o = user;
@@ -83,7 +84,7 @@ static bool child_spawn(struct sql_process *p, const struct sql_process_options 
     const struct process_options options = {.program = o->program != NULL ? o->program : found,
                                             .argv = argv,
                                             .env = env,
-                                            .folder = o->kind == SQL_ENGINE ? "/" : NULL,
+                                            .directory = o->kind == SQL_ENGINE ? "/" : NULL,
                                             .in = PROCESS_PIPE,
                                             .out = PROCESS_PIPE,
                                             .err = PROCESS_PIPE,
@@ -137,8 +138,9 @@ static bool pipes_open(struct sql_process *p, int theirs[3])
     return true;
 }
 
-/* Returns false if no reply arrives within `ms`, or the launcher has closed the connection. */
-static bool reply_receive(int control, unsigned ms, struct cell_news *reply)
+/* Receives one reply from the launcher. Returns false if none arrives within `ms`, or the launcher
+ * has closed the connection. */
+static bool reply_receive(int control, unsigned ms, struct launch_reply *reply)
 {
     struct pollfd on = {.fd = control, .events = POLLIN};
     int ready;
@@ -173,19 +175,19 @@ static bool launch_send(struct sql_process *p, const struct sql_process_options 
 
 static bool launch_await(struct sql_process *p, char err[LAUNCH_ERR_MAX])
 {
-    struct cell_news reply;
+    struct launch_reply reply;
     if (!reply_receive(p->control, LAUNCHER_START_MS, &reply)) {
         snprintf(err, LAUNCH_ERR_MAX, "the launcher at %.150s did not reply", settings.launcher);
         return false;
     }
-    if (reply.word != CELL_RUNS) {
+    if (reply.type != LAUNCH_STARTED) {
         snprintf(err, LAUNCH_ERR_MAX, "%.*s", LAUNCH_ERR_MAX - 1, reply.text);
         return false;
     }
     return true;
 }
 
-/* ---- either way ---- */
+/* ---- common to both ---- */
 
 static void pipes_close(struct sql_process *p)
 {
@@ -232,7 +234,7 @@ int sql_process_end(struct sql_process *p, unsigned ms)
         struct process child = {.pid = p->child, .in = -1, .out = -1, .err = -1};
         return process_end(&child, 0, ms);
     }
-    struct cell_news reply;
+    struct launch_reply reply;
     bool ended = reply_receive(p->control, ms, &reply);
     if (!ended) {
         shutdown(p->control, SHUT_WR); /* the launcher kills the process */
@@ -240,5 +242,5 @@ int sql_process_end(struct sql_process *p, unsigned ms)
     }
     fd_close(&p->control);
     /* If the launcher has died, the kernel has killed its child. */
-    return ended && reply.word == CELL_ENDED ? (int)reply.value : W_EXITCODE(0, SIGKILL);
+    return ended && reply.type == LAUNCH_EXITED ? (int)reply.value : W_EXITCODE(0, SIGKILL);
 }

@@ -18,19 +18,20 @@
 #include "client/worker/launch_request.h"
 
 struct sql_process_settings {
-    const char *launcher;   /* path of its socket; NULL: there is none */
+    const char *launcher;   /* path of the launcher's socket; NULL: no launcher */
     bool launcher_required; /* a missing or inaccessible socket is an error */
-    bool unprotected;       /* for development */
+    bool unprotected;       /* run without the lockdown, for development */
 };
-/* Call before any thread starts a process. The path must stay valid. Without this call, processes
- * are children of the caller and have the lockdown. */
+/* Sets how SQL processes are started. Call it before any thread starts one; the socket path must
+ * stay valid. Without this call, processes are children of the caller and have the lockdown. */
 void sql_process_configure(const struct sql_process_settings *s);
 
 struct sql_process_options {
     enum sql_kind kind;
-    uint64_t memory_kib; /* limit of DuckDB; the whole process may use more */
+    uint64_t memory_kib; /* memory limit of DuckDB; the whole process may use more */
     const char *ca;      /* SQL_STATEMENT: file with the nodes' CA certificates, or NULL */
-    const char *program; /* for tests; NULL: sluice-query, in this program's directory or in PATH */
+    /* executable to run, for tests; NULL: sluice-query, in this program's directory or in PATH */
+    const char *program;
 };
 
 struct sql_process {
@@ -40,8 +41,8 @@ struct sql_process {
     pid_t child;
 };
 
-/* Starts the process; sql_process_end() must follow. Except for SQL_ENGINE, the calling thread
- * must outlive it. Returns false and fills `err` if it cannot be started. Any thread. */
+/* Starts the process; sql_process_end() must follow. Except for SQL_ENGINE, the calling thread must
+ * outlive it. Returns false and fills `err` if it cannot be started. Thread-safe. */
 bool sql_process_start(struct sql_process *p, const struct sql_process_options *o,
                        char err[LAUNCH_ERR_MAX]);
 

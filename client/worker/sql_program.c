@@ -8,7 +8,7 @@
 
 #include "proto/base.h"
 
-enum { NICE = 5 }; /* nodes on the same machine go first */
+enum { NICE = 5 }; /* gives nodes on the same machine CPU priority over SQL */
 
 /* The memory maxima are those that nodes accept: see proto/query.c and server/work/work.h. */
 const struct sql_program sql_programs[SQL_KINDS] = {[SQL_ENGINE] = {.command = "engine",

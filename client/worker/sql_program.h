@@ -10,8 +10,8 @@
 enum sql_kind {
     SQL_ENGINE,    /* a continuous query */
     SQL_STATEMENT, /* an interactive statement, including schema discovery */
-    SQL_PLAN,      /* the check of a continuous query's text */
-    SQL_CONVERT,   /* one Parquet object of a delivery */
+    SQL_PLAN,      /* validation of a continuous query's SQL */
+    SQL_CONVERT,   /* conversion of a delivery's batch to one Parquet object */
     SQL_KINDS
 };
 
@@ -20,13 +20,15 @@ struct sql_program {
     const char *confined;    /* second argument with the lockdown, or NULL */
     const char *unprotected; /* second argument without the lockdown, or NULL */
     uint32_t memory_mib_max; /* the largest memory limit that DuckDB may have */
-    uint32_t overhead_mib;   /* code, threads, buffers and the allocator's free lists */
-    uint32_t file_mib_max;   /* size of each in-memory file that it writes; 0: it writes none */
+    /* memory allowance for code, threads, buffers and the allocator's free lists */
+    uint32_t overhead_mib;
+    /* size limit of each in-memory file that the process writes; 0: it writes none */
+    uint32_t file_mib_max;
     int nice;
 };
 extern const struct sql_program sql_programs[SQL_KINDS];
 
-/* Returns NULL if there is no such command. */
+/* Looks up a program by its command name. Returns NULL if there is none. */
 const struct sql_program *sql_program_find(const char *command);
 
 /* Returns the memory limit of the whole process, given the limit of DuckDB. */

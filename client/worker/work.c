@@ -1,8 +1,9 @@
-/* work.c: what nodes hand over (server/work/work.h): calls of functions, statements, checks of queries.
+/* work.c: runs the tasks that nodes dispatch to workers (server/work/work.h): function calls, SQL
+ * statements and query checks.
  *
- * One thread has a connection to each node of the cluster, with some requests for work waiting there. For each
- * piece that comes it starts a thread, which blocks until it is done; the answer goes back by the same
- * connection. Each answer names the cluster's nodes, so they may come and go. */
+ * One thread has a connection to each node and keeps several long polls for work pending there. It
+ * starts a thread for each task, and sends the result back on the same connection. It also
+ * refreshes the list of nodes periodically, so nodes may join and leave. */
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -16,16 +17,17 @@
 #include "storage/env_uv.h"
 
 enum {
-    TAKES = 4,       /* that wait at each node */
-    TASKS_MAX = 256, /* threads at a time */
-    CHECKS_MAX =
-        4, /* of them for queries that are checked; the setting `statements` is for those */
-    EVENTS_MAX = 256 << 20, /* bytes of what came with them. Beyond either nothing more is taken */
-    TAKE_MS = 15000,        /* a node answers within 5 s */
-    DONE_MS = 20000,
-    AGAIN_MS = 1000,   /* after a failure */
-    LOOK_MS = 5000,    /* which nodes there are */
-    FINISH_MS = 20000, /* for what runs when the worker ends */
+    POLLS_PER_NODE = 4, /* long polls for work that are kept pending at each node */
+    TASKS_MAX = 256,    /* maximum number of concurrent tasks, each with a thread */
+    /* maximum number of concurrent query checks; the setting `statements` limits statements */
+    CHECKS_MAX = 4,
+    /* limit on the payload bytes of running tasks; polling pauses at this limit or at TASKS_MAX */
+    PAYLOAD_BYTES_MAX = 256 << 20,
+    POLL_TIMEOUT_MS = 15000, /* timeout of a long poll, to which a node replies within 5 s */
+    RESULT_TIMEOUT_MS = 20000,
+    RETRY_MS = 1000,     /* delay after a failed poll, and period of the timer */
+    DISCOVERY_MS = 5000, /* interval at which the list of nodes is refreshed */
+    FINISH_MS = 20000,   /* grace period for running tasks when the worker shuts down */
     LINKS_MAX = 64
 };
 
@@ -33,55 +35,56 @@ struct worker_work {
     struct worker *worker;
     pthread_t thread;
     struct env *env;
-    struct sluice_client *seed; /* asks any node which others there are */
-    struct link *links[LINKS_MAX];
+    struct sluice_client *seed; /* client that fetches the list of nodes from any node */
+    struct work_link *links[LINKS_MAX];
     LIST_HEAD(, work_task) running;
     struct env_timer timer;
     struct env_msg stop;
-    unsigned tasks, open; /* until their answers are told; clients that are not closed yet */
+    /* tasks whose result has not been sent yet; clients that are not closed yet */
+    unsigned tasks, open;
     unsigned checks;
     unsigned announcing;  /* announcements in flight */
-    size_t events;        /* bytes */
-    uint64_t stopping_ms; /* when that began; 0: it works */
-    atomic_bool cut;      /* what runs is cut off */
-    uint64_t looked_ms;
-    bool queries; /* sluice-query is here */
+    size_t events;        /* total payload size of the running tasks */
+    uint64_t stopping_ms; /* time at which shutdown began; 0: not shutting down */
+    atomic_bool cut;      /* the shutdown grace period is over, so running tasks must abort */
+    uint64_t discovered_ms;
+    bool queries; /* statements are enabled and sluice-query is installed */
     bool ended;
 };
 
-/* To one node. */
-struct link {
+/* The connection to one node, on which the worker polls for tasks. */
+struct work_link {
     struct worker_work *work;
     struct sluice_client *client;
     char address[96];
-    unsigned takes, tasks;
-    uint64_t after_ms; /* nothing is taken before */
-    bool announcing;   /* an announcement is in flight */
-    bool listed;       /* the cluster has this node */
+    unsigned polls, tasks;
+    uint64_t retry_at_ms; /* no new poll is sent before this time */
+    bool announcing;      /* an announcement is in flight */
+    bool listed;          /* the node is in the cluster's current list of nodes */
 };
 
-static void keep_taking(struct link *l);
+static void refill_polls(struct work_link *l);
 
-/* ---- a piece of work ---- */
+/* ---- tasks ---- */
 
-bool work_cut(const struct work_task *t)
+bool work_is_cancelled(const struct work_task *t)
 {
-    return atomic_load(&t->unwanted) || atomic_load(t->cut);
+    return atomic_load(&t->cancelled) || atomic_load(t->cut);
 }
 
-void work_failed(struct work_task *t, int code, const char *format, ...)
+void work_set_error(struct work_task *t, int code, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    vsnprintf(t->why, sizeof t->why, format, args);
+    vsnprintf(t->err, sizeof t->err, format, args);
     va_end(args);
     t->done.code = code;
-    t->done.why = t->why;
+    t->done.why = t->err;
 }
 
 static void task_free(struct work_task *t)
 {
-    function_answer_free(&t->function);
+    function_result_free(&t->function);
     sluice__statement_reply__free_unpacked(t->unpacked, NULL);
     sluice__work__free_unpacked(t->m, NULL);
     free(t->output);
@@ -89,33 +92,34 @@ static void task_free(struct work_task *t)
     free(t);
 }
 
-static void told(const struct sluice_result *r, void *user)
+static void on_result_sent(const struct sluice_result *r, void *user)
 {
-    struct link *l = user;
+    struct work_link *l = user;
     if (r->code != 0) {
         worker_log("error", "worker", "an answer did not reach %s: %s", l->address, r->message);
     }
     l->tasks--;
     l->work->tasks--;
-    keep_taking(l);
+    refill_polls(l);
 }
 
-static void tell(struct link *l, const Sluice__WorkDone *done, const void *payload, size_t len)
+static void send_result(struct work_link *l, const Sluice__WorkDone *done, const void *payload,
+                        size_t len)
 {
-    const struct sluice_call_options o = {.timeout_ms = DONE_MS,
+    const struct sluice_call_options o = {.timeout_ms = RESULT_TIMEOUT_MS,
                                           .once = true,
                                           .patient = true,
                                           .payload = payload,
                                           .payload_len = len};
-    if (sluice_call(l->client, FRAME_WORK_DONE, &done->base, &o, told, l) != 0) {
+    if (sluice_call(l->client, FRAME_WORK_DONE, &done->base, &o, on_result_sent, l) != 0) {
         l->tasks--;
         l->work->tasks--;
     }
 }
 
-static void came_back(struct env_msg *m)
+static void on_task_finished(struct env_msg *m)
 {
-    struct work_task *t = container_of(m, struct work_task, back);
+    struct work_task *t = container_of(m, struct work_task, finished);
     struct worker_work *w = t->work;
     pthread_join(t->thread, NULL);
     LIST_REMOVE(t, others);
@@ -126,7 +130,7 @@ static void came_back(struct env_msg *m)
         atomic_fetch_add(&w->worker->statements_done, 1);
         atomic_fetch_add(&w->worker->statements_failed, t->done.code != 0);
     }
-    tell(t->link, &t->done, t->answer, t->answer_len);
+    send_result(t->link, &t->done, t->reply_payload, t->reply_payload_len);
     task_free(t);
 }
 
@@ -134,11 +138,11 @@ static void *task_main(void *arg)
 {
     struct work_task *t = arg;
     t->run(t);
-    env_post(t->work->env, &t->back, came_back);
+    env_post(t->work->env, &t->finished, on_task_finished);
     return NULL;
 }
 
-static void task_begin(struct link *l, const Sluice__Work *m, const void *payload, size_t len)
+static void task_begin(struct work_link *l, const Sluice__Work *m, const void *payload, size_t len)
 {
     struct worker_work *w = l->work;
     struct work_task *t = xcalloc(1, sizeof *t);
@@ -171,79 +175,80 @@ static void task_begin(struct link *l, const Sluice__Work *m, const void *payloa
     }
 }
 
-/* ---- taking ---- */
+/* ---- polling for tasks ---- */
 
-static void refuse(struct link *l, uint64_t id, int code, const char *why)
+static void refuse_task(struct work_link *l, uint64_t id, int code, const char *err)
 {
     Sluice__WorkDone done = SLUICE__WORK_DONE__INIT;
     done.id = id;
     done.code = code;
-    done.why = (char *)(uintptr_t)why;
+    done.why = (char *)(uintptr_t)err;
     l->tasks++;
     l->work->tasks++;
-    tell(l, &done, NULL, 0);
+    send_result(l, &done, NULL, 0);
 }
 
-/* Nobody waits for what came from this node by that number. */
-static void forget(struct link *l, uint64_t id)
+/* Cancels the task with this id from this node, because its caller no longer waits for it. */
+static void cancel_task(struct work_link *l, uint64_t id)
 {
     struct work_task *t;
     LIST_FOREACH(t, &l->work->running, others)
     {
         if (t->link == l && t->m->id == id) {
-            atomic_store(&t->unwanted, true);
+            atomic_store(&t->cancelled, true);
         }
     }
 }
 
-static void take(struct link *l, const Sluice__Work *m, const void *payload, size_t len)
+static void accept_task(struct work_link *l, const Sluice__Work *m, const void *payload, size_t len)
 {
     const struct worker_work *w = l->work;
     uint32_t crc = m->invoke != NULL ? m->invoke->crc : 0;
     unsigned statements = atomic_load(&w->worker->statements);
     if (crc != 0 && crc != crc32c(0, payload, len)) {
-        refuse(l, m->id, SLUICE_E_CORRUPT, "the event was damaged on its way to the worker");
+        refuse_task(l, m->id, SLUICE_E_CORRUPT, "the event was damaged on its way to the worker");
     } else if ((m->statement != NULL && statements >= w->worker->settings->statements_max) ||
                (m->check && w->checks >= CHECKS_MAX)) {
-        refuse(l, m->id, SLUICE_E_BUSY,
-               "the worker runs as many statements as it may. Try again in a moment");
+        refuse_task(l, m->id, SLUICE_E_BUSY,
+                    "the worker runs as many statements as it may. Try again in a moment");
     } else if (m->invoke != NULL || m->statement != NULL || m->check) {
         task_begin(l, m, payload, len);
     }
 }
 
-static void taken(const struct sluice_result *r, void *user)
+static void on_poll_reply(const struct sluice_result *r, void *user)
 {
-    struct link *l = user;
-    l->takes--;
+    struct work_link *l = user;
+    l->polls--;
     if (r->code != 0) {
-        l->after_ms = worker_now_ms() + AGAIN_MS;
+        l->retry_at_ms = worker_now_ms() + RETRY_MS;
         return;
     }
     const Sluice__Work *m = (const Sluice__Work *)r->reply;
     if (m->ended != 0) {
-        forget(l, m->ended);
+        cancel_task(l, m->ended);
     } else if (m->id != 0) {
-        take(l, m, r->payload, r->payload_len);
+        accept_task(l, m, r->payload, r->payload_len);
     }
-    keep_taking(l);
+    refill_polls(l);
 }
 
-static void keep_taking(struct link *l)
+static void refill_polls(struct work_link *l)
 {
     struct worker_work *w = l->work;
     Sluice__WorkTake m = SLUICE__WORK_TAKE__INIT;
-    const struct sluice_call_options o = {.timeout_ms = TAKE_MS, .once = true, .patient = true};
+    const struct sluice_call_options o = {
+        .timeout_ms = POLL_TIMEOUT_MS, .once = true, .patient = true};
     m.worker = w->worker->name;
     m.no_calls = w->worker->settings->function.off;
     m.statements = w->queries;
     if (m.no_calls && w->worker->settings->statements_max == 0) {
         return;
     }
-    while (w->stopping_ms == 0 && l->listed && l->takes < TAKES && w->tasks < TASKS_MAX &&
-           w->events < EVENTS_MAX && worker_now_ms() >= l->after_ms &&
-           sluice_call(l->client, FRAME_WORK_TAKE, &m.base, &o, taken, l) == 0) {
-        l->takes++;
+    while (w->stopping_ms == 0 && l->listed && l->polls < POLLS_PER_NODE && w->tasks < TASKS_MAX &&
+           w->events < PAYLOAD_BYTES_MAX && worker_now_ms() >= l->retry_at_ms &&
+           sluice_call(l->client, FRAME_WORK_TAKE, &m.base, &o, on_poll_reply, l) == 0) {
+        l->polls++;
     }
 }
 
@@ -253,7 +258,7 @@ static void client_closed(void *user)
 {
     struct worker_work *w = user;
     w->open--;
-    env_stop(w->env); /* work_main() looks what is left */
+    env_stop(w->env); /* wakes work_main(), which checks whether any client is still open */
 }
 
 static struct sluice_client *client_open(struct worker_work *w, const char *endpoints)
@@ -262,28 +267,29 @@ static struct sluice_client *client_open(struct worker_work *w, const char *endp
     struct sluice_client *client;
     o.endpoints = endpoints;
     int code = sluice_client_open(w->env, &o, &client);
-    if (code != 0) { /* main.c has opened one with the same settings */
+    if (code != 0) { /* not expected: main.c has opened a client with the same settings */
         return NULL;
     }
     w->open++;
     return client;
 }
 
-static struct link **link_place(struct worker_work *w, const char *address)
+static struct work_link **find_link_slot(struct worker_work *w, const char *address)
 {
-    struct link **free_place = NULL;
+    struct work_link **free_slot = NULL;
     for (size_t i = 0; i < LINKS_MAX; i++) {
         if (w->links[i] == NULL) {
-            free_place = free_place != NULL ? free_place : &w->links[i];
+            free_slot = free_slot != NULL ? free_slot : &w->links[i];
         } else if (strcmp(w->links[i]->address, address) == 0) {
             return &w->links[i];
         }
     }
-    return free_place;
+    return free_slot;
 }
 
-/* Links follow the list. One to a node that is gone ends when nothing waits for it any more. */
-static void take_nodes(struct worker_work *w, char *const *nodes, size_t n)
+/* Opens a link to each new node in the list and marks missing nodes as unlisted. An unlisted link
+ * is closed later, when it has no pending poll or task. */
+static void update_links(struct worker_work *w, char *const *nodes, size_t n)
 {
     for (size_t i = 0; i < LINKS_MAX; i++) {
         if (w->links[i] != NULL) {
@@ -291,25 +297,25 @@ static void take_nodes(struct worker_work *w, char *const *nodes, size_t n)
         }
     }
     for (size_t i = 0; i < n; i++) {
-        struct link **place = link_place(w, nodes[i]);
+        struct work_link **slot = find_link_slot(w, nodes[i]);
         struct sluice_client *client =
-            place != NULL && *place == NULL ? client_open(w, nodes[i]) : NULL;
+            slot != NULL && *slot == NULL ? client_open(w, nodes[i]) : NULL;
         if (client != NULL) {
-            *place = xcalloc(1, sizeof **place);
-            (*place)->work = w;
-            (*place)->client = client;
-            snprintf((*place)->address, sizeof(*place)->address, "%s", nodes[i]);
+            *slot = xcalloc(1, sizeof **slot);
+            (*slot)->work = w;
+            (*slot)->client = client;
+            snprintf((*slot)->address, sizeof(*slot)->address, "%s", nodes[i]);
         }
-        if (place != NULL && *place != NULL) {
-            (*place)->listed = true;
-            keep_taking(*place);
+        if (slot != NULL && *slot != NULL) {
+            (*slot)->listed = true;
+            refill_polls(*slot);
         }
     }
 }
 
 static void announcement_done(const struct sluice_result *r, void *user)
 {
-    struct link *l = user;
+    struct work_link *l = user;
     struct worker_work *w = l->work;
     l->announcing = false;
     w->announcing--;
@@ -327,14 +333,14 @@ static void announce_to_nodes(struct worker_work *w)
 {
     Sluice__WorkTake m = SLUICE__WORK_TAKE__INIT;
     Sluice__WorkerPresence presence;
-    const struct sluice_call_options o = {.timeout_ms = AGAIN_MS};
+    const struct sluice_call_options o = {.timeout_ms = RETRY_MS};
     scheduler_fill_presence(w->worker, &presence);
     presence.leaving = w->stopping_ms != 0;
     m.worker = w->worker->name;
     m.look = m.no_calls = true;
     m.presence = &presence;
     for (size_t i = 0; i < LINKS_MAX && atomic_load(&w->worker->connected); i++) {
-        struct link *l = w->links[i];
+        struct work_link *l = w->links[i];
         if (l != NULL && l->listed && !l->announcing &&
             sluice_call(l->client, FRAME_WORK_TAKE, &m.base, &o, announcement_done, l) == 0) {
             l->announcing = true;
@@ -344,48 +350,51 @@ static void announce_to_nodes(struct worker_work *w)
     free(presence.declined);
 }
 
-static void looked(const struct sluice_result *r, void *user)
+static void on_node_list(const struct sluice_result *r, void *user)
 {
     struct worker_work *w = user;
     if (r->code == 0 && w->stopping_ms == 0) {
         const Sluice__Work *m = (const Sluice__Work *)r->reply;
-        take_nodes(w, m->nodes, m->n_nodes);
+        update_links(w, m->nodes, m->n_nodes);
         announce_to_nodes(w);
     }
 }
 
-static void look(struct worker_work *w)
+static void request_node_list(struct worker_work *w)
 {
     Sluice__WorkTake m = SLUICE__WORK_TAKE__INIT;
     m.worker = w->worker->name;
     m.look = true;
-    m.no_calls = true; /* this is no request for work */
-    w->looked_ms = worker_now_ms();
-    char program[PROCESS_PATH_MAX]; /* its package may come and go */
+    m.no_calls = true; /* this request only fetches the list of nodes */
+    w->discovered_ms = worker_now_ms();
+    /* checked each time, since the package may be installed or removed */
+    char program[PROCESS_PATH_MAX];
     w->queries = w->worker->settings->statements_max > 0 && process_find("sluice-query", program);
     sluice_call(w->seed, FRAME_WORK_TAKE, &m.base,
-                &(struct sluice_call_options){.timeout_ms = LOOK_MS - AGAIN_MS}, looked, w);
+                &(struct sluice_call_options){.timeout_ms = DISCOVERY_MS - RETRY_MS}, on_node_list,
+                w);
 }
 
-/* ---- the thread ---- */
+/* ---- the event loop thread ---- */
 
-static void link_close(struct worker_work *w, struct link **place)
+static void link_close(struct worker_work *w, struct work_link **slot)
 {
-    sluice_client_close((*place)->client, client_closed, w); /* what waits ends within the call */
-    free(*place);
-    *place = NULL;
+    /* pending requests complete during this call */
+    sluice_client_close((*slot)->client, client_closed, w);
+    free(*slot);
+    *slot = NULL;
 }
 
-static void turn(struct env_timer *t)
+static void on_timer(struct env_timer *t)
 {
     struct worker_work *w = container_of(t, struct worker_work, timer);
     uint64_t now = worker_now_ms();
     for (size_t i = 0; i < LINKS_MAX; i++) {
-        struct link *l = w->links[i];
-        if (l != NULL && !l->listed && l->tasks == 0 && l->takes == 0) {
+        struct work_link *l = w->links[i];
+        if (l != NULL && !l->listed && l->tasks == 0 && l->polls == 0) {
             link_close(w, &w->links[i]);
         } else if (l != NULL) {
-            keep_taking(l);
+            refill_polls(l);
         }
     }
     if (w->stopping_ms != 0 && now - w->stopping_ms >= FINISH_MS) {
@@ -399,13 +408,13 @@ static void turn(struct env_timer *t)
     if (w->stopping_ms == 0) {
         announce_to_nodes(w);
     }
-    if (w->stopping_ms == 0 && w->seed != NULL && now - w->looked_ms >= LOOK_MS) {
-        look(w);
+    if (w->stopping_ms == 0 && w->seed != NULL && now - w->discovered_ms >= DISCOVERY_MS) {
+        request_node_list(w);
     }
-    env_timer_start_ms(&w->timer, AGAIN_MS);
+    env_timer_start_ms(&w->timer, RETRY_MS);
 }
 
-static void stop_here(struct env_msg *m)
+static void on_stop_request(struct env_msg *m)
 {
     struct worker_work *w = container_of(m, struct worker_work, stop);
     w->stopping_ms = worker_now_ms();
@@ -418,10 +427,10 @@ static void *work_main(void *arg)
     struct worker_work *w = arg;
     w->seed = client_open(w, w->worker->settings->endpoints);
     if (w->seed != NULL) {
-        look(w);
+        request_node_list(w);
     }
-    env_timer_init(w->env, &w->timer, turn);
-    env_timer_start_ms(&w->timer, AGAIN_MS);
+    env_timer_init(w->env, &w->timer, on_timer);
+    env_timer_start_ms(&w->timer, RETRY_MS);
     while (!w->ended) {
         env_uv_run(w->env);
     }
@@ -456,7 +465,7 @@ void worker_work_close(struct worker_work *w)
     if (w == NULL) {
         return;
     }
-    env_post(w->env, &w->stop, stop_here);
+    env_post(w->env, &w->stop, on_stop_request);
     pthread_join(w->thread, NULL);
     env_uv_close(w->env);
     free(w);

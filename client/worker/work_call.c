@@ -1,18 +1,18 @@
-/* work_call.c: a call of a function that a node handed over. */
+/* work_call.c: runs a function call that a node has dispatched to this worker. */
 #include "client/worker/work_impl.h"
 #include "proto/crc32c.h"
 
-enum { WAIT_MS = 50000 /* for a free process */ };
+enum { WAIT_MS = 50000 /* maximum wait for a free process of the function */ };
 
 static bool cancelled(void *user)
 {
-    return work_cut(user);
+    return work_is_cancelled(user);
 }
 
 void work_call_run(struct work_task *t)
 {
     const Sluice__Invoke *invoke = t->m->invoke;
-    struct function_answer *a = &t->function;
+    struct function_result *a = &t->function;
     const struct function_call call = {
         .account = t->m->account,
         .name = invoke->function,
@@ -25,17 +25,17 @@ void work_call_run(struct work_task *t)
         .cancelled = cancelled,
         .user = t};
     function_call(&call, a);
-    if (a->outcome == FUNCTION_AWAY) {
-        work_failed(t, SLUICE_E_REFUSED, "%s", a->why);
+    if (a->outcome == FUNCTION_UNAVAILABLE) {
+        work_set_error(t, SLUICE_E_REFUSED, "%s", a->err);
         return;
     }
-    const char *error = a->outcome == FUNCTION_ANSWERED ? "" : a->handled ? "Handled" : "Unhandled";
+    const char *error = a->outcome == FUNCTION_RETURNED ? "" : a->handled ? "Handled" : "Unhandled";
     sluice__invoke_reply__init(&t->invoke);
     t->invoke.error = (char *)(uintptr_t)error;
     t->invoke.version = a->version;
     t->invoke.crc = crc32c(0, a->payload, a->len);
     t->invoke.tail = (ProtobufCBinaryData){a->tail_len, (uint8_t *)(uintptr_t)a->tail};
     t->done.invoke = &t->invoke;
-    t->answer = a->payload;
-    t->answer_len = a->len;
+    t->reply_payload = a->payload;
+    t->reply_payload_len = a->len;
 }

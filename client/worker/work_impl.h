@@ -1,8 +1,8 @@
-/* work_impl.h: what nodes hand over, and the files that do it.
+/* work_impl.h: declarations shared by the files that run tasks dispatched by nodes.
  *
- *   work.c            connections to all nodes, where requests for work wait; a thread for each piece of it
- *   work_call.c       calls of functions
- *   work_statement.c  statements of SQL and checks of queries, by sluice-query in a process of its own */
+ *   work.c            polls all nodes for tasks, and starts a thread for each task
+ *   work_call.c       function calls
+ *   work_statement.c  SQL statements and query checks, each in a sluice-query process */
 #ifndef SLUICE_WORKER_WORK_IMPL_H
 #define SLUICE_WORKER_WORK_IMPL_H
 
@@ -13,38 +13,41 @@
 #include "proto/util/err.h"
 #include "storage/env.h"
 
-/* Something to do, on a thread of its own. */
+/* A task that a node has dispatched to this worker. It runs on its own thread. */
 struct work_task {
-    struct env_msg back;
+    struct env_msg finished;
     LIST_ENTRY(work_task) others;
     struct worker *worker;
     struct worker_work *work;
-    struct link *link;
+    struct work_link *link;
     pthread_t thread;
     Sluice__Work *m;
-    void *payload; /* what came with it */
+    void *payload; /* the task's input, such as a function's event */
     size_t len;
-    void (*run)(struct work_task *t); /* blocks; fills in what follows */
-    atomic_bool unwanted;             /* nobody waits for it any more */
-    const atomic_bool *cut;           /* the worker's: it cannot wait any longer */
+    /* runs the task, blocking, and fills in `done` and the fields after it */
+    void (*run)(struct work_task *t);
+    atomic_bool cancelled;  /* the caller no longer waits for the result */
+    const atomic_bool *cut; /* worker-wide flag: the shutdown grace period is over */
 
-    Sluice__WorkDone done; /* its texts and messages lie here below */
-    char why[ERR_MAX];
-    const void *answer; /* the payload that goes back */
-    size_t answer_len;
-    struct function_answer function;
+    /* the result to send; its strings and submessages point to the fields below */
+    Sluice__WorkDone done;
+    char err[ERR_MAX];
+    const void *reply_payload; /* payload to send with the result */
+    size_t reply_payload_len;
+    struct function_result function;
     Sluice__InvokeReply invoke;
     Sluice__StatementReply statement, *unpacked;
     char *output;
 };
 
-/* Nobody wants it, or the worker cannot wait any longer. */
-bool work_cut(const struct work_task *t);
-/* It could not be done. */
-void work_failed(struct work_task *t, int code, const char *format, ...)
+/* Returns true if the task must abort, because its caller no longer waits or the worker's shutdown
+ * grace period is over. */
+bool work_is_cancelled(const struct work_task *t);
+/* Marks the task as failed, with an error code and a formatted message. */
+void work_set_error(struct work_task *t, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* work_call.c, work_statement.c */
+/* Implementations of work_task.run, in work_call.c and work_statement.c. */
 void work_call_run(struct work_task *t);
 void work_statement_run(struct work_task *t);
 void work_check_run(struct work_task *t);

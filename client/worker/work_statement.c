@@ -1,7 +1,7 @@
-/* work_statement.c: what SQL means and says, by sluice-query: a process for each statement, which ends with it.
+/* work_statement.c: runs SQL statements and query checks, each in a new sluice-query process.
  *
- * It has a ticket to read streams for whoever sent the statement, and nothing of this worker's (client/query/
- * statement_command.c). */
+ * The process gets a ticket with which it reads streams on behalf of the statement's sender. It
+ * gets none of the worker's credentials (see client/query/statement_command.c). */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -17,52 +17,53 @@
 #include "proto/util/err.h"
 
 enum {
-    PIECE = 4096,  /* a pipe that can be written takes so much at once */
-    LOOK_MS = 100, /* is it still wanted? */
-    END_MS = 5000, /* from its last word to its end */
+    PIPE_CHUNK = 4096,     /* bytes that a writable pipe accepts without blocking */
+    CANCEL_CHECK_MS = 100, /* interval between checks for cancellation */
+    EXIT_WAIT_MS = 5000,   /* time allowed for the process to exit after it has closed its output */
     CHECK_MIB = 256,
     HEAD_MAX = 128 << 10,
     OUTPUT_MAX = (6 << 20) + (256 << 10)
 };
 
-struct run {
+struct sql_run {
     enum sql_kind kind;
     const void *in;
     size_t in_len, written;
-    bool ends; /* its input ends behind that; else it stays open as long as somebody waits */
+    bool ends; /* close stdin after writing `in`; otherwise it stays open while the caller waits */
     uint64_t ms, memory_mib;
     char *out;
     size_t out_len, out_cap;
     char err[ERR_MAX];
     size_t err_len;
-    bool late, cut;
-    int status; /* as waitpid() has it */
+    bool timed_out, cut;
+    int status; /* exit status from waitpid() */
 };
 
-/* ---- its pipes ---- */
+/* ---- the process's pipes ---- */
 
-/* What does not fit is read and left. False: it has ended. */
-static bool take_output(int fd, struct run *r)
+/* Reads a chunk of the process's stdout, and discards what exceeds OUTPUT_MAX. Returns false at end
+ * of file or on an error. */
+static bool read_stdout(int fd, struct sql_run *r)
 {
-    char piece[16 * PIECE];
-    ssize_t n = read(fd, piece, sizeof piece);
+    char chunk[16 * PIPE_CHUNK];
+    ssize_t n = read(fd, chunk, sizeof chunk);
     if (n > 0 && r->out_len + (size_t)n <= OUTPUT_MAX) {
         if (r->out_len + (size_t)n > r->out_cap) {
             r->out_cap = 2 * r->out_cap + (size_t)n;
             r->out = xrealloc(r->out, r->out_cap);
         }
-        memcpy(r->out + r->out_len, piece, (size_t)n);
+        memcpy(r->out + r->out_len, chunk, (size_t)n);
         r->out_len += (size_t)n;
     }
     return n > 0 || (n < 0 && errno == EINTR);
 }
 
-static bool take_error(int fd, struct run *r)
+static bool read_stderr(int fd, struct sql_run *r)
 {
-    char piece[PIECE];
-    ssize_t n = read(fd, piece, sizeof piece);
+    char chunk[PIPE_CHUNK];
+    ssize_t n = read(fd, chunk, sizeof chunk);
     size_t fits = n > 0 ? min_u64((size_t)n, sizeof r->err - 1 - r->err_len) : 0;
-    memcpy(r->err + r->err_len, piece, fits);
+    memcpy(r->err + r->err_len, chunk, fits);
     r->err_len += fits;
     return n > 0 || (n < 0 && errno == EINTR);
 }
@@ -73,9 +74,9 @@ static void close_pipe(int *fd)
     *fd = -1;
 }
 
-static void give_input(struct sql_process *p, struct run *r)
+static void write_stdin(struct sql_process *p, struct sql_run *r)
 {
-    size_t n = min_u64(PIECE, r->in_len - r->written);
+    size_t n = min_u64(PIPE_CHUNK, r->in_len - r->written);
     ssize_t written = write(p->in, (const char *)r->in + r->written, n);
     if (written > 0) {
         r->written += (size_t)written;
@@ -85,37 +86,39 @@ static void give_input(struct sql_process *p, struct run *r)
     }
 }
 
-/* Until both its outputs have ended, it is late, or nobody wants it. */
-static void exchange(const struct work_task *t, struct sql_process *p, struct run *r)
+/* Writes the process's input and collects its output, until both stdout and stderr are closed, the
+ * time limit passes, or the task is cancelled. */
+static void pump_pipes(const struct work_task *t, struct sql_process *p, struct sql_run *r)
 {
     const uint64_t until_ms = worker_now_ms() + r->ms;
     while (p->out >= 0 || p->err >= 0) {
-        bool gives = p->in >= 0 && r->written < r->in_len;
+        bool has_input = p->in >= 0 && r->written < r->in_len;
         struct pollfd on[] = {{.fd = p->out, .events = POLLIN},
                               {.fd = p->err, .events = POLLIN},
-                              {.fd = gives ? p->in : -1, .events = POLLOUT}};
-        r->cut = work_cut(t);
-        r->late = worker_now_ms() >= until_ms;
-        if (r->cut || r->late) {
+                              {.fd = has_input ? p->in : -1, .events = POLLOUT}};
+        r->cut = work_is_cancelled(t);
+        r->timed_out = worker_now_ms() >= until_ms;
+        if (r->cut || r->timed_out) {
             return;
         }
-        if (poll(on, ARRAY_LEN(on), LOOK_MS) <= 0) {
+        if (poll(on, ARRAY_LEN(on), CANCEL_CHECK_MS) <= 0) {
             continue;
         }
-        if (on[0].revents != 0 && !take_output(p->out, r)) {
+        if (on[0].revents != 0 && !read_stdout(p->out, r)) {
             close_pipe(&p->out);
         }
-        if (on[1].revents != 0 && !take_error(p->err, r)) {
+        if (on[1].revents != 0 && !read_stderr(p->err, r)) {
             close_pipe(&p->err);
         }
         if (on[2].revents != 0) {
-            give_input(p, r);
+            write_stdin(p, r);
         }
     }
 }
 
-/* False: it has no answer, and the task says why. */
-static bool run_query(struct work_task *t, struct run *r, const char *what)
+/* Runs sluice-query to completion; `what` names the operation in error messages. Returns false,
+ * with the task marked as failed, if it produced no result. */
+static bool run_query(struct work_task *t, struct sql_run *r, const char *what)
 {
     struct sql_process p;
     const struct sql_process_options o = {.kind = r->kind,
@@ -124,37 +127,38 @@ static bool run_query(struct work_task *t, struct run *r, const char *what)
                                                                          : NULL};
     char err[LAUNCH_ERR_MAX];
     if (!sql_process_start(&p, &o, err)) {
-        work_failed(t, SLUICE_E_REFUSED, "this worker cannot run sluice-query: %s", err);
+        work_set_error(t, SLUICE_E_REFUSED, "this worker cannot run sluice-query: %s", err);
         return false;
     }
-    exchange(t, &p, r);
-    bool ended = !r->cut && !r->late;
-    r->status = sql_process_end(&p, ended ? END_MS : 0);
+    pump_pipes(t, &p, r);
+    bool ended = !r->cut && !r->timed_out;
+    r->status = sql_process_end(&p, ended ? EXIT_WAIT_MS : 0);
     utf8_tame(r->err, r->err_len, "\t\n");
     while (r->err_len > 0 && r->err[r->err_len - 1] == '\n') {
         r->err[--r->err_len] = '\0';
     }
-    if (r->late) {
-        work_failed(t, SLUICE_E_REFUSED, "%s took longer than %.3g s, and was ended", what,
-                    (double)r->ms / 1000);
+    if (r->timed_out) {
+        work_set_error(t, SLUICE_E_REFUSED, "%s took longer than %.3g s, and was ended", what,
+                       (double)r->ms / 1000);
     } else if (r->cut) {
-        work_failed(t, SLUICE_E_SHUTTING_DOWN, "the worker stops: run it again");
+        work_set_error(t, SLUICE_E_SHUTTING_DOWN, "the worker stops: run it again");
     } else if (WIFSIGNALED(r->status)) {
-        work_failed(t, SLUICE_E_REFUSED,
-                    "%s was ended by signal %d. It may have needed more memory than it is allowed",
-                    what, WTERMSIG(r->status));
+        work_set_error(
+            t, SLUICE_E_REFUSED,
+            "%s was ended by signal %d. It may have needed more memory than it is allowed", what,
+            WTERMSIG(r->status));
     } else if (WEXITSTATUS(r->status) != 0) {
-        work_failed(t, WEXITSTATUS(r->status) == 1 ? SLUICE_E_INVALID : SLUICE_E_REFUSED, "%s",
-                    r->err[0] != '\0' ? r->err : "sluice-query failed without a word");
+        work_set_error(t, WEXITSTATUS(r->status) == 1 ? SLUICE_E_INVALID : SLUICE_E_REFUSED, "%s",
+                       r->err[0] != '\0' ? r->err : "sluice-query failed without a word");
     } else {
         return true;
     }
     return false;
 }
 
-/* ---- what is asked of it ---- */
+/* ---- statements and query checks ---- */
 
-/* Behind its length. */
+/* Serializes `m` after a 4-byte length. Returns a buffer of *n bytes, which the caller frees. */
 static uint8_t *pack_work(const Sluice__Work *m, size_t *n)
 {
     *n = 4 + sluice__work__get_packed_size(m);
@@ -168,42 +172,43 @@ void work_statement_run(struct work_task *t)
 {
     size_t n;
     uint8_t *in = pack_work(t->m, &n);
-    struct run r = {.kind = SQL_STATEMENT,
-                    .in = in,
-                    .in_len = n,
-                    .ms = t->m->statement->time_ms,
-                    .memory_mib = t->m->statement->memory_mib};
+    struct sql_run r = {.kind = SQL_STATEMENT,
+                        .in = in,
+                        .in_len = n,
+                        .ms = t->m->statement->time_ms,
+                        .memory_mib = t->m->statement->memory_mib};
     bool ok = run_query(t, &r, "the statement");
-    explicit_bzero(in, n); /* the ticket */
+    explicit_bzero(in, n); /* the input contains the ticket, which is a secret */
     free(in);
     t->output = r.out;
     size_t head = ok && r.out_len >= 4 ? get_u32(r.out) : SIZE_MAX;
-    if (head <= HEAD_MAX && head <= r.out_len - 4) { /* nodes take no longer message */
+    if (head <= HEAD_MAX && head <= r.out_len - 4) {
+        /* nodes accept no message longer than HEAD_MAX */
         t->unpacked = sluice__statement_reply__unpack(NULL, head, (uint8_t *)r.out + 4);
     }
     if (t->unpacked != NULL) {
         t->done.statement = t->unpacked;
-        t->answer = r.out + 4 + head;
-        t->answer_len = r.out_len - 4 - head;
+        t->reply_payload = r.out + 4 + head;
+        t->reply_payload_len = r.out_len - 4 - head;
     } else if (ok) {
-        work_failed(t, SLUICE_E_INTERNAL, "the answer of sluice-query is damaged");
+        work_set_error(t, SLUICE_E_INTERNAL, "the answer of sluice-query is damaged");
     }
 }
 
 void work_check_run(struct work_task *t)
 {
-    struct run r = {.kind = SQL_PLAN,
-                    .in = t->payload,
-                    .in_len = t->len,
-                    .ends = true,
-                    .ms = t->m->deadline_ms,
-                    .memory_mib = CHECK_MIB};
+    struct sql_run r = {.kind = SQL_PLAN,
+                        .in = t->payload,
+                        .in_len = t->len,
+                        .ends = true,
+                        .ms = t->m->deadline_ms,
+                        .memory_mib = CHECK_MIB};
     bool ok = run_query(t, &r, "the check of the query");
     t->output = r.out;
     if (ok) {
         sluice__statement_reply__init(&t->statement);
         t->done.statement = &t->statement;
-        t->answer = r.out;
-        t->answer_len = r.out_len;
+        t->reply_payload = r.out;
+        t->reply_payload_len = r.out_len;
     }
 }

@@ -18,7 +18,7 @@ enum {
     UNSHARED_JOB_FILES = 4 /* a connection to each of three nodes, and one to a destination */
 };
 
-/* A new kind of job stands here. */
+/* All kinds of job. Add a new kind here. */
 static const struct job_kind *const kinds[] = {&job_delivery, &job_functions, &job_mapping,
                                                &job_query};
 
@@ -39,7 +39,7 @@ uint64_t worker_wall_ms(void)
     return clock_ms(CLOCK_REALTIME);
 }
 
-static const char *given(const char *text)
+static const char *null_if_empty(const char *text)
 {
     return text[0] != '\0' ? text : NULL;
 }
@@ -58,10 +58,11 @@ void worker_open(struct worker *w, const struct worker_settings *s)
     *w = (struct worker){.settings = s, .memory = {.max = s->memory_bytes}};
     w->client = (struct sluice_client_options){.endpoints = s->endpoints,
                                                .agent = "sluice-worker/" SLUICE_VERSION,
-                                               .ca = given(s->ca),
-                                               .cert = given(s->cert),
-                                               .key = given(s->key)};
-    if (w->client.cert == NULL) { /* a user with an access key */
+                                               .ca = null_if_empty(s->ca),
+                                               .cert = null_if_empty(s->cert),
+                                               .key = null_if_empty(s->key)};
+    if (w->client.cert == NULL) {
+        /* without a certificate, authenticate with an access key from the environment */
         struct sluice_client_options environment = {.endpoints = s->endpoints};
         sluice_client_environment(&environment);
         w->client.access_key = environment.access_key;
@@ -140,7 +141,7 @@ static int list_jobs(struct worker *w, struct sluice *s, struct job_catalog *c, 
     return 0;
 }
 
-void worker_turn(struct worker *w, struct sluice *s)
+void worker_sync_jobs(struct worker *w, struct sluice *s)
 {
     struct job_catalog next = {0};
     bool unchanged = false;

@@ -26,10 +26,11 @@
 
 enum {
     WORKER_LOOPS_MAX = 8,
-    JOB_LINES_MAX = 64, /* that wait to be saved */
+    JOB_LINES_MAX = 64, /* log lines that may be buffered until they are saved */
     JOB_LINES_KEPT = 500,
     JOB_LINES_PER_S = 10,
-    JOB_LINES_AT_ONCE = 50, /* after a quiet time: a function's error has many */
+    /* burst size of the log's rate limit; one function error can have many lines */
+    JOB_LINES_BURST = 50,
     JOB_SAVE_MS = 10000
 };
 
@@ -77,37 +78,38 @@ struct worker {
     struct placement placement;
     atomic_bool closing;
     atomic_uint failed_requests;  /* consecutive ones of job_request() that reached no leader */
-    atomic_uint_fast64_t changes; /* lists that were not as the one before */
+    atomic_uint_fast64_t changes; /* number of times that the list of jobs has changed */
     atomic_bool connected;
-    atomic_uint statements; /* of SQL, that run now */
+    atomic_uint statements; /* number of SQL statements that are running */
     atomic_uint_fast64_t statements_done, statements_failed;
 };
 
-/* What was told of a shard. */
-struct told {
+/* The most recently reported status of one shard of a job. */
+struct job_shard_status {
     uint8_t stream_id[16];
     uint32_t shard;
-    Sluice__JobState now, base; /* since this worker has it, before */
+    /* `now`: status and counters since this worker acquired the shard; `base`: earlier counters */
+    Sluice__JobState now, base;
     char reason[640];
-    bool loaded; /* `base` is known */
-    bool gone;   /* it is another worker's, once this is saved */
+    bool loaded;   /* `base` has been loaded from the cluster */
+    bool released; /* the worker has released the shard; the entry is freed once it is saved */
     bool urgent, dirty;
     uint64_t saved_ms;
 };
 
 struct job_items {
     pthread_mutex_t lock;
-    struct told **told;
-    size_t n_told, cap;
-    Sluice__JobState past; /* counts of shards that are gone */
+    struct job_shard_status **statuses;
+    size_t n_statuses, cap;
+    Sluice__JobState past; /* summed counters of released shards */
     struct {
         uint64_t ms;
         char text[512];
     } lines[JOB_LINES_MAX];
     size_t n_lines;
-    uint64_t counted_ms; /* when `allowed` was brought up to date */
-    unsigned allowed;    /* thousandths of lines that may come now */
-    unsigned left_out, since_trim;
+    uint64_t refilled_ms; /* time at which `millitokens` was last refilled */
+    unsigned millitokens; /* tokens of the log's rate limiter; one line costs 1,000 */
+    unsigned dropped, since_trim;
 };
 
 struct job {
@@ -134,21 +136,22 @@ struct job {
     atomic_bool stop, failed;
     atomic_bool unhealthy; /* it has failed here and has not recovered yet */
     pthread_mutex_t lock;  /* protects `why` */
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     atomic_uint_fast64_t retention_ms;
     struct job_items items;
-    Sluice__JobInfo **versions; /* while it runs */
+    /* stored versions of a delivery's settings, loaded while the job runs */
+    Sluice__JobInfo **versions;
     size_t n_versions;
 };
 
-uint64_t worker_now_ms(void); /* never goes back; above 0 */
+uint64_t worker_now_ms(void); /* monotonic clock; never returns 0 */
 uint64_t worker_wall_ms(void);
 
 /* worker.c */
 void worker_open(struct worker *w, const struct worker_settings *s);
 /* Reads the list of jobs and passes it to the scheduler. */
-void worker_turn(struct worker *w, struct sluice *s);
-/* Stops all jobs side by side, and returns when they have ended. */
+void worker_sync_jobs(struct worker *w, struct sluice *s);
+/* Stops all jobs in parallel, and returns when they have finished. */
 void worker_stop(struct worker *w);
 void worker_close(struct worker *w);
 
@@ -185,29 +188,33 @@ void job_items_open(struct job *j);
 void job_items_close(struct job *j);
 /* Returns true if job_items_save() has something to write. */
 bool job_items_are_due(struct job *j);
-/* Saves what is due; all: everything. Blocks. */
+/* Saves the buffered log lines and the shard statuses that are due; with `all`, every changed
+ * status. Blocks. */
 void job_items_save(struct job *j, bool all);
-/* A request to its application. NULL: it failed. Blocks; to be freed. */
-Sluice__ItemsReply *job_items_ask(struct job *j, Sluice__Items *m);
-/* job_versions.c: saves these settings, and loads those of earlier versions for job_version(). False: the
- * application could not be reached. Blocks. */
+/* Sends an Items request to the job's application. Blocks. Returns the reply, which the caller
+ * frees, or NULL on failure. */
+Sluice__ItemsReply *job_items_request(struct job *j, Sluice__Items *m);
+/* Saves the job's current settings, and loads earlier versions for job_version(). Blocks. Returns
+ * false if the job's application could not be reached. */
 bool job_versions_load(struct job *j, const Sluice__JobInfo *now);
 void job_versions_free(struct job *j);
-/* job_trim.c: records of the job's own (job_has_records()) that are not needed any more may go. */
+/* Trims the records that are no longer needed from the job's hidden stream (see
+ * job_has_records()). */
 void job_trim(struct job *j, const Sluice__JobInfo *job);
-/* Counts of all shards since this worker began, and how many are stuck. */
+/* Sums the counters of all shards since the job started on this worker. Also returns the numbers of
+ * held and of stuck shards. */
 void job_items_sum(struct job *j, Sluice__JobState *sum, unsigned *shards, unsigned *stuck);
 
-/* work.c: takes what nodes hand over, on a thread of its own. */
+/* work.c: receives tasks from the nodes, on its own thread. */
 struct worker_work;
 struct worker_work *worker_work_open(struct worker *w);
-/* Waits for what runs, for 20 s; then that is cut off. NULL is fine. */
+/* Waits up to 20 s for running tasks, aborts the rest, and frees `w`, which may be NULL. */
 void worker_work_close(struct worker_work *w);
 
 /* metrics.c */
 struct metrics;
-/* NULL: `why` says why it cannot listen. */
-struct metrics *metrics_open(struct worker *w, const char *address, char why[ERR_MAX]);
+/* Starts the metrics listener. Returns NULL and fills `err` if it cannot listen on `address`. */
+struct metrics *metrics_open(struct worker *w, const char *address, char err[ERR_MAX]);
 void metrics_close(struct metrics *m);
 
 #endif

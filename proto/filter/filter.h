@@ -1,12 +1,15 @@
-/* filter.h: which records a mapping passes on, by the event patterns of Lambda and EventBridge.
+/* filter.h: selects the records that a mapping passes on, with the event patterns of Lambda and
+ * EventBridge.
  *
- *   {"partitionKey":["a"], "data":{"price":[{"numeric":[">",10]}], "state":[{"anything-but":"new"}]}}
+ *   {"partitionKey":["a"],
+ *    "data":{"price":[{"numeric":[">",10]}], "state":[{"anything-but":"new"}]}}
  *
- * All fields of a pattern must fit, each by one of its rules. Fields are those of the event's `kinesis`
- * object; `data` is the record's as JSON. A pattern about `data` fits no record whose data are not JSON.
+ * Every field of a pattern must match one of its rules. The fields are those of the event's
+ * `kinesis` object, with `data` parsed as JSON. A pattern on `data` never matches a record that is
+ * not JSON.
  *
- * Rules: a value; prefix, suffix, equals-ignore-case, wildcard, anything-but, numeric,
- * exists; and $or between fields. Pure. */
+ * A rule is a literal value, or prefix, suffix, equals-ignore-case, wildcard, anything-but, numeric
+ * or exists. $or combines fields. No I/O. */
 #ifndef SLUICE_FUNCTIONS_FILTER_H
 #define SLUICE_FUNCTIONS_FILTER_H
 
@@ -19,9 +22,10 @@
 enum { FILTER_PATTERNS_MAX = 10, FILTER_PATTERN_MAX = 4096 };
 
 struct filter;
-/* NULL: `why` names the pattern and what is wrong with it. */
-struct filter *filter_open(char *const *patterns, size_t n, char why[ERR_MAX]);
-void filter_close(struct filter *f); /* NULL is fine */
+/* Parses and validates `n` patterns. Returns NULL if one is invalid, with its number and the reason
+ * in `err`. */
+struct filter *filter_open(char *const *patterns, size_t n, char err[ERR_MAX]);
+void filter_close(struct filter *f); /* `f` may be NULL */
 
 struct filter_record {
     const void *key, *data;
@@ -29,7 +33,7 @@ struct filter_record {
     const char *sequence;
     uint64_t time_ms;
 };
-/* Does one of the patterns fit? Any thread. */
-bool filter_fits(const struct filter *f, const struct filter_record *r);
+/* Returns true if the record matches at least one of the patterns. Thread-safe. */
+bool filter_matches(const struct filter *f, const struct filter_record *r);
 
 #endif

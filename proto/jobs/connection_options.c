@@ -52,48 +52,48 @@ static bool plain(const char *text)
 }
 
 /* The host after the scheme, without a user: secrets have a place of their own. */
-static bool url_ok(const char *address, char why[ERR_MAX])
+static bool url_ok(const char *address, char err[ERR_MAX])
 {
     size_t scheme = strncmp(address, "https://", 8) == 0  ? 8
                     : strncmp(address, "http://", 7) == 0 ? 7
                                                           : 0;
     const char *host = address + scheme;
     if (scheme == 0 || *host == '\0' || *host == '/' || *host == ':') {
-        return err_fail(why, "the address must be a URL such as https://host:9000");
+        return err_fail(err, "the address must be a URL such as https://host:9000");
     }
     if (memchr(host, '@', strcspn(host, "/?#")) != NULL) {
-        return err_fail(why,
+        return err_fail(err,
                         "the address must not have a user or password in it: they have settings of "
                         "their own");
     }
     return true;
 }
 
-static bool database_ok(const char *address, char why[ERR_MAX])
+static bool database_ok(const char *address, char err[ERR_MAX])
 {
     const char *slash = strchr(address, '/');
     bool ok =
         slash != NULL && slash > address && slash[1] != '\0' && strchr(slash + 1, '/') == NULL;
-    return ok || err_fail(why, "the address must be host:port/database");
+    return ok || err_fail(err, "the address must be host:port/database");
 }
 
-bool connection_ok(const Sluice__Connection *c, char why[ERR_MAX])
+bool connection_ok(const Sluice__Connection *c, char err[ERR_MAX])
 {
-    if (!job_options_check(connection_options, &c->base, why)) {
+    if (!job_options_check(connection_options, &c->base, err)) {
         return false;
     }
     if (strlen(c->address) > ADDRESS_MAX || !plain(c->address)) {
-        return err_fail(why, "the address has at most %d characters, and no blanks", ADDRESS_MAX);
+        return err_fail(err, "the address has at most %d characters, and no blanks", ADDRESS_MAX);
     }
     if (strlen(c->user) > USER_MAX || strlen(c->region) > 64 || !plain(c->region)) {
-        return err_fail(why, "the user has at most %d characters, the region 64", USER_MAX);
+        return err_fail(err, "the user has at most %d characters, the region 64", USER_MAX);
     }
     if (strlen(c->ca) > CA_MAX) {
-        return err_fail(why, "the authorities' certificates have more than %d bytes", CA_MAX);
+        return err_fail(err, "the authorities' certificates have more than %d bytes", CA_MAX);
     }
     if (c->ca[0] != '\0' && strstr(c->ca, "-----BEGIN CERTIFICATE-----") == NULL) {
-        return err_fail(why, "the authorities (ca) must be certificates in PEM");
+        return err_fail(err, "the authorities (ca) must be certificates in PEM");
     }
     bool database = destination_find(c->kind)->address == DESTINATION_DATABASE;
-    return database ? database_ok(c->address, why) : url_ok(c->address, why);
+    return database ? database_ok(c->address, err) : url_ok(c->address, err);
 }

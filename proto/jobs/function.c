@@ -78,12 +78,12 @@ static const struct job_option options[] = {
 /* ---- validation ---- */
 
 /* A name that a folder of runtime clients may have: which there are is the workers' affair. */
-static bool runtime_ok(const char *runtime, char why[ERR_MAX])
+static bool runtime_ok(const char *runtime, char err[ERR_MAX])
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyz0123456789.-_";
     size_t n = strlen(runtime);
     return (n > 0 && n <= RUNTIME_MAX && runtime[0] != '.' && strspn(runtime, letters) == n) ||
-           err_fail(why,
+           err_fail(err,
                     "a function needs a runtime such as python3.12, nodejs20.x or provided.al2023, "
                     "not '%.40s'",
                     runtime);
@@ -103,7 +103,7 @@ static bool reserved(const char *key)
     return strncmp(key, "AWS_LAMBDA_", strlen("AWS_LAMBDA_")) == 0;
 }
 
-static bool environment_ok(Sluice__Tag *const *all, size_t n, char why[ERR_MAX])
+static bool environment_ok(Sluice__Tag *const *all, size_t n, char err[ERR_MAX])
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ",
                       more[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
@@ -113,33 +113,33 @@ static bool environment_ok(Sluice__Tag *const *all, size_t n, char why[ERR_MAX])
         bytes += strlen(key) + strlen(all[i]->value);
         if (key[0] == '\0' || strchr(letters, key[0]) == NULL || strspn(key, more) != strlen(key)) {
             return err_fail(
-                why,
+                err,
                 "variable '%.64s': its name begins with a letter and has letters, digits "
                 "and _",
                 key);
         }
         if (reserved(key)) {
-            return err_fail(why, "variable %.64s is set by the runtime, and cannot be changed",
+            return err_fail(err, "variable %.64s is set by the runtime, and cannot be changed",
                             key);
         }
         if (!utf8_valid(all[i]->value, strlen(all[i]->value))) {
-            return err_fail(why, "the value of variable %.64s is not UTF-8", key);
+            return err_fail(err, "the value of variable %.64s is not UTF-8", key);
         }
         for (size_t k = 0; k < i; k++) {
             if (strcmp(all[k]->key, key) == 0) {
-                return err_fail(why, "variable %.64s is given twice", key);
+                return err_fail(err, "variable %.64s is given twice", key);
             }
         }
     }
     return bytes <= ENVIRONMENT_MAX ||
-           err_fail(why, "the environment has %zu bytes; at most %d are taken", bytes,
+           err_fail(err, "the environment has %zu bytes; at most %d are taken", bytes,
                     ENVIRONMENT_MAX);
 }
 
-static bool function_code_ok(const Sluice__FunctionCode *c, char why[ERR_MAX])
+static bool function_code_ok(const Sluice__FunctionCode *c, char err[ERR_MAX])
 {
     return (c->sha256.len == FUNCTION_HASH && c->size > 0 && c->size <= FUNCTION_ARCHIVE_MAX) ||
-           err_fail(why, "code is a zip archive of at most %d MiB, named by its SHA-256",
+           err_fail(err, "code is a zip archive of at most %d MiB, named by its SHA-256",
                     FUNCTION_ARCHIVE_MAX >> 20);
 }
 

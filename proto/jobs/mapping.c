@@ -154,16 +154,16 @@ static const struct job_option options[] = {
 
 /* ---- validation ---- */
 
-static bool filters_ok(const Sluice__Mapping *m, char why[ERR_MAX])
+static bool filters_ok(const Sluice__Mapping *m, char err[ERR_MAX])
 {
     if (m->n_filters > FILTERS_MAX) {
-        return err_fail(why, "there are %zu filters; at most %d are taken", m->n_filters,
+        return err_fail(err, "there are %zu filters; at most %d are taken", m->n_filters,
                         FILTERS_MAX);
     }
     for (size_t i = 0; i < m->n_filters; i++) {
         size_t n = strlen(m->filters[i]);
         if (n == 0 || n > FILTER_MAX) {
-            return err_fail(why, "a filter is a pattern of JSON of 1 to %d bytes", FILTER_MAX);
+            return err_fail(err, "a filter is a pattern of JSON of 1 to %d bytes", FILTER_MAX);
         }
     }
     return true;

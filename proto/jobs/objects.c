@@ -16,7 +16,7 @@ const char *const objects_formats[] = {"as-is", "lines", "parquet", NULL};
 /* ---- validation ---- */
 
 /* As S3 has them: 3 to 63 of a-z 0-9 . -, with a letter or digit at both ends. */
-static bool bucket_ok(const char *what, const char *name, char why[ERR_MAX])
+static bool bucket_ok(const char *what, const char *name, char err[ERR_MAX])
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyz0123456789.-";
     size_t n = strlen(name);
@@ -24,7 +24,7 @@ static bool bucket_ok(const char *what, const char *name, char why[ERR_MAX])
               strchr(".-", name[n - 1]) == NULL && strstr(name, "..") == NULL;
     return ok ||
            err_fail(
-               why,
+               err,
                "%s '%.64s' is no name of a bucket: it has 3 to 63 characters of a-z 0-9 . - and "
                "begins and ends with a letter or digit",
                what, name);
@@ -58,7 +58,7 @@ bool delivery_time_ok(const char *p, size_t len)
 
 /* What stands in !{...}. */
 static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bool errors,
-                          const char *text, size_t n, char why[ERR_MAX])
+                          const char *text, size_t n, char err[ERR_MAX])
 {
     static const char time[] = "timestamp:", query[] = "partitionKeyFromQuery:",
                       lambda[] = "partitionKeyFromLambda:", firehose[] = "firehose:";
@@ -66,7 +66,7 @@ static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bo
         const char *pattern = text + strlen(time);
         size_t len = n - strlen(time);
         return delivery_time_ok(pattern, len) ||
-               err_fail(why, "%s: '%.*s' is no pattern of a time, such as yyyy/MM/dd", what,
+               err_fail(err, "%s: '%.*s' is no pattern of a time, such as yyyy/MM/dd", what,
                         (int)(len > 64 ? 64 : len), pattern);
     }
     if (n > strlen(firehose) && strncmp(text, firehose, strlen(firehose)) == 0) {
@@ -76,79 +76,79 @@ static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bo
             left == strlen("error-output-type") && strncmp(of, "error-output-type", left) == 0;
         bool random = left == strlen("random-string") && strncmp(of, "random-string", left) == 0;
         if (type && !errors) {
-            return err_fail(why, "%s: !{firehose:error-output-type} is for the error prefix", what);
+            return err_fail(err, "%s: !{firehose:error-output-type} is for the error prefix", what);
         }
         return type || random ||
-               err_fail(why, "%s: of firehose there are error-output-type and random-string", what);
+               err_fail(err, "%s: of firehose there are error-output-type and random-string", what);
     }
     bool by_query = n > strlen(query) && strncmp(text, query, strlen(query)) == 0;
     if ((by_query || (n > strlen(lambda) && strncmp(text, lambda, strlen(lambda)) == 0)) &&
         errors) {
-        return err_fail(why, "%s cannot have partition keys: a failed record may have none", what);
+        return err_fail(err, "%s cannot have partition keys: a failed record may have none", what);
     }
     if (by_query) {
         const char *key = text + strlen(query);
         int left = (int)(n - strlen(query));
         return named_partition(o, key, (size_t)left) ||
-               err_fail(why, "%s: there is no partition key '%.*s'", what, left > 64 ? 64 : left,
+               err_fail(err, "%s: there is no partition key '%.*s'", what, left > 64 ? 64 : left,
                         key);
     }
     if (n > strlen(lambda) && strncmp(text, lambda, strlen(lambda)) == 0) {
         return true;
     }
     return err_fail(
-        why,
+        err,
         "%s: !{%.*s} is unknown; there are !{timestamp:...}, !{partitionKeyFromQuery:...}, "
         "!{partitionKeyFromLambda:...} and !{firehose:...}",
         what, (int)(n > 40 ? 40 : n), text);
 }
 
 static bool prefix_ok(const Sluice__DeliveryObjects *o, const char *what, bool errors,
-                      const char *prefix, char why[ERR_MAX])
+                      const char *prefix, char err[ERR_MAX])
 {
-    if (!job_text_ok(what, prefix, PREFIX_MAX, why)) {
+    if (!job_text_ok(what, prefix, PREFIX_MAX, err)) {
         return false;
     }
     for (const char *at = strstr(prefix, "!{"); at != NULL; at = strstr(at, "!{")) {
         const char *end = strchr(at, '}');
         if (end == NULL) {
-            return err_fail(why, "%s: '!{' without '}'", what);
+            return err_fail(err, "%s: '!{' without '}'", what);
         }
-        if (!expression_ok(o, what, errors, at + 2, (size_t)(end - at - 2), why)) {
+        if (!expression_ok(o, what, errors, at + 2, (size_t)(end - at - 2), err)) {
             return false;
         }
         at = end;
     }
     return !errors || strstr(prefix, "!{timestamp:") == NULL ||
            strstr(prefix, "!{firehose:error-output-type}") != NULL ||
-           err_fail(why, "%s: a time needs !{firehose:error-output-type} beside it", what);
+           err_fail(err, "%s: a time needs !{firehose:error-output-type} beside it", what);
 }
 
-static bool partitions_ok(const Sluice__DeliveryObjects *o, char why[ERR_MAX])
+static bool partitions_ok(const Sluice__DeliveryObjects *o, char err[ERR_MAX])
 {
     if (o->n_partitions > PARTITIONS_MAX) {
-        return err_fail(why, "there are %zu partition keys; at most %d are taken", o->n_partitions,
+        return err_fail(err, "there are %zu partition keys; at most %d are taken", o->n_partitions,
                         PARTITIONS_MAX);
     }
     for (size_t i = 0; i < o->n_partitions; i++) {
         const Sluice__DeliveryObjects__Partition *p = o->partitions[i];
         if (p->name[0] == '\0' || strpbrk(p->name, "{}!:/") != NULL || p->query[0] == '\0') {
-            return err_fail(why, "a partition key has a name without { } ! : / and a query");
+            return err_fail(err, "a partition key has a name without { } ! : / and a query");
         }
-        if (!job_text_ok("a partition key's name", p->name, 64, why) ||
-            !job_text_ok("a partition key's query", p->query, 512, why)) {
+        if (!job_text_ok("a partition key's name", p->name, 64, err) ||
+            !job_text_ok("a partition key's query", p->query, 512, err)) {
             return false;
         }
     }
     return true;
 }
 
-static bool types_ok(const Sluice__DeliveryObjects *o, char why[ERR_MAX])
+static bool types_ok(const Sluice__DeliveryObjects *o, char err[ERR_MAX])
 {
     for (size_t i = 0; i < o->n_columns; i++) {
         if (delivery_column_type(o->columns[i]->type) == NULL) {
             return err_fail(
-                why,
+                err,
                 "column '%.64s' has the unknown type '%.64s'; there are string, int, bigint, "
                 "double, boolean, timestamp, date, json and decimal(P,S)",
                 o->columns[i]->name, o->columns[i]->type);

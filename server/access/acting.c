@@ -11,25 +11,26 @@
 
 _Static_assert((int)CALLER_JOB_MAX == (int)JOB_FULL_NAME_MAX, "a caller has room for the name");
 
-/* Who is behind the job's requests. False: it has nobody's rights, and `why` says so. */
-static bool owner_of(const struct rights *r, const struct access_object *o, struct caller *owner,
-                     char why[ERR_MAX])
+/* Fills *owner with the user whose permissions the job uses. Returns false and fills `err` if the
+ * job is being deleted or has no active owner. */
+static bool resolve_job_owner(const struct rights *r, const struct access_object *o,
+                              struct caller *owner, char err[ERR_MAX])
 {
     Sluice__JobInfo *info = sluice__job_info__unpack(unpack_memory(), o->n, o->body);
     const Sluice__Caller *by = info != NULL ? info->owner : NULL;
     bool ok = by != NULL && !info->deleting;
     if (info != NULL && info->deleting) {
-        err_set(why, "%s is being deleted", o->name);
+        err_set(err, "%s is being deleted", o->name);
     } else if (!ok || by->kind != CALLER_USER) {
         err_set(
-            why,
+            err,
             "%s was made while nobody had to prove who he is (auth = off): it has no owner whose "
             "rights it could use. Update it as a user",
             o->name);
         ok = false;
     } else if (access_by_name(r->access, by->account, by->user, owner) != 0) {
         err_set(
-            why,
+            err,
             "%s has the rights of its owner, user %.64s, who was deleted or disabled. Another user "
             "who updates it becomes its owner",
             o->name, by->user);
@@ -39,39 +40,40 @@ static bool owner_of(const struct rights *r, const struct access_object *o, stru
     return ok;
 }
 
-static int may_run(const struct rights *r, const struct caller *worker, char why[ERR_MAX])
+static int check_may_run_jobs(const struct rights *r, const struct caller *worker,
+                              char err[ERR_MAX])
 {
     const struct access_question q = {
         .caller = worker, .action = "sluice:RunJobs", .resource = "*", .now_ms = r->now_ms};
-    return access_allows(r->access, &q, NULL, why);
+    return access_allows(r->access, &q, NULL, err);
 }
 
 int acting_begin(const struct rights *r, struct caller *caller, const char *account,
-                 const char *job, char why[ERR_MAX])
+                 const char *job, char err[ERR_MAX])
 {
     const char *name;
     const char *noun = job_noun(job_split(job, &name));
     char full[JOB_FULL_NAME_MAX + 1];
     int n = snprintf(full, sizeof full, "%s:%s", noun, name);
     account = account[0] != '\0' ? account : r->account;
-    why[0] = '\0';
+    err[0] = '\0';
     if (noun[0] == '\0' || n < 0 || (size_t)n >= sizeof full || strlen(account) != 12) {
-        return err_code(SLUICE_E_INVALID, why, "a job is called KIND/NAME, such as delivery/logs");
+        return err_code(SLUICE_E_INVALID, err, "a job is called KIND/NAME, such as delivery/logs");
     }
-    int code = may_run(r, caller, why);
+    int code = check_may_run_jobs(r, caller, err);
     if (code != 0) {
         return code;
     }
     const struct access_object *o =
         r->map != NULL ? access_state_find(r->map->jobs, ACCESS_JOB, account, full) : NULL;
     if (o == NULL) {
-        return err_code(SLUICE_E_NOT_READY, why, "this node knows no %s",
-                        full); /* it was made a moment ago, perhaps, or has just been deleted */
+        /* the job may have just been created or deleted */
+        return err_code(SLUICE_E_NOT_READY, err, "this node knows no %s", full);
     }
     struct caller next = *caller;
-    if (caller->kind != CALLER_ANYONE) { /* who need not prove anything has no owner's rights */
+    if (caller->kind != CALLER_ANYONE) { /* with authentication off, there is no owner to act as */
         next.kind = CALLER_USER;
-        if (!owner_of(r, o, &next, why)) {
+        if (!resolve_job_owner(r, o, &next, err)) {
             return SLUICE_E_DENIED;
         }
         memcpy(next.worker.account, caller->account, sizeof next.worker.account);
@@ -84,23 +86,24 @@ int acting_begin(const struct rights *r, struct caller *caller, const char *acco
     return 0;
 }
 
-bool acting_still(const struct rights *r, const struct caller *caller, char why[ERR_MAX])
+bool acting_is_valid(const struct rights *r, const struct caller *caller, char err[ERR_MAX])
 {
     struct caller worker = {.kind = CALLER_USER}, owner = *caller;
-    why[0] = '\0';
+    err[0] = '\0';
     if (caller->job[0] == '\0' || caller->kind != CALLER_USER) {
         return true;
     }
-    if (caller->worker.user[0] != '\0') { /* else a node */
+    if (caller->worker.user[0] != '\0') {
+        /* an empty user means that the worker authenticated as a node */
         memcpy(worker.account, caller->worker.account, sizeof worker.account);
         memcpy(worker.user, caller->worker.user, sizeof worker.user);
         memcpy(worker.access_key, caller->worker.access_key, sizeof worker.access_key);
         memcpy(worker.source, caller->source, sizeof worker.source);
         worker.secure = caller->secure;
         if (!access_still(r->access, &worker)) {
-            return err_fail(why, "the worker's user or access key was disabled or deleted");
+            return err_fail(err, "the worker's user or access key was disabled or deleted");
         }
-        if (may_run(r, &worker, why) != 0) {
+        if (check_may_run_jobs(r, &worker, err) != 0) {
             return false;
         }
     }
@@ -108,18 +111,18 @@ bool acting_still(const struct rights *r, const struct caller *caller, char why[
         r->map != NULL ? access_state_find(r->map->jobs, ACCESS_JOB, caller->account, caller->job)
                        : NULL;
     if (o == NULL) {
-        return err_fail(why, "%s was deleted", caller->job);
+        return err_fail(err, "%s was deleted", caller->job);
     }
-    if (!owner_of(r, o, &owner, why)) {
+    if (!resolve_job_owner(r, o, &owner, err)) {
         return false;
     }
     if (strcmp(owner.user, caller->user) != 0) {
-        return err_fail(why, "%s has another owner now", caller->job);
+        return err_fail(err, "%s has another owner now", caller->job);
     }
     return true;
 }
 
-bool acting_owns(const struct caller *caller, const char *account, const char *stream)
+bool acting_owns_stream(const struct caller *caller, const char *account, const char *stream)
 {
     if (caller->job[0] == '\0' || strcmp(caller->account, account) != 0) {
         return false;

@@ -1,23 +1,26 @@
-/* acting.h: acting for a job.
+/* acting.h: lets a worker's connection act on behalf of a job.
  *
- * A worker's connection says in its Hello for which job it works. If the worker's own user may run jobs,
- * the caller becomes the job's owner: each request is decided by the owner's policies, as they are then.
- * Beyond these a job may do everything with its own hidden streams, and nothing of the worker's rights
- * is left. Pure, on any lane. */
+ * The worker names the job in its Hello. If the worker's user may run jobs, the connection's caller
+ * becomes the job's owner, and each request is authorized by the owner's current policies. A job
+ * also has full access to its own hidden streams. The worker's own permissions no longer apply.
+ *
+ * The functions are pure and may be called on any lane. */
 #ifndef SLUICE_ACCESS_ACTING_H
 #define SLUICE_ACCESS_ACTING_H
 
 #include "proto/util/err.h"
 #include "server/access/rights.h"
 
-/* job: "delivery/logs"; account: whose. Changes the caller, who has proved to be the worker, on 0 alone.
- * DENIED: he may not run jobs, or the job's owner is gone or disabled; NOT_FOUND; NOT_READY: this node
- * does not know the job yet. */
+/* Makes `caller`, an authenticated worker, act for `job` (such as "delivery/logs") of `account`.
+ * `caller` changes only on success. Returns 0; DENIED if the worker may not run jobs or the job's
+ * owner is deleted or disabled; INVALID for a malformed job name; or NOT_READY if this node does
+ * not have the job yet. */
 int acting_begin(const struct rights *r, struct caller *caller, const char *account,
-                 const char *job, char why[ERR_MAX]);
-/* Is all of that still so? False: the connection ends, and `why` says so. */
-bool acting_still(const struct rights *r, const struct caller *caller, char why[ERR_MAX]);
-/* Is this stream the hidden one of the job for which he acts? */
-bool acting_owns(const struct caller *caller, const char *account, const char *stream);
+                 const char *job, char err[ERR_MAX]);
+/* Repeats the checks of acting_begin() for an open connection. Returns false and fills `err` if the
+ * connection must be closed. */
+bool acting_is_valid(const struct rights *r, const struct caller *caller, char err[ERR_MAX]);
+/* Returns true if `stream` is a hidden stream of the job for which the caller acts. */
+bool acting_owns_stream(const struct caller *caller, const char *account, const char *stream);
 
 #endif

@@ -62,7 +62,7 @@ unsigned actions_job_change(struct actions *a, const struct action_choice **all)
     a->tags = (struct action_tags){.drop = m->untag, .n_drop = m->n_untag};
     if (d == NULL || (unsigned)m->change > SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION ||
         d->permissions[m->change].action == NULL) {
-        all[n++] = &run_jobs; /* malformed: it comes to nothing, but is no gap */
+        all[n++] = &run_jobs; /* a malformed request fails later, but must not skip authorization */
         return n;
     }
     bool tags = m->change == SLUICE__JOB_CHANGE__CHANGE__TAG;
@@ -115,8 +115,8 @@ unsigned actions_job_status(struct actions *a, const struct action_choice **all)
     return require_operation(a, all, 0, d, m->name[0] != '\0' ? JOB_OP_DESCRIBE : JOB_OP_LIST);
 }
 
-/* The application is the job's own, so whoever acts for it has the right; controller_jobs.c sees to it
- * that nobody else gets the secrets. */
+/* JobTask requires use of the job's own application, which any caller that acts for the job has.
+ * controller_jobs.c ensures that no other caller receives the job's secrets. */
 unsigned actions_job_task(struct actions *a, const struct action_choice **all)
 {
     static const struct action_choice use = {{{"sluice:UseApplication", ACTION_ON_APPLICATION}}};
@@ -173,7 +173,8 @@ unsigned actions_work(const struct action_choice **all)
     return 1;
 }
 
-/* To have one run at all. Each stream that it reads is asked about when it is read. */
+/* Requires the permission to run statements at all. Each stream that the statement reads is
+ * authorized separately when it is read. */
 unsigned actions_statement(struct actions *a, const struct action_choice **all)
 {
     static const struct action_choice run = {{{"kinesisanalytics:RunStatement", ACTION_ON_ALL}}};

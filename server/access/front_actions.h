@@ -16,19 +16,19 @@
 
 enum front_use {
     FRONT_USE_NONE,
-    FRONT_USE_TABLE_READ,  /* ITEMS without writes, in which all keys are those of tables */
-    FRONT_USE_TABLE_WRITE, /* ITEMS with writes, in which all keys are those of tables */
-    FRONT_USE_CREATE,      /* STREAM_CREATE of an application */
-    FRONT_USE_POLL,        /* APPLICATION */
-    FRONT_USE_RESET        /* APPLICATION_RESET */
+    FRONT_USE_TABLE_READ,  /* an ITEMS request without writes, on table keys only */
+    FRONT_USE_TABLE_WRITE, /* an ITEMS request with writes, on table keys only */
+    FRONT_USE_CREATE,      /* a STREAM_CREATE request for an application */
+    FRONT_USE_POLL,        /* an APPLICATION request */
+    FRONT_USE_RESET        /* an APPLICATION_RESET request */
 };
 
-/* Keys of tables in an application's items begin with this. */
+/* Key prefix of the items that store DynamoDB tables in an application. */
 #define FRONT_TABLE_KEYS "t/"
 
 struct front_request {
     const struct caller *caller;
-    const char *action, *resource; /* as the front named them */
+    const char *action, *resource; /* the AWS action and ARN, as the front named them */
     enum front_use use;
     const char *account, *stream; /* the resolved stream */
 };

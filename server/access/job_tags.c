@@ -69,10 +69,11 @@ const char *job_tags_stream_action(const struct cluster_map *map, const char *ac
     return replaces_code ? d->permissions[JOB_OP_SET_CODE].action : a->action;
 }
 
-/* A function gets its first code after it is stored. That is decided as its creation was: its tags
- * are those of the request, and there is no resource yet. */
+/* Authorizes the upload of a function's first code, which happens after the function is stored. The
+ * decision is the same as for the creation: the job's tags count as request tags, and there are no
+ * resource tags. */
 static int allows_creation(const struct access *a, const Sluice__JobInfo *job,
-                           const struct access_question *q, bool *lasting, char why[ERR_MAX])
+                           const struct access_question *q, bool *lasting, char err[ERR_MAX])
 {
     struct request_context context;
     request_context_init(&context);
@@ -84,13 +85,13 @@ static int allows_creation(const struct access *a, const Sluice__JobInfo *job,
     request_context_finish(&context);
     struct access_question creation = *q;
     creation.brings = q->brings != NULL && q->brings->n > 0 ? q->brings : &context;
-    int code = access_allows(a, &creation, lasting, why);
+    int code = access_allows(a, &creation, lasting, err);
     request_context_deinit(&context);
     return code;
 }
 
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
-                    const struct access_question *q, bool *lasting, char why[ERR_MAX])
+                    const struct access_question *q, bool *lasting, char err[ERR_MAX])
 {
     bool wanted =
         q->carries == NULL && map != NULL && q->account != NULL && !caller_may_all(q->caller);
@@ -98,7 +99,7 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
     const struct job_descriptor *d = wanted ? parse_job_arn(q->resource, &name) : NULL;
     Sluice__JobInfo *job = d != NULL ? read_job(map, q->account, d, name) : NULL;
     if (job == NULL) {
-        return access_allows(a, q, lasting, why);
+        return access_allows(a, q, lasting, err);
     }
     struct map_tag tags[TAGS_MAX];
     struct map_resource resource = {.tags = tags};
@@ -107,8 +108,8 @@ int job_tags_allows(const struct access *a, const struct cluster_map *map,
     }
     struct access_question tagged = *q;
     tagged.carries = &resource;
-    int code = completes_creation(d, q->action) ? allows_creation(a, job, q, lasting, why)
-                                                : access_allows(a, &tagged, lasting, why);
+    int code = completes_creation(d, q->action) ? allows_creation(a, job, q, lasting, err)
+                                                : access_allows(a, &tagged, lasting, err);
     sluice__job_info__free_unpacked(job, NULL);
     return code;
 }

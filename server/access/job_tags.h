@@ -8,7 +8,7 @@
 
 /* Like access_allows(). If q->resource is the ARN of a job in `map`, its tags apply. */
 int job_tags_allows(const struct access *a, const struct cluster_map *map,
-                    const struct access_question *q, bool *lasting, char why[ERR_MAX]);
+                    const struct access_question *q, bool *lasting, char err[ERR_MAX]);
 
 /* Returns the action that a caller needs for `action` on `stream`, a job's hidden stream of
  * records. */

@@ -6,7 +6,8 @@
 
 enum { MEMORY_MAX = 1 << 20 };
 
-static const char *const list_names[REQUEST_LISTS] = {[REQUEST_TAG_KEYS] = "aws:TagKeys", [REQUEST_ENCRYPTION_KEYS] = "kms:EncryptionContextKeys"};
+static const char *const list_names[REQUEST_LISTS] = {
+    [REQUEST_TAG_KEYS] = "aws:TagKeys", [REQUEST_ENCRYPTION_KEYS] = "kms:EncryptionContextKeys"};
 
 void request_context_init(struct request_context *x)
 {
@@ -14,9 +15,12 @@ void request_context_init(struct request_context *x)
     arena_init(&x->arena, MEMORY_MAX);
 }
 
-void request_context_deinit(struct request_context *x) { arena_deinit(&x->arena); }
+void request_context_deinit(struct request_context *x)
+{
+    arena_deinit(&x->arena);
+}
 
-static const char *join(struct request_context *x, const char *before, struct span text)
+static const char *concat(struct request_context *x, const char *before, struct span text)
 {
     size_t size = strlen(before) + text.n + 1;
     char *p = arena_alloc(&x->arena, size);
@@ -27,8 +31,9 @@ static const char *join(struct request_context *x, const char *before, struct sp
     return p;
 }
 
-/* Room for one more, made by doubling. */
-static void *more(struct request_context *x, void *v, unsigned n, size_t size)
+/* Ensures that the array v of n elements has capacity for one more, by doubling. Returns the array,
+ * or NULL if out of memory. */
+static void *reserve_one(struct request_context *x, void *v, unsigned n, size_t size)
 {
     if ((n & (n - 1)) != 0) {
         return v;
@@ -38,28 +43,30 @@ static void *more(struct request_context *x, void *v, unsigned n, size_t size)
     return p;
 }
 
-static void add(struct request_context *x, const char *key, const char *const *values, unsigned n)
+static void add_values(struct request_context *x, const char *key, const char *const *values,
+                       unsigned n)
 {
-    struct policy_value *v = more(x, x->values, x->n, sizeof *v);
+    struct policy_value *v = reserve_one(x, x->values, x->n, sizeof *v);
     if (!x->failed) {
         x->values = v;
         v[x->n++] = (struct policy_value){.key = key, .values = values, .n = n};
     }
 }
 
-static void add_one(struct request_context *x, const char *key, const char *value)
+static void add_value(struct request_context *x, const char *key, const char *value)
 {
     const char **slot = arena_alloc(&x->arena, sizeof *slot);
     x->failed = x->failed || slot == NULL;
     if (!x->failed) {
         *slot = value;
-        add(x, key, slot, 1);
+        add_values(x, key, slot, 1);
     }
 }
 
-static void list(struct request_context *x, enum request_list which, struct span key)
+static void append_list_key(struct request_context *x, enum request_list which, struct span key)
 {
-    const char *text = join(x, "", key), **v = more(x, x->keys[which], x->n_keys[which], sizeof *v);
+    const char *text = concat(x, "", key),
+               **v = reserve_one(x, x->keys[which], x->n_keys[which], sizeof *v);
     if (!x->failed) {
         x->keys[which] = v;
         v[x->n_keys[which]++] = text;
@@ -68,28 +75,31 @@ static void list(struct request_context *x, enum request_list which, struct span
 
 void request_context_tag(struct request_context *x, struct span key, struct span value)
 {
-    add_one(x, join(x, POLICY_KEY_OF_REQUEST_TAGS, key), join(x, "", value));
-    list(x, REQUEST_TAG_KEYS, key);
+    add_value(x, concat(x, POLICY_KEY_OF_REQUEST_TAGS, key), concat(x, "", value));
+    append_list_key(x, REQUEST_TAG_KEYS, key);
 }
 
-void request_context_untag(struct request_context *x, struct span key) { list(x, REQUEST_TAG_KEYS, key); }
+void request_context_untag(struct request_context *x, struct span key)
+{
+    append_list_key(x, REQUEST_TAG_KEYS, key);
+}
 
 void request_context_encryption(struct request_context *x, struct span key, struct span value)
 {
-    add_one(x, join(x, POLICY_KEY_OF_ENCRYPTION, key), join(x, "", value));
-    list(x, REQUEST_ENCRYPTION_KEYS, key);
+    add_value(x, concat(x, POLICY_KEY_OF_ENCRYPTION, key), concat(x, "", value));
+    append_list_key(x, REQUEST_ENCRYPTION_KEYS, key);
 }
 
 void request_context_service(struct request_context *x, const char *name)
 {
-    add_one(x, "kms:ViaService", join(x, "", (struct span){name, strlen(name)}));
+    add_value(x, "kms:ViaService", concat(x, "", (struct span){name, strlen(name)}));
 }
 
 bool request_context_finish(struct request_context *x)
 {
     for (unsigned i = 0; i < REQUEST_LISTS && !x->failed; i++) {
         if (x->n_keys[i] > 0) {
-            add(x, list_names[i], x->keys[i], x->n_keys[i]);
+            add_values(x, list_names[i], x->keys[i], x->n_keys[i]);
         }
     }
     return !x->failed;

@@ -1,5 +1,5 @@
-/* request_context.h: what a request itself brings for the conditions of policies: tags that it sets or takes away, an encryption context, the service that asks for
- * its caller. Pure. */
+/* request_context.h: the policy condition keys that a request itself supplies: tags that it sets or
+ * removes, an encryption context, and the service that calls on the user's behalf. No I/O. */
 #ifndef SLUICE_ACCESS_REQUEST_CONTEXT_H
 #define SLUICE_ACCESS_REQUEST_CONTEXT_H
 
@@ -9,24 +9,28 @@
 
 enum request_list { REQUEST_TAG_KEYS, REQUEST_ENCRYPTION_KEYS, REQUEST_LISTS };
 
-/* Embedded by the caller. */
+/* Condition keys collected from one request. The caller provides the storage. */
 struct request_context {
     struct arena arena;
     struct policy_value *values;
     unsigned n;
     const char **keys[REQUEST_LISTS]; /* values of aws:TagKeys and kms:EncryptionContextKeys */
     unsigned n_keys[REQUEST_LISTS];
-    bool failed;                      /* there was no memory for something: nobody may be allowed by what is left */
+    /* an allocation failed; the context is incomplete, so the request must be denied */
+    bool failed;
 };
 
 void request_context_init(struct request_context *x);
 void request_context_deinit(struct request_context *x);
-/* The texts are copied. */
-void request_context_tag(struct request_context *x, struct span key, struct span value); /* aws:RequestTag/KEY, aws:TagKeys */
-void request_context_untag(struct request_context *x, struct span key);                  /* aws:TagKeys */
-void request_context_encryption(struct request_context *x, struct span key, struct span value); /* kms:EncryptionContext:KEY, kms:EncryptionContextKeys */
-void request_context_service(struct request_context *x, const char *name);               /* kms:ViaService */
-/* After the last of them, once: makes the lists values. False: `failed`. */
+/* The following functions add condition keys to the context. They copy their strings. */
+/* adds aws:RequestTag/KEY and aws:TagKeys */
+void request_context_tag(struct request_context *x, struct span key, struct span value);
+void request_context_untag(struct request_context *x, struct span key); /* adds to aws:TagKeys */
+/* adds kms:EncryptionContext:KEY and kms:EncryptionContextKeys */
+void request_context_encryption(struct request_context *x, struct span key, struct span value);
+void request_context_service(struct request_context *x, const char *name); /* adds kms:ViaService */
+/* Adds the collected key lists as multi-valued condition keys. Call it once, after all other
+ * additions. Returns false if any allocation failed. */
 bool request_context_finish(struct request_context *x);
 
 #endif

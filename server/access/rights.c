@@ -190,7 +190,7 @@ static const char *direct(const struct rights *r, const struct action_subject *m
 static bool of_own_job(const struct rights *r, const struct caller *caller, const struct action_subject *m)
 {
     const struct map_stream *s = caller->job[0] != '\0' ? stream_of(r, m) : NULL;
-    return caller->job[0] != '\0' && acting_owns(caller, s != NULL ? s->account : m->account, s != NULL ? s->name : m->stream);
+    return caller->job[0] != '\0' && acting_owns_stream(caller, s != NULL ? s->account : m->account, s != NULL ? s->name : m->stream);
 }
 
 /* Who may describe a job may look at its application, where its states and its lag are. */

@@ -17,7 +17,7 @@ _Static_assert(sizeof PREFIX + (PLAIN_MAX + KEYRING_BLOB + 2) / 3 * 4 <= TICKET_
 
 static const struct crypt_bytes context = {"sluice ticket", sizeof "sluice ticket" - 1};
 
-static char *text_of(const char *text)
+static char *unconst_string(const char *text)
 {
     return (char *)(uintptr_t)text;
 }
@@ -27,16 +27,16 @@ static const struct cluster_key *own_key(const struct keyring *k)
     return k != NULL ? keyring_keys(k)->own : NULL;
 }
 
-int ticket_make(const struct keyring *k, struct env *env, const struct caller *who,
-                uint64_t until_ms, struct ticket *out, const char **why)
+int ticket_issue(const struct keyring *k, struct env *env, const struct caller *who,
+                 uint64_t until_ms, struct ticket *out, const char **err)
 {
     *out = (struct ticket){.id = ""};
-    *why = "";
+    *err = "";
     if (who->kind == CALLER_ANYONE) {
         return 0;
     }
     if (who->kind != CALLER_USER || who->job[0] != '\0' || who->ticket_until_ms != 0) {
-        *why = "only users can have streams read for them, and not by a job";
+        *err = "only users can have streams read for them, and not by a job";
         return SLUICE_E_REFUSED;
     }
     uint8_t random[TICKET_SECRET_MAX / 2];
@@ -44,11 +44,11 @@ int ticket_make(const struct keyring *k, struct env *env, const struct caller *w
     *hex_write(out->secret, random, sizeof random) = '\0';
     Sluice__Caller caller = SLUICE__CALLER__INIT;
     caller.kind = (uint32_t)who->kind;
-    caller.account = text_of(who->account);
-    caller.user = text_of(who->user);
-    caller.access_key = text_of(who->access_key);
-    caller.source = text_of(who->source);
-    caller.endpoint = text_of(who->endpoint);
+    caller.account = unconst_string(who->account);
+    caller.user = unconst_string(who->user);
+    caller.access_key = unconst_string(who->access_key);
+    caller.source = unconst_string(who->source);
+    caller.endpoint = unconst_string(who->endpoint);
     caller.secure = who->secure;
     Sluice__Ticket m = SLUICE__TICKET__INIT;
     m.caller = &caller;
@@ -65,7 +65,7 @@ int ticket_make(const struct keyring *k, struct env *env, const struct caller *w
     explicit_bzero(plain, sizeof plain);
     if (code != 0) {
         *out = (struct ticket){.id = ""};
-        *why = "this node cannot open the cluster's own key now, which seals tickets";
+        *err = "this node cannot open the cluster's own key now, which seals tickets";
         return SLUICE_E_KEY_UNAVAILABLE;
     }
     memcpy(out->id, PREFIX, sizeof PREFIX - 1);
@@ -73,12 +73,12 @@ int ticket_make(const struct keyring *k, struct env *env, const struct caller *w
     return 0;
 }
 
-bool ticket_is(const char *access_key)
+bool ticket_has_prefix(const char *access_key)
 {
     return strncmp(access_key, PREFIX, sizeof PREFIX - 1) == 0;
 }
 
-static void copy(char *to, size_t size, const char *from)
+static void copy_string(char *to, size_t size, const char *from)
 {
     snprintf(to, size, "%s", from);
 }
@@ -88,7 +88,7 @@ int ticket_open(const struct keyring *k, const char *id, uint64_t now_ms, struct
 {
     uint8_t sealed[TICKET_ID_MAX], plain[TICKET_ID_MAX];
     size_t length = strlen(id), n = 0, bad_at;
-    if (!ticket_is(id) || length > TICKET_ID_MAX ||
+    if (!ticket_has_prefix(id) || length > TICKET_ID_MAX ||
         base64_decode(sealed, id + sizeof PREFIX - 1, length - (sizeof PREFIX - 1), &n, &bad_at) !=
             BASE64_OK ||
         n <= KEYRING_BLOB) {
@@ -107,12 +107,12 @@ int ticket_open(const struct keyring *k, const char *id, uint64_t now_ms, struct
     if (who != NULL && who->kind == CALLER_USER && m->until_ms > now_ms && m->secret[0] != '\0') {
         *caller = (struct caller){
             .kind = CALLER_USER, .secure = who->secure, .ticket_until_ms = m->until_ms};
-        copy(caller->account, sizeof caller->account, who->account);
-        copy(caller->user, sizeof caller->user, who->user);
-        copy(caller->access_key, sizeof caller->access_key, who->access_key);
-        copy(caller->source, sizeof caller->source, who->source);
-        copy(caller->endpoint, sizeof caller->endpoint, who->endpoint);
-        copy(secret, TICKET_SECRET_MAX + 1, m->secret);
+        copy_string(caller->account, sizeof caller->account, who->account);
+        copy_string(caller->user, sizeof caller->user, who->user);
+        copy_string(caller->access_key, sizeof caller->access_key, who->access_key);
+        copy_string(caller->source, sizeof caller->source, who->source);
+        copy_string(caller->endpoint, sizeof caller->endpoint, who->endpoint);
+        copy_string(secret, TICKET_SECRET_MAX + 1, m->secret);
         code = 0;
     }
     sluice__ticket__free_unpacked(m, NULL);

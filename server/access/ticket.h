@@ -1,9 +1,12 @@
-/* ticket.h: what lets a worker read streams for somebody else, for the time of one statement (server/work).
+/* ticket.h: temporary credentials that let a worker read streams on a user's behalf while it runs
+ * one statement (server/work).
  *
- * A ticket looks like an access key: an id, and a secret that proves whose it is (proto/hello_proof.h). The id has
- * the caller, the end of its time and the secret, sealed by the cluster's own key. So each node can check a
- * ticket and none has to remember it. Who comes by a ticket is the caller as he was, and each request is decided by
- * his policies as they are then; but all he may do is to read streams. Pure, on any lane. */
+ * Like an access key, a ticket has an id and a secret that the holder proves (proto/hello_proof.h).
+ * The id contains the caller, the expiry time and the secret, encrypted with the cluster's own key,
+ * so any node can verify a ticket without storing it. The holder acts as the original caller and is
+ * authorized by that caller's current policies, but may only read streams.
+ *
+ * The functions are pure and may be called on any lane. */
 #ifndef SLUICE_ACCESS_TICKET_H
 #define SLUICE_ACCESS_TICKET_H
 
@@ -17,17 +20,18 @@ struct ticket {
     char id[TICKET_ID_MAX + 1], secret[TICKET_SECRET_MAX + 1];
 };
 
-/* until_ms: by the wall clock. 0 and *out; both texts are empty if nobody has to prove anything (auth = off).
- * REFUSED: not for nodes, jobs, or who came by a ticket himself. KEY_UNAVAILABLE: the node's vault is closed. *why: a
- * static text. */
-int ticket_make(const struct keyring *k, struct env *env, const struct caller *who,
-                uint64_t until_ms, struct ticket *out, const char **why);
-bool ticket_is(const char *access_key);
-/* 0: *caller, with ticket_until_ms, and the secret that must be proved. UNAUTHENTICATED: it is none, or its time is
- * over. KEY_UNAVAILABLE. The caller's user may have been disabled since (access_still()). */
+/* Issues a ticket for `who` that expires at the wall-clock time `until_ms`. With authentication
+ * off, id and secret are empty. Returns 0; REFUSED if `who` is a node, a job or itself a ticket
+ * holder; or KEY_UNAVAILABLE if the node's vault is closed. On failure *err is a static string. */
+int ticket_issue(const struct keyring *k, struct env *env, const struct caller *who,
+                 uint64_t until_ms, struct ticket *out, const char **err);
+bool ticket_has_prefix(const char *access_key);
+/* Decrypts a ticket id into *caller (including ticket_until_ms) and the secret that the holder must
+ * prove. Returns 0, UNAUTHENTICATED if the ticket is invalid or expired, or KEY_UNAVAILABLE. It
+ * does not check whether the user is still enabled; use access_still() for that. */
 int ticket_open(const struct keyring *k, const char *id, uint64_t now_ms, struct caller *caller,
                 char secret[TICKET_SECRET_MAX + 1]);
-/* May he who came by a ticket send this kind of request at all? */
+/* Returns true if a ticket holder may send requests of this frame kind. */
 bool ticket_allows(uint8_t kind);
 
 #endif

@@ -1,6 +1,7 @@
-/* application.c: a batch of requests from the table of leases to the log and back (see application.h).
+/* application.c: applies batches of requests to the lease table and commits them (see
+ * application.h).
  *
- *   waiting -> step(): take_batch() -> proposed, or confirmed by a quorum -> finish() -> answered */
+ *   waiting -> process_queue(): apply_batch() -> Raft entry or quorum check -> finish_batch() */
 #include "server/application/application.h"
 
 #include <stdio.h>
@@ -12,30 +13,32 @@
 #include "server/application/application_impl.h"
 
 enum {
-    LAG_FRESH_MS = 1000, /* a description needs no new round then */
-    FULL_MS =
-        2000, /* where nothing can be written, no lease is given for so long: the others are renewed */
+    LAG_FRESH_MS = 1000, /* a describe request reuses a lag measurement younger than this */
+    /* after a write failed for lack of space, leases are only renewed, not granted, for this
+     * long */
+    FULL_BACKOFF_MS = 2000,
     BATCH_REQUESTS_MAX = 1000,
     BATCH_WRITES_MAX = ITEMS_WRITES_MAX,
-    BATCH_CHANGES_MAX = BATCH_WRITES_MAX - 1 /* of leases: the application's own item is one more */
+    /* maximum lease changes per batch; one write is reserved for the application's own item */
+    BATCH_CHANGES_MAX = BATCH_WRITES_MAX - 1
 };
 
-static void step(struct application *a);
+static void process_queue(struct application *a);
 
-/* ---- answers ---- */
+/* ---- replies ---- */
 
-static void asked_free(struct asked *q)
+static void batch_request_free(struct application_batch_request *q)
 {
     protobuf_c_message_free_unpacked(q->message, NULL);
     free(q->codes);
 }
 
-static void answer(struct application *a, const struct asked *q)
+static void send_reply(struct application *a, const struct application_batch_request *q)
 {
     if (q->code != 0) {
-        request_error(q->r, q->code, q->why, 0, 0);
+        request_error(q->r, q->code, q->err, 0, 0);
     } else if (q->r->kind == FRAME_APPLICATION_SYNC) {
-        application_answer_sync(a, q);
+        application_reply_sync(a, q);
     } else if (q->r->kind == FRAME_APPLICATION_CHECKPOINT) {
         const Sluice__ApplicationCheckpoint *m = (const Sluice__ApplicationCheckpoint *)q->message;
         Sluice__ApplicationCheckpointReply reply = SLUICE__APPLICATION_CHECKPOINT_REPLY__INIT;
@@ -43,11 +46,11 @@ static void answer(struct application *a, const struct asked *q)
         reply.codes = q->codes;
         request_answer(q->r, FRAME_APPLICATION_CHECKPOINT_REPLY, &reply);
     } else {
-        application_answer_describe(a, q);
+        application_reply_describe(a, q);
     }
 }
 
-static void refuse(struct shard *s, struct request *r, int code)
+static void reject_request(struct shard *s, struct request *r, int code)
 {
     if (code == SLUICE_E_NOT_LEADER || code == SLUICE_E_NOT_READY) {
         shard_not_leader(s, r);
@@ -56,34 +59,35 @@ static void refuse(struct shard *s, struct request *r, int code)
     }
 }
 
-static void refuse_waiting(struct application *a, int code)
+static void reject_waiting(struct application *a, int code)
 {
     while (!STAILQ_EMPTY(&a->waiting)) {
         struct request *r = STAILQ_FIRST(&a->waiting);
         STAILQ_REMOVE_HEAD(&a->waiting, queue_next);
         a->n_waiting--;
-        refuse(a->shard, r, code);
+        reject_request(a->shard, r, code);
     }
 }
 
-/* They are part of n_waiting all the time. */
-static void end_curiosity(struct application *a)
+/* Moves the requests that waited for a lag measurement to the main queue. n_waiting already counts
+ * them. */
+static void requeue_lag_waiters(struct application *a)
 {
-    while (!STAILQ_EMPTY(&a->curious)) {
-        struct request *r = STAILQ_FIRST(&a->curious);
-        STAILQ_REMOVE_HEAD(&a->curious, queue_next);
+    while (!STAILQ_EMPTY(&a->lag_waiters)) {
+        struct request *r = STAILQ_FIRST(&a->lag_waiters);
+        STAILQ_REMOVE_HEAD(&a->lag_waiters, queue_next);
         STAILQ_INSERT_TAIL(&a->waiting, r, queue_next);
     }
 }
 
 void application_lag_done(struct application *a)
 {
-    end_curiosity(a);
+    requeue_lag_waiters(a);
     application_job_complete_calls(a);
-    step(a);
+    process_queue(a);
 }
 
-/* ---- the table ---- */
+/* ---- lease table ---- */
 
 uint64_t application_now_ms(struct application *a)
 {
@@ -91,27 +95,28 @@ uint64_t application_now_ms(struct application *a)
     return lease_clock_ms(&a->clock, env_clock_ns(env) / 1000000u, env_wall_ms(env));
 }
 
-static void forget(struct application *a)
+static void discard_leases(struct application *a)
 {
     leases_free(a->leases);
     a->leases = NULL;
 }
 
-/* False: its value cannot be opened now. */
+/* Loads one stored item into the lease table. Returns false if its value cannot be decrypted
+ * now. */
 static bool load_item(struct application *a, struct item *it)
 {
     void *opened;
-    const char *why;
-    if (shard_item_open(a->shard, it, &opened, &why) != 0) {
+    const char *err;
+    if (shard_item_open(a->shard, it, &opened, &err) != 0) {
         return false;
     }
     bool ok = leases_load(a->leases, it->key, it->key_len, it->value, it->value_len, it->version);
     free(opened);
-    sluice_assert(ok); /* nobody else writes there */
+    sluice_assert(ok); /* only this module writes these keys */
     return true;
 }
 
-static bool load(struct application *a, const char *account)
+static bool load_leases(struct application *a, const char *account)
 {
     struct shard *s = a->shard;
     struct item it;
@@ -127,13 +132,14 @@ static bool load(struct application *a, const char *account)
         ok = load_item(a, &it);
     }
     if (!ok) {
-        forget(a);
+        discard_leases(a);
     }
     return ok;
 }
 
-/* False: this node does not know the application yet, or cannot open what is stored of it. */
-static bool refresh(struct application *a)
+/* Loads the lease table if necessary and brings it up to the lane's cluster map. Returns false if
+ * the map does not have the application yet or its items cannot be decrypted. */
+static bool refresh_leases(struct application *a)
 {
     struct shard *s = a->shard;
     struct cluster_map *map = s->lane->map;
@@ -141,18 +147,18 @@ static bool refresh(struct application *a)
     if (own == NULL) {
         return false;
     }
-    if (a->leases == NULL && !load(a, own->account)) {
+    if (a->leases == NULL && !load_leases(a, own->account)) {
         return false;
     }
     if (a->leases->map != map) {
-        leases_map(a->leases, map);
+        leases_set_map(a->leases, map);
     }
     return true;
 }
 
-/* ---- a batch ---- */
+/* ---- batches ---- */
 
-static void play_checkpoint(struct application *a, struct asked *q)
+static void apply_checkpoints(struct application *a, struct application_batch_request *q)
 {
     const Sluice__ApplicationCheckpoint *m = (const Sluice__ApplicationCheckpoint *)q->message;
     q->codes = xcalloc(m->n_checkpoints + 1, sizeof *q->codes);
@@ -162,27 +168,29 @@ static void play_checkpoint(struct application *a, struct asked *q)
     }
 }
 
-static void play(struct application *a, struct asked *q, uint64_t now_ms)
+static void apply_request(struct application *a, struct application_batch_request *q,
+                          uint64_t now_ms)
 {
     uint64_t wall_ms = shard_time(a->shard);
     if (q->r->kind == FRAME_APPLICATION_SYNC) {
         const Sluice__ApplicationSync *m = (const Sluice__ApplicationSync *)q->message;
-        q->code = leases_sync(a->leases, m, now_ms, wall_ms, &q->worker, &q->why);
+        q->code = leases_sync(a->leases, m, now_ms, wall_ms, &q->worker, &q->err);
     } else if (q->r->kind == FRAME_APPLICATION_CHECKPOINT) {
-        play_checkpoint(a, q);
+        apply_checkpoints(a, q);
     } else if (q->r->kind == FRAME_APPLICATION_RESET) {
         const Sluice__ApplicationReset *m = (const Sluice__ApplicationReset *)q->message;
-        q->code = leases_reset(a->leases, m->start, wall_ms, &q->why);
+        q->code = leases_reset(a->leases, m->start, wall_ms, &q->err);
         a->lag_ms = 0;
     } else if (q->r->kind == FRAME_APPLICATION_STREAMS) {
         const Sluice__ApplicationStreams *m = (const Sluice__ApplicationStreams *)q->message;
-        q->code = leases_streams(a->leases, m->streams, m->n_streams, &q->why);
+        q->code = leases_change_streams(a->leases, m->streams, m->n_streams, &q->err);
         a->lag_ms = 0;
     }
 }
 
-/* False: malformed, or too much at once. */
-static bool read_message(struct asked *q)
+/* Unpacks the request into q->message. Returns false if it is malformed or has too many
+ * checkpoints. */
+static bool read_message(struct application_batch_request *q)
 {
     const struct request_info *info = request_info(q->r->kind);
     q->message =
@@ -193,38 +201,41 @@ static bool read_message(struct asked *q)
                 APPLICATION_CHECKPOINTS_MAX);
 }
 
-static void take_batch(struct application *a)
+static void apply_batch(struct application *a)
 {
-    uint64_t now_ms = application_now_ms(a); /* not before any of them was sent */
+    /* not earlier than the time at which any request of the batch was sent */
+    uint64_t now_ms = application_now_ms(a);
     unsigned n = 0;
     a->batch = xcalloc(min_u64(a->n_waiting, BATCH_REQUESTS_MAX), sizeof *a->batch);
     while (!STAILQ_EMPTY(&a->waiting) && n < BATCH_REQUESTS_MAX &&
            a->leases->n_changed + APPLICATION_CHECKPOINTS_MAX <= BATCH_CHANGES_MAX) {
-        struct asked *q = &a->batch[n++];
+        struct application_batch_request *q = &a->batch[n++];
         q->r = STAILQ_FIRST(&a->waiting);
         STAILQ_REMOVE_HEAD(&a->waiting, queue_next);
         a->n_waiting--;
         if (read_message(q)) {
-            play(a, q, now_ms);
+            apply_request(a, q, now_ms);
         } else {
             q->code = SLUICE_E_INVALID;
-            q->why = "500 checkpoints at most";
+            q->err = "500 checkpoints at most";
         }
     }
     a->n_batch = n;
     leases_plan(a->leases, now_ms);
-    for (unsigned i = 0; i < n && now_ms >= a->full_ms + FULL_MS; i++) {
+    for (unsigned i = 0; i < n && now_ms >= a->full_ms + FULL_BACKOFF_MS; i++) {
         if (a->batch[i].worker != NULL) {
-            leases_give(a->leases, a->batch[i].worker, BATCH_CHANGES_MAX - a->leases->n_changed,
-                        now_ms);
+            leases_grant(a->leases, a->batch[i].worker, BATCH_CHANGES_MAX - a->leases->n_changed,
+                         now_ms);
         }
     }
 }
 
-/* status 0: what the batch says is so, and was so after its last request had come. */
-static void finish(struct application *a, int status)
+/* Completes the current batch and replies to its requests. Status 0 means that its results are
+ * committed and were current after its last request arrived. Any other status discards the lease
+ * table. */
+static void finish_batch(struct application *a, int status)
 {
-    struct asked *batch = a->batch;
+    struct application_batch_request *batch = a->batch;
     unsigned n = a->n_batch;
     struct shard *s = a->shard;
     for (unsigned i = 0; i < a->n_writes; i++) {
@@ -247,38 +258,38 @@ static void finish(struct application *a, int status)
     }
     if (status != 0) {
         a->since_ms = application_now_ms(a);
-        forget(a);
+        discard_leases(a);
     }
     for (unsigned i = 0; i < n; i++) {
         if (status == 0) {
-            answer(a, &batch[i]);
+            send_reply(a, &batch[i]);
         } else {
-            refuse(s, batch[i].r, status);
+            reject_request(s, batch[i].r, status);
         }
-        asked_free(&batch[i]);
+        batch_request_free(&batch[i]);
     }
     free(batch);
     if (a->stale) {
         a->stale = false;
-        forget(a);
+        discard_leases(a);
     }
 }
 
-static void confirmed(struct group_fresh *g, int status)
+static void on_leader_confirmed(struct group_fresh *g, int status)
 {
     struct application *a = container_of(g, struct application, fresh);
-    finish(a, status);
-    step(a);
+    finish_batch(a, status);
+    process_queue(a);
 }
 
-static void written(struct items_proposal *p, int status)
+static void on_batch_written(struct items_proposal *p, int status)
 {
     struct application *a = container_of(p, struct application, proposal);
-    finish(a, status);
-    step(a);
+    finish_batch(a, status);
+    process_queue(a);
 }
 
-static int propose(struct application *a)
+static int propose_writes(struct application *a)
 {
     struct item_write *w = xcalloc(a->n_writes, sizeof *w);
     for (unsigned i = 0; i < a->n_writes; i++) {
@@ -290,65 +301,65 @@ static int propose(struct application *a)
                                    .value_len = (uint32_t)l->len,
                                    .expected = l->expected};
     }
-    const char *why;
-    int code = shard_items_write(a->shard, &a->proposal, w, a->n_writes, &why, written);
+    const char *err;
+    int code = shard_items_write(a->shard, &a->proposal, w, a->n_writes, &err, on_batch_written);
     free(w);
     return code;
 }
 
-static void step(struct application *a)
+static void process_queue(struct application *a)
 {
     struct shard *s = a->shard;
     while (!a->busy && !STAILQ_EMPTY(&a->waiting)) {
-        if (!s->ready || s->phase != SHARD_RUNNING || s->lane->map == NULL || !refresh(a)) {
-            refuse_waiting(a, SLUICE_E_NOT_READY);
+        if (!s->ready || s->phase != SHARD_RUNNING || s->lane->map == NULL || !refresh_leases(a)) {
+            reject_waiting(a, SLUICE_E_NOT_READY);
             return;
         }
-        if (!shard_clocks_heard(s)) { /* a new leader, for a moment: nothing can be written */
-            refuse_waiting(a, SLUICE_E_BUSY);
+        if (!shard_clocks_heard(s)) { /* a new leader briefly cannot write */
+            reject_waiting(a, SLUICE_E_BUSY);
             return;
         }
-        take_batch(a);
+        apply_batch(a);
         a->writes = xcalloc(BATCH_WRITES_MAX, sizeof *a->writes);
-        a->n_writes = leases_writes(a->leases, a->writes, BATCH_WRITES_MAX);
+        a->n_writes = leases_collect_writes(a->leases, a->writes, BATCH_WRITES_MAX);
         a->busy = true;
         if (a->n_writes == 0) {
-            group_fresh_read(s->group, &a->fresh, confirmed);
+            group_fresh_read(s->group, &a->fresh, on_leader_confirmed);
             return;
         }
-        int code = propose(a);
+        int code = propose_writes(a);
         if (code == 0) {
             return;
         }
-        finish(a, code);
+        finish_batch(a, code);
     }
 }
 
-/* ---- the shard's side ---- */
+/* ---- shard callbacks and entry points ---- */
 
-static void role(struct shard_above *above)
+static void on_role_change(struct shard_above *above)
 {
     struct application *a = container_of(above, struct application, above);
     struct shard *s = a->shard;
     if (s->term != a->term || !s->leading || s->phase != SHARD_RUNNING) {
         a->term = s->term;
         a->since_ms = 0;
-        a->stale = a->busy; /* its end comes soon, as unknown */
+        a->stale = a->busy; /* a batch in flight will soon complete with an unknown outcome */
         if (!a->busy) {
-            forget(a);
+            discard_leases(a);
         }
         a->lag_ms = 0;
-        end_curiosity(a);
+        requeue_lag_waiters(a);
         application_job_complete_calls(a);
-        refuse_waiting(a, SLUICE_E_NOT_LEADER);
+        reject_waiting(a, SLUICE_E_NOT_LEADER);
     }
 }
 
-static void closed(struct shard_above *above)
+static void on_shard_closed(struct shard_above *above)
 {
     struct application *a = container_of(above, struct application, above);
     sluice_assert(!a->busy && STAILQ_EMPTY(&a->waiting));
-    forget(a);
+    discard_leases(a);
     free(a->job_cleanup);
     free(a);
 }
@@ -357,11 +368,11 @@ struct application *application_of(struct shard *s)
 {
     if (s->above == NULL) {
         struct application *a = xcalloc(1, sizeof *a);
-        a->above = (struct shard_above){.role = role, .closed = closed};
+        a->above = (struct shard_above){.role = on_role_change, .closed = on_shard_closed};
         a->shard = s;
         a->term = s->term;
         STAILQ_INIT(&a->waiting);
-        STAILQ_INIT(&a->curious);
+        STAILQ_INIT(&a->lag_waiters);
         STAILQ_INIT(&a->job_calls);
         s->above = &a->above;
     }
@@ -373,10 +384,11 @@ bool application_lag_is_fresh(const struct application *a)
     return a->lag_ms != 0 && env_now_ms(a->shard->lane->env) < a->lag_ms + LAG_FRESH_MS;
 }
 
-/* A batch that is on its way has the table to itself: a newer map waits. */
+/* Returns true if a lease table is available for measuring lag. While a batch is in flight, the
+ * table is not updated to a newer map. */
 bool application_prepare(struct application *a)
 {
-    return a->shard->lane->map != NULL && (a->busy ? a->leases != NULL : refresh(a));
+    return a->shard->lane->map != NULL && (a->busy ? a->leases != NULL : refresh_leases(a));
 }
 
 void application_request(struct shard *s, struct request *r)
@@ -399,11 +411,11 @@ void application_request(struct shard *s, struct request *r)
     }
     a->n_waiting++;
     if (r->kind == FRAME_APPLICATION && !application_lag_is_fresh(a) && application_prepare(a)) {
-        STAILQ_INSERT_TAIL(&a->curious, r, queue_next);
-        application_lag_ask(a);
+        STAILQ_INSERT_TAIL(&a->lag_waiters, r, queue_next);
+        application_lag_start(a);
     } else {
         STAILQ_INSERT_TAIL(&a->waiting, r, queue_next);
-        step(a);
+        process_queue(a);
     }
 }
 
@@ -416,20 +428,21 @@ void application_tick(struct lane *l)
             struct application *a = application_of(s);
             if (application_prepare(a)) {
                 application_job_cleanup(a);
-                application_lag_ask(a);
+                application_lag_start(a);
             }
         }
     }
 }
 
-static void count(const struct leases *t, uint64_t now_ms, struct application_stats *x)
+static void count_leases(const struct leases *t, uint64_t now_ms, struct application_stats *x)
 {
     for (unsigned i = 0; i < t->n; i++) {
-        const struct lease *l = &t->v[i];
+        const struct application_lease *l = &t->v[i];
         uint32_t parent;
         bool held = lease_held(t, l, now_ms);
         x->held += held;
-        x->free += !held && l->in_map != NULL && !lease_done(t, l) && !lease_waits(t, l, &parent);
+        x->free += !held && l->in_map != NULL && !lease_done(t, l) &&
+                   !lease_waits_for_parent(t, l, &parent);
         x->records += l->lag_known ? l->records_behind : 0;
         x->millis = max_u64(x->millis, l->lag_known ? l->millis_behind : 0);
     }
@@ -451,10 +464,10 @@ struct application_stats *application_stats(struct lane *l, size_t *n)
             all = xrealloc(all, (*n + 1) * sizeof *all);
             struct application_stats *x = &all[(*n)++];
             uint64_t now_ms = application_now_ms(a);
-            *x = (struct application_stats){.workers = leases_live(t, now_ms)};
+            *x = (struct application_stats){.workers = leases_count_live_workers(t, now_ms)};
             snprintf(x->name, sizeof x->name, "%s", own->name + 1);
             snprintf(x->account, sizeof x->account, "%s", own->account);
-            count(t, now_ms, x);
+            count_leases(t, now_ms, x);
             application_job_stats(a, x);
         }
     }

@@ -1,12 +1,13 @@
-/* application.h: requests for an application's group, on the lane of its shard.
+/* application.h: serves the requests of an application (a consumer group), on the lane of the
+ * application's shard.
  *
- * Requests are taken in batches, one at a time: all that came are played on the table of leases
- * (leases.h), what changed by it is written as one entry, and when that is committed all are answered.
- * If nothing changed, a quorum confirms the leader instead. So no answer rests on what another leader
- * may have changed, and what is in flight is never looked at by the next batch.
+ * Requests are processed in batches, one batch at a time. All queued requests are applied to the
+ * lease table (leases.h), the changes are proposed as one Raft entry, and the replies are sent when
+ * it commits. If nothing changed, a quorum confirms leadership instead. So no reply is based on
+ * state that another leader may have changed, and no batch sees uncommitted changes.
  *
- * The table is made from the group's items when the first request comes to a new leader, and thrown
- * away when its term ends or a write fails. */
+ * A new leader builds the table from the shard's items on the first request, and discards it when
+ * its term ends or a write fails. */
 #ifndef SLUICE_APPLICATION_H
 #define SLUICE_APPLICATION_H
 
@@ -22,14 +23,16 @@ struct shard;
 
 enum {
     APPLICATION_TICK_MS = 10000,
-    APPLICATION_REQUESTS_MAX = 4000,  /* that wait; beyond: BUSY */
-    APPLICATION_CHECKPOINTS_MAX = 500 /* in one request */
+    APPLICATION_REQUESTS_MAX = 4000,  /* maximum number of queued requests; further ones get BUSY */
+    APPLICATION_CHECKPOINTS_MAX = 500 /* maximum number of checkpoints in one request */
 };
 
-/* FRAME_APPLICATION_SYNC, _CHECKPOINT, _RESET, _STREAMS and FRAME_APPLICATION; r->message has the message. */
+/* Handles FRAME_APPLICATION and FRAME_APPLICATION_SYNC, _CHECKPOINT, _RESET and _STREAMS.
+ * r->message holds the encoded message. */
 void application_request(struct shard *s, struct request *r);
 
-/* Every APPLICATION_TICK_MS, for metrics: applications that this lane leads look how far they are behind. */
+/* Refreshes the lag metrics of the applications that this lane leads. Called every
+ * APPLICATION_TICK_MS. */
 void application_tick(struct lane *l);
 
 /* A request for a job's progress (job_rules.h). The caller keeps it until `done` has run. */
@@ -46,13 +49,15 @@ void application_job_progress(struct shard *s, struct job_progress_call *call);
 struct application_stats {
     char name[NAME_MAX_LEN + 1], account[16];
     uint64_t workers;
-    uint64_t held, free;      /* shards that a worker has; that one could have, but none does */
-    uint64_t records, millis; /* behind: of all shards; of the one that is most behind */
+    /* number of leased shards, and of shards that could be leased but are not */
+    uint64_t held, free;
+    /* lag: records summed over all shards, and milliseconds of the slowest shard */
+    uint64_t records, millis;
     /* A job's progress, without its reason and counts; see job_status_complete_stats(). */
     Sluice__JobKind job_kind; /* JOB_NONE: it is no job, or its status is unknown */
     Sluice__JobStatus job;
 };
-/* Of each application that this lane leads: malloc'ed, *n of them. */
+/* Returns a malloc'ed array of *n statistics, one for each application that this lane leads. */
 struct application_stats *application_stats(struct lane *l, size_t *n);
 
 #endif

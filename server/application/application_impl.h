@@ -1,4 +1,4 @@
-/* application_impl.h: what the files of application.h share. */
+/* application_impl.h: private declarations of the files that implement application.h. */
 #ifndef SLUICE_APPLICATION_IMPL_H
 #define SLUICE_APPLICATION_IMPL_H
 
@@ -7,14 +7,14 @@
 #include "server/application/leases.h"
 #include "server/shard/shard.h"
 
-/* A request of the batch: its message, and what came of it. */
-struct asked {
+/* One request of the current batch, with its decoded message and its result. */
+struct application_batch_request {
     struct request *r;
     ProtobufCMessage *message;
     int code;
-    const char *why;
-    struct lease_worker *worker; /* APPLICATION_SYNC */
-    uint32_t *codes;             /* APPLICATION_CHECKPOINT */
+    const char *err;
+    struct lease_worker *worker; /* for APPLICATION_SYNC: the worker that sent the request */
+    uint32_t *codes; /* for APPLICATION_CHECKPOINT: the result code of each checkpoint */
 };
 
 struct application {
@@ -22,34 +22,38 @@ struct application {
     struct shard *shard;
     uint64_t term;
     struct lease_clock clock;
-    uint64_t since_ms; /* not 0: a write failed then, so all leases count as renewed at that time */
-    uint64_t full_ms;  /* when there was no room for a write; 0: there always was */
-    struct leases *leases; /* NULL: not read yet */
+    /* time of the last failed write, at which all reloaded leases count as renewed; 0 if none
+     * failed */
+    uint64_t since_ms;
+    uint64_t full_ms;      /* time at which a write last failed for lack of space; 0 if never */
+    struct leases *leases; /* the lease table; NULL until it is loaded */
     STAILQ_HEAD(, request) waiting;
     unsigned n_waiting;
-    struct asked *batch;
+    struct application_batch_request *batch;
     unsigned n_batch;
-    bool busy;  /* the batch is on its way, */
-    bool stale; /* and its term has ended */
+    bool busy;  /* a batch is in flight */
+    bool stale; /* the term ended while the batch was in flight, so the table must be discarded */
     struct group_fresh fresh;
     struct items_proposal proposal;
-    struct lease_write *writes; /* of the batch */
+    struct lease_write *writes; /* item writes of the current batch */
     unsigned n_writes;
-    /* application_lag.c */
+    /* State of the lag measurement (application_lag.c). */
     bool lag_busy;
-    uint64_t lag_ms; /* when the last round was over; 0: never in this term */
+    uint64_t lag_ms; /* time at which the last lag round ended; 0 if none has in this term */
     uint64_t lag_round;
-    unsigned lag_next, lag_asked;   /* the next lease of the round; shards that have not answered */
-    STAILQ_HEAD(, request) curious; /* wait for the end of the round */
+    /* index of the next lease to query in this round; number of queries in flight */
+    unsigned lag_next, lag_pending;
+    STAILQ_HEAD(, request) lag_waiters; /* describe requests that wait for the lag round to end */
     STAILQ_HEAD(, job_progress_call) job_calls; /* application_job.c: they wait for it, too */
     struct job_cleanup *job_cleanup;            /* application_job.c; NULL: nothing to remove */
 };
 
-/* By which leases end, and everything else that is told in ms here. */
+/* Returns the time in ms on the lease clock, which lease expiry and the other lease times use. */
 uint64_t application_now_ms(struct application *a);
 
-/* Begins a round, if none is on its way. application_lag_done() follows, perhaps at once. */
-void application_lag_ask(struct application *a);
+/* Starts a round of lag queries unless one is running. application_lag_done() is called when the
+ * round ends, possibly before this function returns. */
+void application_lag_start(struct application *a);
 void application_lag_done(struct application *a);
 
 /* Returns the application of a running shard with items, and creates it at the first call. */
@@ -67,8 +71,8 @@ void application_job_stats(struct application *a, struct application_stats *out)
 /* Removes the reports on shards that no longer exist. Runs at each tick, on the leader. */
 void application_job_cleanup(struct application *a);
 
-/* application_answer.c: answers by what the table says now. */
-void application_answer_sync(struct application *a, const struct asked *q);
-void application_answer_describe(struct application *a, const struct asked *q);
+/* Reply to a request from the current state of the lease table (application_reply.c). */
+void application_reply_sync(struct application *a, const struct application_batch_request *q);
+void application_reply_describe(struct application *a, const struct application_batch_request *q);
 
 #endif

@@ -147,7 +147,7 @@ void application_job_progress(struct shard *s, struct job_progress_call *call)
         call->done(call, compute_progress(a, call->shards));
     } else {
         STAILQ_INSERT_TAIL(&a->job_calls, call, next);
-        application_lag_ask(a);
+        application_lag_start(a);
     }
 }
 

@@ -1,7 +1,8 @@
-/* application_lag.c: how far an application is behind its shards' ends (see application_impl.h).
+/* application_lag.c: measures how far an application lags behind the ends of its shards.
  *
- * A round asks for each shard that is not done: the replica on this node if there is one, else another
- * node. What came of it is written down where the lease is found then, as the table may have changed. */
+ * A round queries every unfinished shard: the local replica if there is one, otherwise another
+ * node. Each result looks up its lease again, because the table may have changed in the
+ * meantime. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,47 +10,48 @@
 #include "proto/unpack.h"
 #include "server/application/application_impl.h"
 
-enum { ASKED_MAX = 64 /* at a time */, ANSWER_MS = 1000 };
+enum { QUERIES_IN_FLIGHT_MAX = 64 /* per application */, REPLY_TIMEOUT_MS = 1000 };
 
-/* One shard is asked. It travels between lanes; the application is found again by its group. */
-struct lag_ask {
+/* A lag query for one shard. It moves between lanes, so it refers to the application by group id
+ * instead of by pointer. */
+struct lag_query {
     struct lane *from;
     uint64_t application, round;
     uint8_t stream_id[16];
-    uint32_t shard, node; /* node: if this one has no replica */
+    uint32_t shard, node; /* node: the node to query if there is no local replica */
     uint64_t group, offset, time_ms;
     int kind;
     bool known;
     uint64_t records, millis;
 };
 
-static void ask_more(struct application *a);
+static void continue_round(struct application *a);
 
-static void came_back(struct lane *l, void *arg)
+static void on_query_done(struct lane *l, void *arg)
 {
-    struct lag_ask *q = arg;
+    struct lag_query *q = arg;
     struct shard *s = shard_find(l, q->application);
     struct application *a =
         s != NULL && s->above != NULL ? container_of(s->above, struct application, above) : NULL;
     if (a != NULL && a->lag_round == q->round) {
-        struct lease *lease =
+        struct application_lease *lease =
             a->leases != NULL ? leases_find(a->leases, q->stream_id, q->shard) : NULL;
         if (lease != NULL) {
             lease->lag_known = q->known;
             lease->records_behind = q->records;
             lease->millis_behind = q->millis;
         }
-        a->lag_asked--;
-        ask_more(a);
+        a->lag_pending--;
+        continue_round(a);
     }
     free(q);
 }
 
-/* ---- on this node ---- */
+/* ---- local replica ---- */
 
-static void look_here(struct lane *l, void *arg)
+static void query_local_replica(struct lane *l, void *arg)
 {
-    struct lag_ask *q = arg;
+    struct lag_query *q = arg;
     struct shard *s = shard_find(l, q->group);
     q->known =
         s != NULL && s->phase == SHARD_RUNNING && s->state.opened &&
@@ -59,14 +61,14 @@ static void look_here(struct lane *l, void *arg)
         q->records = s->state.next - offset;
         q->millis = shard_millis_behind(s, offset);
     }
-    lane_run(q->from, came_back, q);
+    lane_run(q->from, on_query_done, q);
 }
 
-/* ---- elsewhere ---- */
+/* ---- remote node ---- */
 
-static void told(void *arg, int code, uint8_t kind, const void *message, size_t len)
+static void on_position_reply(void *arg, int code, uint8_t kind, const void *message, size_t len)
 {
-    struct lag_ask *q = arg;
+    struct lag_query *q = arg;
     Sluice__PositionReply *m = code == 0 && kind == FRAME_POSITION_REPLY
                                    ? sluice__position_reply__unpack(unpack_memory(), len, message)
                                    : NULL;
@@ -76,77 +78,80 @@ static void told(void *arg, int code, uint8_t kind, const void *message, size_t 
         q->millis = m->millis_behind;
     }
     sluice__position_reply__free_unpacked(m, NULL);
-    lane_run(q->from, came_back, q);
+    lane_run(q->from, on_query_done, q);
 }
 
-static void ask_there(struct lane *zero, void *arg)
+static void query_remote_node(struct lane *zero, void *arg)
 {
-    struct lag_ask *q = arg;
+    struct lag_query *q = arg;
     Sluice__Position m = SLUICE__POSITION__INIT;
     m.stream_id = (ProtobufCBinaryData){sizeof q->stream_id, q->stream_id};
     m.shard = q->shard;
     m.kind = (Sluice__Position__Kind)q->kind;
     m.offset = q->offset;
     m.time_ms = q->time_ms;
-    if (node_ask(zero->node, q->node, FRAME_POSITION, &m, ANSWER_MS, told, q) != 0) {
-        lane_run(q->from, came_back, q);
+    if (node_ask(zero->node, q->node, FRAME_POSITION, &m, REPLY_TIMEOUT_MS, on_position_reply, q) !=
+        0) {
+        lane_run(q->from, on_query_done, q);
     }
 }
 
-/* ---- a round ---- */
+/* ---- rounds ---- */
 
-static void ask(struct application *a, const struct lease *l)
+static void start_query(struct application *a, const struct application_lease *l)
 {
     const struct leases *t = a->leases;
     struct lane *lane = a->shard->lane;
-    struct lag_ask *q = xcalloc(1, sizeof *q);
+    struct lag_query *q = xcalloc(1, sizeof *q);
     bool started = l->run == t->run && l->started;
-    *q = (struct lag_ask){.from = lane,
-                          .application = a->shard->group_id,
-                          .round = a->lag_round,
-                          .shard = l->shard,
-                          .group = l->in_map->group,
-                          .offset = l->offset,
-                          .time_ms = t->start_ms,
-                          .kind = started        ? SLUICE__POSITION__KIND__AT_OFFSET
-                                  : t->from_time ? SLUICE__POSITION__KIND__AT_TIME
-                                                 : SLUICE__POSITION__KIND__TRIM_HORIZON};
+    *q = (struct lag_query){.from = lane,
+                            .application = a->shard->group_id,
+                            .round = a->lag_round,
+                            .shard = l->shard,
+                            .group = l->in_map->group,
+                            .offset = l->offset,
+                            .time_ms = t->start_ms,
+                            .kind = started        ? SLUICE__POSITION__KIND__AT_OFFSET
+                                    : t->from_time ? SLUICE__POSITION__KIND__AT_TIME
+                                                   : SLUICE__POSITION__KIND__TRIM_HORIZON};
     memcpy(q->stream_id, l->stream_id, sizeof q->stream_id);
-    a->lag_asked++;
+    a->lag_pending++;
     const struct route *route = routes_group(&lane->routes, q->group);
     if (route != NULL) {
-        lane_run(lane->node->lanes[route->lane], look_here, q);
+        lane_run(lane->node->lanes[route->lane], query_local_replica, q);
     } else {
         q->node = cluster_map_node_with(t->map, l->in_map);
-        lane_run(lane->node->lanes[0], ask_there, q);
+        lane_run(lane->node->lanes[0], query_remote_node, q);
     }
 }
 
-static void ask_more(struct application *a)
+static void continue_round(struct application *a)
 {
     const struct leases *t = a->leases;
-    for (; t != NULL && a->lag_next < t->n && a->lag_asked < ASKED_MAX; a->lag_next++) {
-        struct lease *l = &t->v[a->lag_next];
+    for (; t != NULL && a->lag_next < t->n && a->lag_pending < QUERIES_IN_FLIGHT_MAX;
+         a->lag_next++) {
+        struct application_lease *l = &t->v[a->lag_next];
         if (l->in_map != NULL && lease_done(t, l)) {
             l->lag_known = true;
             l->records_behind = l->millis_behind = 0;
         } else if (l->in_map != NULL) {
-            ask(a, l);
+            start_query(a, l);
         }
     }
-    if (a->lag_asked == 0) {
+    if (a->lag_pending == 0) {
         a->lag_busy = false;
         a->lag_ms = t != NULL ? env_now_ms(a->shard->lane->env) : 0;
         application_lag_done(a);
     }
 }
 
-void application_lag_ask(struct application *a)
+void application_lag_start(struct application *a)
 {
     if (!a->lag_busy) {
         a->lag_busy = true;
-        a->lag_round = env_clock_ns(a->shard->lane->env); /* never the same again */
+        /* the clock serves as a round id that never repeats */
+        a->lag_round = env_clock_ns(a->shard->lane->env);
         a->lag_next = 0;
-        ask_more(a);
+        continue_round(a);
     }
 }

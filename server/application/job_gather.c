@@ -16,7 +16,7 @@
 
 enum { ATTEMPTS = 2, PEER_TIMEOUT_MS = 3000 };
 
-struct slot {
+struct job_gather_slot {
     struct job_progress_call call;
     struct slot_query *query;
     uint64_t group;
@@ -25,7 +25,7 @@ struct slot {
     uint32_t old_node;           /* a node that does not support JOB_PROGRESS; 0: none */
 };
 
-struct gather {
+struct job_gathering {
     struct lane *home, *zero;
     void (*done)(void *arg, const struct job_gather_result *r);
     void *arg;
@@ -33,28 +33,29 @@ struct gather {
     unsigned attempts, pending;
     struct job_gather_result result;
     size_t n;
-    struct slot slots[];
+    struct job_gather_slot slots[];
 };
 
 /* The slots that one lane, or one other node, is queried for. */
 struct slot_query {
-    struct gather *gather;
+    struct job_gathering *gather;
     uint32_t node;
     size_t n, pending;
-    struct slot *slots[];
+    struct job_gather_slot *slots[];
 };
 
-static void query_lanes(struct gather *g);
+static void query_lanes(struct job_gathering *g);
 
-static bool slot_is_open(const struct slot *slot)
+static bool slot_is_open(const struct job_gather_slot *slot)
 {
     return slot->group != 0 && slot->progress == NULL;
 }
 
-static void query_add(struct slot_query **query, struct gather *g, struct slot *slot)
+static void query_add(struct slot_query **query, struct job_gathering *g,
+                      struct job_gather_slot *slot)
 {
     if (*query == NULL) {
-        *query = xcalloc(1, sizeof **query + g->n * sizeof(struct slot *));
+        *query = xcalloc(1, sizeof **query + g->n * sizeof(struct job_gather_slot *));
         (*query)->gather = g;
     }
     (*query)->slots[(*query)->n++] = slot;
@@ -62,7 +63,8 @@ static void query_add(struct slot_query **query, struct gather *g, struct slot *
 
 /* ---- the result ---- */
 
-static Sluice__JobStatus *unknown_status(const struct gather *g, const struct slot *slot)
+static Sluice__JobStatus *unknown_status(const struct job_gathering *g,
+                                         const struct job_gather_slot *slot)
 {
     Sluice__JobStatus *status = job_status_new();
     if (g->result.busy) {
@@ -81,10 +83,10 @@ static Sluice__JobStatus *unknown_status(const struct gather *g, const struct sl
 static void deliver_result(struct lane *home, void *arg)
 {
     (void)home;
-    struct gather *g = arg;
+    struct job_gathering *g = arg;
     g->result.statuses = xcalloc(g->n + 1, sizeof(Sluice__JobStatus *));
     for (size_t i = 0; i < g->n; i++) {
-        const struct slot *slot = &g->slots[i];
+        const struct job_gather_slot *slot = &g->slots[i];
         g->result.statuses[i] = slot->progress != NULL ? slot->progress : unknown_status(g, slot);
     }
     g->result.n = g->n;
@@ -96,7 +98,7 @@ static void deliver_result(struct lane *home, void *arg)
     free(g);
 }
 
-static void end_attempt(struct gather *g)
+static void end_attempt(struct job_gathering *g)
 {
     bool retry = false;
     for (size_t i = 0; i < g->n; i++) {
@@ -115,13 +117,13 @@ static void end_attempt(struct gather *g)
 static void on_peer_reply(void *arg, int code, uint8_t kind, const void *message, size_t len)
 {
     struct slot_query *q = arg;
-    struct gather *g = q->gather;
+    struct job_gathering *g = q->gather;
     Sluice__JobProgressReply *reply =
         code == 0 && kind == FRAME_JOB_PROGRESS_REPLY
             ? sluice__job_progress_reply__unpack(unpack_memory(), len, message)
             : NULL;
     for (size_t i = 0; i < q->n; i++) {
-        struct slot *slot = q->slots[i];
+        struct job_gather_slot *slot = q->slots[i];
         if (code == SLUICE_E_NOT_SUPPORTED) {
             slot->old_node = q->node;
         } else if (reply != NULL && reply->n_statuses == q->n && slot->progress == NULL &&
@@ -137,7 +139,8 @@ static void on_peer_reply(void *arg, int code, uint8_t kind, const void *message
     }
 }
 
-static bool node_may_lead(const struct cluster_map *map, uint32_t node, const struct slot *slot)
+static bool node_may_lead(const struct cluster_map *map, uint32_t node,
+                          const struct job_gather_slot *slot)
 {
     if (slot->leader != 0) {
         return slot->leader == node;
@@ -146,7 +149,7 @@ static bool node_may_lead(const struct cluster_map *map, uint32_t node, const st
     return shard != NULL && cluster_map_replica(shard, node) != NULL;
 }
 
-static void query_peer(struct gather *g, uint32_t node)
+static void query_peer(struct job_gathering *g, uint32_t node)
 {
     struct slot_query *q = NULL;
     for (size_t i = 0; i < g->n; i++) {
@@ -174,7 +177,7 @@ static void query_peer(struct gather *g, uint32_t node)
     free(m.groups);
 }
 
-static void query_peers(struct gather *g)
+static void query_peers(struct job_gathering *g)
 {
     const struct cluster_map *map = g->zero->map;
     bool remote = !g->local_only && !g->zero->closing && map != NULL;
@@ -195,7 +198,7 @@ static void on_lane_reply(struct lane *zero, void *arg)
 {
     (void)zero;
     struct slot_query *q = arg;
-    struct gather *g = q->gather;
+    struct job_gathering *g = q->gather;
     free(q);
     if (--g->pending == 0) {
         query_peers(g);
@@ -211,7 +214,7 @@ static void query_release(struct slot_query *q)
 
 static void on_progress(struct job_progress_call *call, Sluice__JobStatus *progress)
 {
-    struct slot *slot = container_of(call, struct slot, call);
+    struct job_gather_slot *slot = container_of(call, struct job_gather_slot, call);
     slot->progress = progress;
     query_release(slot->query);
 }
@@ -221,7 +224,7 @@ static void run_lane_query(struct lane *l, void *arg)
     struct slot_query *q = arg;
     q->pending = 1;
     for (size_t i = 0; i < q->n; i++) {
-        struct slot *slot = q->slots[i];
+        struct job_gather_slot *slot = q->slots[i];
         struct shard *s = shard_find(l, slot->group);
         if (s != NULL && s->phase == SHARD_RUNNING) {
             slot->leader = raft_id_node(group_leader(s->group));
@@ -233,11 +236,11 @@ static void run_lane_query(struct lane *l, void *arg)
     query_release(q);
 }
 
-static void query_lanes(struct gather *g)
+static void query_lanes(struct job_gathering *g)
 {
     struct slot_query *by_lane[LANES_MAX] = {0};
     for (size_t i = 0; i < g->n; i++) {
-        struct slot *slot = &g->slots[i];
+        struct job_gather_slot *slot = &g->slots[i];
         const struct route *route = routes_group(&g->zero->routes, slot->group);
         if (slot_is_open(slot) && route != NULL) {
             slot->leader = 0;
@@ -267,7 +270,7 @@ enum job_callers job_gather_function_workers(const struct lane *zero)
 
 static void start_gather(struct lane *zero, void *arg)
 {
-    struct gather *g = arg;
+    struct job_gathering *g = arg;
     g->result.function_workers = job_gather_function_workers(zero);
     g->result.busy = !g->local_only && zero->job_gathers == JOB_GATHERS_MAX;
     if (g->result.busy) {
@@ -282,7 +285,7 @@ void job_gather(struct lane *l, const struct job_gather_options *o,
                 void (*done)(void *arg, const struct job_gather_result *r), void *arg)
 {
     sluice_assert(o->n <= JOB_GATHER_GROUPS_MAX);
-    struct gather *g = xcalloc(1, sizeof *g + o->n * sizeof g->slots[0]);
+    struct job_gathering *g = xcalloc(1, sizeof *g + o->n * sizeof g->slots[0]);
     g->home = l;
     g->zero = l->node->lanes[0];
     g->done = done;

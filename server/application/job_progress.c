@@ -78,7 +78,7 @@ static void add_reports(struct progress *p)
     Sluice__JobState sum = SLUICE__JOB_STATE__INIT;
     for (size_t i = 0; i < p->in->n_reports; i++) {
         const struct job_report *r = &p->in->reports[i];
-        const struct lease *l = leases_find(t, r->stream_id, r->shard);
+        const struct application_lease *l = leases_find(t, r->stream_id, r->shard);
         job_report_add(&sum, r->state);
         if (l != NULL && l->in_map != NULL) {
             p->by_lease[l - t->v] = r->state;
@@ -91,7 +91,8 @@ static void add_reports(struct progress *p)
     p->status->started = p->in->n_reports > 0 || t->run != 0;
 }
 
-static Sluice__JobShardStatus__State shard_state(const struct progress *p, const struct lease *l,
+static Sluice__JobShardStatus__State shard_state(const struct progress *p,
+                                                 const struct application_lease *l,
                                                  const Sluice__JobState *report)
 {
     const struct leases *t = p->in->leases;
@@ -99,10 +100,10 @@ static Sluice__JobShardStatus__State shard_state(const struct progress *p, const
     if (lease_done(t, l)) {
         return SHARD_STATUS(ENDED);
     }
-    if (lease_waits(t, l, &parent)) {
+    if (lease_waits_for_parent(t, l, &parent)) {
         return SHARD_STATUS(AFTER_PARENT);
     }
-    if (!lease_held(t, l, p->in->now_ms) || !lease_worker_lives(t, l->worker, p->in->now_ms)) {
+    if (!lease_held(t, l, p->in->now_ms) || !lease_worker_is_alive(t, l->worker, p->in->now_ms)) {
         return SHARD_STATUS(NO_WORKER);
     }
     if (report != NULL && report->state == SLUICE__JOB_STATE__STATE__STUCK) {
@@ -118,7 +119,7 @@ static Sluice__JobShardStatus__State shard_state(const struct progress *p, const
 
 /* A query checkpoints its partitions only when it saves their state. Their distance from the
  * checkpoint is therefore no lag: these rows have been processed. */
-static void add_lag(struct progress *p, const struct lease *l)
+static void add_lag(struct progress *p, const struct application_lease *l)
 {
     const struct job_progress_input *in = p->in;
     Sluice__JobStatus *s = p->status;
@@ -127,7 +128,7 @@ static void add_lag(struct progress *p, const struct lease *l)
         s->millis_unsaved = max_u64(s->millis_unsaved, millis);
         return;
     }
-    uint64_t still_ms = lease_still_ms(in->leases, l, in->now_ms, in->wall_ms, in->still_ms);
+    uint64_t still_ms = lease_stalled_ms(in->leases, l, in->now_ms, in->wall_ms, in->still_ms);
     s->lag_known = s->lag_known && l->lag_known;
     s->records_behind += l->lag_known ? l->records_behind : 0;
     s->millis_behind = max_u64(s->millis_behind, millis);
@@ -135,7 +136,8 @@ static void add_lag(struct progress *p, const struct lease *l)
     s->stalled_ms = max_u64(s->stalled_ms, still_ms);
 }
 
-static void add_lease(struct progress *p, const struct lease *l, const Sluice__JobState *report)
+static void add_lease(struct progress *p, const struct application_lease *l,
+                      const Sluice__JobState *report)
 {
     Sluice__JobShardStatus__State state = shard_state(p, l, report);
     bool held = state != SHARD_STATUS(ENDED) && state != SHARD_STATUS(AFTER_PARENT) &&
@@ -198,7 +200,7 @@ Sluice__JobStatus *job_progress_compute(const struct job_progress_input *in)
         size_t rows = min_u64(t->n + in->n_reports, JOB_STATUS_SHARDS_MAX);
         p.status->by_shard = xcalloc(rows + 1, sizeof(Sluice__JobShardStatus *));
     }
-    p.status->workers = leases_live(t, in->now_ms);
+    p.status->workers = leases_count_live_workers(t, in->now_ms);
     p.status->lag_known = t->run != 0; /* the first worker determines where reading starts */
     add_reports(&p);
     for (unsigned i = 0; i < t->n; i++) {

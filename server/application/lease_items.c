@@ -1,4 +1,4 @@
-/* lease_items.c: leases as items: how they are stored (see leases.h). */
+/* lease_items.c: converts the lease table to and from its stored items (see leases.h). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,7 +17,7 @@ void lease_key(const uint8_t stream_id[16], uint32_t shard, uint8_t key[LEASE_KE
     }
 }
 
-static bool is_application(const void *key, size_t len)
+static bool is_application_key(const void *key, size_t len)
 {
     return len == 2 && memcmp(key, APPLICATION_KEY, 2) == 0;
 }
@@ -35,7 +35,7 @@ static bool load_application(struct leases *t, const void *value, size_t len)
     t->start_ms = m->start->time_ms;
     leases_set_streams(t, m->streams, m->n_streams);
     for (size_t i = 0; i < m->n_notes; i++) {
-        leases_note(t, m->notes[i]);
+        leases_add_note(t, m->notes[i]);
     }
     sluice__application_item__free_unpacked(m, NULL);
     return true;
@@ -49,15 +49,15 @@ static bool load_lease(struct leases *t, const uint8_t *key, const void *value, 
         sluice__lease_item__free_unpacked(m, NULL);
         return false;
     }
-    struct lease l = {.shard = (uint32_t)key[18] << 24 | (uint32_t)key[19] << 16 |
-                               (uint32_t)key[20] << 8 | key[21],
-                      .version = version,
-                      .counter = m->counter,
-                      .run = m->run,
-                      .started = m->started,
-                      .checkpoint_ms = m->checkpoint_ms,
-                      .map_version = m->map_version,
-                      .renewed_ms = t->since_ms};
+    struct application_lease l = {.shard = (uint32_t)key[18] << 24 | (uint32_t)key[19] << 16 |
+                                           (uint32_t)key[20] << 8 | key[21],
+                                  .version = version,
+                                  .counter = m->counter,
+                                  .run = m->run,
+                                  .started = m->started,
+                                  .checkpoint_ms = m->checkpoint_ms,
+                                  .map_version = m->map_version,
+                                  .renewed_ms = t->since_ms};
     memcpy(l.stream_id, key + 2, 16);
     if (m->checkpoint != NULL) {
         l.offset = m->checkpoint->offset;
@@ -65,7 +65,7 @@ static bool load_lease(struct leases *t, const uint8_t *key, const void *value, 
         l.ended = m->checkpoint->ended;
         lease_set_note(t, &l, m->checkpoint->note.data, m->checkpoint->note.len);
     }
-    l.worker = m->worker[0] != '\0' ? leases_worker(t, m->worker, true) : NULL;
+    l.worker = m->worker[0] != '\0' ? leases_find_worker(t, m->worker, true) : NULL;
     t->v = xrealloc(t->v, (t->n + 1) * sizeof *t->v);
     t->v[t->n++] = l;
     sluice__lease_item__free_unpacked(m, NULL);
@@ -75,7 +75,7 @@ static bool load_lease(struct leases *t, const uint8_t *key, const void *value, 
 bool leases_load(struct leases *t, const void *key, size_t key_len, const void *value, size_t len,
                  uint64_t version)
 {
-    if (is_application(key, key_len)) {
+    if (is_application_key(key, key_len)) {
         t->version = version;
         return load_application(t, value, len);
     }
@@ -85,7 +85,7 @@ bool leases_load(struct leases *t, const void *key, size_t key_len, const void *
 
 /* ---- writes ---- */
 
-static void pack(struct lease_write *w, const ProtobufCMessage *m)
+static void pack_value(struct lease_write *w, const ProtobufCMessage *m)
 {
     w->value = xmalloc(protobuf_c_message_get_packed_size(m) + 1);
     w->len = protobuf_c_message_pack(m, w->value);
@@ -95,7 +95,7 @@ static void write_application(const struct leases *t, struct lease_write *w)
 {
     Sluice__ApplicationItem m = SLUICE__APPLICATION_ITEM__INIT;
     Sluice__Position start;
-    leases_start(t, &start);
+    leases_start_position(t, &start);
     m.run = t->run;
     m.n_streams = t->n_streams;
     m.streams = t->streams;
@@ -105,10 +105,10 @@ static void write_application(const struct leases *t, struct lease_write *w)
     m.notes = (char **)(uintptr_t)t->notes;
     *w = (struct lease_write){.key_len = 2, .expected = t->version};
     memcpy(w->key, APPLICATION_KEY, 2);
-    pack(w, &m.base);
+    pack_value(w, &m.base);
 }
 
-static void write_lease(const struct lease *l, struct lease_write *w)
+static void write_lease(const struct application_lease *l, struct lease_write *w)
 {
     Sluice__LeaseItem m = SLUICE__LEASE_ITEM__INIT;
     Sluice__Checkpoint checkpoint = SLUICE__CHECKPOINT__INIT;
@@ -125,10 +125,10 @@ static void write_lease(const struct lease *l, struct lease_write *w)
     m.map_version = l->map_version;
     *w = (struct lease_write){.key_len = LEASE_KEY_SIZE, .expected = l->version};
     lease_key(l->stream_id, l->shard, w->key);
-    pack(w, &m.base);
+    pack_value(w, &m.base);
 }
 
-unsigned leases_writes(struct leases *t, struct lease_write *out, unsigned n)
+unsigned leases_collect_writes(struct leases *t, struct lease_write *out, unsigned n)
 {
     unsigned k = 0;
     sluice_assert(n > t->n_changed);
@@ -144,8 +144,8 @@ unsigned leases_writes(struct leases *t, struct lease_write *out, unsigned n)
             t->n_changed--;
         }
     }
-    for (; k < n && t->n_gone > 0; k++) {
-        const struct lease *l = &t->gone[--t->n_gone];
+    for (; k < n && t->n_removed > 0; k++) {
+        const struct application_lease *l = &t->removed[--t->n_removed];
         out[k] = (struct lease_write){.key_len = LEASE_KEY_SIZE, .expected = l->version};
         lease_key(l->stream_id, l->shard, out[k].key);
     }
@@ -154,13 +154,13 @@ unsigned leases_writes(struct leases *t, struct lease_write *out, unsigned n)
 
 void leases_written(struct leases *t, const void *key, size_t key_len, uint64_t version)
 {
-    if (is_application(key, key_len)) {
+    if (is_application_key(key, key_len)) {
         t->version = version;
         return;
     }
     const uint8_t *k = key;
     uint32_t shard = (uint32_t)k[18] << 24 | (uint32_t)k[19] << 16 | (uint32_t)k[20] << 8 | k[21];
-    struct lease *l = leases_find(t, k + 2, shard);
+    struct application_lease *l = leases_find(t, k + 2, shard);
     if (l != NULL) {
         l->version = version;
     }

@@ -1,5 +1,5 @@
-/* lease_plan.c: see lease_plan.h. Each move makes the sum of the squares of all workers' work smaller, so
- * that with the same loads the moves come to an end. */
+/* lease_plan.c: see lease_plan.h. Every move reduces the sum of the squares of the workers' work,
+ * so the moves end if the loads stay constant. */
 #include "server/application/lease_plan.h"
 
 #include <stdlib.h>
@@ -7,45 +7,46 @@
 #include "proto/base.h"
 
 enum {
-    QUIET =
-        16
-        << 10, /* bytes/s up to which leases count as equal: what is left of an old load, or noise */
-    AVERAGE = 1000,     /* work of an average lease, */
-    EACH = 250,         /* and what each has of it, however little is read from it */
-    GAIN_MIN = 500,     /* that a move must bring both workers nearer to each other */
-    GAIN_KEPT = 250,    /* once it was asked for */
-    SLACK_PERCENT = 10, /* of a worker's average work: what loads vary by */
-    MOVES_MIN = 16,     /* leases that holders are asked for at a time, */
-    MOVES_PART = 16,    /* and such a part of all */
-    CHOICE = 64,        /* of leases that would help */
-    LOAD_MAX = 1000     /* times the average: more makes no difference */
+    /* leases below this many bytes/s count as equal; such rates are noise or remains of old load */
+    IDLE_BYTES_PER_S = 16 << 10,
+    WORK_AVERAGE = 1000,    /* work units of an average lease */
+    WORK_BASE = 250,        /* work units of every lease, regardless of its throughput */
+    GAIN_MIN = 500,         /* minimum improvement of the balance, in work units, for a new move */
+    GAIN_MIN_TO_KEEP = 250, /* minimum improvement for a move that has already been requested */
+    /* tolerated imbalance, in percent of a worker's average work, because loads fluctuate */
+    SLACK_PERCENT = 10,
+    MOVES_MIN = 16,     /* base number of leases that may be in revocation at once */
+    MOVES_DIVISOR = 16, /* in addition to MOVES_MIN, one in this many leases may be in revocation */
+    CANDIDATES_MAX = 64, /* number of useful moves to compare before one is chosen */
+    LOAD_MAX = 1000      /* a lease's load is capped at this multiple of the average */
 };
 
-struct plan {
+struct lease_planner {
     struct plan_lease *leases;
     struct plan_worker *workers;
     unsigned n, n_workers;
-    unsigned next; /* want_one_more() looks at it next */
-    uint64_t load; /* average; 0: nothing is known */
+    unsigned next; /* index of the lease at which revoke_one_more() resumes its search */
+    uint64_t load; /* average load of a lease in bytes/s; 0 if no load is known */
     uint64_t slack;
 };
 
-/* 0: not known. */
+/* Returns the lease's load in bytes/s, at least IDLE_BYTES_PER_S, or 0 if it is unknown. */
 static uint64_t load_of(const struct plan_lease *l)
 {
-    return l->bytes_per_s != 0 ? min_u64(max_u64(l->bytes_per_s, QUIET), UINT32_MAX) : 0;
+    return l->bytes_per_s != 0 ? min_u64(max_u64(l->bytes_per_s, IDLE_BYTES_PER_S), UINT32_MAX) : 0;
 }
 
-static uint64_t work_of(const struct plan *p, const struct plan_lease *l)
+static uint64_t work_of(const struct lease_planner *p, const struct plan_lease *l)
 {
     if (p->load == 0 || l->bytes_per_s == 0) {
-        return AVERAGE;
+        return WORK_AVERAGE;
     }
     uint64_t load = min_u64(load_of(l), p->load * LOAD_MAX);
-    return EACH + (uint64_t)((double)(AVERAGE - EACH) * (double)load / (double)p->load);
+    return WORK_BASE +
+           (uint64_t)((double)(WORK_AVERAGE - WORK_BASE) * (double)load / (double)p->load);
 }
 
-static void learn_load(struct plan *p)
+static void compute_average_load(struct lease_planner *p)
 {
     uint64_t sum = 0;
     uint64_t known = 0;
@@ -57,7 +58,7 @@ static void learn_load(struct plan *p)
     p->load = known != 0 ? max_u64(sum / known, 1) : 0;
 }
 
-static void count(struct plan *p)
+static void sum_worker_loads(struct lease_planner *p)
 {
     uint64_t sum = 0;
     for (unsigned i = 0; i < p->n_workers; i++) {
@@ -77,15 +78,15 @@ static void count(struct plan *p)
     p->slack = p->load != 0 ? sum / p->n_workers * SLACK_PERCENT / 100 : 0;
 }
 
-/* The one with least to do that has room for one more; LEASE_FREE: none has. */
-static uint32_t idlest(const struct plan *p)
+/* Returns the least loaded worker that can take another lease, or LEASE_FREE if none can. */
+static uint32_t least_loaded_worker(const struct lease_planner *p)
 {
     uint32_t best = LEASE_FREE;
     for (uint32_t i = 0; i < p->n_workers; i++) {
         const struct plan_worker *w = &p->workers[i];
         const struct plan_worker *b = best != LEASE_FREE ? &p->workers[best] : NULL;
-        bool room = w->leases_max == 0 || w->leases < w->leases_max;
-        if (room &&
+        bool has_capacity = w->leases_max == 0 || w->leases < w->leases_max;
+        if (has_capacity &&
             (b == NULL || w->work < b->work || (w->work == b->work && w->leases < b->leases))) {
             best = i;
         }
@@ -93,7 +94,8 @@ static uint32_t idlest(const struct plan *p)
     return best;
 }
 
-static void give(struct plan *p, const struct plan_lease *l, uint32_t from, uint32_t to)
+static void move_lease(struct lease_planner *p, const struct plan_lease *l, uint32_t from,
+                       uint32_t to)
 {
     uint64_t work = work_of(p, l);
     if (from != LEASE_FREE) {
@@ -104,41 +106,43 @@ static void give(struct plan *p, const struct plan_lease *l, uint32_t from, uint
     p->workers[to].work += work;
 }
 
-struct sorted {
+struct lease_by_work {
     uint64_t work;
     unsigned at;
 };
 
 static int heaviest_first(const void *a, const void *b)
 {
-    const struct sorted *x = a;
-    const struct sorted *y = b;
+    const struct lease_by_work *x = a;
+    const struct lease_by_work *y = b;
     return x->work != y->work ? (x->work < y->work ? 1 : -1) : (x->at > y->at) - (x->at < y->at);
 }
 
-static void give_free_ones(struct plan *p)
+static void assign_free_leases(struct lease_planner *p)
 {
-    struct sorted *sorted = xmalloc((p->n + 1) * sizeof *sorted);
+    struct lease_by_work *sorted = xmalloc((p->n + 1) * sizeof *sorted);
     unsigned n = 0;
     for (unsigned i = 0; i < p->n; i++) {
         if (p->leases[i].holder == LEASE_FREE) {
-            sorted[n++] = (struct sorted){.work = work_of(p, &p->leases[i]), .at = i};
+            sorted[n++] = (struct lease_by_work){.work = work_of(p, &p->leases[i]), .at = i};
         }
     }
     qsort(sorted, n, sizeof *sorted, heaviest_first);
     for (unsigned i = 0; i < n; i++) {
         struct plan_lease *l = &p->leases[sorted[i].at];
-        l->to = idlest(p);
+        l->to = least_loaded_worker(p);
         if (l->to == LEASE_FREE) {
             break;
         }
-        give(p, l, LEASE_FREE, l->to);
+        move_lease(p, l, LEASE_FREE, l->to);
     }
     free(sorted);
 }
 
-/* How much nearer its holder and that worker would be to each other; 0: not nearer. */
-static uint64_t gain(const struct plan *p, const struct plan_lease *l, uint32_t to, uint64_t slack)
+/* Returns how much moving the lease to worker `to` would improve the balance between that worker
+ * and the holder, in work units; 0 if it would not. */
+static uint64_t move_gain(const struct lease_planner *p, const struct plan_lease *l, uint32_t to,
+                          uint64_t slack)
 {
     uint64_t from = p->workers[l->holder].work;
     uint64_t work = work_of(p, l);
@@ -148,36 +152,38 @@ static uint64_t gain(const struct plan *p, const struct plan_lease *l, uint32_t 
     return min_u64(work, from - p->workers[to].work - work);
 }
 
-/* What was asked for stays so while it helps: its holder may be about to finish. */
-static unsigned keep_wanted(struct plan *p)
+/* Keeps earlier revocations as long as they still help, because the holder may be about to release
+ * the lease. Returns the number kept. */
+static unsigned keep_revocations(struct lease_planner *p)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < p->n; i++) {
         struct plan_lease *l = &p->leases[i];
-        if (!l->wanted) {
+        if (!l->revoking) {
             continue;
         }
-        uint32_t to = l->holder != LEASE_FREE ? idlest(p) : LEASE_FREE;
-        l->wanted = to != LEASE_FREE && gain(p, l, to, p->slack / 2) >= GAIN_KEPT;
-        if (l->wanted) {
-            give(p, l, l->holder, to);
+        uint32_t to = l->holder != LEASE_FREE ? least_loaded_worker(p) : LEASE_FREE;
+        l->revoking = to != LEASE_FREE && move_gain(p, l, to, p->slack / 2) >= GAIN_MIN_TO_KEEP;
+        if (l->revoking) {
+            move_lease(p, l, l->holder, to);
             n++;
         }
     }
     return n;
 }
 
-/* Looks on from where it stopped last, and takes the best of the first few that help. */
-static bool want_one_more(struct plan *p)
+/* Revokes the best of the next CANDIDATES_MAX leases whose move would help, continuing from the
+ * previous search. Returns false if there is none. */
+static bool revoke_one_more(struct lease_planner *p)
 {
-    uint32_t to = idlest(p);
+    uint32_t to = least_loaded_worker(p);
     struct plan_lease *best = NULL;
     uint64_t most = GAIN_MIN - 1;
     unsigned found = 0;
-    for (unsigned i = 0; to != LEASE_FREE && i < p->n && found < CHOICE; i++) {
+    for (unsigned i = 0; to != LEASE_FREE && i < p->n && found < CANDIDATES_MAX; i++) {
         struct plan_lease *l = &p->leases[p->next];
         p->next = (p->next + 1) % p->n;
-        uint64_t g = l->holder != LEASE_FREE && !l->wanted ? gain(p, l, to, p->slack) : 0;
+        uint64_t g = l->holder != LEASE_FREE && !l->revoking ? move_gain(p, l, to, p->slack) : 0;
         found += g >= GAIN_MIN;
         if (g > most) {
             most = g;
@@ -185,8 +191,8 @@ static bool want_one_more(struct plan *p)
         }
     }
     if (best != NULL) {
-        best->wanted = true;
-        give(p, best, best->holder, to);
+        best->revoking = true;
+        move_lease(p, best, best->holder, to);
     }
     return best != NULL;
 }
@@ -194,19 +200,19 @@ static bool want_one_more(struct plan *p)
 void lease_plan(struct plan_lease *leases, unsigned n, struct plan_worker *workers,
                 unsigned n_workers)
 {
-    struct plan p = {.leases = leases, .workers = workers, .n = n, .n_workers = n_workers};
+    struct lease_planner p = {.leases = leases, .workers = workers, .n = n, .n_workers = n_workers};
     if (n_workers == 0) {
         for (unsigned i = 0; i < n; i++) {
             leases[i].to = LEASE_FREE;
-            leases[i].wanted = false;
+            leases[i].revoking = false;
         }
         return;
     }
-    learn_load(&p);
-    count(&p);
-    give_free_ones(&p);
-    unsigned moves = keep_wanted(&p);
-    while (moves < MOVES_MIN + n / MOVES_PART && want_one_more(&p)) {
+    compute_average_load(&p);
+    sum_worker_loads(&p);
+    assign_free_leases(&p);
+    unsigned moves = keep_revocations(&p);
+    while (moves < MOVES_MIN + n / MOVES_DIVISOR && revoke_one_more(&p)) {
         moves++;
     }
 }

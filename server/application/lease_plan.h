@@ -1,10 +1,10 @@
-/* lease_plan.h: which worker should have which lease. Pure: the same input gives the same plan.
+/* lease_plan.h: assigns leases to workers. Pure: the same input gives the same plan.
  *
- * A free lease goes to the worker that has least to do. Whoever has too much is asked to give a lease
- * back, which is free then. Work is what a lease's shard gives its reader, and a bit for each lease; where
- * nothing is known of that, all leases are equal, and workers' numbers of leases differ by one at most.
- * A lease moves only if that makes the two workers clearly more equal, so that nothing moves forth and
- * back as loads vary a little. */
+ * A free lease goes to the least loaded worker. An overloaded worker is asked to release a lease,
+ * which then becomes free. A lease's work is its shard's throughput plus a fixed amount. If no
+ * throughput is known, all leases count as equal and the workers' lease counts differ by at most
+ * one. A lease moves only if that clearly improves the balance of the two workers, so that small
+ * changes in load do not move leases back and forth. */
 #ifndef SLUICE_LEASE_PLAN_H
 #define SLUICE_LEASE_PLAN_H
 
@@ -14,17 +14,18 @@
 #define LEASE_FREE UINT32_MAX
 
 struct plan_lease {
-    uint32_t holder;      /* index of a worker, or LEASE_FREE: nobody has it, and it may be given */
-    uint64_t bytes_per_s; /* 0: not known */
-    bool wanted;          /* in: its holder was asked to give it back. Out: it shall */
-    uint32_t to; /* out, if free: the worker that shall have it; LEASE_FREE: none has room */
+    uint32_t holder; /* index of the holding worker, or LEASE_FREE if the lease can be granted */
+    uint64_t bytes_per_s; /* read throughput of the shard; 0 if unknown */
+    bool revoking; /* in: the holder has been asked to release the lease; out: it should be asked */
+    /* out, for a free lease: the worker that should get it; LEASE_FREE if all workers are full */
+    uint32_t to;
 };
 struct plan_worker {
-    uint32_t leases_max; /* 0: any number */
-    uint32_t leases;     /* out: how many it has when all is done */
-    uint64_t work;       /* out: in thousandths of an average lease */
+    uint32_t leases_max; /* maximum number of leases for this worker; 0 for no limit */
+    uint32_t leases; /* out: number of leases that the worker holds once the plan is carried out */
+    uint64_t work;   /* out: the worker's planned work, in thousandths of an average lease */
 };
-/* Workers are those that live. */
+/* Computes the plan and writes it to the output fields of both arrays. Pass only live workers. */
 void lease_plan(struct plan_lease *leases, unsigned n, struct plan_worker *workers,
                 unsigned n_workers);
 

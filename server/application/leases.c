@@ -1,4 +1,4 @@
-/* leases.c: the table of leases, and the shards behind it (see leases.h). */
+/* leases.c: the lease table, and how it follows the shards of the cluster map (see leases.h). */
 #include "server/application/leases.h"
 
 #include <stdio.h>
@@ -14,7 +14,7 @@ struct leases *leases_new(const char *account, uint64_t now_ms)
     snprintf(t->account, sizeof t->account, "%s", account);
     t->since_ms = now_ms;
     t->lease_ms = LEASE_MS;
-    t->stirred = true;
+    t->plan_dirty = true;
     return t;
 }
 
@@ -46,7 +46,7 @@ void leases_free(struct leases *t)
     }
     free(t->workers);
     free(t->v);
-    free(t->gone);
+    free(t->removed);
     free(t);
 }
 
@@ -60,7 +60,7 @@ void leases_set_streams(struct leases *t, char *const *streams, size_t n)
     }
 }
 
-void leases_note(struct leases *t, const char *note)
+void leases_add_note(struct leases *t, const char *note)
 {
     if (t->n_notes == LEASE_NOTES_MAX) {
         free(t->notes[0]);
@@ -69,7 +69,7 @@ void leases_note(struct leases *t, const char *note)
     t->notes[t->n_notes++] = xstrdup(note);
 }
 
-void leases_start(const struct leases *t, Sluice__Position *out)
+void leases_start_position(const struct leases *t, Sluice__Position *out)
 {
     sluice__position__init(out);
     out->kind =
@@ -77,13 +77,13 @@ void leases_start(const struct leases *t, Sluice__Position *out)
     out->time_ms = t->from_time ? t->start_ms : 0;
 }
 
-void lease_change(struct leases *t, struct lease *l)
+void lease_mark_changed(struct leases *t, struct application_lease *l)
 {
     t->n_changed += !l->changed;
     l->changed = true;
 }
 
-void lease_set_note(struct leases *t, struct lease *l, const void *note, size_t len)
+void lease_set_note(struct leases *t, struct application_lease *l, const void *note, size_t len)
 {
     t->notes_bytes += len - l->note_len;
     free(l->note);
@@ -96,28 +96,29 @@ void lease_set_note(struct leases *t, struct lease *l, const void *note, size_t 
 
 /* ---- shards ---- */
 
-static int compare(const uint8_t a_id[16], uint32_t a_shard, const uint8_t b_id[16],
-                   uint32_t b_shard)
+static int compare_shard_ids(const uint8_t a_id[16], uint32_t a_shard, const uint8_t b_id[16],
+                             uint32_t b_shard)
 {
     int by_stream = memcmp(a_id, b_id, 16);
     return by_stream != 0 ? by_stream : (a_shard > b_shard) - (a_shard < b_shard);
 }
 
-static int in_order(const void *a, const void *b)
+static int compare_leases(const void *a, const void *b)
 {
-    const struct lease *x = a;
-    const struct lease *y = b;
-    return compare(x->stream_id, x->shard, y->stream_id, y->shard);
+    const struct application_lease *x = a;
+    const struct application_lease *y = b;
+    return compare_shard_ids(x->stream_id, x->shard, y->stream_id, y->shard);
 }
 
-struct lease *leases_find(const struct leases *t, const uint8_t stream_id[16], uint32_t shard)
+struct application_lease *leases_find(const struct leases *t, const uint8_t stream_id[16],
+                                      uint32_t shard)
 {
-    struct lease wanted = {.shard = shard};
+    struct application_lease wanted = {.shard = shard};
     memcpy(wanted.stream_id, stream_id, 16);
-    return t->n > 0 ? bsearch(&wanted, t->v, t->n, sizeof *t->v, in_order) : NULL;
+    return t->n > 0 ? bsearch(&wanted, t->v, t->n, sizeof *t->v, compare_leases) : NULL;
 }
 
-static bool reads(const struct leases *t, const struct map_stream *s)
+static bool reads_stream(const struct leases *t, const struct map_stream *s)
 {
     for (unsigned i = 0; i < t->n_streams; i++) {
         if (strcmp(t->streams[i], s->name) == 0) {
@@ -127,39 +128,42 @@ static bool reads(const struct leases *t, const struct map_stream *s)
     return false;
 }
 
-/* What became of a lease whose shard the map does not have. */
-static void lost_shard(struct leases *t, struct lease *l)
+/* Queues the deletion of a lease whose shard has left the map. Adds a note to the application if
+ * the shard expired before it was fully read. */
+static void remove_expired_lease(struct leases *t, struct application_lease *l)
 {
     lease_set_note(t, l, NULL, 0);
     const struct map_stream *s = cluster_map_stream_by_id(t->map, l->stream_id);
-    if (l->run == t->run && !l->ended && s != NULL && reads(t, s)) {
+    if (l->run == t->run && !l->ended && s != NULL && reads_stream(t, s)) {
         char note[NAME_MAX_LEN + 120];
         snprintf(note, sizeof note, "shard %u of %s expired before all of it was read", l->shard,
                  s->name);
-        leases_note(t, note);
+        leases_add_note(t, note);
         t->changed = true;
     }
-    t->gone = xrealloc(t->gone, (t->n_gone + 1) * sizeof *t->gone);
-    t->gone[t->n_gone++] = *l;
+    t->removed = xrealloc(t->removed, (t->n_removed + 1) * sizeof *t->removed);
+    t->removed[t->n_removed++] = *l;
 }
 
-/* Leases that are there stay, with the map's shard if it has one. An older map than theirs proves nothing. */
+/* Links each lease to its shard in the map, and drops leases whose shard no longer exists. A lease
+ * granted under a newer map is kept, because this map may not have its shard yet. */
 static void match_leases(struct leases *t)
 {
     unsigned kept = 0;
     for (unsigned i = 0; i < t->n; i++) {
-        struct lease *l = &t->v[i];
+        struct application_lease *l = &t->v[i];
         const struct map_stream *s = cluster_map_stream_by_id(t->map, l->stream_id);
         l->in_map = s != NULL ? cluster_map_shard(s, l->shard) : NULL;
         if (l->in_map != NULL || l->map_version > t->map->version) {
-            if (s != NULL && !reads(t, s)) { /* its checkpoint stays: the stream may come back */
+            if (s != NULL && !reads_stream(t, s)) {
+                /* keep the checkpoint, because the stream may be added again */
                 l->in_map = NULL;
                 l->lag_known = false;
-                l->wanted = l->worker != NULL;
+                l->revoking = l->worker != NULL;
             }
             t->v[kept++] = *l;
         } else if (l->version != 0) {
-            lost_shard(t, l);
+            remove_expired_lease(t, l);
         }
     }
     t->n = kept;
@@ -172,22 +176,23 @@ static void add_shards(struct leases *t, const struct map_stream *s)
     t->too_many = t->too_many || t->n + s->n_shards > LEASES_MAX;
     for (unsigned i = 0; i < s->n_shards && !t->too_many; i++) {
         const struct map_shard *m = &s->shards[i];
-        struct lease l = {.shard = m->shard, .in_map = m};
+        struct application_lease l = {.shard = m->shard, .in_map = m};
         memcpy(l.stream_id, s->id, 16);
-        if (!m->coming && (known == 0 || bsearch(&l, t->v, known, sizeof l, in_order) == NULL)) {
+        if (!m->coming &&
+            (known == 0 || bsearch(&l, t->v, known, sizeof l, compare_leases) == NULL)) {
             t->v[t->n++] = l;
         }
     }
     if (t->n > known) {
-        qsort(t->v, t->n, sizeof *t->v, in_order);
+        qsort(t->v, t->n, sizeof *t->v, compare_leases);
     }
 }
 
-void leases_match(struct leases *t)
+void leases_match_map(struct leases *t)
 {
     t->too_many = false;
     if (t->n > 0) {
-        qsort(t->v, t->n, sizeof *t->v, in_order); /* as loaded */
+        qsort(t->v, t->n, sizeof *t->v, compare_leases); /* leases_load() appends without sorting */
     }
     match_leases(t);
     for (unsigned i = 0; i < t->n_streams; i++) {
@@ -196,32 +201,33 @@ void leases_match(struct leases *t)
             add_shards(t, s);
         }
     }
-    t->stirred = true;
+    t->plan_dirty = true;
 }
 
-void leases_map(struct leases *t, struct cluster_map *map)
+void leases_set_map(struct leases *t, struct cluster_map *map)
 {
     struct cluster_map *old = t->map;
     sluice_assert(t->n_changed == 0);
     t->map = cluster_map_ref(map);
-    leases_match(t);
+    leases_match_map(t);
     if (old != NULL) {
         cluster_map_unref(old);
     }
 }
 
-bool lease_done(const struct leases *t, const struct lease *l)
+bool lease_done(const struct leases *t, const struct application_lease *l)
 {
     bool before_start =
         t->from_time && l->in_map != NULL && l->in_map->ended && l->in_map->ended_ms < t->start_ms;
     return before_start || (l->run == t->run && l->ended);
 }
 
-bool lease_waits(const struct leases *t, const struct lease *l, uint32_t *parent)
+bool lease_waits_for_parent(const struct leases *t, const struct application_lease *l,
+                            uint32_t *parent)
 {
     for (unsigned i = 0; l->in_map != NULL && i < l->in_map->n_parents; i++) {
         uint32_t number = l->in_map->parents[i];
-        const struct lease *p = leases_find(t, l->stream_id, number);
+        const struct application_lease *p = leases_find(t, l->stream_id, number);
         if (cluster_map_shard(l->in_map->stream, number) != NULL &&
             (p == NULL || !lease_done(t, p))) {
             *parent = number;
@@ -231,13 +237,13 @@ bool lease_waits(const struct leases *t, const struct lease *l, uint32_t *parent
     return false;
 }
 
-bool lease_held(const struct leases *t, const struct lease *l, uint64_t now_ms)
+bool lease_held(const struct leases *t, const struct application_lease *l, uint64_t now_ms)
 {
     return l->worker != NULL && now_ms < l->renewed_ms + t->lease_ms;
 }
 
-uint64_t lease_still_ms(const struct leases *t, const struct lease *l, uint64_t now_ms,
-                        uint64_t wall_ms, uint64_t after_ms)
+uint64_t lease_stalled_ms(const struct leases *t, const struct application_lease *l,
+                          uint64_t now_ms, uint64_t wall_ms, uint64_t after_ms)
 {
     if (!lease_held(t, l, now_ms) || !l->lag_known || l->records_behind == 0) {
         return 0;

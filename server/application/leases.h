@@ -1,15 +1,16 @@
-/* leases.h: who has which shard of an application's streams, and how far it is. Pure: time comes with
- * each call, in ms of a clock that never steps, and what must be written is handed out.
+/* leases.h: the lease table of an application: which worker holds each shard of its streams, and
+ * each shard's checkpoint. No I/O: the caller passes the time, in ms of a clock that never steps,
+ * and collects the writes to persist.
  *
- * What counts is written (proto/sluice.proto: ApplicationItem, LeaseItem): counter, last holder,
- * checkpoint. Only the leader of the application's group knows when it heard a worker last, what was
- * given back, and how much is read. A new leader takes every lease for renewed when it came.
+ * The lease counter, the last holder and the checkpoint are persisted (ApplicationItem and
+ * LeaseItem in proto/sluice.proto). Renewal times, releases and throughput exist only in the
+ * leader's memory. A new leader treats every lease as renewed at the moment it took over.
  *
- * A lease is a worker's until it gives it back, or lease_ms have passed since the last renewal. Then
- * another one may have it, under a higher counter. The worker counts from when it sent the request
- * that was answered, less a tenth: its lease ends first.
+ * A worker holds a lease until it releases it or until lease_ms have passed since the last renewal.
+ * The lease can then be granted to another worker with a higher counter. The worker measures the
+ * lease from when it sent the acknowledged request and subtracts 10 %, so it expires there first.
  *
- * A shard is given only when all its parents are done, or gone with their retention. */
+ * A shard is leased only after all of its parents are finished or have expired. */
 #ifndef SLUICE_LEASES_H
 #define SLUICE_LEASES_H
 
@@ -21,17 +22,20 @@
 #include "sluice.pb-c.h"
 
 enum {
-    LEASE_WORKER_MAX = 128, /* bytes of a worker's name */
+    LEASE_WORKER_MAX = 128, /* maximum length of a worker's name in bytes */
     LEASE_WORKERS_MAX = 1000,
-    LEASE_STREAMS_MAX = 100, /* of an application, */
-    LEASES_MAX = 20000,      /* and shards */
-    LEASE_MS = 6000,         /* a dead worker's shards go on elsewhere within 10 s */
+    LEASE_STREAMS_MAX = 100, /* maximum number of streams per application */
+    LEASES_MAX = 20000,      /* maximum number of shards per application */
+    /* default lease duration; a dead worker's shards resume elsewhere within 10 s */
+    LEASE_MS = 6000,
     LEASE_MS_MIN = 1000,
     LEASE_MS_MAX = 600000,
     LEASE_STILL_MS = 60000, /* a checkpoint that has not moved for this long is reported */
     LEASE_NOTES_MAX = 10,
-    LEASE_NOTE_MAX = 4096,           /* bytes that a program keeps beside a checkpoint, */
-    LEASE_NOTES_BYTES_MAX = 3 << 20, /* and in all: so they fit into an answer or an entry */
+    /* maximum size in bytes of the note that a consumer stores with a checkpoint */
+    LEASE_NOTE_MAX = 4096,
+    /* maximum total size of all checkpoint notes, so that they fit in one reply or Raft entry */
+    LEASE_NOTES_BYTES_MAX = 3 << 20,
     LEASE_KEY_SIZE = 22
 };
 #define APPLICATION_KEY "a/"
@@ -39,72 +43,78 @@ enum {
 
 struct lease_worker {
     char name[LEASE_WORKER_MAX + 1];
-    uint64_t heard_ms;   /* 0: not yet by this leader */
-    uint64_t calls;      /* of it to this leader */
-    uint32_t leases_max; /* 0: any number */
+    uint64_t last_seen_ms; /* time of the worker's last sync; 0 if this leader has received none */
+    uint64_t sync_count; /* number of sync requests that this leader has received from the worker */
+    uint32_t leases_max; /* maximum number of leases for this worker; 0 for no limit */
     bool left;
-    uint32_t index;  /* own: of the last plan */
-    unsigned leases; /* that it has, as of the last plan, */
-    bool more;       /* and others are on their way to it */
+    uint32_t index;    /* internal: the worker's index in the last plan */
+    unsigned leases;   /* number of leases that the worker holds, as of the last plan */
+    bool expects_more; /* the last plan assigns further leases to this worker */
 };
 
-struct lease {
+struct application_lease {
     uint8_t stream_id[16];
     uint32_t shard;
-    const struct map_shard *in_map; /* NULL: gone, or of a stream that is not read any more */
-    uint64_t version;               /* of its item; 0: there is none */
-    /* As written. */
-    struct lease_worker *worker; /* who had it last; NULL: nobody, or it gave it back */
+    /* the shard in the cluster map; NULL if it is not in the map or its stream is no longer read */
+    const struct map_shard *in_map;
+    uint64_t version; /* version of the lease's stored item; 0 if it has none */
+    /* Persisted state. */
+    struct lease_worker *worker; /* last holder; NULL if there was none or it released the lease */
     uint64_t counter, run, checkpoint_ms, map_version;
     bool started, ended;
     uint64_t offset;
     uint32_t sub, note_len;
-    void *note;   /* the program's, beside its checkpoint */
-    bool changed; /* to be written */
-    /* Known to the leader alone. */
+    void *note;   /* the consumer's opaque data, stored with the checkpoint */
+    bool changed; /* the lease has changes that must be written */
+    /* State that exists only in the leader's memory. */
     uint64_t renewed_ms, granted_ms;
     uint64_t bytes_per_s;
-    bool wanted;
-    uint64_t listed;         /* by its holder, in that one of its calls: so it has the note */
-    struct lease_worker *to; /* whom the last plan gave it to */
-    bool lag_known;          /* as last asked */
+    bool revoking;
+    /* value of the holder's `calls` in the last sync that listed this lease, which shows that it
+     * has the note */
+    uint64_t listed_in_sync;
+    struct lease_worker *to; /* worker to which the last plan assigned this lease */
+    /* the last lag query succeeded, so records_behind and millis_behind are valid */
+    bool lag_known;
     uint64_t records_behind, millis_behind;
 };
 
 struct leases {
     char account[16];
-    struct cluster_map *map; /* a reference */
-    uint64_t since_ms;       /* when this leader came */
-    uint64_t planned_ms,
-        expires_ms; /* the last plan; when the first lease ends that is not renewed */
-    bool stirred;   /* something changed since that plan */
-    /* The application; run 0: no worker has come yet. */
+    struct cluster_map *map;         /* the cluster map; the table holds a reference */
+    uint64_t since_ms;               /* time at which this leader took over */
+    uint64_t planned_ms, expires_ms; /* time of the last plan; earliest expiry of a held lease */
+    bool plan_dirty;                 /* the input of the last plan has changed */
+    /* The application's own state. `run` is 0 until the first worker syncs; each reset increments
+     * it. */
     uint64_t run, version;
     char **streams;
     unsigned n_streams;
-    bool from_time;    /* shards begin at start_ms, else with their first record */
-    uint64_t start_ms; /* by the time of records */
+    /* shards without a checkpoint start at start_ms instead of at their first record */
+    bool from_time;
+    uint64_t start_ms; /* start position, as a record timestamp */
     uint32_t lease_ms;
     char *notes[LEASE_NOTES_MAX];
     unsigned n_notes;
-    size_t notes_bytes; /* of the leases */
+    size_t notes_bytes; /* total size of the leases' checkpoint notes */
     bool changed;
-    struct lease *v; /* in order of stream and shard */
+    struct application_lease *v; /* the leases, sorted by stream id and shard */
     unsigned n, n_changed;
-    bool too_many; /* the streams have more shards than LEASES_MAX: some are missing */
+    bool too_many; /* the streams have more than LEASES_MAX shards, so some have no lease */
     struct lease_worker **workers;
     unsigned n_workers;
-    struct lease *gone; /* their items are to be removed */
-    unsigned n_gone;
+    struct application_lease *removed; /* leases whose stored items must be deleted */
+    unsigned n_removed;
 };
 
-/* account: of the application. */
+/* Creates an empty lease table for an application of `account`. */
 struct leases *leases_new(const char *account, uint64_t now_ms);
 void leases_free(struct leases *t);
 
 /* ---- items (lease_items.c) ---- */
 
-/* An item as it is stored. False: malformed. After the last one leases_map() must follow. */
+/* Loads one stored item into the table. Returns false if it is malformed. Call leases_set_map()
+ * after the last item. */
 bool leases_load(struct leases *t, const void *key, size_t key_len, const void *value, size_t len,
                  uint64_t version);
 void lease_key(const uint8_t stream_id[16], uint32_t shard, uint8_t key[LEASE_KEY_SIZE]);
@@ -112,54 +122,69 @@ struct lease_write {
     uint8_t key[LEASE_KEY_SIZE];
     size_t key_len;
     uint64_t expected;
-    void *value; /* malloc'ed; NULL: the item is to be removed */
+    void *value; /* malloc'ed value; NULL to delete the item */
     size_t len;
 };
-/* What has changed since the last call, at most n of it; returns how many. Of items to be removed some may be left for the next call, of others n_changed + 1 at most. */
-unsigned leases_writes(struct leases *t, struct lease_write *out, unsigned n);
-/* That item was written, and has this version now. */
+/* Fills `out` with up to n writes for the changes since the last call, and returns their number. n
+ * must exceed t->n_changed, so that all updates fit. Deletions that do not fit remain for the next
+ * call. */
+unsigned leases_collect_writes(struct leases *t, struct lease_write *out, unsigned n);
+/* Records the new version of an item whose write has committed. */
 void leases_written(struct leases *t, const void *key, size_t key_len, uint64_t version);
 
 /* ---- shards ---- */
 
-/* Takes a newer map: shards come and go. Takes a reference. */
-void leases_map(struct leases *t, struct cluster_map *map);
-/* NULL: no such shard. */
-struct lease *leases_find(const struct leases *t, const uint8_t stream_id[16], uint32_t shard);
-/* Why nobody can have it yet: a parent, whose number is told. */
-bool lease_waits(const struct leases *t, const struct lease *l, uint32_t *parent);
-/* All of it is read, in this run. */
-bool lease_done(const struct leases *t, const struct lease *l);
-/* Somebody has it, or may believe so. */
-bool lease_held(const struct leases *t, const struct lease *l, uint64_t now_ms);
+/* Switches the table to a newer cluster map, adding and removing leases as shards appear and
+ * expire. Acquires a reference to the map. */
+void leases_set_map(struct leases *t, struct cluster_map *map);
+/* Returns the lease of a shard, or NULL if there is none. */
+struct application_lease *leases_find(const struct leases *t, const uint8_t stream_id[16],
+                                      uint32_t shard);
+/* Returns true if the lease cannot be granted because a parent shard is unfinished, and stores that
+ * parent's number in *parent. */
+bool lease_waits_for_parent(const struct leases *t, const struct application_lease *l,
+                            uint32_t *parent);
+/* Returns true if the shard has been read to its end in the current run, or ended before the start
+ * position. */
+bool lease_done(const struct leases *t, const struct application_lease *l);
+/* Returns true if a worker holds the lease or may still believe that it does. */
+bool lease_held(const struct leases *t, const struct application_lease *l, uint64_t now_ms);
 
-/* Its holder has saved nothing for so long, though records wait; 0: for less than after_ms. */
-uint64_t lease_still_ms(const struct leases *t, const struct lease *l, uint64_t now_ms,
-                        uint64_t wall_ms, uint64_t after_ms);
+/* Returns for how many ms the holder has not checkpointed although records are waiting, or 0 if
+ * that is less than after_ms. */
+uint64_t lease_stalled_ms(const struct leases *t, const struct application_lease *l,
+                          uint64_t now_ms, uint64_t wall_ms, uint64_t after_ms);
 
-/* Where shards without a checkpoint begin. */
-void leases_start(const struct leases *t, Sluice__Position *out);
+/* Fills *out with the position at which shards without a checkpoint start. */
+void leases_start_position(const struct leases *t, Sluice__Position *out);
 
 /* ---- workers ---- */
 
-/* wall_ms: the time that records get now. 0 and *out, who sent it; or a code of proto/error.h and *why. */
+/* Applies a worker's sync request: registers the worker, and renews or releases its leases.
+ * `wall_ms` is the timestamp that a record would get now. Returns 0 with the worker in *out, or a
+ * code of proto/error.h with a message in *err. */
 int leases_sync(struct leases *t, const Sluice__ApplicationSync *m, uint64_t now_ms,
-                uint64_t wall_ms, struct lease_worker **out, const char **why);
-/* Decides who should have what. */
+                uint64_t wall_ms, struct lease_worker **out, const char **err);
+/* Recomputes the assignment of leases to workers if the last plan is out of date. */
 void leases_plan(struct leases *t, uint64_t now_ms);
-/* After a plan, that worker gets what is meant for it, at most n leases. Returns how many. */
-unsigned leases_give(struct leases *t, struct lease_worker *w, unsigned n, uint64_t now_ms);
-/* When it should ask again. */
+/* Grants worker w up to n of the leases that the last plan assigned to it. Returns the number
+ * granted. */
+unsigned leases_grant(struct leases *t, struct lease_worker *w, unsigned n, uint64_t now_ms);
+/* Returns the number of ms after which the worker should sync again. */
 uint32_t leases_sync_ms(const struct leases *t, const struct lease_worker *w, uint64_t now_ms);
-bool lease_worker_lives(const struct leases *t, const struct lease_worker *w, uint64_t now_ms);
-unsigned leases_live(const struct leases *t, uint64_t now_ms);
-/* 0, SUPERSEDED, INVALID; LIMIT: no room for its note. */
+bool lease_worker_is_alive(const struct leases *t, const struct lease_worker *w, uint64_t now_ms);
+unsigned leases_count_live_workers(const struct leases *t, uint64_t now_ms);
+/* Stores one checkpoint. Returns 0; SUPERSEDED if the lease has been granted again or reset;
+ * INVALID if the checkpoint is malformed or moves backwards; or LIMIT if there is no space for its
+ * note. */
 int leases_checkpoint(struct leases *t, const char *worker, uint64_t run,
                       const Sluice__ApplicationCheckpoint__One *one, uint64_t wall_ms);
-/* All shards begin anew. 0; or INVALID and *why. */
+/* Starts a new run in which all shards restart at `start`. Returns 0, or INVALID with a message in
+ * *err. */
 int leases_reset(struct leases *t, const Sluice__Position *start, uint64_t wall_ms,
-                 const char **why);
-/* It reads these streams from now on. 0; or INVALID and *why. */
-int leases_streams(struct leases *t, char *const *streams, size_t n, const char **why);
+                 const char **err);
+/* Replaces the set of streams that the application reads. Returns 0, or INVALID or LIMIT with a
+ * message in *err. */
+int leases_change_streams(struct leases *t, char *const *streams, size_t n, const char **err);
 
 #endif

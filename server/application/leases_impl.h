@@ -1,17 +1,20 @@
-/* leases_impl.h: what the files of leases.h share. */
+/* leases_impl.h: private declarations of the files that implement leases.h. */
 #ifndef SLUICE_LEASES_IMPL_H
 #define SLUICE_LEASES_IMPL_H
 
 #include "server/application/leases.h"
 
-/* By name; made if it is missing and `make` is set. NULL: there is none, or there are too many. */
-struct lease_worker *leases_worker(struct leases *t, const char *name, bool make);
+/* Returns the worker with this name. If there is none, creates it if `make` is set and otherwise
+ * returns NULL. */
+struct lease_worker *leases_find_worker(struct leases *t, const char *name, bool make);
 void leases_set_streams(struct leases *t, char *const *streams, size_t n);
-/* Kept with the application; the oldest one goes. */
-void leases_note(struct leases *t, const char *note);
-/* Leases as the map and the streams' names have them now. */
-void leases_match(struct leases *t);
-void lease_change(struct leases *t, struct lease *l);
-void lease_set_note(struct leases *t, struct lease *l, const void *note, size_t len); /* a copy */
+/* Adds a diagnostic note to the application, dropping the oldest one if there are
+ * LEASE_NOTES_MAX. */
+void leases_add_note(struct leases *t, const char *note);
+/* Adds and removes leases to match the current map and list of streams. */
+void leases_match_map(struct leases *t);
+void lease_mark_changed(struct leases *t, struct application_lease *l);
+/* copies the note */
+void lease_set_note(struct leases *t, struct application_lease *l, const void *note, size_t len);
 
 #endif

@@ -1,4 +1,5 @@
-/* leases_work.c: what workers do with leases: join, renew, give back, get, checkpoint (see leases.h). */
+/* leases_work.c: worker operations on the lease table: join, renew, release, acquire and checkpoint
+ * (see leases.h). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,30 +10,32 @@
 #include "server/application/leases_impl.h"
 
 enum {
-    SETTLED_MS = 30000,      /* a new holder reads what waited: its rate tells nothing yet */
-    PLAN_MS = 200,           /* a plan holds for so long, if nothing happened */
-    SOON_MS = 200,           /* to ask again, while leases are on their way */
-    SYNC_PART = 6,           /* of lease_ms, else */
-    CLOCKS_APART_MS = 300000 /* a client's and the nodes' */
+    /* a new holder first reads the backlog, so its rate is ignored for this long */
+    RATE_WARMUP_MS = 30000,
+    PLAN_MS = 200,       /* a plan is reused for this long if its input has not changed */
+    FAST_SYNC_MS = 200,  /* sync interval of a worker that is about to receive leases */
+    SYNCS_PER_LEASE = 6, /* the normal sync interval is lease_ms divided by this */
+    /* tolerated difference between the clocks of a client and of the nodes */
+    CLOCK_SKEW_MAX_MS = 300000
 };
 
 /* ---- workers ---- */
 
-bool lease_worker_lives(const struct leases *t, const struct lease_worker *w, uint64_t now_ms)
+bool lease_worker_is_alive(const struct leases *t, const struct lease_worker *w, uint64_t now_ms)
 {
-    return !w->left && w->heard_ms != 0 && now_ms < w->heard_ms + t->lease_ms;
+    return !w->left && w->last_seen_ms != 0 && now_ms < w->last_seen_ms + t->lease_ms;
 }
 
-unsigned leases_live(const struct leases *t, uint64_t now_ms)
+unsigned leases_count_live_workers(const struct leases *t, uint64_t now_ms)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < t->n_workers; i++) {
-        n += lease_worker_lives(t, t->workers[i], now_ms);
+        n += lease_worker_is_alive(t, t->workers[i], now_ms);
     }
     return n;
 }
 
-struct lease_worker *leases_worker(struct leases *t, const char *name, bool make)
+struct lease_worker *leases_find_worker(struct leases *t, const char *name, bool make)
 {
     for (unsigned i = 0; i < t->n_workers; i++) {
         if (strcmp(t->workers[i]->name, name) == 0) {
@@ -46,15 +49,15 @@ struct lease_worker *leases_worker(struct leases *t, const char *name, bool make
     memcpy(w->name, name, strlen(name) + 1);
     t->workers = xrealloc(t->workers, (t->n_workers + 1) * sizeof *t->workers);
     t->workers[t->n_workers++] = w;
-    t->stirred = true;
+    t->plan_dirty = true;
     return w;
 }
 
-/* Those that nobody has heard for long, and that no lease names, are forgotten. */
-static void forget_workers(struct leases *t, uint64_t now_ms)
+/* Frees the workers that have been silent for two lease periods and that no lease refers to. */
+static void prune_workers(struct leases *t, uint64_t now_ms)
 {
     for (unsigned i = 0; i < t->n_workers; i++) {
-        t->workers[i]->index = now_ms < t->workers[i]->heard_ms + 2 * (uint64_t)t->lease_ms;
+        t->workers[i]->index = now_ms < t->workers[i]->last_seen_ms + 2 * (uint64_t)t->lease_ms;
     }
     for (unsigned i = 0; i < t->n; i++) {
         if (t->v[i].worker != NULL) {
@@ -73,25 +76,25 @@ static void forget_workers(struct leases *t, uint64_t now_ms)
     t->n_workers = kept;
 }
 
-/* ---- a worker's call ---- */
+/* ---- sync requests ---- */
 
-static int invalid(const char **why, const char *text)
+static int invalid(const char **err, const char *text)
 {
-    *why = text;
+    *err = text;
     return SLUICE_E_INVALID;
 }
 
-static int take_start(struct leases *t, const Sluice__Position *start, uint64_t wall_ms,
-                      const char **why)
+static int set_start_position(struct leases *t, const Sluice__Position *start, uint64_t wall_ms,
+                              const char **err)
 {
     int kind = start != NULL ? (int)start->kind : SLUICE__POSITION__KIND__TRIM_HORIZON;
     if (kind != SLUICE__POSITION__KIND__TRIM_HORIZON && kind != SLUICE__POSITION__KIND__LATEST &&
         kind != SLUICE__POSITION__KIND__AT_TIME) {
-        return invalid(why,
+        return invalid(err,
                        "all shards begin at the trim horizon, at the latest record, or at a time");
     }
-    if (kind == SLUICE__POSITION__KIND__AT_TIME && start->time_ms > wall_ms + CLOCKS_APART_MS) {
-        return invalid(why, "the time to begin at lies in the future");
+    if (kind == SLUICE__POSITION__KIND__AT_TIME && start->time_ms > wall_ms + CLOCK_SKEW_MAX_MS) {
+        return invalid(err, "the time to begin at lies in the future");
     }
     t->from_time = kind != SLUICE__POSITION__KIND__TRIM_HORIZON;
     t->start_ms = kind == SLUICE__POSITION__KIND__LATEST    ? wall_ms
@@ -100,7 +103,7 @@ static int take_start(struct leases *t, const Sluice__Position *start, uint64_t 
     return 0;
 }
 
-static bool names_twice(char *const *names, size_t n)
+static bool has_duplicate_names(char *const *names, size_t n)
 {
     for (size_t i = 1; i < n; i++) {
         for (size_t k = 0; k < i; k++) {
@@ -112,36 +115,37 @@ static bool names_twice(char *const *names, size_t n)
     return false;
 }
 
-static int check_streams(char *const *streams, size_t n, const char **why)
+static int check_streams(char *const *streams, size_t n, const char **err)
 {
-    if (n == 0 || n > LEASE_STREAMS_MAX || names_twice(streams, n)) {
-        return invalid(why, "an application reads 1 to 100 streams, each named once");
+    if (n == 0 || n > LEASE_STREAMS_MAX || has_duplicate_names(streams, n)) {
+        return invalid(err, "an application reads 1 to 100 streams, each named once");
     }
     for (size_t i = 0; i < n; i++) {
         if (strlen(streams[i]) > NAME_MAX_LEN || streams[i][0] == '\0' || streams[i][0] == '@') {
-            return invalid(why, "no name of a stream");
+            return invalid(err, "no name of a stream");
         }
     }
     return 0;
 }
 
-/* The first worker says what the application is. */
-static int begin(struct leases *t, const Sluice__ApplicationSync *m, uint64_t wall_ms,
-                 const char **why)
+/* Initializes the application's streams, lease duration and start position from its first sync
+ * request. */
+static int init_application(struct leases *t, const Sluice__ApplicationSync *m, uint64_t wall_ms,
+                            const char **err)
 {
-    int code = check_streams(m->streams, m->n_streams, why);
+    int code = check_streams(m->streams, m->n_streams, err);
     if (code != 0) {
         return code;
     }
     if (m->lease_ms != 0 && (m->lease_ms < LEASE_MS_MIN || m->lease_ms > LEASE_MS_MAX)) {
-        return invalid(why, "a lease takes 1 to 600 seconds");
+        return invalid(err, "a lease takes 1 to 600 seconds");
     }
-    code = take_start(t, m->start, wall_ms, why);
+    code = set_start_position(t, m->start, wall_ms, err);
     if (code == 0) {
         t->run = 1;
         t->lease_ms = m->lease_ms != 0 ? m->lease_ms : LEASE_MS;
         leases_set_streams(t, m->streams, m->n_streams);
-        leases_map(t, t->map);
+        leases_set_map(t, t->map);
         t->changed = true;
     }
     return code;
@@ -158,66 +162,69 @@ static bool same_streams(const struct leases *t, const Sluice__ApplicationSync *
     return m->n_streams == 0 || (found == t->n_streams && m->n_streams == t->n_streams);
 }
 
-static void learn_rate(struct lease *l, uint64_t bytes_per_s, uint64_t now_ms)
+static void update_rate(struct application_lease *l, uint64_t bytes_per_s, uint64_t now_ms)
 {
-    if (bytes_per_s == 0 || now_ms < l->granted_ms + SETTLED_MS) {
+    if (bytes_per_s == 0 || now_ms < l->granted_ms + RATE_WARMUP_MS) {
         return;
     }
     bytes_per_s = min_u64(bytes_per_s, UINT32_MAX);
     l->bytes_per_s = l->bytes_per_s == 0 ? bytes_per_s : (l->bytes_per_s * 7 + bytes_per_s + 7) / 8;
 }
 
-static void give_back(struct leases *t, struct lease *l)
+static void release_lease(struct leases *t, struct application_lease *l)
 {
     l->worker = NULL;
-    l->wanted = false;
-    t->stirred = true;
+    l->revoking = false;
+    t->plan_dirty = true;
 }
 
 int leases_sync(struct leases *t, const Sluice__ApplicationSync *m, uint64_t now_ms,
-                uint64_t wall_ms, struct lease_worker **out, const char **why)
+                uint64_t wall_ms, struct lease_worker **out, const char **err)
 {
     size_t len = strlen(m->worker);
     if (len == 0 || len > LEASE_WORKER_MAX) {
-        return invalid(why, "a worker's name has 1 to 128 bytes");
+        return invalid(err, "a worker's name has 1 to 128 bytes");
     }
-    /* Who works already may have begun before the streams were changed. */
+    /* Check only joining workers: a running one may have started before the streams were
+     * changed. */
     if (t->run != 0 && m->run == 0 && !same_streams(t, m)) {
-        return invalid(why,
+        return invalid(err,
                        "the application reads other streams: 'sluice app describe' names them, "
                        "and 'sluice app streams' changes them");
     }
-    int code = t->run == 0 ? begin(t, m, wall_ms, why) : 0;
+    int code = t->run == 0 ? init_application(t, m, wall_ms, err) : 0;
     if (code != 0) {
         return code;
     }
-    struct lease_worker *w = leases_worker(t, m->worker, t->n_workers < LEASE_WORKERS_MAX);
+    struct lease_worker *w = leases_find_worker(t, m->worker, t->n_workers < LEASE_WORKERS_MAX);
     if (w == NULL || t->too_many) {
-        *why = w == NULL ? "the application has 1,000 workers"
+        *err = w == NULL ? "the application has 1,000 workers"
                          : "the streams of the application have more than 20,000 shards";
         return SLUICE_E_LIMIT;
     }
-    t->stirred = t->stirred || !lease_worker_lives(t, w, now_ms) || w->leases_max != m->leases_max;
-    w->heard_ms = now_ms;
-    w->calls++;
+    t->plan_dirty =
+        t->plan_dirty || !lease_worker_is_alive(t, w, now_ms) || w->leases_max != m->leases_max;
+    w->last_seen_ms = now_ms;
+    w->sync_count++;
     w->leases_max = m->leases_max;
-    w->left = w->left || m->leaving; /* an earlier call may come late */
+    w->left = w->left || m->leaving; /* stays set, because an earlier request may arrive late */
     for (size_t i = 0; i < m->n_held; i++) {
         const Sluice__ApplicationSync__Held *h = m->held[i];
         bool named = h->id != NULL && h->id->stream_id.len == 16;
-        struct lease *l = named ? leases_find(t, h->id->stream_id.data, h->id->shard) : NULL;
+        struct application_lease *l =
+            named ? leases_find(t, h->id->stream_id.data, h->id->shard) : NULL;
         if (l != NULL && l->worker == w && l->counter == h->counter) {
-            learn_rate(l, h->bytes_per_s, now_ms);
-            l->listed = w->calls;
+            update_rate(l, h->bytes_per_s, now_ms);
+            l->listed_in_sync = w->sync_count;
             if (h->released) {
-                give_back(t, l);
+                release_lease(t, l);
             }
         }
     }
     for (unsigned i = 0; i < t->n; i++) {
-        struct lease *l = &t->v[i];
+        struct application_lease *l = &t->v[i];
         if (l->worker == w && w->left) {
-            give_back(t, l);
+            release_lease(t, l);
         } else if (l->worker == w && l->run == t->run) {
             l->renewed_ms = now_ms;
         }
@@ -226,33 +233,33 @@ int leases_sync(struct leases *t, const Sluice__ApplicationSync *m, uint64_t now
     return 0;
 }
 
-/* ---- who gets what ---- */
+/* ---- assignment ---- */
 
-/* Leases of the plan, and where they are. */
-struct drawn {
+/* The leases passed to lease_plan(), with the index of each in the lease table. */
+struct lease_plan_input {
     struct plan_lease *leases;
     uint32_t *at;
     unsigned n;
 };
 
-static void draw(struct leases *t, uint64_t now_ms, struct drawn *d)
+static void collect_plan_input(struct leases *t, uint64_t now_ms, struct lease_plan_input *d)
 {
     t->expires_ms = UINT64_MAX;
     for (unsigned i = 0; i < t->n; i++) {
-        struct lease *l = &t->v[i];
+        struct application_lease *l = &t->v[i];
         uint32_t parent;
         bool held = lease_held(t, l, now_ms);
         if (held) {
             t->expires_ms = min_u64(t->expires_ms, l->renewed_ms + t->lease_ms);
         }
-        if (l->in_map == NULL || lease_done(t, l) || lease_waits(t, l, &parent) ||
-            (held && (l->run != t->run || !lease_worker_lives(t, l->worker, now_ms)))) {
-            continue; /* not to be had, or not yet */
+        if (l->in_map == NULL || lease_done(t, l) || lease_waits_for_parent(t, l, &parent) ||
+            (held && (l->run != t->run || !lease_worker_is_alive(t, l->worker, now_ms)))) {
+            continue; /* this lease cannot be assigned now */
         }
         d->at[d->n] = i;
         d->leases[d->n++] = (struct plan_lease){.holder = held ? l->worker->index : LEASE_FREE,
                                                 .bytes_per_s = l->bytes_per_s,
-                                                .wanted = held && l->wanted};
+                                                .revoking = held && l->revoking};
         if (held) {
             l->worker->leases++;
         }
@@ -261,35 +268,35 @@ static void draw(struct leases *t, uint64_t now_ms, struct drawn *d)
 
 void leases_plan(struct leases *t, uint64_t now_ms)
 {
-    if (!t->stirred && now_ms < t->planned_ms + PLAN_MS) {
+    if (!t->plan_dirty && now_ms < t->planned_ms + PLAN_MS) {
         return;
     }
-    t->stirred = false;
+    t->plan_dirty = false;
     t->planned_ms = now_ms;
-    forget_workers(t, now_ms);
+    prune_workers(t, now_ms);
     struct plan_worker *workers = xcalloc(t->n_workers + 1, sizeof *workers);
     struct lease_worker **living = xcalloc(t->n_workers + 1, sizeof *living);
     unsigned n = 0;
     for (unsigned i = 0; i < t->n_workers; i++) {
         struct lease_worker *w = t->workers[i];
         w->leases = 0;
-        if (lease_worker_lives(t, w, now_ms)) {
+        if (lease_worker_is_alive(t, w, now_ms)) {
             w->index = n;
             living[n] = w;
             workers[n++] = (struct plan_worker){.leases_max = w->leases_max};
         }
     }
-    struct drawn d = {.leases = xcalloc(t->n + 1, sizeof *d.leases),
-                      .at = xcalloc(t->n + 1, sizeof *d.at)};
-    draw(t, now_ms, &d);
+    struct lease_plan_input d = {.leases = xcalloc(t->n + 1, sizeof *d.leases),
+                                 .at = xcalloc(t->n + 1, sizeof *d.at)};
+    collect_plan_input(t, now_ms, &d);
     lease_plan(d.leases, d.n, workers, n);
     for (unsigned i = 0; i < d.n; i++) {
-        struct lease *l = &t->v[d.at[i]];
-        l->wanted = d.leases[i].wanted;
+        struct application_lease *l = &t->v[d.at[i]];
+        l->revoking = d.leases[i].revoking;
         l->to = d.leases[i].to != LEASE_FREE ? living[d.leases[i].to] : NULL;
     }
     for (unsigned i = 0; i < n; i++) {
-        living[i]->more = workers[i].leases > living[i]->leases;
+        living[i]->expects_more = workers[i].leases > living[i]->leases;
     }
     free(d.leases);
     free(d.at);
@@ -297,7 +304,8 @@ void leases_plan(struct leases *t, uint64_t now_ms)
     free(workers);
 }
 
-static void grant(struct leases *t, struct lease *l, struct lease_worker *w, uint64_t now_ms)
+static void grant_lease(struct leases *t, struct application_lease *l, struct lease_worker *w,
+                        uint64_t now_ms)
 {
     if (l->run != t->run) {
         l->run = t->run;
@@ -306,22 +314,22 @@ static void grant(struct leases *t, struct lease *l, struct lease_worker *w, uin
         l->sub = 0;
         lease_set_note(t, l, NULL, 0);
     }
-    l->listed = 0;
+    l->listed_in_sync = 0;
     l->counter++;
     l->worker = w;
     l->to = NULL;
     l->renewed_ms = l->granted_ms = now_ms;
     l->map_version = t->map->version;
-    lease_change(t, l);
+    lease_mark_changed(t, l);
 }
 
-unsigned leases_give(struct leases *t, struct lease_worker *w, unsigned n, uint64_t now_ms)
+unsigned leases_grant(struct leases *t, struct lease_worker *w, unsigned n, uint64_t now_ms)
 {
     unsigned given = 0;
     for (unsigned i = 0; i < t->n && given < n && !w->left; i++) {
-        struct lease *l = &t->v[i];
+        struct application_lease *l = &t->v[i];
         if (l->to == w && !lease_held(t, l, now_ms)) {
-            grant(t, l, w, now_ms);
+            grant_lease(t, l, w, now_ms);
             given++;
         }
     }
@@ -331,16 +339,17 @@ unsigned leases_give(struct leases *t, struct lease_worker *w, unsigned n, uint6
 
 uint32_t leases_sync_ms(const struct leases *t, const struct lease_worker *w, uint64_t now_ms)
 {
-    uint64_t ms = t->lease_ms / SYNC_PART;
-    if (t->expires_ms < now_ms + ms) { /* a dead worker's leases are free then */
+    uint64_t ms = t->lease_ms / SYNCS_PER_LEASE;
+    if (t->expires_ms < now_ms + ms) {
+        /* sync just after the next lease expires, to pick up a dead worker's leases */
         ms = t->expires_ms > now_ms ? t->expires_ms - now_ms + 1 : 1;
     }
-    return (uint32_t)(w->more ? min_u64(ms, SOON_MS) : ms);
+    return (uint32_t)(w->expects_more ? min_u64(ms, FAST_SYNC_MS) : ms);
 }
 
-/* ---- how far they are ---- */
+/* ---- checkpoints ---- */
 
-static bool same_checkpoint(const struct lease *l, const Sluice__Checkpoint *c)
+static bool same_checkpoint(const struct application_lease *l, const Sluice__Checkpoint *c)
 {
     return l->started && c->offset == l->offset && c->sub == l->sub && c->ended == l->ended &&
            c->note.len == l->note_len &&
@@ -355,7 +364,7 @@ int leases_checkpoint(struct leases *t, const char *worker, uint64_t run,
         c->note.len > LEASE_NOTE_MAX || (c->ended && c->note.len > 0)) {
         return SLUICE_E_INVALID;
     }
-    struct lease *l = leases_find(t, one->id->stream_id.data, one->id->shard);
+    struct application_lease *l = leases_find(t, one->id->stream_id.data, one->id->shard);
     if (l == NULL || run != t->run || l->run != run || l->counter != one->counter ||
         (l->worker != NULL && strcmp(l->worker->name, worker) != 0)) {
         return SLUICE_E_SUPERSEDED;
@@ -377,14 +386,15 @@ int leases_checkpoint(struct leases *t, const char *worker, uint64_t run,
     lease_set_note(t, l, c->note.data, c->note.len);
     l->checkpoint_ms = wall_ms;
     if (l->ended) {
-        give_back(t, l);
+        release_lease(t, l);
     }
-    lease_change(t, l);
+    lease_mark_changed(t, l);
     return 0;
 }
 
-/* Leases of streams that it does not read any more count, too. */
-static bool has_room(const struct leases *t, char *const *streams, size_t n)
+/* Returns true if adding the shards of `streams` stays within LEASES_MAX. Leases of streams that
+ * are no longer read count too. */
+static bool shards_fit(const struct leases *t, char *const *streams, size_t n)
 {
     size_t shards = t->n;
     for (size_t i = 0; i < n; i++) {
@@ -395,39 +405,39 @@ static bool has_room(const struct leases *t, char *const *streams, size_t n)
     return shards <= LEASES_MAX;
 }
 
-int leases_streams(struct leases *t, char *const *streams, size_t n, const char **why)
+int leases_change_streams(struct leases *t, char *const *streams, size_t n, const char **err)
 {
     if (t->run == 0) {
-        return invalid(why,
+        return invalid(err,
                        "the application has not begun yet: its first worker names its streams");
     }
-    int code = check_streams(streams, n, why);
+    int code = check_streams(streams, n, err);
     for (size_t i = 0; i < n && code == 0; i++) {
         if (cluster_map_stream(t->map, t->account, streams[i]) == NULL) {
-            code = invalid(why, "one of the streams does not exist");
+            code = invalid(err, "one of the streams does not exist");
         }
     }
-    if (code == 0 && has_room(t, streams, n)) {
+    if (code == 0 && shards_fit(t, streams, n)) {
         leases_set_streams(t, streams, n);
-        leases_match(t);
+        leases_match_map(t);
         t->changed = true;
     } else if (code == 0) {
-        *why = "the streams of the application would have more than 20,000 shards";
+        *err = "the streams of the application would have more than 20,000 shards";
         code = SLUICE_E_LIMIT;
     }
     return code;
 }
 
 int leases_reset(struct leases *t, const Sluice__Position *start, uint64_t wall_ms,
-                 const char **why)
+                 const char **err)
 {
     if (t->run == 0) {
-        return invalid(why, "the application has not begun yet: its first worker says where");
+        return invalid(err, "the application has not begun yet: its first worker says where");
     }
-    int code = take_start(t, start, wall_ms, why);
+    int code = set_start_position(t, start, wall_ms, err);
     if (code == 0) {
         t->run++;
-        t->changed = t->stirred = true;
+        t->changed = t->plan_dirty = true;
     }
     return code;
 }

@@ -15,12 +15,12 @@
 
 #include "proto/base.h"
 #include "server/keys/secret.h"
-#include "storage/kept.h"
+#include "storage/reserve_file.h"
 
 enum {
     PATH_BYTES = 1200, READ_MAX = 2 * AUDIT_FILE_MAX,
     ROOM = 1 << 20, /* with less on the disk only changes that free some are written, with less than twice as much no other begins */
-    KEPT = 256 << 10, KEPT_LEAST = KEPT / 4, BESIDE = 16 << 10 /* of the kept file (storage/kept.h), whose room they have; beside the lines: the file system's own */
+    KEPT = 256 << 10, KEPT_LEAST = KEPT / 4, BESIDE = 16 << 10 /* of the kept file (storage/reserve_file.h), whose room they have; beside the lines: the file system's own */
 };
 
 struct old_file { uint64_t first, bytes; };
@@ -65,13 +65,13 @@ bool audit_files_spare(const struct audit_files *f) { return f->kept >= KEPT_LEA
 static void look_at_room(struct audit_files *f, uint64_t *room)
 {
     char path[PATH_BYTES];
-    path_of(f, KEPT_NAME, path);
+    path_of(f, RESERVE_FILE_NAME, path);
     *room = UINT64_MAX;
     env_disk_free(f->env, f->folder, room);
     f->full = *room < 2 * ROOM;
     if (*room >= 4 * ROOM && f->kept < KEPT) {
-        kept_add(f->env, path, KEPT - f->kept);
-        f->kept = kept_bytes(f->env, path);
+        reserve_file_grow(f->env, path, KEPT - f->kept);
+        f->kept = reserve_file_bytes(f->env, path);
     }
 }
 
@@ -86,8 +86,8 @@ static bool kept_room(struct audit_files *f, const struct audit_record *r, uint6
     }
     if (room < need) {
         char path[PATH_BYTES];
-        path_of(f, KEPT_NAME, path);
-        f->kept = kept_give(f->env, path, need);
+        path_of(f, RESERVE_FILE_NAME, path);
+        f->kept = reserve_file_release(f->env, path, need);
     }
     return true;
 }
@@ -536,8 +536,8 @@ int audit_files_open(struct audit_files **out, const struct audit_options *o, ch
     }
     uint64_t room;
     char path[PATH_BYTES];
-    path_of(f, KEPT_NAME, path);
-    f->kept = kept_bytes(f->env, path);
+    path_of(f, RESERVE_FILE_NAME, path);
+    f->kept = reserve_file_bytes(f->env, path);
     look_at_room(f, &room);
     *out = f;
     return 0;

@@ -7,7 +7,8 @@
 
 #include "proto/base.h"
 
-enum { WINDOW = 15, GZIP = 16 }; /* zlib's words for the largest window, and for the format */
+/* zlib's windowBits: the largest window, and the flag for the gzip format */
+enum { WINDOW = 15, GZIP = 16 };
 
 char *aws_gunzip(const void *p, size_t n, size_t max, size_t *out_n)
 {

@@ -5,7 +5,7 @@
 #include "proto/utf8.h"
 #include "server/aws/aws_canonical.h"
 
-/* ---- the operation ---- */
+/* ---- routing ---- */
 
 static struct aws_text path_of(struct aws_text target)
 {
@@ -17,8 +17,8 @@ static struct aws_text path_of(struct aws_text target)
     return (struct aws_text){target.p, n};
 }
 
-/* Takes the next segment, "/functions", off the path. */
-static struct aws_text segment_take(struct aws_text *path)
+/* Removes the next segment, such as "/functions", from the path and returns it. */
+static struct aws_text pop_segment(struct aws_text *path)
 {
     const char *slash = path->n > 1 ? memchr(path->p + 1, '/', path->n - 1) : NULL;
     struct aws_text segment = {path->p, slash != NULL ? (size_t)(slash - path->p) : path->n};
@@ -27,12 +27,13 @@ static struct aws_text segment_take(struct aws_text *path)
     return segment;
 }
 
-/* The path's segment at the member in braces; with name NULL: does the path fit at all? Then it is not {NULL, 0}. */
-static struct aws_text segment_of(const char *route, struct aws_text path, const char *name)
+/* Matches a path against a route and returns the segment bound to {name}. If `name` is NULL,
+ * returns the whole path. Returns {NULL, 0} if there is no match. */
+static struct aws_text match_route(const char *route, struct aws_text path, const char *name)
 {
     struct aws_text pattern = {route, strlen(route)}, found = path;
     while (pattern.n > 0 && path.n > 0) {
-        struct aws_text want = segment_take(&pattern), is = segment_take(&path);
+        struct aws_text want = pop_segment(&pattern), is = pop_segment(&path);
         bool member = want.p[1] == '{';
         if (member ? is.n < 2 : is.n != want.n || memcmp(is.p, want.p, is.n) != 0) {
             return (struct aws_text){NULL, 0};
@@ -45,7 +46,7 @@ static struct aws_text segment_of(const char *route, struct aws_text path, const
     return pattern.n == 0 && path.n == 0 && name == NULL ? found : (struct aws_text){NULL, 0};
 }
 
-/* Does the query have the pair "List=ALL"? */
+/* Returns true if the query string contains `pair`, such as "List=ALL". */
 static bool query_has(struct aws_text target, const char *pair)
 {
     const char *question = memchr(target.p, '?', target.n);
@@ -60,7 +61,7 @@ int aws_rest_find(const struct aws_request *r)
     for (unsigned i = 0; i < aws_lambda.n; i++) {
         const struct aws_route *route = &aws_lambda.routes[i];
         if (!aws_text_is(r->method, route->method) ||
-            segment_of(route->path, path, NULL).p == NULL) {
+            match_route(route->path, path, NULL).p == NULL) {
             continue;
         }
         if (route->query[0] == '\0') {
@@ -72,9 +73,9 @@ int aws_rest_find(const struct aws_request *r)
     return found;
 }
 
-/* ---- its input ---- */
+/* ---- input ---- */
 
-struct reader {
+struct rest_decoder {
     const struct aws_request *r;
     const struct aws_route *route;
     struct aws_query *query;
@@ -91,13 +92,14 @@ static struct aws_value *member_at(struct aws_value *root, enum aws_member_id id
             return &root->list.v[i];
         }
     }
-    sluice_assert(!"a place for each member"); /* make_model has written both */
+    /* make_model generates the routes and the shapes together */
+    sluice_assert(!"a place for each member");
     return NULL;
 }
 
-/* A text as its shape wants it. */
-static enum aws_decoded take(struct aws_text text, const struct aws_shape *shape,
-                             struct aws_value *out, const char **message)
+/* Converts a string from the path, query string or a header to a value of the given shape. */
+static enum aws_decoded decode_scalar(struct aws_text text, const struct aws_shape *shape,
+                                      struct aws_value *out, const char **message)
 {
     if (!utf8_valid(text.p, text.n)) {
         return AWS_UNPARSABLE;
@@ -124,10 +126,11 @@ static enum aws_decoded take(struct aws_text text, const struct aws_shape *shape
     return AWS_DECODED;
 }
 
-/* All parameters of that name: a list has one for each entry, of others the first counts. */
-static enum aws_decoded take_query(const struct reader *d, const char *name,
-                                   const struct aws_shape *shape, struct aws_value *out,
-                                   const char **message)
+/* Decodes the query parameters called `name`. A list takes one entry from each; other shapes use
+ * the first. */
+static enum aws_decoded decode_query_member(const struct rest_decoder *d, const char *name,
+                                            const struct aws_shape *shape, struct aws_value *out,
+                                            const char **message)
 {
     bool list = shape->type == AWS_LIST;
     struct aws_value *entries = list ? arena_alloc(d->arena, d->query->n * sizeof *entries) : NULL;
@@ -138,34 +141,36 @@ static enum aws_decoded take_query(const struct reader *d, const char *name,
             continue;
         }
         if (!list) {
-            return take(value, shape, out, message);
+            return decode_scalar(value, shape, out, message);
         }
         out->shape = shape;
         out->list.v = entries;
-        rc = take(value, shape->item, &entries[out->list.n++], message);
+        rc = decode_scalar(value, shape->item, &entries[out->list.n++], message);
         out->list.given = out->list.n;
     }
     return rc;
 }
 
-static enum aws_decoded take_place(const struct reader *d, const struct aws_place *place,
-                                   struct aws_value *root, const char **message)
+static enum aws_decoded decode_bound_member(const struct rest_decoder *d,
+                                            const struct aws_place *place, struct aws_value *root,
+                                            const char **message)
 {
     const struct aws_shape *shape;
     struct aws_value *out = member_at(root, place->id, &shape);
-    *out = (struct aws_value){.shape = NULL}; /* in the body it says nothing */
+    /* ignore any value that the body has for this member */
+    *out = (struct aws_value){.shape = NULL};
     struct aws_text text;
     switch (place->in) {
     case AWS_IN_PATH:
-        return aws_percent_decode(segment_of(d->route->path, path_of(d->r->target), place->name),
+        return aws_percent_decode(match_route(d->route->path, path_of(d->r->target), place->name),
                                   d->arena, &text)
-                   ? take(text, shape, out, message)
+                   ? decode_scalar(text, shape, out, message)
                    : AWS_UNPARSABLE;
     case AWS_IN_QUERY:
-        return take_query(d, place->name, shape, out, message);
+        return decode_query_member(d, place->name, shape, out, message);
     case AWS_IN_HEADER:
         text = aws_request_header(d->r, place->name);
-        return text.p != NULL ? take(text, shape, out, message) : AWS_DECODED;
+        return text.p != NULL ? decode_scalar(text, shape, out, message) : AWS_DECODED;
     case AWS_IN_WHOLE_BODY:
         out->shape = shape;
         out->text = d->body;
@@ -174,7 +179,7 @@ static enum aws_decoded take_place(const struct reader *d, const struct aws_plac
     return AWS_DECODED;
 }
 
-static bool whole_body(const struct aws_route *route)
+static bool takes_raw_body(const struct aws_route *route)
 {
     for (unsigned i = 0; i < route->n_places; i++) {
         if (route->places[i].in == AWS_IN_WHOLE_BODY) {
@@ -190,12 +195,12 @@ static const struct aws_route *route_of(enum aws_op op)
     return &s->routes[op - s->first];
 }
 
-enum aws_decoded aws_rest_body(enum aws_op op, void *body, size_t n, struct arena *arena,
-                               struct aws_value **root, const char **message)
+enum aws_decoded aws_rest_decode_body(enum aws_op op, void *body, size_t n, struct arena *arena,
+                                      struct aws_value **root, const char **message)
 {
     const struct aws_shape *input = aws_operation(op)->input;
     char none[] = "{}";
-    bool read = n > 0 && !whole_body(route_of(op));
+    bool read = n > 0 && !takes_raw_body(route_of(op));
     *root = NULL;
     *message = NULL;
     return input == NULL ? AWS_DECODED
@@ -203,26 +208,27 @@ enum aws_decoded aws_rest_body(enum aws_op op, void *body, size_t n, struct aren
                                               read ? n : strlen(none), arena, root, message);
 }
 
-enum aws_decoded aws_rest_head(const struct aws_request *r, enum aws_op op, struct aws_text body,
-                               struct arena *arena, struct aws_value *root,
-                               const struct aws_value **value, const char **message)
+enum aws_decoded aws_rest_decode_head(const struct aws_request *r, enum aws_op op,
+                                      struct aws_text body, struct arena *arena,
+                                      struct aws_value *root, const struct aws_value **value,
+                                      const char **message)
 {
     *value = NULL;
     *message = NULL;
-    if (root == NULL) { /* we do not have the operation */
+    if (root == NULL) { /* the operation is not implemented */
         return AWS_DECODED;
     }
-    struct reader d = {.r = r,
-                       .route = route_of(op),
-                       .query = arena_alloc(arena, sizeof *d.query),
-                       .arena = arena,
-                       .body = body};
+    struct rest_decoder d = {.r = r,
+                             .route = route_of(op),
+                             .query = arena_alloc(arena, sizeof *d.query),
+                             .arena = arena,
+                             .body = body};
     if (d.query == NULL) {
         return AWS_NO_MEMORY;
     }
     enum aws_decoded rc = aws_query_parse(r->target, arena, d.query) ? AWS_DECODED : AWS_UNPARSABLE;
     for (unsigned i = 0; i < d.route->n_places && rc == AWS_DECODED; i++) {
-        rc = take_place(&d, &d.route->places[i], root, message);
+        rc = decode_bound_member(&d, &d.route->places[i], root, message);
     }
     if (rc == AWS_DECODED && (*message = aws_validate(root, arena)) != NULL) {
         rc = AWS_INVALID;
@@ -237,8 +243,8 @@ enum aws_decoded aws_rest_decode(const struct aws_request *r, enum aws_op op, vo
 {
     struct aws_value *root;
     *value = NULL;
-    enum aws_decoded rc = aws_rest_body(op, body, n, arena, &root, message);
-    return rc == AWS_DECODED
-               ? aws_rest_head(r, op, (struct aws_text){body, n}, arena, root, value, message)
-               : rc;
+    enum aws_decoded rc = aws_rest_decode_body(op, body, n, arena, &root, message);
+    return rc == AWS_DECODED ? aws_rest_decode_head(r, op, (struct aws_text){body, n}, arena, root,
+                                                    value, message)
+                             : rc;
 }

@@ -1,5 +1,5 @@
-/* Requests of the native protocol, by their names. Each is sent on behalf of the caller: to the
- * controller, to a shard, or to a worker. */
+/* Serves requests of the native protocol by name. Each is sent on behalf of the caller to the
+ * controller, a shard or a worker. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,19 +28,19 @@ struct api_call {
     struct console_call *call;
     uint8_t kind;
     ProtobufCMessage *message;
-    bool changes_shard;           /* the audit log records it */
-    struct lane_control *control; /* under way; */
-    struct work_call *work;       /* so is this */
+    bool changes_shard; /* the request changes a shard, so it is written to the audit log */
+    struct lane_control *control; /* the controller request in flight, or NULL */
+    struct work_call *work;       /* the worker request in flight, or NULL */
 };
 
-static void end(void *work)
+static void api_call_free(void *arg)
 {
-    struct api_call *a = work;
+    struct api_call *a = arg;
     if (a->control != NULL) {
         lane_control_forget(a->control);
     }
     if (a->work != NULL) {
-        work_forget(a->work);
+        work_cancel(a->work);
     }
     if (a->message != NULL) {
         protobuf_c_message_free_unpacked(a->message, NULL);
@@ -48,7 +48,7 @@ static void end(void *work)
     free(a);
 }
 
-/* Those of workers and of the client library have no use for people. */
+/* Requests that only workers and the client library use are not offered. */
 bool console_serves(uint8_t kind)
 {
     const struct request_info *i = request_info(kind);
@@ -56,13 +56,14 @@ bool console_serves(uint8_t kind)
            kind != FRAME_WORK_DONE && kind != FRAME_JOB_TASK;
 }
 
-/* What a read-only console refuses: also calls of functions, which do what they like. */
-static bool changes(uint8_t kind)
+/* Returns true for the requests that a read-only console refuses. This includes Invoke, because a
+ * function can do anything. */
+static bool may_change_state(uint8_t kind)
 {
     return kind == FRAME_INVOKE || request_info(kind)->effect == REQUEST_CHANGES;
 }
 
-static uint8_t kind_of(const char *name)
+static uint8_t request_kind_by_name(const char *name)
 {
     for (unsigned kind = 2; kind < FRAME_CLIENT_LAST + 2u; kind += 2) {
         if (console_serves((uint8_t)kind) &&
@@ -73,8 +74,8 @@ static uint8_t kind_of(const char *name)
     return 0;
 }
 
-/* An empty account is the caller's, and an empty request_id a new one. */
-static void complete(const struct console_call *k, ProtobufCMessage *m)
+/* Sets an empty `account` to the caller's account, and an empty `request_id` to a random one. */
+static void fill_defaults(const struct console_call *k, ProtobufCMessage *m)
 {
     const struct settings *s = &k->console->lane->node->settings;
     const ProtobufCFieldDescriptor *f =
@@ -95,9 +96,9 @@ static void complete(const struct console_call *k, ProtobufCMessage *m)
     }
 }
 
-/* ---- by the controller ---- */
+/* ---- requests to the controller ---- */
 
-static void controlled(void *arg, uint8_t kind, const void *message, size_t len)
+static void on_controller_reply(void *arg, uint8_t kind, const void *message, size_t len)
 {
     struct api_call *a = arg;
     struct console_call *k = a->call;
@@ -124,22 +125,23 @@ static void controlled(void *arg, uint8_t kind, const void *message, size_t len)
     }
 }
 
-static void control(struct api_call *a)
+static void send_to_controller(struct api_call *a)
 {
     struct console_call *k = a->call;
     size_t n = protobuf_c_message_get_packed_size(a->message);
     uint8_t *packed = xmalloc(n + 1);
     protobuf_c_message_pack(a->message, packed);
     a->control = lane_control(k->console->lane, a->kind, packed, n,
-                              &(struct control_as){.caller = &k->caller}, controlled, a);
-    explicit_bzero(packed, n); /* secrets of connections and users go this way */
+                              &(struct control_as){.caller = &k->caller}, on_controller_reply, a);
+    explicit_bzero(packed, n); /* the message may contain secrets of connections and users */
     free(packed);
 }
 
-/* ---- by a client ---- */
+/* ---- requests through a client ---- */
 
-/* With what came beside the message, as a text. */
-static void reply(struct console_call *k, const ProtobufCMessage *m, const void *payload, size_t n)
+/* Sends the reply message as JSON, with its payload, if any, as the string "payload". */
+static void reply_with_payload(struct console_call *k, const ProtobufCMessage *m,
+                               const void *payload, size_t n)
 {
     json_t *j = m != NULL ? message_to_json(m) : json_object();
     if (n > 0) {
@@ -149,7 +151,7 @@ static void reply(struct console_call *k, const ProtobufCMessage *m, const void 
     console_reply(k, j);
 }
 
-static void called(const struct sluice_result *r, void *user)
+static void on_client_reply(const struct sluice_result *r, void *user)
 {
     struct api_call *a = user;
     struct console_call *k = a->call;
@@ -163,56 +165,58 @@ static void called(const struct sluice_result *r, void *user)
     if (r->code != 0) {
         console_fail(k, r->code, r->message, r->hint);
     } else {
-        reply(k, r->reply, r->payload, r->payload_len);
+        reply_with_payload(k, r->reply, r->payload, r->payload_len);
     }
     console_release(k);
 }
 
-/* By what this node knows. 0, or why he may not. s: whose shard it is about, if it is about one. */
-static int decide(const struct console_call *k, uint8_t kind, const ProtobufCMessage *m,
-                  const struct map_stream *s, struct rights_asked *asked, char why[ERR_MAX])
+/* Authorizes a request against this node's copy of the policies. `s` is the stream for a request to
+ * a shard. Returns 0, or an error code with the reason in `err`. */
+static int authorize_locally(const struct console_call *k, uint8_t kind, const ProtobufCMessage *m,
+                             const struct map_stream *s, struct rights_asked *asked,
+                             char err[ERR_MAX])
 {
     const struct rights rights = lane_rights(k->console->lane);
     if (k->caller.kind != CALLER_USER) {
         return 0;
     }
     if (request_info(kind)->right == REQUEST_RIGHT_SHARD) {
-        return rights_shard(&rights, &k->caller, kind, s, 0, NULL, asked, why);
+        return rights_shard(&rights, &k->caller, kind, s, 0, NULL, asked, err);
     }
     size_t n = protobuf_c_message_get_packed_size(m);
     uint8_t *packed = xmalloc(n + 1);
     protobuf_c_message_pack(m, packed);
-    int code = rights_message(&rights, &k->caller, kind, packed, n, asked, why);
+    int code = rights_message(&rights, &k->caller, kind, packed, n, asked, err);
     free(packed);
     return code;
 }
 
-/* ---- by a worker ---- */
+/* ---- requests to a worker ---- */
 
-static void worked(void *arg, struct work_result *r)
+static void on_work_result(void *arg, struct work_result *r)
 {
     struct api_call *a = arg;
     a->work = NULL;
     if (r->code != 0) {
-        console_fail(a->call, r->code, r->why, NULL);
+        console_fail(a->call, r->code, r->err, NULL);
     } else {
-        reply(a->call, r->statement != NULL ? &r->statement->base : &r->invoke->base, r->payload,
-              r->len);
+        reply_with_payload(a->call, r->statement != NULL ? &r->statement->base : &r->invoke->base,
+                           r->payload, r->len);
     }
 }
 
-/* Statements are run, and functions called, with the caller's own rights. */
-static void work(struct api_call *a, const char *payload)
+/* Passes a statement or function call to a worker, which runs it with the caller's permissions. */
+static void send_to_worker(struct api_call *a, const char *payload)
 {
     struct console_call *k = a->call;
-    struct work_wanted w = {.caller = &k->caller, .len = strlen(payload)};
+    struct work_request w = {.caller = &k->caller, .len = strlen(payload)};
     if (a->kind == FRAME_STATEMENT) {
         w.statement = (const Sluice__Statement *)a->message;
     } else {
         w.invoke = (const Sluice__Invoke *)a->message;
         w.payload = xstrdup(payload);
     }
-    a->work = work_wants(k->console->lane, &w, worked, a);
+    a->work = work_submit(k->console->lane, &w, on_work_result, a);
 }
 
 /* ---- by this node ---- */
@@ -223,7 +227,7 @@ static void reply_job_status(void *arg, int code, const Sluice__JobStatusReply *
     if (code != 0) {
         console_fail(k, code, NULL, NULL);
     } else {
-        reply(k, &statuses->base, NULL, 0);
+        reply_with_payload(k, &statuses->base, NULL, 0);
     }
     console_release(k);
 }
@@ -276,7 +280,8 @@ static bool shard_request_allowed(struct api_call *a, const char *stream)
     return s != NULL;
 }
 
-static void call(struct api_call *a, const char *stream, uint32_t shard, const char *payload)
+static void send_by_client(struct api_call *a, const char *stream, uint32_t shard,
+                           const char *payload)
 {
     struct console_call *k = a->call;
     if (request_info(a->kind)->right != REQUEST_RIGHT_SHARD) {
@@ -294,44 +299,45 @@ static void call(struct api_call *a, const char *stream, uint32_t shard, const c
                                           .payload = payload,
                                           .payload_len = strlen(payload)};
     console_hold(k);
-    int code = front_call(client, a->kind, a->message, &o, called, a);
+    int code = front_call(client, a->kind, a->message, &o, on_client_reply, a);
     if (code != 0) {
         console_fail(k, code, NULL, NULL);
         console_release(k);
     }
 }
 
-static bool has(const struct console_call *k, const char *name)
+static bool input_has(const struct console_call *k, const char *name)
 {
     const json_t *v = json_object_get(k->input, name);
     return v != NULL && !json_is_null(v);
 }
 
-/* A message in which nobody says what to change asks for the first of its kinds, and a split without a shard for that of
- * shard 0. People leave things out by mistake. False: answered. */
-static bool says_what(struct console_call *k, uint8_t kind, const ProtobufCMessage *m)
+/* Rejects a change that omits "kind" or "change", and a split or merge that omits "shard". Protobuf
+ * would default them to the first enum value or shard 0, which is rarely intended. Returns false if
+ * the call has failed. */
+static bool check_required_fields(struct console_call *k, uint8_t kind, const ProtobufCMessage *m)
 {
     static const char *const names[] = {"kind", "change"};
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     for (size_t i = 0; i < ARRAY_LEN(names) && request_info(kind)->effect == REQUEST_CHANGES; i++) {
         const ProtobufCFieldDescriptor *f =
             protobuf_c_message_descriptor_get_field_by_name(m->descriptor, names[i]);
-        if (f == NULL || f->type != PROTOBUF_C_TYPE_ENUM || has(k, names[i])) {
+        if (f == NULL || f->type != PROTOBUF_C_TYPE_ENUM || input_has(k, names[i])) {
             continue;
         }
         const ProtobufCEnumDescriptor *e = f->descriptor;
-        size_t n = (size_t)snprintf(why, sizeof why, "'%s' is missing: ", names[i]);
-        for (unsigned v = 0; v < e->n_values && n < sizeof why; v++) {
-            n += (size_t)snprintf(why + n, sizeof why - n, "%s%s",
+        size_t n = (size_t)snprintf(err, sizeof err, "'%s' is missing: ", names[i]);
+        for (unsigned v = 0; v < e->n_values && n < sizeof err; v++) {
+            n += (size_t)snprintf(err + n, sizeof err - n, "%s%s",
                                   v == 0                ? ""
                                   : v + 1 < e->n_values ? ", "
                                                         : " or ",
                                   e->values[v].name);
         }
-        console_fail(k, SLUICE_E_INVALID, why, NULL);
+        console_fail(k, SLUICE_E_INVALID, err, NULL);
         return false;
     }
-    if (kind == FRAME_STREAM_RESHARD && !has(k, "shard") &&
+    if (kind == FRAME_STREAM_RESHARD && !input_has(k, "shard") &&
         ((const Sluice__StreamReshard *)m)->kind != SLUICE__STREAM_RESHARD__KIND__COUNT) {
         console_fail(k, SLUICE_E_INVALID, "'shard' is missing", NULL);
         return false;
@@ -341,30 +347,31 @@ static bool says_what(struct console_call *k, uint8_t kind, const ProtobufCMessa
 
 void api_request(struct console_call *k, const char *name)
 {
-    char why[ERR_MAX];
-    uint8_t kind = kind_of(name);
+    char err[ERR_MAX];
+    uint8_t kind = request_kind_by_name(name);
     const struct request_info *i = request_info(kind);
     if (i == NULL) {
         console_fail(k, SLUICE_E_NOT_FOUND, "there is no such request",
                      "the manual's page api.md lists them");
         return;
     }
-    if (k->console->read_only && changes(kind)) {
+    if (k->console->read_only && may_change_state(kind)) {
         console_fail(k, SLUICE_E_DENIED, "the console of this node is read-only",
                      "the setting console says so; the command line can do it");
         return;
     }
-    /* What goes beside the message; where nothing does, it is refused with the message. */
-    const bool called = !i->control && kind != FRAME_STATEMENT && kind != FRAME_JOB_STATUS;
+    /* "stream" and "payload" travel outside the message. For requests that take neither, they stay
+     * in the input and are rejected as unknown fields. */
+    const bool via_client = !i->control && kind != FRAME_STATEMENT && kind != FRAME_JOB_STATUS;
     json_t *stream = json_incref(json_object_get(k->input, "stream")),
            *payload = json_incref(json_object_get(k->input, "payload"));
-    if (called && (json_is_string(stream) || json_is_null(stream)) && kind != FRAME_INVOKE &&
+    if (via_client && (json_is_string(stream) || json_is_null(stream)) && kind != FRAME_INVOKE &&
         protobuf_c_message_descriptor_get_field_by_name(i->message, "stream") == NULL) {
         json_object_del(k->input, "stream");
     }
-    if (called && (json_is_string(payload) || json_is_null(payload))) {
+    if (via_client && (json_is_string(payload) || json_is_null(payload))) {
         json_object_del(k->input, "payload");
-    } else if (called && payload != NULL) {
+    } else if (via_client && payload != NULL) {
         json_decref(stream);
         json_decref(payload);
         console_fail(k, SLUICE_E_INVALID, "'payload' must be a text", NULL);
@@ -373,22 +380,22 @@ void api_request(struct console_call *k, const char *name)
     struct api_call *a = xcalloc(1, sizeof *a);
     *a = (struct api_call){.call = k, .kind = kind};
     k->work = a;
-    k->end = end;
-    a->message = message_from_json(i->message, k->input, why);
+    k->end = api_call_free;
+    a->message = message_from_json(i->message, k->input, err);
     if (a->message == NULL) {
-        console_fail(k, SLUICE_E_INVALID, why, NULL);
-    } else if (says_what(k, kind, a->message)) {
-        complete(k, a->message);
+        console_fail(k, SLUICE_E_INVALID, err, NULL);
+    } else if (check_required_fields(k, kind, a->message)) {
+        fill_defaults(k, a->message);
         if (i->control) {
-            control(a);
+            send_to_controller(a);
         } else if (kind == FRAME_JOB_STATUS) {
             request_job_status_here(a);
         } else if (kind == FRAME_STATEMENT || kind == FRAME_INVOKE) {
-            work(a, json_is_string(payload) ? json_string_value(payload) : "");
+            send_to_worker(a, json_is_string(payload) ? json_string_value(payload) : "");
         } else {
-            call(a, json_is_string(stream) ? json_string_value(stream) : "",
-                 (uint32_t)console_number(k, "shard", 0),
-                 json_is_string(payload) ? json_string_value(payload) : "");
+            send_by_client(a, json_is_string(stream) ? json_string_value(stream) : "",
+                           (uint32_t)console_number(k, "shard", 0),
+                           json_is_string(payload) ? json_string_value(payload) : "");
         }
     }
     json_decref(stream);
@@ -397,34 +404,35 @@ void api_request(struct console_call *k, const char *name)
 
 void job_kinds_request(struct console_call *k)
 {
-    if (console_takes(k, NULL, 0)) {
+    if (console_check_input(k, NULL, 0)) {
         console_reply(k, job_kinds_to_json());
     }
 }
 
-/* ---- what would be allowed ---- */
+/* ---- permission queries ---- */
 
-/* {"request": NAME, "message": {...}}, or with "stream" if it is about a shard. */
-static bool would(const struct console_call *k, json_t *ask)
+/* Returns true if the caller may send the request that `ask` describes: {"request": NAME,
+ * "message": {...}}, or with "stream" instead of "message" for a request to a shard. */
+static bool request_is_allowed(const struct console_call *k, json_t *ask)
 {
     const char *name = json_string_value(json_object_get(ask, "request")),
                *stream = json_string_value(json_object_get(ask, "stream"));
     uint8_t kind = name == NULL                   ? 0
                    : strcmp(name, "put") == 0     ? FRAME_PUT
                    : strcmp(name, "records") == 0 ? FRAME_FETCH
-                                                  : kind_of(name);
+                                                  : request_kind_by_name(name);
     const struct request_info *i = request_info(kind);
     const struct cluster_map *map = k->console->lane->map;
     struct rights_asked asked = {0};
-    char why[ERR_MAX] = "", wrong[ERR_MAX];
-    if (i == NULL || (k->console->read_only && changes(kind))) {
+    char err[ERR_MAX] = "", wrong[ERR_MAX];
+    if (i == NULL || (k->console->read_only && may_change_state(kind))) {
         return false;
     }
     if (i->right == REQUEST_RIGHT_SHARD) {
         const struct map_stream *s = map != NULL && stream != NULL
                                          ? cluster_map_stream(map, console_account(k), stream)
                                          : NULL;
-        return s != NULL && decide(k, kind, NULL, s, &asked, why) == 0;
+        return s != NULL && authorize_locally(k, kind, NULL, s, &asked, err) == 0;
     }
     json_t *message = json_object_get(ask, "message"), *none = json_object();
     ProtobufCMessage *m = message_from_json(i->message, message != NULL ? message : none, wrong);
@@ -432,8 +440,8 @@ static bool would(const struct console_call *k, json_t *ask)
     if (m == NULL) {
         return false;
     }
-    complete(k, m);
-    bool yes = decide(k, kind, m, NULL, &asked, why) == 0;
+    fill_defaults(k, m);
+    bool yes = authorize_locally(k, kind, m, NULL, &asked, err) == 0;
     protobuf_c_message_free_unpacked(m, NULL);
     return yes;
 }
@@ -444,8 +452,8 @@ void may_request(struct console_call *k)
                                        of_each[] = {{"request", CONSOLE_TEXT, 0, 0},
                                                     {"stream", CONSOLE_TEXT, 0, 0},
                                                     {"message", CONSOLE_ANY, 0, 0}};
-    char why[ERR_MAX];
-    if (!console_takes(k, members, ARRAY_LEN(members))) {
+    char err[ERR_MAX];
+    if (!console_check_input(k, members, ARRAY_LEN(members))) {
         return;
     }
     const json_t *asks = json_object_get(k->input, "asks");
@@ -456,12 +464,12 @@ void may_request(struct console_call *k)
         return;
     }
     for (size_t i = 0; i < json_array_size(asks); i++) {
-        if (!console_fits(json_array_get(asks, i), of_each, ARRAY_LEN(of_each), why)) {
+        if (!console_check_object(json_array_get(asks, i), of_each, ARRAY_LEN(of_each), err)) {
             json_decref(may);
-            console_fail(k, SLUICE_E_INVALID, why, NULL);
+            console_fail(k, SLUICE_E_INVALID, err, NULL);
             return;
         }
-        json_array_append_new(may, json_boolean(would(k, json_array_get(asks, i))));
+        json_array_append_new(may, json_boolean(request_is_allowed(k, json_array_get(asks, i))));
     }
     console_reply(k, json_pack("{s:o}", "may", may));
 }

@@ -15,44 +15,46 @@
 #include "server/native/connection.h"
 #include "server/state/cluster_map.h"
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-/* Nothing is loaded from anywhere else, and no other page may show this one or send its forms here. */
-#define SAFE(name, value) \
+/* Security headers of every response: the page loads nothing from other origins, cannot be framed,
+ * and submits forms only to itself. */
+#define HEADER(name, value) \
     { \
         {name, sizeof name - 1}, \
         { \
             value, sizeof value - 1 \
         } \
     }
-static const struct http_header safe[] = {
-    SAFE("Content-Security-Policy",
-         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
-         "connect-src 'self'; font-src 'self'; base-uri 'none'; form-action 'self'; "
-         "frame-ancestors 'none'"),
-    SAFE("X-Content-Type-Options", "nosniff"),
-    SAFE("Referrer-Policy", "no-referrer"),
-    SAFE("X-Frame-Options", "DENY"),
+static const struct http_header security_headers[] = {
+    HEADER("Content-Security-Policy",
+           "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
+           "connect-src 'self'; font-src 'self'; base-uri 'none'; form-action 'self'; "
+           "frame-ancestors 'none'"),
+    HEADER("X-Content-Type-Options", "nosniff"),
+    HEADER("Referrer-Policy", "no-referrer"),
+    HEADER("X-Frame-Options", "DENY"),
 };
-#undef SAFE
+#undef HEADER
 
-static void answer(struct http_request *r, int status, const struct http_header *more, unsigned n,
-                   const struct http_bytes *body)
+static void send_response(struct http_request *r, int status, const struct http_header *more,
+                          unsigned n, const struct http_bytes *body)
 {
-    struct http_header all[ARRAY_LEN(safe) + 8];
-    memcpy(all, safe, sizeof safe);
-    memcpy(all + ARRAY_LEN(safe), more, n * sizeof *more);
+    struct http_header all[ARRAY_LEN(security_headers) + 8];
+    memcpy(all, security_headers, sizeof security_headers);
+    memcpy(all + ARRAY_LEN(security_headers), more, n * sizeof *more);
     http_answer(r,
-                &(struct http_answer_head){
-                    .status = status, .headers = all, .n_headers = (unsigned)ARRAY_LEN(safe) + n},
+                &(struct http_answer_head){.status = status,
+                                           .headers = all,
+                                           .n_headers = (unsigned)ARRAY_LEN(security_headers) + n},
                 body);
 }
 
-static void answer_json(struct http_request *r, int status, json_t *j, const char *cookie)
+static void send_json(struct http_request *r, int status, json_t *j, const char *cookie)
 {
     char *text = j != NULL ? json_dumps(j, JSON_COMPACT) : NULL;
     json_decref(j);
-    if (text == NULL) { /* a text in it is no UTF-8 */
+    if (text == NULL) { /* a string in the value is not valid UTF-8 */
         http_answer_text(r, 500, "text/plain; charset=utf-8",
                          "the answer cannot be told in JSON\n");
         return;
@@ -63,13 +65,13 @@ static void answer_json(struct http_request *r, int status, json_t *j, const cha
         {http_view_of("Set-Cookie"), http_view_of(cookie != NULL ? cookie : "")},
     };
     struct iovec iov = {.iov_base = text, .iov_len = strlen(text)};
-    answer(r, status, more, cookie != NULL ? 3 : 2,
-           &(struct http_bytes){.iov = &iov, .n_iov = 1, .release = free, .arg = text});
+    send_response(r, status, more, cookie != NULL ? 3 : 2,
+                  &(struct http_bytes){.iov = &iov, .n_iov = 1, .release = free, .arg = text});
 }
 
 /* ---- calls ---- */
 
-static void console_end(struct console *c)
+static void free_if_closed(struct console *c)
 {
     if (c->closing == 0 || c->n_calls > 0 || c->clients != NULL) {
         return;
@@ -102,11 +104,12 @@ void console_release(struct console_call *k)
     json_decref(k->input);
     free(k);
     c->n_calls--;
-    console_end(c);
+    free_if_closed(c);
 }
 
-/* The answer ends what the request itself holds. */
-static struct http_request *ended(struct console_call *k)
+/* Detaches the HTTP request from the call and returns it. Returns NULL if a response was already
+ * sent or the client has disconnected. */
+static struct http_request *detach_http_request(struct console_call *k)
 {
     struct http_request *r = k->http;
     k->http = NULL;
@@ -116,7 +119,7 @@ static struct http_request *ended(struct console_call *k)
     return r;
 }
 
-static void asker_gone(struct http_request *r)
+static void on_client_disconnect(struct http_request *r)
 {
     struct console_call *k = r->user;
     k->http = NULL;
@@ -125,12 +128,12 @@ static void asker_gone(struct http_request *r)
 
 void console_reply_cookie(struct console_call *k, json_t *j, const char *cookie)
 {
-    struct http_request *r = ended(k);
+    struct http_request *r = detach_http_request(k);
     if (r == NULL) {
         json_decref(j);
         return;
     }
-    answer_json(r, 200, j, cookie);
+    send_json(r, 200, j, cookie);
     console_release(k);
 }
 
@@ -178,9 +181,9 @@ static json_t *error_json(int code, const char *message, const char *hint)
 
 void console_fail(struct console_call *k, int code, const char *message, const char *hint)
 {
-    struct http_request *r = ended(k);
+    struct http_request *r = detach_http_request(k);
     if (r != NULL) {
-        answer_json(r, status_of(code), error_json(code, message, hint), NULL);
+        send_json(r, status_of(code), error_json(code, message, hint), NULL);
         console_release(k);
     }
 }
@@ -206,7 +209,7 @@ uint64_t console_number_of(const json_t *v, uint64_t otherwise)
                                                               : otherwise;
 }
 
-static bool member_fits(const json_t *v, const struct console_member *m, char why[ERR_MAX])
+static bool member_fits(const json_t *v, const struct console_member *m, char err[ERR_MAX])
 {
     const char *s = json_string_value(v), *must = NULL;
     char *end = NULL;
@@ -225,27 +228,27 @@ static bool member_fits(const json_t *v, const struct console_member *m, char wh
         must = !json_is_array(v) ? "a list" : NULL;
         break;
     case CONSOLE_NUMBER:
-        if (!whole || number < m->least || number > m->most) {
-            return err_fail(why, "'%s' must be a whole number from %" PRIu64 " to %" PRIu64,
-                            m->name, m->least, m->most);
+        if (!whole || number < m->min || number > m->max) {
+            return err_fail(err, "'%s' must be a whole number from %" PRIu64 " to %" PRIu64,
+                            m->name, m->min, m->max);
         }
         break;
     case CONSOLE_ANY:
         break;
     }
     if (must != NULL) {
-        err_set(why, "'%s' must be %s", m->name, must);
+        err_set(err, "'%s' must be %s", m->name, must);
     }
     return must == NULL;
 }
 
-bool console_fits(const json_t *object, const struct console_member *members, size_t n,
-                  char why[ERR_MAX])
+bool console_check_object(const json_t *object, const struct console_member *members, size_t n,
+                          char err[ERR_MAX])
 {
     const char *name;
     json_t *v;
     if (!json_is_object(object)) {
-        return err_fail(why, "the request must be an object");
+        return err_fail(err, "the request must be an object");
     }
     json_object_foreach((json_t *)(uintptr_t)object, name, v)
     {
@@ -254,21 +257,21 @@ bool console_fits(const json_t *object, const struct console_member *members, si
             i++;
         }
         if (i == n) {
-            return err_fail(why, "there is no '%.100s' in this request", name);
+            return err_fail(err, "there is no '%.100s' in this request", name);
         }
-        if (!json_is_null(v) && !member_fits(v, &members[i], why)) {
+        if (!json_is_null(v) && !member_fits(v, &members[i], err)) {
             return false;
         }
     }
     return true;
 }
 
-bool console_takes(struct console_call *k, const struct console_member *members, size_t n)
+bool console_check_input(struct console_call *k, const struct console_member *members, size_t n)
 {
-    char why[ERR_MAX];
-    bool fits = console_fits(k->input, members, n, why);
+    char err[ERR_MAX];
+    bool fits = console_check_object(k->input, members, n, err);
     if (!fits) {
-        console_fail(k, SLUICE_E_INVALID, why, NULL);
+        console_fail(k, SLUICE_E_INVALID, err, NULL);
     }
     return fits;
 }
@@ -301,30 +304,28 @@ static void serve_file(struct http_request *r)
     };
     bool same = known != NULL && http_view_is(*known, f->tag);
     const struct iovec iov = {.iov_base = (void *)(uintptr_t)f->bytes, .iov_len = f->n};
-    answer(r, same ? 304 : 200, more, same ? 3 : 4,
-           &(struct http_bytes){.iov = &iov, .n_iov = same ? 0 : 1});
+    send_response(r, same ? 304 : 200, more, same ? 3 : 4,
+                  &(struct http_bytes){.iov = &iov, .n_iov = same ? 0 : 1});
 }
 
-/* A page of another origin cannot set X-Sluice without a preflight, which never succeeds here.
- * Authorization counts only for other programs: a browser that has Basic credentials in its cache
- * adds them to any page's requests. */
-static bool own_page(const struct http_request *r)
+/* Returns true if the request cannot have been forged by a page of another origin. Such a page
+ * cannot set X-Sluice without a preflight, which never succeeds here. Authorization suffices only
+ * without an Origin header, because browsers add cached Basic credentials to any page's
+ * requests. */
+static bool passes_csrf_check(const struct http_request *r)
 {
     return http_header(r, "x-sluice") != NULL ||
            (http_header(r, "authorization") != NULL && http_header(r, "origin") == NULL);
 }
 
-static void serve(struct console_call *k, const char *name)
+static void dispatch_call(struct console_call *k, const char *name)
 {
     static const struct {
         const char *name;
         void (*f)(struct console_call *k);
-    } own[] = {{"records", records_request},
-               {"put", put_request},
-               {"job", console_job_request},
-               {"job_kinds", job_kinds_request},
-               {"audit", audit_request},
-               {"may", may_request}};
+    } own[] = {{"records", records_request}, {"put", put_request},
+               {"job", console_job_request}, {"job_kinds", job_kinds_request},
+               {"audit", audit_request},     {"may", may_request}};
     for (size_t i = 0; i < ARRAY_LEN(own); i++) {
         if (strcmp(own[i].name, name) == 0) {
             own[i].f(k);
@@ -334,20 +335,20 @@ static void serve(struct console_call *k, const char *name)
     api_request(k, name);
 }
 
-static void api(struct console *c, struct http_request *r, const char *name)
+static void handle_api_request(struct console *c, struct http_request *r, const char *name)
 {
     bool session = strcmp(name, "session") == 0;
     char method[8];
     snprintf(method, sizeof method, "%.*s", (int)min_u64(r->method.n, 7), r->method.p);
     if (!session && strcmp(method, "POST") != 0) {
-        answer_json(r, 405,
-                    error_json(SLUICE_E_INVALID, "requests of the API are sent by POST",
-                               "the manual's page api.md lists them"),
-                    NULL);
+        send_json(r, 405,
+                  error_json(SLUICE_E_INVALID, "requests of the API are sent by POST",
+                             "the manual's page api.md lists them"),
+                  NULL);
         return;
     }
     struct console_call *k = xcalloc(1, sizeof *k);
-    k->gone.gone = asker_gone;
+    k->gone.gone = on_client_disconnect;
     k->console = c;
     k->http = r;
     k->holds = 1;
@@ -358,13 +359,13 @@ static void api(struct console *c, struct http_request *r, const char *name)
         r->body_len > 0 ? json_loadb((const char *)r->body, r->body_len, 0, &wrong) : json_object();
     if (c->closing > 0 || c->n_calls > CONSOLE_CALLS_MAX) {
         console_fail(k, c->closing > 0 ? SLUICE_E_SHUTTING_DOWN : SLUICE_E_BUSY, NULL, NULL);
-    } else if (strcmp(method, "GET") != 0 && !own_page(r)) {
+    } else if (strcmp(method, "GET") != 0 && !passes_csrf_check(r)) {
         console_fail(k, SLUICE_E_DENIED, "the header X-Sluice is missing",
                      "send 'X-Sluice: 1', which other sites' pages cannot do");
     } else if (k->input == NULL) {
-        char why[ERR_MAX];
-        err_set(why, "line %d, column %d: %s", wrong.line, wrong.column, wrong.text);
-        console_fail(k, SLUICE_E_INVALID, why, "the body must be JSON");
+        char err[ERR_MAX];
+        err_set(err, "line %d, column %d: %s", wrong.line, wrong.column, wrong.text);
+        console_fail(k, SLUICE_E_INVALID, err, "the body must be JSON");
     } else if (session) {
         session_request(k, method);
     } else if (!session_authenticate(k)) {
@@ -373,7 +374,7 @@ static void api(struct console *c, struct http_request *r, const char *name)
         console_fail(k, SLUICE_E_BUSY, "this user has too many requests in flight at this node",
                      "retry when some of them have finished");
     } else {
-        serve(k, name);
+        dispatch_call(k, name);
     }
 }
 
@@ -385,7 +386,7 @@ void console_request(struct console *c, struct http_request *r)
         snprintf(name, sizeof name, "%.*s",
                  (int)min_u64(r->path.n - (sizeof prefix - 1), sizeof name - 1),
                  r->path.p + sizeof prefix - 1);
-        api(c, r, name);
+        handle_api_request(c, r, name);
     } else if (http_view_is(r->method, "GET") || http_view_is(r->method, "HEAD")) {
         serve_file(r);
     } else {
@@ -393,7 +394,7 @@ void console_request(struct console *c, struct http_request *r)
     }
 }
 
-/* ---- beginning and end ---- */
+/* ---- opening and closing ---- */
 
 struct console *console_open(struct lane *zero, bool read_only, struct sign_in_limit *limit)
 {
@@ -411,7 +412,7 @@ static void client_closed(void *user)
 {
     struct console *c = user;
     c->clients = NULL;
-    console_end(c);
+    free_if_closed(c);
 }
 
 void console_close(struct console *c, void (*done)(void *arg), void *arg)

@@ -1,18 +1,21 @@
-/* console.h: the web console of the cluster, on the admin port of each node; and the JSON API behind it, which other
- * programs may use as well (deploy/manual/api.md).
+/* console.h: the web console on each node's admin port, and its JSON API, which other programs may
+ * also use (deploy/manual/api.md).
  *
- *   GET  /              the pages, from console_files.c
- *   POST /api/session   signing in, with {"access_key": ..., "secret": ...}; GET: who is it; DELETE: signing out
- *   POST /api/records   records as people read them (records.c)
- *   POST /api/put       a record
- *   POST /api/job       what workers tell of a job (jobs.c)
- *   POST /api/audit     the newest lines of this node's audit log (audit.c)
- *   POST /api/may       which of some requests would be allowed: {"asks": [{"request": NAME, "message": {...}}, ...]};
- *                       of put, records and others about shards with "stream" in place of "message"
- *   POST /api/NAME      any request of the native protocol that clients may send, by its name in proto/requests.h:
- *                       its message as JSON (message_json.h), and the answer's
+ *   GET  /             the pages, from console_files.c
+ *   POST /api/session  sign in with {"access_key": ..., "secret": ...};
+ *                      GET returns the current user, DELETE signs out
+ *   POST /api/records  read records in human-readable form (records.c)
+ *   POST /api/put      put one record
+ *   POST /api/job      the state and log that workers report for a job (jobs.c)
+ *   POST /api/audit    the newest lines of this node's audit log (audit.c)
+ *   POST /api/may      which of several requests would be allowed:
+ *                      {"asks": [{"request": NAME, "message": {...}}, ...]};
+ *                      requests to shards have "stream" instead of "message"
+ *   POST /api/NAME     any native client request, by its name in proto/requests.h;
+ *                      request and reply are JSON (message_json.h)
  *
- * Whoever signed in has the rights that his policies give him, as everywhere. All of it runs on lane 0. */
+ * Every request is authorized by the signed-in user's policies. The console runs entirely on lane
+ * 0. */
 #ifndef SLUICE_CONSOLE_H
 #define SLUICE_CONSOLE_H
 
@@ -24,18 +27,21 @@ struct http_request;
 struct lane;
 struct sign_in_limit;
 
-/* zero: lane 0. read_only: nothing can be changed here, whoever asks.
- * limit is shared with /metrics, and must outlive the console. */
+/* Creates the console on `zero`, which is lane 0. A read-only console refuses all changes, for
+ * every user. `limit` is shared with /metrics and must outlive the console. */
 struct console *console_open(struct lane *zero, bool read_only, struct sign_in_limit *limit);
-/* Requests of that kind are taken from /api/. */
+/* Returns true if /api/ accepts native requests of this frame kind. */
 bool console_serves(uint8_t kind);
-/* Answers it, now or later. r->user is a struct console_gone while it is under way. */
+/* Handles an HTTP request and responds now or later. While the request is pending, r->user points
+ * to a struct console_disconnect. */
 void console_request(struct console *c, struct http_request *r);
-/* All of its requests are gone. done runs when its memory is, maybe inside the call. */
+/* Closes the console, after all of its HTTP requests have ended. `done` is called once its memory
+ * is freed, possibly before this function returns. */
 void console_close(struct console *c, void (*done)(void *arg), void *arg);
 
-/* What the owner of the port calls when a peer goes away. */
-struct console_gone {
+/* Holds the callback that the owner of the port calls when the client of a pending request
+ * disconnects. */
+struct console_disconnect {
     void (*gone)(struct http_request *r);
 };
 

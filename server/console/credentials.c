@@ -27,7 +27,7 @@ bool credentials_basic(struct http_view header, struct credentials *out)
     return true;
 }
 
-/* a=1; b=2 */
+/* The header has the form "a=1; b=2". */
 bool credentials_cookie(struct http_view header, const char *name, char *out, size_t n)
 {
     const size_t named = strlen(name);

@@ -1,4 +1,4 @@
-/* What browsers and programs send to prove who they are. */
+/* Parsers for the credentials that browsers and programs send in HTTP headers. */
 #ifndef SLUICE_CONSOLE_CREDENTIALS_H
 #define SLUICE_CONSOLE_CREDENTIALS_H
 
@@ -9,16 +9,19 @@
 
 enum { CREDENTIALS_MAX = 512 };
 
-/* access_key and secret point into text, which the caller wipes. */
+/* Decoded Basic credentials. access_key and secret point into `text`, which the caller must
+ * wipe. */
 struct credentials {
     char text[CREDENTIALS_MAX + 1];
     const char *access_key, *secret;
     size_t access_key_n;
 };
 
-/* "Basic BASE64", where that is of ACCESS-KEY:SECRET. */
+/* Parses an Authorization header "Basic BASE64" that encodes ACCESS-KEY:SECRET. Returns false if it
+ * is malformed. */
 bool credentials_basic(struct http_view header, struct credentials *out);
-/* The value of that cookie, with a zero behind it, if it has exactly n letters. */
+/* Copies the value of the cookie `name` to `out`, NUL-terminated. Returns false unless the cookie
+ * exists and has exactly n characters. */
 bool credentials_cookie(struct http_view header, const char *name, char *out, size_t n);
 
 #endif

@@ -15,20 +15,20 @@
 #include "server/state/cluster_map.h"
 #include "sluice.pb-c.h"
 
-enum { ITEMS_MAX = 1000, LINES_USUAL = 200, LINES_MAX = 500, TIMEOUT_MS = 10000 };
+enum { ITEMS_MAX = 1000, LINES_DEFAULT = 200, LINES_MAX = 500, TIMEOUT_MS = 10000 };
 
-struct look {
+struct job_report_scan {
     struct console_call *call;
     struct front_client *client;
     char stream[NAME_MAX_LEN + 1];
     json_t *status, *states, *lines;
-    uint8_t *after; /* the last item of the answer before; NULL: none */
+    uint8_t *after; /* key of the last item of the previous page; NULL on the first page */
     size_t after_n;
 };
 
-static void look_free(void *work)
+static void scan_free(void *work)
 {
-    struct look *l = work;
+    struct job_report_scan *l = work;
     json_decref(l->status);
     json_decref(l->states);
     json_decref(l->lines);
@@ -36,9 +36,9 @@ static void look_free(void *work)
     free(l);
 }
 
-static void ask(struct look *l);
+static void request_next_page(struct job_report_scan *l);
 
-static void add_line(struct look *l, const Sluice__Item *item)
+static void add_line(struct job_report_scan *l, const Sluice__Item *item)
 {
     Sluice__JobLine *line = sluice__job_line__unpack(NULL, item->value.len, item->value.data);
     if (line == NULL) {
@@ -46,14 +46,14 @@ static void add_line(struct look *l, const Sluice__Item *item)
     }
     json_array_append_new(l->lines, message_to_json(&line->base));
     sluice__job_line__free_unpacked(line, NULL);
-    if (json_array_size(l->lines) > console_number(l->call, "lines", LINES_USUAL)) {
-        json_array_remove(l->lines, 0); /* the oldest */
+    if (json_array_size(l->lines) > console_number(l->call, "lines", LINES_DEFAULT)) {
+        json_array_remove(l->lines, 0); /* drop the oldest line */
     }
 }
 
-static void answered(const struct sluice_result *r, void *user)
+static void on_items_reply(const struct sluice_result *r, void *user)
 {
-    struct look *l = user;
+    struct job_report_scan *l = user;
     struct console_call *k = l->call;
     const Sluice__ItemsReply *m = (const Sluice__ItemsReply *)r->reply;
     if (r->code != 0) {
@@ -70,7 +70,7 @@ static void answered(const struct sluice_result *r, void *user)
             l->after = xmalloc(last->len);
             l->after_n = last->len;
             memcpy(l->after, last->data, last->len);
-            ask(l);
+            request_next_page(l);
         } else {
             console_reply(k, json_pack("{s:O,s:O,s:O}", "status", l->status, "states", l->states,
                                        "lines", l->lines));
@@ -79,7 +79,7 @@ static void answered(const struct sluice_result *r, void *user)
     console_release(k);
 }
 
-static void ask(struct look *l)
+static void request_next_page(struct job_report_scan *l)
 {
     Sluice__Items m = SLUICE__ITEMS__INIT;
     const struct sluice_call_options o = {.stream = l->stream, .timeout_ms = TIMEOUT_MS};
@@ -87,13 +87,13 @@ static void ask(struct look *l)
     m.after = (ProtobufCBinaryData){l->after_n, l->after};
     m.limit = ITEMS_MAX;
     console_hold(l->call);
-    if (front_call(l->client, FRAME_ITEMS, &m.base, &o, answered, l) != 0) {
+    if (front_call(l->client, FRAME_ITEMS, &m.base, &o, on_items_reply, l) != 0) {
         console_fail(l->call, SLUICE_E_INTERNAL, NULL, NULL);
         console_release(l->call);
     }
 }
 
-static void add_state(struct look *l, const Sluice__JobShardStatus *shard)
+static void add_state(struct job_report_scan *l, const Sluice__JobShardStatus *shard)
 {
     char id[33];
     *hex_write(id, shard->stream_id.data, min_u64(shard->stream_id.len, 16)) = '\0';
@@ -105,7 +105,7 @@ static void add_state(struct look *l, const Sluice__JobShardStatus *shard)
 
 static void on_status(void *arg, int code, const Sluice__JobStatusReply *reply)
 {
-    struct look *l = arg;
+    struct job_report_scan *l = arg;
     struct console_call *k = l->call;
     const Sluice__JobStatus *status = reply->statuses[0];
     if (code != 0) {
@@ -117,7 +117,7 @@ static void on_status(void *arg, int code, const Sluice__JobStatusReply *reply)
                 add_state(l, status->by_shard[i]);
             }
         }
-        ask(l);
+        request_next_page(l);
     }
     console_release(k);
 }
@@ -139,7 +139,7 @@ void console_job_request(struct console_call *k)
                                                     {"name", CONSOLE_TEXT, 0, 0},
                                                     {"lines", CONSOLE_NUMBER, 0, LINES_MAX}};
     char stream[NAME_MAX_LEN + 1];
-    if (!console_takes(k, members, ARRAY_LEN(members))) {
+    if (!console_check_input(k, members, ARRAY_LEN(members))) {
         return;
     }
     Sluice__JobStatusQuery query = SLUICE__JOB_STATUS_QUERY__INIT;
@@ -155,11 +155,11 @@ void console_job_request(struct console_call *k)
     if (s == NULL) {
         return;
     }
-    struct look *l = xcalloc(1, sizeof *l);
-    *l = (struct look){.call = k, .states = json_array(), .lines = json_array()};
+    struct job_report_scan *l = xcalloc(1, sizeof *l);
+    *l = (struct job_report_scan){.call = k, .states = json_array(), .lines = json_array()};
     snprintf(l->stream, sizeof l->stream, "%s", s->name);
     k->work = l;
-    k->end = look_free;
+    k->end = scan_free;
     query.account = (char *)(uintptr_t)s->account;
     query.name = (char *)(uintptr_t)console_text(k, "name");
     query.shards = true;

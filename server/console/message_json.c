@@ -11,11 +11,12 @@
 #include "proto/util/err.h"
 
 enum { DEPTH_MAX = 16 };
-static const uint64_t EXACT = (1ULL << 53) - 1;
+static const uint64_t JS_EXACT_MAX = (1ULL << 53) - 1;
 
 /* ---- writing ---- */
 
-/* Messages may quote names that were cut within a character: such bytes become question marks. */
+/* Error messages may quote names that were truncated inside a character; such bytes become question
+ * marks. */
 json_t *json_lenient(const char *s)
 {
     size_t n = strlen(s);
@@ -36,7 +37,7 @@ json_t *json_lenient(const char *s)
     return j;
 }
 
-static json_t *bytes(const ProtobufCBinaryData *b)
+static json_t *bytes_to_json(const ProtobufCBinaryData *b)
 {
     char *hex = xmalloc(2 * b->len + 1);
     hex_write(hex, b->data, b->len);
@@ -45,18 +46,19 @@ static json_t *bytes(const ProtobufCBinaryData *b)
     return j;
 }
 
-static json_t *whole(uint64_t v)
+static json_t *unsigned_to_json(uint64_t v)
 {
     char decimal[24];
     snprintf(decimal, sizeof decimal, "%" PRIu64, v);
-    return v <= EXACT ? json_integer((json_int_t)v) : json_string(decimal);
+    return v <= JS_EXACT_MAX ? json_integer((json_int_t)v) : json_string(decimal);
 }
 
-static json_t *signed_whole(int64_t v)
+static json_t *signed_to_json(int64_t v)
 {
     char decimal[24];
     snprintf(decimal, sizeof decimal, "%" PRId64, v);
-    return v >= -(int64_t)EXACT && v <= (int64_t)EXACT ? json_integer(v) : json_string(decimal);
+    return v >= -(int64_t)JS_EXACT_MAX && v <= (int64_t)JS_EXACT_MAX ? json_integer(v)
+                                                                     : json_string(decimal);
 }
 
 static json_t *enum_name(const ProtobufCFieldDescriptor *f, int v)
@@ -65,7 +67,7 @@ static json_t *enum_name(const ProtobufCFieldDescriptor *f, int v)
     return e != NULL ? json_string(e->name) : json_integer(v);
 }
 
-static json_t *value(const ProtobufCFieldDescriptor *f, const void *at)
+static json_t *field_to_json(const ProtobufCFieldDescriptor *f, const void *at)
 {
     switch (f->type) {
     case PROTOBUF_C_TYPE_BOOL:
@@ -81,11 +83,11 @@ static json_t *value(const ProtobufCFieldDescriptor *f, const void *at)
         return json_integer(*(const int32_t *)at);
     case PROTOBUF_C_TYPE_UINT64:
     case PROTOBUF_C_TYPE_FIXED64:
-        return whole(*(const uint64_t *)at);
+        return unsigned_to_json(*(const uint64_t *)at);
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
     case PROTOBUF_C_TYPE_SFIXED64:
-        return signed_whole(*(const int64_t *)at);
+        return signed_to_json(*(const int64_t *)at);
     case PROTOBUF_C_TYPE_FLOAT:
         return json_real((double)*(const float *)at);
     case PROTOBUF_C_TYPE_DOUBLE:
@@ -93,7 +95,7 @@ static json_t *value(const ProtobufCFieldDescriptor *f, const void *at)
     case PROTOBUF_C_TYPE_STRING:
         return json_lenient(*(char *const *)at);
     case PROTOBUF_C_TYPE_BYTES:
-        return bytes(at);
+        return bytes_to_json(at);
     default:
         return *(ProtobufCMessage *const *)at != NULL
                    ? message_to_json(*(ProtobufCMessage *const *)at)
@@ -101,7 +103,7 @@ static json_t *value(const ProtobufCFieldDescriptor *f, const void *at)
     }
 }
 
-static size_t size_of(ProtobufCType type)
+static size_t field_size(ProtobufCType type)
 {
     switch (type) {
     case PROTOBUF_C_TYPE_BOOL:
@@ -131,7 +133,7 @@ json_t *message_to_json(const ProtobufCMessage *m)
         const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i];
         const char *at = (const char *)m + f->offset;
         if (f->label != PROTOBUF_C_LABEL_REPEATED) {
-            json_t *v = value(f, at);
+            json_t *v = field_to_json(f, at);
             if (v != NULL) {
                 json_object_set_new(o, f->name, v);
             }
@@ -140,7 +142,8 @@ json_t *message_to_json(const ProtobufCMessage *m)
         json_t *list = json_array();
         size_t n = *(const size_t *)((const char *)m + f->quantifier_offset);
         for (size_t k = 0; k < n; k++) {
-            json_array_append_new(list, value(f, *(char *const *)at + k * size_of(f->type)));
+            json_array_append_new(list,
+                                  field_to_json(f, *(char *const *)at + k * field_size(f->type)));
         }
         json_object_set_new(o, f->name, list);
     }
@@ -149,18 +152,19 @@ json_t *message_to_json(const ProtobufCMessage *m)
 
 /* ---- reading ---- */
 
-struct reading {
-    char *why;
+struct message_json_parser {
+    char *err;
     unsigned depth;
 };
 
-static bool refuse(struct reading *r, const char *name, const char *what)
+static bool type_error(struct message_json_parser *r, const char *name, const char *what)
 {
-    return err_fail(r->why, "'%.100s' must be %s", name, what);
+    return err_fail(r->err, "'%.100s' must be %s", name, what);
 }
 
-/* From a number, or a text with one. */
-static bool take_whole(const json_t *v, uint64_t *out)
+/* Parses an unsigned integer from a JSON number or a decimal string. Returns false if it is
+ * neither. */
+static bool parse_unsigned(const json_t *v, uint64_t *out)
 {
     const char *s = json_string_value(v);
     char *end;
@@ -173,7 +177,7 @@ static bool take_whole(const json_t *v, uint64_t *out)
     return s[0] >= '0' && s[0] <= '9' && *end == '\0' && errno == 0;
 }
 
-static bool take_signed(const json_t *v, int64_t *out)
+static bool parse_signed(const json_t *v, int64_t *out)
 {
     const char *s = json_string_value(v);
     char *end;
@@ -186,7 +190,7 @@ static bool take_signed(const json_t *v, int64_t *out)
     return s[0] != '\0' && *end == '\0' && errno == 0;
 }
 
-static int digit(char c)
+static int hex_digit(char c)
 {
     return c >= '0' && c <= '9'   ? c - '0'
            : c >= 'a' && c <= 'f' ? c - 'a' + 10
@@ -194,7 +198,7 @@ static int digit(char c)
                                   : -1;
 }
 
-static bool take_bytes(const json_t *v, ProtobufCBinaryData *out)
+static bool parse_bytes(const json_t *v, ProtobufCBinaryData *out)
 {
     const char *s = json_string_value(v);
     size_t n = json_string_length(v);
@@ -204,7 +208,7 @@ static bool take_bytes(const json_t *v, ProtobufCBinaryData *out)
     out->len = n / 2;
     out->data = xmalloc(n / 2 + 1);
     for (size_t i = 0; i < n / 2; i++) {
-        int high = digit(s[2 * i]), low = digit(s[2 * i + 1]);
+        int high = hex_digit(s[2 * i]), low = hex_digit(s[2 * i + 1]);
         if (high < 0 || low < 0) {
             free(out->data);
             *out = (ProtobufCBinaryData){0};
@@ -215,7 +219,7 @@ static bool take_bytes(const json_t *v, ProtobufCBinaryData *out)
     return true;
 }
 
-static bool take_enum(const ProtobufCFieldDescriptor *f, const json_t *v, int *out)
+static bool parse_enum(const ProtobufCFieldDescriptor *f, const json_t *v, int *out)
 {
     json_int_t number = json_integer_value(v);
     const ProtobufCEnumValue *e =
@@ -228,77 +232,78 @@ static bool take_enum(const ProtobufCFieldDescriptor *f, const json_t *v, int *o
     return e != NULL;
 }
 
-static ProtobufCMessage *read_message(struct reading *r, const ProtobufCMessageDescriptor *d,
-                                      const json_t *o);
+static ProtobufCMessage *read_message(struct message_json_parser *r,
+                                      const ProtobufCMessageDescriptor *d, const json_t *o);
 
-static bool take_number(struct reading *r, const ProtobufCFieldDescriptor *f, const json_t *v,
-                        void *at)
+static bool parse_integer_field(struct message_json_parser *r, const ProtobufCFieldDescriptor *f,
+                                const json_t *v, void *at)
 {
     uint64_t u;
     int64_t s;
     switch (f->type) {
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_FIXED32:
-        if (!take_whole(v, &u) || u > UINT32_MAX) {
-            return refuse(r, f->name, "a whole number from 0 to 4294967295");
+        if (!parse_unsigned(v, &u) || u > UINT32_MAX) {
+            return type_error(r, f->name, "a whole number from 0 to 4294967295");
         }
         *(uint32_t *)at = (uint32_t)u;
         return true;
     case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_SINT32:
     case PROTOBUF_C_TYPE_SFIXED32:
-        if (!take_signed(v, &s) || s < INT32_MIN || s > INT32_MAX) {
-            return refuse(r, f->name, "a whole number of 32 bits");
+        if (!parse_signed(v, &s) || s < INT32_MIN || s > INT32_MAX) {
+            return type_error(r, f->name, "a whole number of 32 bits");
         }
         *(int32_t *)at = (int32_t)s;
         return true;
     case PROTOBUF_C_TYPE_UINT64:
     case PROTOBUF_C_TYPE_FIXED64:
-        return take_whole(v, at) || refuse(r, f->name, "a whole number from 0 on");
+        return parse_unsigned(v, at) || type_error(r, f->name, "a whole number from 0 on");
     default:
-        return take_signed(v, at) || refuse(r, f->name, "a whole number");
+        return parse_signed(v, at) || type_error(r, f->name, "a whole number");
     }
 }
 
-static bool take(struct reading *r, const ProtobufCFieldDescriptor *f, const json_t *v, void *at)
+static bool parse_field(struct message_json_parser *r, const ProtobufCFieldDescriptor *f,
+                        const json_t *v, void *at)
 {
     switch (f->type) {
     case PROTOBUF_C_TYPE_BOOL:
         *(protobuf_c_boolean *)at = json_is_true(v);
-        return json_is_boolean(v) || refuse(r, f->name, "true or false");
+        return json_is_boolean(v) || type_error(r, f->name, "true or false");
     case PROTOBUF_C_TYPE_ENUM:
-        return take_enum(f, v, at) || refuse(r, f->name, "one of its names in sluice.proto");
+        return parse_enum(f, v, at) || type_error(r, f->name, "one of its names in sluice.proto");
     case PROTOBUF_C_TYPE_FLOAT:
         *(float *)at = (float)json_number_value(v);
-        return json_is_number(v) || refuse(r, f->name, "a number");
+        return json_is_number(v) || type_error(r, f->name, "a number");
     case PROTOBUF_C_TYPE_DOUBLE:
         *(double *)at = json_number_value(v);
-        return json_is_number(v) || refuse(r, f->name, "a number");
+        return json_is_number(v) || type_error(r, f->name, "a number");
     case PROTOBUF_C_TYPE_STRING:
         if (!json_is_string(v) || strlen(json_string_value(v)) != json_string_length(v)) {
-            return refuse(r, f->name, "a text without zero bytes");
+            return type_error(r, f->name, "a text without zero bytes");
         }
         *(char **)at = xstrdup(json_string_value(v));
         return true;
     case PROTOBUF_C_TYPE_BYTES:
-        return take_bytes(v, at) || refuse(r, f->name, "hexadecimal digits, two for a byte");
+        return parse_bytes(v, at) || type_error(r, f->name, "hexadecimal digits, two for a byte");
     case PROTOBUF_C_TYPE_MESSAGE:
         if (!json_is_object(v)) {
-            return refuse(r, f->name, "an object");
+            return type_error(r, f->name, "an object");
         }
         *(ProtobufCMessage **)at = read_message(r, f->descriptor, v);
         return *(ProtobufCMessage **)at != NULL;
     default:
-        return take_number(r, f, v, at);
+        return parse_integer_field(r, f, v, at);
     }
 }
 
-static bool take_list(struct reading *r, const ProtobufCFieldDescriptor *f, const json_t *list,
-                      ProtobufCMessage *m)
+static bool parse_repeated_field(struct message_json_parser *r, const ProtobufCFieldDescriptor *f,
+                                 const json_t *list, ProtobufCMessage *m)
 {
-    size_t size = size_of(f->type), *n = (size_t *)(void *)((char *)m + f->quantifier_offset);
+    size_t size = field_size(f->type), *n = (size_t *)(void *)((char *)m + f->quantifier_offset);
     if (!json_is_array(list)) {
-        return refuse(r, f->name, "a list");
+        return type_error(r, f->name, "a list");
     }
     if (json_array_size(list) == 0) {
         return true;
@@ -306,7 +311,7 @@ static bool take_list(struct reading *r, const ProtobufCFieldDescriptor *f, cons
     char *items = xcalloc(json_array_size(list), size);
     *(char **)(void *)((char *)m + f->offset) = items;
     for (size_t i = 0; i < json_array_size(list); i++) {
-        if (!take(r, f, json_array_get(list, i), items + i * size)) {
+        if (!parse_field(r, f, json_array_get(list, i), items + i * size)) {
             return false;
         }
         ++*n;
@@ -314,13 +319,13 @@ static bool take_list(struct reading *r, const ProtobufCFieldDescriptor *f, cons
     return true;
 }
 
-static ProtobufCMessage *read_message(struct reading *r, const ProtobufCMessageDescriptor *d,
-                                      const json_t *o)
+static ProtobufCMessage *read_message(struct message_json_parser *r,
+                                      const ProtobufCMessageDescriptor *d, const json_t *o)
 {
     const char *name;
     json_t *v;
     if (++r->depth > DEPTH_MAX) {
-        err_set(r->why, "the request is nested too deeply");
+        err_set(r->err, "the request is nested too deeply");
         return NULL;
     }
     ProtobufCMessage *m = xcalloc(1, d->sizeof_message);
@@ -331,10 +336,11 @@ static ProtobufCMessage *read_message(struct reading *r, const ProtobufCMessageD
             protobuf_c_message_descriptor_get_field_by_name(d, name);
         bool ok = f != NULL;
         if (f == NULL) {
-            err_set(r->why, "there is no '%.100s' in a %s", name, d->short_name);
+            err_set(r->err, "there is no '%.100s' in a %s", name, d->short_name);
         } else if (!json_is_null(v)) {
-            ok = f->label == PROTOBUF_C_LABEL_REPEATED ? take_list(r, f, v, m)
-                                                       : take(r, f, v, (char *)m + f->offset);
+            ok = f->label == PROTOBUF_C_LABEL_REPEATED
+                     ? parse_repeated_field(r, f, v, m)
+                     : parse_field(r, f, v, (char *)m + f->offset);
         }
         if (!ok) {
             protobuf_c_message_free_unpacked(m, NULL);
@@ -346,11 +352,11 @@ static ProtobufCMessage *read_message(struct reading *r, const ProtobufCMessageD
 }
 
 ProtobufCMessage *message_from_json(const ProtobufCMessageDescriptor *d, const json_t *object,
-                                    char why[ERR_MAX])
+                                    char err[ERR_MAX])
 {
-    struct reading r = {.why = why};
+    struct message_json_parser r = {.err = err};
     if (!json_is_object(object)) {
-        err_set(why, "the request must be an object");
+        err_set(err, "the request must be an object");
         return NULL;
     }
     return read_message(&r, d, object);

@@ -1,12 +1,13 @@
-/* message_json.h: messages of the native protocol as JSON, by what protobuf-c knows of them. Pure.
+/* message_json.h: converts messages of the native protocol to and from JSON, using protobuf-c's
+ * descriptors. Pure.
  *
  *   names      as in proto/sluice.proto
- *   numbers    as such; 64-bit ones above 2^53 - 1 as texts, since JavaScript would round them
- *   bytes      hexadecimal
- *   enums      by their names
- *   messages   objects; one that is not there is left out
+ *   numbers    JSON numbers; strings above 2^53 - 1, which JavaScript would round
+ *   bytes      hexadecimal strings
+ *   enums      their names
+ *   messages   objects; an absent message is omitted
  *
- * What reads a message takes texts for numbers, too, and numbers for enums. */
+ * The parser also accepts strings for numbers, and numbers for enums. */
 #ifndef SLUICE_MESSAGE_JSON_H
 #define SLUICE_MESSAGE_JSON_H
 
@@ -15,14 +16,16 @@
 
 #include "proto/util/err.h"
 
-/* A new reference. Texts that are not UTF-8 have question marks for what is none. */
+/* Returns a new JSON object for the message. Bytes that are not valid UTF-8 in strings become
+ * question marks. */
 json_t *message_to_json(const ProtobufCMessage *m);
-/* Likewise, of any text. */
+/* Returns a new JSON string in which bytes that are not valid UTF-8 are replaced by question
+ * marks. */
 json_t *json_lenient(const char *s);
 
-/* To be freed by protobuf_c_message_free_unpacked(). Members that the message does not have are refused, as
- * somebody may have misspelt them. NULL: `why` says what is wrong. */
+/* Builds a message from JSON; free it with protobuf_c_message_free_unpacked(). Unknown members are
+ * rejected, because they may be misspellings. Returns NULL and fills `err` on failure. */
 ProtobufCMessage *message_from_json(const ProtobufCMessageDescriptor *d, const json_t *object,
-                                    char why[ERR_MAX]);
+                                    char err[ERR_MAX]);
 
 #endif

@@ -1,15 +1,20 @@
-/* Records as people look at them: some of each shard, from where they want, or those that come next.
+/* Serves /api/records, which returns some records of each shard in readable form, and /api/put.
  *
- * {"stream": "orders", "shards": [{"shard": 0, "offset": 17}, ...]}   from there on; without "shards" all open ones
- *     with "until": 40 up to there, and not that one: so older records are looked through, window by window
- *     "from": "newest" (the last `limit`), "oldest", "next" (what comes), "time" with "time_ms", "sequence" with "sequence"
- *     "limit": 100 of all shards together; "text", "key": only records that have them
- *     "wait_ms": up to 20,000, if nothing is there
- *     "whole": also data of more than 16 KiB
+ *   "stream"    the stream's name
+ *   "shards"    [{"shard": 0, "offset": 17}, ...] to continue from; default: all open shards.
+ *               An entry's "until" is an exclusive end offset, for paging through older records
+ *   "from"      "newest" (the last `limit` records), "oldest", "next" (only new records),
+ *               "time" with "time_ms", or "sequence" with "sequence"
+ *   "limit"     number of records over all shards; default 100
+ *   "text"      only records whose data contains this
+ *   "key"       only records with this partition key
+ *   "wait_ms"   how long to wait if there are no records; at most 20,000
+ *   "whole"     do not truncate data to 16 KiB
  *
- * The answer's "shards" say where to go on: what was looked at does not come again, whether it was shown or not. "from" is
- * where the look began, "from_ms" and "to_ms" the times of the first and last record there, "first" the oldest record that
- * there is, "end" the place of the next one. */
+ * The response's "shards" give the offsets to continue from; scanned records are not returned
+ * again, whether they matched or not. "from" is the offset at which the scan began, "from_ms" and
+ * "to_ms" are the times of the first and last scanned record, "first" is the shard's oldest offset,
+ * and "end" is the offset of its next record. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,24 +32,27 @@
 enum {
     SHARDS_MAX = 64,
     LIMIT_MAX = 1000,
-    LOOK_BYTES = 256 << 10, /* of a shard at once; */
-    SEARCH_BYTES = 4 << 20, /* of all together, if only some records are wanted */
-    SHOWN_MAX = 16 << 10,   /* bytes of a record's data */
-    WAIT_MAX = 20000,
+    FETCH_BYTES = 256 << 10, /* bytes fetched from one shard at a time */
+    /* bytes fetched from all shards together when filtering by text or key */
+    SEARCH_BYTES = 4 << 20,
+    DATA_SHOWN_MAX = 16 << 10, /* record data is truncated to this many bytes */
+    WAIT_MS_MAX = 20000,
     TIMEOUT_MS = 15000
 };
 
-struct look;
-struct one {
-    struct look *look;
+struct record_scan;
+struct shard_scan {
+    struct record_scan *scan;
     uint32_t shard;
-    uint64_t offset, until;    /* where to go on; up to where */
-    uint64_t from, first, end; /* where it began; the shard's own, as far as they are known */
-    uint64_t from_ms, to_ms;   /* of the first and last record that was looked at; 0: none was */
+    uint64_t offset, until; /* next offset to read; exclusive end offset of the scan */
+    /* offset at which the scan began; the shard's first and end offsets, once known */
+    uint64_t from, first, end;
+    /* timestamps of the first and last scanned record; 0 if there was none */
+    uint64_t from_ms, to_ms;
     bool begun, closed;
     struct sluice_fetch *fetch;
 };
-struct look {
+struct record_scan {
     struct console_call *call;
     struct front_client *client;
     char *stream;
@@ -53,15 +61,15 @@ struct look {
     uint64_t wait_ms;
     bool waited, whole;
     json_t *records;
-    unsigned under_way, n;
+    unsigned n_pending, n;
     int code;
-    char why[ERR_MAX];
-    struct one shards[SHARDS_MAX];
+    char err[ERR_MAX];
+    struct shard_scan shards[SHARDS_MAX];
 };
 
-/* ---- what is shown ---- */
+/* ---- formatting records ---- */
 
-static bool has(const void *p, size_t n, const char *text)
+static bool contains(const void *p, size_t n, const char *text)
 {
     return text[0] == '\0' || memmem(p, n, text, strlen(text)) != NULL;
 }
@@ -82,12 +90,13 @@ static void set_bytes(json_t *o, const char *name, const void *p, size_t n)
     json_object_set_new(o, name, text);
 }
 
-/* subs: how many records the stored one has in it; 0: it is none of these. */
-static void show(struct one *s, const struct batch_record *r, uint64_t time_ms, uint64_t created_s,
-                 uint32_t sub, uint32_t subs)
+/* Adds a record to the result if it matches the filters. For part of an aggregated record, `sub` is
+ * its index and `subs` the number of parts; otherwise `subs` is 0. */
+static void add_record(struct shard_scan *s, const struct batch_record *r, uint64_t time_ms,
+                       uint64_t created_s, uint32_t sub, uint32_t subs)
 {
-    struct look *l = s->look;
-    if (!has(r->data, r->data_len, l->text) ||
+    struct record_scan *l = s->scan;
+    if (!contains(r->data, r->data_len, l->text) ||
         (l->key[0] != '\0' &&
          (strlen(l->key) != r->key_len || memcmp(l->key, r->key, r->key_len) != 0))) {
         return;
@@ -101,8 +110,9 @@ static void show(struct one *s, const struct batch_record *r, uint64_t time_ms, 
     json_t *o = json_pack("{s:i,s:s,s:I,s:I,s:I}", "shard", (int)s->shard, "sequence", number,
                           "offset", (json_int_t)r->offset, "time_ms", (json_int_t)time_ms, "size",
                           (json_int_t)r->data_len);
-    size_t n = l->whole ? r->data_len : min_u64(r->data_len, SHOWN_MAX);
-    while (n < r->data_len && n > 0 && (r->data[n] & 0xc0) == 0x80) { /* not amid a letter */
+    size_t n = l->whole ? r->data_len : min_u64(r->data_len, DATA_SHOWN_MAX);
+    while (n < r->data_len && n > 0 && (r->data[n] & 0xc0) == 0x80) {
+        /* do not truncate inside a UTF-8 character */
         n--;
     }
     set_bytes(o, "key", r->key, r->key_len);
@@ -114,23 +124,23 @@ static void show(struct one *s, const struct batch_record *r, uint64_t time_ms, 
     json_array_append_new(l->records, o);
 }
 
-static void show_stored(struct one *s, const struct batch_record *r, uint64_t time_ms,
-                        uint64_t created_s, struct aggregate_reader *a)
+static void add_stored_record(struct shard_scan *s, const struct batch_record *r, uint64_t time_ms,
+                              uint64_t created_s, struct aggregate_reader *a)
 {
     if (!aggregate_open(a, r->data, r->data_len)) {
-        show(s, r, time_ms, created_s, 0, 0);
+        add_record(s, r, time_ms, created_s, 0, 0);
         return;
     }
     struct batch_record inside;
     for (uint32_t i = 0; aggregate_next(a, &inside); i++) {
         inside.offset = r->offset;
-        show(s, &inside, time_ms, created_s, i, a->n);
+        add_record(s, &inside, time_ms, created_s, i, a->n);
     }
 }
 
-static void read_batches(struct one *s, const struct sluice_fetched *f)
+static void read_batches(struct shard_scan *s, const struct sluice_fetched *f)
 {
-    struct look *l = s->look;
+    struct record_scan *l = s->scan;
     struct aggregate_reader aggregate = {0};
     void *scratch = NULL;
     size_t size = 0, before = json_array_size(l->records);
@@ -153,7 +163,7 @@ static void read_batches(struct one *s, const struct sluice_fetched *f)
             }
             s->from_ms = s->from_ms > 0 ? s->from_ms : b.header.time_ms;
             s->to_ms = b.header.time_ms;
-            show_stored(s, &r, b.header.time_ms, f->shard_created_s, &aggregate);
+            add_stored_record(s, &r, b.header.time_ms, f->shard_created_s, &aggregate);
             s->offset = r.offset + 1;
             full = json_array_size(l->records) - before >= l->per_shard;
         }
@@ -164,9 +174,9 @@ static void read_batches(struct one *s, const struct sluice_fetched *f)
     free(scratch);
 }
 
-/* ---- the end ---- */
+/* ---- fetching and responding ---- */
 
-static int by_time(const void *a, const void *b)
+static int compare_by_time(const void *a, const void *b)
 {
     const json_t *const *x = a, *const *y = b;
     json_int_t p = json_integer_value(json_object_get(*x, "time_ms")),
@@ -174,14 +184,14 @@ static int by_time(const void *a, const void *b)
     return p != q ? (p > q) - (p < q) : (x > y) - (x < y);
 }
 
-static json_t *sorted(json_t *records)
+static json_t *sort_by_time(json_t *records)
 {
     size_t n = json_array_size(records);
     json_t **v = xcalloc(n + 1, sizeof *v), *out = json_array();
     for (size_t i = 0; i < n; i++) {
         v[i] = json_array_get(records, i);
     }
-    qsort(v, n, sizeof *v, by_time);
+    qsort(v, n, sizeof *v, compare_by_time);
     for (size_t i = 0; i < n; i++) {
         json_array_append(out, v[i]);
     }
@@ -189,9 +199,9 @@ static json_t *sorted(json_t *records)
     return out;
 }
 
-static void look_free(void *work)
+static void record_scan_free(void *work)
 {
-    struct look *l = work;
+    struct record_scan *l = work;
     for (unsigned i = 0; i < l->n; i++) {
         if (l->shards[i].fetch != NULL) {
             sluice_fetch_cancel(l->shards[i].fetch);
@@ -202,11 +212,11 @@ static void look_free(void *work)
     free(l);
 }
 
-static void reply(struct look *l)
+static void send_records(struct record_scan *l)
 {
     json_t *shards = json_array();
     for (unsigned i = 0; i < l->n; i++) {
-        const struct one *s = &l->shards[i];
+        const struct shard_scan *s = &l->shards[i];
         json_t *o = json_pack("{s:i,s:I,s:I,s:I,s:I,s:I,s:I,s:b}", "shard", (int)s->shard, "offset",
                               (json_int_t)s->offset, "from", (json_int_t)s->from, "from_ms",
                               (json_int_t)s->from_ms, "to_ms", (json_int_t)s->to_ms, "first",
@@ -216,23 +226,24 @@ static void reply(struct look *l)
         }
         json_array_append_new(shards, o);
     }
-    console_reply(l->call, json_pack("{s:o,s:o}", "records", sorted(l->records), "shards", shards));
+    console_reply(l->call,
+                  json_pack("{s:o,s:o}", "records", sort_by_time(l->records), "shards", shards));
 }
 
-static void fetch_all(struct look *l, uint64_t wait_ms);
+static void fetch_all(struct record_scan *l, uint64_t wait_ms);
 
-static void fetched(struct sluice_fetched *f, void *user)
+static void on_fetched(struct sluice_fetched *f, void *user)
 {
-    struct one *s = user;
-    struct look *l = s->look;
+    struct shard_scan *s = user;
+    struct record_scan *l = s->scan;
     s->fetch = NULL;
-    l->under_way--;
-    if (l->call->http == NULL) { /* answered meanwhile */
+    l->n_pending--;
+    if (l->call->http == NULL) { /* the response has already been sent */
         return;
     }
     if (f->code != 0 && l->code == 0) {
         l->code = f->code;
-        err_set(l->why, "shard %u: %s", s->shard, f->message);
+        err_set(l->err, "shard %u: %s", s->shard, f->message);
     } else if (f->code == 0) {
         s->offset = max_u64(s->offset, f->offset);
         s->from = s->begun ? s->from : s->offset;
@@ -243,51 +254,52 @@ static void fetched(struct sluice_fetched *f, void *user)
         s->closed = f->closed && s->offset >= f->next_offset;
     }
     if (l->waited && json_array_size(l->records) > 0) {
-        reply(l); /* the others go on waiting the next time */
-    } else if (l->under_way > 0) {
+        /* the other shards' fetches are cancelled; the next request repeats them */
+        send_records(l);
+    } else if (l->n_pending > 0) {
         return;
     } else if (l->code != 0) {
-        console_fail(l->call, l->code, l->why, NULL);
+        console_fail(l->call, l->code, l->err, NULL);
     } else if (json_array_size(l->records) == 0 && l->wait_ms > 0 && !l->waited) {
         l->waited = true;
         fetch_all(l, l->wait_ms);
     } else {
-        reply(l);
+        send_records(l);
     }
 }
 
-static void fetch_all(struct look *l, uint64_t wait_ms)
+static void fetch_all(struct record_scan *l, uint64_t wait_ms)
 {
     const bool searches = l->text[0] != '\0' || l->key[0] != '\0';
     for (unsigned i = 0; i < l->n; i++) {
-        struct one *s = &l->shards[i];
+        struct shard_scan *s = &l->shards[i];
         const struct sluice_fetch_options o = {
             .offset = s->offset,
             .from_horizon = true,
-            .max_bytes = (uint32_t)max_u64(LOOK_BYTES, searches ? SEARCH_BYTES / l->n : 0),
+            .max_bytes = (uint32_t)max_u64(FETCH_BYTES, searches ? SEARCH_BYTES / l->n : 0),
             .wait_ms = (uint32_t)wait_ms,
             .timeout_ms = TIMEOUT_MS};
-        l->under_way++;
-        if (front_fetch(l->client, l->stream, s->shard, &o, fetched, s, &s->fetch) != 0) {
-            l->under_way--;
+        l->n_pending++;
+        if (front_fetch(l->client, l->stream, s->shard, &o, on_fetched, s, &s->fetch) != 0) {
+            l->n_pending--;
         }
     }
-    if (l->under_way == 0) {
-        reply(l);
+    if (l->n_pending == 0) {
+        send_records(l);
     }
 }
 
-/* ---- where it begins ---- */
+/* ---- start offsets ---- */
 
-static void positioned(const struct sluice_result *r, void *user)
+static void on_position(const struct sluice_result *r, void *user)
 {
-    struct one *s = user;
-    struct look *l = s->look;
+    struct shard_scan *s = user;
+    struct record_scan *l = s->scan;
     const Sluice__PositionReply *m = (const Sluice__PositionReply *)r->reply;
-    l->under_way--;
+    l->n_pending--;
     if (r->code != 0 && l->code == 0) {
         l->code = r->code;
-        err_set(l->why, "shard %u: %s", s->shard, r->message);
+        err_set(l->err, "shard %u: %s", s->shard, r->message);
     } else if (r->code == 0) {
         const char *from = console_text(l->call, "from");
         bool newest = from[0] == '\0' || strcmp(from, "newest") == 0;
@@ -296,9 +308,9 @@ static void positioned(const struct sluice_result *r, void *user)
                                                            : m->offset;
         s->end = m->end_offset;
     }
-    if (l->under_way == 0 && l->call->http != NULL) {
+    if (l->n_pending == 0 && l->call->http != NULL) {
         if (l->code != 0) {
-            console_fail(l->call, l->code, l->why, NULL);
+            console_fail(l->call, l->code, l->err, NULL);
         } else {
             fetch_all(l, 0);
         }
@@ -306,8 +318,9 @@ static void positioned(const struct sluice_result *r, void *user)
     console_release(l->call);
 }
 
-/* False: answered. */
-static bool position(struct look *l, Sluice__Position *m)
+/* Fills *m from the request's "from", "time_ms" and "sequence". Returns false if the call has
+ * failed. */
+static bool parse_start_position(struct record_scan *l, Sluice__Position *m)
 {
     const char *from = console_text(l->call, "from");
     static const struct {
@@ -332,54 +345,56 @@ static bool position(struct look *l, Sluice__Position *m)
     return false;
 }
 
-static void find_places(struct look *l)
+static void resolve_start_offsets(struct record_scan *l)
 {
     Sluice__Position m = SLUICE__POSITION__INIT;
     struct console_call *k = l->call;
-    if (!position(l, &m)) {
+    if (!parse_start_position(l, &m)) {
         return;
     }
     console_hold(k);
     for (unsigned i = 0; i < l->n; i++) {
-        struct one *s = &l->shards[i];
+        struct shard_scan *s = &l->shards[i];
         const struct sluice_call_options o = {
             .stream = l->stream, .shard = s->shard, .timeout_ms = TIMEOUT_MS};
         m.shard = s->shard;
-        l->under_way++;
+        l->n_pending++;
         console_hold(k);
-        if (front_call(l->client, FRAME_POSITION, &m.base, &o, positioned, s) != 0) {
-            l->under_way--;
+        if (front_call(l->client, FRAME_POSITION, &m.base, &o, on_position, s) != 0) {
+            l->n_pending--;
             console_release(k);
         }
     }
-    if (l->under_way == 0 && k->http != NULL) {
-        reply(l);
+    if (l->n_pending == 0 && k->http != NULL) {
+        send_records(l);
     }
     console_release(k);
 }
 
-/* ---- is there such a place? ---- */
+/* ---- validating given offsets ---- */
 
-static void end_told(const struct sluice_result *r, void *user)
+static void on_end_offset(const struct sluice_result *r, void *user)
 {
-    struct one *s = user;
-    struct console_call *k = s->look->call;
+    struct shard_scan *s = user;
+    struct console_call *k = s->scan->call;
     const Sluice__PositionReply *m = (const Sluice__PositionReply *)r->reply;
     if (r->code == 0 && !s->begun && s->offset > m->end_offset) {
-        char why[ERR_MAX];
-        err_set(why, "shard %u ends at offset %" PRIu64 ": there is no offset %" PRIu64 " yet",
+        char err[ERR_MAX];
+        err_set(err, "shard %u ends at offset %" PRIu64 ": there is no offset %" PRIu64 " yet",
                 s->shard, m->end_offset, s->offset);
-        console_fail(k, SLUICE_E_INVALID, why, NULL);
+        console_fail(k, SLUICE_E_INVALID, err, NULL);
     }
     console_release(k);
 }
 
-/* A fetch from beyond the end goes on until its time is over: another replica may have more. So the leaders are asked for
- * the ends besides. Records that are there do not wait for it, and are read without a leader, too. */
-static void check_places(struct look *l)
+/* Fails the call early if a given offset is past the end of its shard. A fetch there would only
+ * time out, because another replica might have more records. The leaders are queried in parallel
+ * with the fetches, so existing records are returned without delay, even if a shard has no
+ * leader. */
+static void check_start_offsets(struct record_scan *l)
 {
     for (unsigned i = 0; i < l->n; i++) {
-        struct one *s = &l->shards[i];
+        struct shard_scan *s = &l->shards[i];
         Sluice__Position m = SLUICE__POSITION__INIT;
         const struct sluice_call_options o = {
             .stream = l->stream, .shard = s->shard, .timeout_ms = TIMEOUT_MS};
@@ -387,55 +402,57 @@ static void check_places(struct look *l)
         m.shard = s->shard;
         console_hold(l->call);
         if (s->offset == 0 ||
-            front_call(l->client, FRAME_POSITION, &m.base, &o, end_told, s) != 0) {
+            front_call(l->client, FRAME_POSITION, &m.base, &o, on_end_offset, s) != 0) {
             console_release(l->call);
         }
     }
 }
 
-/* ---- which shards ---- */
+/* ---- selecting shards ---- */
 
-static bool add_shard(struct look *l, uint32_t shard, uint64_t offset, uint64_t until)
+static bool add_shard(struct record_scan *l, uint32_t shard, uint64_t offset, uint64_t until)
 {
     if (l->n == SHARDS_MAX) {
         return false;
     }
-    l->shards[l->n++] = (struct one){.look = l, .shard = shard, .offset = offset, .until = until};
+    l->shards[l->n++] =
+        (struct shard_scan){.scan = l, .shard = shard, .offset = offset, .until = until};
     return true;
 }
 
-/* The number that is looked for says its shard. */
-static bool choose(struct look *l, const struct map_stream *s, const json_t *wanted)
+/* Selects the shards to scan: those in `wanted`, the shard of the given sequence number, or all
+ * open ones. Returns false if there are too many or the sequence number is invalid. */
+static bool select_shards(struct record_scan *l, const struct map_stream *s, const json_t *wanted)
 {
     struct seqno q;
-    bool room = true;
+    bool fits = true;
     if (strcmp(console_text(l->call, "from"), "sequence") == 0 && wanted == NULL) {
         return seqno_parse(console_text(l->call, "sequence"), &q) &&
                add_shard(l, q.shard, 0, UINT64_MAX);
     }
     if (wanted == NULL) {
         for (unsigned i = 0; i < s->n_open; i++) {
-            room = room && add_shard(l, s->open[i]->shard, 0, UINT64_MAX);
+            fits = fits && add_shard(l, s->open[i]->shard, 0, UINT64_MAX);
         }
-        return room;
+        return fits;
     }
     for (size_t i = 0; i < json_array_size(wanted); i++) {
         const json_t *w = json_array_get(wanted, i);
         uint64_t shard = console_number_of(json_is_object(w) ? json_object_get(w, "shard") : w, 0);
-        room = room &&
+        fits = fits &&
                add_shard(l, (uint32_t)shard, console_number_of(json_object_get(w, "offset"), 0),
                          console_number_of(json_object_get(w, "until"), UINT64_MAX));
     }
-    return room;
+    return fits;
 }
 
-static bool go_on(const json_t *wanted)
+static bool has_offsets(const json_t *wanted)
 {
     return json_object_get(json_array_get(wanted, 0), "offset") != NULL;
 }
 
-/* What the answer has of a shard may be sent back as it is. */
-static bool shards_fit(const json_t *wanted, char why[ERR_MAX])
+/* Validates the request's "shards". Entries of an earlier response may be sent back unchanged. */
+static bool validate_shards(const json_t *wanted, char err[ERR_MAX])
 {
     static const struct console_member members[] = {{"shard", CONSOLE_NUMBER, 0, UINT32_MAX},
                                                     {"offset", CONSOLE_NUMBER, 0, INT64_MAX},
@@ -451,9 +468,9 @@ static bool shards_fit(const json_t *wanted, char why[ERR_MAX])
         const bool number =
             json_is_integer(w) && json_integer_value(w) >= 0 && json_integer_value(w) <= UINT32_MAX;
         if (!number && json_object_get(w, "shard") == NULL) {
-            return err_fail(why, "'shards' must be a list of numbers, or of objects with 'shard'");
+            return err_fail(err, "'shards' must be a list of numbers, or of objects with 'shard'");
         }
-        if (!number && !console_fits(w, members, ARRAY_LEN(members), why)) {
+        if (!number && !console_check_object(w, members, ARRAY_LEN(members), err)) {
             return false;
         }
     }
@@ -470,16 +487,16 @@ void records_request(struct console_call *k)
                                                     {"key", CONSOLE_TEXT, 0, 0},
                                                     {"text", CONSOLE_TEXT, 0, 0},
                                                     {"limit", CONSOLE_NUMBER, 1, LIMIT_MAX},
-                                                    {"wait_ms", CONSOLE_NUMBER, 0, WAIT_MAX},
+                                                    {"wait_ms", CONSOLE_NUMBER, 0, WAIT_MS_MAX},
                                                     {"whole", CONSOLE_BOOL, 0, 0}};
-    char why[ERR_MAX];
-    if (!console_takes(k, members, ARRAY_LEN(members))) {
+    char err[ERR_MAX];
+    if (!console_check_input(k, members, ARRAY_LEN(members))) {
         return;
     }
     const json_t *wanted = json_object_get(k->input, "shards");
     wanted = json_is_null(wanted) ? NULL : wanted;
-    if (!shards_fit(wanted, why)) {
-        console_fail(k, SLUICE_E_INVALID, why, NULL);
+    if (!validate_shards(wanted, err)) {
+        console_fail(k, SLUICE_E_INVALID, err, NULL);
         return;
     }
     const struct map_stream *s = console_stream(k, console_text(k, "stream"), FRAME_FETCH);
@@ -487,19 +504,19 @@ void records_request(struct console_call *k)
     if (client == NULL) {
         return;
     }
-    struct look *l = xcalloc(1, sizeof *l);
-    *l = (struct look){.call = k,
-                       .client = client,
-                       .stream = xstrdup(s->name),
-                       .text = console_text(k, "text"),
-                       .key = console_text(k, "key"),
-                       .limit = console_number(k, "limit", 100),
-                       .wait_ms = console_number(k, "wait_ms", 0),
-                       .whole = json_is_true(json_object_get(k->input, "whole")),
-                       .records = json_array()};
+    struct record_scan *l = xcalloc(1, sizeof *l);
+    *l = (struct record_scan){.call = k,
+                              .client = client,
+                              .stream = xstrdup(s->name),
+                              .text = console_text(k, "text"),
+                              .key = console_text(k, "key"),
+                              .limit = console_number(k, "limit", 100),
+                              .wait_ms = console_number(k, "wait_ms", 0),
+                              .whole = json_is_true(json_object_get(k->input, "whole")),
+                              .records = json_array()};
     k->work = l;
-    k->end = look_free;
-    if (!choose(l, s, wanted)) {
+    k->end = record_scan_free;
+    if (!select_shards(l, s, wanted)) {
         console_fail(
             k, SLUICE_E_INVALID,
             "64 shards are looked at together: name some by \"shards\"; and a sequence number "
@@ -508,25 +525,25 @@ void records_request(struct console_call *k)
         return;
     }
     l->per_shard = max_u64(l->limit / max_u64(l->n, 1), 1);
-    if (go_on(wanted)) {
-        check_places(l);
+    if (has_offsets(wanted)) {
+        check_start_offsets(l);
         fetch_all(l, 0);
     } else {
-        find_places(l);
+        resolve_start_offsets(l);
     }
 }
 
-/* ---- putting one ---- */
+/* ---- putting a record ---- */
 
-struct putting {
+struct console_put {
     struct console_call *call;
     struct sluice_producer *producer;
     bool sent;
 };
 
-static void putting_free(void *work)
+static void console_put_free(void *work)
 {
-    struct putting *p = work;
+    struct console_put *p = work;
     if (p->producer != NULL) {
         sluice_producer_close(p->producer);
     }
@@ -535,7 +552,7 @@ static void putting_free(void *work)
 
 static void put_done(const struct sluice_put_result *r, void *user)
 {
-    struct putting *p = user;
+    struct console_put *p = user;
     struct console_call *k = p->call;
     char number[SEQNO_TEXT_MAX];
     if (r->code != 0) {
@@ -547,9 +564,9 @@ static void put_done(const struct sluice_put_result *r, void *user)
     }
 }
 
-static void put_now(struct sluice_producer *producer, void *user)
+static void try_put(struct sluice_producer *producer, void *user)
 {
-    struct putting *p = user;
+    struct console_put *p = user;
     struct console_call *k = p->call;
     const char *data = console_text(k, "data"), *key = console_text(k, "key");
     const struct sluice_record r = {
@@ -560,9 +577,9 @@ static void put_now(struct sluice_producer *producer, void *user)
     int code = sluice_producer_put(producer, &r, put_done, p);
     p->sent = code == 0;
     if (code != 0 && code != SLUICE_E_BUSY) {
-        const char *why = "";
-        sluice_producer_error(producer, &why);
-        console_fail(k, code, why, NULL);
+        const char *err = "";
+        sluice_producer_error(producer, &err);
+        console_fail(k, code, err, NULL);
     }
 }
 
@@ -570,7 +587,7 @@ void put_request(struct console_call *k)
 {
     static const struct console_member members[] = {
         {"stream", CONSOLE_TEXT, 0, 0}, {"key", CONSOLE_TEXT, 0, 0}, {"data", CONSOLE_TEXT, 0, 0}};
-    if (!console_takes(k, members, ARRAY_LEN(members))) {
+    if (!console_check_input(k, members, ARRAY_LEN(members))) {
         return;
     }
     if (!json_is_string(json_object_get(k->input, "data"))) {
@@ -586,16 +603,16 @@ void put_request(struct console_call *k)
     if (client == NULL) {
         return;
     }
-    struct putting *p = xcalloc(1, sizeof *p);
+    struct console_put *p = xcalloc(1, sizeof *p);
     p->call = k;
     k->work = p;
-    k->end = putting_free;
+    k->end = console_put_free;
     const struct sluice_producer_options o = {
-        .delivery_timeout_ms = TIMEOUT_MS, .writable = put_now, .user = p};
+        .delivery_timeout_ms = TIMEOUT_MS, .writable = try_put, .user = p};
     int code = front_producer_open(client, s->name, &o, &p->producer);
     if (code != 0) {
         console_fail(k, code, NULL, NULL);
     } else {
-        put_now(p->producer, p);
+        try_put(p->producer, p);
     }
 }

@@ -1,5 +1,5 @@
-/* Who asks: by a cookie that only this node knows, which a user got for his access key and secret; or by his
- * certificate. */
+/* Authenticates console requests: by a session cookie, which a user obtains with an access key and
+ * which is valid only on this node; by HTTP Basic; or by a client certificate. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,8 +19,8 @@
 
 enum {
     SESSIONS_MAX = 1000,       /* see evict_session() */
-    IDLE_MS = 8 * 3600 * 1000, /* then it has ended */
-    TOKEN = 32
+    IDLE_MS = 8 * 3600 * 1000, /* a session expires after this long without use */
+    TOKEN_BYTES = 32
 };
 
 static const char throttled_message[] =
@@ -29,19 +29,20 @@ _Static_assert(SIGN_IN_INTERVAL_MS == 10000, "throttled_message names the interv
 
 struct console_session {
     LIST_ENTRY(console_session) others;
-    char token[2 * TOKEN + 1];
+    char token[2 * TOKEN_BYTES + 1];
     struct caller caller;
     struct user_share *share;
     uint64_t used_ms;
 };
 
-/* Browsers know hosts, not ports: nodes of one machine get each other's cookies. */
+/* Formats the cookie's name. It includes the node id, because browsers do not separate cookies by
+ * port, so nodes on one machine receive each other's cookies. */
 static void cookie_name(const struct console *c, char out[40])
 {
     snprintf(out, 40, "sluice-session-%u", (unsigned)c->lane->node->identity.node_id);
 }
 
-static void end(struct console *c, struct console_session *s)
+static void end_session(struct console *c, struct console_session *s)
 {
     LIST_REMOVE(s, others);
     c->n_sessions--;
@@ -62,29 +63,29 @@ static void evict_session(struct console *c)
             victim = s;
         }
     }
-    end(c, victim);
+    end_session(c, victim);
 }
 
 void sessions_close(struct console *c)
 {
     while (!LIST_EMPTY(&c->sessions)) {
-        end(c, LIST_FIRST(&c->sessions));
+        end_session(c, LIST_FIRST(&c->sessions));
     }
 }
 
-static struct console_session *find(struct console *c, const struct http_request *r)
+static struct console_session *find_session(struct console *c, const struct http_request *r)
 {
-    char token[2 * TOKEN + 1], name[40];
+    char token[2 * TOKEN_BYTES + 1], name[40];
     struct console_session *s, *next, *found = NULL;
     uint64_t now = env_now_ms(c->lane->env);
     const struct http_view *h = http_header(r, "cookie");
     cookie_name(c, name);
-    bool sent = h != NULL && credentials_cookie(*h, name, token, 2 * TOKEN);
+    bool sent = h != NULL && credentials_cookie(*h, name, token, 2 * TOKEN_BYTES);
     LIST_FOREACH_SAFE(s, &c->sessions, others, next)
     {
         if (now - s->used_ms > IDLE_MS || !access_still(c->lane->access, &s->caller)) {
-            end(c, s);
-        } else if (sent && aws_equal(s->token, token, 2 * TOKEN)) {
+            end_session(c, s);
+        } else if (sent && aws_equal(s->token, token, 2 * TOKEN_BYTES)) {
             found = s;
         }
     }
@@ -94,11 +95,11 @@ static struct console_session *find(struct console *c, const struct http_request
     return found;
 }
 
-/* ---- who is it? ---- */
+/* ---- authentication ---- */
 
 /* Verifies the credentials and fills in *out, which has the source address already. Failures are
  * rate-limited and audited. Returns 0 or an error code. */
-static int prove(struct console *c, const struct credentials *l, struct caller *out)
+static int verify_credentials(struct console *c, const struct credentials *l, struct caller *out)
 {
     struct lane *lane = c->lane;
     const char *secret = NULL;
@@ -114,12 +115,12 @@ static int prove(struct console *c, const struct credentials *l, struct caller *
         code = sign_in_limit_verify(c->sign_in_limit, &attempt, env_now_ms(lane->env));
     }
     if (code == SLUICE_E_UNAUTHENTICATED || code == SLUICE_E_THROTTLED) {
-        struct caller stranger = {.secure = out->secure};
-        memcpy(stranger.source, out->source, sizeof stranger.source);
-        access_key_named(lane->access, l->access_key, l->access_key_n, stranger.access_key);
+        struct caller unverified = {.secure = out->secure};
+        memcpy(unverified.source, out->source, sizeof unverified.source);
+        access_key_named(lane->access, l->access_key, l->access_key_n, unverified.access_key);
         lane_audit(lane, &(struct audit_event){.action = "sluice:SignIn",
                                                .resource = "*",
-                                               .caller = &stranger,
+                                               .caller = &unverified,
                                                .outcome = AUDIT_UNAUTHENTICATED,
                                                .reason = code == SLUICE_E_THROTTLED
                                                              ? throttled_message
@@ -128,23 +129,26 @@ static int prove(struct console *c, const struct credentials *l, struct caller *
     return code;
 }
 
-static void comes_from(struct caller *out, const struct http_request *r)
+static void init_caller_source(struct caller *out, const struct http_request *r)
 {
     *out = (struct caller){.secure = r->tls};
     caller_comes_from(out, r->peer);
 }
 
-static int by_basic(struct console *c, const struct http_request *r, struct caller *out)
+static int authenticate_basic(struct console *c, const struct http_request *r, struct caller *out)
 {
     const struct http_view *h = http_header(r, "authorization");
     struct credentials sent;
-    int code = credentials_basic(*h, &sent) ? prove(c, &sent, out) : SLUICE_E_UNAUTHENTICATED;
+    int code =
+        credentials_basic(*h, &sent) ? verify_credentials(c, &sent, out) : SLUICE_E_UNAUTHENTICATED;
     explicit_bzero(&sent, sizeof sent);
     return code;
 }
 
-/* Of a user, which the browser or program showed when it connected. */
-static bool by_certificate(struct console *c, const struct http_request *r, struct caller *out)
+/* Authenticates by the user certificate of the TLS connection. Returns false if there is none or
+ * its user is unknown. */
+static bool authenticate_certificate(struct console *c, const struct http_request *r,
+                                     struct caller *out)
 {
     const struct tls_peer *who = r->certificate;
     return who != NULL && who->kind == TLS_PEER_USER && c->lane->access != NULL &&
@@ -154,12 +158,12 @@ static bool by_certificate(struct console *c, const struct http_request *r, stru
 /* Returns 0 and the sender of the request, or an error code. */
 static int identify_caller(struct console *c, const struct http_request *r, struct caller *out)
 {
-    comes_from(out, r);
+    init_caller_source(out, r);
     if (!settings_auth(&c->lane->node->settings)) {
         out->kind = CALLER_ANYONE;
         return 0;
     }
-    const struct console_session *s = find(c, r);
+    const struct console_session *s = find_session(c, r);
     if (s != NULL) {
         struct caller from = *out;
         *out = s->caller;
@@ -168,9 +172,9 @@ static int identify_caller(struct console *c, const struct http_request *r, stru
         return 0;
     }
     if (http_header(r, "authorization") != NULL) {
-        return by_basic(c, r, out);
+        return authenticate_basic(c, r, out);
     }
-    return by_certificate(c, r, out) ? 0 : SLUICE_E_UNAUTHENTICATED;
+    return authenticate_certificate(c, r, out) ? 0 : SLUICE_E_UNAUTHENTICATED;
 }
 
 bool session_authenticate(struct console_call *k)
@@ -185,46 +189,48 @@ bool session_authenticate(struct console_call *k)
     return code == 0;
 }
 
-/* ---- what may he? ---- */
+/* ---- authorization ---- */
 
-/* What is the cluster's belongs to its own account: users of others have no say there, whatever their policies allow. */
-static bool of_cluster(const char *action)
+/* Returns true for actions on the cluster itself. Only users of the cluster's own account may
+ * perform them, whatever other accounts' policies allow. */
+static bool is_cluster_action(const char *action)
 {
     return strcmp(action, "sluice:GetClusterStatus") == 0 ||
            strcmp(action, "sluice:ChangeNode") == 0 || strcmp(action, "sluice:GetAuditLog") == 0;
 }
 
-static int allows(struct console *c, const struct caller *caller, const char *action,
-                  char why[ERR_MAX])
+static int authorize_action(struct console *c, const struct caller *caller, const char *action,
+                            char err[ERR_MAX])
 {
     const struct access_question q = {
         .caller = caller,
         .action = action,
         .resource = "*",
-        .account = of_cluster(action) ? c->lane->node->settings.account : NULL,
+        .account = is_cluster_action(action) ? c->lane->node->settings.account : NULL,
         .now_ms = env_wall_ms(c->lane->env)};
-    return caller_may_all(caller) ? 0 : access_allows(c->lane->access, &q, NULL, why);
+    return caller_may_all(caller) ? 0 : access_allows(c->lane->access, &q, NULL, err);
 }
 
-bool console_may(struct console_call *k, const char *action)
+bool console_authorize(struct console_call *k, const char *action)
 {
-    char why[ERR_MAX] = "";
-    int code = allows(k->console, &k->caller, action, why);
+    char err[ERR_MAX] = "";
+    int code = authorize_action(k->console, &k->caller, action, err);
     if (code != 0) {
         lane_audit(k->console->lane, &(struct audit_event){.action = action,
                                                            .resource = "*",
                                                            .caller = &k->caller,
                                                            .outcome = AUDIT_DENIED,
-                                                           .reason = why});
-        console_fail(k, code, why, NULL);
+                                                           .reason = err});
+        console_fail(k, code, err, NULL);
     }
     return code == 0;
 }
 
 /* ---- /api/session ---- */
 
-/* What pages ask for, so that those which the user may not see are not shown. */
-static json_t *may(struct console *c, const struct caller *caller)
+/* Returns an object that maps actions to whether the caller may perform them, so that the console
+ * can hide forbidden pages. */
+static json_t *allowed_actions(struct console *c, const struct caller *caller)
 {
     static const char *const actions[] = {
         "kinesis:ListStreams",
@@ -247,12 +253,13 @@ static json_t *may(struct console *c, const struct caller *caller)
     };
     json_t *o = json_object();
     for (size_t i = 0; i < ARRAY_LEN(actions); i++) {
-        json_object_set_new(o, actions[i], json_boolean(allows(c, caller, actions[i], NULL) == 0));
+        json_object_set_new(o, actions[i],
+                            json_boolean(authorize_action(c, caller, actions[i], NULL) == 0));
     }
     return o;
 }
 
-static json_t *describe(struct console *c, const struct caller *caller)
+static json_t *describe_session(struct console *c, const struct caller *caller)
 {
     const struct settings *s = &c->lane->node->settings;
     return json_pack(
@@ -260,7 +267,7 @@ static json_t *describe(struct console *c, const struct caller *caller)
         caller->account[0] != '\0' ? caller->account : s->account, "auth", settings_auth(s),
         "certificate", caller->kind == CALLER_USER && caller->access_key[0] == '\0', "read_only",
         c->read_only, "region", s->region, "node", (int)c->lane->node->identity.node_id, "version",
-        SLUICE_VERSION, "sql", work_has_statements(c->lane), "may", may(c, caller));
+        SLUICE_VERSION, "sql", work_has_statements(c->lane), "may", allowed_actions(c, caller));
 }
 
 static void sign_in(struct console_call *k)
@@ -268,19 +275,19 @@ static void sign_in(struct console_call *k)
     static const struct console_member members[] = {{"access_key", CONSOLE_TEXT, 0, 0},
                                                     {"secret", CONSOLE_TEXT, 0, 0}};
     struct console *c = k->console;
-    if (!console_takes(k, members, ARRAY_LEN(members))) {
+    if (!console_check_input(k, members, ARRAY_LEN(members))) {
         return;
     }
     const char *key = console_text(k, "access_key"), *secret = console_text(k, "secret");
     struct caller caller;
-    comes_from(&caller, k->http);
+    init_caller_source(&caller, k->http);
     if (!settings_auth(&c->lane->node->settings)) {
         console_fail(k, SLUICE_E_INVALID, "nobody signs in here: the setting auth is off", NULL);
         return;
     }
     const struct credentials sent = {
         .access_key = key, .secret = secret, .access_key_n = strlen(key)};
-    int code = key[0] != '\0' ? prove(c, &sent, &caller) : SLUICE_E_INVALID;
+    int code = key[0] != '\0' ? verify_credentials(c, &sent, &caller) : SLUICE_E_INVALID;
     if (code != 0) {
         console_fail(k, code,
                      code == SLUICE_E_UNAUTHENTICATED ? "the access key and secret do not fit"
@@ -294,7 +301,7 @@ static void sign_in(struct console_call *k)
         evict_session(c);
     }
     struct console_session *s = xcalloc(1, sizeof *s);
-    uint8_t random[TOKEN];
+    uint8_t random[TOKEN_BYTES];
     char cookie[200], name[40];
     env_random(c->lane->env, random, sizeof random);
     *hex_write(s->token, random, sizeof random) = '\0';
@@ -307,7 +314,7 @@ static void sign_in(struct console_call *k)
     cookie_name(c, name);
     snprintf(cookie, sizeof cookie, "%s=%s; Path=/; HttpOnly; SameSite=Strict%s", name, s->token,
              k->http->tls ? "; Secure" : "");
-    console_reply_cookie(k, describe(c, &caller), cookie);
+    console_reply_cookie(k, describe_session(c, &caller), cookie);
 }
 
 void session_request(struct console_call *k, const char *method)
@@ -316,15 +323,15 @@ void session_request(struct console_call *k, const char *method)
     if (strcmp(method, "POST") == 0) {
         sign_in(k);
     } else if (strcmp(method, "DELETE") == 0) {
-        struct console_session *s = find(c, k->http);
+        struct console_session *s = find_session(c, k->http);
         if (s != NULL) {
-            end(c, s);
+            end_session(c, s);
         }
         char cookie[100], name[40];
         cookie_name(c, name);
         snprintf(cookie, sizeof cookie, "%s=; Path=/; HttpOnly; SameSite=Strict; Max-Age=0", name);
         console_reply_cookie(k, json_object(), cookie);
     } else if (session_authenticate(k)) {
-        console_reply(k, describe(c, &k->caller));
+        console_reply(k, describe_session(c, &k->caller));
     }
 }

@@ -27,7 +27,8 @@ struct sign_in_pair {
     uint64_t expires_ms; /* each failure adds an interval; the slot is free from this time on */
 };
 
-/* Zeroed at first. While all slots are in use, further pairs share the allowance of `overflow`. */
+/* The failure counts; initialize with zeros. While all slots are in use, further pairs share the
+ * allowance of `overflow`. */
 struct sign_in_limit {
     struct sign_in_pair pairs[SIGN_IN_PAIRS_MAX], overflow;
 };
@@ -36,7 +37,7 @@ struct sign_in_attempt {
     const char *source;     /* the address, as in struct caller */
     const char *access_key; /* ignored if expected is NULL */
     const char *expected;   /* the key's secret; NULL if the key does not exist or is disabled */
-    const char *secret;     /* what the caller sent; secret_n bytes */
+    const char *secret;     /* the secret that the caller sent, of secret_n bytes */
     size_t secret_n;
 };
 

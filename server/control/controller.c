@@ -372,7 +372,7 @@ static void on_tick(struct env_timer *t)
     }
     reports_tick(c);
     controller_usage_tick(c);
-    controller_chronicle_tick(c);
+    controller_history_tick(c);
     if (controller_ready(c) && controller_machine_initialized(c->machine)) {
         reconciler_tick(c);
     }
@@ -467,7 +467,7 @@ static void free_if_closed(struct controller *c)
     }
     reports_close(c);
     controller_access_close(c);
-    controller_chronicle_close(c);
+    controller_history_close(c);
     controller_machine_free(c->machine);
     cluster_map_unref(c->map);
     void (*done)(void *) = c->close_done;

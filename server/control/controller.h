@@ -29,8 +29,8 @@ struct replica_status;
 /* What this node counted since it started, by key; malloc'ed, the callee's. */
 typedef void (*usage_counted)(void *arg, struct usage_count *all, size_t n);
 /* What it measured since it was asked last; malloc'ed with its keys, the callee's. */
-struct meter_figure;
-typedef void (*chronicle_measured)(void *arg, struct meter_figure *all, size_t n);
+struct meter_point;
+typedef void (*chronicle_measured)(void *arg, struct meter_point *all, size_t n);
 
 struct controller_options {
     struct node_shared *node;
@@ -92,7 +92,7 @@ void controller_stopping(struct controller *c);
 /* The node has stopped serving: what it counted last is told, then done is called: once, within seconds. */
 void controller_usage_last(struct controller *c, void (*done)(void *arg), void *arg);
 /* The same for what it measured. */
-void controller_chronicle_last(struct controller *c, void (*done)(void *arg), void *arg);
+void controller_history_flush(struct controller *c, void (*done)(void *arg), void *arg);
 
 /* The group that the node opens for the controller lives in o->groups; its sink is the controller's own.
  * first_nodes: what formation gave (n_first 0: joined), also when the group is recovered: its first leader

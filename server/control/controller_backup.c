@@ -1,7 +1,9 @@
-/* controller_backup.c: a copy of the controller's state, page by page, for `sluice cluster backup`.
+/* controller_backup.c: serves a copy of the controller's state, page by page, for `sluice cluster
+ * backup`.
  *
- * All pages are of one version of the state: if it has changed, who asks begins anew. So the copy is
- * consistent, and the leader has nothing to remember. Nothing secret lies open in it (sluice.proto). */
+ * All pages come from one version of the state; if it changes, the client starts again. So the copy
+ * is consistent, and the leader keeps no state between pages. The copy contains no secret in
+ * plaintext (sluice.proto). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,14 +11,15 @@
 #include "server/control/controller_impl.h"
 #include "server/keys/keys.h"
 
-enum { PAGE_BYTES = 1 << 20 }; /* the last item may make it longer: a stream with 50 consumers */
+/* soft limit: the last item, such as a stream with 50 consumers, may exceed it */
+enum { PAGE_BYTES = 1 << 20 };
 
-struct page {
+struct backup_page {
     ProtobufCBinaryData *items;
     size_t n, bytes;
 };
 
-static void add(struct page *p, const Sluice__BackupItem *item)
+static void add_item(struct backup_page *p, const Sluice__BackupItem *item)
 {
     ProtobufCBinaryData packed = {.len = sluice__backup_item__get_packed_size(item)};
     packed.data = xmalloc(packed.len + 1);
@@ -26,7 +29,7 @@ static void add(struct page *p, const Sluice__BackupItem *item)
     p->bytes += packed.len;
 }
 
-static void free_page(struct page *p)
+static void free_page(struct backup_page *p)
 {
     for (size_t i = 0; i < p->n; i++) {
         free(p->items[i].data);
@@ -34,12 +37,14 @@ static void free_page(struct page *p)
     free(p->items);
 }
 
-/* As a state of its own, which has no other key. */
-static void add_key(struct page *p, const struct cluster_keys *all, const struct cluster_key *k)
+/* Adds a key and its aliases, encoded as a key state that contains only this key. */
+static void add_key(struct backup_page *p, const struct cluster_keys *all,
+                    const struct cluster_key *k)
 {
-    static const struct key_share nobody = {.node = 1}; /* a state with a root has a share of it */
+    /* a key state with a root must have at least one share of it */
+    static const struct key_share placeholder = {.node = 1};
     struct key_alias *aliases = xcalloc(all->n_aliases + 1, sizeof *aliases);
-    struct cluster_keys one = {.version = all->version, .root = all->root, .shares = &nobody};
+    struct cluster_keys one = {.version = all->version, .root = all->root, .shares = &placeholder};
     one.n_shares = one.n_keys = 1;
     one.keys = k;
     one.aliases = aliases;
@@ -59,25 +64,26 @@ static void add_key(struct page *p, const struct cluster_keys *all, const struct
     key.own = k->own;
     key.state = (ProtobufCBinaryData){.len = state.len, .data = state.data};
     item.key = &key;
-    add(p, &item);
+    add_item(p, &item);
     free(state.data);
     free(aliases);
 }
 
-static void add_account(struct page *p, const struct map_account *a)
+static void add_account(struct backup_page *p, const struct map_account *a)
 {
     Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
     Sluice__AccountChange account = SLUICE__ACCOUNT_CHANGE__INIT;
     account.account = (char *)(uintptr_t)a->account;
     account.commitment = a->commitment;
     item.account = &account;
-    add(p, &item);
+    add_item(p, &item);
 }
 
-static void add_stream(struct page *p, const struct cluster_map *map, const struct map_stream *s)
+static void add_stream(struct backup_page *p, const struct cluster_map *map,
+                       const struct map_stream *s)
 {
     if (s->status == STREAM_DELETING || job_stream_name_ok(s->name)) {
-        return; /* those of jobs come with them */
+        return; /* hidden streams of jobs are recreated with their jobs */
     }
     Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
     Sluice__BackupStream stream = SLUICE__BACKUP_STREAM__INIT;
@@ -91,7 +97,8 @@ static void add_stream(struct page *p, const struct cluster_map *map, const stru
         const struct map_consumer *x = &s->consumers[i];
         sluice__consumer_info__init(&infos[i]);
         infos[i].name = (char *)(uintptr_t)x->name;
-        infos[i].created_ms = x->created_ms; /* a part of its ARN, which policies name */
+        /* part of the consumer's ARN, which policies refer to */
+        infos[i].created_ms = x->created_ms;
         tags_fill(&tags_of[i], &x->resource, &infos[i].n_tags, &infos[i].tags);
         sluice__backup_consumer__init(&consumers[i]);
         consumers[i].consumer = &infos[i];
@@ -105,7 +112,7 @@ static void add_stream(struct page *p, const struct cluster_map *map, const stru
     stream.consumers = list;
     stream.n_consumers = s->n_consumers;
     item.stream = &stream;
-    add(p, &item);
+    add_item(p, &item);
     sluice__stream_columns__free_unpacked(columns, NULL);
     tags_free(&tags);
     for (unsigned i = 0; i < s->n_consumers; i++) {
@@ -113,7 +120,7 @@ static void add_stream(struct page *p, const struct cluster_map *map, const stru
     }
 }
 
-static void add_object(struct page *p, const struct access_object *o)
+static void add_object(struct backup_page *p, const struct access_object *o)
 {
     Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
     Sluice__BackupObject object = SLUICE__BACKUP_OBJECT__INIT;
@@ -122,11 +129,12 @@ static void add_object(struct page *p, const struct access_object *o)
     object.name = (char *)(uintptr_t)o->name;
     object.body = (ProtobufCBinaryData){.len = o->n, .data = (uint8_t *)(uintptr_t)o->body};
     item.object = &object;
-    add(p, &item);
+    add_item(p, &item);
 }
 
-/* Everything has a number: keys first, jobs last. False: there is nothing of that number. */
-static bool add_number(struct page *p, const struct cluster_map *map, uint32_t i)
+/* Adds item number i of the state. Items are numbered in the order keys, accounts, streams, access
+ * objects, jobs. Returns false if i is past the end. */
+static bool add_item_at(struct backup_page *p, const struct cluster_map *map, uint32_t i)
 {
     const struct access_state *const states[] = {map->access, map->jobs};
     if (i < map->keys->n_keys) {
@@ -155,15 +163,15 @@ static bool add_number(struct page *p, const struct cluster_map *map, uint32_t i
     return false;
 }
 
-static void answer(struct call *call, const struct cluster_map *map, uint32_t from,
-                   ProtobufCBinaryData root)
+static void send_page(struct call *call, const struct cluster_map *map, uint32_t from,
+                      ProtobufCBinaryData root)
 {
     Sluice__BackupReply reply = SLUICE__BACKUP_REPLY__INIT;
-    struct page p = {0};
+    struct backup_page p = {0};
     uint32_t at = from;
     bool more = true;
     while (more && p.bytes < PAGE_BYTES) {
-        more = add_number(&p, map, at);
+        more = add_item_at(&p, map, at);
         at += more;
     }
     reply.version = map->version;
@@ -182,26 +190,26 @@ void lead_backup(struct call *call)
     const struct cluster_map *map = controller_fresh_map(c);
     Sluice__Backup *m = sluice__backup__unpack(unpack_memory(), call->len, call->message);
     uint8_t box[KEY_SHARE];
-    const char *why = NULL;
+    const char *err = NULL;
     int code = m == NULL ? SLUICE_E_PROTOCOL : SLUICE_E_OK;
     if (code == SLUICE_E_OK && m->to.len != CRYPT_PUBLIC) {
         code = SLUICE_E_INVALID;
-        why =
+        err =
             "a backup needs the public half of a key (32 bytes), for which its secrets are sealed";
     }
-    code = code == SLUICE_E_OK ? controller_keys_missing(c, &why) : code;
+    code = code == SLUICE_E_OK ? controller_keys_missing(c, &err) : code;
     if (code == SLUICE_E_OK && m->from != 0 && m->version != map->version) {
-        code = SLUICE_E_REFUSED; /* not CONFLICT: clients would ask for the same page again */
-        why = "the cluster's state has changed since the page before";
+        code = SLUICE_E_REFUSED; /* not CONFLICT, for which clients would retry the same page */
+        err = "the cluster's state has changed since the page before";
     }
-    code = code == SLUICE_E_OK ? keys_backup_root(c->o.keys, map->keys->root, m->to.data, box, &why)
+    code = code == SLUICE_E_OK ? keys_backup_root(c->o.keys, map->keys->root, m->to.data, box, &err)
                                : code;
     if (code == SLUICE_E_OK) {
-        answer(call, map, m->from, (ProtobufCBinaryData){m->from == 0 ? sizeof box : 0, box});
+        send_page(call, map, m->from, (ProtobufCBinaryData){m->from == 0 ? sizeof box : 0, box});
     } else if (code == SLUICE_E_NOT_READY) {
         call_retry(call, code);
     } else {
-        call_error(call, code, why);
+        call_error(call, code, err);
     }
     sluice__backup__free_unpacked(m, NULL);
 }

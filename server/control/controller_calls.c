@@ -494,7 +494,7 @@ void controller_request(struct controller *c, uint8_t kind, uint64_t correlation
         controller_usage_take(c, correlation, message, len, reply, arg);
         break;
     case FRAME_CHRONICLE_REPORT:
-        controller_chronicle_take(c, correlation, message, len, reply, arg);
+        controller_history_handle_report(c, correlation, message, len, reply, arg);
         break;
     case FRAME_FORM:
         take_form(c, correlation, message, len, as, reply, arg);

@@ -1,4 +1,4 @@
-/* controller_columns.c: the columns that a stream was declared to have, for whoever asks it in SQL. */
+/* controller_columns.c: the declared columns of a stream, which SQL queries use. */
 #include "server/control/controller_impl.h"
 
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 _Static_assert((int)MAP_COLUMNS_BYTES >= (int)QUERY_COLUMNS_BYTES + 32 * (int)QUERY_COLUMNS_MAX,
                "there is room for what surrounds the texts");
 
-int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char **why)
+int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char **err)
 {
     Sluice__StreamUpdate alone = SLUICE__STREAM_UPDATE__INIT;
     alone.name = m->name;
@@ -18,10 +18,10 @@ int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char *
     alone.request_id = m->request_id;
     alone.columns = m->columns;
     call->level = FEATURE_LEVEL_QUERIES;
-    *why = call->reason;
+    *err = call->reason;
     if (sluice__stream_update__get_packed_size(m) !=
         sluice__stream_update__get_packed_size(&alone)) {
-        *why = "a stream's columns are declared by themselves, not with other settings";
+        *err = "a stream's columns are declared by themselves, not with other settings";
         return SLUICE_E_INVALID;
     }
     return query_columns_ok(m->columns->columns, m->columns->n_columns, call->reason)
@@ -29,7 +29,7 @@ int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char *
                : SLUICE_E_INVALID;
 }
 
-static void applied(struct call *call, const struct controller_result *r)
+static void on_applied(struct call *call, const struct controller_result *r)
 {
     if (r->code != SLUICE_E_OK) {
         call_error(call, r->code,
@@ -52,7 +52,7 @@ void lead_columns(struct call *call, const Sluice__StreamUpdate *m, const struct
     memcpy(e.stream_id, s->id, 16);
     e.columns = bytes;
     e.n_columns = (uint32_t)n;
-    call_propose(call, &e, applied);
+    call_propose(call, &e, on_applied);
     free(bytes);
 }
 

@@ -1,8 +1,9 @@
-/* controller_connections.c: requests about connections: named addresses with their secrets.
+/* controller_connections.c: requests about connections, which are named addresses with their
+ * secrets.
  *
- * The cluster's own key seals a secret, together with the connection's name, before it comes into the log.
- * It is opened for a worker that acts for a job which names the connection (controller_jobs.c), and for
- * nobody else. */
+ * A secret is sealed with the cluster's own key, bound to the connection's name, before it enters
+ * the log. It is decrypted only for a worker that acts for a job which uses the connection
+ * (controller_jobs.c). */
 #include "server/control/controller_impl.h"
 
 #include <stdio.h>
@@ -21,11 +22,12 @@ enum { CONNECTIONS_MAX = 1000 };
 
 #define CHANGE(name) SLUICE__CONNECTION_CHANGE__CHANGE__##name
 #define TEXT(s) ((char *)(uintptr_t)(s))
-static const char no_text[] = "";
+static const char empty_string[] = "";
 
-/* ---- what is there ---- */
+/* ---- lookup ---- */
 
-/* A sealed secret opens only under the name for which it was sealed. */
+/* Returns the encryption context of a connection's secret, so that the secret decrypts only under
+ * the same account and name. */
 struct crypt_bytes connection_context(const char *account, const char *name,
                                       char out[CONNECTION_CONTEXT_MAX])
 {
@@ -49,7 +51,7 @@ Sluice__Connection *connection_shown(const struct access_object *o, struct keyri
         char name[CONNECTION_CONTEXT_MAX], *secret = xcalloc(1, x->sealed.len - KEYRING_BLOB + 1);
         *code = keyring_decrypt(ring, connection_context(o->account, o->name, name),
                                 (struct crypt_bytes){x->sealed.data, x->sealed.len}, secret, NULL);
-        x->secret = secret; /* a body has none */
+        x->secret = secret; /* the stored body has no plaintext secret to free */
     }
     x->name = xstrdup(o->name);
     x->account = xstrdup(o->account);
@@ -63,12 +65,14 @@ Sluice__Connection *connection_shown(const struct access_object *o, struct keyri
     return x;
 }
 
-/* Without a name or a default, returns the only connection of the kind, or else the only one that
- * existed at `at_ms`. With `skip_own`, those that came with a delivery are no candidates: any user
- * of Firehose's API can create them. */
-static const struct access_object *find(const struct cluster_map *map, const char *account,
-                                        const char *name, Sluice__Connection__Kind kind,
-                                        uint64_t at_ms, bool skip_own)
+/* Finds a connection by name or, if `name` is empty, the default of its kind. Without a default,
+ * returns the only connection of the kind, or else the only one that existed at `at_ms`. `skip_own`
+ * excludes connections created with a delivery, because any user of Firehose's API can create
+ * those. */
+static const struct access_object *find_connection(const struct cluster_map *map,
+                                                   const char *account, const char *name,
+                                                   Sluice__Connection__Kind kind, uint64_t at_ms,
+                                                   bool skip_own)
 {
     const struct access_state *s = map != NULL ? map->jobs : NULL;
     const struct access_object *only = NULL, *chosen = NULL, *earlier = NULL;
@@ -103,7 +107,7 @@ static const struct access_object *find(const struct cluster_map *map, const cha
 const struct access_object *connection_find(const struct cluster_map *map, const char *account,
                                             const char *name, Sluice__Connection__Kind kind)
 {
-    return find(map, account, name, kind, UINT64_MAX, false);
+    return find_connection(map, account, name, kind, UINT64_MAX, false);
 }
 
 const struct access_object *connection_find_for_job(const struct cluster_map *map,
@@ -111,7 +115,7 @@ const struct access_object *connection_find_for_job(const struct cluster_map *ma
                                                     const struct job_need *need)
 {
     bool skip_own = job->strict_connections && (*need->name)[0] == '\0';
-    return find(map, account, *need->name, need->kind, job->created_ms, skip_own);
+    return find_connection(map, account, *need->name, need->kind, job->created_ms, skip_own);
 }
 
 /* ---- reading ---- */
@@ -174,9 +178,9 @@ void read_connections(struct call *call)
         }
     }
     if (m->name[0] != '\0' && reply.n_connections == 0) {
-        char why[ERR_MAX];
-        err_set(why, "there is no connection %.*s", ACCESS_NAME_MAX, m->name);
-        call_error(call, SLUICE_E_NOT_FOUND, why);
+        char err[ERR_MAX];
+        err_set(err, "there is no connection %.*s", ACCESS_NAME_MAX, m->name);
+        call_error(call, SLUICE_E_NOT_FOUND, err);
     } else {
         reply.connections = list;
         reply.map_version = call->c->map->version;
@@ -191,14 +195,14 @@ void read_connections(struct call *call)
 
 /* ---- changes ---- */
 
-struct change {
+struct connection_change {
     struct controller *c;
     const struct call *call;
     const Sluice__ConnectionChange *m;
     const struct access_object *before;
     struct controller_entry e;
     uint8_t *body;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
 };
 
 bool connection_is_used_by(const struct cluster_map *map, const struct access_object *connection,
@@ -218,7 +222,8 @@ struct user_search {
     const struct access_object *connection, *except;
 };
 
-static bool is_user(const void *arg, const struct access_object *o, Sluice__JobInfo *job)
+static bool job_uses_connection(const void *arg, const struct access_object *o,
+                                Sluice__JobInfo *job)
 {
     const struct user_search *s = arg;
     return o != s->except && connection_is_used_by(s->map, s->connection, job);
@@ -229,10 +234,10 @@ const struct access_object *connection_first_user(const struct cluster_map *map,
                                                   const struct access_object *except)
 {
     const struct user_search search = {.map = map, .connection = connection, .except = except};
-    return job_first(map, connection->account, is_user, &search);
+    return job_first(map, connection->account, job_uses_connection, &search);
 }
 
-static int seal(struct change *x, const char *secret, uint8_t *sealed)
+static int seal_secret(struct connection_change *x, const char *secret, uint8_t *sealed)
 {
     struct keyring *ring = keys_keyring(x->c->o.keys);
     char name[CONNECTION_CONTEXT_MAX];
@@ -244,12 +249,12 @@ static int seal(struct change *x, const char *secret, uint8_t *sealed)
     }
     return code == SLUICE_E_OK
                ? code
-               : err_code(code, x->why,
+               : err_code(code, x->err,
                           "the controller's leader cannot seal secrets now: its vault is not "
                           "open");
 }
 
-static int other_default(struct change *x, const Sluice__Connection *next)
+static int check_no_other_default(struct connection_change *x, const Sluice__Connection *next)
 {
     const struct access_object *o =
         next->by_default ? connection_find(x->c->map, x->m->account, "", next->kind) : NULL;
@@ -257,7 +262,7 @@ static int other_default(struct change *x, const Sluice__Connection *next)
     bool taken = other != NULL && other->by_default;
     sluice__connection__free_unpacked(other, NULL);
     return taken ? err_code(
-                       SLUICE_E_EXISTS, x->why,
+                       SLUICE_E_EXISTS, x->err,
                        "connection %s is the default for %s already: 'sluice connection update %s "
                        "--no-default' first",
                        o->name, connection_noun(next->kind), o->name)
@@ -279,7 +284,7 @@ static bool relies_on_default(const void *kind, const struct access_object *o, S
 
 /* The default receives the records of other users' jobs, so a permission on one name cannot choose
  * it. Redirecting jobs that exist already is equivalent to updating their connection. */
-static int authorize_default(struct change *x, const Sluice__Connection *old,
+static int authorize_default(struct connection_change *x, const Sluice__Connection *old,
                              const Sluice__Connection *next)
 {
     if (!next->by_default || (old != NULL && old->by_default && old->kind == next->kind)) {
@@ -291,14 +296,15 @@ static int authorize_default(struct change *x, const Sluice__Connection *old,
     const char *action = updates ? "sluice:UpdateConnection" : "sluice:CreateConnection";
     if (rights_on_connection(&r, &x->call->caller, action, x->m->account, "*", NULL) != 0) {
         return err_code(
-            SLUICE_E_DENIED, x->why,
+            SLUICE_E_DENIED, x->err,
             "the default applies to all users' jobs: setting it needs %s on connection/*", action);
     }
     return SLUICE_E_OK;
 }
 
-/* In whole, but an empty secret leaves the one there is. */
-static int put(struct change *x, const Sluice__Connection *old)
+/* Validates the requested connection and encodes it into the log entry. It replaces `old` entirely,
+ * except that an empty secret keeps the stored one. */
+static int encode_connection(struct connection_change *x, const Sluice__Connection *old)
 {
     Sluice__Connection next = *x->m->connection;
     uint8_t sealed[KEYRING_PLAIN_MAX + KEYRING_BLOB];
@@ -309,23 +315,23 @@ static int put(struct change *x, const Sluice__Connection *old)
     if (authorize_default(x, old, &next) != SLUICE_E_OK) {
         return SLUICE_E_DENIED;
     }
-    if (!connection_check_security(&next, x->why)) {
+    if (!connection_check_security(&next, x->err)) {
         return SLUICE_E_INVALID;
     }
     /* Otherwise a user who may change a connection could have its secret sent to their server. */
     bool keeps_secret = next.sealed.len > 0 && next.secret[0] == '\0';
     const char *reason = keeps_secret ? connection_needs_secret(old, &next) : NULL;
     if (reason != NULL) {
-        return err_code(SLUICE_E_INVALID, x->why, "%s", reason);
+        return err_code(SLUICE_E_INVALID, x->err, "%s", reason);
     }
     if (next.secret[0] != '\0') {
-        int code = seal(x, next.secret, sealed);
+        int code = seal_secret(x, next.secret, sealed);
         if (code != SLUICE_E_OK) {
             return code;
         }
         next.sealed = (ProtobufCBinaryData){strlen(next.secret) + KEYRING_BLOB, sealed};
     }
-    next.name = next.account = next.secret = next.warning = TEXT(no_text);
+    next.name = next.account = next.secret = next.warning = TEXT(empty_string);
     Sluice__Caller author = SLUICE__CALLER__INIT;
     author.kind = (uint32_t)x->call->caller.kind;
     author.account = TEXT(x->call->caller.account);
@@ -334,9 +340,9 @@ static int put(struct change *x, const Sluice__Connection *old)
                     strcmp(next.address, old->address) != 0 || strcmp(next.ca, old->ca) != 0 ||
                     next.kind != old->kind;
     next.author = !authored ? old->author : x->call->caller.kind == CALLER_USER ? &author : NULL;
-    int code = other_default(x, &next);
+    int code = check_no_other_default(x, &next);
     size_t n = sluice__connection__get_packed_size(&next);
-    sluice_assert(n <= ACCESS_BODY_MAX); /* check_connection() saw to that */
+    sluice_assert(n <= ACCESS_BODY_MAX); /* guaranteed by check_connection() */
     x->body = xmalloc(n);
     sluice__connection__pack(&next, x->body);
     x->e.access.body = x->body;
@@ -344,12 +350,12 @@ static int put(struct change *x, const Sluice__Connection *old)
     return code;
 }
 
-static unsigned count(const struct access_state *s)
+static unsigned count_connections(const struct access_state *s)
 {
     return access_state_position(s, ACCESS_JOB, "", "");
 }
 
-static void begin_entry(struct change *x)
+static void begin_entry(struct connection_change *x)
 {
     struct access_entry *e = &x->e.access;
     e->type = ACCESS_CONNECTION;
@@ -359,12 +365,12 @@ static void begin_entry(struct change *x)
     e->known = x->before != NULL ? x->before->index : 0;
 }
 
-static int put_new(struct change *x)
+static int encode_new_connection(struct connection_change *x)
 {
-    return x->before == NULL && count(x->c->map->jobs) >= CONNECTIONS_MAX
-               ? err_code(SLUICE_E_LIMIT, x->why,
+    return x->before == NULL && count_connections(x->c->map->jobs) >= CONNECTIONS_MAX
+               ? err_code(SLUICE_E_LIMIT, x->err,
                           "the cluster has %d connections, which is the most", CONNECTIONS_MAX)
-               : put(x, NULL);
+               : encode_connection(x, NULL);
 }
 
 int connection_prepare_entry(struct call *call, const char *account, Sluice__Connection *wanted,
@@ -375,7 +381,7 @@ int connection_prepare_entry(struct call *call, const char *account, Sluice__Con
     Sluice__Connection next = *wanted;
     m.account = TEXT(account);
     m.connection = &next;
-    struct change x = {.c = call->c, .call = call, .m = &m, .e.kind = CONTROLLER_JOB};
+    struct connection_change x = {.c = call->c, .call = call, .m = &m, .e.kind = CONTROLLER_JOB};
     begin_entry(&x);
     Sluice__Connection *old = update ? read_connection(x.before) : NULL;
     if (old != NULL && strcmp(old->address, next.address) == 0) {
@@ -384,45 +390,45 @@ int connection_prepare_entry(struct call *call, const char *account, Sluice__Con
     const char *closed = NULL;
     int code = controller_keys_missing(x.c, &closed);
     if (code == SLUICE_E_OK) {
-        code = old != NULL ? put(&x, old) : put_new(&x);
+        code = old != NULL ? encode_connection(&x, old) : encode_new_connection(&x);
     }
-    err_set(err, "%s", closed != NULL && x.why[0] == '\0' ? closed : x.why);
+    err_set(err, "%s", closed != NULL && x.err[0] == '\0' ? closed : x.err);
     sluice__connection__free_unpacked(old, NULL);
     *e = x.e;
     *body = x.body;
     return code;
 }
 
-static int make_entry(struct change *x)
+static int make_entry(struct connection_change *x)
 {
     const char *name = x->m->connection->name;
     begin_entry(x);
     if (x->m->change == CHANGE(CREATE)) {
         return x->before != NULL
-                   ? err_code(SLUICE_E_EXISTS, x->why, "there is a connection %s", name)
-                   : put_new(x);
+                   ? err_code(SLUICE_E_EXISTS, x->err, "there is a connection %s", name)
+                   : encode_new_connection(x);
     }
     if (x->before == NULL) {
-        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no connection %s", name);
+        return err_code(SLUICE_E_NOT_FOUND, x->err, "there is no connection %s", name);
     }
     const struct access_object *job = connection_first_user(x->c->map, x->before, NULL);
     if (x->m->change == CHANGE(DELETE)) {
         return job == NULL ? SLUICE_E_OK
-                           : err_code(SLUICE_E_IN_USE, x->why, "connection %s is used by %s", name,
+                           : err_code(SLUICE_E_IN_USE, x->err, "connection %s is used by %s", name,
                                       job->name);
     }
     Sluice__Connection *old = read_connection(x->before);
     int code =
         old == NULL ? SLUICE_E_CORRUPT
         : old->kind != x->m->connection->kind && job != NULL
-            ? err_code(SLUICE_E_IN_USE, x->why,
+            ? err_code(SLUICE_E_IN_USE, x->err,
                        "connection %s is used by %s: its kind cannot change", name, job->name)
-            : put(x, old);
+            : encode_connection(x, old);
     sluice__connection__free_unpacked(old, NULL);
     return code;
 }
 
-static void applied(struct call *call, const struct controller_result *r)
+static void on_applied(struct call *call, const struct controller_result *r)
 {
     Sluice__ConnectionChange *m =
         sluice__connection_change__unpack(unpack_memory(), call->len, call->message);
@@ -436,16 +442,16 @@ static void applied(struct call *call, const struct controller_result *r)
     } else {
         int code;
         Sluice__ConnectionReply reply = SLUICE__CONNECTION_REPLY__INIT;
-        Sluice__Connection gone = SLUICE__CONNECTION__INIT;
+        Sluice__Connection name_only = SLUICE__CONNECTION__INIT;
         /* A repeated request id gets a reply about whatever is stored now. */
-        Sluice__Connection *there =
+        Sluice__Connection *stored =
             o != NULL && may_describe(call, o) ? connection_shown(o, NULL, &code) : NULL;
-        gone.name = m->connection->name;
-        gone.account = m->account;
-        reply.connection = there != NULL ? there : &gone;
+        name_only.name = m->connection->name;
+        name_only.account = m->account;
+        reply.connection = stored != NULL ? stored : &name_only;
         reply.map_version = call->c->map->version;
         call_answer(call, FRAME_CONNECTION_CHANGE_REPLY, &reply);
-        sluice__connection__free_unpacked(there, NULL);
+        sluice__connection__free_unpacked(stored, NULL);
     }
     explicit_bzero(m->connection->secret, strlen(m->connection->secret));
     sluice__connection_change__free_unpacked(m, NULL);
@@ -461,43 +467,43 @@ void lead_connection(struct call *call)
     controller_fresh_map(c);
     Sluice__ConnectionChange *m =
         sluice__connection_change__unpack(unpack_memory(), call->len, call->message);
-    struct change x = {.c = c, .call = call, .m = m, .e = {.kind = CONTROLLER_JOB}};
+    struct connection_change x = {.c = c, .call = call, .m = m, .e = {.kind = CONTROLLER_JOB}};
     struct controller_result known = {0};
     const char *closed = NULL;
     int code = SLUICE_E_OK;
     memcpy(x.e.request_id, m->request_id.data, 16);
     if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
-        applied(call, &known);
+        on_applied(call, &known);
     } else if ((code = controller_keys_missing(c, &closed)) == SLUICE_E_NOT_READY) {
         call_retry(call, code);
     } else if (code != SLUICE_E_OK) {
         call_error(call, code, closed);
     } else if ((code = make_entry(&x)) != SLUICE_E_OK) {
-        call_error(call, code, x.why[0] != '\0' ? x.why : NULL);
+        call_error(call, code, x.err[0] != '\0' ? x.err : NULL);
     } else {
-        call_propose(call, &x.e, applied);
+        call_propose(call, &x.e, on_applied);
     }
     free(x.body);
     explicit_bzero(m->connection->secret, strlen(m->connection->secret));
     sluice__connection_change__free_unpacked(m, NULL);
 }
 
-/* ---- checks on the node that has the client ---- */
+/* ---- validation on the node that received the request ---- */
 
-int check_connection(struct call *call, const Sluice__ConnectionChange *m, const char **why)
+int check_connection(struct call *call, const Sluice__ConnectionChange *m, const char **err)
 {
     const Sluice__Connection *x = m->connection;
     const struct job_destination *d = x != NULL ? destination_find(x->kind) : NULL;
     call->level = (unsigned)max_u64(FEATURE_LEVEL_JOBS, d != NULL ? d->feature_level : 0);
-    *why = call->reason;
+    *err = call->reason;
     if (x == NULL || (unsigned)m->change > CHANGE(DELETE)) {
-        *why = "a connection is created, updated or deleted";
+        *err = "a connection is created, updated or deleted";
     } else if (!stream_name_ok(x->name) || strlen(x->name) > JOB_NAME_MAX) {
-        *why = "a connection's name has 1 to 64 characters of a-z A-Z 0-9 _ . -";
+        *err = "a connection's name has 1 to 64 characters of a-z A-Z 0-9 _ . -";
     } else if (m->change == CHANGE(DELETE)) {
         return SLUICE_E_OK;
     } else if (strlen(x->secret) > KEYRING_PLAIN_MAX) {
-        *why = "a secret has at most 4096 bytes";
+        *err = "a secret has at most 4096 bytes";
     } else if (connection_ok(x, call->reason)) {
         return SLUICE_E_OK;
     }

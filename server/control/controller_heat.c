@@ -1,12 +1,13 @@
-/* controller_heat.c: what is written to a shard, on its way from the shard's leader to the controller's. */
+/* controller_heat.c: converts a shard's write load (heat) to and from the message that the shard's
+ * leader sends to the controller's leader. */
 #include <stdio.h>
 #include <string.h>
 
 #include "proto/base.h"
 #include "server/control/controller_impl.h"
 
-void heat_tell(const struct replica_heat *h, Sluice__ShardHeat *m, Sluice__HotKey *keys,
-               Sluice__HotKey **list)
+void heat_fill_reply(const struct replica_heat *h, Sluice__ShardHeat *m, Sluice__HotKey *keys,
+                     Sluice__HotKey **list)
 {
     sluice__shard_heat__init(m);
     m->bytes_per_s = h->bytes_per_s;

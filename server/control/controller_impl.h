@@ -165,12 +165,12 @@ struct usage_telling {
     void *done_arg;
 };
 
-/* controller_chronicle.c: what this node measured and the leader does not have yet. */
-struct chronicle_waiting;
+/* controller_history.c: what this node measured and the leader does not have yet. */
+struct queued_history_report;
 struct chronicle_telling {
     uint64_t next_ms, again_ms;
     uint64_t number;               /* of the last report */
-    STAILQ_HEAD(, chronicle_waiting) waiting;
+    STAILQ_HEAD(, queued_history_report) waiting;
     unsigned n_waiting;
     bool measuring;                /* the lanes are asked */
     bool out;                      /* the first report is on its way */
@@ -423,11 +423,11 @@ void call_load(struct call *call);
 /* controller_usage.c */
 void controller_usage_tick(struct controller *c);
 void controller_usage_take(struct controller *c, uint64_t correlation, const void *message, size_t len, control_reply reply, void *arg); /* a USAGE_REPORT, on the leader */
-/* controller_chronicle.c */
-void controller_chronicle_tick(struct controller *c);
-void controller_chronicle_close(struct controller *c);
-void controller_chronicle_take(struct controller *c, uint64_t correlation, const void *message, size_t len, control_reply reply, void *arg); /* a CHRONICLE_REPORT, on the leader */
-/* controller_chronicle_read.c */
+/* controller_history.c */
+void controller_history_tick(struct controller *c);
+void controller_history_close(struct controller *c);
+void controller_history_handle_report(struct controller *c, uint64_t correlation, const void *message, size_t len, control_reply reply, void *arg); /* a CHRONICLE_REPORT, on the leader */
+/* controller_history_read.c */
 void call_metrics(struct call *call);
 /* controller_usage_read.c */
 void call_usage(struct call *call);
@@ -485,7 +485,7 @@ void scaling_look_at(const struct controller *c, const struct map_shard *s, stru
 /* What the plan goes by, and the plan. False: the stream is not on demand. in->shards is malloc'ed. */
 bool scaling_look(struct controller *c, const struct map_stream *s, struct scaling_input *in, struct scaling_plan *plan);
 /* The controller's reports: heat in messages. */
-void heat_tell(const struct replica_heat *h, Sluice__ShardHeat *m, Sluice__HotKey *keys, Sluice__HotKey **list); /* points into h */
+void heat_fill_reply(const struct replica_heat *h, Sluice__ShardHeat *m, Sluice__HotKey *keys, Sluice__HotKey **list); /* points into h */
 void heat_take(const Sluice__ShardHeat *m, struct replica_heat *h);
 /* reconciler_keys.c */
 void controller_keys_step(struct controller *c);

@@ -1,8 +1,8 @@
-/* controller_jobs.c: changes of jobs: what workers run for users.
+/* controller_jobs.c: requests that change jobs, the tasks that workers run for users.
  *
- * A job is one object of the state of jobs (state/access_state.h). A change judges what is there and puts
- * another in its place; if somebody was quicker, it is made anew. The job's hidden streams are made and
- * deleted by reconciler_jobs.c, from what the objects say. */
+ * A job is one object in the job state (state/access_state.h). A change validates the current
+ * object and proposes a replacement; if another change commits first, it is recomputed.
+ * reconciler_jobs.c creates and deletes the jobs' hidden streams to match the objects. */
 #include "server/control/controller_impl.h"
 
 #include <stdio.h>
@@ -22,18 +22,18 @@ enum { JOBS_MAX = 2000 };
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define TEXT(s) ((char *)(uintptr_t)(s))
-static const char no_text[] = "";
+static const char empty_string[] = "";
 
-struct change {
+struct job_change {
     struct call *call;
     const Sluice__JobChange *m;
     const struct access_object *before;
     struct controller_entry e;
     uint8_t *body;
-    struct own_connection own;  /* if the change brings a connection */
-    ProtobufCBinaryData sealed; /* a function's environment */
-    bool same;                  /* it is so already: nothing is to be written */
-    char why[ERR_MAX];
+    struct own_connection own;  /* used if the request supplies a connection */
+    ProtobufCBinaryData sealed; /* a function's encrypted environment */
+    bool unchanged; /* the job is already in the requested state, so nothing is proposed */
+    char err[ERR_MAX];
 };
 
 static unsigned count_jobs(const struct access_state *s)
@@ -41,18 +41,19 @@ static unsigned count_jobs(const struct access_state *s)
     return s != NULL ? s->n - access_state_position(s, ACCESS_JOB, "", "") : 0;
 }
 
-/* Puts the job into the entry, without what the object's name says. */
-static int put(struct change *x, Sluice__JobInfo next)
+/* Encodes the job's next version into the log entry, without name and account, which the object
+ * itself has. */
+static int encode_job(struct job_change *x, Sluice__JobInfo next)
 {
-    next.name = next.account = TEXT(no_text);
+    next.name = next.account = TEXT(empty_string);
     next.ready = false;
-    next.trouble = TEXT(no_text);
+    next.trouble = TEXT(empty_string);
     next.updated_ms = controller_time(x->call->c);
     next.version++;
     size_t n = sluice__job_info__get_packed_size(&next);
     int most = (int)job_descriptor_find((int)x->m->job->kind)->size_max;
     if (n > (size_t)most) {
-        return err_code(SLUICE_E_TOO_LARGE, x->why,
+        return err_code(SLUICE_E_TOO_LARGE, x->err,
                         "the settings and tags have %zu bytes; %d are taken", n, most);
     }
     x->body = xmalloc(n);
@@ -62,12 +63,13 @@ static int put(struct change *x, Sluice__JobInfo next)
     return SLUICE_E_OK;
 }
 
-/* Of a function: its environment is only known to whom it concerns. */
-static int seal_environment(struct change *x, Sluice__Function *f)
+/* Replaces a function's environment variables by their sealed form, so that the log never has them
+ * in plaintext. */
+static int seal_environment(struct job_change *x, Sluice__Function *f)
 {
     struct controller *c = x->call->c;
-    const char *why = NULL;
-    int code = f->n_environment > 0 ? controller_keys_missing(c, &why) : SLUICE_E_OK;
+    const char *err = NULL;
+    int code = f->n_environment > 0 ? controller_keys_missing(c, &err) : SLUICE_E_OK;
     if (code == SLUICE_E_OK) {
         code = environment_seal(keys_keyring(c->o.keys), c->o.env, x->m->account, x->e.access.name,
                                 f, &x->sealed);
@@ -77,16 +79,18 @@ static int seal_environment(struct change *x, Sluice__Function *f)
     f->n_environment = 0;
     return code == SLUICE_E_OK || code == SLUICE_E_NOT_READY
                ? code
-               : err_code(code, x->why, "the environment cannot be sealed now%s%s",
-                          why != NULL ? ": " : "", why != NULL ? why : "");
+               : err_code(code, x->err, "the environment cannot be sealed now%s%s",
+                          err != NULL ? ": " : "", err != NULL ? err : "");
 }
 
-/* The caller becomes the job's owner. `before` is the job that is updated, or NULL. */
-static int put_owned(struct change *x, const Sluice__JobInfo *before, Sluice__JobInfo next)
+/* Validates and encodes a created or updated job, and makes the caller its owner. `before` is the
+ * job being updated, or NULL. */
+static int encode_job_as_owner(struct job_change *x, const Sluice__JobInfo *before,
+                               Sluice__JobInfo next)
 {
     Sluice__Delivery delivery;
     if (x->m->connection != NULL) {
-        int code = own_connection_prepare(x->call, x->m, before, &x->own, x->why);
+        int code = own_connection_prepare(x->call, x->m, before, &x->own, x->err);
         if (code != SLUICE_E_OK) {
             return code;
         }
@@ -111,25 +115,25 @@ static int put_owned(struct change *x, const Sluice__JobInfo *before, Sluice__Jo
     next.owner = &owner;
     next.strict_connections = true;
     const struct access_object *pending = x->own.changed ? &x->own.object : NULL;
-    int code = job_can_run(x->call, x->m->account, &next, pending, x->why);
-    return code == SLUICE_E_OK ? put(x, next) : code;
+    int code = job_can_run(x->call, x->m->account, &next, pending, x->err);
+    return code == SLUICE_E_OK ? encode_job(x, next) : code;
 }
 
-static int create(struct change *x)
+static int create_job(struct job_change *x)
 {
     const char *noun = job_noun(x->m->job->kind), *name = x->m->job->name;
     uint8_t id[16];
     if (x->before != NULL) {
-        Sluice__JobInfo *there =
+        Sluice__JobInfo *existing =
             sluice__job_info__unpack(unpack_memory(), x->before->n, x->before->body);
-        bool deleting = there != NULL && there->deleting;
-        sluice__job_info__free_unpacked(there, NULL);
-        return err_code(SLUICE_E_EXISTS, x->why,
+        bool deleting = existing != NULL && existing->deleting;
+        sluice__job_info__free_unpacked(existing, NULL);
+        return err_code(SLUICE_E_EXISTS, x->err,
                         deleting ? "%s %s is still being deleted" : "there is a %s %s already",
                         noun, name);
     }
     if (count_jobs(x->call->c->map->jobs) >= JOBS_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->why, "the cluster has %d jobs, which is the most",
+        return err_code(SLUICE_E_LIMIT, x->err, "the cluster has %d jobs, which is the most",
                         JOBS_MAX);
     }
     Sluice__JobInfo next = *x->m->job;
@@ -138,10 +142,10 @@ static int create(struct change *x)
     next.created_ms = controller_time(x->call->c);
     next.version = 0;
     next.deleting = false;
-    return put_owned(x, NULL, next);
+    return encode_job_as_owner(x, NULL, next);
 }
 
-static int tag(struct change *x, Sluice__JobInfo *job)
+static int change_tags(struct job_change *x, Sluice__JobInfo *job)
 {
     Sluice__JobInfo next = *job;
     Sluice__Tag *tags[2 * TAGS_MAX];
@@ -162,20 +166,20 @@ static int tag(struct change *x, Sluice__JobInfo *job)
         tags[n++] = x->m->job->tags[k];
     }
     if (n > TAGS_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->why, "it would have %zu tags; %d are taken", n,
+        return err_code(SLUICE_E_LIMIT, x->err, "it would have %zu tags; %d are taken", n,
                         TAGS_MAX);
     }
     next.tags = tags;
     next.n_tags = n;
-    return put(x, next);
+    return encode_job(x, next);
 }
 
-static int update(struct change *x, const Sluice__JobInfo *job)
+static int update_job(struct job_change *x, const Sluice__JobInfo *job)
 {
     const Sluice__JobInfo *m = x->m->job;
     Sluice__JobInfo next = *job;
     if (m->stream[0] != '\0' && strcmp(m->stream, job->stream) != 0) {
-        return err_code(SLUICE_E_INVALID, x->why, "%s reads %s; another source needs another job",
+        return err_code(SLUICE_E_INVALID, x->err, "%s reads %s; another source needs another job",
                         x->before->name, job->stream[0] == '\0' ? "direct puts" : job->stream);
     }
     const struct job_descriptor *d = job_descriptor_find((int)m->kind);
@@ -188,44 +192,46 @@ static int update(struct change *x, const Sluice__JobInfo *job)
     memcpy(settings, requested, requested->descriptor->sizeof_message);
     *job_settings_member(d, &next) = settings;
     bool merges = d->merge_update != NULL && job_get_descriptor(job) == d;
-    bool allowed = !merges || d->merge_update(job, &next, x->why);
-    int code = allowed ? put_owned(x, job, next) : SLUICE_E_INVALID;
+    bool allowed = !merges || d->merge_update(job, &next, x->err);
+    int code = allowed ? encode_job_as_owner(x, job, next) : SLUICE_E_INVALID;
     free(settings);
     return code;
 }
 
-static int set_code(struct change *x, const Sluice__JobInfo *job)
+static int set_code(struct job_change *x, const Sluice__JobInfo *job)
 {
     Sluice__JobInfo next = *job;
     Sluice__Function function = *job->function;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     if (!job_has_records(job)) {
-        return err_code(SLUICE_E_INVALID, x->why, "%s is called over HTTP: it has no code",
+        return err_code(SLUICE_E_INVALID, x->err, "%s is called over HTTP: it has no code",
                         x->before->name);
     }
-    /* The first code is a part of making a function. */
+    /* Uploading the first code is part of creating the function; later uploads need
+     * UpdateFunctionCode. */
     if (function.code != NULL &&
         call_may_on_job(x->call, function_descriptor.permissions[JOB_OP_SET_CODE].action,
-                        x->m->account, (int)job->kind, x->m->job->name, why) != 0) {
-        return err_code(SLUICE_E_DENIED, x->why, "%s", why);
+                        x->m->account, (int)job->kind, x->m->job->name, err) != 0) {
+        return err_code(SLUICE_E_DENIED, x->err, "%s", err);
     }
     function.code = x->m->job->function->code;
     next.function = &function;
-    return put(x, next);
+    return encode_job(x, next);
 }
 
 /* Sets how many processes may run the function, and whether it is paused. The owner stays. */
-static int set_concurrency(struct change *x, const Sluice__JobInfo *job)
+static int set_concurrency(struct job_change *x, const Sluice__JobInfo *job)
 {
     Sluice__JobInfo next = *job;
     Sluice__Function function = *job->function;
     function.processes = x->m->job->function->processes;
     next.function = &function;
     next.paused = x->m->job->paused;
-    return put(x, next);
+    return encode_job(x, next);
 }
 
-static bool calls(const void *function, const struct access_object *o, Sluice__JobInfo *job)
+static bool calls_function(const void *function, const struct access_object *o,
+                           Sluice__JobInfo *job)
 {
     (void)o;
     return strcmp(job_function(job), function) == 0;
@@ -236,78 +242,81 @@ static bool can_be_invoked(const Sluice__JobInfo *job)
     return job_descriptor_find((int)job->kind)->permissions[JOB_OP_INVOKE].action != NULL;
 }
 
-static int put_unused(struct change *x, Sluice__JobInfo next)
+static int encode_job_if_unused(struct job_change *x, Sluice__JobInfo next)
 {
     const struct access_object *user =
-        job_first(x->call->c->map, x->m->account, calls, x->m->job->name);
+        job_first(x->call->c->map, x->m->account, calls_function, x->m->job->name);
     return user == NULL
-               ? put(x, next)
-               : err_code(SLUICE_E_IN_USE, x->why,
+               ? encode_job(x, next)
+               : err_code(SLUICE_E_IN_USE, x->err,
                           "%s is called by %s, which would get stuck: delete that first, or use "
                           "--force",
                           x->before->name, user->name);
 }
 
-/* Whoever resumes a query may say where it begins, as AWS's StartApplication does. Its owner stays. */
-static int resume(struct change *x, const Sluice__JobInfo *job)
+/* Resumes a job. For a query, the request may also set the start position, as AWS's
+ * StartApplication does. The owner does not change. */
+static int resume_job(struct job_change *x, const Sluice__JobInfo *job)
 {
     const Sluice__Query *m = x->m->job->query;
     bool starts = m != NULL && m->start != NULL && job->query != NULL;
     Sluice__JobInfo next = *job;
     Sluice__Query query;
     next.paused = false;
-    x->same = !job->paused;
+    x->unchanged = !job->paused;
     if (starts) {
-        char why[ERR_MAX];
+        char err[ERR_MAX];
         query = *job->query;
         query.start = m->start;
         next.query = &query;
-        if (!job_ok(&next, why)) {
-            return err_code(SLUICE_E_INVALID, x->why, "%s", why);
+        if (!job_ok(&next, err)) {
+            return err_code(SLUICE_E_INVALID, x->err, "%s", err);
         }
     }
-    return put(x, next);
+    return encode_job(x, next);
 }
 
-static int change(struct change *x, Sluice__JobInfo *job)
+static int change(struct job_change *x, Sluice__JobInfo *job)
 {
     const Sluice__JobChange *m = x->m;
     Sluice__JobInfo next = *job;
     if (job->deleting) {
-        x->same = m->change == CHANGE(DELETE);
-        return x->same ? SLUICE_E_OK
-                       : err_code(SLUICE_E_IN_USE, x->why, "%s is being deleted", x->before->name);
+        x->unchanged = m->change == CHANGE(DELETE);
+        return x->unchanged
+                   ? SLUICE_E_OK
+                   : err_code(SLUICE_E_IN_USE, x->err, "%s is being deleted", x->before->name);
     }
     if (m->version != 0 && m->version != job->version) {
-        return err_code(SLUICE_E_REFUSED, x->why,
+        return err_code(SLUICE_E_REFUSED, x->err,
                         "%s has version %llu by now: look at it again, then change it",
                         x->before->name, (unsigned long long)job->version);
     }
     switch (m->change) {
     case CHANGE(UPDATE):
-        return update(x, job);
+        return update_job(x, job);
     case CHANGE(CODE):
         return set_code(x, job);
     case CHANGE(CONCURRENCY):
         return set_concurrency(x, job);
     case CHANGE(ENCRYPTION):
         next.encryption = m->job->encryption;
-        return put(x, next);
+        return encode_job(x, next);
     case CHANGE(PAUSE):
         next.paused = true;
-        x->same = job->paused;
-        return put(x, next);
+        x->unchanged = job->paused;
+        return encode_job(x, next);
     case CHANGE(RESUME):
-        return resume(x, job);
+        return resume_job(x, job);
     case CHANGE(DELETE):
         next.deleting = true;
-        return m->force || !can_be_invoked(m->job) ? put(x, next) : put_unused(x, next);
+        return m->force || !can_be_invoked(m->job) ? encode_job(x, next)
+                                                   : encode_job_if_unused(x, next);
     default:
-        return tag(x, job);
+        return change_tags(x, job);
     }
 }
 
-static int make_entry(struct change *x)
+static int make_entry(struct job_change *x)
 {
     const Sluice__JobInfo *job = x->m->job;
     struct access_entry *e = &x->e.access;
@@ -317,10 +326,10 @@ static int make_entry(struct change *x)
     x->before = job_find(x->call->c->map, x->m->account, job->kind, job->name);
     e->known = x->before != NULL ? x->before->index : 0;
     if (x->m->change == CHANGE(CREATE)) {
-        return create(x);
+        return create_job(x);
     }
     if (x->before == NULL) {
-        return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no %s %s", job_noun(job->kind),
+        return err_code(SLUICE_E_NOT_FOUND, x->err, "there is no %s %s", job_noun(job->kind),
                         job->name);
     }
     Sluice__JobInfo *now = job_read(x->call->c->map, x->before);
@@ -343,7 +352,7 @@ static void change_free(Sluice__JobChange *m)
 
 static const char state_is_full[] = "the cluster keeps at most 6 MiB of jobs and connections";
 
-static void applied(struct call *call, const struct controller_result *r)
+static void on_applied(struct call *call, const struct controller_result *r)
 {
     Sluice__JobChange *m = sluice__job_change__unpack(unpack_memory(), call->len, call->message);
     const struct cluster_map *map = call->c->map;
@@ -356,7 +365,7 @@ static void applied(struct call *call, const struct controller_result *r)
         if (job != NULL) {
             job_show_permitted(call, o, job, true);
         }
-        reply.job = job != NULL ? job : m->job; /* deleted, and gone already */
+        reply.job = job != NULL ? job : m->job; /* the job has been deleted and already removed */
         reply.map_version = map->version;
         call_answer(call, FRAME_JOB_CHANGE_REPLY, &reply);
         job_free(job);
@@ -365,7 +374,7 @@ static void applied(struct call *call, const struct controller_result *r)
 }
 
 /* Proposes the job's entry, together with the change of its own connection. */
-static void propose(struct change *x)
+static void propose_change(struct job_change *x)
 {
     struct controller *c = x->call->c;
     int code = x->own.changed ? own_connection_propose(c, &x->own, &x->e) : SLUICE_E_OK;
@@ -373,7 +382,7 @@ static void propose(struct change *x)
         call_error(x->call, code, state_is_full);
     } else if (code != SLUICE_E_OK) {
         call_retry(x->call, code);
-    } else if (call_propose(x->call, &x->e, applied)) {
+    } else if (call_propose(x->call, &x->e, on_applied)) {
         own_connection_release(c, &x->e);
     }
 }
@@ -387,20 +396,20 @@ void lead_job(struct call *call)
     }
     controller_fresh_map(c);
     Sluice__JobChange *m = sluice__job_change__unpack(unpack_memory(), call->len, call->message);
-    struct change x = {.call = call, .m = m, .e = {.kind = CONTROLLER_JOB}};
+    struct job_change x = {.call = call, .m = m, .e = {.kind = CONTROLLER_JOB}};
     struct controller_result known = {0};
     memcpy(x.e.request_id, m->request_id.data, 16);
     int code = SLUICE_E_OK;
     if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
-        applied(call, &known);
+        on_applied(call, &known);
     } else if ((code = make_entry(&x)) == SLUICE_E_NOT_READY) {
         call_retry(call, code);
     } else if (code != SLUICE_E_OK) {
-        call_error(call, code, x.why[0] != '\0' ? x.why : NULL);
-    } else if (x.same) {
-        applied(call, &known);
+        call_error(call, code, x.err[0] != '\0' ? x.err : NULL);
+    } else if (x.unchanged) {
+        on_applied(call, &known);
     } else {
-        propose(&x);
+        propose_change(&x);
     }
     free(x.body);
     free(x.own.body);
@@ -408,31 +417,31 @@ void lead_job(struct call *call)
     change_free(m);
 }
 
-/* ---- checks on the node that has the client ---- */
+/* ---- validation on the node that received the request ---- */
 
-static bool filters_ok(const Sluice__Mapping *m, char why[ERR_MAX])
+static bool filters_ok(const Sluice__Mapping *m, char err[ERR_MAX])
 {
-    struct filter *f = m->n_filters > 0 ? filter_open(m->filters, m->n_filters, why) : NULL;
+    struct filter *f = m->n_filters > 0 ? filter_open(m->filters, m->n_filters, err) : NULL;
     filter_close(f);
     return f != NULL || m->n_filters == 0;
 }
 
 /* Validates the connection that a change brings with it. */
-static int check_own_connection(struct call *call, const Sluice__JobChange *m, const char **why)
+static int check_own_connection(struct call *call, const Sluice__JobChange *m, const char **err)
 {
     bool whole = m->change == CHANGE(CREATE) || m->change == CHANGE(UPDATE);
     const Sluice__Delivery *d = m->job->delivery;
     if (!whole || m->job->kind != SLUICE__JOB_KIND__DELIVERY || d->to != m->connection->kind) {
-        *why = "only a delivery that is created or updated brings a connection, to its destination";
+        *err = "only a delivery that is created or updated brings a connection, to its destination";
     } else if (strlen(m->connection->secret) > KEYRING_PLAIN_MAX) {
-        *why = "a secret has at most 4096 bytes";
+        *err = "a secret has at most 4096 bytes";
     } else if (connection_ok(m->connection, call->reason)) {
         return SLUICE_E_OK;
     }
     return SLUICE_E_INVALID;
 }
 
-int check_job(struct call *call, const Sluice__JobChange *m, const char **why)
+int check_job(struct call *call, const Sluice__JobChange *m, const char **err)
 {
     const Sluice__JobInfo *job = m->job;
     bool whole = m->change == CHANGE(CREATE) || m->change == CHANGE(UPDATE);
@@ -440,20 +449,20 @@ int check_job(struct call *call, const Sluice__JobChange *m, const char **why)
     if (m->connection != NULL || m->change > CHANGE(CODE)) {
         call->level = (unsigned)max_u64(call->level, FEATURE_LEVEL_DELEGATION);
     }
-    *why = call->reason;
+    *err = call->reason;
     if (!job_change_ok(m, call->reason)) {
         return SLUICE_E_INVALID;
     } else if (!stream_name_ok(job->name) || strlen(job->name) > JOB_NAME_MAX) {
-        *why = "a job's name has 1 to 64 characters of a-z A-Z 0-9 _ . -";
+        *err = "a job's name has 1 to 64 characters of a-z A-Z 0-9 _ . -";
     } else if (job->stream[0] != '\0' && !stream_name_ok(job->stream)) {
-        *why = "a stream's name has 1 to 128 characters of a-z A-Z 0-9 _ . -";
-    } else if (m->connection != NULL && check_own_connection(call, m, why) != SLUICE_E_OK) {
+        *err = "a stream's name has 1 to 128 characters of a-z A-Z 0-9 _ . -";
+    } else if (m->connection != NULL && check_own_connection(call, m, err) != SLUICE_E_OK) {
         return SLUICE_E_INVALID;
     } else if (whole && job->mapping != NULL && !filters_ok(job->mapping, call->reason)) {
         return SLUICE_E_INVALID;
     } else {
-        int code = check_untags(m->untag, m->n_untag, why);
-        return code == SLUICE_E_OK ? check_tags(job->tags, job->n_tags, why) : code;
+        int code = check_untags(m->untag, m->n_untag, err);
+        return code == SLUICE_E_OK ? check_tags(job->tags, job->n_tags, err) : code;
     }
     return SLUICE_E_INVALID;
 }

@@ -1,4 +1,4 @@
-/* controller_jobs_read.c: which jobs there are, and what a worker is told of one. */
+/* controller_jobs_read.c: lists and describes jobs, and gives workers their tasks. */
 #include "server/control/controller_impl.h"
 
 #include <stdio.h>
@@ -15,7 +15,7 @@
 
 enum { LIST_MAX = 1000, LIST_BYTES = 2 << 20 };
 
-/* ---- what is there ---- */
+/* ---- lookup ---- */
 
 void job_full_name(Sluice__JobKind kind, const char *name, char out[JOB_FULL_NAME_MAX + 1])
 {
@@ -27,7 +27,7 @@ const struct access_object *job_find(const struct cluster_map *map, const char *
 {
     char full[JOB_FULL_NAME_MAX + 1];
     job_full_name(kind, name, full);
-    bool fits = strlen(name) <= JOB_NAME_MAX; /* a cut name would be another job's */
+    bool fits = strlen(name) <= JOB_NAME_MAX; /* a truncated name could match another job */
     return map != NULL && fits ? access_state_find(map->jobs, ACCESS_JOB, account, full) : NULL;
 }
 
@@ -50,8 +50,9 @@ bool job_is_ready(const struct cluster_map *map, const Sluice__JobInfo *job)
     return ready == n && !job->deleting;
 }
 
-/* Without its owner no worker can act for the job, and so none could say why. */
-static char *trouble_of(const struct cluster_map *map, const Sluice__JobInfo *job)
+/* Returns a malloc'ed message if the job's owner is deleted or disabled, otherwise NULL. No worker
+ * can act for such a job, so none could report the problem. */
+static char *owner_error(const struct cluster_map *map, const Sluice__JobInfo *job)
 {
     const Sluice__Caller *by = job->owner;
     if (by == NULL || by->kind != CALLER_USER) {
@@ -61,13 +62,13 @@ static char *trouble_of(const struct cluster_map *map, const Sluice__JobInfo *jo
         access_state_find(map->access, ACCESS_USER, by->account, by->user);
     Sluice__UserInfo *user =
         o != NULL ? sluice__user_info__unpack(unpack_memory(), o->n, o->body) : NULL;
-    bool gone = user == NULL || user->disabled;
+    bool inactive = user == NULL || user->disabled;
     sluice__user_info__free_unpacked(user, NULL);
-    char why[ERR_MAX];
-    err_set(why,
+    char err[ERR_MAX];
+    err_set(err,
             "its owner, user %.*s, was deleted or disabled. Whoever updates it is its owner then",
             CALLER_USER_MAX, by->user);
-    return gone ? xstrdup(why) : NULL;
+    return inactive ? xstrdup(err) : NULL;
 }
 
 Sluice__JobInfo *job_read(const struct cluster_map *map, const struct access_object *o)
@@ -76,11 +77,12 @@ Sluice__JobInfo *job_read(const struct cluster_map *map, const struct access_obj
     if (job != NULL) {
         const char *name;
         job_split(o->name, &name);
-        job->name = xstrdup(name); /* a body has neither: they are the object's */
+        /* the stored body has neither name nor account; the object has them */
+        job->name = xstrdup(name);
         job->account = xstrdup(o->account);
         job->ready = job_is_ready(map, job);
-        char *trouble = trouble_of(map, job);
-        job->trouble = trouble != NULL ? trouble : job->trouble;
+        char *error = owner_error(map, job);
+        job->trouble = error != NULL ? error : job->trouble;
     }
     return job;
 }
@@ -106,7 +108,8 @@ const struct access_object *job_first(const struct cluster_map *map, const char 
 
 /* ---- reading ---- */
 
-/* What the log has sealed, in the open or not at all. */
+/* Prepares a job for a reply: decrypts a function's environment if `secrets` is set, and always
+ * removes the sealed form. Returns 0 or a key error. */
 int job_show(const struct call *call, const struct access_object *o, Sluice__JobInfo *job,
              bool secrets)
 {
@@ -115,7 +118,7 @@ int job_show(const struct call *call, const struct access_object *o, Sluice__Job
     if (f != NULL && secrets) {
         Sluice__Function *opened =
             environment_open(keys_keyring(call->c->o.keys), o->account, o->name, f, &code);
-        if (opened != NULL) { /* the lists change places: the log's is empty */
+        if (opened != NULL) { /* move the decrypted list into the job, whose own list is empty */
             f->environment = opened->environment;
             f->n_environment = opened->n_environment;
             opened->environment = NULL;
@@ -168,7 +171,8 @@ bool jobs_one(const struct call *call)
     return one;
 }
 
-/* Who may list jobs, but not look at one, learns its name, state and source. */
+/* Removes settings and tags. A caller who may list jobs but not describe them sees only name, state
+ * and source. */
 static void hide_settings(Sluice__JobInfo *job)
 {
     for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
@@ -215,8 +219,9 @@ static uint32_t count_source_shards(const struct cluster_map *map, const struct 
     return n;
 }
 
-/* Jobs in order of the state: by account, kind and name. "ACCOUNT/KIND:NAME" is a place in it. */
-static void answer_list(struct call *call, const Sluice__JobList *m)
+/* Replies with one page of jobs, ordered by account, kind and name. The pagination cursor is
+ * "ACCOUNT/KIND:NAME". */
+static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
 {
     const struct cluster_map *map = call->c->map;
     const struct access_state *s = map->jobs;
@@ -265,11 +270,11 @@ static void answer_list(struct call *call, const Sluice__JobList *m)
     free(list);
 }
 
-static void not_found(struct call *call, Sluice__JobKind kind, const char *name)
+static void reply_not_found(struct call *call, Sluice__JobKind kind, const char *name)
 {
-    char why[ERR_MAX];
-    err_set(why, "there is no %s %.*s", job_noun(kind), JOB_NAME_MAX, name);
-    call_error(call, SLUICE_E_NOT_FOUND, why);
+    char err[ERR_MAX];
+    err_set(err, "there is no %s %.*s", job_noun(kind), JOB_NAME_MAX, name);
+    call_error(call, SLUICE_E_NOT_FOUND, err);
 }
 
 static void read_list(struct call *call)
@@ -281,13 +286,13 @@ static void read_list(struct call *call)
         reply.map_version = m->known;
         call_answer(call, FRAME_JOB_LIST_REPLY, &reply);
     } else if (m->name[0] == '\0') {
-        answer_list(call, m);
+        reply_with_job_list(call, m);
     } else {
         const struct access_object *o = job_find(call->c->map, m->account, m->kind, m->name);
         Sluice__JobInfo *job = o != NULL ? job_read(call->c->map, o) : NULL;
         int code = job != NULL ? job_show(call, o, job, true) : SLUICE_E_NOT_FOUND;
         if (job == NULL) {
-            not_found(call, m->kind, m->name);
+            reply_not_found(call, m->kind, m->name);
         } else if (code != SLUICE_E_OK) {
             call_error(call, code, "this node cannot open the function's environment now");
         } else {
@@ -303,7 +308,7 @@ static void read_list(struct call *call)
 }
 
 int job_may_call(const struct call *call, const char *account, const Sluice__JobInfo *job,
-                 char why[ERR_MAX])
+                 char err[ERR_MAX])
 {
     const char *function = job_function(job);
     const Sluice__JobKind kind = SLUICE__JOB_KIND__FUNCTION;
@@ -311,23 +316,24 @@ int job_may_call(const struct call *call, const char *account, const Sluice__Job
         return SLUICE_E_OK;
     }
     const char *action = function_descriptor.permissions[JOB_OP_INVOKE].action;
-    int code = call_may_on_job(call, action, account, (int)kind, function, why);
+    int code = call_may_on_job(call, action, account, (int)kind, function, err);
     if (code != SLUICE_E_OK) {
         return code;
     }
     const struct access_object *o = job_find(call->c->map, account, kind, function);
     Sluice__JobInfo *found = o != NULL ? job_read(call->c->map, o) : NULL;
-    bool there = found != NULL && !found->deleting;
+    bool exists = found != NULL && !found->deleting;
     job_free(found);
-    if (!there) {
-        return err_code(SLUICE_E_NOT_FOUND, why, "there is no function %.*s", JOB_NAME_MAX,
+    if (!exists) {
+        return err_code(SLUICE_E_NOT_FOUND, err, "there is no function %.*s", JOB_NAME_MAX,
                         function);
     }
     return SLUICE_E_OK;
 }
 
-/* Secrets of the connections go out here, and nowhere else. */
-static void answer_task(struct call *call, const struct access_object *o, Sluice__JobInfo *job)
+/* Replies to a worker with the job and its connections. This is the only place where connection
+ * secrets leave the controller. */
+static void reply_with_task(struct call *call, const struct access_object *o, Sluice__JobInfo *job)
 {
     const struct cluster_map *map = call->c->map;
     Sluice__JobTaskReply reply = SLUICE__JOB_TASK_REPLY__INIT;
@@ -335,23 +341,24 @@ static void answer_task(struct call *call, const struct access_object *o, Sluice
     struct job_need needs[JOB_NEEDS_MAX];
     struct keyring *ring = keys_keyring(call->c->o.keys);
     size_t n = job_needs(job, needs);
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     int code = ring != NULL || n == 0 ? SLUICE_E_OK : SLUICE_E_KEY_UNAVAILABLE;
     code = code == SLUICE_E_OK ? job_show(call, o, job, true) : code;
-    code = code == SLUICE_E_OK ? job_may_call(call, o->account, job, why) : code;
+    code = code == SLUICE_E_OK ? job_may_call(call, o->account, job, err) : code;
     if (code == SLUICE_E_OK) {
         const struct job_connections_options options = {.account = o->account, .keyring = ring};
-        code = job_connections_open(call, job, &options, &connections, why);
+        code = job_connections_open(call, job, &options, &connections, err);
     }
     for (size_t i = 0; i < n && code == SLUICE_E_OK; i++) {
-        if ((*needs[i].name)[0] == '\0') { /* an empty string is not allocated */
+        if ((*needs[i].name)[0] == '\0') {
+            /* an empty string is not allocated, so there is nothing to free */
             *needs[i].name = xstrdup(connections.v[i]->name);
         }
     }
     reply.connections = connections.v;
     reply.n_connections = connections.n;
     if (code != SLUICE_E_OK) {
-        call_error(call, code, why[0] != '\0' ? why : NULL);
+        call_error(call, code, err[0] != '\0' ? err : NULL);
     } else {
         reply.job = job;
         reply.map_version = map->version;
@@ -371,11 +378,11 @@ static void read_task(struct call *call)
         call_error(call, SLUICE_E_DENIED,
                    "only a worker whose connection acts for the job is told its secrets");
     } else if (job == NULL || job->deleting) {
-        not_found(call, m->kind, m->name);
+        reply_not_found(call, m->kind, m->name);
     } else if (!job->ready) {
         call_error(call, SLUICE_E_NOT_READY, "the job's hidden streams are being made");
     } else {
-        answer_task(call, o, job);
+        reply_with_task(call, o, job);
     }
     job_free(job);
     sluice__job_task__free_unpacked(m, NULL);

@@ -1,5 +1,6 @@
-/* controller_load.c: what is written to a stream's shards, its capacity, what was decided lately and what would be next: the answer to STREAM_LOAD, and metrics. On the controller's leader, which
- * has the reports. */
+/* controller_load.c: serves STREAM_LOAD and the per-stream metrics: the write load of a stream's
+ * shards, its capacity, and recent and upcoming scaling decisions. Runs on the controller's leader,
+ * which receives the load reports. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,8 +8,8 @@
 #include "proto/unpack.h"
 #include "server/control/controller_impl.h"
 
-/* Memory behind one answer. */
-struct load_answer {
+/* A StreamLoadReply together with the storage that it points to. */
+struct stream_load_reply {
     Sluice__StreamLoadReply reply;
     struct shard_load {
         Sluice__ShardLoad load;
@@ -17,8 +18,8 @@ struct load_answer {
     } * shards;
     Sluice__ShardLoad **shard_list;
     Sluice__LoadPeak peaks[SCALING_DAYS], *peak_list[SCALING_DAYS];
-    struct decision_told {
-        Sluice__ScalingDecision told;
+    struct decision_message {
+        Sluice__ScalingDecision message;
         uint32_t shards[PARENTS_MAX];
     } decisions[SCALING_DECISIONS], next[SCALING_STEPS_MAX];
     Sluice__ScalingDecision *decision_list[SCALING_DECISIONS], *next_list[SCALING_STEPS_MAX];
@@ -26,7 +27,8 @@ struct load_answer {
     Sluice__HotKey event_keys[STREAM_EVENTS_KEPT];
 };
 
-static void add_shards(struct controller *c, const struct map_stream *s, struct load_answer *x)
+static void add_shards(struct controller *c, const struct map_stream *s,
+                       struct stream_load_reply *x)
 {
     x->shards = xcalloc(s->n_open + 1, sizeof *x->shards);
     x->shard_list = xcalloc(s->n_open + 1, sizeof(Sluice__ShardLoad *));
@@ -43,28 +45,28 @@ static void add_shards(struct controller *c, const struct map_stream *s, struct 
             (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)(uintptr_t)shard->last.b};
         to->load.known = group_led(c, a);
         if (to->load.known && a->heat != NULL) {
-            heat_tell(a->heat, &to->heat, to->keys, to->list);
+            heat_fill_reply(a->heat, &to->heat, to->keys, to->list);
             to->load.heat = &to->heat;
         }
         x->shard_list[x->reply.n_shards++] = &to->load;
     }
 }
 
-static Sluice__ScalingDecision *decision(struct decision_told *to, enum scaling_reason reason,
-                                         uint64_t ms, const uint32_t *shards, unsigned n,
-                                         bool merge)
+static Sluice__ScalingDecision *fill_decision(struct decision_message *to,
+                                              enum scaling_reason reason, uint64_t ms,
+                                              const uint32_t *shards, unsigned n, bool merge)
 {
-    sluice__scaling_decision__init(&to->told);
-    to->told.ms = ms;
-    to->told.reason = (Sluice__ScalingDecision__Reason)reason;
-    to->told.merge = merge;
+    sluice__scaling_decision__init(&to->message);
+    to->message.ms = ms;
+    to->message.reason = (Sluice__ScalingDecision__Reason)reason;
+    to->message.merge = merge;
     memcpy(to->shards, shards, n * sizeof to->shards[0]);
-    to->told.shards = to->shards;
-    to->told.n_shards = n;
-    return &to->told;
+    to->message.shards = to->shards;
+    to->message.n_shards = n;
+    return &to->message;
 }
 
-static void add_history(const struct map_scaling *m, struct load_answer *x)
+static void add_history(const struct map_scaling *m, struct stream_load_reply *x)
 {
     for (unsigned i = 0; i < m->n_peaks; i++) {
         sluice__load_peak__init(&x->peaks[i]);
@@ -76,12 +78,12 @@ static void add_history(const struct map_scaling *m, struct load_answer *x)
     for (unsigned i = 0; i < m->n_decisions; i++) {
         const struct scaling_decision *d = &m->decisions[i];
         x->decision_list[x->reply.n_decisions++] =
-            decision(&x->decisions[i], d->reason, d->ms, &d->shard, 1, d->n_parents == 2);
+            fill_decision(&x->decisions[i], d->reason, d->ms, &d->shard, 1, d->n_parents == 2);
     }
 }
 
 static void add_plan(const struct controller *c, const struct scaling_input *in,
-                     const struct scaling_plan *plan, struct load_answer *x)
+                     const struct scaling_plan *plan, struct stream_load_reply *x)
 {
     x->reply.capacity_mibps = (uint32_t)min_u64((plan->capacity + (1 << 20) - 1) >> 20, UINT32_MAX);
     x->reply.shard_bytes_per_s = in->limits.bytes_per_s;
@@ -93,12 +95,13 @@ static void add_plan(const struct controller *c, const struct scaling_input *in,
     x->reply.split_middle = scaling_at_middle(c);
     for (unsigned i = 0; i < plan->n_steps; i++) {
         const struct scaling_step *step = &plan->steps[i];
-        x->next_list[x->reply.n_next++] = decision(&x->next[i], step->reason, 0, step->plan.parents,
-                                                   step->plan.n_parents, step->plan.n_parents == 2);
+        x->next_list[x->reply.n_next++] =
+            fill_decision(&x->next[i], step->reason, 0, step->plan.parents, step->plan.n_parents,
+                          step->plan.n_parents == 2);
     }
 }
 
-static void add_events(const struct stream_events *from, struct load_answer *x)
+static void add_events(const struct stream_events *from, struct stream_load_reply *x)
 {
     for (unsigned i = 0; from != NULL && i < from->n; i++) {
         const struct stream_event *e = &from->last[i];
@@ -121,9 +124,9 @@ static void add_events(const struct stream_events *from, struct load_answer *x)
     }
 }
 
-static void tell(struct call *call, const struct map_stream *s)
+static void reply_with_load(struct call *call, const struct map_stream *s)
 {
-    struct load_answer *x = xcalloc(1, sizeof *x);
+    struct stream_load_reply *x = xcalloc(1, sizeof *x);
     sluice__stream_load_reply__init(&x->reply);
     x->reply.peaks = x->peak_list;
     x->reply.decisions = x->decision_list;
@@ -166,7 +169,7 @@ void call_load(struct call *call)
     } else if (s == NULL) {
         call_error(call, SLUICE_E_NOT_FOUND, NULL);
     } else {
-        tell(call, s);
+        reply_with_load(call, s);
     }
     if (m != NULL) {
         sluice__stream_load__free_unpacked(m, NULL);
@@ -175,7 +178,8 @@ void call_load(struct call *call)
 
 /* ---- metrics ---- */
 
-static void sum_up(const struct controller *c, const struct map_stream *s, struct stream_stats *out)
+static void collect_stream_stats(const struct controller *c, const struct map_stream *s,
+                                 struct stream_stats *out)
 {
     out->on_demand = s->on_demand;
     out->open = s->n_open;
@@ -211,7 +215,7 @@ struct stream_stats *controller_stream_stats(const struct controller *c, size_t 
     size_t max = min_u64(c->map->n_streams, c->settings->stream_metrics);
     struct stream_stats *all = xcalloc(max + 1, sizeof *all);
     for (; *n < max; (*n)++) {
-        sum_up(c, &c->map->streams[*n], &all[*n]);
+        collect_stream_stats(c, &c->map->streams[*n], &all[*n]);
     }
     return all;
 }

@@ -1,42 +1,45 @@
-/* controller_rebalance.c: somebody asks for balance, or what it would be. What moves, and what holds it, is said by state/balance_plan.c, by which reconciler_balance.c acts as well. */
+/* controller_rebalance.c: serves REBALANCE, which starts rebalancing or previews it.
+ * state/balance_plan.c decides what moves and what blocks a move; reconciler_balance.c acts on the
+ * same plan. */
 #include <stdlib.h>
 
 #include "proto/unpack.h"
 #include "server/control/controller_impl.h"
 
 enum {
-    TOLD_MAX = 50,         /* moves in an answer */
-    LOOKED_AT_MAX = 400000 /* shards: each move looks at all of them, while the lane waits */
+    REPLY_MOVES_MAX = 50, /* maximum number of moves in a reply */
+    /* limit on moves times shards: planning each move scans all shards and blocks the lane */
+    SHARD_VISITS_MAX = 400000
 };
 
 bool rebalance_looks(const void *message, size_t len)
 {
     Sluice__Rebalance *m = sluice__rebalance__unpack(unpack_memory(), len, message);
-    bool looks = m != NULL && m->dry_run;
+    bool dry_run = m != NULL && m->dry_run;
     sluice__rebalance__free_unpacked(m, NULL);
-    return looks;
+    return dry_run;
 }
 
-static unsigned count_unwell(const struct controller *c, const struct cluster_map *map)
+static unsigned count_unhealthy_shards(const struct controller *c, const struct cluster_map *map)
 {
-    unsigned unwell = 0;
+    unsigned unhealthy = 0;
     for (unsigned i = 0; i < map->n_streams; i++) {
         const struct map_stream *s = &map->streams[i];
         for (unsigned k = 0; k < s->n_shards && s->status != STREAM_DELETING; k++) {
             struct shard_look look;
             controller_look(c, &s->shards[k], &look);
-            unwell += look.leader == 0 || look.under_replicated;
+            unhealthy += look.leader == 0 || look.under_replicated;
         }
     }
-    return unwell;
+    return unhealthy;
 }
 
 static void add_moves(struct balance_view *v, Sluice__RebalanceReply *reply,
                       Sluice__RebalanceMove *infos)
 {
-    unsigned max = (unsigned)min_u64(TOLD_MAX, LOOKED_AT_MAX / (v->in.n_shards + 1) + 1);
-    struct balance_move moves[TOLD_MAX];
-    unsigned n = balance_foresee(&v->in, &v->state, v->shards, moves, max);
+    unsigned max = (unsigned)min_u64(REPLY_MOVES_MAX, SHARD_VISITS_MAX / (v->in.n_shards + 1) + 1);
+    struct balance_move moves[REPLY_MOVES_MAX];
+    unsigned n = balance_preview(&v->in, &v->state, v->shards, moves, max);
     for (unsigned i = 0; i < n; i++) {
         const struct map_shard *s =
             cluster_map_shard_by_group(v->map, v->shards[moves[i].shard].group);
@@ -63,10 +66,10 @@ void call_rebalance(struct call *call)
     }
     const struct cluster_map *map = controller_fresh_map(c);
     struct balance_view v;
-    balance_look(c, map, count_unwell(c, map), &v);
+    balance_look(c, map, count_unhealthy_shards(c, map), &v);
     Sluice__RebalanceReply reply = SLUICE__REBALANCE_REPLY__INIT;
-    Sluice__RebalanceMove infos[TOLD_MAX];
-    Sluice__RebalanceMove *list[TOLD_MAX];
+    Sluice__RebalanceMove infos[REPLY_MOVES_MAX];
+    Sluice__RebalanceMove *list[REPLY_MOVES_MAX];
     struct balance_move next;
     reply.moves = list;
     reply.leaders = (Sluice__RebalanceReply__Hold)balance_next_leader(&v.in, &v.state, &next);

@@ -134,7 +134,7 @@ static void add_replica(struct report *x, const struct replica_status *r)
     m->changing = r->changing;
     if (r->role == GROUP_LEADER && r->heat != NULL) {
         struct heat_message *heat = &x->heats[x->n_heats++];
-        heat_tell(r->heat, &heat->heat, heat->keys, heat->list);
+        heat_fill_reply(r->heat, &heat->heat, heat->keys, heat->list);
         m->heat = &heat->heat;
     }
     m->progress = &x->progress_list[x->n_progress];

@@ -1,12 +1,12 @@
-/* controller_restore.c: what a backup has comes back, one item with each request.
+/* controller_restore.c: restores the items of a backup, one per request.
  *
- * Each request compares what is there with what is wanted, and writes the next entry that is missing, until
- * there is none. So a repeated request, or another leader, simply goes on. The entry that creates
- * an item contains all that protects it. An unrelated item of the same name is never changed: the
- * request fails with EXISTS.
+ * Each request compares the current state with the backup and proposes the next missing entry,
+ * until none is missing. So a repeated request, or a new leader, simply continues. The entry that
+ * creates an item contains everything that protects it. An unrelated item of the same name is never
+ * changed: the request fails with EXISTS.
  *
- * Secrets were sealed in the backup's cluster. They are opened here, by its root, and sealed by this
- * cluster's keys before they come into the log. */
+ * Secrets were sealed by the backup's cluster. They are decrypted with its root key and sealed with
+ * this cluster's keys before they enter the log. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +21,7 @@
 
 #define FIRST_USER "admin" /* reconciler_access.c creates this user */
 
-static struct cluster_keys *read_keys_of(ProtobufCBinaryData state)
+static struct cluster_keys *decode_backup_key(ProtobufCBinaryData state)
 {
     struct cursor in = {.p = state.data, .left = state.len};
     struct cluster_keys *keys = cluster_keys_decode(&in);
@@ -32,9 +32,9 @@ static struct cluster_keys *read_keys_of(ProtobufCBinaryData state)
     return keys;
 }
 
-static int invalid(struct restore *x, const char *why)
+static int invalid(struct restore *x, const char *err)
 {
-    x->why = why;
+    x->err = err;
     return SLUICE_E_INVALID;
 }
 
@@ -70,7 +70,7 @@ static void key_applied(struct call *call, const struct controller_result *r)
     if (r->code != SLUICE_E_OK) {
         call_error(call, r->code, NULL);
     } else {
-        lead_restore(call); /* the next step */
+        lead_restore(call); /* continue with the next step */
     }
 }
 
@@ -81,7 +81,7 @@ static int reseal_materials(struct restore *x, const struct cluster_key *want, s
     for (unsigned i = 0; i < want->n_materials && code == SLUICE_E_OK; i++) {
         struct key_entry one = {0};
         code = keys_restored_material(x->call->c->o.keys, x->root, want->id, &want->materials[i],
-                                      &one, &x->why);
+                                      &one, &x->err);
         if (code == SLUICE_E_OK) {
             e->root = one.root;
             e->materials[e->n_materials++] = one.materials[0];
@@ -134,9 +134,10 @@ static void finish_key(const struct cluster_key *want, const struct cluster_key 
     }
 }
 
-/* The next entry that the key needs; *more false: none. */
-static int next_step(struct restore *x, const struct cluster_keys *from, struct key_entry *e,
-                     bool *more)
+/* Fills *e with the next entry that the key needs, or sets *more to false if the key is complete.
+ * Returns 0 or an error code. */
+static int next_key_entry(struct restore *x, const struct cluster_keys *from, struct key_entry *e,
+                          bool *more)
 {
     const struct controller *c = x->call->c;
     const struct cluster_key *want = &from->keys[0],
@@ -155,7 +156,7 @@ static int next_step(struct restore *x, const struct cluster_keys *from, struct 
     if (have->n_materials < want->n_materials && !expired && !dropped) {
         e->kind = KEY_ENTRY_MATERIAL;
         return keys_restored_material(c->o.keys, x->root, want->id,
-                                      &want->materials[have->n_materials], e, &x->why);
+                                      &want->materials[have->n_materials], e, &x->err);
     }
     *more = false;
     if (x->m->finish) {
@@ -172,7 +173,7 @@ static int next_step(struct restore *x, const struct cluster_keys *from, struct 
         } else if (named != have) {
             snprintf(x->text, sizeof x->text, "%.150s names another key: delete or move the alias",
                      name);
-            x->why = x->text;
+            x->err = x->text;
             return SLUICE_E_EXISTS;
         }
     }
@@ -181,7 +182,7 @@ static int next_step(struct restore *x, const struct cluster_keys *from, struct 
 
 static int restore_key(struct restore *x)
 {
-    struct cluster_keys *from = read_keys_of(x->m->item->key->state);
+    struct cluster_keys *from = decode_backup_key(x->m->item->key->state);
     if (from == NULL) {
         return invalid(x, "this is no key of a backup that can be brought back");
     }
@@ -192,7 +193,7 @@ static int restore_key(struct restore *x)
     }
     struct controller_entry e = {0};
     bool more;
-    int code = next_step(x, from, &e.keys, &more);
+    int code = next_key_entry(x, from, &e.keys, &more);
     if (code == SLUICE_E_OK && more) {
         e.kind = (enum controller_entry_kind)((int)CONTROLLER_KEY_ROOT + (int)e.keys.kind);
         call_propose(x->call, &e, key_applied);
@@ -206,7 +207,8 @@ static int restore_key(struct restore *x)
 
 /* ---- users, policies, private endpoints, connections, jobs ---- */
 
-/* In place: a ciphertext of the same length by the cluster's own key. */
+/* Re-encrypts a secret of the backup in place with this cluster's own key; the length does not
+ * change. */
 static int reseal(struct restore *x, const struct keyring *old, struct crypt_bytes context,
                   ProtobufCBinaryData *sealed)
 {
@@ -243,7 +245,8 @@ static int reseal_user(struct restore *x, const struct keyring *old, Sluice__Use
     return code;
 }
 
-/* A function's code is in no backup of the state: who restores brings it by itself. */
+/* Re-encrypts a function's environment and drops its code reference. A backup of the state has no
+ * archives, so the restoring client uploads the code separately. */
 static int reseal_job(struct restore *x, const struct keyring *old, Sluice__JobInfo *job)
 {
     const Sluice__BackupObject *o = x->m->item->object;
@@ -257,7 +260,7 @@ static int reseal_job(struct restore *x, const struct keyring *old, Sluice__JobI
                   &job->function->environment_sealed);
 }
 
-static int judge_policy(struct restore *x, const Sluice__BackupObject *o)
+static int validate_policy(struct restore *x, const Sluice__BackupObject *o)
 {
     struct policy *p = policy_parse_new((const char *)o->body.data, o->body.len, POLICY_OF_IDENTITY,
                                         aws_partition(x->call->c->settings->region), x->text);
@@ -291,8 +294,8 @@ static uint64_t read_created_ms(enum access_type type, const uint8_t *body, size
     return ms;
 }
 
-/* Returns true if `have` stands for the backup's object. A restored object keeps its time of
- * creation through later changes; a policy has only its document. */
+/* Returns true if `have` is the restored form of the backup's object. Objects are compared by
+ * creation time, which later changes preserve; policies, which have none, by their document. */
 static bool is_restored_object(const struct restore *x, const struct access_object *have)
 {
     const Sluice__BackupObject *o = x->m->item->object;
@@ -315,7 +318,7 @@ static int check_access_keys(struct restore *x, const Sluice__UserInfo *u)
         if (access_has_key(a, u->keys[i]->id)) {
             snprintf(x->text, sizeof x->text,
                      "another user has the access key %.128s: delete it there", u->keys[i]->id);
-            x->why = x->text;
+            x->err = x->text;
             return SLUICE_E_EXISTS;
         }
     }
@@ -338,7 +341,7 @@ static int check_default_connection(struct restore *x, const Sluice__Connection 
     snprintf(x->text, sizeof x->text,
              "connection %s is the default of this kind: delete it, or end its use as the default",
              o->name);
-    x->why = x->text;
+    x->err = x->text;
     return SLUICE_E_EXISTS;
 }
 
@@ -351,7 +354,7 @@ static int make_body(struct restore *x, const struct keyring *old, ProtobufCBina
         body->data = xmalloc(o->body.len + 1);
         memcpy(body->data, o->body.data, o->body.len);
         body->len = o->body.len;
-        return judge_policy(x, o);
+        return validate_policy(x, o);
     }
     ProtobufCMessage *m = unpack_body(type, o->body.data, o->body.len);
     if (m == NULL) {
@@ -401,14 +404,14 @@ static int restore_object(struct restore *x)
     const struct access_object *have =
         access_state_find(of_jobs ? c->map->jobs : c->map->access, type, o->account, o->name);
     if (have != NULL && !is_restored_object(x, have)) {
-        x->why = "the cluster has a different one of this name, which was not changed: delete it";
+        x->err = "the cluster has a different one of this name, which was not changed: delete it";
         return SLUICE_E_EXISTS;
     }
     if (have != NULL) {
         restore_reply(x->call, true);
         return SLUICE_E_OK;
     }
-    struct cluster_keys *own = read_keys_of(x->m->own);
+    struct cluster_keys *own = decode_backup_key(x->m->own);
     if (own == NULL || own->own == NULL) {
         cluster_keys_unref(own);
         return invalid(x, "the backup's own key is missing");
@@ -432,14 +435,14 @@ static int restore_object(struct restore *x)
 
 static int restore_stream_item(struct restore *x)
 {
-    struct cluster_keys *old = read_keys_of(x->m->own);
+    struct cluster_keys *old = decode_backup_key(x->m->own);
     int code = old != NULL && old->own != NULL ? restore_stream(x, old->own->id)
                                                : invalid(x, "the backup's own key is missing");
     cluster_keys_unref(old);
     return code;
 }
 
-static int restore(struct restore *x)
+static int restore_item(struct restore *x)
 {
     struct controller *c = x->call->c;
     const Sluice__BackupItem *item = x->m->item;
@@ -447,11 +450,11 @@ static int restore(struct restore *x)
         (item->key != NULL) + (item->object != NULL) + (item->stream != NULL) != 1) {
         return invalid(x, "one key, stream or object of a backup is needed");
     }
-    int code = controller_keys_missing(c, &x->why);
+    int code = controller_keys_missing(c, &x->err);
     code =
         code == SLUICE_E_OK
             ? keys_restored_root(c->o.keys, (struct crypt_bytes){x->m->root.data, x->m->root.len},
-                                 x->root, &x->why)
+                                 x->root, &x->err)
             : code;
     return code != SLUICE_E_OK    ? code
            : item->key != NULL    ? restore_key(x)
@@ -463,17 +466,17 @@ void lead_restore(struct call *call)
 {
     struct controller *c = call->c;
     if (controller_proposing(c, CONTROLLER_ACCESS) || controller_proposing(c, CONTROLLER_JOB)) {
-        call_wait(call); /* changes of users and jobs are judged one after another */
+        call_wait(call); /* changes of users and jobs are validated one at a time */
         return;
     }
     controller_fresh_map(c);
     Sluice__Restore *m = sluice__restore__unpack(unpack_memory(), call->len, call->message);
     struct restore x = {.call = call, .m = m};
-    int code = m != NULL ? restore(&x) : SLUICE_E_PROTOCOL;
+    int code = m != NULL ? restore_item(&x) : SLUICE_E_PROTOCOL;
     if (code == SLUICE_E_NOT_READY || code == SLUICE_E_CONFLICT) {
         call_retry(call, code);
     } else if (code != SLUICE_E_OK) {
-        call_error(call, code, x.why);
+        call_error(call, code, x.err);
     }
     explicit_bzero(x.root, sizeof x.root);
     sluice__restore__free_unpacked(m, NULL);

@@ -1,4 +1,5 @@
-/* controller_restore.h: what controller_restore.c and controller_restore_stream.c share. */
+/* controller_restore.h: declarations shared by controller_restore.c and
+ * controller_restore_stream.c. */
 #ifndef SLUICE_CONTROLLER_RESTORE_H
 #define SLUICE_CONTROLLER_RESTORE_H
 
@@ -9,12 +10,12 @@
 struct restore {
     struct call *call;
     const Sluice__Restore *m;
-    uint8_t root[CRYPT_KEY]; /* of the backup's cluster */
-    const char *why;         /* reason of a failure; may point into `text` */
+    uint8_t root[CRYPT_KEY]; /* root key of the cluster that made the backup */
+    const char *err;         /* reason of a failure; may point into `text` */
     char text[ERR_MAX];
 };
 
-/* Ends the request with success. kept: the item existed and is unchanged. */
+/* Replies with success. `kept` means that the item already existed and was left unchanged. */
 void restore_reply(struct call *call, bool kept);
 /* Checks the policy (NULL or "": none) of a key, stream or consumer. Returns INVALID and sets
  * x->why if its ARNs are of another partition, where a Deny would match nothing. */

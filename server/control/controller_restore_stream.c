@@ -17,7 +17,7 @@ enum { ACTIVE_WAIT_MS = CALL_TIMEOUT_MS / 2 };
 
 static int refuse_stream(struct restore *x, int code, const char *reason)
 {
-    x->why = reason;
+    x->err = reason;
     return code;
 }
 
@@ -29,7 +29,7 @@ static int check_protection(struct restore *x, Sluice__Tag *const *tags, size_t 
     if (strlen(policy) > POLICY_BYTES) {
         return refuse_stream(x, SLUICE_E_INVALID, "a policy is longer than 20 KiB");
     }
-    int code = check_tags(tags, n_tags, &x->why);
+    int code = check_tags(tags, n_tags, &x->err);
     return code == SLUICE_E_OK ? restore_check_policy(x, policy) : code;
 }
 
@@ -198,7 +198,8 @@ static int complete_stream(struct restore *x, const struct map_stream *s)
         return refuse_stream(x, SLUICE_E_EXISTS, x->text);
     } else if (s->status == STREAM_CREATING &&
                controller_now(x->call->c) - x->call->began_ms < ACTIVE_WAIT_MS) {
-        call_wait(x->call); /* a courtesy: the stream is complete and becomes active by itself */
+        /* only for convenience: the stream is complete and becomes active by itself */
+        call_wait(x->call);
     } else {
         restore_reply(x->call, false);
     }

@@ -55,7 +55,7 @@ static int judge(struct call *call, char why[ERR_MAX])
         why[0] = '\0';
         call->level = FEATURE_LEVEL_DELEGATION; /* an older leader would refuse it */
     }
-    if (code == SLUICE_E_OK && !acting_still(&r, &call->caller, why)) {
+    if (code == SLUICE_E_OK && !acting_is_valid(&r, &call->caller, why)) {
         code = SLUICE_E_DENIED;
     } else if (code == SLUICE_E_OK && !access_still(r.access, &call->caller)) { /* the node that let him in may be behind */
         code = SLUICE_E_DENIED;

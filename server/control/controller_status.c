@@ -166,7 +166,7 @@ void controller_stats(const struct controller *c, struct controller_stats *out)
         return;
     }
     const struct usage_ledger *usage = controller_machine_usage(c->machine);
-    out->chronicle_bytes = chronicle_bytes(controller_machine_chronicle(c->machine));
+    out->chronicle_bytes = history_bytes(controller_machine_chronicle(c->machine));
     out->usage_bytes = usage != NULL ? usage_ledger_bytes(usage) : 0;
     out->streams = cluster_map_streams(map);
     for (unsigned i = 0; i < map->n_streams; i++) {

@@ -1,10 +1,13 @@
-/* controller_usage.c: what streams used, on its way into the controller's ledger (server/state/usage_ledger.h).
+/* controller_usage.c: reports the usage of streams to the controller's ledger
+ * (server/state/usage_ledger.h).
  *
- * Every node compares its counters with what its own copy of the ledger has heard of it, once a minute, and
- * tells the leader what is missing there. So nobody needs to remember what was told: whatever a lost
- * report, a dead leader or a refused entry kept out is missing still, and told again.
+ * Once a minute each node compares its counters with the values for it in its own copy of the
+ * ledger, and reports the ones that are ahead to the leader. So a node need not remember what it
+ * has sent: anything dropped by a lost report, a leader failure or a rejected entry is still
+ * missing and is reported again.
  *
- * The ledger begins with the first USAGE entry, which the leader writes when every node knows the kind. */
+ * The ledger starts with the first USAGE entry, which the leader writes once all nodes support that
+ * kind of entry. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,16 +15,16 @@
 #include "server/control/controller_impl.h"
 #include "server/state/usage_ledger.h"
 
-enum { TELL_MS = 60000, TELL_LEAST_MS = 500, TELL_TIMEOUT_MS = 2000 };
+enum { REPORT_INTERVAL_MS = 60000, REPORT_INTERVAL_MIN_MS = 500, REPORT_TIMEOUT_MS = 2000 };
 
 static uint32_t scale_of(const struct controller *c)
 {
     return c->settings->time_scale > 0 ? (uint32_t)c->settings->time_scale : 1;
 }
 
-/* ---- telling ---- */
+/* ---- reporting ---- */
 
-static void told(struct controller *c)
+static void finish_report_step(struct controller *c)
 {
     struct usage_telling *t = &c->usage;
     if (--t->out > 0) {
@@ -34,20 +37,20 @@ static void told(struct controller *c)
     }
 }
 
-static void proposed(void *arg, int code, const struct controller_result *r)
+static void on_report_committed(void *arg, int code, const struct controller_result *r)
 {
-    (void)code; /* what is missing is told again */
+    (void)code; /* after a failure, the next round reports the counters again */
     (void)r;
-    told(arg);
+    finish_report_step(arg);
 }
 
-static void answered(void *arg, int code, uint8_t kind, const void *message, size_t len)
+static void on_leader_reply(void *arg, int code, uint8_t kind, const void *message, size_t len)
 {
     (void)code;
     (void)kind;
     (void)message;
     (void)len;
-    told(arg);
+    finish_report_step(arg);
 }
 
 static void send_report(struct controller *c, struct usage_report *r)
@@ -57,7 +60,7 @@ static void send_report(struct controller *c, struct usage_report *r)
     c->usage.out++;
     if (controller_ready(c)) {
         struct controller_entry e = {.kind = CONTROLLER_USAGE, .usage = *r};
-        if (controller_propose(c, &e, proposed, c) == SLUICE_E_OK) {
+        if (controller_propose(c, &e, on_report_committed, c) == SLUICE_E_OK) {
             return;
         }
     } else if (leader != 0 && leader != c->self) {
@@ -65,46 +68,47 @@ static void send_report(struct controller *c, struct usage_report *r)
         usage_report_encode(r, &out);
         Sluice__UsageReport m = SLUICE__USAGE_REPORT__INIT;
         m.report = (ProtobufCBinaryData){.len = out.len, .data = out.data};
-        int code = peer_client_request(c->peers, leader, FRAME_USAGE_REPORT, &m, TELL_TIMEOUT_MS,
-                                       answered, c);
+        int code = peer_client_request(c->peers, leader, FRAME_USAGE_REPORT, &m, REPORT_TIMEOUT_MS,
+                                       on_leader_reply, c);
         free(out.data);
         if (code == 0) {
             return;
         }
     }
-    told(c);
+    finish_report_step(c);
 }
 
-/* The lanes' counters have come. */
-static void counted(void *arg, struct usage_count *all, size_t n)
+/* Receives the lanes' counters and reports those that the ledger lacks. */
+static void on_counters_collected(void *arg, struct usage_count *all, size_t n)
 {
     struct controller *c = arg;
     const struct usage_ledger *l = controller_machine_usage(c->machine);
-    uint64_t life = c->o.node->identity.incarnation;
+    uint64_t incarnation = c->o.node->identity.incarnation;
     size_t missing = 0;
     for (size_t i = 0; l != NULL && !c->closing && i < n; i++) {
-        if (usage_ledger_lacks(l, c->self, life, &all[i])) {
+        if (usage_ledger_lacks(l, c->self, incarnation, &all[i])) {
             all[missing++] = all[i];
         }
     }
     for (size_t at = 0; at < missing; at += USAGE_REPORT_MAX) {
         struct usage_report r = {.node = c->self,
-                                 .life = life,
+                                 .life = incarnation,
                                  .counts = all + at,
                                  .n_counts = (uint32_t)min_u64(missing - at, USAGE_REPORT_MAX)};
         send_report(c, &r);
     }
     free(all);
-    told(c);
+    finish_report_step(c);
     controller_async_done(c);
 }
 
-static void tell(struct controller *c)
+static void start_report(struct controller *c)
 {
-    c->usage.next_ms = controller_now(c) + max_u64(TELL_MS / scale_of(c), TELL_LEAST_MS);
+    c->usage.next_ms =
+        controller_now(c) + max_u64(REPORT_INTERVAL_MS / scale_of(c), REPORT_INTERVAL_MIN_MS);
     c->usage.out++;
     c->async++;
-    c->o.usage(c->o.arg, counted, c);
+    c->o.usage(c->o.arg, on_counters_collected, c);
 }
 
 void controller_usage_tick(struct controller *c)
@@ -113,7 +117,7 @@ void controller_usage_tick(struct controller *c)
         return;
     }
     if (controller_machine_usage(c->machine) != NULL) {
-        tell(c);
+        start_report(c);
     } else if (controller_ready(c) &&
                controller_machine_level(c->machine) >= controller_entry_level(CONTROLLER_USAGE)) {
         struct usage_report nothing = {0};
@@ -126,18 +130,18 @@ void controller_usage_last(struct controller *c, void (*done)(void *arg), void *
     sluice_assert(c->usage.done == NULL);
     c->usage.done = done;
     c->usage.done_arg = arg;
-    tell(c);
+    start_report(c);
 }
 
-/* ---- taking ---- */
+/* ---- receiving reports on the leader ---- */
 
-struct telling {
+struct forwarded_usage_report {
     uint64_t correlation;
     control_reply reply;
     void *arg;
 };
 
-static void answer(struct telling *t, int code)
+static void reply_to_reporter(struct forwarded_usage_report *t, int code)
 {
     Sluice__Empty done = SLUICE__EMPTY__INIT;
     Sluice__Error failed = SLUICE__ERROR__INIT;
@@ -152,17 +156,17 @@ static void answer(struct telling *t, int code)
     free(t);
 }
 
-static void taken(void *arg, int code, const struct controller_result *r)
+static void on_forwarded_committed(void *arg, int code, const struct controller_result *r)
 {
     (void)r;
-    answer(arg, code);
+    reply_to_reporter(arg, code);
 }
 
 void controller_usage_take(struct controller *c, uint64_t correlation, const void *message,
                            size_t len, control_reply reply, void *arg)
 {
-    struct telling *t = xmalloc(sizeof *t);
-    *t = (struct telling){.correlation = correlation, .reply = reply, .arg = arg};
+    struct forwarded_usage_report *t = xmalloc(sizeof *t);
+    *t = (struct forwarded_usage_report){.correlation = correlation, .reply = reply, .arg = arg};
     Sluice__UsageReport *m = sluice__usage_report__unpack(unpack_memory(), len, message);
     struct controller_entry e = {.kind = CONTROLLER_USAGE};
     struct cursor bytes = {.p = m != NULL ? m->report.data : NULL,
@@ -173,10 +177,10 @@ void controller_usage_take(struct controller *c, uint64_t correlation, const voi
     int code = !fits ? SLUICE_E_PROTOCOL
                : controller_machine_level(c->machine) < controller_entry_level(e.kind)
                    ? SLUICE_E_NOT_SUPPORTED
-                   : controller_propose(c, &e, taken, t);
+                   : controller_propose(c, &e, on_forwarded_committed, t);
     free(e.usage.counts);
     sluice__usage_report__free_unpacked(m, NULL);
     if (code != SLUICE_E_OK) {
-        answer(t, code);
+        reply_to_reporter(t, code);
     }
 }

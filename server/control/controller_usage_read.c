@@ -1,4 +1,5 @@
-/* controller_usage_read.c: the answer to USAGE, from the ledger of the node that answers: the leader's if it can be asked. */
+/* controller_usage_read.c: serves USAGE requests from this node's copy of the ledger. Requests go
+ * to the leader if it is reachable. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,38 +9,40 @@
 #include "server/state/usage_stored.h"
 
 enum {
+    /* limits per reply; a subject's rows are never split, so ROWS_MAX can be exceeded */
     SUBJECTS_MAX = 1000,
     ROWS_MAX = 5000,
     DAY_HOURS = 24,
-    PLACE_BYTES = 24
-}; /* in one answer: looked at; given, at least one subject's */
+    CURSOR_BYTES = 24
+};
 
-struct told_subject {
+struct usage_subject_message {
     Sluice__UsageSubject m;
     Sluice__UsageRow *rows, **list;
-    struct usage_subject view; /* names and id lie in the ledger */
+    struct usage_subject view; /* its names and id point into the ledger */
 };
-struct usage_answer {
-    const Sluice__Usage *asked;
+struct usage_reply_builder {
+    const Sluice__Usage *request;
     const struct usage_ledger *ledger;
     uint64_t now_ms, hour_ms;
-    struct told_subject subjects[SUBJECTS_MAX];
+    struct usage_subject_message subjects[SUBJECTS_MAX];
     Sluice__UsageSubject *list[SUBJECTS_MAX];
     size_t n, rows;
 };
 
 /* ---- rows ---- */
 
-/* The row that takes hours from `from_ms` on: by the question, one for all, for a day, or for each. */
-static Sluice__UsageRow *row_for(const struct usage_answer *x, struct told_subject *s,
-                                 uint64_t from_ms)
+/* Returns the result row for the hours starting at `from_ms`. Depending on the request, there is
+ * one row in total, one per day or one per hour. */
+static Sluice__UsageRow *row_for(const struct usage_reply_builder *x,
+                                 struct usage_subject_message *s, uint64_t from_ms)
 {
     uint64_t day_ms = x->hour_ms * DAY_HOURS;
     Sluice__UsageRow *last = s->m.n_rows > 0 ? &s->rows[s->m.n_rows - 1] : NULL;
     bool same =
         last != NULL &&
-        (x->asked->by == SLUICE__USAGE__BY__TOTAL ||
-         (x->asked->by == SLUICE__USAGE__BY__DAY && last->from_ms / day_ms == from_ms / day_ms));
+        (x->request->by == SLUICE__USAGE__BY__TOTAL ||
+         (x->request->by == SLUICE__USAGE__BY__DAY && last->from_ms / day_ms == from_ms / day_ms));
     if (same) {
         return last;
     }
@@ -50,13 +53,13 @@ static Sluice__UsageRow *row_for(const struct usage_answer *x, struct told_subje
     return row;
 }
 
-static void add_row(const struct usage_answer *x, struct told_subject *s,
+static void add_row(const struct usage_reply_builder *x, struct usage_subject_message *s,
                     const struct usage_stored *stored, uint64_t hour, unsigned hours,
                     const struct usage_row *used)
 {
     uint64_t from_ms = hour * x->hour_ms;
-    uint64_t begin_ms = x->asked->from_ms / x->hour_ms * x->hour_ms;
-    if (from_ms < begin_ms || (x->asked->to_ms != 0 && from_ms >= x->asked->to_ms) ||
+    uint64_t begin_ms = x->request->from_ms / x->hour_ms * x->hour_ms;
+    if (from_ms < begin_ms || (x->request->to_ms != 0 && from_ms >= x->request->to_ms) ||
         usage_row_empty(used)) {
         return;
     }
@@ -76,14 +79,14 @@ static void add_row(const struct usage_answer *x, struct told_subject *s,
                      &row->long_term_kib_hours);
 }
 
-static void add_subject(struct usage_answer *x, const struct usage_subject *of)
+static void add_subject(struct usage_reply_builder *x, const struct usage_subject *of)
 {
-    struct told_subject *s = &x->subjects[x->n];
+    struct usage_subject_message *s = &x->subjects[x->n];
     usage_view_begin(&s->view, x->ledger, of, x->now_ms);
     size_t most = s->view.hours.rows + s->view.days.rows + 1;
-    *s = (struct told_subject){.view = s->view,
-                               .rows = xcalloc(most, sizeof *s->rows),
-                               .list = xcalloc(most, sizeof(void *))};
+    *s = (struct usage_subject_message){.view = s->view,
+                                        .rows = xcalloc(most, sizeof *s->rows),
+                                        .list = xcalloc(most, sizeof(void *))};
     sluice__usage_subject__init(&s->m);
     s->m.stream_id = (ProtobufCBinaryData){.len = 16, .data = (uint8_t *)(uintptr_t)of->key.stream};
     s->m.stream = of->stream;
@@ -113,51 +116,52 @@ static void add_subject(struct usage_answer *x, const struct usage_subject *of)
     }
 }
 
-/* ---- the answer ---- */
+/* ---- reply ---- */
 
-static bool asked_for(const Sluice__Usage *m, const struct usage_subject *s)
+static bool subject_matches(const Sluice__Usage *m, const struct usage_subject *s)
 {
     return strcmp(s->account, m->account) == 0 &&
            (m->name[0] == '\0' || strcmp(s->stream, m->name) == 0);
 }
 
-/* Where the answer before this one ended, as a key. */
-static uint32_t first_place(const struct usage_ledger *l, const Sluice__Usage *m)
+/* Returns the ledger index of the first subject after the request's pagination cursor. */
+static uint32_t first_index(const struct usage_ledger *l, const Sluice__Usage *m)
 {
-    if (m->after.len != PLACE_BYTES) {
+    if (m->after.len != CURSOR_BYTES) {
         return 0;
     }
     struct usage_key key = {.consumer = get_u64(m->after.data + 16)};
     memcpy(key.stream, m->after.data, sizeof key.stream);
     bool found;
-    uint32_t at = usage_ledger_place(l, &key, &found);
+    uint32_t at = usage_ledger_search(l, &key, &found);
     return at + found;
 }
 
-static void tell(struct call *call, const Sluice__Usage *m, const struct usage_ledger *l)
+static void reply_with_usage(struct call *call, const Sluice__Usage *m,
+                             const struct usage_ledger *l)
 {
     struct controller *c = call->c;
-    struct usage_answer *x = xcalloc(1, sizeof *x);
-    x->asked = m;
+    struct usage_reply_builder *x = xcalloc(1, sizeof *x);
+    x->request = m;
     x->ledger = l;
     x->hour_ms = usage_hour_ms(l);
     x->now_ms = controller_ready(c) ? controller_time(c) : controller_machine_time_ms(c->machine);
     bool known = m->after.len > 0 || m->name[0] == '\0';
-    unsigned looked_at = 0;
-    uint32_t at = first_place(l, m);
-    for (; at < l->n && looked_at < SUBJECTS_MAX && x->rows < ROWS_MAX; at++) {
-        if (asked_for(m, l->subjects[at])) {
+    unsigned n_scanned = 0;
+    uint32_t at = first_index(l, m);
+    for (; at < l->n && n_scanned < SUBJECTS_MAX && x->rows < ROWS_MAX; at++) {
+        if (subject_matches(m, l->subjects[at])) {
             known = true;
-            looked_at++;
+            n_scanned++;
             add_subject(x, l->subjects[at]);
         }
     }
     Sluice__UsageReply reply = SLUICE__USAGE_REPLY__INIT;
-    uint8_t place[PLACE_BYTES];
+    uint8_t cursor[CURSOR_BYTES];
     if (at < l->n) {
-        memcpy(place, l->subjects[at - 1]->key.stream, 16);
-        put_u64(place + 16, l->subjects[at - 1]->key.consumer);
-        reply.next = (ProtobufCBinaryData){.len = sizeof place, .data = place};
+        memcpy(cursor, l->subjects[at - 1]->key.stream, 16);
+        put_u64(cursor + 16, l->subjects[at - 1]->key.consumer);
+        reply.next = (ProtobufCBinaryData){.len = sizeof cursor, .data = cursor};
     }
     reply.subjects = x->list;
     reply.n_subjects = x->n;
@@ -184,7 +188,7 @@ void call_usage(struct call *call)
     if (m == NULL) {
         call_error(call, SLUICE_E_PROTOCOL, NULL);
     } else if ((unsigned)m->by > SLUICE__USAGE__BY__HOUR ||
-               (m->after.len != 0 && m->after.len != PLACE_BYTES)) {
+               (m->after.len != 0 && m->after.len != CURSOR_BYTES)) {
         call_error(call, SLUICE_E_INVALID, NULL);
     } else if (l == NULL &&
                controller_machine_level(c->machine) < controller_entry_level(CONTROLLER_USAGE)) {
@@ -192,7 +196,7 @@ void call_usage(struct call *call)
     } else if (l == NULL) {
         call_error(call, SLUICE_E_NOT_READY, NULL);
     } else {
-        tell(call, m, l);
+        reply_with_usage(call, m, l);
     }
     sluice__usage__free_unpacked(m, NULL);
 }

@@ -1,7 +1,8 @@
 /* The connections of a job: which ones it uses, and whether its owner may use them.
  *
  * Both are decided when a job is created or updated, and again whenever a worker fetches its task.
- * A worker fetches the task again within seconds of any change to users, policies or connections. */
+ * A worker fetches the task again within seconds of any change to users, policies or
+ * connections. */
 #ifndef SLUICE_JOB_CONNECTIONS_H
 #define SLUICE_JOB_CONNECTIONS_H
 
@@ -17,7 +18,7 @@ struct job_connections {
 struct job_connections_options {
     const char *account;
     const struct access_object *pending; /* a connection about to be stored; may be NULL */
-    struct keyring *keyring;             /* opens the secrets; NULL leaves them out */
+    struct keyring *keyring;             /* decrypts the secrets; NULL omits them */
 };
 
 /* Looks up the job's connections and authorizes the caller, who is or becomes the job's owner.
@@ -26,7 +27,7 @@ struct job_connections_options {
 int job_connections_open(const struct call *call, Sluice__JobInfo *job,
                          const struct job_connections_options *o, struct job_connections *out,
                          char err[ERR_MAX]);
-/* Wipes the secrets. */
+/* Wipes the secrets and frees the connections. */
 void job_connections_free(struct job_connections *c);
 
 #endif

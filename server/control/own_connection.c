@@ -16,7 +16,8 @@ bool own_connection_has_name(const char *name)
     return strncmp(name, PREFIX, sizeof PREFIX - 1) == 0;
 }
 
-/* A delivery's name that does not fit is cut, and followed by a hash of the whole name. */
+/* Formats the name of a delivery's own connection. A name that does not fit is truncated and
+ * followed by a hash of the full name. */
 static void format_name(const char *delivery, char out[JOB_NAME_MAX + 1])
 {
     size_t len = strlen(delivery);
@@ -84,8 +85,9 @@ static bool keep_current(const struct call *call, const Sluice__JobChange *m,
     return kept;
 }
 
-/* A connection of that name may be left from an interrupted change or from an earlier version. It
- * is replaced if it is unused, and if the caller gave it or could update it. */
+/* Checks that the connection name can be used. A connection of that name may remain from an
+ * interrupted change or an earlier version; it may be replaced if it is unused and the caller
+ * supplied it or could update it. */
 static int check_name_is_free(const struct call *call, const Sluice__JobChange *m, const char *name,
                               char err[ERR_MAX])
 {

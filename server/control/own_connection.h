@@ -12,13 +12,13 @@
 #include "proto/util/err.h"
 #include "server/control/controller_impl.h"
 
-/* Must be zeroed before use. */
+/* A prepared change of a delivery's own connection. Must be zeroed before use. */
 struct own_connection {
     char name[JOB_NAME_MAX + 1];
     bool changed; /* `entry` is to be proposed */
     struct controller_entry entry;
     struct access_object object; /* the connection as `entry` will store it */
-    uint8_t *body;               /* malloc'ed; the caller frees it */
+    uint8_t *body;               /* malloc'ed body of `entry`; the caller frees it */
 };
 
 /* Chooses the name for m->connection and prepares its entry. `before` is the delivery that m
@@ -34,7 +34,7 @@ int own_connection_propose(struct controller *c, struct own_connection *own,
  * stops using it. To be called right after `job` was proposed. */
 void own_connection_release(struct controller *c, const struct controller_entry *job);
 
-/* Returns true if a connection of this name is taken to have come with a delivery. */
+/* Returns true if the name has the prefix that marks a delivery's own connection. */
 bool own_connection_has_name(const char *name);
 
 #endif

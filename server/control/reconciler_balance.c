@@ -1,42 +1,47 @@
-/* reconciler_balance.c: leaderships and replicas move to nodes that have less to do, by the rules of
- * state/balance_plan.h. One move a round, and only while the cluster is well:
+/* reconciler_balance.c: moves leaderships and replicas to less loaded nodes, by the rules of
+ * state/balance_plan.h. There is one move per round, and only while the cluster is healthy:
  *
- * - Leaderships: every node that counts is up for some seconds. What is written to a shard is known
- *   from the reports of its leaders, as a mean over about a minute. So a burst moves nothing.
- * - Replicas: nodes are up for longer, no shard lacks a leader or a replica, and no node drains. At
- *   most BALANCE_MOVES_MAX are on their way. Streams that are being split or merged are left alone.
- * - Who asks for it (controller_rebalance.c) has replicas moved although the setting rebalance is
- *   false, and without a wait for nodes that came up a moment ago. Everything else stays as it is. */
+ * - Leaderships move once every eligible node has been up for some seconds. A shard's load is the
+ *   mean of its leaders' reports over about a minute, so a burst moves nothing.
+ * - Replicas move once the nodes have been up for longer, no shard lacks a leader or a replica, and
+ *   no node is draining. At most BALANCE_MOVES_MAX moves are in flight. Streams that are being
+ *   split or merged are left alone.
+ * - An explicit request (controller_rebalance.c) moves replicas even if the setting rebalance is
+ *   false, and does not wait for recently started nodes. All other conditions still apply. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "server/control/controller_impl.h"
 
 enum {
-    ROUND_MS = 2000, /* the setting test_balance_ms shortens this and the next two */
+    /* time between rounds; the setting test_balance_ms overrides this and the next two */
+    ROUND_MS = 2000,
     LEADERS_STABLE_MS = 5000,
     REPLICAS_STABLE_MS = 20000,
-    LOAD_SEEN_MS = 10000,  /* so long a leader must have looked at a shard's load */
-    LOAD_ROUNDS = 32,      /* the mean goes over so many, about */
-    LOAD_PAUSE_MS = 60000, /* a shard that was moved for its load stays for so long */
-    ASKED_MS = 3600000     /* a request for balance ends when nothing has moved for so long */
+    /* a leader must have observed a shard for this long before its load counts */
+    LOAD_OBSERVED_MIN_MS = 10000,
+    LOAD_ROUNDS = 32,      /* approximate number of rounds over which the load is averaged */
+    LOAD_PAUSE_MS = 60000, /* a leadership that was moved because of load stays put for this long */
+    /* an explicit rebalance request expires when nothing has moved for this long */
+    REQUEST_IDLE_MS = 3600000
 };
 
-static uint64_t wait_ms(const struct controller *c, uint64_t usual)
+static uint64_t wait_ms(const struct controller *c, uint64_t normal_ms)
 {
     uint64_t test = c->settings->test_balance_ms;
-    return test != 0 ? test : usual;
+    return test != 0 ? test : normal_ms;
 }
 
-/* ---- what is known ---- */
+/* ---- observing the cluster ---- */
 
-/* A new leader of the shard knows nothing yet: what the last one told stands until it does. */
-static void follow_load(struct controller *c, struct actual_group *a)
+/* Updates the moving average of a shard's write load. After a leader change the old value is kept
+ * until the new leader has observed the shard for long enough. */
+static void update_mean_load(struct controller *c, struct actual_group *a)
 {
     uint64_t now = controller_now(c);
     const struct replica_heat *h = a->heat;
     uint64_t seen_ms = h != NULL ? h->observed_ms + (now - a->heat_ms) : now - a->since_ms;
-    if (a->leader == 0 || seen_ms < LOAD_SEEN_MS) {
+    if (a->leader == 0 || seen_ms < LOAD_OBSERVED_MIN_MS) {
         return;
     }
     uint64_t load =
@@ -48,19 +53,20 @@ static void follow_load(struct controller *c, struct actual_group *a)
     a->load = (a->load * (LOAD_ROUNDS - 1) + load) / LOAD_ROUNDS;
 }
 
-static void follow_loads(struct controller *c)
+static void update_mean_loads(struct controller *c)
 {
     for (size_t i = 0; i < c->actual.cap; i++) {
         if (c->actual.slots[i].id != 0) {
-            follow_load(c, c->actual.slots[i].value);
+            update_mean_load(c, c->actual.slots[i].value);
         }
     }
 }
 
-/* Tight: a quarter of the room that the node in the middle has, until it is half of it. */
-static void judge_room(struct controller *c)
+/* Marks a node's disk as tight when its free space falls below a quarter of the median of all live
+ * nodes, and clears the mark at half of the median. */
+static void update_disk_pressure(struct controller *c)
 {
-    uint64_t room[NODES_MAX];
+    uint64_t free_bytes[NODES_MAX];
     unsigned n = 0;
     for (unsigned i = 0; i < c->n_actual_nodes; i++) {
         const struct actual_node *a = &c->actual_nodes[i];
@@ -68,18 +74,18 @@ static void judge_room(struct controller *c)
             continue;
         }
         unsigned at = n++;
-        for (; at > 0 && room[at - 1] > a->disk_free; at--) {
-            room[at] = room[at - 1];
+        for (; at > 0 && free_bytes[at - 1] > a->disk_free; at--) {
+            free_bytes[at] = free_bytes[at - 1];
         }
-        room[at] = a->disk_free;
+        free_bytes[at] = a->disk_free;
     }
     for (unsigned i = 0; i < c->n_actual_nodes && n > 0; i++) {
         struct actual_node *a = &c->actual_nodes[i];
-        a->disk_tight = a->disk_free < room[n / 2] / (a->disk_tight ? 2 : 4);
+        a->disk_tight = a->disk_free < free_bytes[n / 2] / (a->disk_tight ? 2 : 4);
     }
 }
 
-static unsigned place_of(const struct cluster_map *map, uint32_t node)
+static unsigned node_index(const struct cluster_map *map, uint32_t node)
 {
     unsigned i = 0;
     while (i < map->n_nodes && map->nodes[i].id != node) {
@@ -99,7 +105,7 @@ static unsigned zone_of(const struct cluster_map *map, unsigned node)
     return node;
 }
 
-static void look_at_nodes(struct controller *c, struct balance_view *v)
+static void snapshot_nodes(struct controller *c, struct balance_view *v)
 {
     uint64_t now = controller_now(c);
     uint64_t up_ms = UINT64_MAX;
@@ -111,7 +117,7 @@ static void look_at_nodes(struct controller *c, struct balance_view *v)
         to->gives = node_takes_replicas(c, n);
         to->takes = to->gives && !a->disk_full && !a->keys_unfit;
         to->leads = to->takes && !unfit_to_lead(c, n->id);
-        to->tight = a != NULL && a->disk_tight;
+        to->low_on_space = a != NULL && a->disk_tight;
         up_ms = to->gives ? min_u64(up_ms, now - a->up_since_ms) : up_ms;
     }
     uint64_t leaders_ms = c->rec.balance_asked ? 0 : wait_ms(c, LEADERS_STABLE_MS);
@@ -131,14 +137,14 @@ static bool is_replaced(const struct map_shard *s, const struct map_replica *r)
     return false;
 }
 
-/* True: its replicas are changing. */
-static bool look_at_replicas(struct balance_view *v, const struct map_shard *s,
-                             struct balance_shard *to)
+/* Adds a shard's replicas to the view. Returns true if its replica set is changing. */
+static bool snapshot_replicas(struct balance_view *v, const struct map_shard *s,
+                              struct balance_shard *to)
 {
     bool changes = false;
     for (unsigned i = 0; i < s->n_replicas; i++) {
         const struct map_replica *r = &s->replicas[i];
-        unsigned node = place_of(v->map, r->node);
+        unsigned node = node_index(v->map, r->node);
         if (node == v->map->n_nodes) {
             changes = true;
             continue;
@@ -155,15 +161,15 @@ static bool look_at_replicas(struct balance_view *v, const struct map_shard *s,
     return changes;
 }
 
-static void look_at_shard(struct controller *c, struct balance_view *v, const struct map_shard *s,
-                          unsigned stream)
+static void snapshot_shard(struct controller *c, struct balance_view *v, const struct map_shard *s,
+                           unsigned stream)
 {
     struct balance_shard *to = &v->shards[v->in.n_shards];
     *to = (struct balance_shard){.group = s->group, .stream = stream, .closed = s->closed};
-    bool changes = look_at_replicas(v, s, to);
-    unsigned leader = place_of(v->map, s->preferred_leader);
+    bool changes = snapshot_replicas(v, s, to);
+    unsigned leader = node_index(v->map, s->preferred_leader);
     if (leader == v->map->n_nodes) {
-        return; /* it gets another one first */
+        return; /* the shard must get another preferred leader first */
     }
     to->leader = (uint8_t)leader;
     struct actual_group *a = actual_group(c, s->group);
@@ -172,7 +178,8 @@ static void look_at_shard(struct controller *c, struct balance_view *v, const st
     to->leader_stays = changes || moved;
     to->replicas_stay = changes || !group_led(c, a) || s->stream->status != STREAM_ACTIVE ||
                         s->stream->n_reshards > 0 || s->stream->target != 0;
-    if (a != NULL && v->map->level >= FEATURE_LEVEL_SCALING) { /* else some nodes tell no loads */
+    if (a != NULL && v->map->level >= FEATURE_LEVEL_SCALING) {
+        /* below this level, some nodes report no load */
         to->kib_per_s = (uint32_t)min_u64(a->load >> 10, UINT32_MAX);
     }
     v->in.n_shards++;
@@ -189,11 +196,11 @@ void balance_look(struct controller *c, const struct cluster_map *map, unsigned 
         shards += map->streams[i].n_shards;
     }
     v->shards = xcalloc(shards + 1, sizeof *v->shards);
-    judge_room(c);
-    look_at_nodes(c, v);
+    update_disk_pressure(c);
+    snapshot_nodes(c, v);
     for (unsigned i = 0; i < map->n_streams; i++) {
         for (unsigned k = 0; k < map->streams[i].n_shards; k++) {
-            look_at_shard(c, v, &map->streams[i].shards[k], i);
+            snapshot_shard(c, v, &map->streams[i].shards[k], i);
         }
     }
     v->in.nodes = v->nodes;
@@ -201,10 +208,10 @@ void balance_look(struct controller *c, const struct cluster_map *map, unsigned 
     v->in.shards = v->shards;
 }
 
-/* ---- what is done ---- */
+/* ---- making moves ---- */
 
-static void tell_move(struct controller *c, const struct balance_view *v, const struct map_shard *s,
-                      const struct balance_move *move)
+static void record_move(struct controller *c, const struct balance_view *v,
+                        const struct map_shard *s, const struct balance_move *move)
 {
     const struct stream_event e = {.kind = move->reason < BALANCE_ZONES ? STREAM_EVENT_LEADERSHIP
                                                                         : STREAM_EVENT_REPLICA,
@@ -213,7 +220,7 @@ static void tell_move(struct controller *c, const struct balance_view *v, const 
                                    .from = v->map->nodes[move->from].id,
                                    .to = v->map->nodes[move->to].id,
                                    .reason = move->reason};
-    stream_event_tell(&c->rec.events, c->o.log, s->stream, &e);
+    stream_event_record(&c->rec.events, c->o.log, s->stream, &e);
 }
 
 static enum balance_hold move_leader(struct controller *c, const struct balance_view *v)
@@ -228,7 +235,7 @@ static enum balance_hold move_leader(struct controller *c, const struct balance_
         .kind = CONTROLLER_PREFERRED, .group = s->group, .replica_node = v->map->nodes[move.to].id};
     struct actual_group *a = actual_group(c, s->group);
     if (reconciler_propose(c, &e)) {
-        tell_move(c, v, s, &move);
+        record_move(c, v, s, &move);
         if (move.reason == BALANCE_LOAD && a != NULL) {
             a->balanced_ms = controller_now(c);
         }
@@ -252,7 +259,7 @@ static enum balance_hold move_replica(struct controller *c, const struct balance
                                  .replica_generation = r->generation,
                                  .to_node = v->map->nodes[move.to].id};
     if (reconciler_propose(c, &e)) {
-        tell_move(c, v, s, &move);
+        record_move(c, v, s, &move);
     }
     return hold;
 }
@@ -264,7 +271,7 @@ void reconcile_balance(struct controller *c, const struct cluster_map *map, unsi
         return;
     }
     c->rec.balance_ms = now + wait_ms(c, ROUND_MS);
-    follow_loads(c);
+    update_mean_loads(c);
     struct balance_view v;
     balance_look(c, map, unwell, &v);
     enum balance_hold leader = move_leader(c, &v);
@@ -274,7 +281,7 @@ void reconcile_balance(struct controller *c, const struct cluster_map *map, unsi
     }
     bool done = leader == BALANCE_EVEN && replica == BALANCE_EVEN && v.state.moving == 0;
     c->rec.balance_asked =
-        c->rec.balance_asked && !done && now < c->rec.balance_asked_ms + ASKED_MS;
+        c->rec.balance_asked && !done && now < c->rec.balance_asked_ms + REQUEST_IDLE_MS;
     free(v.shards);
 }
 

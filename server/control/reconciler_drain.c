@@ -1,16 +1,17 @@
-/* What a drain still waits for, and what helps. Of several causes the first of this list is told:
- * too few other nodes for the replicas; a node that gets one is down; its disk is full; a shard that nobody leads; a copy that is not complete yet. */
+/* Why a drain has not finished. If there are several causes, the first one in this order is
+ * reported: too few other nodes for the replicas; a target node is down; its disk is full; a shard
+ * has no leader; a copy is still in progress. */
 #include "server/control/controller_impl.h"
 
 #include "proto/util/err.h"
 
 enum drain_cause {
-    DRAIN_NO_PLACE,
+    DRAIN_TOO_FEW_NODES,
     DRAIN_TARGET_DOWN,
     DRAIN_TARGET_FULL,
     DRAIN_NO_LEADER,
-    DRAIN_COPIES,
-    DRAIN_GOES_ON
+    DRAIN_COPYING,
+    DRAIN_NOT_BLOCKED
 };
 
 bool node_takes_replicas(const struct controller *c, const struct map_node *n)
@@ -19,9 +20,10 @@ bool node_takes_replicas(const struct controller *c, const struct map_node *n)
     return n->state == NODE_ALIVE && node_up(c, n->id) && a != NULL && !a->stopping;
 }
 
-/* Nodes that could hold a replica of the shard; *free: those of them that have none yet. */
-static unsigned places(const struct controller *c, const struct cluster_map *map,
-                       const struct map_shard *s, unsigned *free)
+/* Returns the number of nodes that accept replicas. *free receives how many of them have no replica
+ * of this shard yet. */
+static unsigned count_eligible_nodes(const struct controller *c, const struct cluster_map *map,
+                                     const struct map_shard *s, unsigned *free)
 {
     unsigned n = 0;
     *free = 0;
@@ -33,8 +35,8 @@ static unsigned places(const struct controller *c, const struct cluster_map *map
     return n;
 }
 
-/* The replica that comes instead of the one on that node; NULL: none yet. */
-static const struct map_replica *successor(const struct map_shard *s, uint32_t node)
+/* Returns the joining replica that replaces the one on `node`, or NULL if there is none yet. */
+static const struct map_replica *find_replacement(const struct map_shard *s, uint32_t node)
 {
     for (unsigned i = 0; i < s->n_replicas; i++) {
         if (s->replicas[i].joining && s->replicas[i].replaces_node == node) {
@@ -44,18 +46,18 @@ static const struct map_replica *successor(const struct map_shard *s, uint32_t n
     return NULL;
 }
 
-static enum drain_cause look(const struct controller *c, const struct cluster_map *map,
-                             const struct map_shard *s, uint32_t node, uint32_t *to,
-                             unsigned *others)
+static enum drain_cause shard_drain_cause(const struct controller *c, const struct cluster_map *map,
+                                          const struct map_shard *s, uint32_t node, uint32_t *to,
+                                          unsigned *others)
 {
-    const struct map_replica *next = successor(s, node);
+    const struct map_replica *next = find_replacement(s, node);
     unsigned free;
     if (next == NULL) {
-        *others = places(c, map, s, &free);
+        *others = count_eligible_nodes(c, map, s, &free);
         if (free == 0 && *others < s->stream->replicas) {
-            return DRAIN_NO_PLACE;
+            return DRAIN_TOO_FEW_NODES;
         }
-        return group_led(c, actual_group(c, s->group)) ? DRAIN_GOES_ON : DRAIN_NO_LEADER;
+        return group_led(c, actual_group(c, s->group)) ? DRAIN_NOT_BLOCKED : DRAIN_NO_LEADER;
     }
     *to = next->node;
     const struct actual_node *a = actual_node(c, next->node);
@@ -63,14 +65,14 @@ static enum drain_cause look(const struct controller *c, const struct cluster_ma
         return DRAIN_TARGET_DOWN;
     }
     return a != NULL && a->disk_full                 ? DRAIN_TARGET_FULL
-           : group_led(c, actual_group(c, s->group)) ? DRAIN_COPIES
+           : group_led(c, actual_group(c, s->group)) ? DRAIN_COPYING
                                                      : DRAIN_NO_LEADER;
 }
 
 unsigned drain_look(const struct controller *c, const struct cluster_map *map, uint32_t node,
-                    char why[ERR_MAX])
+                    char err[ERR_MAX])
 {
-    enum drain_cause worst = DRAIN_GOES_ON;
+    enum drain_cause worst = DRAIN_NOT_BLOCKED;
     const struct map_shard *shard = NULL;
     unsigned left = 0, others = 0;
     uint32_t to = 0;
@@ -83,9 +85,9 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
             left++;
             uint32_t its_to = 0;
             unsigned its_others = 0;
-            enum drain_cause cause = worst != DRAIN_NO_PLACE
-                                         ? look(c, map, s, node, &its_to, &its_others)
-                                         : DRAIN_GOES_ON;
+            enum drain_cause cause = worst != DRAIN_TOO_FEW_NODES
+                                         ? shard_drain_cause(c, map, s, node, &its_to, &its_others)
+                                         : DRAIN_NOT_BLOCKED;
             if (cause < worst) {
                 worst = cause;
                 shard = s;
@@ -94,32 +96,32 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
             }
         }
     }
-    why[0] = '\0';
+    err[0] = '\0';
     char stream[STREAM_TITLE_MAX];
     stream_title(shard != NULL ? shard->stream->name : "", stream);
     switch (worst) {
-    case DRAIN_NO_PLACE:
-        err_set(why,
+    case DRAIN_TOO_FEW_NODES:
+        err_set(err,
                 "%s has %u replicas, but only %u other node%s can hold them: add a node "
                 "or start one, or keep this one ('sluice node undrain %u')",
                 stream, shard->stream->replicas, others, others == 1 ? "" : "s", node);
         break;
     case DRAIN_TARGET_DOWN:
-        err_set(why, "node %u, which gets a replica of %s, is down: start it", to, stream);
+        err_set(err, "node %u, which gets a replica of %s, is down: start it", to, stream);
         break;
     case DRAIN_TARGET_FULL:
-        err_set(why, "node %u, which gets a replica of %s, has a full disk: free space there", to,
+        err_set(err, "node %u, which gets a replica of %s, has a full disk: free space there", to,
                 stream);
         break;
     case DRAIN_NO_LEADER:
-        err_set(why, "%s shard %u has no leader: start the nodes of its replicas", stream,
+        err_set(err, "%s shard %u has no leader: start the nodes of its replicas", stream,
                 shard->shard);
         break;
-    case DRAIN_COPIES:
-        err_set(why, "node %u still copies %s shard %u; if that takes long, see its log", to,
+    case DRAIN_COPYING:
+        err_set(err, "node %u still copies %s shard %u; if that takes long, see its log", to,
                 stream, shard->shard);
         break;
-    case DRAIN_GOES_ON:
+    case DRAIN_NOT_BLOCKED:
         break;
     }
     return left;

@@ -1,11 +1,11 @@
-/* reconciler_jobs.c: hidden streams of jobs, on the controller's leader.
+/* reconciler_jobs.c: creates and deletes the hidden streams of jobs, on the controller's leader.
  *
- *   the job is there                its application "@delivery:logs"; for direct puts also ">logs", for
- *                                   a function's code ">function:NAME", and for what a query groups and
- *                                   joins ">query:NAME"
- *   it is being deleted             first its streams go, then the job
+ * Every job has an application, such as "@delivery:logs". A delivery with direct puts also has
+ * ">logs", a function's code is in ">function:NAME", and a query's grouped and joined rows are in
+ * ">query:NAME". When a job is deleted, its streams are removed first and the job last.
  *
- * Each step is an entry that follows from what the log says, so any leader may die at any step. */
+ * Each step is one entry that follows from the replicated state, so the leader may fail at any
+ * point. */
 #include "server/control/controller_impl.h"
 
 #include <stdio.h>
@@ -19,30 +19,30 @@ enum { APPLICATION_HOURS = 24, RECORDS_HOURS = 8760 };
 
 static void delete_stream(struct controller *c, const struct map_stream *s)
 {
-    if (s->status != STREAM_DELETING) { /* reconcile_stream() does the rest */
+    if (s->status != STREAM_DELETING) { /* reconcile_stream() completes the deletion */
         struct controller_entry e = {.kind = CONTROLLER_STREAM_DELETE};
         memcpy(e.stream_id, s->id, 16);
         reconciler_propose(c, &e);
     }
 }
 
-static void make_stream(struct controller *c, const char *account, const char *name,
-                        const Sluice__JobInfo *job)
+static void create_hidden_stream(struct controller *c, const char *account, const char *name,
+                                 const Sluice__JobInfo *job)
 {
     bool records = name[0] == DIRECT_MARK, direct = records && job->delivery != NULL;
     struct placement_node nodes[NODES_MAX];
     unsigned usable = controller_placement(c, nodes, true);
     uint32_t replicas = (uint32_t)min_u64(c->settings->replicas, STREAM_REPLICAS_MAX);
-    if (usable < replicas) { /* nodes that are down now count too */
+    if (usable < replicas) { /* too few nodes are up, so include those that are down */
         usable = controller_placement(c, nodes, false);
         replicas = (uint32_t)min_u64(replicas, usable);
     }
-    const char *why = "no node takes new streams";
+    const char *err = "no node takes new streams";
     if (replicas == 0 || c->map->n_streams >= CLUSTER_STREAMS_MAX ||
-        controller_keys_missing(c, &why) != SLUICE_E_OK) {
+        controller_keys_missing(c, &err) != SLUICE_E_OK) {
         reconciler_note(c, "stream %.80s of a job cannot be made: %.100s", name,
                         c->map->n_streams >= CLUSTER_STREAMS_MAX ? "there are too many streams"
-                                                                 : why);
+                                                                 : err);
         return;
     }
     uint32_t shards = direct                          ? ON_DEMAND_SHARDS
@@ -71,7 +71,7 @@ static void make_stream(struct controller *c, const char *account, const char *n
     free(placement);
 }
 
-static void forget_job(struct controller *c, const struct access_object *o)
+static void remove_job_object(struct controller *c, const struct access_object *o)
 {
     struct controller_entry e = {.kind = CONTROLLER_JOB,
                                  .access = {.type = ACCESS_JOB, .known = o->index}};
@@ -89,18 +89,18 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
         return;
     }
     char names[JOB_STREAMS][NAME_MAX_LEN + 1];
-    unsigned n = job_streams(o->name, job_has_records(job), names), there = 0;
+    unsigned n = job_streams(o->name, job_has_records(job), names), n_existing = 0;
     for (unsigned i = 0; i < n; i++) {
         const struct map_stream *s = cluster_map_stream(map, o->account, names[i]);
-        there += s != NULL;
+        n_existing += s != NULL;
         if (job->deleting && s != NULL) {
             delete_stream(c, s);
         } else if (!job->deleting && s == NULL) {
-            make_stream(c, o->account, names[i], job);
+            create_hidden_stream(c, o->account, names[i], job);
         }
     }
-    if (job->deleting && there == 0) {
-        forget_job(c, o);
+    if (job->deleting && n_existing == 0) {
+        remove_job_object(c, o);
     }
     sluice__job_info__free_unpacked(job, NULL);
 }

@@ -1,7 +1,9 @@
-/* reconciler_scaling.c: streams on demand follow their load. Once a second their leaders' reports are put beside each other, state/scaling_plan.c says what should be done, and what can begin is
- * proposed. From there on a split is like any other (reconciler_reshard.c).
+/* reconciler_scaling.c: scales on-demand streams with their load. Once a second the reports of the
+ * shard leaders are collected, state/scaling_plan.c plans splits and merges, and those that can
+ * start are proposed. From there on they run like any other (reconciler_reshard.c).
  *
- * The highest load of a day is noted in the log when it has risen by a tenth: so a new leader knows it, and the log gets a few entries a day. */
+ * A day's peak load is written to the log whenever it has risen by 10 %. So a new leader knows it,
+ * and the log gets only a few entries per day. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,12 +13,12 @@
 
 enum {
     DAY_MS = 86400000,
-    CLOSED_MAX = 2000, /* closed shards of a stream that merges may leave behind */
-    CLUSTER_CLOSED_PERCENT =
-        75 /* of the shards that a cluster may have: from there on nothing is merged */
+    CLOSED_MAX = 2000, /* merges stop once a stream has this many closed shards */
+    /* merges stop once the cluster has this percentage of its maximum number of shards */
+    CLUSTER_CLOSED_PERCENT = 75
 };
 
-/* ---- what is known ---- */
+/* ---- observing the load ---- */
 
 bool scaling_at_middle(const struct controller *c)
 {
@@ -57,8 +59,8 @@ static uint32_t today(struct controller *c)
     return (uint32_t)(controller_time(c) / (DAY_MS / scale_of(c)));
 }
 
-/* The part of a shard's load that more shards could take, in thousandths. What a single key writes
- * above a shard's limit is refused however many shards there are. */
+/* Returns the share of a shard's load that more shards could absorb, in thousandths. What a single
+ * key writes above the shard limit is throttled regardless of the number of shards. */
 static uint32_t divisible_permille(const struct replica_heat *h)
 {
     uint64_t load = h->load_permille;
@@ -70,7 +72,8 @@ static uint32_t divisible_permille(const struct replica_heat *h)
     return too_much < load ? (uint32_t)((load - too_much) * 1000 / load) : 1000;
 }
 
-static void sum_up(struct controller *c, const struct map_stream *s, struct scaling_peak *out)
+static void measure_stream_load(struct controller *c, const struct map_stream *s,
+                                struct scaling_peak *out)
 {
     uint64_t bytes = 0;
     uint64_t records = 0;
@@ -118,7 +121,7 @@ bool scaling_look(struct controller *c, const struct map_stream *s, struct scali
     return true;
 }
 
-/* ---- what is done ---- */
+/* ---- acting on the plan ---- */
 
 static const struct scaling_peak *known_peak(const struct map_stream *s, uint32_t day)
 {
@@ -128,14 +131,15 @@ static const struct scaling_peak *known_peak(const struct map_stream *s, uint32_
                : NULL;
 }
 
-static void note_peak(struct controller *c, const struct map_stream *s)
+static void record_daily_peak(struct controller *c, const struct map_stream *s)
 {
     struct scaling_peak now;
-    sum_up(c, s, &now);
+    measure_stream_load(c, s, &now);
     const struct scaling_peak *known = known_peak(s, now.day);
     uint64_t kib = known != NULL ? (uint64_t)known->kib_per_s * 11 / 10 : 0;
     uint64_t records = known != NULL ? (uint64_t)known->records_per_s * 11 / 10 : 0;
-    /* What half a shard takes is not worth an entry: the capacity is larger in any case. */
+    /* A peak below half of one shard's limit needs no entry, because the capacity always exceeds
+     * it. */
     const struct write_limits limits = settings_write_limits(c->settings);
     if (now.kib_per_s > max_u64(kib, limits.bytes_per_s >> 11) ||
         now.records_per_s > max_u64(records, limits.records_per_s / 2)) {
@@ -145,7 +149,7 @@ static void note_peak(struct controller *c, const struct map_stream *s)
     }
 }
 
-static void tell_hot_keys(struct controller *c, const struct scaling_input *in)
+static void report_hot_keys(struct controller *c, const struct scaling_input *in)
 {
     for (unsigned i = 0; i < in->n; i++) {
         const struct map_shard *s = in->shards[i].shard;
@@ -159,30 +163,31 @@ static void tell_hot_keys(struct controller *c, const struct scaling_input *in)
                                  .key = k->hash,
                                  .permille = k->permille};
         snprintf(e.key_name, sizeof e.key_name, "%s", k->name);
-        stream_event_tell(&c->rec.events, c->o.log, in->stream, &e);
+        stream_event_record(&c->rec.events, c->o.log, in->stream, &e);
     }
 }
 
-static uint32_t whole_mib(uint64_t bytes)
+static uint32_t ceil_mib(uint64_t bytes)
 {
     return (uint32_t)min_u64((bytes + (1 << 20) - 1) >> 20, UINT32_MAX);
 }
 
-static void tell_capacity(struct controller *c, const struct map_stream *s, uint64_t capacity)
+static void report_capacity(struct controller *c, const struct map_stream *s, uint64_t capacity)
 {
-    struct stream_events *x = stream_events_make(&c->rec.events, s);
-    if (x->capacity != 0 && whole_mib(x->capacity) != whole_mib(capacity)) {
+    struct stream_events *x = stream_events_get_or_create(&c->rec.events, s);
+    if (x->capacity != 0 && ceil_mib(x->capacity) != ceil_mib(capacity)) {
         const struct stream_event e = {.kind = STREAM_EVENT_CAPACITY,
                                        .ms = controller_time(c),
-                                       .from = whole_mib(x->capacity),
-                                       .to = whole_mib(capacity)};
-        stream_event_tell(&c->rec.events, c->o.log, s, &e);
+                                       .from = ceil_mib(x->capacity),
+                                       .to = ceil_mib(capacity)};
+        stream_event_record(&c->rec.events, c->o.log, s, &e);
     }
     x->capacity = capacity;
 }
 
-static bool begin(struct controller *c, const struct map_stream *s, const struct scaling_step *step,
-                  struct placement_node *nodes, unsigned n_nodes)
+static bool propose_scaling_step(struct controller *c, const struct map_stream *s,
+                                 const struct scaling_step *step, struct placement_node *nodes,
+                                 unsigned n_nodes)
 {
     static const char *const reasons[] = {"a shard is near its limit", "the stream needs capacity",
                                           "neighbours are idle"};
@@ -195,7 +200,7 @@ static bool begin(struct controller *c, const struct map_stream *s, const struct
     bool begun = placed && reconciler_propose(c, &e);
     free(e.placement);
     if (begun) {
-        stream_events_make(&c->rec.events, s)->decided[step->reason]++;
+        stream_events_get_or_create(&c->rec.events, s)->decided[step->reason]++;
         log_info(c->o.log, e.n_parents == 1 ? "a shard is split" : "two shards are merged",
                  "stream=%s shard=%u reason=\"%s\"", s->name, e.parents[0], reasons[step->reason]);
     }
@@ -209,17 +214,17 @@ void reconcile_scaling(struct controller *c, const struct map_stream *s,
         c->map->level < FEATURE_LEVEL_SCALING) {
         return;
     }
-    note_peak(c, s); /* of provisioned ones, too: they may be on demand one day */
+    record_daily_peak(c, s); /* also for provisioned streams, which may become on-demand later */
     struct scaling_input in;
     struct scaling_plan plan;
     if (!scaling_look(c, s, &in, &plan)) {
         return;
     }
-    tell_capacity(c, s, plan.capacity);
-    tell_hot_keys(c, &in);
+    report_capacity(c, s, plan.capacity);
+    report_hot_keys(c, &in);
     unsigned begun = 0;
     while (begun < plan.n_steps && s->n_reshards + begun < RESHARDS_MAX &&
-           begin(c, s, &plan.steps[begun], nodes, n_nodes)) {
+           propose_scaling_step(c, s, &plan.steps[begun], nodes, n_nodes)) {
         begun++;
     }
     if (plan.n_steps > 0) {

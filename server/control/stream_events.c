@@ -6,7 +6,7 @@
 
 #include "proto/base.h"
 
-/* Ids of streams are random. */
+/* Returns the table key of a stream: part of its random id, never 0. */
 static uint64_t slot_of(const uint8_t id[16])
 {
     return get_u64(id) | 1;
@@ -17,7 +17,7 @@ struct stream_events *stream_events(const struct id_table *all, const struct map
     return id_table_get(all, slot_of(s->id));
 }
 
-struct stream_events *stream_events_make(struct id_table *all, const struct map_stream *s)
+struct stream_events *stream_events_get_or_create(struct id_table *all, const struct map_stream *s)
 {
     struct stream_events *x = stream_events(all, s);
     if (x == NULL) {
@@ -28,8 +28,8 @@ struct stream_events *stream_events_make(struct id_table *all, const struct map_
     return x;
 }
 
-static void write_line(const struct log *log, const struct map_stream *s,
-                       const struct stream_event *e)
+static void log_event(const struct log *log, const struct map_stream *s,
+                      const struct stream_event *e)
 {
     static const char *const reasons[] = {[BALANCE_LOAD] = "load",
                                           [BALANCE_LEADERS] = "number",
@@ -65,8 +65,9 @@ static void write_line(const struct log *log, const struct map_stream *s,
     }
 }
 
-/* A hot key is there until somebody changes its producers. */
-static bool told_already(struct stream_events *x, const struct stream_event *e)
+/* Returns true for a hot-key event that is a repeat or over the rate limit. A key stays hot until
+ * its producers are changed, so it would otherwise be logged constantly. */
+static bool is_suppressed(struct stream_events *x, const struct stream_event *e)
 {
     if (e->kind != STREAM_EVENT_HOT_KEY) {
         return false;
@@ -74,18 +75,18 @@ static bool told_already(struct stream_events *x, const struct stream_event *e)
     for (unsigned i = 0; i < x->n; i++) {
         const struct stream_event *o = &x->last[i];
         if (o->kind == e->kind && o->shard == e->shard && hash_compare(&o->key, &e->key) == 0 &&
-            e->ms < o->ms + STREAM_EVENT_AGAIN_MS) {
+            e->ms < o->ms + STREAM_EVENT_REPEAT_MS) {
             return true;
         }
     }
-    return !log_limit_ok(&x->hot_keys, e->ms, STREAM_EVENTS_KEPT, STREAM_EVENT_AGAIN_MS);
+    return !log_limit_ok(&x->hot_keys, e->ms, STREAM_EVENTS_KEPT, STREAM_EVENT_REPEAT_MS);
 }
 
-void stream_event_tell(struct id_table *all, const struct log *log, const struct map_stream *s,
-                       const struct stream_event *event)
+void stream_event_record(struct id_table *all, const struct log *log, const struct map_stream *s,
+                         const struct stream_event *event)
 {
-    struct stream_events *x = stream_events_make(all, s);
-    if (told_already(x, event)) {
+    struct stream_events *x = stream_events_get_or_create(all, s);
+    if (is_suppressed(x, event)) {
         return;
     }
     x->last = x->last != NULL ? x->last : xcalloc(STREAM_EVENTS_KEPT, sizeof *x->last);
@@ -94,7 +95,7 @@ void stream_event_tell(struct id_table *all, const struct log *log, const struct
         memmove(x->last, x->last + 1, x->n * sizeof *x->last);
     }
     x->last[x->n++] = *event;
-    write_line(log, s, event);
+    log_event(log, s, event);
 }
 
 void stream_events_forget(struct id_table *all, const struct cluster_map *map)
@@ -102,7 +103,8 @@ void stream_events_forget(struct id_table *all, const struct cluster_map *map)
     for (size_t i = 0; i < all->cap;) {
         struct stream_events *x = all->slots[i].id != 0 ? all->slots[i].value : NULL;
         if (x != NULL && (map == NULL || cluster_map_stream_by_id(map, x->stream) == NULL)) {
-            id_table_take(all, all->slots[i].id); /* may move another one here */
+            /* removal may move another entry into this slot */
+            id_table_take(all, all->slots[i].id);
             free(x->last);
             free(x);
         } else {

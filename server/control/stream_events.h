@@ -1,8 +1,9 @@
-/* stream_events.h: what the controller's leader did, or did not do, for the load of a stream: the
- * last few events, and how often it decided what. Each event is a line of the node's log as well.
+/* stream_events.h: the recent scaling and balancing events of each stream, and counts of the
+ * scaling decisions. Each event is also written to the node's log.
  *
- * In the leader's memory alone: the next leader begins anew. Splits and merges are remembered by
- * the cluster, too (state/map_scaling.h). At most STREAM_EVENTS_KEPT for each stream. */
+ * The events exist only in the memory of the controller's leader, at most STREAM_EVENTS_KEPT per
+ * stream; a new leader starts with none. Splits and merges are also recorded in the replicated
+ * state (state/map_scaling.h). */
 #ifndef SLUICE_STREAM_EVENTS_H
 #define SLUICE_STREAM_EVENTS_H
 
@@ -12,43 +13,45 @@
 #include "server/state/cluster_map.h"
 #include "server/state/map_scaling.h"
 
-enum { STREAM_EVENTS_KEPT = 10, STREAM_EVENT_NAME = 44, STREAM_EVENT_AGAIN_MS = 600000 };
+enum { STREAM_EVENTS_KEPT = 10, STREAM_EVENT_NAME = 44, STREAM_EVENT_REPEAT_MS = 600000 };
 
 enum stream_event_kind {
-    STREAM_EVENT_CAPACITY,   /* its capacity has changed */
-    STREAM_EVENT_HOT_KEY,    /* a hot shard is not split: a single key makes most of its load */
+    STREAM_EVENT_CAPACITY, /* the stream's planned capacity has changed */
+    /* a hot shard is not split, because a single key causes most of its load */
+    STREAM_EVENT_HOT_KEY,
     STREAM_EVENT_REPLICA,    /* a replica moves to another node */
-    STREAM_EVENT_LEADERSHIP, /* a leadership does */
+    STREAM_EVENT_LEADERSHIP, /* a shard's leadership moves to another node */
 };
 struct stream_event {
     enum stream_event_kind kind;
-    uint64_t ms;                      /* by the controller's log */
-    uint32_t shard;                   /* none for CAPACITY */
-    uint32_t from, to;                /* CAPACITY: MiB/s; moves: ids of nodes */
-    enum balance_reason reason;       /* of moves */
-    struct hash128 key;               /* HOT_KEY */
-    char key_name[STREAM_EVENT_NAME]; /* "": not shown */
-    uint32_t permille;                /* of the shard's load */
+    uint64_t ms;                /* time of the event, by the clock of the controller's log */
+    uint32_t shard;             /* the shard concerned; unused for CAPACITY */
+    uint32_t from, to;          /* old and new value: MiB/s for CAPACITY, node ids for moves */
+    enum balance_reason reason; /* reason of a move */
+    struct hash128 key;         /* for HOT_KEY: the key's hash */
+    /* for HOT_KEY: the partition key; "" if key names are not shown */
+    char key_name[STREAM_EVENT_NAME];
+    uint32_t permille; /* for HOT_KEY: the key's share of the shard's load, in thousandths */
 };
 
 struct stream_events {
     uint8_t stream[16];
-    uint64_t capacity;                         /* bytes per second, as planned last; 0: not yet */
-    uint64_t decided[SCALING_REASON_LAST + 1]; /* splits and merges by reason */
-    struct stream_event *last;                 /* the oldest first */
+    uint64_t capacity; /* last planned capacity in bytes per second; 0 if there is no plan yet */
+    uint64_t decided[SCALING_REASON_LAST + 1]; /* number of splits and merges, by reason */
+    struct stream_event *last;                 /* the n most recent events, oldest first */
     unsigned n;
     struct log_limit hot_keys;
 };
 
-/* Those of a stream, by its id. NULL: there are none. */
+/* Returns the events of a stream, or NULL if there are none. */
 struct stream_events *stream_events(const struct id_table *all, const struct map_stream *s);
-/* The same, but made if there are none. */
-struct stream_events *stream_events_make(struct id_table *all, const struct map_stream *s);
-/* Keeps the event and writes its line. A hot key is told once in STREAM_EVENT_AGAIN_MS, and at most
- * STREAM_EVENTS_KEPT of them. */
-void stream_event_tell(struct id_table *all, const struct log *log, const struct map_stream *s,
-                       const struct stream_event *event);
-/* Forgets streams that the map does not have; NULL: all of them. */
+/* Returns the events of a stream, creating an empty set if there is none. */
+struct stream_events *stream_events_get_or_create(struct id_table *all, const struct map_stream *s);
+/* Stores and logs an event. Within STREAM_EVENT_REPEAT_MS, each hot key is recorded only once, and
+ * at most STREAM_EVENTS_KEPT hot keys per stream. */
+void stream_event_record(struct id_table *all, const struct log *log, const struct map_stream *s,
+                         const struct stream_event *event);
+/* Frees the events of streams that are not in `map`, or of all streams if `map` is NULL. */
 void stream_events_forget(struct id_table *all, const struct cluster_map *map);
 
 #endif

@@ -1,24 +1,26 @@
-/* environment.h: the environment of users' functions. It often has passwords, so the controller's log has
- * it only sealed by the cluster's own key, bound to the function's name. Any lane. */
+/* environment.h: encryption of the environment variables of users' functions. They often contain
+ * passwords, so the controller's log stores them only sealed with the cluster's own key and bound
+ * to the function's name. May be called on any lane. */
 #ifndef SLUICE_KEYS_ENVIRONMENT_H
 #define SLUICE_KEYS_ENVIRONMENT_H
 
 #include "server/keys/keyring.h"
 #include "sluice.pb-c.h"
 
-/* job: "function:NAME". Fills in *sealed, which is the caller's to free; empty for an empty environment.
- * The codes of keyring_encrypt(). */
+/* Encrypts f's environment into *sealed, which the caller frees and which is empty for an empty
+ * environment. `job` is "function:NAME". Returns the codes of keyring_encrypt(). */
 int environment_seal(const struct keyring *k, struct env *env, const char *account, const char *job,
                      const Sluice__Function *f, ProtobufCBinaryData *sealed);
-/* A message that has the variables of f->environment_sealed, and nothing else. environment_free(). NULL: *code
- * says why, as of keyring_decrypt(). */
+/* Decrypts f->environment_sealed into a new message that has only the variables; free it with
+ * environment_free(). Returns NULL on failure, with a code of keyring_decrypt() in *code. */
 Sluice__Function *environment_open(const struct keyring *k, const char *account, const char *job,
                                    const Sluice__Function *f, int *code);
-/* Wipes the variables first. NULL is fine. */
+/* Wipes the variables and frees the message. NULL is allowed. */
 void environment_free(Sluice__Function *f);
-void environment_wipe(Sluice__Function *f); /* only this */
+void environment_wipe(Sluice__Function *f); /* wipes the variables without freeing anything */
 
-/* What such a ciphertext is bound to. */
+/* Buffer size for environment_context(), which builds the encryption context of a sealed
+ * environment. */
 enum { ENVIRONMENT_CONTEXT_MAX = 12 + 1 + 80 + 1 };
 struct crypt_bytes environment_context(const char *account, const char *job,
                                        char out[ENVIRONMENT_CONTEXT_MAX]);

@@ -26,7 +26,7 @@ struct front_pool {
 
 struct front_client {
     const struct lane *lane;
-    struct sluice_client *transport; /* the pool's */
+    struct sluice_client *transport; /* owned by the pool */
     struct delegation delegation;
     struct blob *prefix; /* the encoded delegation, shared with pending requests */
 };
@@ -44,10 +44,10 @@ static void add_address(char *list, size_t size, const char *host, uint16_t port
 static void list_endpoints(const struct lane *l, char *list, size_t size)
 {
     const struct node_shared *n = l->node;
+    /* a wildcard address cannot be connected to */
     const char *host = strcmp(n->host, "0.0.0.0") == 0 ? "127.0.0.1"
-                       : strcmp(n->host, "::") == 0
-                           ? "::1"
-                           : n->host; /* "any" is no address to connect to */
+                       : strcmp(n->host, "::") == 0    ? "::1"
+                                                       : n->host;
     list[0] = '\0';
     add_address(list, size, host, n->port);
     const struct cluster_map *m = l->map;

@@ -16,29 +16,31 @@ struct lane;
 
 enum { FRONT_ACCOUNTS_MAX = 256 }; /* a pool has separate connections for each account */
 
-/* agent: "sluice-kinesis/1.0", a static string. */
+/* Creates a lane's pool. `agent` is a static string such as "sluice-kinesis/1.0". */
 struct front_pool *front_pool_open(struct lane *l, const char *agent);
-/* Producers and subscriptions must be closed first. Pending calls and fetches end before this
- * returns. `done` runs when the pool has been freed, possibly inside this call. */
+/* Closes the pool. Producers and subscriptions must be closed first. Pending calls and fetches end
+ * before this returns. `done` runs when the pool has been freed, possibly inside this call. */
 void front_pool_close(struct front_pool *p, void (*done)(void *arg), void *arg);
 
-/* On whose behalf requests are sent. Everything is copied. */
+/* The user on whose behalf a client sends requests. front_client_open() copies all of it. */
 struct front_user {
     const struct caller *caller;   /* a user, or anyone if authentication is off */
-    const char *account;           /* the account whose streams are meant */
+    const char *account;           /* the account in which stream names are resolved */
     const char *action, *resource; /* optional; see server/access/front_actions.h */
 };
 
-/* Returns 0, SLUICE_E_BUSY if the pool has too many accounts, or an error of
- * sluice_client_open(). The client must not be used once its pool is closing. */
+/* Opens a client for one user. Returns 0, SLUICE_E_BUSY if the pool has too many accounts, or an
+ * error of sluice_client_open(). The client must not be used once its pool is closing. */
 int front_client_open(struct front_pool *p, const struct front_user *user,
                       struct front_client **out);
-/* Requests, producers and subscriptions that were started with it continue. NULL is allowed. */
+/* Frees the client. Requests, producers and subscriptions that were started with it continue. NULL
+ * is allowed. */
 void front_client_close(struct front_client *c);
 /* Returns true if the client sends requests for exactly this caller. */
 bool front_client_is_for(const struct front_client *c, const struct caller *caller);
-/* Makes later requests wait for nodes whose policies are older than this lane's are now. A client
- * that serves more than one call needs this at the start of each. */
+/* Updates the client to the lane's current policy and map versions, so that a node with older ones
+ * defers its requests instead of refusing them. A client that serves more than one call needs this
+ * at the start of each. */
 void front_client_refresh(struct front_client *c);
 
 /* These work like sluice_call(), sluice_fetch() and so on in client/sluice.h. */

@@ -1,4 +1,5 @@
-/* lane_metrics.h: the counters of a lane. Only the lane adds to them; server/node/metrics.h adds up those of all lanes. */
+/* lane_metrics.h: the counters of a lane. Only the lane updates them; server/node/metrics.h sums
+ * those of all lanes. */
 #ifndef SLUICE_LANE_METRICS_H
 #define SLUICE_LANE_METRICS_H
 
@@ -7,7 +8,8 @@
 #include "proto/error.h"
 #include "server/keys/seal.h"
 
-/* X(field, "name", "type", "help"): counters and gauges of a lane that the server itself keeps. Names get the prefix sluice_. */
+/* X(field, "name", "type", "help"): the counters and gauges that the server keeps per lane.
+ * Exported names get the prefix sluice_. */
 /* clang-format off */
 #define LANE_METRICS(X) \
     X(connections, "connections", "gauge", "Open client connections.") \
@@ -54,7 +56,8 @@ enum {
     METRICS_FIRST_BUCKET_NS = 50000
 };
 
-/* Upper bounds double: bucket i holds values up to 50 us << i; the last one holds the rest. */
+/* A latency histogram. Bucket i counts values up to 50 us << i; the last bucket counts all larger
+ * ones. */
 struct metrics_histogram {
     uint64_t buckets[METRICS_BUCKETS], count, sum_ns;
 };
@@ -64,8 +67,9 @@ struct lane_metrics {
 #define X(field, name, type, help) uint64_t field;
     LANE_METRICS(X)
 #undef X
-    uint64_t requests[METRICS_KINDS]; /* by request kind / 2 */
-    uint64_t errors[METRICS_ERRORS];  /* answers by error code; 0 counts successes */
+    uint64_t requests[METRICS_KINDS]; /* number of requests, indexed by frame kind / 2 */
+    /* number of replies, indexed by error code; index 0 counts successes */
+    uint64_t errors[METRICS_ERRORS];
     struct metrics_histogram put_latency, fetch_latency;
     struct seal_metrics seal;
 };
@@ -73,7 +77,7 @@ static inline void metrics_request(struct lane_metrics *m, uint8_t kind)
 {
     m->requests[(kind / 2) % METRICS_KINDS]++;
 }
-static inline void metrics_answer(struct lane_metrics *m, int code)
+static inline void metrics_reply(struct lane_metrics *m, int code)
 {
     m->errors[(unsigned)code < METRICS_ERRORS ? (unsigned)code : SLUICE_E_INTERNAL]++;
 }

@@ -6,13 +6,13 @@
 #include "proto/base.h"
 
 struct meter_entry {
-    struct meter_entry *next; /* of the same hash */
+    struct meter_entry *next; /* next entry with the same hash */
     struct meter_key key;
-    struct chronicle_stat v[METER_COUNT];
+    struct history_stat v[METER_COUNT];
 };
-struct text_entry {
-    struct text_entry *next;
-    struct meter_figure figure;
+struct custom_meter_entry {
+    struct custom_meter_entry *next;
+    struct meter_point point;
 };
 
 static const struct {
@@ -23,7 +23,7 @@ static const struct {
 #undef X
 };
 
-/* FNV-1a; not 0. */
+/* Returns an FNV-1a hash that is never 0. */
 static uint64_t hash_of(const void *p, size_t n, uint64_t seed)
 {
     uint64_t h = 0xcbf29ce484222325u ^ seed;
@@ -33,22 +33,22 @@ static uint64_t hash_of(const void *p, size_t n, uint64_t seed)
     return h != 0 ? h : 1;
 }
 
-static bool same(const struct meter_key *a, const struct meter_key *b)
+static bool keys_equal(const struct meter_key *a, const struct meter_key *b)
 {
     return memcmp(a->stream, b->stream, sizeof a->stream) == 0 && a->consumer == b->consumer &&
            a->shard == b->shard && a->minute == b->minute;
 }
 
-struct chronicle_stat *meters_at(struct meters *m, const struct meter_key *key)
+struct history_stat *meters_at(struct meters *m, const struct meter_key *key)
 {
     uint64_t hash = hash_of(key->stream, sizeof key->stream,
                             key->consumer * 31 + key->shard * 0x9e3779b9u + key->minute);
-    struct meter_entry *first = id_table_get(&m->things, hash);
+    struct meter_entry *first = id_table_get(&m->resources, hash);
     struct meter_entry *e = first;
-    while (e != NULL && !same(&e->key, key)) {
+    while (e != NULL && !keys_equal(&e->key, key)) {
         e = e->next;
     }
-    if (e == NULL && m->n_things == METERS_MAX) {
+    if (e == NULL && m->n_resources == METERS_MAX) {
         m->dropped++;
         return m->spill;
     }
@@ -56,68 +56,69 @@ struct chronicle_stat *meters_at(struct meters *m, const struct meter_key *key)
         e = xcalloc(1, sizeof *e);
         e->key = *key;
         e->next = first;
-        id_table_put(&m->things, hash, e);
-        m->n_things++;
+        id_table_put(&m->resources, hash, e);
+        m->n_resources++;
     }
     return e->v;
 }
 
-void meters_put(struct meters *m, const char *key, const struct chronicle_row *row)
+void meters_put(struct meters *m, const char *key, const struct history_row *row)
 {
     uint64_t hash = hash_of(key, strlen(key), row->at);
-    struct text_entry *first = id_table_get(&m->texts, hash);
-    struct text_entry *e = first;
-    while (e != NULL && (e->figure.row.at != row->at || strcmp(e->figure.key, key) != 0)) {
+    struct custom_meter_entry *first = id_table_get(&m->custom, hash);
+    struct custom_meter_entry *e = first;
+    while (e != NULL && (e->point.row.at != row->at || strcmp(e->point.key, key) != 0)) {
         e = e->next;
     }
-    if (e == NULL && m->n_texts == METERS_MAX) {
+    if (e == NULL && m->n_custom == METERS_MAX) {
         m->dropped++;
         return;
     }
     if (e == NULL) {
         e = xcalloc(1, sizeof *e);
-        e->figure = (struct meter_figure){.key = xstrdup(key), .row.at = row->at};
+        e->point = (struct meter_point){.key = xstrdup(key), .row.at = row->at};
         e->next = first;
-        id_table_put(&m->texts, hash, e);
-        m->n_texts++;
+        id_table_put(&m->custom, hash, e);
+        m->n_custom++;
     }
-    chronicle_stat_merge(&e->figure.row.stat, &row->stat);
+    history_stat_merge(&e->point.row.stat, &row->stat);
 }
 
-/* ---- telling ---- */
+/* ---- draining ---- */
 
-/* What the thing is called; false: it is gone, or not to be told. */
-static bool thing_name(const struct meter_key *key, const struct cluster_map *map,
-                       struct chronicle_name *name, char shard[32])
+/* Fills in the account, namespace and dimensions for a key. Returns false if its stream or consumer
+ * no longer exists or is not to be reported. */
+static bool series_name(const struct meter_key *key, const struct cluster_map *map,
+                        struct history_name *name, char shard[32])
 {
     const struct map_stream *s = map != NULL ? cluster_map_stream_by_id(map, key->stream) : NULL;
     if (s == NULL || map_stream_hidden(s) || (key->shard != METERS_NO_SHARD && s->metrics == 0)) {
         return false;
     }
-    *name = (struct chronicle_name){.account = s->account, .name_space = METERS_NAMESPACE};
-    name->dimensions[name->n++] = (struct chronicle_dimension){"StreamName", s->name};
+    *name = (struct history_name){.account = s->account, .name_space = METERS_NAMESPACE};
+    name->dimensions[name->n++] = (struct history_dimension){"StreamName", s->name};
     if (key->shard != METERS_NO_SHARD) {
         snprintf(shard, 32, "shardId-%012u", key->shard);
-        name->dimensions[name->n++] = (struct chronicle_dimension){"ShardId", shard};
+        name->dimensions[name->n++] = (struct history_dimension){"ShardId", shard};
     }
     if (key->consumer != 0) {
         const struct map_consumer *consumer = cluster_map_consumer_by_id(s, key->consumer);
         if (consumer == NULL) {
             return false;
         }
-        name->dimensions[name->n++] = (struct chronicle_dimension){"ConsumerName", consumer->name};
+        name->dimensions[name->n++] = (struct history_dimension){"ConsumerName", consumer->name};
     }
     return true;
 }
 
-static size_t tell(const struct meter_entry *e, const struct cluster_map *map,
-                   struct meter_figure *out)
+static size_t entry_to_points(const struct meter_entry *e, const struct cluster_map *map,
+                              struct meter_point *out)
 {
-    struct chronicle_name name;
+    struct history_name name;
     char shard[32];
-    char key[CHRONICLE_KEY_MAX + 1];
+    char key[HISTORY_KEY_MAX + 1];
     size_t n = 0;
-    if (!thing_name(&e->key, map, &name, shard)) {
+    if (!series_name(&e->key, map, &name, shard)) {
         return 0;
     }
     uint32_t on = e->key.shard == METERS_NO_SHARD
@@ -127,47 +128,47 @@ static size_t tell(const struct meter_entry *e, const struct cluster_map *map,
         name.metric = names[i].name;
         name.unit = names[i].unit;
         if (e->v[i].samples > 0 && (i >= METERS_OF_SHARD || (on >> i & 1) != 0) &&
-            chronicle_key(&name, key)) {
-            out[n++] = (struct meter_figure){xstrdup(key), {e->key.minute, e->v[i]}};
+            history_key_encode(&name, key)) {
+            out[n++] = (struct meter_point){xstrdup(key), {e->key.minute, e->v[i]}};
         }
     }
     return n;
 }
 
-struct meter_figure *meters_take(struct meters *m, const struct cluster_map *map, size_t *n)
+struct meter_point *meters_drain(struct meters *m, const struct cluster_map *map, size_t *n)
 {
-    struct meter_figure *all = xcalloc(m->n_texts + 1, sizeof *all);
+    struct meter_point *all = xcalloc(m->n_custom + 1, sizeof *all);
     *n = 0;
-    for (size_t i = 0; i < m->texts.cap; i++) {
-        struct text_entry *e = m->texts.slots[i].value;
+    for (size_t i = 0; i < m->custom.cap; i++) {
+        struct custom_meter_entry *e = m->custom.slots[i].value;
         while (e != NULL) {
-            struct text_entry *next = e->next;
-            all[(*n)++] = e->figure;
+            struct custom_meter_entry *next = e->next;
+            all[(*n)++] = e->point;
             free(e);
             e = next;
         }
     }
-    for (size_t i = 0; i < m->things.cap; i++) {
-        struct meter_entry *e = m->things.slots[i].value;
+    for (size_t i = 0; i < m->resources.cap; i++) {
+        struct meter_entry *e = m->resources.slots[i].value;
         while (e != NULL) {
             struct meter_entry *next = e->next;
             all = xrealloc(all, (*n + METER_COUNT) * sizeof *all);
-            *n += tell(e, map, all + *n);
+            *n += entry_to_points(e, map, all + *n);
             free(e);
             e = next;
         }
     }
-    m->taken++;
-    id_table_deinit(&m->texts);
-    id_table_deinit(&m->things);
-    m->n_texts = m->n_things = 0;
+    m->generation++;
+    id_table_deinit(&m->custom);
+    id_table_deinit(&m->resources);
+    m->n_custom = m->n_resources = 0;
     return all;
 }
 
 void meters_deinit(struct meters *m)
 {
     size_t n;
-    struct meter_figure *all = meters_take(m, NULL, &n);
+    struct meter_point *all = meters_drain(m, NULL, &n);
     for (size_t i = 0; i < n; i++) {
         free(all[i].key);
     }

@@ -1,13 +1,15 @@
-/* meters.h: what a lane measured and has not told yet, for the history of metrics (server/state/chronicle.h):
- * AWS/Kinesis's metrics of streams, their shards and consumers, and what programs put. On the lane's thread. */
+/* meters.h: a lane's measurements that have not yet been reported to the metric history
+ * (server/state/metric_history.h). These are the AWS/Kinesis metrics of streams, shards and
+ * consumers, and custom metrics from PutMetricData. Use only on the lane's thread. */
 #ifndef SLUICE_METERS_H
 #define SLUICE_METERS_H
 
 #include "server/id_table.h"
 #include "server/state/cluster_map.h"
-#include "server/state/chronicle.h"
+#include "server/state/metric_history.h"
 
-/* X(field, "name at CloudWatch", "unit"). Shards have the first ones, in the order of struct map_stream's bits. */
+/* X(field, "CloudWatch name", "unit"). The first METERS_OF_SHARD also exist per shard, in the order
+ * of the bits of map_stream.metrics. */
 #define METERS(X) \
     X(INCOMING_BYTES, "IncomingBytes", "Bytes") \
     X(INCOMING_RECORDS, "IncomingRecords", "Count") \
@@ -48,47 +50,54 @@ enum meter {
 };
 #define METERS_NAMESPACE "AWS/Kinesis"
 
-enum { METERS_MAX = 10000 /* things of a minute, of each kind; beyond: not counted */ };
+enum {
+    /* maximum number of entries in each of the two tables; measurements beyond it are dropped */
+    METERS_MAX = 10000
+};
 #define METERS_NO_SHARD UINT32_MAX
 
-/* A stream, or one of its shards or consumers, in a minute. */
+/* Identifies a stream, or one of its shards or consumers, during one minute. */
 struct meter_key {
     uint8_t stream[16];
-    uint64_t consumer; /* its id; 0: none */
-    uint32_t shard;    /* METERS_NO_SHARD: none */
-    uint32_t minute;   /* since 1970 */
+    uint64_t consumer; /* consumer id, or 0 for none */
+    uint32_t shard;    /* shard number, or METERS_NO_SHARD for none */
+    uint32_t minute;   /* minutes since 1970 */
 };
 struct meter_entry;
 struct meters {
-    struct id_table things, texts;
-    size_t n_things, n_texts;
-    uint64_t dropped; /* figures that had no room, since the start */
-    uint64_t taken;   /* rises when all are taken out: what meters_at() gave is gone */
-    struct chronicle_stat spill[METER_COUNT]; /* where those go */
+    struct id_table resources, custom;
+    size_t n_resources, n_custom;
+    uint64_t dropped; /* number of measurements dropped since startup because a table was full */
+    /* incremented by meters_drain(), which invalidates pointers from meters_at() */
+    uint64_t generation;
+    /* scratch array that meters_at() returns when the table is full */
+    struct history_stat spill[METER_COUNT];
 };
 
-/* What is counted of it: an array by enum meter, valid while `taken` stays. */
-struct chronicle_stat *meters_at(struct meters *m, const struct meter_key *key);
-/* The minute of a time. */
+/* Returns the statistics of `key` as an array indexed by enum meter. It is valid while m->taken is
+ * unchanged. */
+struct history_stat *meters_at(struct meters *m, const struct meter_key *key);
+/* Converts a wall-clock time to minutes since 1970. */
 static inline uint32_t meters_minute(uint64_t wall_ms)
 {
-    return (uint32_t)(wall_ms / CHRONICLE_MINUTE_MS);
+    return (uint32_t)(wall_ms / HISTORY_MINUTE_MS);
 }
-/* There is room for n more figures of programs. */
-static inline bool meters_room(const struct meters *m, size_t n)
+/* Returns true if n more custom data points fit. */
+static inline bool meters_have_capacity(const struct meters *m, size_t n)
 {
-    return m->n_texts + n <= METERS_MAX;
+    return m->n_custom + n <= METERS_MAX;
 }
-/* A figure of a program, under a key of chronicle_name.h. */
-void meters_put(struct meters *m, const char *key, const struct chronicle_row *row);
+/* Adds a custom data point. `key` is a series key of the metric history. */
+void meters_put(struct meters *m, const char *key, const struct history_row *row);
 
-/* Takes all figures out: malloc'ed, *n of them, each with a malloc'ed key. Streams that the map lacks are
- * forgotten; shards' figures are given where enhanced monitoring is on. */
-struct meter_figure {
+/* A data point returned by meters_drain(), which empties the tables into a malloc'ed array of *n
+ * points with malloc'ed keys. It drops the points of streams that are not in the map, and those of
+ * shards unless enhanced monitoring is on. */
+struct meter_point {
     char *key;
-    struct chronicle_row row;
+    struct history_row row;
 };
-struct meter_figure *meters_take(struct meters *m, const struct cluster_map *map, size_t *n);
+struct meter_point *meters_drain(struct meters *m, const struct cluster_map *map, size_t *n);
 void meters_deinit(struct meters *m);
 
 #endif

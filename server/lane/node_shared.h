@@ -1,6 +1,8 @@
-/* node_shared.h: what all lanes of a node read. The node (server/node/) fills it before any lane runs.
+/* node_shared.h: node-wide data that all lanes read. The node (server/node/) fills it in before any
+ * lane runs.
  *
- * Any thread may read it, as nothing of it changes while lanes run but the atomic counter; `audit` alone belongs to lane 0. The TLS contexts are renewed in place. */
+ * Any thread may read it, because nothing but the atomic counter changes while lanes run. `audit`
+ * may be used only on lane 0. The TLS contexts are reloaded in place. */
 #ifndef SLUICE_NODE_SHARED_H
 #define SLUICE_NODE_SHARED_H
 
@@ -20,20 +22,27 @@ struct tls_context;
 #define NODE_OWN_KEY "sluice:this-node"
 
 struct node_shared {
-    struct env *env;                 /* lane 0's */
+    struct env *env; /* the environment of lane 0 */
     struct settings settings;
     struct identity identity;
-    struct log log;                  /* lane 0's */
-    unsigned n_lanes;                /* all that run */
-    unsigned n_serving;              /* the first of them take clients and new replicas. The others are of a time with more lanes: they only run what their journals hold */
+    struct log log;   /* the log of lane 0 */
+    unsigned n_lanes; /* number of running lanes */
+    /* number of lanes, counted from 0, that accept clients and new replicas. The others remain from
+     * a run with more lanes and only serve the replicas in their journals */
+    unsigned n_serving;
     struct lane *lanes[LANES_MAX];
-    char host[256];                  /* of the native listener */
+    char host[256]; /* address of the native listener */
     uint16_t port;
-    char own_secret[65];             /* of the access key NODE_OWN_KEY, by which the node's own endpoint calls it if auth is on without TLS; "": by its certificate, or auth is off. Random with each start, told to nobody */
-    struct tls_context *tls;         /* of the native port, and of all calls to other nodes; NULL: plain text */
-    struct tls_context *kinesis_tls; /* of the Kinesis endpoints of all lanes; NULL: plain text */
-    struct audit *audit;             /* NULL: none is kept */
-    atomic_uint large_bodies;        /* of requests to the Kinesis endpoint that are under way (aws/kinesis/kinesis_large.h) */
+    /* secret of the access key NODE_OWN_KEY, which the node's fronts use if auth is on without TLS;
+     * otherwise "". Generated at each start and never disclosed */
+    char own_secret[65];
+    /* TLS context of the native port and of connections to other nodes; NULL for plaintext */
+    struct tls_context *tls;
+    /* TLS context of all lanes' Kinesis endpoints; NULL for plaintext */
+    struct tls_context *kinesis_tls;
+    struct audit *audit; /* the audit log; NULL if none is kept */
+    /* number of large request bodies that the AWS endpoint holds (aws/endpoint/large_request.h) */
+    atomic_uint large_bodies;
 };
 
 #endif

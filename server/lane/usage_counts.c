@@ -45,13 +45,13 @@ static bool in_map(const struct cluster_map *map, const struct usage_key *key)
                                          cluster_map_consumer_by_id(s, key->consumer) != NULL));
 }
 
-/* Takes those that are over out of a list. */
-static struct usage_entry *sweep(struct usage_counts *u, struct usage_entry *list)
+/* Frees the expired entries of a hash chain and returns the remaining chain. */
+static struct usage_entry *free_expired(struct usage_counts *u, struct usage_entry *list)
 {
     struct usage_entry **at = &list;
     while (*at != NULL) {
         struct usage_entry *e = *at;
-        if (e->tellings < USAGE_KEPT_TELLINGS) {
+        if (e->reports_since_removal < USAGE_RETAINED_REPORTS) {
             at = &e->next;
             continue;
         }
@@ -62,8 +62,8 @@ static struct usage_entry *sweep(struct usage_counts *u, struct usage_entry *lis
     return list;
 }
 
-struct usage_count *usage_counts_tell(struct usage_counts *u, const struct cluster_map *map,
-                                      size_t *n)
+struct usage_count *usage_counts_snapshot(struct usage_counts *u, const struct cluster_map *map,
+                                          size_t *n)
 {
     struct usage_count *all = xcalloc(u->n + 1, sizeof *all);
     struct id_table left = {0};
@@ -72,9 +72,10 @@ struct usage_count *usage_counts_tell(struct usage_counts *u, const struct clust
         struct usage_entry *list = u->entries.slots[i].id != 0 ? u->entries.slots[i].value : NULL;
         for (struct usage_entry *e = list; e != NULL; e = e->next) {
             all[(*n)++] = e->count;
-            e->tellings = e->users > 0 || in_map(map, &e->count.key) ? 0 : e->tellings + 1;
+            e->reports_since_removal =
+                e->users > 0 || in_map(map, &e->count.key) ? 0 : e->reports_since_removal + 1;
         }
-        list = sweep(u, list);
+        list = free_expired(u, list);
         if (list != NULL) {
             id_table_put(&left, u->entries.slots[i].id, list);
         }

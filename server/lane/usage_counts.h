@@ -1,6 +1,6 @@
-/* usage_counts.h: what a lane's shards took in and gave out, by streams and their registered consumers,
- * since the node started. The counters only grow: the controller's ledger adds the differences
- * (server/state/usage_ledger.h). On the lane's thread. */
+/* usage_counts.h: a lane's usage counters since the node started, per stream and registered
+ * consumer. The counters only grow; the controller's ledger adds up the differences
+ * (server/state/usage_ledger.h). Use only on the lane's thread. */
 #ifndef SLUICE_USAGE_COUNTS_H
 #define SLUICE_USAGE_COUNTS_H
 
@@ -8,29 +8,33 @@
 #include "server/state/cluster_map.h"
 #include "server/state/usage_report.h"
 
-enum { USAGE_KEPT_TELLINGS = 60 };
+enum { USAGE_RETAINED_REPORTS = 60 };
 
-/* Whoever counts holds it by `users`. */
+/* The counters of one stream or consumer. Code that updates them holds a reference, counted in
+ * `users`. */
 struct usage_entry {
-    struct usage_entry *next; /* of the same hash */
+    struct usage_entry *next; /* next entry with the same hash */
     struct usage_count count;
     unsigned users;
-    unsigned tellings; /* since nobody can count any more: its stream or consumer is gone */
+    /* number of snapshots taken since the entry lost its users and left the cluster map */
+    unsigned reports_since_removal;
 };
 struct usage_counts {
     struct id_table entries;
     size_t n;
 };
 
-/* Adds a user. */
+/* Returns the entry of a stream and consumer, creating it if necessary, and acquires a reference to
+ * it. */
 struct usage_entry *usage_counts_hold(struct usage_counts *u, const uint8_t stream[16],
                                       uint64_t consumer);
-/* NULL is fine; *e becomes NULL. */
+/* Releases the reference in *e, if any, and sets *e to NULL. */
 void usage_counts_release(struct usage_entry **e);
-/* All that was counted, malloc'ed; *n: how many. What the map (may be NULL) does not have any more is
- * forgotten when it was told often enough to have arrived. */
-struct usage_count *usage_counts_tell(struct usage_counts *u, const struct cluster_map *map,
-                                      size_t *n);
+/* Returns a malloc'ed copy of all *n counters. An unused entry that is no longer in `map` (may be
+ * NULL) is freed after USAGE_RETAINED_REPORTS snapshots, by when its final value should have
+ * reached the ledger. */
+struct usage_count *usage_counts_snapshot(struct usage_counts *u, const struct cluster_map *map,
+                                          size_t *n);
 void usage_counts_deinit(struct usage_counts *u);
 
 #endif

@@ -166,7 +166,7 @@ void connection_send(struct request *r)
         withhold(r);
     }
     if (!r->subscribed) {
-        metrics_answer(&l->metrics, r->code);
+        metrics_reply(&l->metrics, r->code);
     }
     unsigned n = 1 + (r->body_len > 0 ? r->n_body : 0);
     if (c->state == CONNECTION_CLOSING || r->head == NULL) {
@@ -361,7 +361,7 @@ void connection_close(struct connection *c)
         l->metrics.peer_connections--;
     }
     if (c->works) {
-        work_gone(l, c->id);
+        work_connection_closed(l, c->id);
     }
     c->state = CONNECTION_CLOSING;
     silent_remove(c);
@@ -576,7 +576,7 @@ void connections_access(struct lane *l)
             continue;
         }
         char why[ERR_MAX];
-        if (!acting_still(&rights, &c->caller, why)) {
+        if (!acting_is_valid(&rights, &c->caller, why)) {
             request_subscriptions_forget(c);
             connection_refuse(c, SLUICE_E_DENIED, 0, why);
         } else if (access_still(l->access, &c->caller)) {

@@ -49,7 +49,7 @@ struct connection {
     unsigned n_subscriptions;     /* that were answered and go on */
     struct id_table subscriptions; /* by correlation id: those and the ones that wait for their answer */
     uint64_t bytes_open;          /* payload bytes of unanswered requests */
-    bool works;                   /* it has called functions, or runs them: work_gone() when it closes */
+    bool works;                   /* it has called functions, or runs them: work_connection_closed() when it closes */
     bool reading;                 /* env_conn_read() is on */
     bool in_frames;               /* guards against re-entry while frames are handled */
     bool closed;                  /* env said closed: memory goes with the last request */

@@ -101,7 +101,7 @@ static void check_peer(struct hello_check *h)
     /* The setting `cluster` may name none of today's members. Who calls is answered, or there would never be a map here to tell the addresses. */
     if (h->seen.port != 0 && (l->map == NULL || links_has_peer(links, h->node))) {
         if (h->told.port != 0) {
-            links_peer_at(links, h->node, ADDRESS_TOLD, h->told.host, h->told.port);
+            links_peer_at(links, h->node, ADDRESS_ADVERTISED, h->told.host, h->told.port);
         }
         links_peer_at(links, h->node, ADDRESS_SEEN, h->seen.host, h->seen.port);
     }
@@ -224,7 +224,7 @@ static int by_proof(struct connection *c, const Sluice__Hello *m, char why[ERR_M
     struct caller caller = {.kind = CALLER_NODE, .node = n->identity.node_id};
     char of_ticket[TICKET_SECRET_MAX + 1];
     int code = 0;
-    if (ticket_is(m->access_key)) {
+    if (ticket_has_prefix(m->access_key)) {
         code = by_ticket(c, m, &caller, of_ticket, why);
         if (code != 0) {
             return code;

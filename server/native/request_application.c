@@ -1,4 +1,5 @@
-/* request_application.c: requests for an application's group, which are read on its lane. */
+/* request_application.c: routes an application's requests to the lane of its shard, where they are
+ * decoded and served. */
 #include <string.h>
 
 #include "proto/unpack.h"
@@ -6,7 +7,8 @@
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
-/* All these messages begin with the same fields. */
+/* Reads stream id and shard, which are the first two fields of all application messages. Returns
+ * false if the message is malformed. */
 static bool read_shard(struct request *r, const struct frame *f)
 {
     const ProtobufCMessageDescriptor *d = request_info(r->kind)->message;

@@ -1,11 +1,12 @@
-/* request_fence.c: FRAME_FENCE: an epoch of a fenced producer begins (server/shard/fences.h). */
+/* request_fence.c: FRAME_FENCE, which starts a new epoch of a fenced producer
+ * (server/shard/fences.h). */
 #include <string.h>
 
 #include "proto/unpack.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
-static const char *take(struct request *r, const Sluice__Fence *m)
+static const char *parse_fence(struct request *r, const Sluice__Fence *m)
 {
     if (m == NULL || m->stream_id.len != 16 || m->application_id.len != 16 ||
         m->source_id.len != 16) {
@@ -22,7 +23,8 @@ static const char *take(struct request *r, const Sluice__Fence *m)
     return e->epoch == 0 || e->run == 0 ? "epochs and runs begin at 1" : NULL;
 }
 
-/* Its producer is the application's: who may only write to the target must not end its epochs. */
+/* Authorizes the caller on the application that owns the fenced producer. Write access to the
+ * target stream must not suffice to end that producer's epochs. */
 static bool may_use_application(struct request *r)
 {
     uint8_t target[16];
@@ -38,12 +40,12 @@ static bool may_use_application(struct request *r)
 void request_fence(struct request *r, const struct frame *f)
 {
     Sluice__Fence *m = sluice__fence__unpack(unpack_memory(), f->message_len, f->message);
-    const char *why = take(r, m);
+    const char *err = parse_fence(r, m);
     if (m != NULL) {
         sluice__fence__free_unpacked(m, NULL);
     }
-    if (why != NULL) {
-        request_error(r, SLUICE_E_PROTOCOL, why, 0, 0);
+    if (err != NULL) {
+        request_error(r, SLUICE_E_PROTOCOL, err, 0, 0);
         return;
     }
     if (may_use_application(r)) {

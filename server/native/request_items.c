@@ -1,4 +1,4 @@
-/* request_items.c: FRAME_ITEMS: an application's items, written and read. */
+/* request_items.c: FRAME_ITEMS, which reads and writes an application's items. */
 #include <string.h>
 
 #include "proto/unpack.h"
@@ -11,7 +11,8 @@ static bool is_table_key(ProtobufCBinaryData key)
     return key.len >= n && memcmp(key.data, FRONT_TABLE_KEYS, n) == 0;
 }
 
-/* A DynamoDB action reaches the items of tables, but not leases, checkpoints or logs. */
+/* Classifies the request for DynamoDB actions, which may access the items of tables but not leases,
+ * checkpoints or logs. */
 static enum front_use front_use_of(const Sluice__Items *m)
 {
     bool tables = m->limit == 0 || is_table_key(m->prefix);
@@ -39,8 +40,8 @@ void request_items(struct request *r, const struct frame *f)
     memcpy(r->stream_id, m->stream_id.data, 16);
     r->shard = m->shard;
     r->front_use = front_use_of(m);
-    r->right = m->n_writes == 0 ? FRAME_APPLICATION
-                                : 0; /* who may look at an application may read its items */
+    /* permission to describe an application suffices for reading its items */
+    r->right = m->n_writes == 0 ? FRAME_APPLICATION : 0;
     sluice__items__free_unpacked(m, NULL);
     if (request_keep_message(r, f)) {
         request_to_shard(r, shard_items);

@@ -183,7 +183,7 @@ static bool allowed_now(const struct request *r)
     int code = authorize_shard(r, s, consumer, &lasting, &asked, why);
     /* A job that loses its owner or its worker does not close a connection that it shares. */
     const struct rights rights = lane_rights(l);
-    if (code == 0 && r->delegation != NULL && !acting_still(&rights, r->caller, why)) {
+    if (code == 0 && r->delegation != NULL && !acting_is_valid(&rights, r->caller, why)) {
         asked = (struct rights_asked){.action = "sluice:RunJobs", .resource = "*"};
         code = SLUICE_E_DENIED;
     }

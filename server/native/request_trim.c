@@ -1,4 +1,5 @@
-/* request_trim.c: FRAME_DIRECT_TRIM: a delivery has direct puts behind it (server/shard/shard_direct.c). */
+/* request_trim.c: FRAME_DIRECT_TRIM, with which a delivery discards direct puts that it has
+ * delivered (server/shard/shard_direct.c). */
 #include <string.h>
 
 #include "proto/unpack.h"
@@ -22,8 +23,8 @@ void request_trim(struct request *r, const struct frame *f)
         ok && map != NULL ? cluster_map_stream_by_id(map, r->stream_id) : NULL;
     if (!ok) {
         request_error(r, SLUICE_E_PROTOCOL, "malformed DirectTrim", 0, 0);
-    } else if (s != NULL && !acting_owns(r->caller, s->account, s->name)) {
-        /* Whatever policies say: nobody else knows what was delivered. */
+    } else if (s != NULL && !acting_owns_stream(r->caller, s->account, s->name)) {
+        /* No policy can allow this: only the job's worker knows what has been delivered. */
         request_error(r, SLUICE_E_DENIED,
                       "only a worker that acts for the delivery trims its records", 0, 0);
     } else {

@@ -1,4 +1,5 @@
-/* request_work.c: INVOKE and STATEMENT, and what workers send: WORK_TAKE and WORK_DONE. server/work/ brings them together. */
+/* request_work.c: INVOKE and STATEMENT from clients, and WORK_TAKE and WORK_DONE from workers.
+ * server/work/ matches them up. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,14 +11,14 @@
 
 /* ---- calls ---- */
 
-static void came_back(void *arg, struct work_result *x)
+static void on_work_result(void *arg, struct work_result *x)
 {
     struct request *r = arg;
     if (x->code != 0) {
-        request_error(r, x->code, x->why, 0, 0);
+        request_error(r, x->code, x->err, 0, 0);
         return;
     }
-    r->payload = x->payload; /* goes with the request */
+    r->payload = x->payload; /* freed with the request */
     r->payload_len = x->len;
     x->payload = NULL;
     r->u.answer = (struct iovec){.iov_base = r->payload, .iov_len = r->payload_len};
@@ -27,7 +28,8 @@ static void came_back(void *arg, struct work_result *x)
 
 void request_default_account(const struct request *r, char **account)
 {
-    if ((*account)[0] == '\0') { /* the empty text is nobody's memory */
+    if ((*account)[0] == '\0') {
+        /* protobuf's empty default is not allocated, so there is nothing to free */
         bool own = r->caller->kind == CALLER_USER || r->caller->job[0] != '\0';
         *account = xstrdup(own ? r->caller->account : r->home->node->settings.account);
     }
@@ -41,15 +43,15 @@ void request_invoke(struct request *r, const struct frame *f)
         return;
     }
     request_default_account(r, &m->account);
-    const struct work_wanted w = {.invoke = m,
-                                  .caller = r->caller,
-                                  .payload = r->payload,
-                                  .len = r->payload_len,
-                                  .owner = r->conn_id};
+    const struct work_request w = {.invoke = m,
+                                   .caller = r->caller,
+                                   .payload = r->payload,
+                                   .len = r->payload_len,
+                                   .owner = r->conn_id};
     r->payload = NULL;
     r->payload_len = 0;
     r->conn->works = true;
-    work_wants(r->home, &w, came_back, r);
+    work_submit(r->home, &w, on_work_result, r);
     sluice__invoke__free_unpacked(m, NULL);
 }
 
@@ -62,15 +64,15 @@ void request_statement(struct request *r, const struct frame *f)
     }
     request_default_account(r, &m->account);
     r->conn->works = true;
-    work_wants(r->home,
-               &(struct work_wanted){.statement = m, .caller = r->caller, .owner = r->conn_id},
-               came_back, r);
+    work_submit(r->home,
+                &(struct work_request){.statement = m, .caller = r->caller, .owner = r->conn_id},
+                on_work_result, r);
     sluice__statement__free_unpacked(m, NULL);
 }
 
 /* ---- workers ---- */
 
-static void given(struct work_taker *t, const Sluice__Work *m, void *payload, size_t len)
+static void on_work_assigned(struct work_taker *t, const Sluice__Work *m, void *payload, size_t len)
 {
     struct request *r = container_of(t, struct request, u.taker.it);
     if (m == NULL) {
@@ -83,7 +85,7 @@ static void given(struct work_taker *t, const Sluice__Work *m, void *payload, si
     request_answer_body(r, FRAME_WORK_TAKE_REPLY, m, &r->u.taker.answer, len > 0, NULL);
 }
 
-static void take_here(struct env_msg *msg)
+static void take_on_lane_zero(struct env_msg *msg)
 {
     struct request *r = container_of(msg, struct request, msg);
     struct work_taker *t = &r->u.taker.it;
@@ -94,7 +96,7 @@ static void take_here(struct env_msg *msg)
     sluice__work_take__free_unpacked(m, NULL);
 }
 
-static void done_here(struct env_msg *msg)
+static void finish_on_lane_zero(struct env_msg *msg)
 {
     struct request *r = container_of(msg, struct request, msg);
     Sluice__WorkDone *m = sluice__work_done__unpack(unpack_memory(), r->message_len, r->message);
@@ -108,9 +110,10 @@ static void done_here(struct env_msg *msg)
     request_answer(r, FRAME_WORK_DONE_REPLY, &empty);
 }
 
-/* Workers alone may ask for work, and say what came of it. */
-static void to_lane_zero(struct request *r, const struct frame *f, const ProtobufCMessage *m,
-                         void (*run)(struct env_msg *msg))
+/* Authorizes a worker's request and forwards it to lane 0. Only workers may fetch work and report
+ * results. */
+static void forward_to_lane_zero(struct request *r, const struct frame *f,
+                                 const ProtobufCMessage *m, void (*run)(struct env_msg *msg))
 {
     if (m == NULL) {
         request_error(r, SLUICE_E_PROTOCOL, "malformed message of a worker", 0, 0);
@@ -125,11 +128,11 @@ void request_work_take(struct request *r, const struct frame *f)
 {
     Sluice__WorkTake *m = sluice__work_take__unpack(unpack_memory(), f->message_len, f->message);
     r->u.taker.it = (struct work_taker){.owner = r->conn_id,
-                                        .give = given,
+                                        .give = on_work_assigned,
                                         .look = m != NULL && m->look,
                                         .calls = m != NULL && !m->no_calls,
                                         .statements = m != NULL && m->statements};
-    to_lane_zero(r, f, m != NULL ? &m->base : NULL, take_here);
+    forward_to_lane_zero(r, f, m != NULL ? &m->base : NULL, take_on_lane_zero);
     sluice__work_take__free_unpacked(m, NULL);
 }
 
@@ -139,7 +142,7 @@ void request_work_done(struct request *r, const struct frame *f)
     if (m != NULL && m->id == 0) {
         request_error(r, SLUICE_E_INVALID, "no work has the number 0", 0, 0);
     } else {
-        to_lane_zero(r, f, m != NULL ? &m->base : NULL, done_here);
+        forward_to_lane_zero(r, f, m != NULL ? &m->base : NULL, finish_on_lane_zero);
     }
     sluice__work_done__free_unpacked(m, NULL);
 }

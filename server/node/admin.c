@@ -25,7 +25,7 @@ struct admin {
     void *done_arg;
 };
 
-struct gathering { struct console_gone gone; struct admin *admin; struct http_request *request; /* NULL: gone */ bool open; /* in the OpenMetrics format */ };
+struct gathering { struct console_disconnect gone; struct admin *admin; struct http_request *request; /* NULL: gone */ bool open; /* in the OpenMetrics format */ };
 
 static void maybe_done(struct admin *a)
 {
@@ -180,7 +180,7 @@ static void on_request(void *arg, struct http_request *r)
 
 static void on_gone(struct http_request *r)
 {
-    ((struct console_gone *)r->user)->gone(r);
+    ((struct console_disconnect *)r->user)->gone(r);
 }
 
 static void given_up(void *arg) { (void)arg; }

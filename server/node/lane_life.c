@@ -2,7 +2,7 @@
  *
  *   lane_make -> lane_start: journal recovered, groups ready -> lane_serve: recovered replicas run, connections are taken -> lane_map, again and again
  *   -> lane_stop: leaderships go -> lane_drain: shards and connections end -> lane_close: groups, barrier, journal */
-#include "server/node/lane_life.h"
+#include "server/node/lane_lifecycle.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -350,7 +350,7 @@ static void status_due(struct env_timer *t)
 
 /* ---- serving ---- */
 
-static void take_found(struct lane *l, const struct lane_found *f)
+static void take_found(struct lane *l, const struct lane_recovery *f)
 {
     const struct node *n = lane_node(l);
     for (size_t i = 0; i < f->n_routes; i++) {
@@ -371,7 +371,7 @@ static void take_found(struct lane *l, const struct lane_found *f)
 
 static void serve_here(struct lane *l, void *arg)
 {
-    struct lane_found *found = arg;
+    struct lane_recovery *found = arg;
     struct node *n = lane_node(l);
     take_found(l, found);
     free(found->routes);
@@ -414,9 +414,9 @@ static void serve_here(struct lane *l, void *arg)
     lane_run(n->shared.lanes[0], tell_serving, NULL);
 }
 
-void lane_serve(struct lane *l, const struct lane_found *found)
+void lane_serve(struct lane *l, const struct lane_recovery *found)
 {
-    struct lane_found *copy = xmalloc(sizeof *copy);
+    struct lane_recovery *copy = xmalloc(sizeof *copy);
     *copy = *found;
     copy->routes = xcalloc(found->n_routes + 1, sizeof *copy->routes);
     copy->notes = xcalloc(found->n_notes + 1, sizeof *copy->notes);

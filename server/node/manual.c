@@ -1,4 +1,4 @@
-/* manual.c: see manual.h. Here: errors and exit statuses. */
+/* manual.c: see manual.h. This file has the tables of errors and exit statuses. */
 #include "server/node/manual.h"
 
 #include <stdio.h>

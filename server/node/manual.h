@@ -1,15 +1,17 @@
-/* manual.h: tables of the manual, from the lists that the program itself uses. deploy/manual/generate puts them into the pages. */
+/* manual.h: generates the manual's tables from the lists that the program itself uses.
+ * deploy/manual/generate inserts them into the pages. */
 #ifndef SLUICE_MANUAL_H
 #define SLUICE_MANUAL_H
 
-/* Prints the table of that name in Markdown: settings, metrics, alerts, errors, exits, requests. The exit status: 0, or 2 if there is none. */
+/* Prints the named table in Markdown: settings, metrics, alerts, errors, exits or requests. Returns
+ * the exit status: 0, or 2 for an unknown name. */
 int manual_print(const char *table);
-/* A paragraph for people in a terminal: lines of at most 100 columns, each after `indent` blanks. */
+/* Prints a paragraph for a terminal, wrapped at 100 columns and indented by `indent` spaces. */
 void manual_wrap(const char *text, int indent);
-/* Exit statuses in a line each, for --help. */
+/* Prints one line per exit status, for --help. */
 void manual_print_exits(void);
 
-/* settings_manual.c, metrics_manual.c and requests_manual.c */
+/* These print one table each (settings_manual.c, metrics_manual.c, requests_manual.c). */
 void settings_manual(void);
 void metrics_manual(void);
 void metrics_manual_alerts(void);

@@ -1,4 +1,5 @@
-/* metrics_manual.c: the table of metrics in the manual, read from the text that a node gives, and the rules for alerts. */
+/* metrics_manual.c: generates the manual's table of metrics from a node's /metrics output, and the
+ * alerting rules. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,11 +8,13 @@
 #include "server/node/manual.h"
 #include "server/node/metrics.h"
 
-/* A value that is a reason to act. `by (job)` keeps clusters apart that one Prometheus watches. */
-static const struct advice {
+/* When a metric needs attention and what to do, with an optional alerting rule. `by (job)`
+ * separates clusters that share one Prometheus. */
+static const struct metric_advice {
     const char *metric, *when, *problem, *remedy;
-    const char *alert, *expression, *lasts, *severity; /* NULL: no rule */
-} advices[] = {
+    /* the Prometheus alerting rule; all NULL if there is none */
+    const char *alert, *expression, *duration, *severity;
+} node_advice[] = {
     {"ready", "0 for 5 minutes", "The node does not serve.", "/health/ready gives the reason.",
      "SluiceNodeNotReady", "sluice_ready == 0", "5m", "critical"},
     {"controller_leader", "0 on all nodes for 1 minute",
@@ -84,8 +87,8 @@ static const struct advice {
      "Check the program that takes the log.", NULL, NULL, NULL, NULL},
 };
 
-/* The same of sluice-worker, whose metrics are in none of the node's tables. */
-static const struct advice of_workers[] = {
+/* Alerting rules for sluice-worker, whose metrics are not in the node's table. */
+static const struct metric_advice worker_advice[] = {
     {NULL, NULL, "A worker does not reach the cluster, so it does no jobs.",
      "Its log gives the reason.", "SluiceWorkerCutOff", "sluice_worker_connected == 0", "5m",
      "warning"},
@@ -98,18 +101,19 @@ static const struct advice of_workers[] = {
      "critical"},
 };
 
-static const struct advice *advice_of(const char *name, size_t n)
+static const struct metric_advice *advice_of(const char *name, size_t n)
 {
-    for (size_t i = 0; i < ARRAY_LEN(advices); i++) {
-        if (strlen(advices[i].metric) == n && memcmp(advices[i].metric, name, n) == 0) {
-            return &advices[i];
+    for (size_t i = 0; i < ARRAY_LEN(node_advice); i++) {
+        if (strlen(node_advice[i].metric) == n && memcmp(node_advice[i].metric, name, n) == 0) {
+            return &node_advice[i];
         }
     }
     return NULL;
 }
 
-/* The text of a node that has and leads everything, so that every metric is in it, with every label. */
-static char *full_text(void)
+/* Returns the metrics of a fictitious node that has and leads everything, so that every metric and
+ * label appears. */
+static char *all_metrics_text(void)
 {
     struct node_metrics *m = xcalloc(1, sizeof *m);
     m->has_kinesis = m->has_certificate = m->controller_leader = true;
@@ -137,7 +141,8 @@ static char *full_text(void)
     return text;
 }
 
-/* Of a sample: "kind" of name{kind="put"} 1; bounds of histograms are none. */
+/* Prints the label names of a sample, such as `kind` for name{kind="put"} 1. A histogram's "le" is
+ * omitted. */
 static void print_labels(const char *sample)
 {
     const char *p = sample + strcspn(sample, "{ ");
@@ -152,7 +157,7 @@ static void print_labels(const char *sample)
 
 void metrics_manual(void)
 {
-    char *text = full_text();
+    char *text = all_metrics_text();
     unsigned found = 0;
     puts("| metric | type | unit | labels | meaning | when to act |\n|---|---|---|---|---|---|");
     for (const char *line = strstr(text, "# HELP "); line != NULL;
@@ -169,7 +174,7 @@ void metrics_manual(void)
         print_labels(sample);
         printf(" | %.*s | ", n_help, help);
         bool ours = strncmp(name, "sluice_", 7) == 0;
-        const struct advice *a = ours ? advice_of(name + 7, (size_t)n - 7) : NULL;
+        const struct metric_advice *a = ours ? advice_of(name + 7, (size_t)n - 7) : NULL;
         if (a != NULL) {
             printf("**%s**: %s %s ", a->when, a->problem, a->remedy);
             found++;
@@ -177,17 +182,18 @@ void metrics_manual(void)
         puts("|");
     }
     free(text);
-    sluice_assert(found == ARRAY_LEN(advices)); /* each is for a metric that exists */
+    /* every advice must refer to an existing metric */
+    sluice_assert(found == ARRAY_LEN(node_advice));
 }
 
-static void print_rules(const struct advice *v, size_t n)
+static void print_rules(const struct metric_advice *v, size_t n)
 {
-    for (const struct advice *a = v; a < v + n; a++) {
+    for (const struct metric_advice *a = v; a < v + n; a++) {
         if (a->alert != NULL) {
             printf("      - alert: %s\n        expr: %s\n        for: %s\n        labels: "
                    "{severity: %s}\n        annotations:\n"
                    "          summary: \"%s\"\n          description: \"%s\"\n",
-                   a->alert, a->expression, a->lasts, a->severity, a->problem, a->remedy);
+                   a->alert, a->expression, a->duration, a->severity, a->problem, a->remedy);
         }
     }
 }
@@ -195,7 +201,7 @@ static void print_rules(const struct advice *v, size_t n)
 void metrics_manual_alerts(void)
 {
     puts("```yaml\ngroups:\n  - name: sluice\n    rules:");
-    print_rules(advices, ARRAY_LEN(advices));
-    print_rules(of_workers, ARRAY_LEN(of_workers));
+    print_rules(node_advice, ARRAY_LEN(node_advice));
+    print_rules(worker_advice, ARRAY_LEN(worker_advice));
     puts("```");
 }

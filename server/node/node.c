@@ -586,7 +586,7 @@ static void usage_told(void *arg)
 {
     struct node *n = arg;
     if (n->phase == NODE_PHASE_STOPPING) {
-        controller_chronicle_last(n->controller, chronicle_told, n);
+        controller_history_flush(n->controller, chronicle_told, n);
     }
 }
 

@@ -1,4 +1,4 @@
-/* node_admin.c: opens the admin port (admin.h), and decides who may read the metrics there. */
+/* node_admin.c: opens the admin port (admin.h) and authorizes access to its metrics. */
 #include <stdio.h>
 #include <string.h>
 
@@ -6,9 +6,9 @@
 #include "proto/util/err.h"
 #include "server/node/node_impl.h"
 
-static bool admin_ready(void *arg, char why[ERR_MAX])
+static bool admin_ready(void *arg, char err[ERR_MAX])
 {
-    return node_ready(arg, why);
+    return node_ready(arg, err);
 }
 
 static void admin_gather(void *arg, void (*done)(void *darg, const struct node_metrics *sum),
@@ -22,12 +22,12 @@ static bool may_read_metrics(void *arg, const struct admin_login *login, const c
     struct node *n = arg;
     bool local = strncmp(peer, "127.", 4) == 0 || strncmp(peer, "[::1]", 5) == 0;
     if (!settings_auth(&n->shared.settings) || (local && !login->foreign_page)) {
-        return true; /* programs that gather metrics run beside the node */
+        return true; /* metrics collectors usually run on the node's own machine */
     }
     const struct access *access = n->shared.lanes[0]->access;
     struct caller caller = {.secure = tls};
     const char *secret = NULL;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     int code = access != NULL && login->access_key != NULL
                    ? access_by_key(access, login->access_key, login->access_key_n, &caller, &secret)
                    : SLUICE_E_UNAUTHENTICATED;
@@ -40,7 +40,7 @@ static bool may_read_metrics(void *arg, const struct admin_login *login, const c
                                                 .secret_n = login->secret_n};
         code = sign_in_limit_verify(&n->sign_in_limit, &attempt, env_now_ms(n->shared.env));
     }
-    if (code != SLUICE_E_OK) { /* he has not proved to be the one whose access key he names */
+    if (code != SLUICE_E_OK) { /* the caller has not proved to own the access key that it named */
         caller = (struct caller){.secure = tls};
         access_key_named(access, login->access_key,
                          login->access_key != NULL ? login->access_key_n : 0, caller.access_key);
@@ -53,7 +53,7 @@ static bool may_read_metrics(void *arg, const struct admin_login *login, const c
                                                        .action = action,
                                                        .resource = "*",
                                                        .now_ms = env_wall_ms(n->shared.env)},
-                             NULL, why);
+                             NULL, err);
     }
     if (code != SLUICE_E_OK && login->access_key != NULL && n->shared.audit != NULL) {
         const struct audit_event e = {.action = action,
@@ -80,11 +80,8 @@ int node_admin_open(struct node *n, char err[256])
                               .gather = admin_gather,
                               .may_read = may_read_metrics};
     o.tls = n->admin_tls;
-    o.tls_only =
-        n->admin_tls != NULL &&
-        !settings_loopback(
-            n->shared.settings
-                .admin); /* who watches over the node's health need not know its authority */
+    /* on loopback, plaintext is allowed so that health checks need no CA certificate */
+    o.tls_only = n->admin_tls != NULL && !settings_loopback(n->shared.settings.admin);
     node_split_address(n->shared.settings.admin, host, &o.port);
     struct lane *zero = n->shared.lanes[0];
     o.origins = (struct origin_guard){.enabled = !settings_auth(&n->shared.settings),

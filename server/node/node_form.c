@@ -138,7 +138,7 @@ static struct access *newest_access(void *arg) { return node_access(arg); }
 static bool disk_full(void *arg) { return node_disk_full(arg); }
 static uint64_t flush_ms(void *arg) { return node_flush_ms(arg); }
 static void usage(void *arg, usage_counted done, void *done_arg) { node_usage_gather(arg, done, done_arg); }
-static void chronicle(void *arg, chronicle_measured done, void *done_arg) { node_chronicle_gather(arg, done, done_arg); }
+static void chronicle(void *arg, chronicle_measured done, void *done_arg) { node_history_gather(arg, done, done_arg); }
 
 static void open_controller(struct node *n)
 {
@@ -236,7 +236,7 @@ void node_lane_opened(struct node *n)
     if (++n->lanes_opened < n->shared.n_lanes || !check_lanes(n)) {
         return;
     }
-    node_tell_losses(n);
+    node_report_losses(n);
     if (n->formed.lost && n->shared.lanes[0]->recovered->given_up) {
         n->formed.lost = false;
         if (formation_keep(n->formation) != 0) {
@@ -244,7 +244,7 @@ void node_lane_opened(struct node *n)
             return;
         }
     }
-    struct lane_found found = {0};
+    struct lane_recovery found = {0};
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         found.n_routes += n->shared.lanes[i]->recovered->n_groups;
         found.n_notes += n->shared.lanes[i]->recovered->n_notes;

@@ -12,7 +12,7 @@
 #include "server/control/peer_client.h"
 #include "server/keys/keys.h"
 #include "server/lane/lane.h"
-#include "server/node/lane_life.h"
+#include "server/node/lane_lifecycle.h"
 #include "server/log.h"
 #include "server/node/admin.h"
 #include "server/node/metrics.h"
@@ -101,7 +101,7 @@ void node_peers_keep(struct node *n); /* on lane 0, now and then: writes what ha
 
 /* ---- node_loss.c: acknowledged records that a journal lacks at its end ---- */
 /* All lanes are open: says what is missing, or was given up now. */
-void node_tell_losses(struct node *n);
+void node_report_losses(struct node *n);
 /* True, and why, if this node waits for others that have them. */
 bool node_misses_records(const struct node *n, char why[ERR_MAX]);
 
@@ -116,7 +116,7 @@ void node_metrics_gather(struct node *n, void (*done)(void *arg, const struct no
 /* ---- node_usage.c ---- */
 /* What all lanes counted for the ledger of usage; done on lane 0. */
 void node_usage_gather(struct node *n, usage_counted done, void *arg);
-/* node_chronicle.c */
-void node_chronicle_gather(struct node *n, chronicle_measured done, void *arg);
+/* node_history.c */
+void node_history_gather(struct node *n, chronicle_measured done, void *arg);
 
 #endif

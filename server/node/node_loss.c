@@ -1,14 +1,16 @@
-/* node_loss.c: what a node says of acknowledged records that are missing at the end of a journal (recovered.missing_to), and of those that its operator gives up.
+/* node_loss.c: reports acknowledged records that are missing at the end of a journal
+ * (recovered.missing_to), and losses that the operator has accepted.
  *
- * Its replicas on that lane do not vote and join anew, which needs a majority without them. If there is none, because another node is away or hurt too, they wait: for the nodes that
- * have the records, or for somebody who decides to go on without. */
+ * The node's replicas on that lane stop voting and rejoin, which needs a majority without them. If
+ * there is none, because another node is also down or damaged, they wait until the nodes that have
+ * the records return or the operator accepts the loss. */
 #include <stdio.h>
 #include <string.h>
 
 #include "proto/util/err.h"
 #include "server/node/node_impl.h"
 
-/* The offset from which on records of the shard may be missing. */
+/* Returns the offset from which records of the shard may be missing. */
 static uint64_t known_end(const struct recovered_group *g)
 {
     uint64_t end = g->trim;
@@ -18,54 +20,69 @@ static uint64_t known_end(const struct recovered_group *g)
             break;
         }
     }
-    return g->n_batches > 0 ? max_u64(end, g->batches[g->n_batches - 1].a + g->batches[g->n_batches - 1].b) : end;
+    return g->n_batches > 0
+               ? max_u64(end, g->batches[g->n_batches - 1].a + g->batches[g->n_batches - 1].b)
+               : end;
 }
 
-static void tell_shards(struct node *n, const struct lane *l)
+static void log_affected_shards(struct node *n, const struct lane *l)
 {
     for (size_t i = 0; i < l->recovered->n_groups; i++) {
         const struct recovered_group *g = &l->recovered->groups[i];
-        if (g->group != CONTROLLER_GROUP && g->group != 0 && !g->removed && (g->lost || l->recovered->given_up)) {
-            log_warn(&n->shared.log, l->recovered->given_up ? "records were given up" : "records may be missing", "lane=%u group=%llu from_offset=%llu", l->number, (unsigned long long)g->group,
+        if (g->group != CONTROLLER_GROUP && g->group != 0 && !g->removed &&
+            (g->lost || l->recovered->given_up)) {
+            log_warn(&n->shared.log,
+                     l->recovered->given_up ? "records were given up" : "records may be missing",
+                     "lane=%u group=%llu from_offset=%llu", l->number, (unsigned long long)g->group,
                      (unsigned long long)known_end(g));
         }
     }
 }
 
-static void given_up(struct node *n, const struct lane *l)
+static void log_accepted_loss(struct node *n, const struct lane *l)
 {
     char lane[32], detail[128];
     unsigned long long from = l->recovered->missing_from, to = l->recovered->missing_to;
     snprintf(lane, sizeof lane, "lane-%u", l->number);
     snprintf(detail, sizeof detail, "journal positions %llu to %llu", from, to);
-    log_warn(&n->shared.log, "acknowledged records were given up by the setting accept-loss", "lane=%u from=%llu to=%llu", l->number, from, to);
-    audit_write(n->shared.audit, &(struct audit_event){.action = "sluice:AcceptLoss", .resource = lane, .detail = detail, .outcome = AUDIT_DONE, .reason = "setting accept-loss"}, NULL, NULL);
+    log_warn(&n->shared.log, "acknowledged records were given up by the setting accept-loss",
+             "lane=%u from=%llu to=%llu", l->number, from, to);
+    audit_write(n->shared.audit,
+                &(struct audit_event){.action = "sluice:AcceptLoss",
+                                      .resource = lane,
+                                      .detail = detail,
+                                      .outcome = AUDIT_DONE,
+                                      .reason = "setting accept-loss"},
+                NULL, NULL);
 }
 
-void node_tell_losses(struct node *n)
+void node_report_losses(struct node *n)
 {
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         const struct lane *l = n->shared.lanes[i];
         const struct recovered *r = l->recovered;
         if (r->given_up) {
-            given_up(n, l);
-            tell_shards(n, l);
+            log_accepted_loss(n, l);
+            log_affected_shards(n, l);
         } else if (r->missing_to != 0) {
             log_error(&n->shared.log, "acknowledged records are missing at the end of a journal",
-                      "lane=%u from=%llu to=%llu todo=\"start the nodes that have the other copies: then the replicas of this lane join anew by themselves. If those copies are gone for good, start this "
+                      "lane=%u from=%llu to=%llu todo=\"start the nodes that have the other "
+                      "copies: then the replicas of this lane join anew by themselves. If those "
+                      "copies are gone for good, start this "
                       "node with --accept-loss %u:%llu: it goes on without the missing records\"",
-                      i, (unsigned long long)r->missing_from, (unsigned long long)r->missing_to, i, (unsigned long long)r->missing_to);
-            tell_shards(n, l);
+                      i, (unsigned long long)r->missing_from, (unsigned long long)r->missing_to, i,
+                      (unsigned long long)r->missing_to);
+            log_affected_shards(n, l);
         }
     }
 }
 
-bool node_misses_records(const struct node *n, char why[ERR_MAX])
+bool node_misses_records(const struct node *n, char err[ERR_MAX])
 {
     for (unsigned i = 0; i < n->shared.n_lanes && n->lanes_opened == n->shared.n_lanes; i++) {
         const struct recovered *r = n->shared.lanes[i]->recovered;
         if (r->missing_to != 0 && !r->given_up) {
-            err_set(why,
+            err_set(err,
                     "acknowledged records are missing at the end of lane %u's journal: start the "
                     "nodes that have them, or go on without them by --accept-loss %u:%llu",
                     i, i, (unsigned long long)r->missing_to);

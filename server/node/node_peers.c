@@ -1,19 +1,24 @@
-/* node_peers.c: DATA/peers, where this node last reached each of the others. After others have moved, and then this node, no other node knows where it is, and its own list may name none of their
- * present addresses: then this file is what leads it back.
+/* node_peers.c: the file DATA/peers, with the address at which this node last reached each other
+ * node. If the other nodes change their addresses and then this one does too, they cannot find it
+ * and its configured list may be entirely outdated. The file then lets it reconnect.
  *
- * The text is that of the setting `cluster`. It is a hint, which is tried after the list: the file may be missing, outdated or damaged, and is not synced. */
+ * The format is that of the setting `cluster`. The file is only a hint, tried after the configured
+ * list: it may be missing, outdated or damaged, and it is not synced. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "server/node/node_impl.h"
 
-static void path(const struct node *n, const char *suffix, char out[1200]) { snprintf(out, 1200, "%s/peers%s", n->shared.settings.data, suffix); }
+static void peers_path(const struct node *n, const char *suffix, char out[1200])
+{
+    snprintf(out, 1200, "%s/peers%s", n->shared.settings.data, suffix);
+}
 
 void node_peers_load(struct node *n)
 {
     char name[1200];
-    path(n, "", name);
+    peers_path(n, "", name);
     struct env_file *file;
     if (env_file_open(n->shared.env, name, ENV_OPEN_READ, &file) != 0) {
         return;
@@ -27,18 +32,19 @@ void node_peers_load(struct node *n)
     snprintf(n->peers_text, sizeof n->peers_text, "%s", text);
 }
 
-static int save(const struct node *n)
+static int save_peers(const struct node *n)
 {
     char name[1200], new_name[1200];
-    path(n, "", name);
-    path(n, ".new", new_name);
+    peers_path(n, "", name);
+    peers_path(n, ".new", new_name);
     struct env_file *file;
     int rc = env_file_open(n->shared.env, new_name, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file);
     if (rc != 0) {
         return rc;
     }
     rc = env_file_truncate(n->shared.env, file, 0);
-    rc = rc == 0 ? env_file_pwrite(n->shared.env, file, n->peers_text, strlen(n->peers_text), 0) : rc;
+    rc = rc == 0 ? env_file_pwrite(n->shared.env, file, n->peers_text, strlen(n->peers_text), 0)
+                 : rc;
     env_file_close(n->shared.env, file);
     return rc == 0 ? env_rename(n->shared.env, new_name, name) : rc;
 }
@@ -50,17 +56,20 @@ void node_peers_keep(struct node *n)
     for (unsigned i = 0; n->map != NULL && i < n->map->n_nodes; i++) {
         const struct map_node *m = &n->map->nodes[i];
         struct address at;
-        if (m->state != NODE_REMOVED && links_reached(groups_links(n->shared.lanes[0]->groups), m->id, &at)) {
+        if (m->state != NODE_REMOVED &&
+            links_reached(groups_links(n->shared.lanes[0]->groups), m->id, &at)) {
             const char *form = strchr(at.host, ':') != NULL ? "%s%u=[%s]:%u" : "%s%u=%s:%u";
-            len += (size_t)snprintf(text + len, sizeof text - len, form, len > 0 ? "," : "", m->id, at.host, at.port);
+            len += (size_t)snprintf(text + len, sizeof text - len, form, len > 0 ? "," : "", m->id,
+                                    at.host, at.port);
         }
     }
     if (len == 0 || strcmp(text, n->peers_text) == 0) {
         return;
     }
     memcpy(n->peers_text, text, sizeof text);
-    int rc = save(n);
+    int rc = save_peers(n);
     if (rc != 0) {
-        log_warn(&n->shared.log, "cannot note where the other nodes are", "file=\"%s/peers\" reason=\"%s\"", n->shared.settings.data, strerror(-rc));
+        log_warn(&n->shared.log, "cannot note where the other nodes are",
+                 "file=\"%s/peers\" reason=\"%s\"", n->shared.settings.data, strerror(-rc));
     }
 }

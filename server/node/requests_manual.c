@@ -1,4 +1,5 @@
-/* requests_manual.c: what the JSON API takes and answers, by what protobuf-c knows of the messages. */
+/* requests_manual.c: generates the manual's table of JSON API requests and replies from
+ * protobuf-c's descriptors. */
 #include <stdio.h>
 #include <string.h>
 
@@ -63,7 +64,7 @@ static const struct {
     {FRAME_STATEMENT, "Answer a question in SQL"},
 };
 
-static const char *purpose(uint8_t kind)
+static const char *purpose_of(uint8_t kind)
 {
     for (size_t i = 0; i < ARRAY_LEN(purposes); i++) {
         if (purposes[i].kind == kind) {
@@ -73,13 +74,13 @@ static const char *purpose(uint8_t kind)
     return "";
 }
 
-/* Those that were named, each once, in that order. */
-struct messages {
+/* The message types referenced so far, without duplicates, in order of first use. */
+struct message_type_list {
     const ProtobufCMessageDescriptor *v[MESSAGES_MAX];
     unsigned n;
 };
 
-static void name_message(struct messages *all, const ProtobufCMessageDescriptor *d)
+static void add_message_type(struct message_type_list *all, const ProtobufCMessageDescriptor *d)
 {
     unsigned i = 0;
     while (i < all->n && all->v[i] != d) {
@@ -92,13 +93,13 @@ static void name_message(struct messages *all, const ProtobufCMessageDescriptor 
 }
 
 /* The settings of jobs and connections are listed with their options, on a page of their own. */
-static void name_job_messages(struct messages *all)
+static void name_job_messages(struct message_type_list *all)
 {
     const Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
-    name_message(all, &sluice__connection__descriptor);
+    add_message_type(all, &sluice__connection__descriptor);
     for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
         const char *field = job_descriptor_find(kind)->noun;
-        name_message(all, job_field_find(&job.base, field).descriptor->descriptor);
+        add_message_type(all, job_field_find(&job.base, field).descriptor->descriptor);
     }
 }
 
@@ -109,7 +110,7 @@ static void print_enum(const ProtobufCEnumDescriptor *e)
     }
 }
 
-static void print_type(struct messages *all, const ProtobufCFieldDescriptor *f)
+static void print_type(struct message_type_list *all, const ProtobufCFieldDescriptor *f)
 {
     switch (f->type) {
     case PROTOBUF_C_TYPE_BOOL:
@@ -126,7 +127,7 @@ static void print_type(struct messages *all, const ProtobufCFieldDescriptor *f)
         break;
     case PROTOBUF_C_TYPE_MESSAGE: {
         const ProtobufCMessageDescriptor *d = f->descriptor;
-        name_message(all, d);
+        add_message_type(all, d);
         printf("%s", d->short_name);
         break;
     }
@@ -135,7 +136,7 @@ static void print_type(struct messages *all, const ProtobufCFieldDescriptor *f)
     }
 }
 
-static void print_fields(struct messages *all, const ProtobufCMessageDescriptor *d)
+static void print_fields(struct message_type_list *all, const ProtobufCMessageDescriptor *d)
 {
     for (unsigned i = 0; i < d->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &d->fields[i];
@@ -146,7 +147,7 @@ static void print_fields(struct messages *all, const ProtobufCMessageDescriptor 
 }
 
 /* Prints the messages from index `first` on, including those that their fields name. */
-static void print_messages(struct messages *all, unsigned first)
+static void print_messages(struct message_type_list *all, unsigned first)
 {
     puts("| message | members |\n|---|---|");
     for (unsigned i = first; i < all->n; i++) {
@@ -158,14 +159,14 @@ static void print_messages(struct messages *all, unsigned first)
 
 void requests_manual_jobs(void)
 {
-    struct messages all = {.n = 0};
+    struct message_type_list all = {.n = 0};
     name_job_messages(&all);
     print_messages(&all, 0);
 }
 
 void requests_manual(void)
 {
-    struct messages all = {.n = 0};
+    struct message_type_list all = {.n = 0};
     name_job_messages(&all);
     unsigned skipped = all.n;
     puts("| request | what it does | message | answer |\n|---|---|---|---|");
@@ -174,7 +175,7 @@ void requests_manual(void)
             continue;
         }
         const struct request_info *i = request_info((uint8_t)kind);
-        printf("| `%s` | %s | ", i->label, purpose((uint8_t)kind));
+        printf("| `%s` | %s | ", i->label, purpose_of((uint8_t)kind));
         print_fields(&all, i->message);
         printf(" | ");
         print_fields(&all, i->reply);

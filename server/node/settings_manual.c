@@ -1,4 +1,4 @@
-/* settings_manual.c: the table of settings in the manual. */
+/* settings_manual.c: generates the manual's table of settings. */
 #include <stdio.h>
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "server/node/manual.h"
 #include "server/settings_impl.h"
 
-/* What a number counts, as the setting's name ends. */
+/* Returns the unit of a numeric setting, derived from the suffix of its name. */
 static const char *unit_of(const char *name)
 {
     static const char *const units[][2] = {
@@ -27,7 +27,8 @@ static const char *unit_of(const char *name)
     return "";
 }
 
-/* As it may be written in the configuration: sizes in the largest unit that leaves no rest. */
+/* Formats a value as it can be written in the configuration. Sizes use the largest unit that
+ * divides them exactly. */
 static const char *value_text(const struct setting *t, uint64_t v, char text[32])
 {
     static const char *const units[] = {"", "KiB", "MiB", "GiB", "TiB"};

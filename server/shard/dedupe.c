@@ -180,7 +180,7 @@ enum dedupe_verdict dedupe_decide(const struct dedupe *d, const struct dedupe_ke
 {
     const struct fence *fence = fences_find(&d->fences, k->id);
     if (fence != NULL) {
-        enum dedupe_verdict v = judge_fenced(fence->now.epoch, fence->last, k);
+        enum dedupe_verdict v = judge_fenced(fence->current.epoch, fence->last, k);
         if (v == DEDUPE_DUPLICATE && (k->sequence != fence->last || fence->count == 0)) {
             return DEDUPE_OLD;
         }
@@ -205,7 +205,7 @@ enum dedupe_verdict dedupe_decide(const struct dedupe *d, const struct dedupe_ke
 /* Whether it goes on from the last one only the leader knew. */
 static bool record_fenced(struct fence *f, const struct dedupe_key *k, const struct dedupe_numbers *numbers)
 {
-    bool consistent = k->epoch == f->now.epoch && k->sequence > f->last;
+    bool consistent = k->epoch == f->current.epoch && k->sequence > f->last;
     f->last = k->sequence;
     f->offset = numbers->offset;
     f->time_ms = numbers->time_ms;
@@ -260,7 +260,7 @@ int dedupe_find(const struct dedupe *d, const uint8_t id[DEDUPE_ID], uint32_t *e
 {
     const struct fence *fence = fences_find(&d->fences, id);
     if (fence != NULL) {
-        *epoch = fence->now.epoch;
+        *epoch = fence->current.epoch;
         *last = fence->last;
         return 1;
     }
@@ -391,7 +391,7 @@ void dedupe_in_flight_add(struct dedupe_in_flight *f, const struct dedupe *d, st
 {
     struct dedupe_pending **slot = newest_slot(f, p->key.id);
     const struct fence *fence = fences_find(&d->fences, p->key.id);
-    p->run = *slot != NULL ? (*slot)->run : fence != NULL ? fence->now.run : 0;
+    p->run = *slot != NULL ? (*slot)->run : fence != NULL ? fence->current.run : 0;
     p->fence = false;
     link_newest(slot, p);
 }
@@ -416,8 +416,8 @@ bool dedupe_in_flight_fence(struct dedupe_in_flight *f, const struct dedupe *d, 
         epoch = (*slot)->key.epoch;
         last = (*slot)->key.sequence;
     } else if (fence != NULL) {
-        run = fence->now.run;
-        epoch = fence->now.epoch;
+        run = fence->current.run;
+        epoch = fence->current.epoch;
         last = fence->last;
     }
     if (!fence_may_follow(run, epoch, e)) {

@@ -53,11 +53,11 @@ void fence_id(const struct fence_source *source, uint8_t id[FENCE_ID])
 {
     uint8_t bytes[FENCE_SOURCE_SIZE];
     fence_source_encode(source, bytes);
-    md5(bytes, sizeof bytes, id); /* the ids in it are random: nobody can choose two that meet */
+    md5(bytes, sizeof bytes, id); /* the inputs are random ids, so nobody can choose a collision */
 }
 
-/* Where it is, or would be. */
-static uint32_t place(const struct fences *t, const uint8_t id[FENCE_ID])
+/* Returns the index at which the id is in the sorted table, or would be inserted. */
+static uint32_t lower_bound(const struct fences *t, const uint8_t id[FENCE_ID])
 {
     uint32_t low = 0;
     uint32_t high = t->n;
@@ -74,7 +74,7 @@ static uint32_t place(const struct fences *t, const uint8_t id[FENCE_ID])
 
 struct fence *fences_search(const struct fences *t, const uint8_t id[FENCE_ID])
 {
-    uint32_t at = place(t, id);
+    uint32_t at = lower_bound(t, id);
     return at < t->n && memcmp(t->v[at]->id, id, FENCE_ID) == 0 ? t->v[at] : NULL;
 }
 
@@ -83,17 +83,18 @@ bool fence_may_follow(uint64_t run, uint32_t epoch, const struct fence_epoch *ne
     return next->epoch == epoch ? next->run == run : next->epoch > epoch && next->run >= run;
 }
 
-static struct fence *add(struct fences *t, const struct fence_epoch *e, const uint8_t id[FENCE_ID])
+static struct fence *insert_fence(struct fences *t, const struct fence_epoch *e,
+                                  const uint8_t id[FENCE_ID])
 {
     if (t->n == t->cap) {
         t->cap = 2 * t->cap + 8;
         t->v = xrealloc(t->v, t->cap * sizeof(struct fence *));
     }
-    uint32_t at = place(t, id);
+    uint32_t at = lower_bound(t, id);
     memmove(&t->v[at + 1], &t->v[at], (t->n - at) * sizeof(struct fence *));
     struct fence *f = xcalloc(1, sizeof *f);
     memcpy(f->id, id, FENCE_ID);
-    f->now = *e;
+    f->current = *e;
     t->v[at] = f;
     t->n++;
     return f;
@@ -105,33 +106,33 @@ void fences_begin(struct fences *t, const struct fence_epoch *e)
     fence_id(&e->source, id);
     struct fence *f = fences_find(t, id);
     if (f == NULL) {
-        add(t, e, id);
+        insert_fence(t, e, id);
         return;
     }
-    if (!fence_may_follow(f->now.run, f->now.epoch, e) || e->epoch == f->now.epoch) {
+    if (!fence_may_follow(f->current.run, f->current.epoch, e) || e->epoch == f->current.epoch) {
         return;
     }
-    if (e->run != f->now.run) {
+    if (e->run != f->current.run) {
         f->last = 0;
     }
-    f->now = *e;
+    f->current = *e;
     f->offset = f->time_ms = f->count = 0;
 }
 
-static bool fits(const struct fence_source *s, const struct fence_source *gone)
+static bool source_matches(const struct fence_source *s, const struct fence_source *pattern)
 {
     static const uint8_t any[16];
-    return (memcmp(gone->application, any, 16) == 0 ||
-            memcmp(gone->application, s->application, 16) == 0) &&
-           (memcmp(gone->stream, any, 16) == 0 || memcmp(gone->stream, s->stream, 16) == 0) &&
-           (gone->shard == FENCE_ANY_SHARD || gone->shard == s->shard);
+    return (memcmp(pattern->application, any, 16) == 0 ||
+            memcmp(pattern->application, s->application, 16) == 0) &&
+           (memcmp(pattern->stream, any, 16) == 0 || memcmp(pattern->stream, s->stream, 16) == 0) &&
+           (pattern->shard == FENCE_ANY_SHARD || pattern->shard == s->shard);
 }
 
-void fences_forget(struct fences *t, const struct fence_source *gone)
+void fences_forget(struct fences *t, const struct fence_source *pattern)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < t->n; i++) {
-        if (fits(&t->v[i]->now.source, gone)) {
+        if (source_matches(&t->v[i]->current.source, pattern)) {
             free(t->v[i]);
         } else {
             t->v[kept++] = t->v[i];
@@ -149,7 +150,7 @@ void fences_encode(const struct fences *t, uint8_t *out)
 {
     for (uint32_t i = 0; i < t->n; i++, out += PRODUCER_SIZE) {
         const struct fence *f = t->v[i];
-        fence_epoch_encode(&f->now, out);
+        fence_epoch_encode(&f->current, out);
         put_u64(out + FENCE_EPOCH_SIZE, f->last);
         put_u64(out + FENCE_EPOCH_SIZE + 8, f->offset);
         put_u64(out + FENCE_EPOCH_SIZE + 16, f->time_ms);
@@ -169,7 +170,7 @@ bool fences_decode(struct fences *t, const uint8_t *data, size_t n)
         if (t->n > 0 && memcmp(t->v[t->n - 1]->id, id, FENCE_ID) >= 0) {
             return false;
         }
-        struct fence *f = add(t, &e, id);
+        struct fence *f = insert_fence(t, &e, id);
         f->last = get_u64(data + FENCE_EPOCH_SIZE);
         f->offset = get_u64(data + FENCE_EPOCH_SIZE + 8);
         f->time_ms = get_u64(data + FENCE_EPOCH_SIZE + 16);

@@ -1,15 +1,15 @@
-/* fences.h: fenced producers. What a worker of an application makes of a source shard comes into a
- * target shard from a producer of its own, so that it is there exactly once. Pure; part of the
- * replicated state.
+/* fences.h: fenced producers, which give exactly-once writes. For each source shard, an
+ * application's worker writes its output to a target shard through a dedicated producer. Pure; part
+ * of the replicated state.
  *
- * Such a producer is known by application, source stream and source shard; its id is a hash of them.
- * A FENCE entry begins an epoch. Batches of any other epoch are refused from then on. A batch's
- * sequence says how far the source is read. It rises, but need not rise by one: the batch names the
- * sequence that must be the last one (Put.from). Only the leader can judge that, as the batch itself
- * does not have it.
+ * A fenced producer is identified by application, source stream and source shard; its id is a hash
+ * of the three. A FENCE entry starts an epoch, after which batches of any other epoch are rejected.
+ * A batch's sequence number is the position reached in the source. It increases, but not
+ * necessarily by one, so each put names the sequence that it expects to follow (Put.from). Only the
+ * leader can check that, because the batch itself does not contain it.
  *
- * One batch of a producer is on its way at a time, so the last one is all that a repeated batch is
- * compared with. Producers stay until their application or source is gone (FORGET entries). */
+ * A producer has one batch in flight at a time, so a retry only needs to be compared with the last
+ * batch. Producers remain until their application or source is deleted (FORGET entries). */
 #ifndef SLUICE_FENCES_H
 #define SLUICE_FENCES_H
 
@@ -19,68 +19,73 @@
 
 enum {
     FENCE_ID = 16,
-    FENCES_MAX = 10000, /* of a shard: the leader lets no more in */
+    FENCES_MAX = 10000, /* maximum number of fenced producers per shard, enforced by the leader */
     FENCE_SOURCE_SIZE = 36,
     FENCE_EPOCH_SIZE = FENCE_SOURCE_SIZE + 20
 };
 
 struct fence_source {
-    uint8_t application[16]; /* id of the hidden stream */
+    uint8_t application[16]; /* id of the application's hidden stream */
     uint8_t stream[16];
     uint32_t shard;
 };
-/* What a FENCE entry says. */
+/* The content of a FENCE entry. */
 struct fence_epoch {
     struct fence_source source;
-    uint32_t epoch; /* the lease's counter: rises over all runs */
-    uint64_t run;   /* of the application, from 1 on: a new one begins at sequence 0 */
-    uint64_t
-        map_version; /* of a map that has application and source: an older one proves nothing */
+    uint32_t epoch; /* the lease counter, which keeps increasing across runs */
+    uint64_t run;   /* the application's run, starting at 1; a new run restarts at sequence 0 */
+    /* version of a cluster map that has the application and the source; their absence from an older
+     * map does not mean deletion */
+    uint64_t map_version;
 };
 struct fence {
     uint8_t id[FENCE_ID];
-    struct fence_epoch now;
-    uint64_t last;            /* sequence of the last batch; 0: there is none */
-    uint64_t offset, time_ms; /* of that batch, */
-    uint32_t count;           /* if it came in this epoch; else 0 */
+    struct fence_epoch current;
+    uint64_t last;            /* sequence number of the last batch; 0 if there is none */
+    uint64_t offset, time_ms; /* offset and timestamp of the last batch */
+    /* number of records in the last batch if it belongs to the current epoch; otherwise 0 */
+    uint32_t count;
 };
 
-/* Zeroed: empty. */
+/* The fenced producers of a shard. A zeroed struct is an empty table. */
 struct fences {
-    struct fence **v; /* in order of their ids */
+    struct fence **v; /* the producers, sorted by id */
     uint32_t n, cap;
 };
 
 void fences_deinit(struct fences *t);
 void fence_id(const struct fence_source *source, uint8_t id[FENCE_ID]);
-/* NULL: no such producer. Valid until it is forgotten. */
+/* Returns the producer with this id, or NULL. The pointer is valid until fences_forget() removes
+ * the producer. */
 struct fence *fences_search(const struct fences *t, const uint8_t id[FENCE_ID]);
 static inline struct fence *fences_find(const struct fences *t, const uint8_t id[FENCE_ID])
 {
-    return t->n > 0 ? fences_search(t, id)
-                    : NULL; /* asked for each batch, and most shards have none */
+    /* fast path: this runs for every batch, and most shards have no fenced producers */
+    return t->n > 0 ? fences_search(t, id) : NULL;
 }
-/* May `next` follow what (run, epoch) is now? The same again may, and changes nothing. */
+/* Returns true if `next` may follow the current (run, epoch). Repeating the current one is allowed
+ * and changes nothing. */
 bool fence_may_follow(uint64_t run, uint32_t epoch, const struct fence_epoch *next);
-/* A FENCE entry was applied. One that may not follow changes nothing. */
+/* Applies a FENCE entry. An entry that may not follow the current epoch changes nothing. */
 void fences_begin(struct fences *t, const struct fence_epoch *e);
-/* All producers of that application or of that source are gone: what is zero there fits all, and
- * FENCE_ANY_SHARD any shard. */
+/* Wildcard for fences_forget(), which removes all producers that match its argument. An all-zero
+ * application or stream id matches any, and FENCE_ANY_SHARD matches any shard. */
 #define FENCE_ANY_SHARD UINT32_MAX
 void fences_forget(struct fences *t, const struct fence_source *gone);
 
-/* source = 16 application | 16 stream | u32 shard;
- * epoch = source | u32 epoch | u64 run | u64 map version */
+/* Encodings (sizes in bytes):
+ *   source = 16 application | 16 stream | u32 shard
+ *   epoch  = source | u32 epoch | u64 run | u64 map version */
 void fence_source_encode(const struct fence_source *s, uint8_t out[FENCE_SOURCE_SIZE]);
 void fence_source_decode(struct fence_source *s, const uint8_t *data);
 void fence_epoch_encode(const struct fence_epoch *e, uint8_t out[FENCE_EPOCH_SIZE]);
-/* False: no epoch or run. */
+/* Decodes an epoch. Returns false if its epoch or run is 0. */
 bool fence_epoch_decode(struct fence_epoch *e, const uint8_t *data);
 
-/* Snapshot part: per producer epoch | u64 last | u64 offset | u64 time_ms | u32 count */
+/* Snapshot format, for each producer: epoch | u64 last | u64 offset | u64 time_ms | u32 count */
 size_t fences_encoded_size(const struct fences *t);
 void fences_encode(const struct fences *t, uint8_t *out);
-/* Into an empty table. False: malformed. */
+/* Decodes a snapshot into an empty table. Returns false if it is malformed. */
 bool fences_decode(struct fences *t, const uint8_t *data, size_t n);
 
 #endif

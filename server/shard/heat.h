@@ -1,14 +1,13 @@
-/* heat.h: how much is written where in a shard's range of hash keys, lately. Pure: time comes with
- * each call.
+/* heat.h: estimates the recent write load of a shard, and its distribution over the hash key range.
+ * No I/O; the caller passes the time.
  *
- * Nobody looks at every record. A few are drawn from a batch (proto/batch.h), and each stands for
- * its part of the batch. If batches come quickly, only some are drawn from, and stand for the
- * others. Sums decay with a half-life of HEAT_HALF_LIFE_MS. That finds the key where the load
- * halves within a few percent, and every single key that makes a tenth of it. Refused batches
- * count as well: they are load that wants room. A load that has just begun needs half a minute to
- * show in these sums; that a shard is full is told by the seconds in which it refused something.
+ * The load is sampled: a few records are drawn from a batch (proto/batch.h), each representing its
+ * share of it. At high rates only some batches are sampled. Sums decay with a half-life of
+ * HEAT_HALF_LIFE_MS. This finds the median key within a few percent, and every key with a tenth of
+ * the load. Throttled batches count too, as unmet demand. A new load takes half a minute to show in
+ * the sums, so saturation is detected separately, from the seconds in which batches were throttled.
  *
- * At most 4 KiB for a shard that is written to, nothing for others. Belongs to the shard's lane. */
+ * A shard that is written to uses at most 4 KiB, others nothing. Used only on the shard's lane. */
 #ifndef SLUICE_HEAT_H
 #define SLUICE_HEAT_H
 
@@ -20,59 +19,61 @@
 
 enum {
     HEAT_HALF_LIFE_MS = 20000,
-    HEAT_BUCKETS = 256,   /* of equal width, over the shard's range */
-    HEAT_KEYS = 16,       /* single keys that may be hot */
-    HEAT_KEY_NAME = 40,   /* bytes of a key's name that are kept, for display alone */
-    HEAT_CUTS = 15,       /* borders that heat_cuts() gives */
-    HEAT_WINDOW_MS = 100, /* in which it is seen how quickly batches come, */
-    HEAT_LOOKS = 10,      /* and how many of them are drawn from, about */
-    HEAT_FULL_S = 5,      /* a shard is full that refused batches in so many */
-    HEAT_FULL_OF_S = 8    /* of the last seconds: shorter bursts pass */
+    HEAT_BUCKETS = 256,        /* histogram buckets of equal width over the shard's range */
+    HEAT_KEYS = 16,            /* number of hot key candidates tracked */
+    HEAT_KEY_NAME = 40,        /* bytes of a partition key that are kept, for display only */
+    HEAT_CUTS = 15,            /* maximum number of split points from heat_cuts() */
+    HEAT_WINDOW_MS = 100,      /* window over which the batch rate is measured */
+    HEAT_SAMPLED_BATCHES = 10, /* approximate number of batches sampled per window */
+    /* a shard is full if it throttled in this many of the last HEAT_FULL_WINDOW_S seconds */
+    HEAT_FULL_S = 5,
+    HEAT_FULL_WINDOW_S = 8 /* window of that test, long enough to ignore short bursts */
 };
 
 struct heat;
 
 struct heat_options {
-    struct hash128 first, last; /* the shard's range */
-    struct write_limits limits; /* what the shard takes */
-    uint64_t since_ms; /* somebody would have seen the load since then, though the first of it comes
-                          only now */
-    bool names;        /* names of keys are kept, not only their hash keys */
+    struct hash128 first, last; /* the shard's hash key range */
+    struct write_limits limits; /* the shard's write limits */
+    uint64_t since_ms; /* start of the observation period, which may be before the first write */
+    bool names;        /* keep partition keys as well as their hash keys */
 };
 struct heat *heat_new(const struct heat_options *o);
 void heat_free(struct heat *h);
 
-/* A batch comes. The result is the heat's own, for batch_check_and_draw(); NULL: others stand for
- * this batch. */
-struct batch_draws *heat_look(struct heat *h, uint64_t now_ms);
-/* The batch that came last is load, with what was drawn from it. */
+/* Begins accounting for a batch. Returns a sample buffer, owned by h, to pass to
+ * batch_check_and_draw(), or NULL if this batch is not sampled. */
+struct batch_draws *heat_begin_batch(struct heat *h, uint64_t now_ms);
+/* Adds the batch from the last heat_begin_batch() to the load, with its samples. */
 void heat_add(struct heat *h, const struct batch_header *batch);
-/* A batch that was added did not get in, because of the shard's limits. */
+/* Records that a batch already added was throttled by the shard's limits. */
 void heat_refuse(struct heat *h, const struct batch_header *batch);
 
 struct heat_rates {
-    double bytes_per_s, records_per_s;                 /* taken and refused */
-    double refused_bytes_per_s, refused_records_per_s; /* of them */
-    double load;          /* of what the shard takes, by bytes or records, whichever is more */
-    bool full;            /* now, whatever the average says */
-    double rest;          /* the same of all keys but the hottest one */
-    uint64_t observed_ms; /* a new leader knows nothing of the time before */
+    double bytes_per_s, records_per_s;                 /* offered load, accepted plus throttled */
+    double refused_bytes_per_s, refused_records_per_s; /* throttled part of that load */
+    double load; /* fraction of the shard's limit, by bytes or records, whichever is higher */
+    bool full;   /* the shard is saturated now, whatever the average load is */
+    double rest; /* `load` without the hottest key */
+    uint64_t observed_ms; /* length of the observation; it restarts on a new leader */
 };
 void heat_rates(const struct heat *h, uint64_t now_ms, struct heat_rates *out);
 
-/* Hash keys that cut the load into n + 1 equal parts (n at most HEAT_CUTS), by bytes or records,
- * whichever is nearer to its limit. Each lies above the range's first key, so that it can begin an
- * upper child. Returns how many there are: fewer if a single key holds several parts, none without
- * load or in a range of one key. */
+/* Computes hash keys that divide the load into n + 1 equal parts (n at most HEAT_CUTS), by bytes or
+ * records, whichever is closer to its limit. Each is above the range's first key, so it can start
+ * an upper child shard. Returns their number: fewer than n if one key spans several parts, and 0
+ * without load or for a one-key range. */
 unsigned heat_cuts(const struct heat *h, unsigned n, struct hash128 *out);
 
 struct heat_key {
     struct hash128 hash;
-    char name[HEAT_KEY_NAME + 1]; /* valid UTF-8, cut off at a character; "": not kept */
-    double share;                 /* of the shard's load, 0 to 1 */
+    /* partition key as valid UTF-8, truncated at a character boundary; "" if not kept */
+    char name[HEAT_KEY_NAME + 1];
+    double share; /* fraction of the shard's load, 0 to 1 */
 };
-/* Single keys that make more than `least` of the load, the hottest first. At most HEAT_KEYS. Keys
- * of a tenth are always there, those below a twentieth may be missing. */
-unsigned heat_keys(const struct heat *h, double least, struct heat_key *out);
+/* Stores the keys with more than `min_share` of the load in `out`, hottest first, and returns their
+ * number (at most HEAT_KEYS). Keys with a tenth of the load are always found; those below a
+ * twentieth may be missed. */
+unsigned heat_keys(const struct heat *h, double min_share, struct heat_key *out);
 
 #endif

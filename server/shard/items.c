@@ -1,4 +1,5 @@
-/* items.c: see items.h. The items lie in an array in order of their keys: a few ten thousand at most, read far more often than a new key comes. */
+/* items.c: see items.h. Items are kept in a sorted array: there are at most a few tens of
+ * thousands, and reads far outnumber new keys. */
 #include "server/shard/items.h"
 
 #include <stdlib.h>
@@ -9,15 +10,15 @@
 
 enum { WRITE_HEADER = 16, ITEM_HEADER = 14, ITEMS_HEADER = 12, SEALED = 0x8000 };
 
-struct entry {
+struct item_entry {
     uint64_t version;
     uint32_t key_len, value_len;
     bool sealed;
-    uint8_t bytes[]; /* key, value */
+    uint8_t bytes[]; /* the key, followed by the value */
 };
 
 struct items {
-    struct entry **at;
+    struct item_entry **at;
     size_t n, cap;
     uint64_t bytes, version;
 };
@@ -47,20 +48,20 @@ uint64_t items_bytes(const struct items *it)
     return it->bytes;
 }
 
-static int compare(const void *a, size_t a_len, const void *b, size_t b_len)
+static int compare_keys(const void *a, size_t a_len, const void *b, size_t b_len)
 {
     size_t n = min_u64(a_len, b_len);
-    int order = n > 0 ? memcmp(a, b, n) : 0; /* what is empty may be NULL */
+    int order = n > 0 ? memcmp(a, b, n) : 0; /* an empty key may be a NULL pointer */
     return order != 0 ? order : (a_len > b_len) - (a_len < b_len);
 }
 
-/* The place of the first key that is not below this one. */
-static size_t lower(const struct items *it, const void *key, size_t key_len)
+/* Returns the index of the first key that is not less than `key`. */
+static size_t lower_bound(const struct items *it, const void *key, size_t key_len)
 {
     size_t low = 0, high = it->n;
     while (low < high) {
         size_t mid = low + (high - low) / 2;
-        if (compare(it->at[mid]->bytes, it->at[mid]->key_len, key, key_len) < 0) {
+        if (compare_keys(it->at[mid]->bytes, it->at[mid]->key_len, key, key_len) < 0) {
             low = mid + 1;
         } else {
             high = mid;
@@ -69,15 +70,16 @@ static size_t lower(const struct items *it, const void *key, size_t key_len)
     return low;
 }
 
-static struct entry *find(const struct items *it, const void *key, size_t key_len, size_t *place)
+static struct item_entry *find_entry(const struct items *it, const void *key, size_t key_len,
+                                     size_t *index)
 {
-    size_t i = lower(it, key, key_len);
-    *place = i;
-    bool there = i < it->n && compare(it->at[i]->bytes, it->at[i]->key_len, key, key_len) == 0;
-    return there ? it->at[i] : NULL;
+    size_t i = lower_bound(it, key, key_len);
+    *index = i;
+    bool found = i < it->n && compare_keys(it->at[i]->bytes, it->at[i]->key_len, key, key_len) == 0;
+    return found ? it->at[i] : NULL;
 }
 
-static void show(const struct entry *e, struct item *out)
+static void entry_to_item(const struct item_entry *e, struct item *out)
 {
     *out = (struct item){.key = e->bytes,
                          .key_len = e->key_len,
@@ -89,11 +91,11 @@ static void show(const struct entry *e, struct item *out)
 
 bool items_get(const struct items *it, const void *key, size_t key_len, struct item *out)
 {
-    size_t place;
-    const struct entry *e = find(it, key, key_len, &place);
+    size_t index;
+    const struct item_entry *e = find_entry(it, key, key_len, &index);
     *out = (struct item){.key = key, .key_len = (uint32_t)key_len};
     if (e != NULL) {
-        show(e, out);
+        entry_to_item(e, out);
     }
     return e != NULL;
 }
@@ -101,16 +103,16 @@ bool items_get(const struct items *it, const void *key, size_t key_len, struct i
 bool items_next(const struct items *it, const void *prefix, size_t prefix_len, const void *after,
                 size_t after_len, struct item *out)
 {
-    size_t i = lower(it, prefix, prefix_len);
-    if (after_len > 0 && compare(after, after_len, prefix, prefix_len) >= 0) {
-        bool there = find(it, after, after_len, &i) != NULL;
-        i += there;
+    size_t i = lower_bound(it, prefix, prefix_len);
+    if (after_len > 0 && compare_keys(after, after_len, prefix, prefix_len) >= 0) {
+        bool found = find_entry(it, after, after_len, &i) != NULL;
+        i += found;
     }
     if (i == it->n || it->at[i]->key_len < prefix_len ||
         (prefix_len > 0 && memcmp(it->at[i]->bytes, prefix, prefix_len) != 0)) {
         return false;
     }
-    show(it->at[i], out);
+    entry_to_item(it->at[i], out);
     return true;
 }
 
@@ -119,35 +121,35 @@ bool items_next(const struct items *it, const void *prefix, size_t prefix_len, c
 static int by_key(const void *a, const void *b)
 {
     const struct item_write *x = a, *y = b;
-    return compare(x->key, x->key_len, y->key, y->key_len);
+    return compare_keys(x->key, x->key_len, y->key, y->key_len);
 }
 
-int items_writes_check(struct item_write *w, size_t n, const char **why)
+int items_writes_check(struct item_write *w, size_t n, const char **err)
 {
-    *why = n == 0                 ? "nothing to write"
+    *err = n == 0                 ? "nothing to write"
            : n > ITEMS_WRITES_MAX ? "at most 1000 items can be written at once"
                                   : NULL;
-    for (size_t i = 0; i < n && *why == NULL; i++) {
+    for (size_t i = 0; i < n && *err == NULL; i++) {
         if (w[i].key_len == 0 || w[i].key_len > ITEM_KEY_MAX) {
-            *why = "an item's key has 1 to 2048 bytes";
+            *err = "an item's key has 1 to 2048 bytes";
         } else if (w[i].value_len > ITEM_VALUE_MAX) {
-            *why = "an item's value has at most 400 KiB";
+            *err = "an item's value has at most 400 KiB";
         } else if (w[i].op != ITEM_PUT && w[i].value_len > 0) {
-            *why = "only an item that is put has a value";
+            *err = "only an item that is put has a value";
         }
     }
-    if (*why != NULL) {
+    if (*err != NULL) {
         return SLUICE_E_INVALID;
     }
     qsort(w, n, sizeof *w, by_key);
     for (size_t i = 1; i < n; i++) {
         if (by_key(&w[i - 1], &w[i]) == 0) {
-            *why = "an item can be written only once in a request";
+            *err = "an item can be written only once in a request";
             return SLUICE_E_INVALID;
         }
     }
     if (items_writes_size(w, n) > ITEMS_ENTRY_MAX) {
-        *why = "at most 4 MiB can be written at once";
+        *err = "at most 4 MiB can be written at once";
         return SLUICE_E_INVALID;
     }
     return 0;
@@ -180,18 +182,18 @@ void items_writes_encode(const struct item_write *w, size_t n, uint8_t *out)
     }
 }
 
-struct writes {
+struct item_write_reader {
     const uint8_t *p;
     size_t left;
 };
 
-static struct writes writes_of(const uint8_t *data, size_t len)
+static struct item_write_reader writes_of(const uint8_t *data, size_t len)
 {
-    return (struct writes){data + 4, len - 4};
+    return (struct item_write_reader){data + 4, len - 4};
 }
 
-/* False: the end, or what is left is malformed. */
-static bool next_write(struct writes *s, struct item_write *w)
+/* Decodes the next write. Returns false at the end, or if the rest is malformed. */
+static bool next_write(struct item_write_reader *s, struct item_write *w)
 {
     const uint8_t *p = s->p;
     if (s->left < WRITE_HEADER) {
@@ -222,7 +224,7 @@ bool items_writes_ok(const uint8_t *data, size_t len)
     if (len < 4) {
         return false;
     }
-    struct writes s = writes_of(data, len);
+    struct item_write_reader s = writes_of(data, len);
     while (next_write(&s, &w)) {
         if (last.key_len > 0 && by_key(&last, &w) >= 0) {
             return false;
@@ -233,48 +235,48 @@ bool items_writes_ok(const uint8_t *data, size_t len)
     return s.left == 0 && n > 0 && n == get_u32(data);
 }
 
-static uint64_t cost(const struct entry *e)
+static uint64_t entry_cost(const struct item_entry *e)
 {
     return e != NULL ? ITEM_COST + (uint64_t)e->key_len + e->value_len : 0;
 }
 
-static struct entry *new_entry(const struct item_write *w, uint64_t version)
+static struct item_entry *new_entry(const struct item_write *w, uint64_t version)
 {
-    struct entry *e = xmalloc(sizeof *e + w->key_len + w->value_len);
-    *e = (struct entry){
+    struct item_entry *e = xmalloc(sizeof *e + w->key_len + w->value_len);
+    *e = (struct item_entry){
         .version = version, .key_len = w->key_len, .value_len = w->value_len, .sealed = w->sealed};
     memcpy(e->bytes, w->key, w->key_len);
     memcpy(e->bytes + w->key_len, w->value, w->value_len);
     return e;
 }
 
-static void insert(struct items *it, size_t place, struct entry *e)
+static void insert_entry(struct items *it, size_t index, struct item_entry *e)
 {
     if (it->n == it->cap) {
         it->cap = 2 * it->cap + 16;
-        it->at = xrealloc(it->at, it->cap * sizeof(struct entry *));
+        it->at = xrealloc(it->at, it->cap * sizeof(struct item_entry *));
     }
-    memmove(it->at + place + 1, it->at + place, (it->n - place) * sizeof(struct entry *));
-    it->at[place] = e;
+    memmove(it->at + index + 1, it->at + index, (it->n - index) * sizeof(struct item_entry *));
+    it->at[index] = e;
     it->n++;
-    it->bytes += cost(e);
+    it->bytes += entry_cost(e);
 }
 
-static void change(struct items *it, const struct item_write *w)
+static void apply_write(struct items *it, const struct item_write *w)
 {
-    size_t place;
-    struct entry *old = find(it, w->key, w->key_len, &place);
+    size_t index;
+    struct item_entry *old = find_entry(it, w->key, w->key_len, &index);
     it->version += w->op != ITEM_CHECK;
     if (w->op == ITEM_PUT && old != NULL) {
-        it->at[place] = new_entry(w, it->version);
-        it->bytes += cost(it->at[place]) - cost(old);
+        it->at[index] = new_entry(w, it->version);
+        it->bytes += entry_cost(it->at[index]) - entry_cost(old);
         free(old);
     } else if (w->op == ITEM_PUT) {
-        insert(it, place, new_entry(w, it->version));
+        insert_entry(it, index, new_entry(w, it->version));
     } else if (w->op == ITEM_REMOVE && old != NULL) {
-        it->bytes -= cost(old);
+        it->bytes -= entry_cost(old);
         it->n--;
-        memmove(it->at + place, it->at + place + 1, (it->n - place) * sizeof(struct entry *));
+        memmove(it->at + index, it->at + index + 1, (it->n - index) * sizeof(struct item_entry *));
         free(old);
     }
 }
@@ -282,22 +284,22 @@ static void change(struct items *it, const struct item_write *w)
 enum items_outcome items_apply(struct items *it, const uint8_t *data, size_t len,
                                uint64_t bytes_max)
 {
-    uint64_t more = 0, less = 0;
+    uint64_t added = 0, removed = 0;
     struct item_write w;
-    size_t place;
-    for (struct writes s = writes_of(data, len); next_write(&s, &w);) {
-        const struct entry *old = find(it, w.key, w.key_len, &place);
+    size_t index;
+    for (struct item_write_reader s = writes_of(data, len); next_write(&s, &w);) {
+        const struct item_entry *old = find_entry(it, w.key, w.key_len, &index);
         if (w.expected != ITEM_ANY && w.expected != (old != NULL ? old->version : 0)) {
             return ITEMS_CONFLICT;
         }
-        more += w.op == ITEM_PUT ? ITEM_COST + (uint64_t)w.key_len + w.value_len : 0;
-        less += w.op == ITEM_CHECK ? 0 : cost(old);
+        added += w.op == ITEM_PUT ? ITEM_COST + (uint64_t)w.key_len + w.value_len : 0;
+        removed += w.op == ITEM_CHECK ? 0 : entry_cost(old);
     }
-    if (more > less && it->bytes + more - less > bytes_max) {
+    if (added > removed && it->bytes + added - removed > bytes_max) {
         return ITEMS_FULL;
     }
-    for (struct writes s = writes_of(data, len); next_write(&s, &w);) {
-        change(it, &w);
+    for (struct item_write_reader s = writes_of(data, len); next_write(&s, &w);) {
+        apply_write(it, &w);
     }
     return ITEMS_DONE;
 }
@@ -319,7 +321,7 @@ void items_encode(const struct items *it, uint8_t *out)
     put_u32(out + 8, (uint32_t)it->n);
     out += ITEMS_HEADER;
     for (size_t i = 0; i < it->n; i++) {
-        const struct entry *e = it->at[i];
+        const struct item_entry *e = it->at[i];
         put_u16(out, (uint16_t)(e->key_len | (e->sealed ? SEALED : 0)));
         put_u32(out + 2, e->value_len);
         put_u64(out + 6, e->version);
@@ -328,8 +330,9 @@ void items_encode(const struct items *it, uint8_t *out)
     }
 }
 
-/* Appends the item at `data`; returns its length, or 0: malformed. */
-static size_t take_item(struct items *it, const uint8_t *data, size_t len)
+/* Decodes one snapshot item and appends it to the map. Returns its encoded length, or 0 if it is
+ * malformed. */
+static size_t decode_item(struct items *it, const uint8_t *data, size_t len)
 {
     if (len < ITEM_HEADER) {
         return 0;
@@ -341,12 +344,12 @@ static size_t take_item(struct items *it, const uint8_t *data, size_t len)
     uint64_t version = get_u64(data + 6);
     size_t size = ITEM_HEADER + (size_t)w.key_len + w.value_len;
     w.value = data + ITEM_HEADER + w.key_len;
-    const struct entry *last = it->n > 0 ? it->at[it->n - 1] : NULL;
+    const struct item_entry *last = it->n > 0 ? it->at[it->n - 1] : NULL;
     if (size > len || w.key_len == 0 || version == 0 || version > it->version ||
-        (last != NULL && compare(last->bytes, last->key_len, w.key, w.key_len) >= 0)) {
+        (last != NULL && compare_keys(last->bytes, last->key_len, w.key, w.key_len) >= 0)) {
         return 0;
     }
-    insert(it, it->n, new_entry(&w, version));
+    insert_entry(it, it->n, new_entry(&w, version));
     return size;
 }
 
@@ -359,7 +362,7 @@ struct items *items_decode(const uint8_t *data, size_t len)
     it->version = get_u64(data);
     size_t at = ITEMS_HEADER;
     for (uint32_t i = get_u32(data + 8); i > 0; i--) {
-        size_t size = take_item(it, data + at, len - at);
+        size_t size = decode_item(it, data + at, len - at);
         if (size == 0) {
             items_free(it);
             return NULL;

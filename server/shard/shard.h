@@ -42,7 +42,7 @@ struct heat_rates;
 
 /* Where the lane counts the shard's figures of this minute (shard_usage.c). */
 struct shard_meters {
-    struct chronicle_stat *of_stream, *of_shard; /* of_shard NULL: nobody wants them */
+    struct history_stat *of_stream, *of_shard; /* of_shard NULL: nobody wants them */
     uint64_t map, taken;
     uint32_t minute;
 };

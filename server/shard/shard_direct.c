@@ -1,9 +1,11 @@
-/* shard_direct.c: records that are put to a delivery directly lie in its hidden stream, ">logs", a function's
- * code in ">function:NAME", and what a query groups and joins in ">query:NAME".
+/* shard_direct.c: the hidden streams of jobs. They hold records put directly to a delivery
+ * (">logs"), a function's code (">function:NAME"), and the rows that a query groups and joins
+ * (">query:NAME").
  *
- * No time trims them. The job's workers say again and again what is still needed (DIRECT_TRIM), and what
- * lies before that goes. So nothing needs to be remembered: a new leader is soon told. What waits has a
- * bound beyond which puts are refused: the setting direct-bytes, or CODE_BYTES_MAX. */
+ * They have no time-based retention. The job's workers repeatedly report the first offset still
+ * needed (DIRECT_TRIM), and earlier records are deleted. That offset need not be stored, because a
+ * new leader soon receives it again. Puts are refused above a size limit: the setting direct-bytes,
+ * or CODE_BYTES_MAX. */
 #include <stdio.h>
 #include <string.h>
 
@@ -12,10 +14,12 @@
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
-/* Eight archives of the largest size: what is in use, and what was uploaded since workers trimmed last. */
+/* Space for eight archives of the maximum size: the one in use, and those uploaded since the last
+ * trim. */
 static const uint64_t CODE_BYTES_MAX = 400 << 20;
 
-/* A stream's name never changes, so the map is asked until it knows the stream. */
+/* Determines from the cluster map whether the shard belongs to a job's hidden stream, and returns
+ * true if so. Names never change, so this is repeated only until the map lists the stream. */
 bool shard_direct_look(struct shard *s)
 {
     const struct cluster_map *m = s->lane->map;
@@ -34,41 +38,42 @@ bool shard_direct_look(struct shard *s)
     return s->direct >= DIRECT_PUTS;
 }
 
-/* Of a query: rows of a stream wait for room. What a partition writes while it goes on, to others or to keep what it
- * knows, never does: without that it could not make any. */
-static bool waits_for_room(const struct shard *s, const struct put *put)
+/* Returns true if the size limit applies to this put. In a query's stream, rows from source streams
+ * are limited, but what its own partitions write (forwarded rows and state) is not: they could
+ * otherwise never free any space. */
+static bool is_subject_to_limit(const struct shard *s, const struct put *put)
 {
     const struct fence *f = fences_find(dedupe_fences(s->state.dedupe), put->header.producer_id);
     return s->direct != DIRECT_ROWS ||
-           (f != NULL && memcmp(f->now.source.stream, s->state.identity.stream_id, 16) != 0);
+           (f != NULL && memcmp(f->current.source.stream, s->state.identity.stream_id, 16) != 0);
 }
 
-bool shard_direct_full(struct shard *s, const struct put *put, char why[200])
+bool shard_direct_full(struct shard *s, const struct put *put, char err[200])
 {
     bool code = s->direct == DIRECT_CODE;
-    uint64_t most = code ? CODE_BYTES_MAX : s->lane->node->settings.direct_bytes;
-    if (batch_log_bytes(s->batches) < most || !waits_for_room(s, put)) {
+    uint64_t limit = code ? CODE_BYTES_MAX : s->lane->node->settings.direct_bytes;
+    if (batch_log_bytes(s->batches) < limit || !is_subject_to_limit(s, put)) {
         return false;
     }
     if (code) {
-        snprintf(why, 200,
+        snprintf(err, 200,
                  "%llu MiB of the function's code wait to be deleted, which is the most: its "
                  "workers do that some minutes after a change; does sluice-worker run?",
-                 (unsigned long long)most >> 20);
+                 (unsigned long long)limit >> 20);
         return true;
     }
     if (s->direct == DIRECT_ROWS) {
-        snprintf(why, 200,
+        snprintf(err, 200,
                  "%llu MiB of rows wait for a partition of the query, which is the most (setting "
                  "direct-bytes): 'sluice query describe' says why",
-                 (unsigned long long)most >> 20);
+                 (unsigned long long)limit >> 20);
         return true;
     }
     snprintf(
-        why, 200,
+        err, 200,
         "%llu MiB of this shard wait to be delivered, which is the most (setting direct-bytes): "
         "'sluice delivery describe' says why they are not",
-        (unsigned long long)most >> 20);
+        (unsigned long long)limit >> 20);
     return true;
 }
 
@@ -86,7 +91,7 @@ void shard_direct_trim(struct shard *s, struct request *r)
         return;
     }
     s->direct_done = max_u64(s->direct_done, min_u64(r->u.trim, s->state.next));
-    shard_retention_step(s); /* else with its next turn, in a few seconds */
+    shard_retention_step(s); /* if it cannot run now, the periodic step trims within seconds */
     Sluice__DirectTrimReply reply = SLUICE__DIRECT_TRIM_REPLY__INIT;
     reply.first_offset = s->state.first;
     request_answer(r, FRAME_DIRECT_TRIM_REPLY, &reply);

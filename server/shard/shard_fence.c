@@ -1,7 +1,9 @@
-/* shard_fence.c: fenced producers (fences.h) on their shard: FENCE requests, and who is gone.
+/* shard_fence.c: handles FENCE requests for fenced producers (fences.h), and removes fences whose
+ * source was deleted.
  *
- *   shard_fence    closed? answered by what is applied. Application and source are in the map? In
- *                  flight, a newer epoch? -> proposed -> applied: answered by the state of then */
+ * A closed shard replies from its applied state. Otherwise the leader checks that the application
+ * and source are in the cluster map and that no newer epoch is in flight, proposes a FENCE entry,
+ * and replies once it is applied. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,7 +11,7 @@
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
-static void answer(struct shard *s, struct request *r, uint64_t sequence)
+static void send_fence_reply(struct shard *s, struct request *r, uint64_t sequence)
 {
     uint8_t id[FENCE_ID];
     fence_id(&r->u.fence.epoch.source, id);
@@ -27,19 +29,20 @@ static const struct fence *producer_of(const struct shard *s, const struct reque
     return fences_find(dedupe_fences(s->state.dedupe), id);
 }
 
-/* CLOSE is applied: no replica will ever tell anything else. */
-static void answer_closed(struct shard *s, struct request *r)
+/* Replies to a FENCE request after CLOSE is applied. The state is final, so any replica gives the
+ * same reply. */
+static void reply_for_closed_shard(struct shard *s, struct request *r)
 {
     const struct fence_epoch *e = &r->u.fence.epoch;
     const struct fence *f = producer_of(s, r);
-    if (f != NULL && !fence_may_follow(f->now.run, f->now.epoch, e)) {
+    if (f != NULL && !fence_may_follow(f->current.run, f->current.epoch, e)) {
         request_error(r, SLUICE_E_PRODUCER_FENCED, NULL, 0, 0);
     } else {
-        answer(s, r, f != NULL && f->now.run == e->run ? f->last : 0);
+        send_fence_reply(s, r, f != NULL && f->current.run == e->run ? f->last : 0);
     }
 }
 
-static void fenced(struct group_propose *p, int status)
+static void on_fence_applied(struct group_propose *p, int status)
 {
     struct request *r = container_of(p, struct request, u.fence.propose);
     struct shard *s = r->shard_at;
@@ -52,22 +55,23 @@ static void fenced(struct group_propose *p, int status)
         return;
     }
     if (s->state.closed) {
-        answer_closed(s, r);
+        reply_for_closed_shard(s, r);
         return;
     }
     const struct fence *f = producer_of(s, r);
     if (f == NULL) {
         request_error(r, SLUICE_E_NOT_FOUND, "the application or the source shard is gone", 0, 0);
-    } else if (f->now.epoch != r->u.fence.epoch.epoch) {
+    } else if (f->current.epoch != r->u.fence.epoch.epoch) {
         request_error(r, SLUICE_E_PRODUCER_FENCED, NULL, 0, 0);
     } else {
-        answer(s, r, f->last);
+        send_fence_reply(s, r, f->last);
     }
 }
 
-/* What is gone of that: application, stream or shard. False: the map has it all. */
-static bool is_gone(const struct cluster_map *m, const struct fence_source *source,
-                    struct fence_source *gone)
+/* Returns true if the source's application, stream or shard is missing from the map, and sets *gone
+ * to a pattern for the missing one. */
+static bool source_is_deleted(const struct cluster_map *m, const struct fence_source *source,
+                              struct fence_source *gone)
 {
     *gone = (struct fence_source){.shard = FENCE_ANY_SHARD};
     if (cluster_map_stream_by_id(m, source->application) == NULL) {
@@ -89,8 +93,9 @@ bool shard_fence_forget(struct shard *s, struct shard_entry *e)
     const struct fences *t = dedupe_fences(s->state.dedupe);
     for (; s->fences_looked < t->n; s->fences_looked++) {
         const struct fence *f = t->v[s->fences_looked];
-        /* They were in the map then. An older one may not have them yet. */
-        if (m->version >= f->now.map_version && is_gone(m, &f->now.source, &e->gone)) {
+        /* The source was in the map at map_version; an older map may not list it yet. */
+        if (m->version >= f->current.map_version &&
+            source_is_deleted(m, &f->current.source, &e->gone)) {
             e->kind = SHARD_ENTRY_FORGET;
             e->time_ms = shard_time(s);
             return true;
@@ -101,13 +106,14 @@ bool shard_fence_forget(struct shard *s, struct shard_entry *e)
     return false;
 }
 
-/* 0, or a code and why not. */
-static int may_fence(struct shard *s, struct fence_epoch *e, const char **why)
+/* Checks whether a FENCE may be proposed now, and sets e->map_version. Returns 0, or an error code
+ * and possibly *err. */
+static int may_fence(struct shard *s, struct fence_epoch *e, const char **err)
 {
     const struct cluster_map *m = s->lane->map;
     struct fence_source gone;
     if (s->state.settings.items) {
-        *why = "an application takes no records";
+        *err = "an application takes no records";
         return SLUICE_E_INVALID;
     }
     if (s->lane->stopping) {
@@ -117,33 +123,33 @@ static int may_fence(struct shard *s, struct fence_epoch *e, const char **why)
         return SLUICE_E_NOT_READY;
     }
     if (m->level < SHARD_FENCE_LEVEL) {
-        *why = "writing exactly once from stream to stream needs all nodes upgraded first";
+        *err = "writing exactly once from stream to stream needs all nodes upgraded first";
         return SLUICE_E_NOT_SUPPORTED;
     }
-    if (is_gone(m, &e->source, &gone)) {
-        *why =
+    if (source_is_deleted(m, &e->source, &gone)) {
+        *err =
             "this node's map does not have the application, or not the source shard: it is gone, "
             "or new";
         return SLUICE_E_NOT_READY;
     }
     if (!map_stream_has_items(cluster_map_stream_by_id(m, e->source.application))) {
-        *why = "application_id is that of a stream";
+        *err = "application_id is that of a stream";
         return SLUICE_E_INVALID;
     }
     e->map_version = m->version;
     return 0;
 }
 
-static int propose(struct shard *s, struct request *r, const char **why)
+static int propose_fence(struct shard *s, struct request *r, const char **err)
 {
     struct fencing *f = &r->u.fence;
-    int code = may_fence(s, &f->epoch, why);
+    int code = may_fence(s, &f->epoch, err);
     if (code != 0) {
         return code;
     }
     if (dedupe_fences(s->state.dedupe)->n + s->fences_in_flight >= FENCES_MAX &&
         producer_of(s, r) == NULL) {
-        *why = "10000 source shards are written into this shard: that is the most";
+        *err = "10000 source shards are written into this shard: that is the most";
         return SLUICE_E_LIMIT;
     }
     if (!dedupe_in_flight_fence(s->in_flight, s->state.dedupe, &f->epoch, &f->pending)) {
@@ -157,7 +163,7 @@ static int propose(struct shard *s, struct request *r, const char **why)
     if (data != NULL) {
         memcpy(data, bytes, n);
         r->shard_at = s;
-        code = group_propose(s->group, &f->propose, data, (uint32_t)n, 0, 0, 0, fenced);
+        code = group_propose(s->group, &f->propose, data, (uint32_t)n, 0, 0, 0, on_fence_applied);
     }
     if (code != 0) {
         dedupe_in_flight_remove(s->in_flight, &f->pending);
@@ -175,18 +181,18 @@ void shard_fence(struct shard *s, struct request *r)
         return;
     }
     if (s->phase == SHARD_RUNNING && s->state.closed) {
-        answer_closed(s, r);
+        reply_for_closed_shard(s, r);
         return;
     }
     if (!s->ready || s->phase != SHARD_RUNNING || !s->state.opened) {
         shard_not_leader(s, r);
         return;
     }
-    const char *why = NULL;
-    int code = propose(s, r, &why);
-    if (code == SLUICE_E_NOT_LEADER || (code == SLUICE_E_NOT_READY && why == NULL)) {
+    const char *err = NULL;
+    int code = propose_fence(s, r, &err);
+    if (code == SLUICE_E_NOT_LEADER || (code == SLUICE_E_NOT_READY && err == NULL)) {
         shard_not_leader(s, r);
     } else if (code != 0) {
-        request_error(r, code, why, 0, sluice_error_retry(code) == SLUICE_RETRY_SAME ? 50 : 0);
+        request_error(r, code, err, 0, sluice_error_retry(code) == SLUICE_RETRY_SAME ? 50 : 0);
     }
 }

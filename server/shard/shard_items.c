@@ -1,7 +1,8 @@
-/* shard_items.c: reads and writes of an application's items (shard_items.h), and requests for them.
+/* shard_items.c: reads and writes of an application's items (shard_items.h), and the ITEMS request.
  *
- *   shard_items    writes proposed -> applied: their outcome is noted -> answered with what is asked for, by the state of then
- *                  no writes -> if `fresh`, a quorum confirms this leader -> answered */
+ * A request with writes is proposed, and its reads are served from the state after it is applied. A
+ * request without writes is served directly, or, if `fresh` is set, after a quorum has confirmed
+ * this leader. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,9 +11,10 @@
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
 
-enum { ANSWER_BYTES_MAX = 3 << 20 }; /* of items in one answer; a frame's message may have 4 MiB */
+/* limit on item bytes in one reply; a frame's message may have 4 MiB */
+enum { REPLY_BYTES_MAX = 3 << 20 };
 
-/* ---- what runs above the shard ---- */
+/* ---- interface for services on top of the shard ---- */
 
 bool shard_item(const struct shard *s, const void *key, size_t key_len, struct item *out)
 {
@@ -48,22 +50,22 @@ void shard_items_applied(struct shard *s, uint64_t index, uint64_t term, unsigne
     }
 }
 
-static int may_write(const struct shard *s, struct item_write *writes, size_t n, const char **why)
+static int may_write(const struct shard *s, struct item_write *writes, size_t n, const char **err)
 {
     if (!s->ready || s->phase != SHARD_RUNNING || !s->state.opened) {
         return s->leading ? SLUICE_E_NOT_READY : SLUICE_E_NOT_LEADER;
     }
     if (!s->state.settings.items) {
-        *why = "a stream has no items: only applications do";
+        *err = "a stream has no items: only applications do";
         return SLUICE_E_INVALID;
     }
-    return items_writes_check(writes, n, why);
+    return items_writes_check(writes, n, err);
 }
 
 int shard_items_write(struct shard *s, struct items_proposal *p, struct item_write *writes,
-                      size_t n, const char **why, items_proposal_done done)
+                      size_t n, const char **err, items_proposal_done done)
 {
-    int code = may_write(s, writes, n, why);
+    int code = may_write(s, writes, n, err);
     if (code != 0) {
         return code;
     }
@@ -71,7 +73,7 @@ int shard_items_write(struct shard *s, struct items_proposal *p, struct item_wri
         return SLUICE_E_BUSY;
     }
     void *sealed;
-    code = shard_items_seal(s, writes, n, &sealed, why);
+    code = shard_items_seal(s, writes, n, &sealed, err);
     if (code != 0) {
         return code;
     }
@@ -102,32 +104,32 @@ int shard_items_write(struct shard *s, struct items_proposal *p, struct item_wri
 static Sluice__Items *message_of(const struct request *r)
 {
     Sluice__Items *m = sluice__items__unpack(unpack_memory(), r->message_len, r->message);
-    sluice_assert(m != NULL); /* it was read at home */
+    sluice_assert(m != NULL); /* already validated by the lane that received it */
     return m;
 }
 
-/* An answer that is being put together. */
-struct answer {
+/* An ITEMS reply under construction. */
+struct items_reply {
     Sluice__ItemsReply reply;
     Sluice__Item *items, **list;
-    void **opened; /* values, by item; NULL: it lies in the shard */
+    void **opened; /* decrypted value of each item; NULL if the value points into the shard's map */
     size_t cap, bytes;
-    int code; /* of one that cannot be opened */
-    const char *why;
+    int code; /* error from an item that could not be decrypted; 0 if none */
+    const char *err;
 };
 
-static void answer_add(struct answer *a, const struct shard *s, struct item *it)
+static void reply_add(struct items_reply *a, const struct shard *s, struct item *it)
 {
     if (a->reply.n_items == a->cap) {
         a->cap = 2 * a->cap + 16;
         a->items = xrealloc(a->items, a->cap * sizeof *a->items);
         a->opened = xrealloc(a->opened, a->cap * sizeof *a->opened);
     }
-    const char *why;
-    int code = shard_item_open(s, it, &a->opened[a->reply.n_items], &why);
+    const char *err;
+    int code = shard_item_open(s, it, &a->opened[a->reply.n_items], &err);
     if (code != 0) {
         a->code = code;
-        a->why = why;
+        a->err = err;
     }
     Sluice__Item *out = &a->items[a->reply.n_items++];
     sluice__item__init(out);
@@ -137,10 +139,10 @@ static void answer_add(struct answer *a, const struct shard *s, struct item *it)
     a->bytes += ITEM_COST + (size_t)it->key_len + it->value_len;
 }
 
-static void answer_send(struct answer *a, struct request *r)
+static void reply_send(struct items_reply *a, struct request *r)
 {
     if (a->code != 0) {
-        request_error(r, a->code, a->why, 0, 0);
+        request_error(r, a->code, a->err, 0, 0);
         return;
     }
     a->list = xmalloc((a->reply.n_items + 1) * sizeof *a->list);
@@ -151,7 +153,7 @@ static void answer_send(struct answer *a, struct request *r)
     request_answer(r, FRAME_ITEMS_REPLY, &a->reply);
 }
 
-static void answer_free(struct answer *a)
+static void reply_free(struct items_reply *a)
 {
     for (size_t i = 0; i < a->reply.n_items; i++) {
         free(a->opened[i]);
@@ -161,14 +163,14 @@ static void answer_free(struct answer *a)
     free(a->list);
 }
 
-/* What the request asks for. False: it does not fit into an answer. */
-static bool look_up(const struct shard *s, const Sluice__Items *m, struct answer *a)
+/* Adds the requested items to the reply. Returns false if they do not fit. */
+static bool collect_reads(const struct shard *s, const Sluice__Items *m, struct items_reply *a)
 {
     struct item it;
     for (size_t i = 0; i < m->n_get; i++) {
         shard_item(s, m->get[i].data, m->get[i].len, &it);
-        answer_add(a, s, &it);
-        if (a->bytes > ANSWER_BYTES_MAX) {
+        reply_add(a, s, &it);
+        if (a->bytes > REPLY_BYTES_MAX) {
             return false;
         }
     }
@@ -177,57 +179,58 @@ static bool look_up(const struct shard *s, const Sluice__Items *m, struct answer
     for (uint32_t n = 0;
          m->limit > 0 && shard_items_next(s, m->prefix.data, m->prefix.len, after, after_len, &it);
          n++) {
-        if (n == m->limit || a->bytes > ANSWER_BYTES_MAX) {
+        if (n == m->limit || a->bytes > REPLY_BYTES_MAX) {
             a->reply.more = true;
             break;
         }
-        answer_add(a, s, &it);
+        reply_add(a, s, &it);
         after = it.key;
         after_len = it.key_len;
     }
     return true;
 }
 
-static void answer_reads(struct shard *s, struct request *r)
+static void reply_with_reads(struct shard *s, struct request *r)
 {
     Sluice__Items *m = message_of(r);
-    struct answer a = {.reply = SLUICE__ITEMS_REPLY__INIT};
-    if (look_up(s, m, &a)) {
-        answer_send(&a, r);
+    struct items_reply a = {.reply = SLUICE__ITEMS_REPLY__INIT};
+    if (collect_reads(s, m, &a)) {
+        reply_send(&a, r);
     } else {
         request_error(r, SLUICE_E_TOO_LARGE,
                       "the items take more than an answer may have: ask for fewer at once", 0, 0);
     }
-    answer_free(&a);
+    reply_free(&a);
     sluice__items__free_unpacked(m, NULL);
 }
 
-/* Nothing was written. One that was not to be there may have gone since: then it is not among them, and the request can be made again. */
-static void answer_conflict(struct shard *s, struct request *r)
+/* Replies to a failed write with the items whose versions differ. An item that was expected to be
+ * absent may have been removed since; it is then not listed, and the request can be retried. */
+static void reply_with_conflict(struct shard *s, struct request *r)
 {
     Sluice__Items *m = message_of(r);
-    struct answer a = {.reply = SLUICE__ITEMS_REPLY__INIT};
+    struct items_reply a = {.reply = SLUICE__ITEMS_REPLY__INIT};
     a.reply.conflict = true;
-    for (size_t i = 0; i < m->n_writes && a.bytes <= ANSWER_BYTES_MAX; i++) {
+    for (size_t i = 0; i < m->n_writes && a.bytes <= REPLY_BYTES_MAX; i++) {
         const Sluice__Items__Write *w = m->writes[i];
         struct item it;
         shard_item(s, w->key.data, w->key.len, &it);
         if (!w->any && it.version != w->expected) {
-            answer_add(&a, s, &it);
+            reply_add(&a, s, &it);
         }
     }
-    answer_send(&a, r);
-    answer_free(&a);
+    reply_send(&a, r);
+    reply_free(&a);
     sluice__items__free_unpacked(m, NULL);
 }
 
-static void written(struct items_proposal *p, int status)
+static void on_written(struct items_proposal *p, int status)
 {
     struct request *r = container_of(p, struct request, u.items);
     if (status == 0) {
-        answer_reads(p->shard, r);
+        reply_with_reads(p->shard, r);
     } else if (status == SLUICE_E_CONFLICT) {
-        answer_conflict(p->shard, r);
+        reply_with_conflict(p->shard, r);
     } else if (status == SLUICE_E_LIMIT) {
         request_error(r, status, "the application's items would take more than 12 MiB", 0, 0);
     } else {
@@ -237,20 +240,21 @@ static void written(struct items_proposal *p, int status)
     }
 }
 
-/* Leases are written by server/application/ alone, which knows more of them than stands there. */
-static bool of_leases(const ProtobufCBinaryData *key)
+/* Returns true for keys under a/ and l/. Only server/application may write them, because it keeps
+ * additional lease state in memory. */
+static bool is_lease_key(const ProtobufCBinaryData *key)
 {
     return key->len >= 2 && key->data[1] == '/' && (key->data[0] == 'a' || key->data[0] == 'l');
 }
 
-static int propose(struct shard *s, struct request *r, const char **why)
+static int propose_writes(struct shard *s, struct request *r, const char **err)
 {
     Sluice__Items *m = message_of(r);
     struct item_write *writes = xcalloc(m->n_writes, sizeof *writes);
     bool ok = true;
     for (size_t i = 0; i < m->n_writes; i++) {
         const Sluice__Items__Write *w = m->writes[i];
-        ok &= !(w->remove && w->check) && !of_leases(&w->key);
+        ok &= !(w->remove && w->check) && !is_lease_key(&w->key);
         writes[i] = (struct item_write){.op = w->remove  ? ITEM_REMOVE
                                               : w->check ? ITEM_CHECK
                                                          : ITEM_PUT,
@@ -260,19 +264,19 @@ static int propose(struct shard *s, struct request *r, const char **why)
                                         .value_len = (uint32_t)w->value.len,
                                         .expected = w->any ? ITEM_ANY : w->expected};
     }
-    *why = "an item is either removed or checked, and a/ and l/ belong to the leases";
-    int code = ok ? shard_items_write(s, &r->u.items, writes, m->n_writes, why, written)
+    *err = "an item is either removed or checked, and a/ and l/ belong to the leases";
+    int code = ok ? shard_items_write(s, &r->u.items, writes, m->n_writes, err, on_written)
                   : SLUICE_E_INVALID;
     free(writes);
     sluice__items__free_unpacked(m, NULL);
     return code;
 }
 
-static void fresh(struct group_fresh *g, int status)
+static void on_leader_confirmed(struct group_fresh *g, int status)
 {
     struct request *r = container_of(g, struct request, fresh);
     if (shard_confirmed(r->shard_at, r, status)) {
-        answer_reads(r->shard_at, r);
+        reply_with_reads(r->shard_at, r);
     }
 }
 
@@ -281,9 +285,9 @@ static void read_items(struct shard *s, struct request *r, bool confirm)
     if (!s->ready || s->phase != SHARD_RUNNING) {
         shard_not_leader(s, r);
     } else if (confirm) {
-        shard_confirm_leader(s, r, fresh);
+        shard_confirm_leader(s, r, on_leader_confirmed);
     } else {
-        answer_reads(s, r);
+        reply_with_reads(s, r);
     }
 }
 
@@ -299,11 +303,11 @@ void shard_items(struct shard *s, struct request *r)
         read_items(s, r, confirm);
         return;
     }
-    const char *why = NULL;
-    int code = propose(s, r, &why);
+    const char *err = NULL;
+    int code = propose_writes(s, r, &err);
     if (code == SLUICE_E_NOT_LEADER || code == SLUICE_E_NOT_READY) {
         shard_not_leader(s, r);
     } else if (code != 0) {
-        request_error(r, code, why, 0, code == SLUICE_E_INVALID ? 0 : 50);
+        request_error(r, code, err, 0, code == SLUICE_E_INVALID ? 0 : 50);
     }
 }

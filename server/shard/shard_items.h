@@ -1,7 +1,9 @@
-/* shard_items.h: the items of an application's group, for what runs above its shard (server/application/) and for requests. On the shard's lane.
+/* shard_items.h: access to the items of an application's group, for server/application and for
+ * requests. Used on the shard's lane.
  *
- * Reads show what this replica has applied. Only a leader that is `ready` (shard.h) has all that was acknowledged, and only group_fresh_read() proves that it
- * still leads. Writes are proposed and applied in their order; while one is in flight, a read does not show it. */
+ * Reads see what this replica has applied, so not writes in flight. Only a `ready` leader (shard.h)
+ * has everything that was acknowledged, and only group_fresh_read() proves that it is still the
+ * leader. Writes are applied in the order in which they are proposed. */
 #ifndef SLUICE_SHARD_ITEMS_H
 #define SLUICE_SHARD_ITEMS_H
 
@@ -10,37 +12,49 @@
 
 struct shard;
 
-/* False: there is no such item. *out as in items.h, valid until the caller returns to the loop. */
+/* Looks up an item, like items_get(). *out is valid until the caller returns to the loop. Returns
+ * false if it does not exist. */
 bool shard_item(const struct shard *s, const void *key, size_t key_len, struct item *out);
-/* Opens the value of an item, if it is sealed: it lies in *opened then, which is malloc'ed; else *opened is NULL. 0; or a code of
- * keyring_usable() or CORRUPT, and *why: nothing changed. */
-int shard_item_open(const struct shard *s, struct item *it, void **opened, const char **why);
-/* Iterates over the keys that begin with the prefix: the first one behind `after` (after_len 0: the first of all). False: there is none. */
+/* Decrypts the item's value if it is sealed. The value then points to *opened, which the caller
+ * frees; otherwise *opened is NULL. Returns 0, or SLUICE_E_CORRUPT or a code of keyring_usable()
+ * with *err set and the item unchanged. */
+int shard_item_open(const struct shard *s, struct item *it, void **opened, const char **err);
+/* Finds the first item whose key has the prefix and sorts after `after` (after_len 0: from the
+ * start). Returns false if there is none. */
 bool shard_items_next(const struct shard *s, const void *prefix, size_t prefix_len,
                       const void *after, size_t after_len, struct item *out);
 
 struct items_proposal;
-/* status: 0: committed, and applied here. SLUICE_E_CONFLICT: nothing was written, as a version was not as expected. SLUICE_E_LIMIT: nothing was written, as the
- * items would take more than ITEMS_BYTES_MAX. SLUICE_E_UNKNOWN_OUTCOME: leadership was lost; the versions tell later whether it happened. */
+/* Completion callback of shard_items_write(). `status` is one of:
+ * - 0: committed, and applied on this replica.
+ * - SLUICE_E_CONFLICT: an expected version did not match; nothing was written.
+ * - SLUICE_E_LIMIT: the items would exceed ITEMS_BYTES_MAX; nothing was written.
+ * - SLUICE_E_UNKNOWN_OUTCOME: leadership was lost; the versions later show whether it was
+ *   applied. */
 typedef void (*items_proposal_done)(struct items_proposal *p, int status);
-/* Embedded by the caller, who keeps it until `done` ran. */
+/* A write in flight. The caller embeds it and keeps it until `done` has run. */
 struct items_proposal {
     items_proposal_done done;
     struct shard *shard;
-    struct group_propose propose; /* own, as all that follows */
+    struct group_propose propose; /* this and the following fields are private */
     STAILQ_ENTRY(items_proposal) next;
     int outcome;
 };
-/* Proposes the writes: all of them happen, or none. They are copied, and put in order of their keys in place. 0: `done` runs, later. Else nothing happened and `done` never runs:
- * SLUICE_E_INVALID (*why: a static text), _NOT_LEADER, _NOT_READY, _BUSY (too much is in flight: try again when something is done), _NO_SPACE, _MEMORY, or a code of keyring_usable(). */
+/* Proposes the writes as one atomic entry. They are copied, and `writes` is sorted by key in place.
+ * Returns 0 if `done` will run later. Otherwise nothing happened and `done` never runs:
+ * SLUICE_E_INVALID (with a static message in *err), _NOT_LEADER, _NOT_READY, _BUSY (too much in
+ * flight; retry after a completion), _NO_SPACE, _MEMORY, or a code of keyring_usable(). */
 int shard_items_write(struct shard *s, struct items_proposal *p, struct item_write *writes,
-                      size_t n, const char **why, items_proposal_done done);
+                      size_t n, const char **err, items_proposal_done done);
 
-/* What runs above a shard, such as an application's leases: its maker embeds this and sets shard.above. */
+/* Callbacks of a service that runs on top of a shard, such as an application's leases. The service
+ * embeds this struct and sets shard.above. */
 struct shard_above {
-    /* The term, the leader, or whether this replica leads and takes proposals (shard.ready) changed. Also when the replica begins to close. */
+    /* Called when the term, the leader or shard.ready changes, and when the replica begins to
+     * close. */
     void (*role)(struct shard_above *a);
-    /* The last call: no proposal or fresh read of the shard is open any more. To free what it is embedded in. */
+    /* The last call, once no proposal or fresh read is pending. It should free the enclosing
+     * object. */
     void (*closed)(struct shard_above *a);
 };
 

@@ -1,5 +1,7 @@
-/* shard_items_seal.c: values of items are sealed by the leader that proposes them, with the cluster's own key, and opened where they are read. So logs, links and
- * snapshots have ciphertext, and a replica applies it without a key. What the state machine needs lies open: keys, lengths, versions. */
+/* shard_items_seal.c: encryption of item values. The proposing leader seals them with the cluster's
+ * own key, and they are decrypted when read. Logs, links and snapshots thus carry ciphertext, and
+ * replicas apply it without a key. What the state machine needs stays in plaintext: keys, lengths
+ * and versions. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +12,8 @@
 
 enum { CONTEXT_MAX = 4 + 16 + ITEM_KEY_MAX };
 
-/* A value opens only as that of its own item. */
+/* Builds the associated data that binds a sealed value to its stream and key, so that it cannot be
+ * decrypted as another item's. */
 static struct crypt_bytes context_of(const struct shard *s, const void *key, size_t key_len,
                                      uint8_t out[CONTEXT_MAX])
 {
@@ -21,13 +24,13 @@ static struct crypt_bytes context_of(const struct shard *s, const void *key, siz
 }
 
 int shard_items_seal(struct shard *s, struct item_write *writes, size_t n, void **sealed,
-                     const char **why)
+                     const char **err)
 {
     *sealed = NULL;
     if (s->lane->map == NULL || s->lane->map->level < SHARD_ITEMS_SEALED_LEVEL) {
         return 0;
     }
-    int seal = shard_must_seal(s, why);
+    int seal = shard_must_seal(s, err);
     if (seal <= 0) {
         return -seal;
     }
@@ -46,7 +49,7 @@ int shard_items_seal(struct shard *s, struct item_write *writes, size_t n, void 
         int code = keyring_encrypt_long(
             k, s->lane->env, keyring_keys(k)->own->id, context_of(s, w->key, w->key_len, context),
             (struct crypt_bytes){w->value_len > 0 ? w->value : "", w->value_len}, at);
-        sluice_assert(code == 0); /* as was asked before */
+        sluice_assert(code == 0); /* shard_must_seal() has checked that the key is usable */
         w->value = at;
         w->value_len += KEYRING_BLOB;
         w->sealed = true;
@@ -55,10 +58,10 @@ int shard_items_seal(struct shard *s, struct item_write *writes, size_t n, void 
     return 0;
 }
 
-int shard_item_open(const struct shard *s, struct item *it, void **opened, const char **why)
+int shard_item_open(const struct shard *s, struct item *it, void **opened, const char **err)
 {
     *opened = NULL;
-    *why = NULL;
+    *err = NULL;
     if (!it->sealed) {
         return 0;
     }
@@ -71,7 +74,7 @@ int shard_item_open(const struct shard *s, struct item *it, void **opened, const
                                           (struct crypt_bytes){it->value, it->value_len}, value);
     if (code != 0) {
         free(value);
-        *why = code == SLUICE_E_CORRUPT
+        *err = code == SLUICE_E_CORRUPT
                    ? "an item does not decrypt: it was changed on this node's disk"
                    : "this node cannot open the cluster's own key now";
         return code;

@@ -378,7 +378,7 @@ static bool check_batch(struct shard *s, struct request *r)
     struct lane *l = s->lane;
     const struct shard_state *state = &s->state;
     const char *why = NULL;
-    struct batch_draws *draws = heat_look(heat_of(s), env_now_ms(l->env));
+    struct batch_draws *draws = heat_begin_batch(heat_of(s), env_now_ms(l->env));
     struct batch_header *h = &r->u.put.header;
     int rc = batch_check_and_draw(r->payload, r->payload_len, state->settings.record_max,
                                   &l->scratch, &l->scratch_size, h, draws, &why);

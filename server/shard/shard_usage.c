@@ -1,4 +1,6 @@
-/* shard_usage.c: what the shard counts for the ledger of usage (server/lane/usage_counts.h) and the history of metrics (server/lane/meters.h): acknowledged records by its leader, records that are read by whoever gives them. */
+/* shard_usage.c: a shard's counters for the usage ledger (server/lane/usage_counts.h) and the
+ * metric history (server/lane/meters.h). The leader counts acknowledged records; reads are counted
+ * by the replica that serves them. */
 #include "server/shard/shard.h"
 
 struct shard_measured {
@@ -14,7 +16,8 @@ static struct usage_count *count_of(struct shard *s, struct usage_entry **held, 
     return &(*held)->count;
 }
 
-/* Where this minute's figures are counted: looked up again when the minute, the map or the meters are new. */
+/* Returns the shard's meters for the current minute. The cached pointers are refreshed when the
+ * minute or the map changes, or the meters were collected. */
 static const struct shard_meters *meters_of(struct shard *s)
 {
     struct shard_meters *at = &s->meters;
@@ -22,12 +25,12 @@ static const struct shard_meters *meters_of(struct shard *s)
     uint32_t minute = meters_minute(env_wall_ms(l->env));
     uint64_t map = l->map != NULL ? l->map->version : 0;
     if (at->of_stream != NULL && at->minute == minute && at->map == map &&
-        at->taken == l->meters.taken) {
+        at->taken == l->meters.generation) {
         return at;
     }
     struct meter_key key = {.shard = METERS_NO_SHARD, .minute = minute};
     memcpy(key.stream, s->state.identity.stream_id, sizeof key.stream);
-    *at = (struct shard_meters){.minute = minute, .map = map, .taken = l->meters.taken};
+    *at = (struct shard_meters){.minute = minute, .map = map, .taken = l->meters.generation};
     at->of_stream = meters_at(&l->meters, &key);
     const struct map_stream *m = map != 0 ? cluster_map_stream_by_id(l->map, key.stream) : NULL;
     if (m != NULL && m->metrics != 0) {
@@ -37,21 +40,22 @@ static const struct shard_meters *meters_of(struct shard *s)
     return at;
 }
 
-/* For the stream, and for the shard itself if that is wanted. */
-static void measure(struct shard *s, const struct shard_measured *v, unsigned n)
+/* Adds measurements to the stream's meters, and to the shard's if shard-level metrics are
+ * enabled. */
+static void add_measurements(struct shard *s, const struct shard_measured *v, unsigned n)
 {
     const struct shard_meters *at = meters_of(s);
     for (unsigned i = 0; i < n; i++) {
-        chronicle_stat_add(&at->of_stream[v[i].meter], v[i].value);
+        history_stat_add(&at->of_stream[v[i].meter], v[i].value);
         if (at->of_shard != NULL) {
-            chronicle_stat_add(&at->of_shard[v[i].meter], v[i].value);
+            history_stat_add(&at->of_shard[v[i].meter], v[i].value);
         }
     }
 }
 
 void shard_refused(struct shard *s, enum meter meter, uint64_t n)
 {
-    measure(s, &(struct shard_measured){meter, (double)n}, 1);
+    add_measurements(s, &(struct shard_measured){meter, (double)n}, 1);
 }
 
 void shard_used_put(struct shard *s, const struct batch_header *h)
@@ -60,7 +64,7 @@ void shard_used_put(struct shard *s, const struct batch_header *h)
         {METER_INCOMING_BYTES, (double)batch_weight(h->raw_len, h->record_count)},
         {METER_INCOMING_RECORDS, h->record_count},
         {METER_WRITE_EXCEEDED, 0}};
-    measure(s, measured, ARRAY_LEN(measured));
+    add_measurements(s, measured, ARRAY_LEN(measured));
     uint64_t *n = count_of(s, &s->usage, 0)->n;
     n[USAGE_RECORDS_IN] += h->record_count;
     n[USAGE_BYTES_IN] += batch_weight(h->raw_len, h->record_count);
@@ -80,12 +84,13 @@ void shard_used_read(struct shard *s, struct usage_entry **held, uint64_t consum
     const struct shard_measured measured[] = {{METER_OUTGOING_BYTES, (double)bytes},
                                               {METER_OUTGOING_RECORDS, (double)records},
                                               {METER_READ_EXCEEDED, 0}};
-    measure(s, measured, ARRAY_LEN(measured));
+    add_measurements(s, measured, ARRAY_LEN(measured));
 }
 
 void shard_used_keys(struct shard *s, uint64_t before)
 {
-    static const uint8_t own[16]; /* the cluster's own key, for which AWS charges nobody */
+    /* id of the cluster's own key, whose use AWS does not charge for */
+    static const uint8_t own[16];
     uint64_t calls = shard_key_calls(s) - before;
     if (calls > 0 && memcmp(s->state.settings.key, own, sizeof own) != 0) {
         count_of(s, &s->usage, 0)->n[USAGE_KEY_CALLS] += calls;

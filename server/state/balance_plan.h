@@ -1,15 +1,18 @@
-/* balance_plan.h: which leadership or which replica should move next, so that the nodes share the
- * work. Pure: the same input gives the same move. Who does each move and asks again comes to rest,
- * because no move can be taken back while the load stays as it is.
+/* balance_plan.h: chooses the next leadership or replica to move, so that nodes share the load. It
+ * is a pure function of its input. Applying moves repeatedly converges, because no move is undone
+ * while the load is constant.
  *
- * Leaderships go by what is written to the shards, then by their number:
- *   - A node gives one away if the node that gets it ends clearly below what the giver had.
- *   - Numbers are evened out where that makes no node's load worse.
- * Replicas go by zones, then by their number:
- *   - A replica leaves a zone that has another one of its shard for a zone that has fewer.
- *   - The node with the most replicas gives one to the node with the fewest, if that crowds no zone.
- *   - A node with little room on its disk counts as if it held a quarter more than it does.
- * Whether it may move now depends on how the cluster is (struct balance_state). */
+ * Leaderships are balanced by write load, then by count:
+ * - A node gives one up if the receiver ends up clearly below the giver's former load.
+ * - Counts are evened out where that worsens no node's load.
+ *
+ * Replicas are balanced by zone, then by count:
+ * - A replica leaves a zone that has another replica of its shard for a zone with fewer.
+ * - The node with the most replicas gives one to the node with the fewest, unless that crowds a
+ *   zone.
+ * - A node that is low on disk space counts as holding an extra quarter of the mean.
+ *
+ * Whether a move may start now depends on struct balance_state. */
 #ifndef SLUICE_BALANCE_PLAN_H
 #define SLUICE_BALANCE_PLAN_H
 
@@ -19,30 +22,34 @@
 #include "server/limits.h"
 
 enum {
-    BALANCE_GAIN_PERCENT = 20, /* of the nodes' mean load: less is no clear gain */
-    BALANCE_GAIN_KIB = 64,     /* nor is less than this, per second */
-    BALANCE_IDLE_KIB = 16, /* loads are counted in such steps: below the first a shard is idle */
-    BALANCE_SPREAD_PERCENT = 5, /* of the mean number of replicas: nodes may differ by that and 1 */
-    BALANCE_MOVES_MAX = 2       /* shards whose replicas are on their way at a time */
+    /* minimum gain of a leadership move, in percent of the mean node load */
+    BALANCE_GAIN_PERCENT = 20,
+    BALANCE_GAIN_KIB = 64, /* minimum gain of a leadership move, in KiB/s */
+    /* loads are rounded down to multiples of this many KiB/s; below it a shard is idle */
+    BALANCE_IDLE_KIB = 16,
+    /* replica counts may differ by 1 plus this percentage of the mean */
+    BALANCE_SPREAD_PERCENT = 5,
+    BALANCE_MOVES_MAX = 2 /* limit on shards with a replica move in progress */
 };
 
 struct balance_node {
-    unsigned zone;     /* nodes with the same number are in one zone */
-    bool leads;        /* may give and take leaderships */
-    bool gives, takes; /* replicas */
-    bool tight;        /* its disk has much less room than those of others */
+    unsigned zone;     /* zone number, equal for nodes in the same zone */
+    bool leads;        /* may give up and receive leaderships */
+    bool gives, takes; /* may give up replicas; may receive replicas */
+    bool low_on_space; /* has much less free disk space than other nodes */
 };
 
-/* Nodes are named by their places in balance_input.nodes. */
+/* A shard as input to the balancer. Nodes are identified by their index in balance_input.nodes. */
 struct balance_shard {
     uint64_t group;
-    uint32_t kib_per_s;          /* written to it */
-    uint32_t stream;             /* any number that only the shards next to it in the list share */
-    uint8_t nodes[REPLICAS_MAX]; /* that hold it, when what is under way is done */
+    uint32_t kib_per_s; /* write load */
+    uint32_t stream;    /* identifies the stream; a stream's shards must be adjacent in the list */
+    /* nodes that hold its replicas once the moves in progress finish */
+    uint8_t nodes[REPLICAS_MAX];
     uint8_t n_nodes;
-    uint8_t leader;                   /* the preferred one */
-    bool leader_stays, replicas_stay; /* something goes on there */
-    bool closed; /* split or merged: its load is of the past, and moves with no leader */
+    uint8_t leader;                   /* preferred leader */
+    bool leader_stays, replicas_stay; /* must not be moved, because another change is in progress */
+    bool closed; /* split or merged: its load is historical, and is no reason to move its leader */
 };
 
 struct balance_input {
@@ -56,47 +63,50 @@ enum balance_reason { BALANCE_LOAD, BALANCE_LEADERS, BALANCE_ZONES, BALANCE_REPL
 
 struct balance_move {
     enum balance_reason reason;
-    unsigned shard; /* its place in the list */
+    unsigned shard; /* index in balance_input.shards */
     unsigned from, to;
 };
 
-/* The move that helps most, however the cluster is. False: all is well. */
+/* Find the best leadership move or replica move, ignoring the cluster's state. They return false if
+ * the cluster is balanced. */
 bool balance_leader(const struct balance_input *in, struct balance_move *out);
 bool balance_replica(const struct balance_input *in, struct balance_move *out);
-/* What the list of shards is after the move. */
+/* Updates the shard list to reflect a move. */
 void balance_apply(struct balance_shard *shards, const struct balance_move *move);
 
-/* ---- now ---- */
+/* ---- whether to move now ---- */
 
 struct balance_state {
-    bool off;        /* replicas move only when asked: the setting rebalance */
-    uint32_t dead;   /* id of a node with replicas that is dead; 0: none */
-    uint32_t drains; /* id of a node that gives its replicas away; 0: none */
-    bool unwell;     /* a shard lacks a leader or a replica */
-    unsigned moving; /* shards whose replicas are on their way */
-    uint64_t leaders_wait_ms, replicas_wait_ms; /* until a node that came up has settled */
+    bool off;        /* the setting rebalance is false: replicas move only on request */
+    uint32_t dead;   /* id of a dead node that holds replicas; 0 if none */
+    uint32_t drains; /* id of a draining node; 0 if none */
+    bool unwell;     /* some shard lacks a leader or a replica */
+    unsigned moving; /* number of shards with a replica move in progress */
+    uint64_t leaders_wait_ms, replicas_wait_ms; /* remaining wait after a node came up */
 };
 
 enum balance_hold {
-    BALANCE_FREE,    /* nothing holds the move */
-    BALANCE_EVEN,    /* there is none: all is well */
-    BALANCE_DEAD,    /* what should move is not known while a node with replicas is dead, */
-    BALANCE_DRAINS,  /* or a node drains, */
-    BALANCE_UNWELL,  /* or a shard lacks a leader or a replica */
-    BALANCE_OFF,     /* the move is known, but switched off, */
-    BALANCE_BUSY,    /* or BALANCE_MOVES_MAX others are on their way, */
-    BALANCE_SETTLES, /* or a node came up a moment ago */
+    BALANCE_FREE,     /* the move may start */
+    BALANCE_EVEN,     /* no move is needed */
+    BALANCE_DEAD,     /* no move is chosen while a node with replicas is dead */
+    BALANCE_DRAINS,   /* no replica move is chosen while a node is draining */
+    BALANCE_DEGRADED, /* no replica move is chosen while a shard lacks a leader or a replica */
+    BALANCE_OFF,      /* a move is chosen, but rebalancing is switched off */
+    BALANCE_BUSY,     /* a move is chosen, but BALANCE_MOVES_MAX others are in progress */
+    BALANCE_SETTLES,  /* a move is chosen, but a node came up too recently */
 };
 
-/* What moves next, and what holds it. *out is set for BALANCE_FREE and from BALANCE_OFF on. */
+/* Choose the next move and return what blocks it, if anything. *out is set for BALANCE_FREE, and
+ * for BALANCE_OFF and the values after it. */
 enum balance_hold balance_next_leader(const struct balance_input *in, const struct balance_state *s,
                                       struct balance_move *out);
 enum balance_hold balance_next_replica(const struct balance_input *in,
                                        const struct balance_state *s, struct balance_move *out);
 
-/* The moves that follow each other until all is well, if nothing holds them. `shards` are those of
- * `in`, and are as after these moves then. Returns how many; `max` if there may be more. */
-unsigned balance_foresee(const struct balance_input *in, const struct balance_state *s,
+/* Computes the sequence of moves that would balance the cluster, ignoring the setting and the rate
+ * limits. `shards` must be the shards of `in`, and is updated by the moves. Returns their number;
+ * `max` means that there may be more. */
+unsigned balance_preview(const struct balance_input *in, const struct balance_state *s,
                          struct balance_shard *shards, struct balance_move *out, unsigned max);
 
 #endif

@@ -58,7 +58,7 @@
  * Feature level 8: hidden streams of jobs, "@delivery:NAME" and ">NAME" (cluster_map.h)
  *
  *   JOB                body of ACCESS, of a job or a connection (access_state.h)
- *   CHRONICLE          what a node measured (chronicle.h)
+ *   CHRONICLE          what a node measured (metric_history.h)
  *
  * Feature level 9: continuous queries: JOB with longer bodies (access_body_max()), hidden streams ">query:NAME"
  *
@@ -82,7 +82,7 @@
 #include "proto/util/cursor.h"
 #include "server/state/access_state.h"
 #include "server/state/cluster_map.h"
-#include "server/state/chronicle.h"
+#include "server/state/metric_history.h"
 #include "server/state/key_state.h"
 #include "server/state/map_columns.h"
 #include "server/state/map_resource.h"
@@ -190,7 +190,7 @@ struct controller_entry {
     /* USAGE; its counts are malloc'ed by decode */
     struct usage_report usage;
     /* CHRONICLE; the figures of a decoded entry lie in the bytes that it was decoded from */
-    struct chronicle_report chronicle;
+    struct history_report chronicle;
     /* ACCESS, JOB; the answer in stream_id. The body of a decoded entry lies in the bytes that it was decoded from */
     struct access_entry access;
     /* STREAM_COLUMNS; those of a decoded entry lie in the bytes that it was decoded from */

@@ -105,7 +105,7 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
         usage_report_encode(&e->usage, out);
         break;
     case CONTROLLER_CHRONICLE:
-        chronicle_report_encode(&e->chronicle, out);
+        history_report_encode(&e->chronicle, out);
         break;
     case CONTROLLER_STREAM_COLUMNS:
         out_bytes(out, e->stream_id, 16);
@@ -279,7 +279,7 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         usage_report_decode(&e->usage, c);
         break;
     case CONTROLLER_CHRONICLE:
-        chronicle_report_decode(&e->chronicle, c);
+        history_report_decode(&e->chronicle, c);
         break;
     case CONTROLLER_STREAM_COLUMNS:
         cursor_bytes(c, e->stream_id, 16);

@@ -33,7 +33,7 @@ void controller_machine_free(struct controller_machine *m)
     access_state_unref(m->access);
     access_state_unref(m->jobs);
     usage_ledger_free(m->usage);
-    chronicle_deinit(&m->chronicle);
+    metric_history_deinit(&m->chronicle);
     id_table_deinit(&m->groups);
     free(m);
 }
@@ -360,7 +360,7 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
         if (machine_node(m, e->chronicle.node) == NULL) {
             r->code = SLUICE_E_NOT_FOUND;
         } else {
-            chronicle_take(&m->chronicle, &e->chronicle, m->time_ms);
+            history_apply_report(&m->chronicle, &e->chronicle, m->time_ms);
         }
         break;
     }
@@ -393,7 +393,7 @@ int controller_machine_apply(struct controller_machine *m, uint64_t index, const
 }
 
 void controller_machine_disable(struct controller_machine *m, unsigned rules) { m->disabled = rules; }
-const struct chronicle *controller_machine_chronicle(const struct controller_machine *m) { return &m->chronicle; }
+const struct metric_history *controller_machine_chronicle(const struct controller_machine *m) { return &m->chronicle; }
 unsigned controller_machine_level(const struct controller_machine *m) { return m->level; }
 uint64_t controller_machine_shards(const struct controller_machine *m) { return m->n_shards; }
 bool controller_machine_has_token_key(const struct controller_machine *m) { return m->has_token_key; }

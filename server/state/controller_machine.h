@@ -16,7 +16,7 @@
 #include "server/state/controller_entry.h"
 
 struct controller_machine;
-struct chronicle;
+struct metric_history;
 struct usage_ledger;
 
 struct controller_result {
@@ -42,8 +42,8 @@ bool controller_machine_has_token_key(const struct controller_machine *m);
 uint64_t controller_machine_rights_version(const struct controller_machine *m);
 /* What streams used (usage_ledger.h); NULL: nobody has counted yet. */
 const struct usage_ledger *controller_machine_usage(const struct controller_machine *m);
-/* What was measured (chronicle.h). */
-const struct chronicle *controller_machine_chronicle(const struct controller_machine *m);
+/* What was measured (metric_history.h). */
+const struct metric_history *controller_machine_chronicle(const struct controller_machine *m);
 bool controller_machine_initialized(const struct controller_machine *m);
 /* Milliseconds: the highest time an entry carried. */
 uint64_t controller_machine_time_ms(const struct controller_machine *m);

@@ -38,7 +38,7 @@ struct controller_machine {
     struct access_state *access;   /* users and policies; NULL: none yet */
     struct access_state *jobs;     /* jobs and connections; NULL: none yet */
     struct usage_ledger *usage;    /* NULL: none yet */
-    struct chronicle chronicle;
+    struct metric_history chronicle;
     uint64_t nodes_changed;        /* index of the last entry that removed a node or added it again; not in snapshots */
     unsigned disabled;             /* simulator: enum server_rule that are switched off; the same on every node */
 };

@@ -1,11 +1,13 @@
-/* controller_machine_usage.c: what the controller's machine tells the ledger of usage (usage_ledger.h). It
- * begins with the first USAGE entry, and follows the streams from there on. */
+/* controller_machine_usage.c: updates the usage ledger (usage_ledger.h) from the controller's state
+ * machine. The first USAGE entry creates the ledger, which then tracks every stream change. */
 #include "proto/base.h"
 #include "proto/error.h"
 #include "server/state/controller_machine_impl.h"
 
-/* Applications' streams take no records (APPLICATION_MARK). */
-static const struct map_stream *alive(const struct controller_machine *m, const uint8_t id[16])
+/* Returns the stream, or NULL if it is missing, being deleted, or an application's hidden stream,
+ * which holds no records. */
+static const struct map_stream *billable_stream(const struct controller_machine *m,
+                                                const uint8_t id[16])
 {
     const struct map_stream *s = machine_stream_by_id(m, id);
     return s != NULL && s->status != STREAM_DELETING && !map_stream_has_items(s) ? s : NULL;
@@ -17,14 +19,14 @@ void machine_usage(struct controller_machine *m, const struct controller_entry *
     if (m->usage == NULL) {
         m->usage = usage_ledger_new(e->usage.scale, m->time_ms);
         for (unsigned i = 0; i < m->n_streams; i++) {
-            usage_ledger_stream(m->usage, m->streams[i]->id, alive(m, m->streams[i]->id));
+            usage_ledger_stream(m->usage, m->streams[i]->id, billable_stream(m, m->streams[i]->id));
         }
     }
     if (e->usage.n_counts > 0 && machine_node(m, e->usage.node) == NULL) {
         r->code = SLUICE_E_NOT_FOUND;
         return;
     }
-    usage_ledger_take(m->usage, &e->usage);
+    usage_ledger_apply_report(m->usage, &e->usage);
 }
 
 void machine_usage_time(struct controller_machine *m)
@@ -51,7 +53,7 @@ void machine_usage_stream(struct controller_machine *m, const struct controller_
     case CONTROLLER_CONSUMER_REGISTER:
     case CONTROLLER_CONSUMER_REMOVE:
     case CONTROLLER_RESHARD_STEP:
-        usage_ledger_stream(m->usage, e->stream_id, alive(m, e->stream_id));
+        usage_ledger_stream(m->usage, e->stream_id, billable_stream(m, e->stream_id));
         break;
     default:
         break;

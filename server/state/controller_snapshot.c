@@ -6,7 +6,7 @@
  *   [5: u8 there are users or policies | their state (access/access_state.c)]
  *   [6: u8 there is a ledger of usage | it (usage_snapshot.c)]
  *   [7: u8 there are jobs or connections | their state (state/access_state.c)]
- *   [7: chronicle: history of metrics (chronicle.c)]
+ *   [7: chronicle: history of metrics (metric_history.c)]
  *   u16 nodes   | nodes: node (controller_entry.h) | u8 state | u64 incarnation | u64 blank since | u8 life
  *   u16 members | members: u32 node | u32 generation | u8 voter | u8 first
  *   u32 streams | streams: 16 B id | text name | text account | 16 B request id | u8 status | u64 created_ms | u32 replicas | u8 on_demand
@@ -195,7 +195,7 @@ void controller_machine_snapshot(const struct controller_machine *m, struct out_
         if (m->jobs != NULL) {
             access_state_encode(m->jobs, out);
         }
-        chronicle_encode(&m->chronicle, out);
+        history_encode(&m->chronicle, out);
     }
     out_u16(out, (uint16_t)m->n_nodes);
     for (unsigned i = 0; i < m->n_nodes; i++) {
@@ -421,7 +421,7 @@ static int decode_cluster(struct controller_machine *m, uint8_t version, struct 
         c->bad |= m->jobs != NULL && m->jobs->version > m->index;
     }
     if (version > SNAPSHOT_BEFORE_JOBS) {
-        chronicle_decode(&m->chronicle, c);
+        history_decode(&m->chronicle, c);
     }
     return SLUICE_E_OK;
 }

@@ -1,7 +1,7 @@
-/* map_columns.h: which columns a stream was declared to have: a packed Sluice__StreamColumns, which whoever
- * wrote the entry has looked at. Immutable and shared by reference.
+/* map_columns.h: a stream's declared columns, as a packed Sluice__StreamColumns that the entry's
+ * proposer has validated. Immutable and reference-counted.
  *
- *   encoding: u32 bytes (0: none were declared) | them */
+ *   encoding: u32 length (0: none declared) | bytes */
 #ifndef SLUICE_MAP_COLUMNS_H
 #define SLUICE_MAP_COLUMNS_H
 
@@ -10,7 +10,7 @@
 
 #include "proto/util/cursor.h"
 
-enum { MAP_COLUMNS_BYTES = 128 << 10 }; /* 64 KiB of texts (proto/job.h), and what is around each */
+enum { MAP_COLUMNS_BYTES = 128 << 10 }; /* 64 KiB of strings (proto/job.h) plus protobuf overhead */
 
 struct map_columns {
     atomic_uint references;
@@ -18,11 +18,12 @@ struct map_columns {
     uint8_t bytes[];
 };
 
-/* NULL stands for none, everywhere here. */
+/* Returns a new object with a copy of the bytes, or NULL if n is 0. In all these functions NULL
+ * means that no columns are declared. */
 struct map_columns *map_columns_make(const uint8_t *bytes, uint32_t n);
 struct map_columns *map_columns_ref(struct map_columns *x);
 void map_columns_unref(struct map_columns *x);
 void map_columns_encode(const struct map_columns *x, struct out_buffer *out);
-struct map_columns *map_columns_decode(struct cursor *c); /* the cursor tells what is wrong */
+struct map_columns *map_columns_decode(struct cursor *c); /* errors are recorded in the cursor */
 
 #endif

@@ -21,8 +21,8 @@ void map_scaling_unref(struct map_scaling *s)
     }
 }
 
-/* An own copy of *s, which others may be reading. */
-static struct map_scaling *renew(struct map_scaling **s)
+/* Replaces *s, which others may be reading, by a private copy and returns it. */
+static struct map_scaling *copy_for_write(struct map_scaling **s)
 {
     struct map_scaling *new = xcalloc(1, sizeof *new);
     if (*s != NULL) {
@@ -40,7 +40,7 @@ static struct map_scaling *renew(struct map_scaling **s)
 
 void map_scaling_peak(struct map_scaling **s, const struct scaling_peak *p)
 {
-    struct map_scaling *m = renew(s);
+    struct map_scaling *m = copy_for_write(s);
     unsigned at = m->n_peaks;
     while (at > 0 && m->peaks[at - 1].day > p->day) {
         at--;
@@ -67,12 +67,12 @@ void map_scaling_peak(struct map_scaling **s, const struct scaling_peak *p)
 
 void map_scaling_began(struct map_scaling **s, uint64_t ms)
 {
-    renew(s)->split_ms = ms;
+    copy_for_write(s)->split_ms = ms;
 }
 
 void map_scaling_decided(struct map_scaling **s, const struct scaling_decision *d)
 {
-    struct map_scaling *m = renew(s);
+    struct map_scaling *m = copy_for_write(s);
     if (m->n_decisions == SCALING_DECISIONS) {
         memmove(m->decisions, m->decisions + 1, (SCALING_DECISIONS - 1) * sizeof m->decisions[0]);
         m->n_decisions--;
@@ -102,7 +102,7 @@ void map_scaling_encode(const struct map_scaling *s, struct out_buffer *out)
 struct map_scaling *map_scaling_decode(struct cursor *c)
 {
     struct map_scaling *s = NULL;
-    renew(&s);
+    copy_for_write(&s);
     s->split_ms = cursor_u64(c);
     unsigned n = cursor_u8(c);
     c->bad |= n > SCALING_DAYS;

@@ -6,8 +6,8 @@
 #include "proto/base.h"
 
 enum {
-    /* Load beside a hot key that is worth a split: while the shard can take all, and when the key
-     * has others throttled. Two splits leave the key alone. */
+    /* Load from other keys that justifies splitting a shard with a hot key: normally, and while the
+     * shard is throttling. Two splits isolate the key. */
     REST_PERMILLE = 300,
     REST_THROTTLED_PERMILLE = 20
 };
@@ -19,29 +19,29 @@ static uint64_t shards_for(uint64_t load, uint64_t limit)
     return (load + limit - 1) / limit;
 }
 
-/* Shards that a load would fill. */
-static uint64_t filled(const struct write_limits *l, const struct scaling_peak *p)
+/* Returns the number of shards needed to carry a peak load. */
+static uint64_t shards_for_peak(const struct write_limits *l, const struct scaling_peak *p)
 {
     return max_u64(shards_for((uint64_t)p->kib_per_s << 10, l->bytes_per_s),
                    shards_for(p->records_per_s, l->records_per_s));
 }
 
-static uint64_t needed(const struct scaling_input *in)
+static uint64_t target_shard_count(const struct scaling_input *in)
 {
-    uint64_t most = max_u64(SCALING_SHARDS_LEAST,
-                            shards_for((uint64_t)in->warm_mibps << 20, in->limits.bytes_per_s));
+    uint64_t count = max_u64(SCALING_SHARDS_MIN,
+                             shards_for((uint64_t)in->warm_mibps << 20, in->limits.bytes_per_s));
     for (unsigned i = 0; i < in->n_peaks; i++) {
         const struct scaling_peak *p = &in->peaks[i];
         if (p->day + SCALING_DAYS > in->today) {
-            most = max_u64(most, 2 * filled(&in->limits, p));
+            count = max_u64(count, 2 * shards_for_peak(&in->limits, p));
         }
     }
-    return most;
+    return count;
 }
 
-/* How many shards are open when all that is under way is over: what is not decided yet still shows
- * its parents. */
-static unsigned open_soon(const struct scaling_input *in)
+/* Returns the number of open shards once all reshards in progress finish. An undecided reshard
+ * still lists its parents as open. */
+static unsigned open_after_reshards(const struct scaling_input *in)
 {
     unsigned n = in->n;
     for (unsigned i = 0; i < in->stream->n_reshards; i++) {
@@ -53,12 +53,12 @@ static unsigned open_soon(const struct scaling_input *in)
 
 /* ---- splits ---- */
 
-static bool idle(const struct map_shard *s)
+static bool can_reshard(const struct map_shard *s)
 {
     return s->reshard == 0 && s->opened;
 }
 
-static bool key_bound(const struct scaling_shard *x)
+static bool dominated_by_key(const struct scaling_shard *x)
 {
     bool throttled = x->full || x->load_permille > 1000;
     uint32_t rest = throttled ? REST_THROTTLED_PERMILLE : REST_PERMILLE;
@@ -73,11 +73,12 @@ static bool is_hot(const struct scaling_shard *x)
 
 bool scaling_held_by_key(const struct scaling_shard *x)
 {
-    return is_hot(x) && key_bound(x);
+    return is_hot(x) && dominated_by_key(x);
 }
 
-/* Where to split it; false: its range is a single key. */
-static bool border(const struct scaling_shard *x, struct hash128 *at)
+/* Sets *at to the split point: the load's median key if known, otherwise the middle of the range.
+ * Returns false if the range is a single key. */
+static bool find_split_point(const struct scaling_shard *x, struct hash128 *at)
 {
     const struct map_shard *s = x->shard;
     if (hash_compare(&s->first, &s->last) == 0) {
@@ -90,7 +91,7 @@ static bool border(const struct scaling_shard *x, struct hash128 *at)
     return true;
 }
 
-static bool taken(const struct scaling_plan *out, const struct map_shard *s)
+static bool already_planned(const struct scaling_plan *out, const struct map_shard *s)
 {
     for (unsigned i = 0; i < out->n_steps; i++) {
         const struct reshard_step_plan *p = &out->steps[i].plan;
@@ -101,7 +102,7 @@ static bool taken(const struct scaling_plan *out, const struct map_shard *s)
     return false;
 }
 
-static void width(const struct map_shard *s, struct hash128 *out)
+static void range_width(const struct map_shard *s, struct hash128 *out)
 {
     int borrow = 0;
     for (int i = 15; i >= 0; i--) {
@@ -111,63 +112,64 @@ static void width(const struct map_shard *s, struct hash128 *out)
     }
 }
 
-/* a before b: the one with more load; of equal ones the wider. */
-static bool warmer(const struct scaling_shard *a, const struct scaling_shard *b)
+/* Returns true if a should be split before b: it has more load, or equal load and a wider range. */
+static bool splits_before(const struct scaling_shard *a, const struct scaling_shard *b)
 {
     uint32_t of_a = a->known ? a->load_permille : 0;
     uint32_t of_b = b->known ? b->load_permille : 0;
     struct hash128 width_a;
     struct hash128 width_b;
-    width(a->shard, &width_a);
-    width(b->shard, &width_b);
+    range_width(a->shard, &width_a);
+    range_width(b->shard, &width_b);
     return of_a != of_b ? of_a > of_b : hash_compare(&width_a, &width_b) > 0;
 }
 
 static const struct scaling_shard *next_to_split(const struct scaling_input *in,
-                                                 const struct scaling_plan *out, bool hot_alone)
+                                                 const struct scaling_plan *out, bool hot_only)
 {
     const struct scaling_shard *best = NULL;
     for (unsigned i = 0; i < in->n; i++) {
         const struct scaling_shard *x = &in->shards[i];
         struct hash128 at;
-        if (idle(x->shard) && !taken(out, x->shard) && !key_bound(x) && border(x, &at) &&
-            (!hot_alone || is_hot(x)) && (best == NULL || warmer(x, best))) {
+        if (can_reshard(x->shard) && !already_planned(out, x->shard) && !dominated_by_key(x) &&
+            find_split_point(x, &at) && (!hot_only || is_hot(x)) &&
+            (best == NULL || splits_before(x, best))) {
             best = x;
         }
     }
     return best;
 }
 
-static void split(const struct scaling_input *in, struct scaling_plan *out, bool hot_alone)
+static void plan_splits(const struct scaling_input *in, struct scaling_plan *out, bool hot_only)
 {
-    unsigned n = open_soon(in);
+    unsigned n = open_after_reshards(in);
     while (out->n_steps < SCALING_STEPS_MAX && n + out->n_steps < in->shards_max &&
-           (hot_alone || n + out->n_steps < out->wanted)) {
-        const struct scaling_shard *x = next_to_split(in, out, hot_alone);
+           (hot_only || n + out->n_steps < out->wanted)) {
+        const struct scaling_shard *x = next_to_split(in, out, hot_only);
         if (x == NULL) {
             return;
         }
         struct scaling_step *step = &out->steps[out->n_steps];
         *step = (struct scaling_step){.plan = {.parents = {x->shard->shard}, .n_parents = 1},
-                                      .reason = hot_alone ? SCALING_HOT_SHARD : SCALING_CAPACITY};
-        border(x, &step->plan.at);
+                                      .reason = hot_only ? SCALING_HOT_SHARD : SCALING_CAPACITY};
+        find_split_point(x, &step->plan.at);
         out->n_steps++;
     }
 }
 
 /* ---- merges ---- */
 
-static bool cold(const struct scaling_input *in, const struct scaling_shard *x)
+static bool observed_for_cool_down(const struct scaling_input *in, const struct scaling_shard *x)
 {
-    return idle(x->shard) && x->known && x->observed_ms * in->scale >= SCALING_COOL_MS;
+    return can_reshard(x->shard) && x->known && x->observed_ms * in->scale >= SCALING_COOL_MS;
 }
 
-static void merge(const struct scaling_input *in, struct scaling_plan *out)
+static void plan_merges(const struct scaling_input *in, struct scaling_plan *out)
 {
     if (in->since_split_ms * in->scale < SCALING_COOL_MS) {
         return;
     }
-    unsigned n = open_soon(in);
+    unsigned n = open_after_reshards(in);
     while (out->n_steps < SCALING_STEPS_MAX && n > out->wanted + out->n_steps &&
            in->closed + 2 * (out->n_steps + 1) <= in->closed_max) {
         uint32_t least = SCALING_COLD_PERCENT * 10;
@@ -176,8 +178,8 @@ static void merge(const struct scaling_input *in, struct scaling_plan *out)
             const struct scaling_shard *a = &in->shards[i];
             const struct scaling_shard *b = &in->shards[i + 1];
             uint32_t load = a->load_permille + b->load_permille;
-            if (load < least && cold(in, a) && cold(in, b) && !taken(out, a->shard) &&
-                !taken(out, b->shard)) {
+            if (load < least && observed_for_cool_down(in, a) && observed_for_cool_down(in, b) &&
+                !already_planned(out, a->shard) && !already_planned(out, b->shard)) {
                 least = load;
                 best = a;
             }
@@ -194,15 +196,15 @@ static void merge(const struct scaling_input *in, struct scaling_plan *out)
 void scaling_plan(const struct scaling_input *in, struct scaling_plan *out)
 {
     memset(out, 0, sizeof *out);
-    uint64_t shards = needed(in);
+    uint64_t shards = target_shard_count(in);
     out->capacity = shards * in->limits.bytes_per_s;
     out->wanted = (uint32_t)min_u64(shards, in->shards_max);
     for (unsigned i = 0; i < in->n; i++) {
         out->hot_keys += scaling_held_by_key(&in->shards[i]);
     }
-    split(in, out, true);
-    split(in, out, false);
+    plan_splits(in, out, true);
+    plan_splits(in, out, false);
     if (out->n_steps == 0) {
-        merge(in, out);
+        plan_merges(in, out);
     }
 }

@@ -1,8 +1,13 @@
-/* scaling_plan.h: what an on-demand stream's shards should be, by what is written to them. Pure: the same input gives the same plan, on every leader.
+/* scaling_plan.h: decides which shards of an on-demand stream to split or merge, from their write
+ * load. It is a pure function, so every leader computes the same plan.
  *
- * Capacity: as many open shards as the stream may need, by what a shard takes: at least SCALING_SHARDS_LEAST, enough for twice the highest peak of the last 30 days, and for the warm throughput that
- * was asked for. A hot shard, and one that refuses records for seconds, is split where its load halves; a stream below its capacity splits its warmest shards, or the widest if nothing is written. A shard is not split for the sake of a single key.
- * Neighbours are merged much more shyly: only while there are more shards than the capacity needs, and only if both were cold for the whole cool-down. Unknown is not cold. */
+ * The target shard count is at least SCALING_SHARDS_MIN, and enough for twice the peak of the last
+ * 30 days and for the requested warm throughput. A shard that is hot, or has throttled for several
+ * seconds, is split at its median key. A stream below its target splits its busiest shards, or the
+ * widest if it is idle. A shard is not split because of a single key.
+ *
+ * Merging is more conservative: only above the target count, and only if both neighbors were cold
+ * for the whole cool-down. A shard with unknown load is not cold. */
 #ifndef SLUICE_SCALING_PLAN_H
 #define SLUICE_SCALING_PLAN_H
 
@@ -14,44 +19,44 @@
 #include "server/state/reshard_plan.h"
 
 enum {
-    SCALING_SHARDS_LEAST = 4,
-    SCALING_HOT_PERCENT = 60, /* of what a shard may take: above it a shard is split */
-    SCALING_KEY_PERCENT =
-        50, /* of a shard's load: a single key that makes more of it cannot be helped by a split */
-    SCALING_COLD_PERCENT = 25, /* two neighbours whose load together is below it may be merged */
-    SCALING_HOT_MS = 5000,     /* it was seen for so long */
-    SCALING_COOL_MS =
-        15 *
-        60000, /* unbroken observation before a merge, and since the last split of the stream */
+    SCALING_SHARDS_MIN = 4,
+    SCALING_HOT_PERCENT = 60, /* a shard is split above this percentage of its limit */
+    /* a split cannot help if one key has more than this percentage of the shard's load */
+    SCALING_KEY_PERCENT = 50,
+    /* two neighbors may be merged if their combined load is below this percentage of the limit */
+    SCALING_COLD_PERCENT = 25,
+    SCALING_HOT_MS = 5000, /* minimum observation time before a shard counts as hot */
+    /* a merge needs this much continuous observation, and this much time since the last split */
+    SCALING_COOL_MS = 15 * 60000,
     SCALING_STEPS_MAX = 16
 };
 
-/* What is known of an open shard. */
+/* Load information about one open shard. */
 struct scaling_shard {
     const struct map_shard *shard;
-    bool known;             /* its leader has told */
-    uint64_t observed_ms;   /* by that leader */
-    uint32_t load_permille; /* of what a shard may take; also what was refused */
-    uint32_t key_permille;  /* the hottest key's part of the load */
-    bool full;              /* it refuses records now, though the load may be low on average */
-    uint32_t rest_permille; /* load that a split can take away from that key */
-    struct hash128 half;    /* where the load halves; zero: not known */
+    bool known;             /* the shard's leader has reported its load */
+    uint64_t observed_ms;   /* how long that leader has observed it */
+    uint32_t load_permille; /* load relative to the shard's limit, including throttled writes */
+    uint32_t key_permille;  /* the hottest key's share of the load */
+    bool full;              /* the shard is throttling now, even if its average load is low */
+    uint32_t rest_permille; /* load excluding the hottest key, relative to the limit */
+    struct hash128 half;    /* hash key that halves the load; zero if unknown */
 };
 
 struct scaling_input {
     const struct map_stream *stream;
-    struct write_limits limits;         /* of a shard */
-    const struct scaling_shard *shards; /* all open ones, by first hash key */
+    struct write_limits limits;         /* write limits of one shard */
+    const struct scaling_shard *shards; /* all open shards, sorted by first hash key */
     unsigned n;
     const struct scaling_peak *peaks;
     unsigned n_peaks;
     uint32_t today;
     uint32_t warm_mibps;
-    uint64_t since_split_ms; /* of this stream */
-    unsigned scale;          /* history and cool-downs pass so many times faster; 1: as they are */
-    unsigned closed,
-        closed_max; /* closed shards of the stream, and how many it may have: no merge beyond */
-    unsigned shards_max; /* open ones that the stream may have */
+    uint64_t since_split_ms; /* time since the stream's last split */
+    unsigned scale;          /* speed-up factor for history and cool-downs; 1 is real time */
+    /* the stream's closed shards, and the limit that merges must not exceed */
+    unsigned closed, closed_max;
+    unsigned shards_max; /* limit on the stream's open shards */
 };
 
 struct scaling_step {
@@ -60,15 +65,16 @@ struct scaling_step {
 };
 
 struct scaling_plan {
-    uint64_t capacity; /* bytes per second: what the stream may take */
-    uint32_t wanted;   /* open shards for it */
-    struct scaling_step steps
-        [SCALING_STEPS_MAX]; /* that can begin now; no shard is in two of them, or in a reshard that is under way */
+    uint64_t capacity; /* the stream's target capacity, in bytes per second */
+    uint32_t wanted;   /* open shards needed for that capacity */
+    /* steps that can start now; no shard is in two of them, or in a reshard in progress */
+    struct scaling_step steps[SCALING_STEPS_MAX];
     unsigned n_steps;
-    unsigned hot_keys; /* shards that a single key keeps hot: no split helps */
+    /* number of shards that are hot because of a single key, so that no split helps */
+    unsigned hot_keys;
 };
 void scaling_plan(const struct scaling_input *in, struct scaling_plan *out);
-/* It is hot, but not split: a single key makes most of its load. */
+/* Returns true if the shard is hot but is not split, because one key causes most of its load. */
 bool scaling_held_by_key(const struct scaling_shard *x);
 
 #endif

@@ -6,7 +6,7 @@
 
 enum {
     DAY_HOURS = 24,
-    SUBJECT_BYTES = 160 /* of a subject in a snapshot, beside what is counted */
+    SUBJECT_BYTES = 160 /* fixed size of a subject in a snapshot, excluding its series */
 };
 
 /* ---- subjects ---- */
@@ -42,7 +42,7 @@ void usage_ledger_free(struct usage_ledger *l)
     free(l);
 }
 
-uint32_t usage_ledger_place(const struct usage_ledger *l, const struct usage_key *key, bool *found)
+uint32_t usage_ledger_search(const struct usage_ledger *l, const struct usage_key *key, bool *found)
 {
     uint32_t low = 0;
     uint32_t high = l->n;
@@ -58,10 +58,10 @@ uint32_t usage_ledger_place(const struct usage_ledger *l, const struct usage_key
     return low;
 }
 
-static struct usage_subject *subject_make(struct usage_ledger *l, const struct usage_key *key)
+static struct usage_subject *subject_get_or_add(struct usage_ledger *l, const struct usage_key *key)
 {
     bool found;
-    uint32_t at = usage_ledger_place(l, key, &found);
+    uint32_t at = usage_ledger_search(l, key, &found);
     if (found) {
         return l->subjects[at];
     }
@@ -87,7 +87,7 @@ static void count_time(struct usage_subject *s, uint64_t to_ms)
     s->now.n[USAGE_SHARD_MS] += shard_ms;
     s->now.n[USAGE_EXTENDED_MS] += s->rates.retention_hours > DAY_HOURS ? shard_ms : 0;
     s->now.n[USAGE_ON_DEMAND_MS] += s->rates.on_demand && s->key.consumer == 0 ? ms : 0;
-    s->now.n[USAGE_THERE_MS] += s->rates.retention_hours > 0 ? ms : 0;
+    s->now.n[USAGE_EXISTS_MS] += s->rates.retention_hours > 0 ? ms : 0;
     s->now.n[USAGE_RETENTION_MS] += s->rates.retention_hours * ms;
     s->timed_ms = to_ms;
 }
@@ -100,27 +100,27 @@ static void close_row(struct usage_subject *s, uint64_t hour, uint64_t times)
     }
 }
 
-/* Hours from `from` on are over; `to` has begun. */
+/* Closes the rows of hours `from` to `to` - 1, now that hour `to` has begun. */
 static void close_hours(struct usage_subject *s, uint64_t hour_ms, uint64_t from, uint64_t to)
 {
     count_time(s, (from + 1) * hour_ms);
     close_row(s, from, 1);
     uint64_t more = to - from - 1;
-    if (more > USAGE_DAYS * DAY_HOURS) { /* all that was before is too old */
+    if (more > USAGE_DAYS * DAY_HOURS) { /* all earlier rows have expired */
         more = USAGE_DAYS * DAY_HOURS;
         usage_series_deinit(&s->hours);
         usage_series_deinit(&s->days);
     }
-    if (more > 0) { /* they are all alike */
+    if (more > 0) { /* the skipped hours all have the same row */
         s->timed_ms = (to - 1) * hour_ms;
         count_time(s, to * hour_ms);
         close_row(s, to - more, more);
     }
 }
 
-/* ---- old hours and days ---- */
+/* ---- retention ---- */
 
-static void add_up_days(struct usage_subject *s, uint64_t to_day)
+static void roll_up_days(struct usage_subject *s, uint64_t to_day)
 {
     struct usage_reader r;
     struct usage_row sum = {0};
@@ -136,32 +136,32 @@ static void add_up_days(struct usage_subject *s, uint64_t to_day)
     usage_series_drop(&s->hours, to_day * DAY_HOURS);
 }
 
-static uint64_t before(uint64_t day, uint64_t days)
+static uint64_t days_before(uint64_t day, uint64_t days)
 {
     return day > days ? day - days : 0;
 }
 
-/* Nobody will ask for it or add to it any more. */
-static bool subject_over(const struct usage_ledger *l, const struct usage_subject *s)
+/* Returns true if the subject was deleted, accepts no more reports and has no rows left. */
+static bool subject_is_expired(const struct usage_ledger *l, const struct usage_subject *s)
 {
     return s->ended_ms != 0 && l->time_ms - s->ended_ms > USAGE_LATE_MS && s->hours.rows == 0 &&
            s->days.rows == 0 && usage_row_empty(&s->now);
 }
 
-static void forget(struct usage_ledger *l, uint64_t hours_days, uint64_t days)
+static void apply_retention(struct usage_ledger *l, uint64_t hours_days, uint64_t days)
 {
     uint64_t today = l->time_ms / usage_hour_ms(l) / DAY_HOURS;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < l->n; i++) {
         struct usage_subject *s = l->subjects[i];
-        add_up_days(s, before(today, hours_days));
-        usage_series_drop(&s->days, before(today, days));
+        roll_up_days(s, days_before(today, hours_days));
+        usage_series_drop(&s->days, days_before(today, days));
         if (s->ended_ms != 0 && l->time_ms - s->ended_ms > USAGE_LATE_MS) {
             free(s->heard);
             s->heard = NULL;
             s->n_heard = 0;
         }
-        if (subject_over(l, s)) {
+        if (subject_is_expired(l, s)) {
             subject_free(s);
         } else {
             l->subjects[kept++] = s;
@@ -169,7 +169,7 @@ static void forget(struct usage_ledger *l, uint64_t hours_days, uint64_t days)
     }
     l->n = kept;
     if (days < USAGE_DAYS) {
-        l->lost_day = max_u64(l->lost_day, before(today, days));
+        l->lost_day = max_u64(l->lost_day, days_before(today, days));
     }
 }
 
@@ -183,19 +183,20 @@ uint64_t usage_ledger_bytes(const struct usage_ledger *l)
     return bytes;
 }
 
-/* The older, the coarser: at the bound first hours go, then days. */
-static void make_room(struct usage_ledger *l)
+/* Applies retention. While the ledger exceeds its size limit, shortens first the hourly and then
+ * the daily retention. */
+static void enforce_size_limit(struct usage_ledger *l)
 {
     uint64_t hours_days = USAGE_HOURS_DAYS;
     uint64_t days = USAGE_DAYS;
-    forget(l, hours_days, days);
+    apply_retention(l, hours_days, days);
     while (usage_ledger_bytes(l) > USAGE_BYTES_MAX && days > 1) {
         if (hours_days > 1) {
             hours_days--;
         } else {
             days -= days / 10 + 1;
         }
-        forget(l, hours_days, days);
+        apply_retention(l, hours_days, days);
     }
 }
 
@@ -211,7 +212,7 @@ void usage_ledger_time(struct usage_ledger *l, uint64_t now_ms)
     for (uint32_t i = 0; i < l->n; i++) {
         close_hours(l->subjects[i], hour_ms, from, to);
     }
-    make_room(l);
+    enforce_size_limit(l);
 }
 
 /* ---- streams ---- */
@@ -225,12 +226,12 @@ static void subject_end(struct usage_ledger *l, struct usage_subject *s)
     }
 }
 
-static void subject_is(struct usage_ledger *l, const struct map_stream *stream,
-                       const struct map_consumer *consumer, const struct usage_rates *rates)
+static void subject_update(struct usage_ledger *l, const struct map_stream *stream,
+                           const struct map_consumer *consumer, const struct usage_rates *rates)
 {
     struct usage_key key = {.consumer = consumer != NULL ? consumer->id : 0};
     memcpy(key.stream, stream->id, sizeof key.stream);
-    struct usage_subject *s = subject_make(l, &key);
+    struct usage_subject *s = subject_get_or_add(l, &key);
     if (s->stream == NULL) {
         s->account = xstrdup(stream->account);
         s->stream = xstrdup(stream->name);
@@ -247,15 +248,15 @@ void usage_ledger_stream(struct usage_ledger *l, const uint8_t id[16], const str
     if (s != NULL) {
         struct usage_rates rates = {.shards = reshard_open_count(s), .on_demand = s->on_demand};
         for (unsigned i = 0; i < s->n_consumers; i++) {
-            subject_is(l, s, &s->consumers[i], &rates);
+            subject_update(l, s, &s->consumers[i], &rates);
         }
         rates.retention_hours = s->settings.retention_hours;
-        subject_is(l, s, NULL, &rates);
+        subject_update(l, s, NULL, &rates);
     }
     struct usage_key key = {0};
     memcpy(key.stream, id, sizeof key.stream);
     bool found;
-    for (uint32_t i = usage_ledger_place(l, &key, &found);
+    for (uint32_t i = usage_ledger_search(l, &key, &found);
          i < l->n && memcmp(l->subjects[i]->key.stream, id, 16) == 0; i++) {
         struct usage_subject *x = l->subjects[i];
         if (s == NULL ||
@@ -267,7 +268,7 @@ void usage_ledger_stream(struct usage_ledger *l, const uint8_t id[16], const str
 
 /* ---- reports ---- */
 
-static const struct usage_heard *heard_of(const struct usage_subject *s, uint32_t node)
+static const struct usage_reporter *find_reporter(const struct usage_subject *s, uint32_t node)
 {
     for (uint32_t i = 0; i < s->n_heard; i++) {
         if (s->heard[i].node == node) {
@@ -277,26 +278,28 @@ static const struct usage_heard *heard_of(const struct usage_subject *s, uint32_
     return NULL;
 }
 
-static struct usage_heard *hear(struct usage_subject *s, uint32_t node)
+static struct usage_reporter *get_or_add_reporter(struct usage_subject *s, uint32_t node)
 {
-    const struct usage_heard *known = heard_of(s, node);
+    const struct usage_reporter *known = find_reporter(s, node);
     if (known != NULL) {
-        return (struct usage_heard *)(uintptr_t)known;
+        return (struct usage_reporter *)(uintptr_t)known;
     }
     s->heard = xrealloc(s->heard, (s->n_heard + 1) * sizeof *s->heard);
     uint32_t at = s->n_heard++;
     for (; at > 0 && s->heard[at - 1].node > node; at--) {
         s->heard[at] = s->heard[at - 1];
     }
-    s->heard[at] = (struct usage_heard){.node = node};
+    s->heard[at] = (struct usage_reporter){.node = node};
     return &s->heard[at];
 }
 
-/* The subject takes counts of that stream or consumer; NULL: none does (any more). */
-static struct usage_subject *taker(const struct usage_ledger *l, const struct usage_key *key)
+/* Returns the subject that accepts counts for the key, or NULL if it is unknown or was deleted too
+ * long ago. */
+static struct usage_subject *subject_for_report(const struct usage_ledger *l,
+                                                const struct usage_key *key)
 {
     bool found;
-    uint32_t at = usage_ledger_place(l, key, &found);
+    uint32_t at = usage_ledger_search(l, key, &found);
     struct usage_subject *s = found ? l->subjects[at] : NULL;
     return s != NULL && (s->ended_ms == 0 || l->time_ms - s->ended_ms <= USAGE_LATE_MS) ? s : NULL;
 }
@@ -304,8 +307,8 @@ static struct usage_subject *taker(const struct usage_ledger *l, const struct us
 bool usage_ledger_lacks(const struct usage_ledger *l, uint32_t node, uint64_t life,
                         const struct usage_count *c)
 {
-    const struct usage_subject *s = taker(l, &c->key);
-    const struct usage_heard *h = s != NULL ? heard_of(s, node) : NULL;
+    const struct usage_subject *s = subject_for_report(l, &c->key);
+    const struct usage_reporter *h = s != NULL ? find_reporter(s, node) : NULL;
     bool more = false;
     for (unsigned k = 0; s != NULL && k < USAGE_COUNTED; k++) {
         more |= c->n[k] > (h != NULL && h->life == life ? h->n[k] : 0);
@@ -313,17 +316,17 @@ bool usage_ledger_lacks(const struct usage_ledger *l, uint32_t node, uint64_t li
     return more;
 }
 
-void usage_ledger_take(struct usage_ledger *l, const struct usage_report *r)
+void usage_ledger_apply_report(struct usage_ledger *l, const struct usage_report *r)
 {
     for (uint32_t i = 0; i < r->n_counts; i++) {
         const struct usage_count *c = &r->counts[i];
-        struct usage_subject *s = taker(l, &c->key);
-        struct usage_heard *h = s != NULL ? hear(s, r->node) : NULL;
+        struct usage_subject *s = subject_for_report(l, &c->key);
+        struct usage_reporter *h = s != NULL ? get_or_add_reporter(s, r->node) : NULL;
         if (h == NULL || r->life < h->life) {
-            continue; /* its successor has spoken already */
+            continue; /* no such subject, or a later incarnation has already reported */
         }
         if (r->life > h->life) {
-            *h = (struct usage_heard){.node = r->node, .life = r->life};
+            *h = (struct usage_reporter){.node = r->node, .life = r->life};
         }
         for (unsigned k = 0; k < USAGE_COUNTED; k++) {
             if (c->n[k] > h->n[k]) {
@@ -336,7 +339,7 @@ void usage_ledger_take(struct usage_ledger *l, const struct usage_report *r)
 
 /* ---- views ---- */
 
-static void copy(struct usage_series *to, const struct usage_series *from)
+static void copy_series(struct usage_series *to, const struct usage_series *from)
 {
     *to = *from;
     to->cap = from->len;
@@ -350,8 +353,8 @@ void usage_view_begin(struct usage_subject *view, const struct usage_ledger *l,
                       const struct usage_subject *s, uint64_t now_ms)
 {
     *view = *s;
-    copy(&view->hours, &s->hours);
-    copy(&view->days, &s->days);
+    copy_series(&view->hours, &s->hours);
+    copy_series(&view->days, &s->days);
     uint64_t hour_ms = usage_hour_ms(l);
     uint64_t now = max_u64(l->time_ms, min_u64(now_ms, UINT64_MAX / 4));
     if (now / hour_ms > l->time_ms / hour_ms) {

@@ -1,12 +1,12 @@
-/* usage_ledger.h: what each stream and each registered consumer used, by hours and days: the numbers
- * that AWS charges for. Part of the controller's state. Pure: the same calls give the same ledger, byte
- * for byte.
+/* usage_ledger.h: hourly and daily usage of each stream and registered consumer, in the units that
+ * AWS bills. It is part of the controller's replicated state, so it is deterministic: the same
+ * calls give the same bytes.
  *
- * Nodes tell counters that only grow, from 0 in each life of the node. The ledger adds what is new since
- * it last heard the same life. So a report that comes twice, or late, changes nothing.
+ * Nodes report monotonic counters that start at 0 in each incarnation. The ledger adds the increase
+ * since that incarnation's previous report, so duplicate or late reports change nothing.
  *
- * Hours are kept for USAGE_HOURS_DAYS days, then days (UTC) for USAGE_DAYS. If that takes more than
- * USAGE_BYTES_MAX, hours become days sooner; when that is not enough, the oldest days are forgotten. */
+ * Hourly rows are kept for USAGE_HOURS_DAYS days, then daily (UTC) rows for USAGE_DAYS. Above
+ * USAGE_BYTES_MAX, hours are rolled up into days earlier, and then the oldest days are dropped. */
 #ifndef SLUICE_USAGE_LEDGER_H
 #define SLUICE_USAGE_LEDGER_H
 
@@ -16,74 +16,79 @@
 
 enum {
     USAGE_HOURS_DAYS = 35,
-    USAGE_DAYS = 400, /* 13 months and the day that is not over */
+    USAGE_DAYS = 400, /* 13 months plus the current day */
     USAGE_BYTES_MAX = 32 << 20,
     USAGE_SCALE_MAX = 100000,
-    USAGE_LATE_MS = 600000 /* so long after its end a subject still takes reports */
+    USAGE_LATE_MS = 600000 /* how long a deleted stream or consumer still accepts reports */
 };
 
-/* What a subject uses while nothing happens. */
+/* The settings from which a subject's time-based usage accrues, even when it is idle. */
 struct usage_rates {
     uint32_t shards, retention_hours;
     bool on_demand;
 };
-struct usage_heard {
+struct usage_reporter {
     uint32_t node;
     uint64_t life, n[USAGE_COUNTED];
 };
 
-/* A stream, or a consumer of one. A stream that is made anew under an old name is another subject. */
+/* The usage of one stream or one registered consumer. A stream recreated under the same name is a
+ * new subject. */
 struct usage_subject {
     struct usage_key key;
-    char *account, *stream, *consumer; /* names; consumer "": the stream itself */
-    uint64_t created_ms, ended_ms;     /* ended_ms 0: it is there */
+    char *account, *stream, *consumer; /* names; `consumer` is "" for the stream itself */
+    uint64_t created_ms, ended_ms;     /* ended_ms is 0 while the subject exists */
     struct usage_rates rates;
-    uint64_t timed_ms;               /* its time was counted up to here */
-    struct usage_row now;            /* of the hour that is not over */
-    struct usage_series hours, days; /* numbers count hours and days since 1970 */
-    struct usage_heard *heard;       /* by node */
+    uint64_t timed_ms;               /* time-based usage is counted up to this time */
+    struct usage_row now;            /* row of the current hour */
+    struct usage_series hours, days; /* rows are numbered by hours or days since the epoch */
+    struct usage_reporter *heard;    /* last counters from each node, sorted by node id */
     uint32_t n_heard;
 };
 
 struct usage_ledger {
-    uint32_t
-        scale; /* the setting time-scale when the ledger began: hours are so many times shorter */
+    /* the setting time-scale when the ledger was created; it divides the length of an hour */
+    uint32_t scale;
     uint64_t time_ms;
-    uint64_t lost_day;               /* days before it were forgotten for want of room; 0: none */
-    struct usage_subject **subjects; /* by key */
+    uint64_t lost_day; /* days before this one were dropped because of the size limit; 0 if none */
+    struct usage_subject **subjects; /* sorted by key */
     uint32_t n, cap;
 };
 
 struct usage_ledger *usage_ledger_new(uint32_t scale, uint64_t now_ms);
-void usage_ledger_free(struct usage_ledger *l); /* NULL is fine */
+void usage_ledger_free(struct usage_ledger *l); /* accepts NULL */
 static inline uint64_t usage_hour_ms(const struct usage_ledger *l)
 {
     return 3600000 / l->scale;
 }
 
-/* It is now_ms: said before anything else of that time. */
+/* Advances the ledger's clock to now_ms. Call it before any other update for that time. */
 void usage_ledger_time(struct usage_ledger *l, uint64_t now_ms);
-/* The stream of that id is like this from now on (shards, mode, retention, consumers); NULL: gone. */
+/* Records a stream's current shards, mode, retention and consumers. `s` is NULL if the stream was
+ * deleted. */
 void usage_ledger_stream(struct usage_ledger *l, const uint8_t id[16], const struct map_stream *s);
-/* Adds what is new in the report. */
-void usage_ledger_take(struct usage_ledger *l, const struct usage_report *r);
+/* Adds the increase in each of the report's counters to the current hour. */
+void usage_ledger_apply_report(struct usage_ledger *l, const struct usage_report *r);
 
-/* Its place; if there is none, that of the first one with a higher key. */
-uint32_t usage_ledger_place(const struct usage_ledger *l, const struct usage_key *key, bool *found);
-/* True if the count says more of that life of the node than the ledger has. */
+/* Returns the index of the subject with the key, or, with *found false, of the first one with a
+ * higher key. */
+uint32_t usage_ledger_search(const struct usage_ledger *l, const struct usage_key *key,
+                             bool *found);
+/* Returns true if the count from this incarnation of the node exceeds what the ledger has
+ * recorded. */
 bool usage_ledger_lacks(const struct usage_ledger *l, uint32_t node, uint64_t life,
                         const struct usage_count *c);
-/* What it takes in a snapshot, about. */
+/* Returns the ledger's approximate size in a snapshot. */
 uint64_t usage_ledger_bytes(const struct usage_ledger *l);
 
-/* The subject as it will be at now_ms if nothing happens till then. Names and `heard` are the ledger's;
- * usage_view_end() frees the rest. */
+/* Fills `view` with a copy of the subject advanced to now_ms, assuming no further changes. The
+ * names and the `heard` array still belong to the ledger; usage_view_end() frees the rest. */
 void usage_view_begin(struct usage_subject *view, const struct usage_ledger *l,
                       const struct usage_subject *s, uint64_t now_ms);
 void usage_view_end(struct usage_subject *view);
 
 /* usage_snapshot.c */
 void usage_ledger_encode(const struct usage_ledger *l, struct out_buffer *out);
-struct usage_ledger *usage_ledger_decode(struct cursor *c); /* the cursor tells what is wrong */
+struct usage_ledger *usage_ledger_decode(struct cursor *c); /* errors are recorded in the cursor */
 
 #endif

@@ -1,6 +1,7 @@
 /* usage_report.c: see usage_report.h.
  *
- *   report = u32 scale | u32 node | u64 life | u16 counts | counts: 16 B stream | varint consumer | varints */
+ *   report = u32 scale | u32 node | u64 incarnation | u16 n
+ *            | n * (16 B stream id | varint consumer | a varint per counter) */
 #include "server/state/usage_report.h"
 
 #include "server/state/usage_ledger.h"

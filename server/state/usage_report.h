@@ -1,4 +1,5 @@
-/* usage_report.h: what a node counted, by streams and consumers, since its life began. Pure. */
+/* usage_report.h: a node's usage counters for each stream and consumer, cumulative since the node
+ * started. */
 #ifndef SLUICE_USAGE_REPORT_H
 #define SLUICE_USAGE_REPORT_H
 
@@ -6,9 +7,9 @@
 
 #include "server/state/usage_series.h"
 
-enum { USAGE_REPORT_MAX = 2000 }; /* counts in one report */
+enum { USAGE_REPORT_MAX = 2000 }; /* limit on counts in one report */
 
-/* A stream (consumer 0), or one of its registered consumers. */
+/* Identifies a stream (consumer 0), or one of its registered consumers. */
 struct usage_key {
     uint8_t stream[16];
     uint64_t consumer;
@@ -18,9 +19,9 @@ struct usage_count {
     uint64_t n[USAGE_COUNTED];
 };
 struct usage_report {
-    uint32_t scale; /* the setting time-scale of the controller's leader */
+    uint32_t scale; /* the setting time-scale on the controller's leader */
     uint32_t node, n_counts;
-    uint64_t life; /* of the node: a later one is higher */
+    uint64_t life; /* the node's incarnation, which increases with each start */
     struct usage_count *counts;
 };
 
@@ -31,7 +32,8 @@ static inline int usage_key_compare(const struct usage_key *a, const struct usag
 }
 
 void usage_report_encode(const struct usage_report *r, struct out_buffer *out);
-/* counts are malloc'ed, the caller's to free in any case; the cursor tells what is wrong. */
+/* Decodes a report; errors are recorded in the cursor. The caller frees r->counts, even after an
+ * error. */
 void usage_report_decode(struct usage_report *r, struct cursor *c);
 
 #endif

@@ -24,8 +24,9 @@ bool usage_row_empty(const struct usage_row *row)
     return memcmp(row, &none, sizeof none) == 0;
 }
 
-/* What a counter is near to; it is kept as the difference. */
-static uint64_t like(const struct usage_row *row, unsigned counter)
+/* Returns the value of the counter that this one usually tracks, or 0. Only the difference is
+ * stored. */
+static uint64_t baseline(const struct usage_row *row, unsigned counter)
 {
     switch (counter) {
     case USAGE_KIB_IN:
@@ -39,15 +40,16 @@ static uint64_t like(const struct usage_row *row, unsigned counter)
     }
 }
 
-static uint64_t kept(const struct usage_row *row, unsigned counter)
+static uint64_t stored_value(const struct usage_row *row, unsigned counter)
 {
-    return row->n[counter] - like(row, counter);
+    return row->n[counter] - baseline(row, counter);
 }
 
 /* ---- writing ---- */
 
-/* Grows by little: there are thousands of series, and each gets a row an hour. */
-static void append(struct usage_series *s, const uint8_t *bytes, size_t n)
+/* Appends encoded bytes. The buffer grows in small steps, because there are thousands of series and
+ * each gets one row per hour. */
+static void append_bytes(struct usage_series *s, const uint8_t *bytes, size_t n)
 {
     if (s->len + n > s->cap) {
         s->cap = (uint32_t)(s->len + n + s->len / 8 + 16);
@@ -63,14 +65,14 @@ static void append_changes(struct usage_series *s, const struct usage_row *row)
     uint64_t changes[USAGE_COUNTERS];
     uint64_t mask = 0;
     for (unsigned i = 0; i < USAGE_COUNTERS; i++) {
-        changes[i] = zigzag(kept(row, i) - kept(&s->last, i));
+        changes[i] = zigzag(stored_value(row, i) - stored_value(&s->last, i));
         mask |= (uint64_t)(changes[i] != 0) << i;
     }
     size_t n = varint_write(bytes, mask << 1);
     for (unsigned i = 0; i < USAGE_COUNTERS; i++) {
         n += changes[i] != 0 ? varint_write(bytes + n, changes[i]) : 0;
     }
-    append(s, bytes, n);
+    append_bytes(s, bytes, n);
     s->last = *row;
     s->repeat_at = 0;
     s->repeats = 0;
@@ -84,10 +86,10 @@ static void append_repeats(struct usage_series *s, uint64_t times)
     }
     s->repeat_at = s->len;
     s->repeats += times;
-    append(s, bytes, varint_write(bytes, s->repeats << 1 | 1));
+    append_bytes(s, bytes, varint_write(bytes, s->repeats << 1 | 1));
 }
 
-static void add(struct usage_series *s, const struct usage_row *row, uint64_t times)
+static void append_rows(struct usage_series *s, const struct usage_row *row, uint64_t times)
 {
     s->rows += times;
     if (s->len == 0 || memcmp(row, &s->last, sizeof *row) != 0) {
@@ -108,10 +110,10 @@ void usage_series_add(struct usage_series *s, uint64_t at, const struct usage_ro
     uint64_t end = s->first + s->rows;
     sluice_assert(at >= end);
     if (at > end) {
-        add(s, &(struct usage_row){0}, at - end);
+        append_rows(s, &(struct usage_row){0}, at - end);
     }
     if (times > 0) {
-        add(s, row, times);
+        append_rows(s, row, times);
     }
 }
 
@@ -125,12 +127,12 @@ void usage_series_drop(struct usage_series *s, uint64_t to)
     usage_read_begin(&r, s);
     while (r.at < to && usage_read(&r)) {
     }
-    /* The first row that stays is written anew, as it has none before it; what follows is copied. */
+    /* Re-encode the first remaining row, which has no predecessor now, and copy the rest. */
     if (usage_read(&r)) {
         usage_series_add(&left, r.at - 1, &r.row, 1 + r.repeats);
         uint32_t moved = (uint32_t)(r.c.p - s->bytes) - left.len;
         if (r.c.left > 0) {
-            append(&left, r.c.p, r.c.left);
+            append_bytes(&left, r.c.p, r.c.left);
             left.repeat_at = s->repeat_at != 0 ? s->repeat_at - moved : 0;
             left.repeats = s->repeats;
             left.last = s->last;
@@ -151,10 +153,11 @@ void usage_read_begin(struct usage_reader *r, const struct usage_series *s)
 static void read_changes(struct usage_reader *r, uint64_t mask)
 {
     struct usage_row row;
-    for (unsigned i = 0; i < USAGE_COUNTERS; i++) { /* what others are like comes before them */
+    for (unsigned i = 0; i < USAGE_COUNTERS; i++) {
+        /* a baseline counter precedes those that track it */
         uint64_t change = mask >> i & 1 ? unzigzag(cursor_varint(&r->c)) : 0;
-        row.n[i] = kept(&r->row, i) + change;
-        row.n[i] += like(&row, i);
+        row.n[i] = stored_value(&r->row, i) + change;
+        row.n[i] += baseline(&row, i);
     }
     r->row = row;
 }
@@ -195,8 +198,9 @@ void usage_series_encode(const struct usage_series *s, struct out_buffer *out)
     }
 }
 
-/* Goes over the bytes without reckoning: how many rows they are, and where the last repetition lies. */
-static bool survey(struct usage_series *s, uint64_t rows_max)
+/* Scans the encoding, without computing values, to count the rows and locate the last repeat count.
+ * Returns false if it is malformed. */
+static bool scan_encoded_rows(struct usage_series *s, uint64_t rows_max)
 {
     struct cursor c = {.p = s->bytes, .left = s->len};
     while (c.left > 0 && !c.bad && s->rows <= rows_max) {
@@ -235,5 +239,5 @@ void usage_series_decode(struct usage_series *s, uint64_t rows_max, struct curso
     for (unsigned i = 0; i < USAGE_COUNTERS; i++) {
         s->last.n[i] = cursor_varint(c);
     }
-    c->bad |= !survey(s, rows_max);
+    c->bad |= !scan_encoded_rows(s, rows_max);
 }

@@ -1,9 +1,11 @@
-/* usage_snapshot.c: the ledger of usage in the controller's snapshot.
+/* usage_snapshot.c: encoding of the usage ledger in the controller's snapshot.
  *
- *   u32 scale | u64 time_ms | varint lost day | u32 subjects | subjects:
- *   16 B stream | varint consumer | texts account, stream, consumer | varint created_ms | varint ended_ms | varint timed_ms
- *   | varint shards | varint retention_hours | u8 on_demand | varints: the row that is not over | series of hours | of days
- *   | u8 heard: u32 node | varint life | varints */
+ *   ledger  = u32 scale | u64 time_ms | varint lost_day | u32 n | n * subject
+ *   subject = 16 B stream id | varint consumer | strings account, stream, consumer
+ *             | varint created_ms | varint ended_ms | varint timed_ms | varint shards
+ *             | varint retention_hours | u8 on_demand | varints of the current hour's row
+ *             | hourly series | daily series
+ *             | u8 n | n * (u32 node | varint incarnation | a varint per counter) */
 #include "proto/base.h"
 #include "server/limits.h"
 #include "server/state/controller_machine.h"
@@ -41,7 +43,7 @@ static void encode_subject(const struct usage_subject *s, struct out_buffer *out
 void usage_ledger_encode(const struct usage_ledger *l, struct out_buffer *out)
 {
     size_t bytes = usage_ledger_bytes(l);
-    out_room(out, bytes); /* at once: it may be much */
+    out_room(out, bytes); /* reserve the buffer once, as the ledger may be large */
     out->len -= bytes;
     out_u32(out, l->scale);
     out_u64(out, l->time_ms);
@@ -60,7 +62,7 @@ static char *decode_name(struct cursor *c, bool may_be_empty)
     return xstrdup(name);
 }
 
-/* Jobs have streams of their own, which are counted, too. */
+/* Decodes a stream name, which may be that of a job's hidden stream; those are counted too. */
 static char *decode_stream(struct cursor *c)
 {
     char name[NAME_MAX_LEN + 1];
@@ -69,8 +71,9 @@ static char *decode_stream(struct cursor *c)
     return xstrdup(name);
 }
 
-/* Rows lie one after another, and none in the time to come: what is added later relies on it. */
-static bool series_fit(const struct usage_ledger *l, const struct usage_subject *s)
+/* Returns true if the daily rows precede the hourly ones and none is in the future, which later
+ * appends rely on. */
+static bool series_are_consistent(const struct usage_ledger *l, const struct usage_subject *s)
 {
     uint64_t hour = l->time_ms / usage_hour_ms(l);
     uint64_t days_end = s->days.first + s->days.rows;
@@ -80,12 +83,12 @@ static bool series_fit(const struct usage_ledger *l, const struct usage_subject 
            s->timed_ms / usage_hour_ms(l) == hour && s->ended_ms <= l->time_ms + 1;
 }
 
-static void decode_heard(struct usage_subject *s, struct cursor *c)
+static void decode_reporters(struct usage_subject *s, struct cursor *c)
 {
     unsigned n = cursor_u8(c);
     s->heard = n > 0 && !c->bad ? xcalloc(n, sizeof *s->heard) : NULL;
     for (unsigned i = 0; i < n && !c->bad; i++) {
-        struct usage_heard *h = &s->heard[s->n_heard++];
+        struct usage_reporter *h = &s->heard[s->n_heard++];
         h->node = cursor_u32(c);
         h->life = cursor_varint(c);
         for (unsigned k = 0; k < USAGE_COUNTED; k++) {
@@ -115,21 +118,21 @@ static struct usage_subject *decode_subject(const struct usage_ledger *l, struct
     }
     usage_series_decode(&s->hours, HOURS_MAX, c);
     usage_series_decode(&s->days, USAGE_DAYS + 2, c);
-    decode_heard(s, c);
-    c->bad |= !c->bad && !series_fit(l, s);
+    decode_reporters(s, c);
+    c->bad |= !c->bad && !series_are_consistent(l, s);
     return s;
 }
 
 struct usage_ledger *usage_ledger_decode(struct cursor *c)
 {
-    enum { SUBJECT_LEAST = 16 + 4 };
+    enum { SUBJECT_BYTES_MIN = 16 + 4 };
     struct usage_ledger *l = xcalloc(1, sizeof *l);
     l->scale = cursor_u32(c);
     l->time_ms = cursor_u64(c);
     l->lost_day = cursor_varint(c);
     uint32_t n = cursor_u32(c);
     c->bad |= l->scale == 0 || l->scale > USAGE_SCALE_MAX || l->time_ms > UINT64_MAX / 4 ||
-              (uint64_t)n * SUBJECT_LEAST > c->left;
+              (uint64_t)n * SUBJECT_BYTES_MIN > c->left;
     if (c->bad) {
         l->scale = 1;
         return l;

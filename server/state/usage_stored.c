@@ -3,7 +3,7 @@
 
 enum { DAY = 24, WEEK = 7 * DAY };
 
-static void append(struct usage_stored *s, uint64_t bytes)
+static void append_hour(struct usage_stored *s, uint64_t bytes)
 {
     s->sum[s->n + 1] = s->sum[s->n] + bytes;
     s->n++;
@@ -21,15 +21,15 @@ void usage_stored_begin(struct usage_stored *s, const struct usage_subject *view
     while (usage_read(&r)) {
         uint64_t bytes = r.row.n[USAGE_BYTES_IN];
         for (uint64_t i = 0; i < DAY; i++) {
-            append(s, bytes * (i + 1) / DAY - bytes * i / DAY);
+            append_hour(s, bytes * (i + 1) / DAY - bytes * i / DAY);
         }
     }
     while (hours->rows > 0 && s->first + s->n < hours->first) {
-        append(s, 0);
+        append_hour(s, 0);
     }
     usage_read_begin(&r, hours);
     while (usage_read(&r)) {
-        append(s, r.row.n[USAGE_BYTES_IN]);
+        append_hour(s, r.row.n[USAGE_BYTES_IN]);
     }
 }
 
@@ -39,33 +39,36 @@ void usage_stored_end(struct usage_stored *s)
     *s = (struct usage_stored){0};
 }
 
-/* Put before that hour began. */
-static uint64_t put_before(const struct usage_stored *s, uint64_t hour)
+/* Returns the bytes written before the start of `hour`. */
+static uint64_t bytes_written_before(const struct usage_stored *s, uint64_t hour)
 {
     return s->sum[hour <= s->first ? 0 : min_u64(hour - s->first, s->n)];
 }
 
-/* KiB that are from..to hours old when `hour` begins. */
-static uint64_t of_age(const struct usage_stored *s, uint64_t hour, uint64_t from, uint64_t to)
+/* Returns the KiB that are between `from` and `to` hours old at the start of `hour`. */
+static uint64_t kib_in_age_range(const struct usage_stored *s, uint64_t hour, uint64_t from,
+                                 uint64_t to)
 {
     uint64_t newest = hour > from ? hour - from : 0;
     uint64_t oldest = hour > to ? hour - to : 0;
-    return oldest < newest ? (put_before(s, newest) - put_before(s, oldest)) >> 10 : 0;
+    return oldest < newest
+               ? (bytes_written_before(s, newest) - bytes_written_before(s, oldest)) >> 10
+               : 0;
 }
 
 void usage_stored_add(const struct usage_stored *s, uint64_t hour, unsigned hours,
                       const struct usage_row *row, uint64_t hour_ms, uint64_t *extended,
                       uint64_t *long_term)
 {
-    uint64_t there_ms = row->n[USAGE_THERE_MS];
-    uint64_t retention = there_ms > 0 ? row->n[USAGE_RETENTION_MS] / there_ms : 0;
+    uint64_t exists_ms = row->n[USAGE_EXISTS_MS];
+    uint64_t retention = exists_ms > 0 ? row->n[USAGE_RETENTION_MS] / exists_ms : 0;
     uint64_t kib[2] = {0};
     for (unsigned i = 0; retention > DAY && i < hours; i++) {
-        kib[0] += of_age(s, hour + i, DAY, min_u64(retention, WEEK));
-        kib[1] += of_age(s, hour + i, WEEK, retention);
+        kib[0] += kib_in_age_range(s, hour + i, DAY, min_u64(retention, WEEK));
+        kib[1] += kib_in_age_range(s, hour + i, WEEK, retention);
     }
-    double part =
-        (double)there_ms / (double)(hours * hour_ms); /* of the time the stream was there */
+    /* fraction of the period in which the stream existed */
+    double part = (double)exists_ms / (double)(hours * hour_ms);
     *extended += (uint64_t)((double)kib[0] * part + 0.5);
     *long_term += (uint64_t)((double)kib[1] * part + 0.5);
 }

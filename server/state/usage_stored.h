@@ -1,19 +1,21 @@
-/* usage_stored.h: how much of a stream was kept for longer than a day, reckoned from what was put into it
- * and how long it kept records. Pure. */
+/* usage_stored.h: estimates how much of a stream's data was stored for more than a day, from the
+ * bytes written and the retention period. */
 #ifndef SLUICE_USAGE_STORED_H
 #define SLUICE_USAGE_STORED_H
 
 #include "server/state/usage_ledger.h"
 
 struct usage_stored {
-    uint64_t first, n; /* hours since 1970 */
-    uint64_t
-        *sum; /* n + 1: bytes put in the hours before; those of an old day are spread over it */
+    uint64_t first, n; /* first hour since the epoch, and the number of hours */
+    /* n + 1 prefix sums of the bytes written per hour; a daily row is spread evenly over its
+     * hours */
+    uint64_t *sum;
 };
-/* view: of the stream itself. */
+/* Builds the prefix sums from `view`, which must be a stream's subject, not a consumer's. */
 void usage_stored_begin(struct usage_stored *s, const struct usage_subject *view);
 void usage_stored_end(struct usage_stored *s);
-/* KiB * hours of records that were 1 to 7 days old, and older, in the `hours` from `hour` on, whose row is given. */
+/* Adds the KiB-hours of records aged 1 to 7 days to *extended, and of older ones to *long_term, for
+ * the `hours` hours from `hour`. `row` is the usage row of that period. */
 void usage_stored_add(const struct usage_stored *s, uint64_t hour, unsigned hours,
                       const struct usage_row *row, uint64_t hour_ms, uint64_t *extended,
                       uint64_t *long_term);

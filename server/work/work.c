@@ -1,9 +1,11 @@
 /* work.c: see work.h.
  *
- *   asked on its lane -> WAITING on lane 0 -> RUNNING at a worker -> answered on its lane
+ * A task is submitted on the caller's lane, waits on lane 0, runs on a worker, and completes on the
+ * caller's lane.
  *
- * A function that the map does not have may have been made a moment ago: its call waits for a newer map. Statements
- * and checks end with whoever wants them: the worker hears of it by one of its requests for work. */
+ * A function that is missing from the map may just have been created, so its invocation waits for a
+ * newer map. Statements and checks are canceled when their caller disconnects; the worker is
+ * notified in the reply to a poll. */
 #include "server/work/work.h"
 
 #include <stdio.h>
@@ -17,24 +19,26 @@
 #include "server/work/presence.h"
 #include "server/work/work_impl.h"
 
-enum { DOUBT_MS = 1500, ENDED_MAX = 1000 };
+enum { MAP_WAIT_MS = 1500, ENDED_MAX = 1000 };
 
 TAILQ_HEAD(work_calls, work_call);
 
-/* Workers do not all do everything: calls of functions are one group, the rest the other. */
+/* Classes of task that a worker may accept separately: function invocations, or statements and
+ * checks. */
 enum work_group { CALLS, STATEMENTS, GROUPS };
 
-/* On lane 0. */
+/* A node's task queue, owned by lane 0. */
 struct work_queue {
     struct work_calls waiting, running;
     TAILQ_HEAD(, work_taker) takers;
-    uint64_t made; /* calls, for their ids */
+    uint64_t made; /* number of tasks submitted, from which ids are assigned */
     unsigned n;
     struct {
-        uint64_t heard_ms; /* when a worker asked for such work last; 0: never */
+        /* time of the last poll or result from a worker of this class; 0 if none */
+        uint64_t last_poll_ms;
         unsigned running;
     } groups[GROUPS];
-    struct { /* what workers do in vain: they have not heard of it yet */
+    struct { /* canceled tasks whose workers have not been notified yet */
         uint64_t worker, id;
     } ended[ENDED_MAX];
     size_t n_ended;
@@ -59,14 +63,14 @@ static enum work_group group_of(const struct work_call *k)
     return k->kind == WORK_INVOKE ? CALLS : STATEMENTS;
 }
 
-/* ---- back to the caller ---- */
+/* ---- completing tasks ---- */
 
-static void came_back(struct lane *l, void *arg)
+static void deliver_result(struct lane *l, void *arg)
 {
     (void)l;
     struct work_call *k = arg;
     struct work_result r = {.code = k->code,
-                            .why = k->why,
+                            .err = k->err,
                             .invoke = k->result != NULL ? k->result->invoke : NULL,
                             .statement = k->result != NULL ? k->result->statement : NULL,
                             .payload = k->payload,
@@ -81,8 +85,9 @@ static void came_back(struct lane *l, void *arg)
     free(k);
 }
 
-/* With k->why. */
-static void end(struct work_queue *w, struct work_call *k, int code)
+/* Removes a task from the queue and sends `code`, with the message already in k->err, to the
+ * caller's lane. */
+static void finish_call(struct work_queue *w, struct work_call *k, int code)
 {
     k->code = code;
     if (k->worker != 0) {
@@ -97,29 +102,33 @@ static void end(struct work_queue *w, struct work_call *k, int code)
         k->payload = NULL;
         k->len = 0;
     }
-    lane_run(k->from, came_back, k);
+    lane_run(k->from, deliver_result, k);
 }
 
-static void end_with(struct work_queue *w, struct work_call *k, int code, const char *why)
+static void finish_with_message(struct work_queue *w, struct work_call *k, int code,
+                                const char *err)
 {
-    snprintf(k->why, sizeof k->why, "%s", why);
-    end(w, k, code);
+    snprintf(k->err, sizeof k->err, "%s", err);
+    finish_call(w, k, code);
 }
 
-/* Nobody wants it any more. A function goes on, as it may have begun something. */
-static void abandon(struct work_queue *w, struct work_call *k)
+/* Ends a task whose caller has left. A running function is not stopped, as it may have had side
+ * effects. */
+static void abandon_call(struct work_queue *w, struct work_call *k)
 {
     if (k->worker != 0 && k->kind != WORK_INVOKE && w->n_ended < ENDED_MAX) {
-        w->ended[w->n_ended].worker = k->worker; /* beyond the bound it ends by its own time */
+        /* if the list is full, the task runs until its own timeout */
+        w->ended[w->n_ended].worker = k->worker;
         w->ended[w->n_ended++].id = k->m->id;
     }
-    end_with(w, k, k->worker != 0 ? SLUICE_E_TIMEOUT : SLUICE_E_SHUTTING_DOWN,
-             "the caller has gone");
+    finish_with_message(w, k, k->worker != 0 ? SLUICE_E_TIMEOUT : SLUICE_E_SHUTTING_DOWN,
+                        "the caller has gone");
 }
 
-/* ---- handing over ---- */
+/* ---- dispatching ---- */
 
-/* The worker learns from each answer where the cluster's nodes are. */
+/* Collects the addresses of the live nodes, which every reply to a worker carries. Returns their
+ * number. */
 static size_t list_nodes(const struct lane *zero, char addresses[WORK_NODES_MAX][96],
                          char *list[WORK_NODES_MAX])
 {
@@ -135,8 +144,10 @@ static size_t list_nodes(const struct lane *zero, char addresses[WORK_NODES_MAX]
     return n;
 }
 
-/* k NULL: nothing. ended: what it does in vain; 0: nothing. */
-static void give(struct lane *zero, struct work_taker *t, struct work_call *k, uint64_t ended)
+/* Completes a worker's poll with task k, or with none if k is NULL. `ended` is the id of a task
+ * that the worker should cancel, or 0. */
+static void complete_poll(struct lane *zero, struct work_taker *t, struct work_call *k,
+                          uint64_t ended)
 {
     char addresses[WORK_NODES_MAX][96], *list[WORK_NODES_MAX];
     Sluice__Work m = SLUICE__WORK__INIT;
@@ -162,7 +173,7 @@ static void give(struct lane *zero, struct work_taker *t, struct work_call *k, u
     t->give(t, &m, payload, len);
 }
 
-static struct work_taker *taker_for(struct work_queue *w, enum work_group group)
+static struct work_taker *find_taker(struct work_queue *w, enum work_group group)
 {
     struct work_taker *t;
     TAILQ_FOREACH(t, &w->takers, others)
@@ -174,21 +185,21 @@ static struct work_taker *taker_for(struct work_queue *w, enum work_group group)
     return NULL;
 }
 
-/* Those who can be reached hear what they do in vain. */
-static void tell_ended(struct lane *zero)
+/* Notifies the workers that are polling of their canceled tasks. */
+static void notify_canceled(struct lane *zero)
 {
     struct work_queue *w = zero->work;
     struct work_taker *t, *next;
     for (size_t i = 0; i < w->n_ended;) {
-        bool told = false;
+        bool notified = false;
         TAILQ_FOREACH_SAFE(t, &w->takers, others, next)
         {
-            if (t->owner == w->ended[i].worker && !told) {
-                give(zero, t, NULL, w->ended[i].id);
-                told = true;
+            if (t->owner == w->ended[i].worker && !notified) {
+                complete_poll(zero, t, NULL, w->ended[i].id);
+                notified = true;
             }
         }
-        if (told) {
+        if (notified) {
             w->ended[i] = w->ended[--w->n_ended];
         } else {
             i++;
@@ -196,50 +207,50 @@ static void tell_ended(struct lane *zero)
     }
 }
 
-static void hand_over(struct lane *zero, struct work_taker *t, struct work_call *k)
+static void dispatch_call(struct lane *zero, struct work_taker *t, struct work_call *k)
 {
     struct work_queue *w = zero->work;
-    int code = work_equip(zero, k, k->why);
+    int code = work_add_credentials(zero, k, k->err);
     if (code != 0) {
-        end(w, k, code);
+        finish_call(w, k, code);
         return;
     }
     TAILQ_REMOVE(&w->waiting, k, others);
     TAILQ_INSERT_TAIL(&w->running, k, others);
     w->groups[group_of(k)].running++;
     k->worker = t->owner;
-    k->deadline_ms = env_now_ms(zero->env) + work_patience_ms(k);
-    give(zero, t, k, 0);
+    k->deadline_ms = env_now_ms(zero->env) + work_timeout_ms(k);
+    complete_poll(zero, t, k, 0);
 }
 
-/* As far as there are workers for it. */
-static void match(struct lane *zero)
+/* Dispatches waiting tasks while there are polling workers for them. */
+static void dispatch_waiting(struct lane *zero)
 {
     struct work_queue *w = work_of(zero);
     uint64_t now = env_now_ms(zero->env);
     struct work_call *k, *next;
-    bool stuck[GROUPS] = {false}; /* nobody takes this one, and so none behind it */
-    tell_ended(zero);
+    bool stuck[GROUPS] = {false}; /* no worker is free for this class, so skip its later tasks */
+    notify_canceled(zero);
     TAILQ_FOREACH_SAFE(k, &w->waiting, others, next)
     {
         if (stuck[group_of(k)]) {
             continue;
         }
-        int code = work_judge(zero, k, k->why);
-        if (code == WORK_DOUBT && now - k->since_ms < DOUBT_MS) {
+        int code = work_check_ready(zero, k, k->err);
+        if (code == WORK_MAP_STALE && now - k->since_ms < MAP_WAIT_MS) {
             continue;
         }
-        struct work_taker *t = taker_for(w, group_of(k));
+        struct work_taker *t = find_taker(w, group_of(k));
         if (code != 0) {
-            end(w, k, code == WORK_DOUBT ? SLUICE_E_NOT_FOUND : code);
+            finish_call(w, k, code == WORK_MAP_STALE ? SLUICE_E_NOT_FOUND : code);
         } else if (k->kind == WORK_INVOKE && k->m->invoke->dry_run) {
             k->result = sluice__work_done__unpack(unpack_memory(), 2, (const uint8_t *)"\x22\0");
             free(k->payload);
             k->payload = NULL;
             k->len = 0;
-            end(w, k, 0);
+            finish_call(w, k, 0);
         } else if (t != NULL) {
-            hand_over(zero, t, k);
+            dispatch_call(zero, t, k);
         } else {
             stuck[group_of(k)] = true;
         }
@@ -251,7 +262,7 @@ static void match(struct lane *zero)
 
 /* ---- callers ---- */
 
-static void arrived(struct lane *zero, void *arg)
+static void enqueue_call(struct lane *zero, void *arg)
 {
     struct work_call *k = arg;
     struct work_queue *w = work_of(zero);
@@ -259,20 +270,20 @@ static void arrived(struct lane *zero, void *arg)
     k->m->id = ++w->made;
     TAILQ_INSERT_TAIL(&w->waiting, k, others);
     w->n++;
-    int code = k->code != 0 ? k->code : work_judge_new(k, k->why);
+    int code = k->code != 0 ? k->code : work_validate(k, k->err);
     if (w->closed) {
-        end_with(w, k, SLUICE_E_SHUTTING_DOWN, "the node is stopping");
+        finish_with_message(w, k, SLUICE_E_SHUTTING_DOWN, "the node is stopping");
     } else if (w->n > WORK_CALLS_MAX) {
-        snprintf(k->why, sizeof k->why, "%d calls wait for workers at this node", WORK_CALLS_MAX);
-        end(w, k, SLUICE_E_BUSY);
+        snprintf(k->err, sizeof k->err, "%d calls wait for workers at this node", WORK_CALLS_MAX);
+        finish_call(w, k, SLUICE_E_BUSY);
     } else if (code != 0) {
-        end(w, k, code);
+        finish_call(w, k, code);
     } else {
-        match(zero);
+        dispatch_waiting(zero);
     }
 }
 
-/* A copy, with whatever the message points to. */
+/* Returns a deep copy of the message. */
 static Sluice__Work *work_copy(const Sluice__Work *m)
 {
     size_t n = sluice__work__get_packed_size(m);
@@ -284,8 +295,8 @@ static Sluice__Work *work_copy(const Sluice__Work *m)
     return copy;
 }
 
-struct work_call *work_wants(struct lane *l, const struct work_wanted *w,
-                             void (*done)(void *arg, struct work_result *r), void *arg)
+struct work_call *work_submit(struct lane *l, const struct work_request *w,
+                              void (*done)(void *arg, struct work_result *r), void *arg)
 {
     Sluice__Work m = SLUICE__WORK__INIT;
     struct work_call *k = xcalloc(1, sizeof *k);
@@ -308,8 +319,8 @@ struct work_call *work_wants(struct lane *l, const struct work_wanted *w,
     if (w->caller != NULL) {
         k->caller = *w->caller;
     }
-    k->code = work_authorize(l, k, k->why);
-    lane_run(l->node->lanes[0], arrived, k);
+    k->code = work_authorize(l, k, k->err);
+    lane_run(l->node->lanes[0], enqueue_call, k);
     return k;
 }
 
@@ -318,14 +329,14 @@ struct work_call *work_check_query(struct lane *l, const void *query, size_t n,
 {
     void *copy = xmalloc(n + 1);
     memcpy(copy, query, n);
-    return work_wants(l, &(struct work_wanted){.check = true, .payload = copy, .len = n}, done,
-                      arg);
+    return work_submit(l, &(struct work_request){.check = true, .payload = copy, .len = n}, done,
+                       arg);
 }
 
-void work_forget(struct work_call *k)
+void work_cancel(struct work_call *k)
 {
     k->done = NULL;
-    atomic_store(&k->forgotten, true); /* lane 0 sees it at its next tick */
+    atomic_store(&k->canceled, true); /* lane 0 sees the flag at its next tick */
 }
 
 /* ---- workers ---- */
@@ -338,17 +349,18 @@ void work_take(struct lane *zero, struct work_taker *t)
         return;
     }
     t->since_ms = env_now_ms(zero->env);
-    w->groups[CALLS].heard_ms = t->calls ? t->since_ms : w->groups[CALLS].heard_ms;
-    w->groups[STATEMENTS].heard_ms = t->statements ? t->since_ms : w->groups[STATEMENTS].heard_ms;
+    w->groups[CALLS].last_poll_ms = t->calls ? t->since_ms : w->groups[CALLS].last_poll_ms;
+    w->groups[STATEMENTS].last_poll_ms =
+        t->statements ? t->since_ms : w->groups[STATEMENTS].last_poll_ms;
     TAILQ_INSERT_TAIL(&w->takers, t, others);
     if (t->look) {
-        give(zero, t, NULL, 0);
+        complete_poll(zero, t, NULL, 0);
     } else {
-        match(zero);
+        dispatch_waiting(zero);
     }
 }
 
-static struct work_call *running(struct work_queue *w, uint64_t worker, uint64_t id)
+static struct work_call *find_running_call(struct work_queue *w, uint64_t worker, uint64_t id)
 {
     struct work_call *k;
     TAILQ_FOREACH(k, &w->running, others)
@@ -364,7 +376,7 @@ void work_finish(struct lane *zero, uint64_t owner, const Sluice__WorkDone *m, v
                  size_t len)
 {
     struct work_queue *w = work_of(zero);
-    struct work_call *k = running(w, owner, m->id);
+    struct work_call *k = find_running_call(w, owner, m->id);
     for (size_t i = 0; i < w->n_ended; i++) {
         if (w->ended[i].worker == owner && w->ended[i].id == m->id) {
             w->ended[i] = w->ended[--w->n_ended];
@@ -375,11 +387,11 @@ void work_finish(struct lane *zero, uint64_t owner, const Sluice__WorkDone *m, v
         free(payload);
         return;
     }
-    w->groups[group_of(k)].heard_ms = env_now_ms(zero->env);
+    w->groups[group_of(k)].last_poll_ms = env_now_ms(zero->env);
     k->payload = payload;
     k->len = len;
-    if (m->code != 0 || !work_answered(k, m)) {
-        end_with(w, k, m->code > 0 ? m->code : SLUICE_E_INTERNAL, m->why);
+    if (m->code != 0 || !work_has_reply(k, m)) {
+        finish_with_message(w, k, m->code > 0 ? m->code : SLUICE_E_INTERNAL, m->why);
         return;
     }
     size_t n = sluice__work_done__get_packed_size(m);
@@ -387,12 +399,12 @@ void work_finish(struct lane *zero, uint64_t owner, const Sluice__WorkDone *m, v
     sluice__work_done__pack(m, packed);
     k->result = sluice__work_done__unpack(unpack_memory(), n, packed);
     free(packed);
-    end_with(w, k, 0, "");
+    finish_with_message(w, k, 0, "");
 }
 
 /* ---- both ---- */
 
-static void gone_here(struct lane *zero, void *arg)
+static void handle_connection_closed(struct lane *zero, void *arg)
 {
     uint64_t *owner = arg;
     struct work_queue *w = work_of(zero);
@@ -408,15 +420,15 @@ static void gone_here(struct lane *zero, void *arg)
     TAILQ_FOREACH_SAFE(k, &w->running, others, next)
     {
         if (k->worker == *owner) {
-            end(w, k, work_lost(k, "the worker was lost while", k->why));
+            finish_call(w, k, work_lost_error(k, "the worker was lost while", k->err));
         } else if (k->owner == *owner) {
-            abandon(w, k);
+            abandon_call(w, k);
         }
     }
     TAILQ_FOREACH_SAFE(k, &w->waiting, others, next)
     {
         if (k->owner == *owner) {
-            abandon(w, k);
+            abandon_call(w, k);
         }
     }
     for (size_t i = 0; i < w->n_ended;) {
@@ -426,45 +438,46 @@ static void gone_here(struct lane *zero, void *arg)
             i++;
         }
     }
-    match(zero);
+    dispatch_waiting(zero);
     free(owner);
 }
 
-void work_gone(struct lane *l, uint64_t owner)
+void work_connection_closed(struct lane *l, uint64_t owner)
 {
     uint64_t *copy = xmalloc(sizeof *copy);
     *copy = owner;
-    lane_run(l->node->lanes[0], gone_here, copy);
+    lane_run(l->node->lanes[0], handle_connection_closed, copy);
 }
 
-/* Is there anybody for such work? */
-static bool heard(const struct work_queue *w, enum work_group group, uint64_t now)
+/* Returns true if a worker for this class is running a task or has polled recently. */
+static bool has_worker(const struct work_queue *w, enum work_group group, uint64_t now)
 {
-    uint64_t heard_ms = w->groups[group].heard_ms;
+    uint64_t last_poll_ms = w->groups[group].last_poll_ms;
     return w->groups[group].running > 0 ||
-           (heard_ms != 0 && now - heard_ms < 2 * (uint64_t)WORK_TAKE_MS);
+           (last_poll_ms != 0 && now - last_poll_ms < 2 * (uint64_t)WORK_TAKE_MS);
 }
 
 bool work_has_statements(const struct lane *zero)
 {
-    return zero->work != NULL && heard(zero->work, STATEMENTS, env_now_ms(zero->env));
+    return zero->work != NULL && has_worker(zero->work, STATEMENTS, env_now_ms(zero->env));
 }
 
 bool work_has_calls(const struct lane *zero)
 {
-    return zero->work != NULL && heard(zero->work, CALLS, env_now_ms(zero->env));
+    return zero->work != NULL && has_worker(zero->work, CALLS, env_now_ms(zero->env));
 }
 
-/* Nobody is free: is there anybody at all? */
-static void lose_patience(struct work_queue *w, struct work_call *k, uint64_t now)
+/* Fails a waiting task that has timed out: with REFUSED if no worker is connected, or with BUSY if
+ * all are busy. */
+static void expire_waiting_call(struct work_queue *w, struct work_call *k, uint64_t now)
 {
     enum work_group group = group_of(k);
     uint64_t waited = now - k->since_ms;
-    if (!heard(w, group, now) && waited >= WORK_NOBODY_MS) {
-        end_with(w, k, SLUICE_E_REFUSED, work_nobody(k));
+    if (!has_worker(w, group, now) && waited >= WORK_NO_WORKER_MS) {
+        finish_with_message(w, k, SLUICE_E_REFUSED, work_no_worker_message(k));
     } else if (waited >= WORK_BUSY_MS) {
-        snprintf(k->why, sizeof k->why, "all workers have been busy for %d s", WORK_BUSY_MS / 1000);
-        end(w, k, SLUICE_E_BUSY);
+        snprintf(k->err, sizeof k->err, "all workers have been busy for %d s", WORK_BUSY_MS / 1000);
+        finish_call(w, k, SLUICE_E_BUSY);
     }
 }
 
@@ -479,25 +492,26 @@ void work_tick(struct lane *zero)
     struct work_call *k, *next;
     TAILQ_FOREACH_SAFE(k, &w->running, others, next)
     {
-        if (atomic_load(&k->forgotten) && k->kind != WORK_INVOKE) {
-            abandon(w, k);
+        if (atomic_load(&k->canceled) && k->kind != WORK_INVOKE) {
+            abandon_call(w, k);
         } else if (now >= k->deadline_ms) {
-            end(w, k, work_lost(k, "the worker has not answered in time while", k->why));
+            finish_call(w, k,
+                        work_lost_error(k, "the worker has not answered in time while", k->err));
         }
     }
-    match(zero);
+    dispatch_waiting(zero);
     TAILQ_FOREACH_SAFE(t, &w->takers, others, next_taker)
     {
         if (now - t->since_ms >= WORK_TAKE_MS) {
-            give(zero, t, NULL, 0);
+            complete_poll(zero, t, NULL, 0);
         }
     }
     TAILQ_FOREACH_SAFE(k, &w->waiting, others, next)
     {
-        if (atomic_load(&k->forgotten) && k->kind != WORK_INVOKE) {
-            abandon(w, k);
+        if (atomic_load(&k->canceled) && k->kind != WORK_INVOKE) {
+            abandon_call(w, k);
         } else {
-            lose_patience(w, k, now);
+            expire_waiting_call(w, k, now);
         }
     }
 }
@@ -514,9 +528,9 @@ void work_close(struct lane *zero)
         t->give(t, NULL, NULL, 0);
     }
     while ((k = TAILQ_FIRST(&w->waiting)) != NULL) {
-        end_with(w, k, SLUICE_E_SHUTTING_DOWN, "the node is stopping");
+        finish_with_message(w, k, SLUICE_E_SHUTTING_DOWN, "the node is stopping");
     }
     while ((k = TAILQ_FIRST(&w->running)) != NULL) {
-        end(w, k, work_lost(k, "the node stopped while", k->why));
+        finish_call(w, k, work_lost_error(k, "the node stopped while", k->err));
     }
 }

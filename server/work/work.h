@@ -1,11 +1,12 @@
-/* work.h: what a node hands to workers (client/worker): calls of functions, statements of SQL, and the check of a
- * continuous query.
+/* work.h: a node's queue of tasks for workers (client/worker): function invocations, SQL
+ * statements, and checks of continuous queries.
  *
- *   work_wants()      somebody on any lane wants something done
- *   work_take()      a worker waits for something to do
- *   work_finish()    it has done it
+ *   work_submit()   a caller on any lane submits a task
+ *   work_take()     a worker long-polls for a task
+ *   work_finish()   the worker returns the result
  *
- * Both sides meet on lane 0, in memory alone. If a worker or the node ends, the caller hears of it. */
+ * The queue is on lane 0, in memory only. If the worker or the node stops, the caller gets an
+ * error. */
 #ifndef SLUICE_WORK_H
 #define SLUICE_WORK_H
 
@@ -20,16 +21,17 @@ struct caller;
 struct lane;
 
 enum {
-    WORK_PAYLOAD_MAX = 6 << 20, /* of an event or an answer, as Lambda has it */
-    WORK_CALLS_MAX = 10000,     /* that wait or run, on a node */
-    WORK_TAKE_MS = 5000,        /* a worker that waits so long hears that there is nothing */
-    WORK_NOBODY_MS =
-        2000, /* so long a call waits for the first worker, and then for the next tick */
-    WORK_BUSY_MS = 30000,  /* and so long for one that is free */
-    WORK_START_MS = 60000, /* beside the function's own timeout: until a process runs it */
+    WORK_PAYLOAD_MAX = 6 << 20, /* size limit of an event or a result, as in Lambda */
+    WORK_CALLS_MAX = 10000,     /* limit on waiting and running tasks per node */
+    WORK_TAKE_MS = 5000,        /* a worker's poll returns empty after this long */
+    /* a task fails at the first tick after this long if no worker is connected */
+    WORK_NO_WORKER_MS = 2000,
+    WORK_BUSY_MS = 30000, /* a task fails after this long if all workers are busy */
+    /* time allowed for starting a process, in addition to the function's timeout */
+    WORK_START_MS = 60000,
     WORK_NODES_MAX = 64
 };
-/* Of statements: what is taken, and what 0 means. */
+/* Limits of SQL statements, and the defaults used for 0. */
 enum {
     WORK_TEXT_MAX = 100000,
     WORK_STATEMENT_MS = 30000,
@@ -39,68 +41,78 @@ enum {
     WORK_MEMORY_MIB = 256,
     WORK_MEMORY_MIB_MIN = 64,
     WORK_MEMORY_MIB_MAX = 1024,
-    WORK_CHECK_MS = 10000 /* for a continuous query to be understood */
+    WORK_CHECK_MS = 10000 /* time limit for checking a continuous query */
 };
 
 /* ---- callers: any lane ---- */
 
-/* One of the three. Everything is copied, but for the payload. */
-struct work_wanted {
-    const Sluice__Invoke *invoke;       /* account and function are set */
-    const Sluice__Statement *statement; /* account is set */
-    const struct caller *caller;        /* is authorized for the invocation or statement */
-    bool
-        check; /* payload is a Query, packed. The answer's payload is what `sluice-query plan` says */
-    void *payload; /* invoke: the event. malloc'ed: taken over, also if nothing comes of it */
+/* A task to submit. Exactly one of `invoke`, `statement` and `check` is set. Everything is copied
+ * except the payload. */
+struct work_request {
+    const Sluice__Invoke *invoke;       /* account and function must be set */
+    const Sluice__Statement *statement; /* account must be set */
+    /* identity that must be authorized for the invocation or statement */
+    const struct caller *caller;
+    /* payload is a packed Query; the result's payload is the output of `sluice-query plan` */
+    bool check;
+    /* the invocation's event, malloc'ed. The queue takes ownership, even on failure */
+    void *payload;
     size_t len;
-    uint64_t owner; /* the connection that wants it: work_gone(). 0: none */
+    uint64_t owner; /* id of the caller's connection, for work_connection_closed(); 0 if none */
 };
 struct work_result {
-    int code; /* 0, or SLUICE_E_...: it was not done, or nobody knows what came of it */
-    const char *why;
-    const Sluice__InvokeReply *invoke;       /* of a call, if code is 0 */
-    const Sluice__StatementReply *statement; /* of a statement, if code is 0 */
-    void *payload; /* what came back, malloc'ed. Set NULL if you take it */
+    int code; /* 0, or a SLUICE_E_ code if the task failed or its outcome is unknown */
+    const char *err;
+    const Sluice__InvokeReply *invoke;       /* reply to an invocation, if code is 0 */
+    const Sluice__StatementReply *statement; /* reply to a statement, if code is 0 */
+    void *payload; /* result data, malloc'ed. Set it to NULL to take ownership */
     size_t len;
 };
 struct work_call;
-/* done runs once, on this lane, in a later turn. */
-struct work_call *work_wants(struct lane *l, const struct work_wanted *w,
-                             void (*done)(void *arg, struct work_result *r), void *arg);
-/* What does this continuous query need, and is its text right? query: packed, copied. done hears 0 with JSON as the
- * payload; INVALID with the mistake as `why`; REFUSED after 3 s if there is no worker; BUSY. */
+/* Submits a task. `done` runs once, on this lane, in a later loop iteration. Returns a handle for
+ * work_cancel(). */
+struct work_call *work_submit(struct lane *l, const struct work_request *w,
+                              void (*done)(void *arg, struct work_result *r), void *arg);
+/* Submits a task that validates a continuous query and reports what it needs. The packed `query` is
+ * copied. `done` receives 0 with a JSON payload; INVALID with the query's error in `err`; REFUSED
+ * after 3 s if there is no worker; or BUSY. */
 struct work_call *work_check_query(struct lane *l, const void *query, size_t n,
                                    void (*done)(void *arg, struct work_result *r), void *arg);
-/* done will not run. A function that has begun goes on; a statement ends. Not after done. */
-void work_forget(struct work_call *k);
+/* Cancels the task's `done` callback; it must not have run yet. A function that has started
+ * continues, but a statement is stopped. */
+void work_cancel(struct work_call *k);
 
 /* ---- workers: lane 0 ---- */
 
-/* A worker that waits: the caller's memory, until `give` runs, once. */
+/* A worker's pending poll for a task. The caller owns the memory and keeps it until `give` has run,
+ * which happens once. */
 struct work_taker {
     TAILQ_ENTRY(work_taker) others;
     uint64_t owner, since_ms;
-    bool look;              /* it only wants to know the nodes */
+    bool look;                              /* only requests the list of nodes */
     const Sluice__WorkerPresence *presence; /* with `look`; valid in work_take(); may be NULL */
-    bool calls, statements; /* what it does; checks of queries are with statements */
-    /* payload: malloc'ed, the taker's. m NULL: its connection is gone, or the node ends. */
+    /* kinds of task that the worker accepts; query checks count as statements */
+    bool calls, statements;
+    /* Completes the poll and passes ownership of the malloc'ed payload. m is NULL if the connection
+     * closed or the node is stopping. */
     void (*give)(struct work_taker *t, const Sluice__Work *m, void *payload, size_t len);
 };
 void work_take(struct lane *zero, struct work_taker *t);
-/* Does a worker run statements at this node? */
+/* Returns true if a worker that runs statements is connected to this node. */
 bool work_has_statements(const struct lane *zero);
 /* Returns true if a worker has recently polled this node for function calls. */
 bool work_has_calls(const struct lane *zero);
-/* What came of it: the payload is taken over. What nobody waits for any more is left. */
+/* Delivers a worker's result and takes ownership of the payload. A result that nobody waits for is
+ * discarded. */
 void work_finish(struct lane *zero, uint64_t owner, const Sluice__WorkDone *m, void *payload,
                  size_t len);
 
 /* ---- both ---- */
 
-/* A connection closed that had called or taken something: any lane. */
-void work_gone(struct lane *l, uint64_t owner);
+/* Reports, from any lane, that a connection which submitted or took tasks has closed. */
+void work_connection_closed(struct lane *l, uint64_t owner);
 void work_tick(struct lane *zero);
-/* Everything ends now, and nothing new begins. */
+/* Fails all tasks and polls now, and refuses new ones. */
 void work_close(struct lane *zero);
 
 #endif

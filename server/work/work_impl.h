@@ -1,4 +1,4 @@
-/* work_impl.h: what the files of server/work share. */
+/* work_impl.h: declarations shared by the files of server/work. */
 #ifndef SLUICE_WORK_IMPL_H
 #define SLUICE_WORK_IMPL_H
 
@@ -15,38 +15,42 @@ struct work_call {
     struct lane *from;
     enum work_kind kind;
     uint64_t owner;
-    Sluice__Work *m;      /* as a worker gets it. Its id is the call's */
-    struct caller caller; /* STATEMENT */
-    void *payload;        /* and later the answer */
+    Sluice__Work *m;      /* message sent to the worker; its id identifies the task */
+    struct caller caller; /* identity for which a statement's ticket is issued */
+    void *payload;        /* the request's payload, later the result's */
     size_t len;
-    uint64_t since_ms, deadline_ms; /* running: when nobody waits any more */
-    uint64_t worker;                /* the connection of who runs it; 0: it waits */
-    atomic_bool forgotten;          /* by its lane: work_forget() */
+    uint64_t since_ms, deadline_ms; /* deadline_ms is when a running task times out */
+    uint64_t worker;      /* connection id of the worker that runs the task; 0 while it waits */
+    atomic_bool canceled; /* set by work_cancel() on the caller's lane */
     void (*done)(void *arg, struct work_result *r);
     void *arg;
     int code;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     Sluice__WorkDone *result;
 };
 
-/* work_kinds.c: what is different between them. On lane 0. */
+/* work_kinds.c: the parts that differ between kinds of task. On lane 0. */
 
-/* Before it waits: is it whole, and within its bounds? 0, or the code with `why`. Defaults are filled in. */
-int work_judge_new(struct work_call *k, char why[ERR_MAX]);
-/* Can a worker have it now? 0: m->deadline_ms and the like are set. WORK_DOUBT: this node may not know its function
- * yet. Else why it ends. */
-enum { WORK_DOUBT = -1 };
-int work_judge(struct lane *zero, struct work_call *k, char why[ERR_MAX]);
-/* A worker gets it: with what it needs to act for the caller. 0, or the code with `why`. */
-int work_equip(struct lane *zero, struct work_call *k, char why[ERR_MAX]);
-/* How long a worker may have it, at most. */
-uint64_t work_patience_ms(const struct work_call *k);
-/* It ended, and nobody knows what came of it: says so, as it is with its kind, and returns the code. */
-int work_lost(const struct work_call *k, const char *how, char why[ERR_MAX]);
-/* Has the worker sent what belongs to it? */
-bool work_answered(const struct work_call *k, const Sluice__WorkDone *m);
-/* Why nobody takes it. */
-const char *work_nobody(const struct work_call *k);
+/* Validates a task before it is queued, and fills in defaults. Returns 0, or an error code and
+ * fills `err`. */
+int work_validate(struct work_call *k, char err[ERR_MAX]);
+/* work_check_ready() checks whether a task can be dispatched now. It returns 0 after setting
+ * m->deadline_ms and related fields; WORK_MAP_STALE if this node's map may not have the function
+ * yet; or an error code that fails the task. */
+enum { WORK_MAP_STALE = -1 };
+int work_check_ready(struct lane *zero, struct work_call *k, char err[ERR_MAX]);
+/* Adds the temporary credentials with which a worker runs a statement for the caller. Returns 0, or
+ * an error code and fills `err`. */
+int work_add_credentials(struct lane *zero, struct work_call *k, char err[ERR_MAX]);
+/* Returns the longest time that a worker may hold the task. */
+uint64_t work_timeout_ms(const struct work_call *k);
+/* Writes the message for a task whose outcome is unknown to `err`, starting with `how`. Returns the
+ * error code for its kind. */
+int work_lost_error(const struct work_call *k, const char *how, char err[ERR_MAX]);
+/* Returns true if the worker's message has the kind of reply that the task needs. */
+bool work_has_reply(const struct work_call *k, const Sluice__WorkDone *m);
+/* Returns the error message for a task that no connected worker accepts. */
+const char *work_no_worker_message(const struct work_call *k);
 
 /* Authorizes the caller of an invocation or statement, on the caller's lane. Returns 0, or an error
  * with a reason in `err`. */

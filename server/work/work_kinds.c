@@ -1,4 +1,5 @@
-/* work_kinds.c: what is different between calls of functions, statements and checks of queries. */
+/* work_kinds.c: the parts that differ between function invocations, SQL statements and query
+ * checks. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -20,7 +21,7 @@ enum { MARGIN_MS = 10000 };
 int work_authorize(struct lane *l, const struct work_call *k, char err[ERR_MAX])
 {
     if (k->kind == WORK_CHECK) {
-        return 0; /* it only parses the query's text */
+        return 0; /* a check only parses the query's text */
     }
     bool invokes = k->kind == WORK_INVOKE;
     const char *function = invokes ? k->m->invoke->function : NULL;
@@ -32,59 +33,61 @@ int work_authorize(struct lane *l, const struct work_call *k, char err[ERR_MAX])
                                   invokes ? &k->m->invoke->base : &k->m->statement->base, err);
 }
 
-/* ---- bounds ---- */
+/* ---- limits ---- */
 
-/* A bound of a statement: 0 means its default. */
-static bool bound(uint32_t *value, uint32_t otherwise, uint32_t min, uint32_t max)
+/* Replaces a statement's limit of 0 by the default `otherwise`. Returns true if the value is within
+ * [min, max]. */
+static bool apply_default_and_check(uint32_t *value, uint32_t otherwise, uint32_t min, uint32_t max)
 {
     *value = *value != 0 ? *value : otherwise;
     return *value >= min && *value <= max;
 }
 
-static int judge_statement(Sluice__Statement *s, char why[ERR_MAX])
+static int validate_statement(Sluice__Statement *s, char err[ERR_MAX])
 {
     size_t n = strlen(s->text);
     if (n == 0) {
-        return err_code(SLUICE_E_INVALID, why, "there is no statement");
+        return err_code(SLUICE_E_INVALID, err, "there is no statement");
     }
     if (n > WORK_TEXT_MAX) {
-        return err_code(SLUICE_E_TOO_LARGE, why,
+        return err_code(SLUICE_E_TOO_LARGE, err,
                         "the statement has %zu bytes; at most %d are taken", n, WORK_TEXT_MAX);
     }
     if ((unsigned)s->format > SLUICE__STATEMENT__FORMAT__LIST) {
-        return err_code(SLUICE_E_NOT_SUPPORTED, why, "this node does not know that format");
+        return err_code(SLUICE_E_NOT_SUPPORTED, err, "this node does not know that format");
     }
-    if (!bound(&s->time_ms, WORK_STATEMENT_MS, 1, WORK_STATEMENT_MS_MAX)) {
-        return err_code(SLUICE_E_INVALID, why, "a statement may take up to %d s",
+    if (!apply_default_and_check(&s->time_ms, WORK_STATEMENT_MS, 1, WORK_STATEMENT_MS_MAX)) {
+        return err_code(SLUICE_E_INVALID, err, "a statement may take up to %d s",
                         WORK_STATEMENT_MS_MAX / 1000);
     }
-    if (!bound(&s->rows, WORK_ROWS, 1, WORK_ROWS_MAX)) {
-        return err_code(SLUICE_E_INVALID, why, "a statement may return up to %d rows",
+    if (!apply_default_and_check(&s->rows, WORK_ROWS, 1, WORK_ROWS_MAX)) {
+        return err_code(SLUICE_E_INVALID, err, "a statement may return up to %d rows",
                         WORK_ROWS_MAX);
     }
-    if (!bound(&s->bytes, WORK_PAYLOAD_MAX, 1, WORK_PAYLOAD_MAX)) {
-        return err_code(SLUICE_E_INVALID, why, "a statement may return up to %d bytes",
+    if (!apply_default_and_check(&s->bytes, WORK_PAYLOAD_MAX, 1, WORK_PAYLOAD_MAX)) {
+        return err_code(SLUICE_E_INVALID, err, "a statement may return up to %d bytes",
                         WORK_PAYLOAD_MAX);
     }
-    if (!bound(&s->memory_mib, WORK_MEMORY_MIB, WORK_MEMORY_MIB_MIN, WORK_MEMORY_MIB_MAX)) {
-        return err_code(SLUICE_E_INVALID, why, "a statement may use %d to %d MiB of memory",
+    if (!apply_default_and_check(&s->memory_mib, WORK_MEMORY_MIB, WORK_MEMORY_MIB_MIN,
+                                 WORK_MEMORY_MIB_MAX)) {
+        return err_code(SLUICE_E_INVALID, err, "a statement may use %d to %d MiB of memory",
                         WORK_MEMORY_MIB_MIN, WORK_MEMORY_MIB_MAX);
     }
     return 0;
 }
 
-int work_judge_new(struct work_call *k, char why[ERR_MAX])
+int work_validate(struct work_call *k, char err[ERR_MAX])
 {
     if (k->len > WORK_PAYLOAD_MAX) {
-        return err_code(SLUICE_E_TOO_LARGE, why, "the %s has %zu bytes; at most %d are taken",
+        return err_code(SLUICE_E_TOO_LARGE, err, "the %s has %zu bytes; at most %d are taken",
                         k->kind == WORK_CHECK ? "query" : "event", k->len, WORK_PAYLOAD_MAX);
     }
-    return k->kind == WORK_STATEMENT ? judge_statement(k->m->statement, why) : 0;
+    return k->kind == WORK_STATEMENT ? validate_statement(k->m->statement, err) : 0;
 }
 
 /* ---- functions ---- */
 
-static int judge_function(struct lane *zero, Sluice__Work *m, char why[ERR_MAX])
+static int check_function(struct lane *zero, Sluice__Work *m, char err[ERR_MAX])
 {
     const Sluice__Invoke *invoke = m->invoke;
     char full[JOB_FULL_NAME_MAX + 1];
@@ -97,12 +100,13 @@ static int judge_function(struct lane *zero, Sluice__Work *m, char why[ERR_MAX])
     const Sluice__Function *f = job != NULL && !job->deleting ? job->function : NULL;
     int code = 0;
     if (f == NULL) {
-        code =
-            err_code(WORK_DOUBT, why, "there is no function %.*s", JOB_NAME_MAX, invoke->function);
+        code = err_code(WORK_MAP_STALE, err, "there is no function %.*s", JOB_NAME_MAX,
+                        invoke->function);
     } else if (job->paused) {
-        code = err_code(SLUICE_E_REFUSED, why, "function %s is paused", invoke->function);
-    } else if (job_has_records(job) && f->code == NULL) { /* it may have got some a moment ago */
-        code = err_code(WORK_DOUBT, why, "function %s has no code yet", invoke->function);
+        code = err_code(SLUICE_E_REFUSED, err, "function %s is paused", invoke->function);
+    } else if (job_has_records(job) && f->code == NULL) {
+        /* the code may have been uploaded just now */
+        code = err_code(WORK_MAP_STALE, err, "function %s has no code yet", invoke->function);
     } else {
         m->deadline_ms = function_timeout_ms(f) + WORK_START_MS;
         m->updated_ms = job->updated_ms;
@@ -111,28 +115,29 @@ static int judge_function(struct lane *zero, Sluice__Work *m, char why[ERR_MAX])
     return code;
 }
 
-int work_judge(struct lane *zero, struct work_call *k, char why[ERR_MAX])
+int work_check_ready(struct lane *zero, struct work_call *k, char err[ERR_MAX])
 {
     if (k->kind == WORK_INVOKE) {
-        return judge_function(zero, k->m, why);
+        return check_function(zero, k->m, err);
     }
     k->m->deadline_ms = k->kind == WORK_STATEMENT ? k->m->statement->time_ms : WORK_CHECK_MS;
     return 0;
 }
 
-/* ---- handing over ---- */
+/* ---- dispatching ---- */
 
-int work_equip(struct lane *zero, struct work_call *k, char why[ERR_MAX])
+int work_add_credentials(struct lane *zero, struct work_call *k, char err[ERR_MAX])
 {
     struct ticket t;
     const char *reason;
     if (k->kind != WORK_STATEMENT) {
         return 0;
     }
-    uint64_t until_ms = env_wall_ms(zero->env) + work_patience_ms(k);
-    int code = ticket_make(sealer_keys(zero->sealer), zero->env, &k->caller, until_ms, &t, &reason);
+    uint64_t until_ms = env_wall_ms(zero->env) + work_timeout_ms(k);
+    int code =
+        ticket_issue(sealer_keys(zero->sealer), zero->env, &k->caller, until_ms, &t, &reason);
     if (code != 0) {
-        return err_code(code, why, "%s", reason);
+        return err_code(code, err, "%s", reason);
     }
     if (t.id[0] != '\0') {
         k->m->access_key = xstrdup(t.id);
@@ -141,32 +146,32 @@ int work_equip(struct lane *zero, struct work_call *k, char why[ERR_MAX])
     return 0;
 }
 
-uint64_t work_patience_ms(const struct work_call *k)
+uint64_t work_timeout_ms(const struct work_call *k)
 {
     return k->m->deadline_ms + MARGIN_MS;
 }
 
-/* ---- ends ---- */
+/* ---- completion ---- */
 
-int work_lost(const struct work_call *k, const char *how, char why[ERR_MAX])
+int work_lost_error(const struct work_call *k, const char *how, char err[ERR_MAX])
 {
     switch (k->kind) {
     case WORK_INVOKE:
-        return err_code(SLUICE_E_TIMEOUT, why, "%s function %s ran. It may have done its work", how,
+        return err_code(SLUICE_E_TIMEOUT, err, "%s function %s ran. It may have done its work", how,
                         k->m->invoke->function);
-    case WORK_STATEMENT: /* it changes nothing */
-        return err_code(SLUICE_E_REFUSED, why, "%s the statement ran. Run it again", how);
+    case WORK_STATEMENT: /* statements are read-only, so a retry is safe */
+        return err_code(SLUICE_E_REFUSED, err, "%s the statement ran. Run it again", how);
     default:
-        return err_code(SLUICE_E_REFUSED, why, "%s the query was checked. Try again", how);
+        return err_code(SLUICE_E_REFUSED, err, "%s the query was checked. Try again", how);
     }
 }
 
-bool work_answered(const struct work_call *k, const Sluice__WorkDone *m)
+bool work_has_reply(const struct work_call *k, const Sluice__WorkDone *m)
 {
     return k->kind == WORK_INVOKE ? m->invoke != NULL : m->statement != NULL;
 }
 
-const char *work_nobody(const struct work_call *k)
+const char *work_no_worker_message(const struct work_call *k)
 {
     return k->kind == WORK_INVOKE
                ? "no worker takes calls at this node: does sluice-worker run?"

@@ -1,5 +1,7 @@
-/* What this machine takes for the work that no record can be spared, in processor time of a megabyte: AES-256-GCM, CRC32C, a way over loopback, a write that is synced, a read from the page cache.
- * And what follows: at which rate all processors would be busy with it alone, and which one synced writes alone reach. Run by tests/bench/ceiling. */
+/* Measures the CPU time per megabyte of the work that every record needs: AES-256-GCM, CRC32C, a
+ * loopback transfer, a synced write and a page cache read.
+ * From these it derives two throughput ceilings: the rate that saturates all CPUs, and the rate of
+ * synced writes alone. Run by tests/bench/ceiling. */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <openssl/evp.h>
@@ -16,7 +18,7 @@
 #include "proto/crc32c.h"
 
 enum {
-    RECORD = 16 << 10 /* of TLS */,
+    RECORD = 16 << 10 /* TLS record size */,
     PIECE = 64 << 10,
     SYNC = 1 << 20,
     MEGABYTES = 600,
@@ -33,7 +35,7 @@ static void must(int ok, const char *what)
     }
 }
 
-static double busy_s(void)
+static double cpu_seconds(void)
 {
     struct rusage u;
     getrusage(RUSAGE_SELF, &u);
@@ -48,7 +50,7 @@ static double wall_s(void)
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-/* ---- each kind of work, MEGABYTES of it ---- */
+/* ---- each kind of work, on MEGABYTES of data ---- */
 
 static void encrypt(void)
 {
@@ -100,7 +102,7 @@ static void loopback(void)
     close(listener);
 }
 
-static int files[FILES]; /* the first one is the leader's, which readers want in the page cache */
+static int files[FILES]; /* files[0] is the leader's and stays in the page cache for readers */
 
 static void *write_file(void *arg)
 {
@@ -147,7 +149,7 @@ static const struct {
     [DISK] = {"written to a growing file and synced every MiB", write_synced},
     [CACHE] = {"read from the page cache", read_cached},
 };
-/* How often each byte needs it at least. */
+/* For each data path, the minimum number of times that a byte passes through each kind of work. */
 static const struct {
     const char *what;
     unsigned times[KINDS];
@@ -172,9 +174,9 @@ int main(int argc, char **argv)
     }
     printf("| work | processor time of a MB | MB/s |\n|---|--:|--:|\n");
     for (unsigned k = 0; k < KINDS; k++) {
-        double busy = busy_s(), wall = wall_s();
+        double busy = cpu_seconds(), wall = wall_s();
         works[k].work();
-        busy = busy_s() - busy;
+        busy = cpu_seconds() - busy;
         ms[k] = busy * 1000 / MEGABYTES;
         rate[k] = MEGABYTES / (wall_s() - wall);
         printf("| %s | %.2f ms | %.0f |\n", works[k].name, ms[k], rate[k]);

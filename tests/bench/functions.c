@@ -1,7 +1,7 @@
-/* Calls a function in a loop and prints how long each call took: for tests/bench/functions.
+/* Calls a function in a loop and prints the call rate and latency. Run by tests/bench/functions.
  *
- *   functions runner CODE RUNTIME RECORDS CALLS   by the worker's own way, without a cluster
- *   functions http URL RECORDS CALLS              by POSTs to one address */
+ *   functions runner CODE RUNTIME RECORDS CALLS   through the worker's runner, without a cluster
+ *   functions http URL RECORDS CALLS              by POST requests to one URL */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,7 +34,7 @@ static void ignore(void *user, const char *line)
     (void)line;
 }
 
-/* As Lambda's event has them, with 100 bytes of data each. */
+/* Builds a Lambda Kinesis event with `records` records of 100 data bytes. The caller frees it. */
 static char *event_make(size_t records)
 {
     char *text = NULL, data[RECORD * 4 / 3 + 3];
@@ -62,7 +62,7 @@ static char *event_make(size_t records)
     return text;
 }
 
-static struct runner *start(const char *code, const char *runtime)
+static struct runner *start_runner(const char *code, const char *runtime)
 {
     static char *const env[] = {
         (char *)"PATH=/usr/local/bin:/usr/bin:/bin",   (char *)"_HANDLER=app.handler",
@@ -75,11 +75,11 @@ static struct runner *start(const char *code, const char *runtime)
                                              .env = env},
                                      .print = ignore};
     const struct function_call c = {.event = ""};
-    struct function_answer a = {0};
+    struct function_result a = {0};
     struct runner *r = runner_open(&o, &c, &a);
     if (r == NULL) {
         fprintf(stderr, "the function does not start: %s\n",
-                a.payload != NULL ? (char *)a.payload : a.why);
+                a.payload != NULL ? (char *)a.payload : a.err);
         exit(1);
     }
     return r;
@@ -93,20 +93,20 @@ int main(int argc, char **argv)
     }
     signal(SIGPIPE, SIG_IGN);
     size_t records = strtoul(argv[argc - 2], NULL, 10), calls = strtoul(argv[argc - 1], NULL, 10);
-    char *event = event_make(records), why[ERR_MAX];
-    struct runner *r = own ? start(argv[2], argv[3]) : NULL;
+    char *event = event_make(records), err[ERR_MAX];
+    struct runner *r = own ? start_runner(argv[2], argv[3]) : NULL;
     struct http_function *h = NULL;
     Sluice__Connection address = SLUICE__CONNECTION__INIT;
     address.address = argv[2];
-    if (!own && http_function_open(&address, &h, why) != 0) {
-        fprintf(stderr, "%s\n", why);
+    if (!own && http_function_open(&address, &h, err) != 0) {
+        fprintf(stderr, "%s\n", err);
         return 1;
     }
     const struct function_call c = {.event = event, .len = strlen(event)};
     const struct runner_event e = {"01234567-0123-4123-8123-0123456789ab", "arn", 60000};
     uint64_t *took = xcalloc(calls, sizeof *took), began = 0;
     for (size_t i = 0; i < calls + WARM; i++) {
-        struct function_answer a = {0};
+        struct function_result a = {0};
         uint64_t at = now_us();
         began = i == WARM ? at : began;
         if (own) {
@@ -114,11 +114,11 @@ int main(int argc, char **argv)
         } else {
             http_function_call(h, &c, 60000, &a);
         }
-        if (a.outcome != FUNCTION_ANSWERED) {
-            fprintf(stderr, "a call failed: %s\n", a.payload != NULL ? (char *)a.payload : a.why);
+        if (a.outcome != FUNCTION_RETURNED) {
+            fprintf(stderr, "a call failed: %s\n", a.payload != NULL ? (char *)a.payload : a.err);
             return 1;
         }
-        function_answer_free(&a);
+        function_result_free(&a);
         if (i >= WARM) {
             took[i - WARM] = now_us() - at;
         }

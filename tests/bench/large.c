@@ -1,5 +1,6 @@
-/* A large cluster in the simulator: what it costs when it is idle, and how it fares when a node dies. Run by tests/bench/large.
- * All nodes are real ones in one process, so the processor time is theirs, with the simulator's own. */
+/* Simulates a large cluster and measures its idle cost and its recovery from a node failure. Run by
+ * tests/bench/large.
+ * All nodes run the real code in one process, so the CPU time is theirs plus the simulator's. */
 #define node_up fixture_node_up /* the controller has a function of this name */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 #undef node_up
@@ -8,7 +9,7 @@
 
 #include "server/control/controller_impl.h"
 
-static double busy_s(void)
+static double cpu_seconds(void)
 {
     return (double)clock() / CLOCKS_PER_SEC;
 }
@@ -22,8 +23,8 @@ static double resident_mb(void)
     return (double)pages * (double)sysconf(_SC_PAGESIZE) / 1e6;
 }
 
-/* Shards whose leader takes puts. */
-static unsigned led(const struct world *w)
+/* Returns the number of shards whose leader accepts puts. */
+static unsigned count_ready_leaders(const struct world *w)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < w->first; i++) {
@@ -39,17 +40,17 @@ static unsigned led(const struct world *w)
     return n;
 }
 
-static double await_led(struct world *w, unsigned shards)
+static double await_leaders(struct world *w, unsigned shards)
 {
     uint64_t begin = now_ms(w);
-    while (led(w) < shards) {
+    while (count_ready_leaders(w) < shards) {
         CHECK(now_ms(w) < begin + 600000);
         run_ms(w, 20);
     }
     return (double)(now_ms(w) - begin) / 1000;
 }
 
-static void make(struct client *c, unsigned number, unsigned shards)
+static void create_numbered_stream(struct client *c, unsigned number, unsigned shards)
 {
     char name[16];
     snprintf(name, sizeof name, "s%u", number);
@@ -63,7 +64,7 @@ static void make(struct client *c, unsigned number, unsigned shards)
     CHECK(g != NULL && g->kind == FRAME_STREAM_CREATE_REPLY);
 }
 
-/* 0: it is no number. */
+/* Parses a decimal number below 1,000,000. Returns 0 if it is invalid. */
 static unsigned number(const char *text)
 {
     char *end;
@@ -88,33 +89,33 @@ int main(int argc, char **argv)
     w->seed = 1;
     world_open(w, nodes);
     run_ms(w, 5000);
-    double empty_mb = resident_mb(), busy = busy_s();
+    double empty_mb = resident_mb(), busy = cpu_seconds();
     enum { IDLE_S = 10 };
     run_ms(w, IDLE_S * 1000);
-    double empty = (busy_s() - busy) / IDLE_S / nodes;
+    double empty = (cpu_seconds() - busy) / IDLE_S / nodes;
 
     uint64_t begin = now_ms(w);
     struct client *c = dial(w, 0);
     for (unsigned i = 0; i < streams; i++) {
-        make(c, i, each);
+        create_numbered_stream(c, i, each);
     }
     unsigned shards = streams * each;
-    await_led(w, shards);
+    await_leaders(w, shards);
     double made_s = (double)(now_ms(w) - begin) / 1000;
-    run_ms(w, 30000); /* it settles */
+    run_ms(w, 30000); /* let the cluster settle */
 
     double mb = resident_mb();
-    busy = busy_s();
+    busy = cpu_seconds();
     run_ms(w, IDLE_S * 1000);
-    double idle = (busy_s() - busy) / IDLE_S / nodes;
+    double idle = (cpu_seconds() - busy) / IDLE_S / nodes;
     struct out_buffer map = {0};
     controller_machine_snapshot(w->nodes[0].node->controller->machine, &map);
 
     node_down(w, nodes - 1, SIM_CRASH_KILL);
-    busy = busy_s();
+    busy = cpu_seconds();
     run_ms(w, 200);
-    double without_leader_s = 0.2 + await_led(w, shards);
-    double election = busy_s() - busy;
+    double without_leader_s = 0.2 + await_leaders(w, shards);
+    double election = cpu_seconds() - busy;
 
     printf("{\"test\":\"large\",\"nodes\":%u,\"streams\":%u,\"shards\":%u,\"made_s\":%.1f,\"cores_"
            "idle_empty\":%.4f,\"cores_idle\":%.4f,\"node_mb_empty\":%.1f,\"node_mb\":%.1f,\"map_"

@@ -1,5 +1,6 @@
-/* check_lease.c: workers that share the shards of an application: one holder at a time (17), whose
- * checkpoints alone are taken (18) and never go back (19); and equal shares (27). */
+/* check_lease.c: checks the workers that share an application's shards. A shard has one lease
+ * holder at a time (anomaly 17), only the holder's checkpoints are accepted (18), checkpoints never
+ * go back (19), and shards are shared equally (27). */
 #include <stdlib.h>
 
 #include "proto/base.h"
@@ -26,7 +27,8 @@ static bool same_tenure(const struct check_hold *a, const struct check_hold *b)
     return a->process == b->process && a->session == b->session && a->shard == b->shard;
 }
 
-/* A worker tells of a tenure again and again, each time from its beginning: the longest is left. */
+/* Returns the tenures sorted by shard and start; the caller frees them. A worker logs a tenure
+ * repeatedly, each time from its start, so only the longest entry is kept. */
 static struct check_hold *tenures_of(const struct history *h, size_t *n)
 {
     struct check_hold *v = xmalloc((h->n_holds + 1) * sizeof *v);
@@ -42,7 +44,7 @@ static struct check_hold *tenures_of(const struct history *h, size_t *n)
     return v;
 }
 
-/* The tenure of the same shard that came after that of `c`; NULL: none did. */
+/* Returns the shard's next tenure after the one that saved checkpoint `c`, or NULL. */
 static const struct check_hold *successor(const struct check_hold *v, size_t n,
                                           const struct check_checkpoint *c)
 {

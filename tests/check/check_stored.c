@@ -1,4 +1,5 @@
-/* check_stored.c: what applications have written outside: nothing lost (16), nothing there twice (28), and each object holds records as the stream has them (4, 6, 7, 13). */
+/* check_stored.c: checks what applications wrote to external stores. Nothing is lost (anomaly 16),
+ * nothing is duplicated (28), and each object holds the stream's records in order (4, 6, 7, 13). */
 #include "tests/check/check_judge.h"
 
 #include "proto/base.h"
@@ -20,29 +21,31 @@ bool check_stores(const struct history *h, uint32_t application)
     return false;
 }
 
-/* ---- what stands where in the stream ---- */
+/* ---- position of each value in the stream ---- */
 
-struct place {
+struct value_position {
     uint64_t value, offset;
     uint32_t shard;
     bool expired;
 };
-struct places {
-    struct place *v;
+struct value_positions {
+    struct value_position *v;
     size_t n;
-    bool whole; /* nothing was trimmed: a value that is not here is not in the stream */
+    bool complete; /* nothing was trimmed, so a value missing here is not in the stream */
 };
 
 static int by_value(const void *a, const void *b)
 {
-    return compare(((const struct place *)a)->value, ((const struct place *)b)->value);
+    return compare(((const struct value_position *)a)->value,
+                   ((const struct value_position *)b)->value);
 }
 
-/* By the replicas; of records that they have no more, by the acknowledgements. */
-static struct places gather_places(const struct judge *j)
+/* Collects each value's position from the replicas' final contents or, for expired records, from
+ * the put acknowledgements. */
+static struct value_positions gather_positions(const struct judge *j)
 {
     const struct history *h = j->h;
-    struct places p = {.whole = true};
+    struct value_positions p = {.complete = true};
     size_t most = h->n_puts + 1;
     for (size_t i = 0; i < j->n_shards; i++) {
         most += j->shards[i].final != NULL ? j->shards[i].final->n : 0;
@@ -50,35 +53,36 @@ static struct places gather_places(const struct judge *j)
     p.v = xmalloc(most * sizeof *p.v);
     for (size_t i = 0; i < j->n_shards; i++) {
         const struct check_final *f = j->shards[i].final;
-        p.whole = p.whole && f != NULL && f->trim == 0;
+        p.complete = p.complete && f != NULL && f->trim == 0;
         for (size_t k = 0; f != NULL && k < f->n; k++) {
             const struct check_record *r = &h->records[f->first + k];
-            p.v[p.n++] = (struct place){r->value, r->offset, f->shard, false};
+            p.v[p.n++] = (struct value_position){r->value, r->offset, f->shard, false};
         }
     }
     for (size_t i = 0; i < h->n_puts; i++) {
         const struct check_put *put = &h->puts[i];
         if (put->result == CHECK_OK && is_expired(j, put->shard, put->offset)) {
-            p.v[p.n++] = (struct place){put->value, put->offset, put->shard, true};
-            p.whole = false;
+            p.v[p.n++] = (struct value_position){put->value, put->offset, put->shard, true};
+            p.complete = false;
         }
     }
     qsort(p.v, p.n, sizeof *p.v, by_value);
     return p;
 }
 
-static const struct place *place_of(const struct places *p, uint64_t value)
+static const struct value_position *find_position(const struct value_positions *p, uint64_t value)
 {
-    const struct place key = {.value = value};
+    const struct value_position key = {.value = value};
     return p->n > 0 ? bsearch(&key, p->v, p->n, sizeof key, by_value) : NULL;
 }
 
-/* ---- 4, 6, 7, 13, and 28 of an object that a repetition changed ---- */
+/* ---- contents of an object (anomalies 4, 6, 7, 13; 28 if a rewrite changed it) ---- */
 
-/* Returns whether some of its records have expired. */
-static bool check_object(struct judge *j, const struct places *places, const struct check_object *o)
+/* Checks the records of one stored object. Returns whether any of them have expired. */
+static bool check_object(struct judge *j, const struct value_positions *positions,
+                         const struct check_object *o)
 {
-    const struct place *before = NULL;
+    const struct value_position *before = NULL;
     bool expired = false;
     if (o->changed) {
         anomaly(j, 28, CHECK_SHARD_UNKNOWN, o->at,
@@ -88,12 +92,12 @@ static bool check_object(struct judge *j, const struct places *places, const str
     for (size_t i = 0; i < o->n; i++) {
         uint64_t value = j->h->records[o->first + i].value;
         const struct check_put *put = put_of(j, value);
-        const struct place *p = place_of(places, value);
+        const struct value_position *p = find_position(positions, value);
         j->s->steps++;
         if (put == NULL || put->result == CHECK_FAIL) {
             anomaly(j, 4, CHECK_SHARD_UNKNOWN, o->at, "%s holds value %llu, %s", o->name,
                     (ull)value, put == NULL ? "which nobody put" : "whose put surely failed");
-        } else if (p == NULL && places->whole) {
+        } else if (p == NULL && positions->complete) {
             anomaly(j, 6, CHECK_SHARD_UNKNOWN, o->at, "%s holds value %llu, which no replica has",
                     o->name, (ull)value);
         } else if (p != NULL && before != NULL && before->shard != p->shard) {
@@ -109,9 +113,9 @@ static bool check_object(struct judge *j, const struct places *places, const str
     return expired;
 }
 
-/* ---- 16, 28 ---- */
+/* ---- lost and duplicated values (anomalies 16, 28) ---- */
 
-struct stored {
+struct stored_value {
     uint32_t application;
     bool failures;
     uint64_t value;
@@ -120,38 +124,40 @@ struct stored {
 
 static int by_stored(const void *a, const void *b)
 {
-    const struct stored *x = a, *y = b;
+    const struct stored_value *x = a, *y = b;
     int c = compare(x->application, y->application);
     c = c != 0 ? c : compare(x->value, y->value);
     return c != 0 ? c : x->failures - y->failures;
 }
 
-static struct stored *gather_stored(const struct history *h, size_t *n)
+static struct stored_value *gather_stored(const struct history *h, size_t *n)
 {
     size_t all = 0;
     for (size_t i = 0; i < h->n_objects; i++) {
         all += h->objects[i].n;
     }
-    struct stored *v = xmalloc((all + 1) * sizeof *v);
+    struct stored_value *v = xmalloc((all + 1) * sizeof *v);
     *n = 0;
     for (size_t i = 0; i < h->n_objects; i++) {
         const struct check_object *o = &h->objects[i];
         for (size_t k = 0; k < o->n; k++) {
-            v[(*n)++] =
-                (struct stored){o->application, o->failures, h->records[o->first + k].value, i};
+            v[(*n)++] = (struct stored_value){o->application, o->failures,
+                                              h->records[o->first + k].value, i};
         }
     }
     qsort(v, *n, sizeof *v, by_stored);
     return v;
 }
 
-/* A record whose write had an unknown outcome may be among the failures as well. And if some records of a
- * batch expire before it is written again, the others make another object. */
-static void check_twice(struct judge *j, const struct stored *v, size_t n, const bool *expired)
+/* Reports values that are stored twice, with two exceptions. A record whose write had an unknown
+ * outcome may also be in the failure output. If part of a batch expires before a retry, the rest
+ * forms a different object. */
+static void check_duplicates(struct judge *j, const struct stored_value *v, size_t n,
+                             const bool *expired)
 {
     const struct check_object *objects = j->h->objects;
     for (size_t i = 1; i < n; i++) {
-        const struct stored *a = &v[i - 1], *b = &v[i];
+        const struct stored_value *a = &v[i - 1], *b = &v[i];
         const struct check_put *put = by_stored(a, b) == 0 ? put_of(j, b->value) : NULL;
         j->s->steps++;
         if (put != NULL && !put->resent && !expired[a->object] && !expired[b->object]) {
@@ -162,10 +168,10 @@ static void check_twice(struct judge *j, const struct stored *v, size_t n, const
     }
 }
 
-static bool is_stored(const struct stored *v, size_t n, uint32_t application, uint64_t value)
+static bool is_stored(const struct stored_value *v, size_t n, uint32_t application, uint64_t value)
 {
-    size_t low = 0, high = n; /* the first one that is not before it */
-    const struct stored wanted = {.application = application, .value = value};
+    size_t low = 0, high = n; /* binary search for the first entry that is not less than `wanted` */
+    const struct stored_value wanted = {.application = application, .value = value};
     while (low < high) {
         size_t mid = (low + high) / 2;
         if (by_stored(&v[mid], &wanted) < 0) {
@@ -177,7 +183,7 @@ static bool is_stored(const struct stored *v, size_t n, uint32_t application, ui
     return low < n && v[low].application == application && v[low].value == value;
 }
 
-static void check_lost(struct judge *j, const struct check_drained *d, const struct stored *v,
+static void check_lost(struct judge *j, const struct check_drained *d, const struct stored_value *v,
                        size_t n)
 {
     const struct history *h = j->h;
@@ -201,19 +207,19 @@ void check_stored(struct judge *j)
     if (h->n_objects == 0) {
         return;
     }
-    struct places places = gather_places(j);
-    bool again = false, *expired = xcalloc(h->n_objects, sizeof *expired);
+    struct value_positions positions = gather_positions(j);
+    bool rewritten = false, *expired = xcalloc(h->n_objects, sizeof *expired);
     for (size_t i = 0; i < h->n_objects; i++) {
-        expired[i] = check_object(j, &places, &h->objects[i]);
-        again = again || h->objects[i].writes > 1;
+        expired[i] = check_object(j, &positions, &h->objects[i]);
+        rewritten = rewritten || h->objects[i].writes > 1;
     }
-    if (!again) {
+    if (!rewritten) {
         check_reason(j->s, "nothing had to be written outside a second time");
     }
-    free(places.v);
+    free(positions.v);
     size_t n;
-    struct stored *v = gather_stored(h, &n);
-    check_twice(j, v, n, expired);
+    struct stored_value *v = gather_stored(h, &n);
+    check_duplicates(j, v, n, expired);
     free(expired);
     for (size_t i = 0; i < h->n_drained; i++) {
         if (check_stores(h, h->drained[i].application)) {

@@ -1,50 +1,53 @@
-/* What the agent reads of users: configurations, logs in any encoding, columns, checkpoints. First byte: which. */
+/* Fuzzes the agent's user input: configurations, logs in any encoding, line conversions and
+ * checkpoint files. The first byte selects the target. */
 #include "fuzz.h"
 
 #include "client/agent/checkpoint.h"
 #include "client/agent/convert.h"
 #include "client/agent/csv.h"
-#include "client/agent/cut.h"
+#include "client/agent/record_split.h"
 #include "client/agent/settings.h"
 #include "client/agent/text.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
 
-static void configuration(const char *p, size_t n)
+static void fuzz_configuration(const char *p, size_t n)
 {
     struct agent_settings s;
-    struct notes notes = {0};
-    char *why;
-    int code = settings_read(&s, "fuzz", p, n, &notes, &why);
-    sluice_assert(code == 0 ? s.n_flows > 0
-                            : why != NULL && why[0] != '\0'); /* every refusal says why */
-    free(why);
-    notes_free(&notes);
+    struct settings_warnings notes = {0};
+    char *err;
+    int code = settings_read(&s, "fuzz", p, n, &notes, &err);
+    /* every rejection has a message */
+    sluice_assert(code == 0 ? s.n_flows > 0 : err != NULL && err[0] != '\0');
+    free(err);
+    settings_warnings_free(&notes);
     settings_free(&s);
 }
 
-/* All bytes are in one record or another, and its text is UTF-8. */
-static void log_file(enum encoding_kind kind, const char *p, size_t n)
+/* Splits a log into records. Checks that every byte belongs to a record and that each record
+ * converts to valid UTF-8. */
+static void fuzz_log_file(enum encoding_kind kind, const char *p, size_t n)
 {
-    char why[ERR_MAX];
-    struct cutter c = {.encoding = kind,
-                       .start = n % 2 == 0 ? pattern_open("[a-z]", PATTERN_AT_START, why) : NULL};
+    char err[ERR_MAX];
+    struct record_splitter c = {.encoding = kind,
+                                .start = n % 2 == 0 ? pattern_open("[a-z]", PATTERN_AT_START, err)
+                                                    : NULL};
     struct strbuf t = {0};
     while (n > 0) {
-        struct cut cut = cut_record(&c, p, n, true);
-        sluice_assert(cut.raw > 0 && cut.raw <= n && cut.text <= cut.raw);
+        struct record_span cut = split_record(&c, p, n, true);
+        sluice_assert(cut.raw_len > 0 && cut.raw_len <= n && cut.text <= cut.raw_len);
         strbuf_truncate(&t, 0);
-        cut_text(&c, p, cut.text, &t);
+        split_decode_record(&c, p, cut.text, &t);
         sluice_assert(utf8_valid(t.data, t.len));
-        p += cut.raw;
-        n -= cut.raw;
+        p += cut.raw_len;
+        n -= cut.raw_len;
     }
     strbuf_free(&t);
     pattern_close(c.start);
 }
 
-/* What a step makes of a line is JSON. */
-static void line(const char *p, size_t n)
+/* Checks that every successful conversion of a line produces valid JSON. */
+static void fuzz_conversion(const char *p, size_t n)
 {
     static const char *const options[] = {
         "[{\"optionName\":\"CSVTOJSON\",\"customFieldNames\":[\"a\",\"b\"]}]",
@@ -74,13 +77,13 @@ static void line(const char *p, size_t n)
     strbuf_free(&t);
 }
 
-static void checkpoints(const char *p, size_t n)
+static void fuzz_checkpoints(const char *p, size_t n)
 {
-    char *patterns[] = {(char *)"/a*"}, why[ERR_MAX];
+    char *patterns[] = {(char *)"/a*"}, err[ERR_MAX];
     const struct flow_settings s = {.patterns = patterns, .n_patterns = 1, .stream = (char *)"s"};
     struct flow f;
     flow_open(&f, &s);
-    checkpoint_take(&f, 1, p, n, 1, why);
+    checkpoint_load(&f, 1, p, n, 1, err);
     flow_close(&f);
 }
 
@@ -92,16 +95,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *copy = (char *)fuzz_copy(data + 1, size - 1);
     switch (data[0] % 9) {
     case 0:
-        configuration(copy, size - 1);
+        fuzz_configuration(copy, size - 1);
         break;
     case 1:
-        line(copy, size - 1);
+        fuzz_conversion(copy, size - 1);
         break;
     case 2:
-        checkpoints(copy, size - 1);
+        fuzz_checkpoints(copy, size - 1);
         break;
     default:
-        log_file((enum encoding_kind)(data[0] % 9 - 3), copy, size - 1);
+        fuzz_log_file((enum encoding_kind)(data[0] % 9 - 3), copy, size - 1);
         break;
     }
     free(copy);

@@ -1,19 +1,20 @@
-/* Aggregates of many records. First byte 1: the input is the message alone, and gets its frame with
- * a right checksum. Whatever is read is written and read again as the same. */
+/* Fuzzes aggregated records. If the first byte is odd, the input is the bare message and is framed
+ * with a valid checksum. Anything that parses must survive a write and read round trip. */
 #include "fuzz.h"
 
 #include "client/aggregate.h"
 #include "proto/md5.h"
 
-static void same(const struct batch_record *a, const struct batch_record *b)
+static void assert_same_record(const struct batch_record *a, const struct batch_record *b)
 {
     sluice_assert(a->key_len == b->key_len && memcmp(a->key, b->key, a->key_len) == 0);
     sluice_assert(a->data_len == b->data_len && memcmp(a->data, b->data, a->data_len) == 0);
     sluice_assert(a->has_hash == b->has_hash && hash_compare(&a->hash, &b->hash) == 0);
 }
 
-/* Every record but those without a key, which a builder does not take. */
-static void again(struct aggregate_reader *r)
+/* Rebuilds the aggregate and checks that it reads back unchanged. Skips records without a key,
+ * which the builder rejects. */
+static void check_round_trip(struct aggregate_reader *r)
 {
     struct aggregate_builder b;
     struct batch_record was, is;
@@ -33,7 +34,7 @@ static void again(struct aggregate_reader *r)
     while (aggregate_next(&first, &was)) {
         if (was.key_len > 0) {
             sluice_assert(aggregate_next(&second, &is));
-            same(&was, &is);
+            assert_same_record(&was, &is);
         }
     }
     aggregate_reader_deinit(&second);
@@ -60,7 +61,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct aggregate_reader r = {0};
     if (aggregate_open(&r, copy, len)) {
         sluice_assert(r.n > 0);
-        again(&r);
+        check_round_trip(&r);
     }
     aggregate_reader_deinit(&r);
     free(copy);

@@ -1,4 +1,5 @@
-/* Columns as people write them: what was read and written is read as the same again. */
+/* Fuzzes user-written column definitions. Anything that parses must survive a format and parse
+ * round trip. */
 #include "fuzz.h"
 
 #include "client/common/column_text.h"
@@ -6,13 +7,13 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char why[ERR_MAX], *text = malloc(size + 1);
+    char err[ERR_MAX], *text = malloc(size + 1);
     memcpy(text, data, size);
     text[size] = '\0';
-    Sluice__StreamColumns *c = column_text_read(text, why);
+    Sluice__StreamColumns *c = column_text_read(text, err);
     if (c != NULL) {
         char *written = column_text_write(c->columns, c->n_columns);
-        Sluice__StreamColumns *again = column_text_read(written, why);
+        Sluice__StreamColumns *again = column_text_read(written, err);
         sluice_assert(again != NULL && again->n_columns == c->n_columns);
         char *twice = column_text_write(again->columns, again->n_columns);
         sluice_assert(strcmp(written, twice) == 0);

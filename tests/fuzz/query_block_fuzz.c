@@ -1,5 +1,7 @@
-/* What the engine of continuous queries reads of its hidden stream: blocks, and a partition's saved state. Whatever is taken can be walked through, and is saved as the same again.
- * The first byte: 0 blocks, else a state, whose head is made right. */
+/* Fuzzes what the continuous query engine reads from its hidden stream: blocks, and a partition's
+ * saved state. Accepted blocks must be safe to iterate, and accepted state must survive a save and
+ * restore round trip.
+ * If the first byte is 0 the input is a block; otherwise it is a state and gets a valid header. */
 #include "fuzz.h"
 
 #include "proto/util/err.h"
@@ -33,31 +35,31 @@ static void read_block(const uint8_t *data, size_t size)
     }
 }
 
-static void keep(void *user, const void *data, size_t len)
+static void collect_saved_state(void *user, const void *data, size_t len)
 {
     out_append(user, (const uint8_t *)data + 12, len - 12);
 }
 
-/* An engine without a database: nothing runs. */
+/* Restores and saves a state in an engine that has no database, so no SQL runs. */
 static void read_state(const uint8_t *data, size_t size)
 {
     struct state_engine s;
     struct engine *e = state_engine_init(&s);
     const struct engine_task_options o = {.partition = true, .stream = "q"};
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     struct out_buffer piece = {0}, first = {0}, second = {0};
     static const uint8_t head[12] = {1, 1};
     out_append(&piece, head, sizeof head);
     out_append(&piece, data, size);
     struct engine_task *t = engine_task_open(e, &o);
-    if (engine_restore(t, piece.data, piece.len, why) && engine_kept(t) > 0) {
-        engine_save(t, keep, &first, why);
+    if (engine_restore(t, piece.data, piece.len, err) && engine_kept(t) > 0) {
+        engine_save(t, collect_saved_state, &first, err);
         struct engine_task *back = engine_task_open(e, &o);
         piece.len = sizeof head;
         out_append(&piece, first.data, first.len);
         sluice_assert(first.len > ENGINE_BLOCK_MAX / 2 ||
-                      engine_restore(back, piece.data, piece.len, why));
-        engine_save(back, keep, &second, why);
+                      engine_restore(back, piece.data, piece.len, err));
+        engine_save(back, collect_saved_state, &second, err);
         sluice_assert(first.len > ENGINE_BLOCK_MAX / 2 ||
                       (first.len == second.len && memcmp(first.data, second.data, first.len) == 0));
         engine_task_close(back);

@@ -1,4 +1,5 @@
-/* Applications of Kinesis Data Analytics for SQL: any text is translated, or refused with its place. The first byte chooses what is around it. */
+/* Fuzzes the translation of Kinesis Data Analytics SQL. Any input is translated, or rejected with a
+ * line and column. The first byte selects the SQL that surrounds the input. */
 #include "fuzz.h"
 
 #include <stdio.h>
@@ -6,7 +7,7 @@
 #include "client/query/kinesis/kinesis.h"
 #include "proto/util/err.h"
 
-static char *around(const uint8_t *data, size_t size)
+static char *wrap_in_statement(const uint8_t *data, size_t size)
 {
     static const char *const before[] = {
         "", "CREATE STREAM o (a VARCHAR(9)); CREATE PUMP p AS INSERT INTO o ",
@@ -50,11 +51,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     q.inputs = &inputs;
     q.tables = &tables;
     q.outputs = &outputs;
-    q.text = around(data, size);
-    char why[ERR_MAX] = "", *answer = kinesis_translate(&q, why);
+    q.text = wrap_in_statement(data, size);
+    char err[ERR_MAX] = "", *translated = kinesis_translate(&q, err);
     unsigned line, column;
-    sluice_assert(answer != NULL || sscanf(why, "%u:%u: ", &line, &column) == 2);
-    free(answer);
+    sluice_assert(translated != NULL || sscanf(err, "%u:%u: ", &line, &column) == 2);
+    free(translated);
     free(q.text);
     return 0;
 }

@@ -1,4 +1,5 @@
-/* Texts of continuous queries: statements and their parts lie in the text, one behind the other, and reading ends. */
+/* Fuzzes the script parser of continuous queries. Tokens and statements must be in order and inside
+ * the input, and parsing must terminate. */
 #include "fuzz.h"
 
 #include "client/query/plan/script.h"
@@ -18,9 +19,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         before = at;
     }
     struct script_statement s;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     at = before = text;
-    while (script_statement(&at, &s, why)) {
+    while (script_statement(&at, &s, err)) {
         sluice_assert(s.at >= before && at > s.at && at <= end);
         sluice_assert(s.columns.p == NULL ||
                       (s.columns.p > s.at && s.columns.p + s.columns.n < at));
@@ -30,7 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     unsigned line, column;
     sluice_assert(at >= text && at <= end);
-    script_where(text, at, &line, &column);
+    script_line_column(text, at, &line, &column);
     sluice_assert(line >= 1 && column >= 1 && line + column <= size + 2);
     free(text);
     return 0;

@@ -1,4 +1,5 @@
-/* Columns that are guessed from records: JSON, CSV, or neither. Two records, which a line with a NUL parts. */
+/* Fuzzes schema inference from sample records (JSON, CSV or neither). A NUL byte splits the input
+ * into two records. */
 #include "fuzz.h"
 
 #include "server/aws/analytics/analytics_schema.h"
@@ -8,8 +9,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const uint8_t *nul = memchr(data, 0, size);
     size_t first = nul != NULL ? (size_t)(nul - data) : size;
     size_t second = nul != NULL ? size - first - 1 : 0;
-    uint8_t *a = malloc(first + 1),
-            *b = malloc(second + 1); /* so that reading beyond them is seen */
+    /* separate allocations, so that the sanitizer detects overreads */
+    uint8_t *a = malloc(first + 1), *b = malloc(second + 1);
     memcpy(a, data, first);
     memcpy(b, data + size - second, second);
     const struct schema_sample samples[] = {{a, first}, {b, second}};

@@ -1,4 +1,5 @@
-/* Paths, queries and bodies of REST services. First byte: the method; then the target, up to a line feed; then the body. */
+/* Fuzzes the paths, query strings and bodies of AWS REST requests. Input: one byte for the method,
+ * the target up to a line feed, then the body. */
 #include "fuzz.h"
 
 #include "server/aws/aws_ids.h"

@@ -1,4 +1,5 @@
-/* Headers by which a browser or program proves to the console who it is. First byte: which. */
+/* Fuzzes the console's authentication headers. The first byte selects Basic authorization or
+ * Cookie. */
 #include "fuzz.h"
 
 #include "server/console/credentials.h"

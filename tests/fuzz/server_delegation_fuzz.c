@@ -1,4 +1,5 @@
-/* The prefix by which a front names its user. A decoded delegation encodes to the same again. */
+/* Fuzzes the delegation prefix with which a front end identifies its user. A decoded delegation
+ * must survive an encode and decode round trip. */
 #include "fuzz.h"
 
 #include "server/access/delegation.h"

@@ -1,5 +1,5 @@
-/* Requests of the console's API: whatever JSON comes, either a message is made of it or the reason is told. What was made
- * is written, and read again to the same. First byte: which message. */
+/* Fuzzes JSON requests to the console's API. Any JSON yields either a message or an error string,
+ * and a message must survive a JSON round trip. The first byte selects the message type. */
 #include "fuzz.h"
 
 #include "proto/requests.h"
@@ -18,15 +18,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (in == NULL) {
         return 0;
     }
-    char why[ERR_MAX] = "";
-    ProtobufCMessage *m = message_from_json(i->message, in, why);
+    char err[ERR_MAX] = "";
+    ProtobufCMessage *m = message_from_json(i->message, in, err);
     json_decref(in);
     if (m == NULL) {
-        sluice_assert(why[0] != '\0');
+        sluice_assert(err[0] != '\0');
         return 0;
     }
     json_t *out = message_to_json(m);
-    ProtobufCMessage *again = message_from_json(i->message, out, why);
+    ProtobufCMessage *again = message_from_json(i->message, out, err);
     sluice_assert(again != NULL);
     json_t *same = message_to_json(again);
     sluice_assert(json_equal(out, same));

@@ -1,4 +1,6 @@
-/* Metrics as programs send them to CloudWatch, and ask for them. First byte: a form, JSON or CBOR, and the operation. What is taken has names and finite sums, and labels that a metrics page can have. */
+/* Fuzzes CloudWatch requests that put or query metrics. The first byte selects the encoding (form,
+ * JSON or CBOR) and the operation. Accepted data must have names, finite sums and labels that are
+ * valid on the metrics page. */
 #include "fuzz.h"
 
 #include <math.h>
@@ -6,7 +8,7 @@
 #include "server/aws/query/metric_query.h"
 #include "server/aws/query/metric_series.h"
 
-static void ask(uint8_t how, char *body, size_t n)
+static void fuzz_metric_queries(uint8_t how, char *body, size_t n)
 {
     static const char *const operations[] = {"GetMetricData", "GetMetricStatistics", "ListMetrics"};
     struct arena arena;
@@ -31,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     char *body = (char *)fuzz_copy(data + 1, size - 1), labels[METRIC_LABELS_SIZE];
     if (data[0] & 4) {
-        ask(data[0], body, size - 1);
+        fuzz_metric_queries(data[0], body, size - 1);
         free(body);
         return 0;
     }

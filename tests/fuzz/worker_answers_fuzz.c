@@ -1,10 +1,11 @@
-/* What stores answer, and records as JSON. First byte: S3's XML, the outcomes of _bulk, lines of a head, or a document with a path before its first line feed. Whatever they say stays within
- * its bounds and comes in order. */
+/* Fuzzes the parsers of store responses and JSON records. The first byte selects S3 XML, the
+ * results of _bulk, HTTP header lines, or a document preceded by a line with a field path. Parsed
+ * values must stay within their limits and arrive in order. */
 #include "fuzz.h"
 
-#include "client/remote/answer.h"
-#include "client/remote/s3_answer.h"
-#include "client/worker/delivery/bulk_answer.h"
+#include "client/remote/response.h"
+#include "client/remote/s3_response.h"
+#include "client/worker/delivery/bulk_response.h"
 #include "client/worker/delivery/document.h"
 
 enum { DOCUMENTS = 3 };
@@ -16,11 +17,11 @@ static bool each_key(void *user, const char *key, uint64_t bytes)
     return ++*(unsigned *)user < 3;
 }
 
-static void s3(const uint8_t *copy, size_t size)
+static void fuzz_s3(const uint8_t *copy, size_t size)
 {
-    struct s3_answer a;
+    struct s3_response a;
     unsigned keys = 0;
-    s3_answer_read(copy, size, &a, each_key, &keys);
+    s3_response_parse(copy, size, &a, each_key, &keys);
     sluice_assert(keys <= 3 && strlen(a.code) < sizeof a.code &&
                   strlen(a.message) < sizeof a.message);
     sluice_assert(strlen(a.upload) <= S3_TOKEN_MAX && strlen(a.next) <= S3_TOKEN_MAX &&
@@ -34,37 +35,39 @@ static void each_item(void *user, size_t i, const struct bulk_item *item)
                   item->reason != NULL && item->cause != NULL);
 }
 
-static void bulk(const uint8_t *copy, size_t size)
+static void fuzz_bulk(const uint8_t *copy, size_t size)
 {
     unsigned fits = 0;
     for (size_t expected = 0; expected <= DOCUMENTS; expected++) {
-        size_t told = 0;
-        bool read = bulk_answer_read(copy, size, expected, each_item, &told);
-        sluice_assert(told == (read ? expected : 0));
+        size_t reported = 0;
+        bool read = bulk_response_parse(copy, size, expected, each_item, &reported);
+        sluice_assert(reported == (read ? expected : 0));
         fits += read;
     }
-    size_t told = 0;
-    sluice_assert(fits <= 1 && bulk_refusal_read(copy, size, each_item, &told) == (told == 1));
+    size_t reported = 0;
+    sluice_assert(fits <= 1 &&
+                  bulk_error_parse(copy, size, each_item, &reported) == (reported == 1));
 }
 
-static void head(const uint8_t *copy, size_t size)
+static void fuzz_headers(const uint8_t *copy, size_t size)
 {
-    struct remote_answer a = {0};
-    struct answer_gather g = {.a = &a, .max = 1000};
+    struct remote_response a = {0};
+    struct response_builder g = {.a = &a, .max = 1000};
     for (const uint8_t *line = copy, *end = copy + size, *next; line < end; line = next) {
         const uint8_t *feed = memchr(line, '\n', (size_t)(end - line));
         next = feed != NULL ? feed + 1 : end;
-        sluice_assert(answer_header(&g, (const char *)line, (size_t)(next - line)) != g.too_large);
+        sluice_assert(response_add_header(&g, (const char *)line, (size_t)(next - line)) !=
+                      g.too_large);
     }
     size_t n;
-    const char *value = remote_answer_header(&a, "etag", &n);
+    const char *value = remote_response_header(&a, "etag", &n);
     sluice_assert(value == NULL || (value[n] == '\n' && memchr(value, '\n', n) == NULL));
-    sluice_assert(answer_body(&g, copy, size) == (size <= 1000) &&
+    sluice_assert(response_add_body(&g, copy, size) == (size <= 1000) &&
                   (size > 1000 || (a.body_len == size && a.body[size] == '\0')));
-    remote_answer_free(&a);
+    remote_response_free(&a);
 }
 
-static void document(const uint8_t *copy, size_t size)
+static void fuzz_document(const uint8_t *copy, size_t size)
 {
     const uint8_t *feed = size > 0 ? memchr(copy, '\n', size) : NULL;
     if (feed == NULL || feed - copy > 32) {
@@ -80,7 +83,7 @@ static void document(const uint8_t *copy, size_t size)
         sluice_assert(json_is_object(root) && text + len == (const char *)copy + size);
         json_t *field = document_field(root, path);
         sluice_assert(field == NULL || json_typeof(field) <= JSON_NULL);
-        /* On one line it says the same. */
+        /* The single-line copy must still be a JSON object. */
         char *line = malloc(len);
         json_t *again = json_loadb(line, document_copy(line, text, len),
                                    JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
@@ -93,7 +96,8 @@ static void document(const uint8_t *copy, size_t size)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static void (*const readers[])(const uint8_t *copy, size_t size) = {s3, bulk, head, document};
+    static void (*const readers[])(const uint8_t *copy,
+                                   size_t size) = {fuzz_s3, fuzz_bulk, fuzz_headers, fuzz_document};
     if (size > 0) {
         uint8_t *copy = fuzz_copy(data + 1, size - 1);
         readers[data[0] % ARRAY_LEN(readers)](copy, size - 1);

@@ -1,6 +1,7 @@
-/* Filters of mappings, and answers of their functions. First byte: a pattern with a record's data behind its first line feed, or an
- * answer. A pattern is refused with a reason or fits a record each time alike; an answer names a place in the batch, and a state is
- * JSON. */
+/* Fuzzes event source mapping filters and function responses. The first byte selects either a
+ * pattern, a line feed and record data, or a response. A pattern is rejected with a reason or
+ * matches deterministically. A response's failure index is within the batch, and its window state
+ * is valid JSON. */
 #include "fuzz.h"
 
 #include <jansson.h>
@@ -9,38 +10,38 @@
 #include "proto/filter/filter.h"
 #include "proto/util/err.h"
 
-static void filter(const char *text, size_t size)
+static void fuzz_filter(const char *text, size_t size)
 {
     const char *feed = memchr(text, '\n', size);
     if (feed == NULL) {
         return;
     }
-    char *pattern = strndup(text, (size_t)(feed - text)), why[ERR_MAX] = "";
-    struct filter *f = filter_open(&pattern, 1, why);
-    sluice_assert((f != NULL) == (why[0] == '\0'));
+    char *pattern = strndup(text, (size_t)(feed - text)), err[ERR_MAX] = "";
+    struct filter *f = filter_open(&pattern, 1, err);
+    sluice_assert((f != NULL) == (err[0] == '\0'));
     const struct filter_record r = {.key = "k",
                                     .key_len = 1,
                                     .data = feed + 1,
                                     .data_len = size - (size_t)(feed + 1 - text),
                                     .sequence = "1",
                                     .time_ms = 1000};
-    sluice_assert(f == NULL || filter_fits(f, &r) == filter_fits(f, &r));
+    sluice_assert(f == NULL || filter_matches(f, &r) == filter_matches(f, &r));
     filter_close(f);
     free(pattern);
 }
 
-static void answer(const char *text, size_t size)
+static void fuzz_function_response(const char *text, size_t size)
 {
     static const struct event_source source = {
         .account = "1", .region = "r", .stream = "s", .function = "f"};
     const struct sluice_consumer_record v[] = {{.offset = 0, .subs = 1}, {.offset = 1, .subs = 1}},
                                         *list[] = {&v[0], &v[1]};
     for (int i = 0; i < 4; i++) {
-        const struct event_question q = {
+        const struct event_batch q = {
             .source = &source, .v = list, .n = 2, .partial = i & 1, .window = i & 2};
-        struct event_answer a;
-        event_answer_read(&q, text, size, &a);
-        sluice_assert(a.failed <= 2 && (a.failed == 2 || a.why[0] != '\0'));
+        struct event_result a;
+        event_result_parse(&q, text, size, &a);
+        sluice_assert(a.failed <= 2 && (a.failed == 2 || a.err[0] != '\0'));
         if (a.state != NULL) {
             json_t *state =
                 json_loadb(a.state, a.state_len,
@@ -57,10 +58,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0 || size > 8192) {
         return 0;
     }
-    char *copy = malloc(size); /* a zero byte follows */
+    char *copy = malloc(size); /* includes space for the terminating NUL */
     memcpy(copy, data + 1, size - 1);
     copy[size - 1] = '\0';
-    (data[0] % 2 == 0 ? filter : answer)(copy, size - 1);
+    (data[0] % 2 == 0 ? fuzz_filter : fuzz_function_response)(copy, size - 1);
     free(copy);
     return 0;
 }

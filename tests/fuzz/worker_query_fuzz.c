@@ -1,14 +1,15 @@
-/* What an engine answers to a worker, and a partition's state as it is stored. First byte: outputs, a piece or a note. Whatever is taken lies within what was given, and outputs come in the order of
- * the records. */
+/* Fuzzes the engine's replies to a worker and a partition's stored state. The first byte selects
+ * outputs, a state piece or a checkpoint note. Parsed data must point into the input, and outputs
+ * must be in record order. */
 #include "fuzz.h"
 
 #include "client/query/engine/engine.h"
-#include "client/worker/queries/answer.h"
+#include "client/worker/queries/outputs.h"
 #include "client/worker/queries/state.h"
 
-static void outputs(const uint8_t *copy, size_t size)
+static void fuzz_outputs(const uint8_t *copy, size_t size)
 {
-    const struct query_bounds b = {.records = 5, .targets = 2, .partitions = 3};
+    const struct query_output_limits b = {.records = 5, .targets = 2, .partitions = 3};
     for (uint32_t n = 0; n < 6; n++) {
         struct query_outputs o;
         if (!query_outputs_read(copy, size, n, &b, &o)) {
@@ -28,7 +29,7 @@ static void outputs(const uint8_t *copy, size_t size)
     }
 }
 
-static void piece(const uint8_t *copy, size_t size)
+static void fuzz_piece(const uint8_t *copy, size_t size)
 {
     struct query_piece p;
     uint8_t again[QUERY_PIECE_HEAD];
@@ -38,7 +39,7 @@ static void piece(const uint8_t *copy, size_t size)
     }
 }
 
-static void note(const uint8_t *copy, size_t size)
+static void fuzz_note(const uint8_t *copy, size_t size)
 {
     struct query_note n;
     uint8_t again[QUERY_NOTE];
@@ -50,7 +51,8 @@ static void note(const uint8_t *copy, size_t size)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static void (*const readers[])(const uint8_t *copy, size_t size) = {outputs, piece, note};
+    static void (*const readers[])(const uint8_t *copy, size_t size) = {fuzz_outputs, fuzz_piece,
+                                                                        fuzz_note};
     if (size > 0) {
         uint8_t *copy = fuzz_copy(data + 1, size - 1);
         readers[data[0] % ARRAY_LEN(readers)](copy, size - 1);

@@ -1,7 +1,8 @@
-/* released_client.c: a program written for the released version's headers: released_programs.sh
- * compiles it with those and, unchanged, with today's. So no change of the library may need one
- * here. It puts records through a producer, reads them, has them pushed to a registered consumer,
- * and fetches them. Prints what each way brought. Usage: released_client STREAM */
+/* released_client.c: a program written against the released headers. released_programs.sh compiles
+ * it unchanged with both those and the current headers, so no library change may require an edit
+ * here.
+ * It puts records through a producer, then reads them back by reader, subscription and fetch, and
+ * prints each result. Usage: released_client STREAM */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,7 +47,10 @@ static void was_put(const struct sluice_put_result *r, void *user)
     }
 }
 
-static void flushed(void *user) { env_stop(((struct world *)user)->env); }
+static void flushed(void *user)
+{
+    env_stop(((struct world *)user)->env);
+}
 static void writable(struct sluice_producer *p, void *user)
 {
     (void)p;
@@ -56,8 +60,10 @@ static void writable(struct sluice_producer *p, void *user)
 static void put(struct world *w)
 {
     struct sluice_producer *p;
-    const struct sluice_producer_options o = {.linger_us = 100, .batch_bytes = 4096,
-                                              .delivery_timeout_ms = 20000, .writable = writable,
+    const struct sluice_producer_options o = {.linger_us = 100,
+                                              .batch_bytes = 4096,
+                                              .delivery_timeout_ms = 20000,
+                                              .writable = writable,
                                               .user = w};
     int code = sluice_producer_open(w->client, w->stream, &o, &p);
     for (uintptr_t i = 0; code == 0 && i < RECORDS; i++) {
@@ -134,7 +140,7 @@ static void fetched(struct sluice_fetched *f, void *user)
 int main(int argc, char **argv)
 {
     struct world w = {.stream = argc > 1 ? argv[1] : "released"};
-    setvbuf(stdout, NULL, _IOLBF, 0); /* how far it came is told in any case */
+    setvbuf(stdout, NULL, _IOLBF, 0); /* line-buffered, so that progress is visible after a crash */
     struct sluice_client_options o = {.agent = "released", .call_timeout_ms = 20000, .user = &w};
     sluice_client_environment(&o);
     int code = env_uv_open(&w.env);
@@ -147,8 +153,10 @@ int main(int argc, char **argv)
 
     struct sluice_reader *reader;
     const struct sluice_position start = {.kind = SLUICE_TRIM_HORIZON};
-    const struct sluice_reader_options once = {.no_follow = true, .timeout_ms = 15000,
-                                               .records = records, .ended = read_ended,
+    const struct sluice_reader_options once = {.no_follow = true,
+                                               .timeout_ms = 15000,
+                                               .records = records,
+                                               .ended = read_ended,
                                                .user = &w};
     code = sluice_reader_open(w.client, w.stream, 0, &start, &once, &reader);
     env_uv_run(w.env);
@@ -160,8 +168,10 @@ int main(int argc, char **argv)
     code |= sluice_call(w.client, FRAME_CONSUMER_REGISTER, &consumer.base, NULL, called, &w);
     env_uv_run(w.env);
     struct sluice_subscription *subscription;
-    const struct sluice_subscription_options push = {.consumer = "pushed", .timeout_ms = 15000,
-                                                     .pushed = pushed, .ended = push_ended,
+    const struct sluice_subscription_options push = {.consumer = "pushed",
+                                                     .timeout_ms = 15000,
+                                                     .pushed = pushed,
+                                                     .ended = push_ended,
                                                      .user = &w};
     code |= sluice_subscription_open(w.client, w.stream, 0, &start, &push, &subscription);
     env_uv_run(w.env);

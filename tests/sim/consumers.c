@@ -1,7 +1,9 @@
-/* consumers.c: an application whose workers share the shards of the simulated cluster's stream, through the consumer library.
+/* consumers.c: an application whose workers share the shards of the simulated stream, through the
+ * consumer library.
  *
- * Workers die, stand still and come back while the faults strike the nodes. A shard is processed by one worker at a time, without gaps, and a child only after its parents; in the end every record was
- * processed. */
+ * Workers die, pause and recover while faults hit the nodes. Checks that a shard is processed by
+ * one worker at a time and without gaps, that a child follows its parents, and that every record is
+ * processed in the end. */
 #include "tests/sim/workers.h"
 
 #include "client/consumer/consumer.h"
@@ -18,13 +20,13 @@ struct worker {
 struct consumers {
     struct world *world;
     struct worker workers[WORKERS];
-    const struct worker *holder[SHARDS_MAX]; /* who began with the shard last */
-    uint64_t next[SHARDS_MAX];               /* of that one */
-    uint64_t done[SHARDS_MAX];               /* everything below was processed */
+    const struct worker *holder[SHARDS_MAX]; /* worker that last initialized each shard */
+    uint64_t next[SHARDS_MAX];               /* next offset that each shard's holder must receive */
+    uint64_t done[SHARDS_MAX];               /* per shard, all offsets below this were processed */
     bool ended[SHARDS_MAX];
 };
 
-/* ---- the program ---- */
+/* ---- consumer callbacks ---- */
 
 static void check_parents(const struct consumers *a, uint32_t shard)
 {

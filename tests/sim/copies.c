@@ -1,7 +1,9 @@
-/* copies.c: workers make records of those in the simulated cluster's stream "s", and write them into "copies", through the transform library.
+/* copies.c: workers derive records from the simulated stream "s" and write them to "copies",
+ * through the transform library.
  *
- * Workers and nodes fail, and both streams are split and merged. Somebody reads "copies" from its beginning, parents before children. Of a source record's key, outputs
- * come in the order of their records, none comes twice, and in the end none is missing. */
+ * Workers and nodes fail, and both streams are split and merged. A reader consumes "copies" from
+ * the start, parents before children. It checks that the outputs of each source key are in source
+ * order, that none is duplicated, and that none is missing in the end. */
 #include "tests/sim/workers.h"
 
 #include "client/transform/transform_impl.h"
@@ -11,15 +13,15 @@
 
 enum {
     SHARDS_MAX = 1024,
-    KEYS = 1001,     /* of the workload, which counts from 1 */
-    OUTPUTS_MAX = 3, /* of a record */
+    KEYS = 1001,     /* the workload's keys, which are numbered from 1 */
+    OUTPUTS_MAX = 3, /* maximum outputs per source record */
     OUTPUT_KEYS = 200,
     FAULT = 9,
     OPEN_MAX = 6
 };
 
-struct output {
-    uint64_t key, value, offset; /* of what it was made of */
+struct copy_output {
+    uint64_t key, value, offset; /* key, value and offset of the source record */
     uint32_t shard, number;
 };
 struct copier {
@@ -35,8 +37,9 @@ struct copies {
     struct sluice_consumer *reader;
     struct env_timer timer;
     struct copier copiers[WORKERS];
-    uint64_t next[SHARDS_MAX];        /* of "copies": everything below was read */
-    uint64_t last[KEYS][OUTPUTS_MAX]; /* the source's shard and offset, plus 1 */
+    uint64_t next[SHARDS_MAX]; /* per shard of "copies", the next offset to read */
+    /* per key and output, the last source shard and offset seen, plus 1 */
+    uint64_t last[KEYS][OUTPUTS_MAX];
     uint64_t wanted, found;
 };
 
@@ -45,12 +48,12 @@ static unsigned outputs_of(uint64_t value)
     return (unsigned)(value % (OUTPUTS_MAX + 1));
 }
 
-/* ---- the program ---- */
+/* ---- the transforming workers ---- */
 
-static int copy(struct sluice_consumer_shard *s, const struct sluice_consumer_record *r)
+static int transform_record(struct sluice_consumer_shard *s, const struct sluice_consumer_record *r)
 {
     char text[32] = "";
-    struct output o = {.offset = r->offset, .shard = s->shard};
+    struct copy_output o = {.offset = r->offset, .shard = s->shard};
     memcpy(text, r->key, min_u64(r->key_len, sizeof text - 1));
     sluice_assert(sscanf(text, "k%llu", (unsigned long long *)&o.key) == 1 && o.key < KEYS);
     memcpy(&o.value, r->data, sizeof o.value);
@@ -83,17 +86,18 @@ static void copier_main(struct env *env, void *arg)
     const struct sluice_transform_options o = {
         .consumer = {.application = "copier", .streams = "s", .ended = copier_ended, .user = me},
         .target = "copies",
-        .process = copy};
+        .process = transform_record};
     sluice_assert(sluice_client_open(env, &co, &me->client) == 0);
     sluice_assert(transform_open(me->client, &o, &me->transform, &me->consumer) == 0);
 }
 
-/* ---- who looks ---- */
+/* ---- the reader that checks the copies ---- */
 
-static void look_at(struct copies *a, uint32_t shard, const struct output *o)
+static void check_output(struct copies *a, uint32_t shard, const struct copy_output *o)
 {
     uint64_t *last = &a->last[o->key][o->number];
-    uint64_t now = ((uint64_t)o->shard << 44) + o->offset + 1; /* children have higher numbers */
+    /* child shards have higher numbers */
+    uint64_t now = ((uint64_t)o->shard << 44) + o->offset + 1;
     if (now <= *last) {
         world_fail(a->world, FAULT,
                    "shard %u of the copies has output %u of record %llu of shard %u %s", shard,
@@ -104,20 +108,21 @@ static void look_at(struct copies *a, uint32_t shard, const struct output *o)
     a->found++;
 }
 
-/* Some records come again when the reader's shard was given anew. */
+/* Checks each new record of "copies". Skips records that are redelivered after the reader
+ * reacquires a shard. */
 static int read_copies(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct copies *a = s->user;
     sluice_assert(s->shard < SHARDS_MAX);
     for (size_t i = 0; i < r->n; i++) {
-        struct output o;
+        struct copy_output o;
         if (r->v[i].offset < a->next[s->shard]) {
             continue;
         }
         a->next[s->shard] = r->v[i].offset + 1;
         sluice_assert(r->v[i].data_len == sizeof o);
         memcpy(&o, r->v[i].data, sizeof o);
-        look_at(a, s->shard, &o);
+        check_output(a, s->shard, &o);
     }
     return 0;
 }
@@ -130,11 +135,11 @@ static void reader_ended(struct sluice_consumer *c, int code, const char *messag
                message);
 }
 
-/* ---- the target ---- */
+/* ---- the target stream ---- */
 
-static void answered(const struct sluice_result *r, void *user)
+static void ignore_result(const struct sluice_result *r, void *user)
 {
-    (void)r; /* done, refused or lost */
+    (void)r; /* success, refusal and a lost request are all acceptable */
     (void)user;
 }
 
@@ -149,7 +154,7 @@ static void reshard(struct env_timer *t)
     m.kind = SLUICE__STREAM_RESHARD__KIND__COUNT;
     m.target = 1 + (uint32_t)env_random_below(a->env, OPEN_MAX);
     sluice_call(a->client, FRAME_STREAM_RESHARD, &m.base,
-                &(struct sluice_call_options){.timeout_ms = 2000}, answered, NULL);
+                &(struct sluice_call_options){.timeout_ms = 2000}, ignore_result, NULL);
     uint64_t ms = a->world->options.profile->reshard_ms;
     env_timer_start_ms(t, ms / 2 + env_random_below(a->env, ms));
 }
@@ -192,8 +197,8 @@ static void created(const struct sluice_result *r, void *user)
         create(a);
         return;
     }
-    sim_at(a->world->sim, sim_now_ns(a->world->sim), await_level,
-           a); /* outside of a process's turn */
+    /* run outside any simulated process */
+    sim_at(a->world->sim, sim_now_ns(a->world->sim), await_level, a);
 }
 
 static void create(struct copies *a)
@@ -230,7 +235,7 @@ bool copies_complete(const struct copies *a)
     return a->found == a->wanted;
 }
 
-void copies_judge(const struct copies *a)
+void copies_check(const struct copies *a)
 {
     if (!copies_complete(a)) {
         world_fail(a->world, FAULT, "of %llu outputs %llu are there", (unsigned long long)a->wanted,

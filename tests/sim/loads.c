@@ -1,9 +1,9 @@
-/* loads.c: what a stream on demand has to follow, while nodes die under it: its load rises, falls,
- * and moves to other keys every few seconds. Now and then somebody sets the stream to provisioned
- * for a while, and splits and merges it by hand.
+/* loads.c: the load that an on-demand stream must scale to while nodes fail. Every few seconds the
+ * load rises, falls or moves to other keys. Occasionally the stream is switched to provisioned mode
+ * for a while and resharded manually.
  *
- * The setting time-scale lets 30 days pass in 26 s. So shards are merged within a seed, and a
- * stream that rests is soon as small as it may be: which the world waits for at the end. */
+ * The time-scale setting makes 30 days pass in 26 s. Shards are therefore merged within one seed,
+ * and an idle stream soon shrinks to its minimum, which the world waits for at the end. */
 #include "tests/sim/loads.h"
 
 #include <stdlib.h>
@@ -15,10 +15,11 @@
 #define SECOND 1000000000ull
 
 enum {
-    RECORD_BYTES = 20000, /* few make much load; compressed, they need little disk */
-    REST_PER_S = 40,      /* small records of a stream that rests */
-    LOAD_S_MAX = 24,      /* a load lasts so long at most, */
-    MODE_S = 20,          /* and a mode about so long */
+    /* large, so that few records make a high load; they compress well on disk */
+    RECORD_BYTES = 20000,
+    IDLE_PER_S = 40, /* small records per second while idle */
+    LOAD_S_MAX = 24, /* maximum duration of one load, in seconds */
+    MODE_S = 20,     /* average time in on-demand mode, in seconds */
     RETENTION_HOURS = 8760,
     CALL_MS = 3000
 };
@@ -28,29 +29,29 @@ struct loads {
     struct env *env;
     struct sluice_client *client;
     struct env_timer load_timer, mode_timer;
-    uint64_t keys[LOADS_KEYS]; /* by their hashes */
-    unsigned first, n;         /* keys that are written now: neighbours */
+    uint64_t keys[LOADS_KEYS]; /* key numbers, sorted by hash */
+    unsigned first, n;         /* range of `keys` that is currently written */
     unsigned per_s;
-    bool rests;
+    bool idle;
 };
 
 /* ---- the load ---- */
 
-struct key {
+struct hashed_key {
     struct hash128 hash;
     uint64_t number;
 };
 
 static int by_hash(const void *a, const void *b)
 {
-    const struct key *x = a;
-    const struct key *y = b;
+    const struct hashed_key *x = a;
+    const struct hashed_key *y = b;
     return hash_compare(&x->hash, &y->hash);
 }
 
 static void sort_keys(struct loads *l)
 {
-    struct key *keys = xcalloc(LOADS_KEYS, sizeof *keys);
+    struct hashed_key *keys = xcalloc(LOADS_KEYS, sizeof *keys);
     for (unsigned i = 0; i < LOADS_KEYS; i++) {
         keys[i].number = i + 1;
         workload_key_hash(keys[i].number, &keys[i].hash);
@@ -65,9 +66,10 @@ static void sort_keys(struct loads *l)
 static void next_load(struct env_timer *t)
 {
     struct loads *l = container_of(t, struct loads, load_timer);
-    static const unsigned per_s[] = {10, 10, 50, 100, 200, 400}; /* 400: what eight shards take */
+    /* 400 is the capacity of eight shards */
+    static const unsigned per_s[] = {10, 10, 50, 100, 200, 400};
     static const unsigned keys[] = {LOADS_KEYS, LOADS_KEYS, LOADS_KEYS / 4, LOADS_KEYS / 20, 1};
-    if (l->rests) {
+    if (l->idle) {
         return;
     }
     l->per_s = per_s[env_random_below(l->env, ARRAY_LEN(per_s))];
@@ -88,7 +90,7 @@ unsigned loads_per_s(const struct loads *l)
 
 size_t loads_record_bytes(const struct loads *l)
 {
-    return l->rests ? 100 : RECORD_BYTES;
+    return l->idle ? 100 : RECORD_BYTES;
 }
 
 /* ---- the stream ---- */
@@ -103,9 +105,9 @@ void loads_create(struct world *w, struct sluice_client *client, sluice_call_cb 
     sluice_call(client, FRAME_STREAM_CREATE, &m.base, NULL, cb, user);
 }
 
-static void mode_answered(const struct sluice_result *r, void *user)
+static void mode_update_done(const struct sluice_result *r, void *user)
 {
-    (void)r; /* the next turn looks at what came of it */
+    (void)r; /* next_mode() reads the outcome from the map */
     (void)user;
 }
 
@@ -114,15 +116,15 @@ static void next_mode(struct env_timer *t)
     struct loads *l = container_of(t, struct loads, mode_timer);
     const struct map_stream *s = world_stream(l->world);
     bool on_demand = s == NULL || s->on_demand;
-    if (!on_demand || !l->rests) {
+    if (!on_demand || !l->idle) {
         Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
         m.name = (char *)"s";
         m.mode = on_demand ? SLUICE__STREAM_UPDATE__MODE__PROVISIONED
                            : SLUICE__STREAM_UPDATE__MODE__ON_DEMAND;
         struct sluice_call_options o = {.timeout_ms = CALL_MS};
-        sluice_call(l->client, FRAME_STREAM_UPDATE, &m.base, &o, mode_answered, l);
+        sluice_call(l->client, FRAME_STREAM_UPDATE, &m.base, &o, mode_update_done, l);
     }
-    uint64_t seconds = l->rests || on_demand ? CALL_MS / 1000 + 1 : MODE_S;
+    uint64_t seconds = l->idle || on_demand ? CALL_MS / 1000 + 1 : MODE_S;
     env_timer_start_ms(t, 1000 * seconds / 2 + env_random_below(l->env, 1000 * seconds));
 }
 
@@ -140,22 +142,22 @@ struct loads *loads_begin(struct world *w, struct env *env, struct sluice_client
 
 /* ---- the end ---- */
 
-void loads_rest(struct loads *l)
+void loads_go_idle(struct loads *l)
 {
-    l->rests = true;
-    l->per_s = REST_PER_S;
+    l->idle = true;
+    l->per_s = IDLE_PER_S;
     l->first = 0;
     l->n = LOADS_KEYS;
 }
 
-bool loads_followed(struct world *w)
+bool loads_scaled_down(struct world *w)
 {
     const struct map_stream *s = world_stream(w);
     return s != NULL && s->on_demand && s->status == STREAM_ACTIVE && s->n_reshards == 0 &&
-           s->n_open == SCALING_SHARDS_LEAST;
+           s->n_open == SCALING_SHARDS_MIN;
 }
 
-void loads_explain(struct world *w)
+void loads_report_not_scaled_down(struct world *w)
 {
     const struct map_stream *s = world_stream(w);
     if (s == NULL) {
@@ -166,6 +168,6 @@ void loads_explain(struct world *w)
                "after a time without load the stream is %s, status %d, with %u open shards "
                "instead of %d, and %u splits or merges under way; puts %s an outcome",
                s->on_demand ? "on demand" : "provisioned", (int)s->status, s->n_open,
-               SCALING_SHARDS_LEAST, s->n_reshards,
+               SCALING_SHARDS_MIN, s->n_reshards,
                workload_drained(w->workload) ? "have" : "wait for");
 }

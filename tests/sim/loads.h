@@ -1,4 +1,5 @@
-/* loads.h: a stream on demand in a simulated world, and loads that it has to follow (loads.c). */
+/* loads.h: an on-demand stream in a simulated world, and the changing load that it must scale
+ * to. */
 #ifndef SLUICE_TESTS_SIM_LOADS_H
 #define SLUICE_TESTS_SIM_LOADS_H
 
@@ -7,22 +8,26 @@
 
 enum {
     LOADS_KEYS = 1000,
-    LOADS_OPEN_MAX = 100 /* of a producer's puts: a single shard takes those of all in 8 s */
+    /* outstanding puts per producer; one shard absorbs those of all producers in 8 s */
+    LOADS_OPEN_MAX = 100
 };
 
 struct loads;
 
-/* The first load begins at once. Belongs to the producers' process, like what has no world below. */
+/* Starts the first load immediately. Must be called in the producers' simulated process, like the
+ * functions below that take no world. */
 struct loads *loads_begin(struct world *w, struct env *env, struct sluice_client *client);
 void loads_create(struct world *w, struct sluice_client *client, sluice_call_cb cb, void *user);
-uint64_t loads_key(struct loads *l);         /* for the next record */
-unsigned loads_per_s(const struct loads *l); /* records */
+uint64_t loads_key(struct loads *l);         /* returns the key for the next record */
+unsigned loads_per_s(const struct loads *l); /* returns the current rate in records per second */
 size_t loads_record_bytes(const struct loads *l);
 
-/* From the driver: the faults are over, and so is the load. */
-void loads_rest(struct loads *l);
-/* The stream is on demand, as small as such a stream may be, and nothing is under way. */
-bool loads_followed(struct world *w);
-void loads_explain(struct world *w); /* why not: an anomaly */
+/* Drops to the idle load. The driver calls it when the faults are over. */
+void loads_go_idle(struct loads *l);
+/* Returns whether the stream is on-demand, has the minimum shard count and has no resharding in
+ * progress. */
+bool loads_scaled_down(struct world *w);
+/* fails the run with the stream's current state */
+void loads_report_not_scaled_down(struct world *w);
 
 #endif

@@ -1,7 +1,9 @@
-/* registers.c: versioned items of an application, written by several clients at once, each a register whose value is the list of its updates.
+/* registers.c: several clients concurrently update an application's versioned items. Each item is a
+ * register whose value is the list of its updates.
  *
- * A client reads a register, appends a number of its own, and writes it if the version is still the one that it read. So each list that is read or acknowledged is a beginning of
- * every later one, and a read shows at least what was acknowledged before it began. */
+ * A client reads a register, appends a unique number, and writes it back if the version is
+ * unchanged. Every list that is read or acknowledged must therefore be a prefix of all later ones,
+ * and a read must include everything acknowledged before it began. */
 #include "tests/sim/world.h"
 
 #include "client/sluice.h"
@@ -11,49 +13,50 @@
 #include <stdlib.h>
 
 enum {
+    /* LOST and STALE are anomaly numbers (jepsen/README.md) */
     CLIENTS = 5,
     REGISTERS = 3,
     UPDATES_MAX = 16384,
     REST_MS = 40,
     LOST = 2,
     STALE = 12
-}; /* the last two: numbers of anomalies, jepsen/README.md */
+};
 
-struct list {
+struct update_list {
     uint32_t n, at[UPDATES_MAX];
 };
-struct writer {
+struct register_writer {
     struct registers *all;
     struct env_timer timer;
     unsigned key;
-    uint32_t least; /* what was acknowledged before the read began */
-    struct list list;
+    uint32_t acknowledged_before; /* number of updates acknowledged before the read began */
+    struct update_list list;
 };
 struct registers {
     struct world *world;
     struct env *env;
     struct sluice_client *client;
-    struct writer writers[CLIENTS];
-    struct list longest[REGISTERS];
+    struct register_writer writers[CLIENTS];
+    struct update_list longest[REGISTERS];
     uint32_t acknowledged[REGISTERS], last;
-    uint64_t written_at[REGISTERS]; /* ns */
-    bool there;
+    uint64_t written_at[REGISTERS]; /* time of each register's last acknowledged write, in ns */
+    bool stream_exists;
 };
 
-static void rest(struct writer *x)
+static void schedule_turn(struct register_writer *x)
 {
     env_timer_start_ms(&x->timer, REST_MS + env_random_below(x->all->env, REST_MS));
 }
 
-static ProtobufCBinaryData name_of(const struct writer *x)
+static ProtobufCBinaryData name_of(const struct register_writer *x)
 {
     static const char names[REGISTERS][2] = {"a", "b", "c"};
     return (ProtobufCBinaryData){.len = 1, .data = (uint8_t *)(uintptr_t)names[x->key]};
 }
 
-static void seen(struct writer *x, const char *how)
+static void check_list_prefix(struct register_writer *x, const char *how)
 {
-    struct list *longest = &x->all->longest[x->key];
+    struct update_list *longest = &x->all->longest[x->key];
     uint32_t both = (uint32_t)min_u64(x->list.n, longest->n);
     if (memcmp(x->list.at, longest->at, both * sizeof x->list.at[0]) != 0) {
         world_fail(x->all->world, LOST,
@@ -65,7 +68,7 @@ static void seen(struct writer *x, const char *how)
     }
 }
 
-static int ask(struct writer *x, const Sluice__Items *m, sluice_call_cb cb)
+static int send_items(struct register_writer *x, const Sluice__Items *m, sluice_call_cb cb)
 {
     return sluice_call(x->all->client, FRAME_ITEMS, &m->base,
                        &(struct sluice_call_options){
@@ -75,22 +78,22 @@ static int ask(struct writer *x, const Sluice__Items *m, sluice_call_cb cb)
 
 static void written(const struct sluice_result *r, void *user)
 {
-    struct writer *x = user;
+    struct register_writer *x = user;
     struct registers *a = x->all;
     if (r->code == 0 && !((const Sluice__ItemsReply *)r->reply)->conflict) {
-        seen(x, "written");
+        check_list_prefix(x, "written");
         a->acknowledged[x->key] = (uint32_t)max_u64(a->acknowledged[x->key], x->list.n);
         a->written_at[x->key] = sim_now_ns(a->world->sim);
     }
     x->key = (x->key + 1) % REGISTERS;
-    rest(x);
+    schedule_turn(x);
 }
 
 static void was_read(const struct sluice_result *r, void *user)
 {
-    struct writer *x = user;
+    struct register_writer *x = user;
     if (r->code != 0) {
-        rest(x);
+        schedule_turn(x);
         return;
     }
     const Sluice__Item *it = ((const Sluice__ItemsReply *)r->reply)->items[0];
@@ -99,13 +102,13 @@ static void was_read(const struct sluice_result *r, void *user)
     if (x->list.n > 0) {
         memcpy(x->list.at, it->value.data, it->value.len);
     }
-    if (x->list.n < x->least) {
+    if (x->list.n < x->acknowledged_before) {
         world_fail(x->all->world, STALE,
                    "register %u of the application was read with %u updates, after %u had been "
                    "acknowledged",
-                   x->key, x->list.n, x->least);
+                   x->key, x->list.n, x->acknowledged_before);
     }
-    seen(x, "read");
+    check_list_prefix(x, "read");
     x->list.at[x->list.n++] = ++x->all->last;
     Sluice__Items__Write one = SLUICE__ITEMS__WRITE__INIT, *list = &one;
     one.key = name_of(x);
@@ -115,24 +118,24 @@ static void was_read(const struct sluice_result *r, void *user)
     Sluice__Items m = SLUICE__ITEMS__INIT;
     m.writes = &list;
     m.n_writes = 1;
-    sluice_assert(ask(x, &m, written) == 0);
+    sluice_assert(send_items(x, &m, written) == 0);
 }
 
 static void created(const struct sluice_result *r, void *user)
 {
-    struct writer *x = user;
-    x->all->there = x->all->there || r->code == 0 || r->code == SLUICE_E_EXISTS;
-    rest(x);
+    struct register_writer *x = user;
+    x->all->stream_exists = x->all->stream_exists || r->code == 0 || r->code == SLUICE_E_EXISTS;
+    schedule_turn(x);
 }
 
-static void turn(struct env_timer *t)
+static void start_turn(struct env_timer *t)
 {
-    struct writer *x = container_of(t, struct writer, timer);
-    if (!x->all->there) {
+    struct register_writer *x = container_of(t, struct register_writer, timer);
+    if (!x->all->stream_exists) {
         Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
         m.name = (char *)(uintptr_t) "@app";
         m.shards = 1;
-        m.replicas = 3; /* also while most nodes drain: refused until there are so many again */
+        m.replicas = 3; /* explicit, so that creation is refused while too many nodes drain */
         sluice_assert(sluice_call(x->all->client, FRAME_STREAM_CREATE, &m.base, NULL, created, x) ==
                       0);
         return;
@@ -142,8 +145,8 @@ static void turn(struct env_timer *t)
     m.get = &key;
     m.n_get = 1;
     m.fresh = true;
-    x->least = x->all->acknowledged[x->key];
-    sluice_assert(ask(x, &m, was_read) == 0);
+    x->acknowledged_before = x->all->acknowledged[x->key];
+    sluice_assert(send_items(x, &m, was_read) == 0);
 }
 
 static void registers_main(struct env *env, void *arg)
@@ -155,8 +158,8 @@ static void registers_main(struct env *env, void *arg)
     for (unsigned i = 0; i < CLIENTS; i++) {
         a->writers[i].all = a;
         a->writers[i].key = i % REGISTERS;
-        sluice_assert(env_timer_init(env, &a->writers[i].timer, turn) == 0);
-        rest(&a->writers[i]);
+        sluice_assert(env_timer_init(env, &a->writers[i].timer, start_turn) == 0);
+        schedule_turn(&a->writers[i]);
     }
 }
 

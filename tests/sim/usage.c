@@ -1,5 +1,6 @@
-/* usage.c: the ledger of usage never has more records of the stream than its shards took, whatever was
- * told twice. Profile `scaling` has much in it: there nodes tell twice a second what they counted. */
+/* usage.c: checks that the usage ledger never counts more records than the stream's shards
+ * accepted, even if reports are duplicated. The `scaling` profile exercises this most, as its nodes
+ * report twice a second. */
 #include "tests/sim/world.h"
 
 #include "proto/base.h"
@@ -8,8 +9,9 @@
 #include "server/shard/shard.h"
 #include "server/state/usage_ledger.h"
 
-/* Records that the shard ever took; UINT64_MAX: no replica is there to tell. */
-static uint64_t taken(const struct world *w, const struct map_shard *m)
+/* Returns the number of records that the shard has ever accepted, or UINT64_MAX if no replica is
+ * running. */
+static uint64_t records_accepted(const struct world *w, const struct map_shard *m)
 {
     uint64_t most = UINT64_MAX;
     for (unsigned i = 0; i < w->n_nodes; i++) {
@@ -26,12 +28,12 @@ static uint64_t taken(const struct world *w, const struct map_shard *m)
     return most;
 }
 
-static uint64_t in_ledger(const struct usage_ledger *l, const uint8_t stream[16])
+static uint64_t records_in_ledger(const struct usage_ledger *l, const uint8_t stream[16])
 {
     struct usage_key key = {0};
     memcpy(key.stream, stream, sizeof key.stream);
     bool found;
-    uint32_t at = usage_ledger_place(l, &key, &found);
+    uint32_t at = usage_ledger_search(l, &key, &found);
     if (!found) {
         return 0;
     }
@@ -55,7 +57,7 @@ void usage_check(struct world *w)
     const struct map_stream *stream = world_stream(w);
     uint64_t all = 0;
     for (unsigned i = 0; stream != NULL && i < stream->n_shards; i++) {
-        uint64_t n = taken(w, &stream->shards[i]);
+        uint64_t n = records_accepted(w, &stream->shards[i]);
         if (n == UINT64_MAX) {
             return;
         }
@@ -66,10 +68,10 @@ void usage_check(struct world *w)
         const struct usage_ledger *l = n != NULL && n->controller != NULL
                                            ? controller_machine_usage(n->controller->machine)
                                            : NULL;
-        uint64_t told = l != NULL ? in_ledger(l, stream->id) : 0;
-        if (told > all) {
+        uint64_t counted = l != NULL ? records_in_ledger(l, stream->id) : 0;
+        if (counted > all) {
             world_fail(w, 26, "node %u: the ledger of usage has %llu records, the stream took %llu",
-                       i + 1, (unsigned long long)told, (unsigned long long)all);
+                       i + 1, (unsigned long long)counted, (unsigned long long)all);
         }
     }
 }

@@ -1,4 +1,6 @@
-/* workers.h: processes of programs that work beside the simulated cluster. While faults strike the nodes, they die, stand still, and come back; if wanted, they also lose all nodes for a while, and what they had sent arrives late. */
+/* workers.h: client processes that run with the simulated cluster. While faults hit the nodes, the
+ * workers die, pause and recover. Optionally they are also partitioned from all nodes for a while,
+ * so that their requests arrive late. */
 #ifndef SLUICE_TESTS_SIM_WORKERS_H
 #define SLUICE_TESTS_SIM_WORKERS_H
 
@@ -6,11 +8,13 @@
 
 enum { WORKERS = 3 };
 
-/* Runs it when all nodes have told their version, now or later: before, there are no applications. */
+/* Calls `then` as soon as the cluster has reached the current feature level, which applications
+ * need. */
 void workers_await_level(struct world *w, void (*then)(void *arg), void *arg);
 
-/* main runs on a loop of its own each time that the process starts. args: of the workers. They all run
- * after the last fault. */
+/* Starts WORKERS processes. `main` runs on a new event loop, with the worker's entry of `args`,
+ * each time a process starts. `cuts` enables partitions. All workers run again after the last
+ * fault. */
 void workers_start(struct world *w, void (*main)(struct env *env, void *arg), void *args[WORKERS],
                    bool cuts);
 

@@ -536,7 +536,7 @@ void workload_run(struct workload *l)
 }
 
 void workload_stop_reshards(struct workload *l) { l->no_reshards = true; }
-void workload_rest(struct workload *l) { loads_rest(l->loads); }
+void workload_rest(struct workload *l) { loads_go_idle(l->loads); }
 void workload_pause_puts(struct workload *l, bool on) { l->paused = on; }
 void workload_stop_puts(struct workload *l) { l->stopped = true; }
 bool workload_drained(const struct workload *l) { return l->n_open == 0 && (l->registers == NULL || registers_served(l->registers)); }
@@ -618,7 +618,7 @@ void workload_drain(struct workload *l, unsigned node, bool on)
 void workload_finish(struct workload *l)
 {
     if (l->copies != NULL) {
-        copies_judge(l->copies);
+        copies_check(l->copies);
     }
     for (struct pending *p = l->open.next; p != &l->open; p = p->next) {
         history_put(&l->world->history, &(struct check_put){.process = p->producer->number, .start = p->start, .end = UINT64_MAX,

@@ -268,7 +268,7 @@ static void print_groups(struct world *w)
 
 static bool drained(struct world *w) { return workload_drained(w->workload); }
 
-static bool load_followed(struct world *w) { return drained(w) && loads_followed(w); }
+static bool load_followed(struct world *w) { return drained(w) && loads_scaled_down(w); }
 
 void run_seed(const struct world_options *o, struct world_result *r)
 {
@@ -348,7 +348,7 @@ void run_seed(const struct world_options *o, struct world_result *r)
         workload_rest(w->workload);
         workload_pause_puts(w->workload, true);
         if (!wait_for(w, load_followed, 150 * SECOND)) {
-            loads_explain(w);
+            loads_report_not_scaled_down(w);
         }
         workload_pause_puts(w->workload, false);
     }

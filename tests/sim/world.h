@@ -218,6 +218,6 @@ struct copies;
 struct copies *copies_start(struct world *w);
 void copies_want(struct copies *a, uint64_t value); /* a record with that value is in the stream */
 bool copies_complete(const struct copies *a);       /* of all those */
-void copies_judge(const struct copies *a);
+void copies_check(const struct copies *a);
 
 #endif

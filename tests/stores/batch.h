@@ -1,4 +1,4 @@
-/* batch.h: what programs with sinks share: batches of text records, and their settings. */
+/* batch.h: helpers for sink tests: batches of string records, and opening a sink. */
 #ifndef SLUICE_STORES_BATCH_H
 #define SLUICE_STORES_BATCH_H
 
@@ -19,24 +19,24 @@
 
 enum { BATCH_MAX = 20000 };
 
-struct made {
+struct test_batch {
     struct sink_batch b;
     struct sink_record v[BATCH_MAX];
-    void *kept[4 * BATCH_MAX];
-    size_t n_kept;
+    void *allocations[4 * BATCH_MAX];
+    size_t n_allocations;
 };
 
-static inline void *made_keep(struct sink_batch *b, size_t bytes)
+static inline void *test_batch_alloc(struct sink_batch *b, size_t bytes)
 {
-    struct made *m = container_of(b, struct made, b);
-    assert_true(m->n_kept < ARRAY_LEN(m->kept));
-    return m->kept[m->n_kept++] = malloc(bytes > 0 ? bytes : 1);
+    struct test_batch *m = container_of(b, struct test_batch, b);
+    assert_true(m->n_allocations < ARRAY_LEN(m->allocations));
+    return m->allocations[m->n_allocations++] = malloc(bytes > 0 ? bytes : 1);
 }
 
-/* An empty one: shard 3 of the stream "logs", from record 1000 on. */
-static inline struct made *made_open(void)
+/* Creates an empty batch for shard 3 of stream "logs", starting at offset 1000. */
+static inline struct test_batch *test_batch_open(void)
 {
-    struct made *m = calloc(1, sizeof *m);
+    struct test_batch *m = calloc(1, sizeof *m);
     m->b = (struct sink_batch){.job = "job",
                                .stream = "logs",
                                .shard = 3,
@@ -44,11 +44,11 @@ static inline struct made *made_open(void)
                                .planned_ms = 1700000100000,
                                .version = 1,
                                .v = m->v,
-                               .keep = made_keep};
+                               .alloc_memory = test_batch_alloc};
     return m;
 }
 
-static inline void made_add(struct made *m, const char *data)
+static inline void test_batch_add(struct test_batch *m, const char *data)
 {
     assert_true(m->b.n < BATCH_MAX);
     m->v[m->b.n] = (struct sink_record){.data = data,
@@ -60,64 +60,66 @@ static inline void made_add(struct made *m, const char *data)
     m->b.n++;
 }
 
-static inline void made_forget(struct made *m)
+static inline void test_batch_free_allocations(struct test_batch *m)
 {
-    for (size_t i = 0; i < m->n_kept; i++) {
-        free(m->kept[i]);
+    for (size_t i = 0; i < m->n_allocations; i++) {
+        free(m->allocations[i]);
     }
-    m->n_kept = 0;
+    m->n_allocations = 0;
 }
 
-static inline void made_close(struct made *m)
+static inline void test_batch_close(struct test_batch *m)
 {
-    made_forget(m);
+    test_batch_free_allocations(m);
     free(m);
 }
 
-/* Writes it as if for the first time; returns how many records have that fate. */
-static inline size_t made_write(struct made *m, const struct sink *sink, void *open,
-                                enum sink_fate fate)
+/* Resets the records' outcomes and writes the batch. Returns how many records have the given
+ * outcome. */
+static inline size_t test_batch_write(struct test_batch *m, const struct sink *sink, void *open,
+                                      enum sink_outcome outcome)
 {
     size_t n = 0;
-    made_forget(m);
+    test_batch_free_allocations(m);
     m->b.retry_after_ms = 0;
-    m->b.trouble[0] = '\0';
+    m->b.error[0] = '\0';
     for (size_t i = 0; i < m->b.n; i++) {
-        m->v[i].fate = SINK_WRITTEN;
+        m->v[i].outcome = SINK_WRITTEN;
         m->v[i].code = m->v[i].message = m->v[i].detail = NULL;
     }
     sink->write(open, &m->b);
     for (size_t i = 0; i < m->b.n; i++) {
-        n += m->v[i].fate == fate;
-        if (m->v[i].fate != SINK_WRITTEN) {
+        n += m->v[i].outcome == outcome;
+        if (m->v[i].outcome != SINK_WRITTEN) {
             assert_non_null(m->v[i].code);
             assert_non_null(m->v[i].message);
         }
-        if (m->v[i].fate == SINK_AGAIN) {
-            assert_true(m->b.trouble[0] != '\0');
+        if (m->v[i].outcome == SINK_RETRY) {
+            assert_true(m->b.error[0] != '\0');
         }
     }
-    if (fate == SINK_WRITTEN && m->b.trouble[0] != '\0') {
-        print_message("not written: %s\n", m->b.trouble);
+    if (outcome == SINK_WRITTEN && m->b.error[0] != '\0') {
+        print_message("not written: %s\n", m->b.error);
     }
     return n;
 }
 
-/* A sink with that delivery, of a job of its own, and one connection, "c". Settings that are wrong fail the test. */
-static inline void *sink_with(const struct sink *sink, const Sluice__Delivery *d,
-                              const Sluice__Connection *c)
+/* Opens a sink for delivery `d` and connection `c`, with a new job id. Invalid settings fail the
+ * test. */
+static inline void *open_test_sink(const struct sink *sink, const Sluice__Delivery *d,
+                                   const Sluice__Connection *c)
 {
     static uint8_t job_id[16];
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     job_id[0]++;
     void *open = sink->open(&(struct sink_options){.job_id = job_id,
                                                    .region = "us-east-1",
                                                    .delivery = d,
                                                    .connections = &c,
                                                    .n_connections = 1},
-                            why);
+                            err);
     if (open == NULL) {
-        fail_msg("%s", why);
+        fail_msg("%s", err);
     }
     return open;
 }

@@ -1,23 +1,23 @@
-/* The sink for HTTP endpoints against endpoint.py (STORE_HTTP), which checks what it gets. */
+/* Tests the HTTP sink against endpoint.py (STORE_HTTP), which validates the requests. */
 #include "batch.h"
 
 #include <jansson.h>
 
 #include "client/remote/http.h"
 
-static json_t *look(void)
+static json_t *fetch_endpoint_state(void)
 {
     struct remote *r;
-    struct remote_answer a;
-    const char *why;
+    struct remote_response a;
+    const char *err;
     assert_int_equal(
-        remote_open(&(struct remote_options){.address = getenv("STORE_HTTP")}, &r, &why), 0);
+        remote_open(&(struct remote_options){.address = getenv("STORE_HTTP")}, &r, &err), 0);
     assert_int_equal(
-        remote_call(r, &(struct remote_request){.method = "GET", .answer_max = 64 << 20}, &a), 0);
+        remote_call(r, &(struct remote_request){.method = "GET", .response_max = 64 << 20}, &a), 0);
     json_t *root = json_loadb((char *)a.body, a.body_len, 0, NULL);
     assert_non_null(root);
     assert_int_equal(json_array_size(json_object_get(root, "wrong")), 0);
-    remote_answer_free(&a);
+    remote_response_free(&a);
     remote_close(r);
     return root;
 }
@@ -41,23 +41,23 @@ static void *open_http(const char *path, const char *key, bool gzip)
     Sluice__Delivery d = SLUICE__DELIVERY__INIT;
     d.connection = "c";
     d.http = &http;
-    return sink_with(&sink_http, &d, &c);
+    return open_test_sink(&sink_http, &d, &c);
 }
 
-/* The same records come with the same requestId, so the endpoint has them once. */
+/* A retried batch has the same requestId, so the endpoint stores it once. */
 static void test_a_repeat_has_the_same_id(void **state)
 {
     (void)state;
     for (int gzip = 0; gzip < 2; gzip++) {
         void *sink = open_http("/", "open sesame", gzip);
-        struct made *m = made_open();
+        struct test_batch *m = test_batch_open();
         m->b.planned_ms += (uint64_t)gzip;
-        made_add(m, "one");
-        made_add(m, "");
-        made_add(m, "three \"\\ \xc3\xa4\n");
-        assert_int_equal(made_write(m, &sink_http, sink, SINK_WRITTEN), 3);
-        assert_int_equal(made_write(m, &sink_http, sink, SINK_WRITTEN), 3);
-        json_t *root = look(), *taken = json_object_get(root, "taken"),
+        test_batch_add(m, "one");
+        test_batch_add(m, "");
+        test_batch_add(m, "three \"\\ \xc3\xa4\n");
+        assert_int_equal(test_batch_write(m, &sink_http, sink, SINK_WRITTEN), 3);
+        assert_int_equal(test_batch_write(m, &sink_http, sink, SINK_WRITTEN), 3);
+        json_t *root = fetch_endpoint_state(), *taken = json_object_get(root, "taken"),
                *headers = json_object_get(root, "headers"), *records;
         const char *id;
         assert_int_equal(json_object_size(taken), 1 + gzip);
@@ -78,12 +78,12 @@ static void test_a_repeat_has_the_same_id(void **state)
                             "here\r\nX-Evil: yes");
         json_decref(common);
         json_decref(root);
-        made_close(m);
+        test_batch_close(m);
         sink_http.close(sink);
     }
 }
 
-static void test_troubles(void **state)
+static void test_errors(void **state)
 {
     (void)state;
     static const struct {
@@ -95,39 +95,40 @@ static void test_troubles(void **state)
         {"/moved", "HttpEndpoint.DestinationException", "redirect", 0},
         {"/key?a=b", "HttpEndpoint.DestinationException", "answers 401: not now", 0},
     };
-    struct made *m = made_open();
-    made_add(m, "one");
-    made_add(m, "two");
+    struct test_batch *m = test_batch_open();
+    test_batch_add(m, "one");
+    test_batch_add(m, "two");
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         void *sink = open_http(cases[i].path, "wrong", false);
-        assert_int_equal(made_write(m, &sink_http, sink, SINK_AGAIN), 2);
+        assert_int_equal(test_batch_write(m, &sink_http, sink, SINK_RETRY), 2);
         assert_string_equal(m->v[1].code, cases[i].code);
-        assert_non_null(strstr(m->b.trouble, cases[i].words));
+        assert_non_null(strstr(m->b.error, cases[i].words));
         assert_int_equal(m->b.retry_after_ms, cases[i].retry_after_ms);
         if (i == 0) {
-            assert_int_equal(made_write(m, &sink_http, sink, SINK_WRITTEN), 2);
+            assert_int_equal(test_batch_write(m, &sink_http, sink, SINK_WRITTEN), 2);
         }
         sink_http.close(sink);
     }
-    made_close(m);
+    test_batch_close(m);
 }
 
-/* An endpoint that finds requests too large gets smaller ones; the record that is too large by itself is refused. */
+/* A request that the endpoint rejects as too large is split. A record that is too large by itself
+ * is refused. */
 static void test_too_large(void **state)
 {
     (void)state;
     void *sink = open_http("/small", "", false);
-    struct made *m = made_open();
+    struct test_batch *m = test_batch_open();
     char large[3000];
     memset(large, 'x', sizeof large - 1);
     large[sizeof large - 1] = '\0';
     for (int i = 0; i < 100; i++) {
-        made_add(m, i == 41 ? large : "a record of some length that fills the request");
+        test_batch_add(m, i == 41 ? large : "a record of some length that fills the request");
     }
-    assert_int_equal(made_write(m, &sink_http, sink, SINK_REFUSED), 1);
-    assert_int_equal(m->v[41].fate, SINK_REFUSED);
-    assert_int_equal(m->v[99].fate, SINK_WRITTEN);
-    made_close(m);
+    assert_int_equal(test_batch_write(m, &sink_http, sink, SINK_REFUSED), 1);
+    assert_int_equal(m->v[41].outcome, SINK_REFUSED);
+    assert_int_equal(m->v[99].outcome, SINK_WRITTEN);
+    test_batch_close(m);
     sink_http.close(sink);
 }
 
@@ -139,16 +140,16 @@ static void test_nobody_there(void **state)
     c.address = "http://127.0.0.1:1/secret";
     Sluice__Delivery d = SLUICE__DELIVERY__INIT;
     d.connection = "c";
-    void *sink = sink_with(&sink_http, &d, &c);
-    struct made *m = made_open();
-    made_add(m, "one");
-    assert_int_equal(made_write(m, &sink_http, sink, SINK_AGAIN), 1);
-    assert_string_equal(m->b.trouble, "http://127.0.0.1:1: Connection refused");
-    made_close(m);
+    void *sink = open_test_sink(&sink_http, &d, &c);
+    struct test_batch *m = test_batch_open();
+    test_batch_add(m, "one");
+    assert_int_equal(test_batch_write(m, &sink_http, sink, SINK_RETRY), 1);
+    assert_string_equal(m->b.error, "http://127.0.0.1:1: Connection refused");
+    test_batch_close(m);
     sink_http.close(sink);
 }
 
-/* Who trusts authorities of his own trusts nobody else, and the name has to be right. */
+/* A connection with its own CA certificates trusts no others, and the host name must match. */
 static void test_tls(void **state)
 {
     (void)state;
@@ -163,8 +164,8 @@ static void test_tls(void **state)
         {getenv("STORE_HTTPS"), "", 0},
         {by_name, getenv("STORE_CA"), 0},
     };
-    struct made *m = made_open();
-    made_add(m, "one");
+    struct test_batch *m = test_batch_open();
+    test_batch_add(m, "one");
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         Sluice__Connection c = SLUICE__CONNECTION__INIT;
         c.name = "c";
@@ -172,22 +173,22 @@ static void test_tls(void **state)
         c.ca = cases[i].ca;
         Sluice__Delivery d = SLUICE__DELIVERY__INIT;
         d.connection = "c";
-        void *sink = sink_with(&sink_http, &d, &c);
-        assert_int_equal(made_write(m, &sink_http, sink, SINK_WRITTEN), cases[i].written);
+        void *sink = open_test_sink(&sink_http, &d, &c);
+        assert_int_equal(test_batch_write(m, &sink_http, sink, SINK_WRITTEN), cases[i].written);
         if (cases[i].written == 0) {
             assert_string_equal(m->v[0].code, "HttpEndpoint.SSLHandshakeFailure");
-            assert_non_null(strstr(m->b.trouble, i < 3 ? "unable to get local issuer certificate"
-                                                       : "subject name"));
+            assert_non_null(strstr(m->b.error, i < 3 ? "unable to get local issuer certificate"
+                                                     : "subject name"));
         }
         sink_http.close(sink);
     }
-    made_close(m);
+    test_batch_close(m);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_repeat_has_the_same_id), cmocka_unit_test(test_troubles),
+        cmocka_unit_test(test_a_repeat_has_the_same_id), cmocka_unit_test(test_errors),
         cmocka_unit_test(test_too_large), cmocka_unit_test(test_nobody_there),
         cmocka_unit_test(test_tls)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,16 +1,18 @@
-/* Applications of Kinesis Data Analytics for SQL, played to their results:
- * kinesis FILE [CASE]. Each case of the file is an application with its records
- * and what must come out. It is played twice; the second time each partition's
- * state is saved and taken up by another engine after every portion, and
- * nothing may change.
+/* Runs Kinesis Data Analytics SQL applications and checks their output. Usage: kinesis FILE [CASE].
  *
- *   == what it shows
- *   input COLUMN TYPE, ...       of SOURCE_SQL_STREAM_001; TYPE is DuckDB's
- *   table NAME COLUMN TYPE, ...  a reference table, with a line "row JSON" for
- * each of its rows output NAME ... the application
- *   --> 12:00:01.5 JSON          records, with the times of their arrival
- *   <-- NAME JSON                what comes out. In any order, unless the case
- * has a line "in order" */
+ * Each case in the file is an application with input records and expected output. It runs twice. In
+ * the second run every partition's state is saved and restored into a new task after each batch,
+ * and the output must be the same.
+ *
+ *   == TITLE
+ *   input COLUMN TYPE, ...       columns of SOURCE_SQL_STREAM_001, with DuckDB types
+ *   table NAME COLUMN TYPE, ...  a reference table
+ *   row JSON                     one row of that table
+ *   output NAME ...              the output streams
+ *   SQL                          any other line is part of the application
+ *   --> 12:00:01.5 JSON          an input record and its arrival time
+ *   <-- NAME JSON                an expected output record
+ *   in order                     the order of the output matters */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,19 +23,19 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-enum { PARTITIONS = 2, LINES_MAX = 4000, PORTION = 3 };
+enum { PARTITIONS = 2, LINES_MAX = 4000, BATCH_RECORDS = 3 };
 static const uint64_t midnight_ms = 1767571200000; /* 2026-01-05 00:00 UTC, a Monday */
 
 struct lines {
     char *v[LINES_MAX];
     size_t n;
 };
-struct record {
+struct test_record {
     char *key, *data;
     uint32_t key_len, data_len;
     uint64_t time_ms;
 };
-struct game {
+struct test_case {
     const char *name;
     Sluice__Query query;
     Sluice__QueryInput input, *inputs;
@@ -41,14 +43,14 @@ struct game {
     Sluice__QueryOutput outputs[8], *output[8];
     char *text, *rows;
     size_t text_len, rows_len;
-    struct record in[LINES_MAX];
+    struct test_record in[LINES_MAX];
     size_t n_in;
-    struct lines wanted, got;
+    struct lines expected, got;
     bool ordered;
-    /* while it is played */
+    /* state of the current run */
     struct engine *engine;
     struct engine_task *source, *partitions[PARTITIONS];
-    struct record queue[PARTITIONS][LINES_MAX];
+    struct test_record queue[PARTITIONS][LINES_MAX];
     size_t n_queue[PARTITIONS], done[PARTITIONS];
     uint64_t now_ms;
 };
@@ -59,7 +61,7 @@ static void add_line(struct lines *to, char *line)
     to->v[to->n++] = line;
 }
 
-/* ---- reading ---- */
+/* ---- parsing the file ---- */
 
 static Sluice__QueryColumn **read_columns(char *text, size_t *n)
 {
@@ -71,14 +73,15 @@ static Sluice__QueryColumn **read_columns(char *text, size_t *n)
         sluice__query_column__init(v[*n]);
         v[*n]->name = name;
         v[*n]->type = one;
-        for (char *p = one; p != NULL && *p != '\0'; p++) { /* DECIMAL(18;2) */
+        for (char *p = one; p != NULL && *p != '\0'; p++) {
+            /* ';' stands for ',', as in DECIMAL(18;2) */
             *p = *p == ';' ? ',' : *p;
         }
     }
     return v;
 }
 
-static void read_record(struct game *g, char *line)
+static void read_record(struct test_case *g, char *line)
 {
     unsigned hour, minute;
     double second;
@@ -87,15 +90,15 @@ static void read_record(struct game *g, char *line)
                   g->n_in < LINES_MAX);
     char key[16];
     snprintf(key, sizeof key, "k%zu", g->n_in % 5);
-    g->in[g->n_in++] = (struct record){.key = xstrdup(key),
-                                       .key_len = (uint32_t)strlen(key),
-                                       .data = line + n,
-                                       .data_len = (uint32_t)strlen(line + n),
-                                       .time_ms = midnight_ms + (hour * 60 + minute) * 60000 +
-                                                  (uint64_t)(second * 1000 + 0.5)};
+    g->in[g->n_in++] = (struct test_record){.key = xstrdup(key),
+                                            .key_len = (uint32_t)strlen(key),
+                                            .data = line + n,
+                                            .data_len = (uint32_t)strlen(line + n),
+                                            .time_ms = midnight_ms + (hour * 60 + minute) * 60000 +
+                                                       (uint64_t)(second * 1000 + 0.5)};
 }
 
-static void read_line(struct game *g, char *line)
+static void read_line(struct test_case *g, char *line)
 {
     if (strncmp(line, "input ", 6) == 0) {
         g->input.columns = read_columns(line + 6, &g->input.n_columns);
@@ -122,7 +125,7 @@ static void read_line(struct game *g, char *line)
     } else if (strncmp(line, "--> ", 4) == 0) {
         read_record(g, line + 4);
     } else if (strncmp(line, "<-- ", 4) == 0) {
-        add_line(&g->wanted, line + 4);
+        add_line(&g->expected, line + 4);
     } else {
         size_t n = strlen(line);
         g->text = xrealloc(g->text, g->text_len + n + 2);
@@ -132,9 +135,9 @@ static void read_line(struct game *g, char *line)
     }
 }
 
-static struct game *new_game(const char *name)
+static struct test_case *new_test_case(const char *name)
 {
-    struct game *g = xcalloc(1, sizeof *g);
+    struct test_case *g = xcalloc(1, sizeof *g);
     g->name = name;
     sluice__query__init(&g->query);
     sluice__query_input__init(&g->input);
@@ -148,7 +151,7 @@ static struct game *new_game(const char *name)
     return g;
 }
 
-static void complete(struct game *g)
+static void finish_query(struct test_case *g)
 {
     g->query.text = g->text;
     g->query.inputs = &g->inputs;
@@ -158,32 +161,32 @@ static void complete(struct game *g)
     g->table.data.len = g->rows_len;
 }
 
-/* ---- playing ---- */
+/* ---- running a case ---- */
 
-static bool fails(const struct game *g, const char *what, const char *why)
+static bool report_failure(const struct test_case *g, const char *what, const char *err)
 {
-    printf("%s: %s: %s\n", g->name, what, why);
+    printf("%s: %s: %s\n", g->name, what, err);
     return false;
 }
 
-struct call {
-    struct game *game;
-    const struct record *in;
+struct run_context {
+    struct test_case *test_case;
+    const struct test_record *in;
     size_t n;
 };
 
 static void output(void *user, const struct engine_output *o)
 {
-    struct call *c = user;
-    struct game *g = c->game;
+    struct run_context *c = user;
+    struct test_case *g = c->test_case;
     if (o->target == ENGINE_HIDDEN) {
         uint32_t p = o->partition;
         sluice_assert(p < PARTITIONS && g->n_queue[p] < LINES_MAX);
-        struct record r = {.key = xmalloc(o->key_len + 1),
-                           .key_len = o->key_len,
-                           .data = xmalloc(o->data_len + 1),
-                           .data_len = o->data_len,
-                           .time_ms = g->now_ms};
+        struct test_record r = {.key = xmalloc(o->key_len + 1),
+                                .key_len = o->key_len,
+                                .data = xmalloc(o->data_len + 1),
+                                .data_len = o->data_len,
+                                .time_ms = g->now_ms};
         memcpy(r.key, o->key, o->key_len);
         memcpy(r.data, o->data, o->data_len);
         g->queue[p][g->n_queue[p]++] = r;
@@ -199,18 +202,18 @@ static void output(void *user, const struct engine_output *o)
     add_line(&g->got, line);
 }
 
-static void logs(void *user, const char *text)
+static void print_log(void *user, const char *text)
 {
-    printf("%s: log: %s\n", ((struct call *)user)->game->name, text);
+    printf("%s: log: %s\n", ((struct run_context *)user)->test_case->name, text);
 }
 
-static bool run(struct game *g, struct engine_task *t, const struct record *in, size_t n,
-                size_t offset, uint64_t tip_ms)
+static bool run_task(struct test_case *g, struct engine_task *t, const struct test_record *in,
+                     size_t n, size_t offset, uint64_t tip_ms)
 {
     struct engine_record *records = xcalloc(n + 1, sizeof *records);
-    struct call c = {g, in, n};
+    struct run_context c = {g, in, n};
     struct engine_counts counts = {0};
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     for (size_t i = 0; i < n; i++) {
         records[i] = (struct engine_record){.key = in[i].key,
                                             .key_len = in[i].key_len,
@@ -219,41 +222,41 @@ static bool run(struct game *g, struct engine_task *t, const struct record *in, 
                                             .offset = offset + i,
                                             .time_ms = in[i].time_ms};
     }
-    bool ok =
-        engine_run(t, &(struct engine_input){.records = records, .n = n, .tip_ms = tip_ms},
-                   &(struct engine_sink){.output = output, .log = logs, .user = &c}, &counts, why);
+    bool ok = engine_run(t, &(struct engine_input){.records = records, .n = n, .tip_ms = tip_ms},
+                         &(struct engine_sink){.output = output, .log = print_log, .user = &c},
+                         &counts, err);
     free(records);
     if (ok && counts.late + counts.failed > 0) {
-        return fails(g, "records were left out", why);
+        return report_failure(g, "records were left out", err);
     }
-    return ok || fails(g, "it cannot go on", why);
+    return ok || report_failure(g, "it cannot go on", err);
 }
 
-static bool drain(struct game *g)
+static bool drain(struct test_case *g)
 {
     for (size_t p = 0; p < PARTITIONS; p++) {
         while (g->done[p] < g->n_queue[p]) {
             size_t from = g->done[p], n = g->n_queue[p] - from;
             g->done[p] += n;
-            if (!run(g, g->partitions[p], g->queue[p] + from, n, from, 0)) {
+            if (!run_task(g, g->partitions[p], g->queue[p] + from, n, from, 0)) {
                 return false;
             }
-            p = 0; /* steps write to partitions again */
+            p = 0; /* a step may have written to a partition again */
         }
     }
     return true;
 }
 
-static struct engine_task *open_partition(struct game *g, uint32_t number)
+static struct engine_task *open_partition(struct test_case *g, uint32_t number)
 {
     return engine_task_open(
         g->engine,
         &(struct engine_task_options){.partition = true, .stream = ">query:test", .shard = number});
 }
 
-static void keep(void *user, const void *data, size_t len)
+static void save_piece(void *user, const void *data, size_t len)
 {
-    struct record *r = user;
+    struct test_record *r = user;
     while (r->data != NULL) {
         r++;
     }
@@ -262,30 +265,31 @@ static void keep(void *user, const void *data, size_t len)
     memcpy(r->data, data, len);
 }
 
-/* Another worker takes the partition over. */
-static bool take_over(struct game *g, uint32_t number)
+/* Simulates a takeover by another worker: saves the partition's state and restores it into a new
+ * task. */
+static bool take_over(struct test_case *g, uint32_t number)
 {
-    struct record pieces[64] = {{0}};
-    char why[ERR_MAX] = "";
-    bool ok = engine_save(g->partitions[number], keep, pieces, why);
+    struct test_record pieces[64] = {{0}};
+    char err[ERR_MAX] = "";
+    bool ok = engine_save(g->partitions[number], save_piece, pieces, err);
     engine_task_close(g->partitions[number]);
     g->partitions[number] = open_partition(g, number);
-    for (struct record *r = pieces; ok && r->data != NULL; r++) {
-        ok = engine_restore(g->partitions[number], r->data, r->data_len, why);
+    for (struct test_record *r = pieces; ok && r->data != NULL; r++) {
+        ok = engine_restore(g->partitions[number], r->data, r->data_len, err);
         free(r->data);
     }
-    return ok || fails(g, "its state is lost", why);
+    return ok || report_failure(g, "its state is lost", err);
 }
 
-/* A reference table comes through the hidden stream, to each partition. */
-static void give_table(struct game *g)
+/* Sends the reference table to each partition, as the hidden stream would. */
+static void send_table(struct test_case *g)
 {
     for (uint32_t p = 0; p < PARTITIONS && g->query.n_tables > 0; p++) {
         struct out_buffer b = {0};
         block_put_table_part(
             &b, engine_id(g->engine),
             &(struct block_table_part){.parts = 1, .load = 1, .data = g->rows, .len = g->rows_len});
-        g->queue[p][g->n_queue[p]++] = (struct record){
+        g->queue[p][g->n_queue[p]++] = (struct test_record){
             .key = "", .data = (char *)b.data, .data_len = (uint32_t)b.len, .time_ms = midnight_ms};
     }
 }
@@ -295,21 +299,21 @@ static int compare(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static bool judge(struct game *g)
+static bool check_output(struct test_case *g)
 {
     if (!g->ordered) {
         qsort(g->got.v, g->got.n, sizeof *g->got.v, compare);
-        qsort(g->wanted.v, g->wanted.n, sizeof *g->wanted.v, compare);
+        qsort(g->expected.v, g->expected.n, sizeof *g->expected.v, compare);
     }
-    bool same = g->got.n == g->wanted.n;
+    bool same = g->got.n == g->expected.n;
     for (size_t i = 0; same && i < g->got.n; i++) {
-        same = strcmp(g->got.v[i], g->wanted.v[i]) == 0;
+        same = strcmp(g->got.v[i], g->expected.v[i]) == 0;
     }
     for (size_t i = 0; !same && i < g->got.n; i++) {
         printf("%s: got     %s\n", g->name, g->got.v[i]);
     }
-    for (size_t i = 0; !same && i < g->wanted.n; i++) {
-        printf("%s: wanted  %s\n", g->name, g->wanted.v[i]);
+    for (size_t i = 0; !same && i < g->expected.n; i++) {
+        printf("%s: wanted  %s\n", g->name, g->expected.v[i]);
     }
     for (size_t i = 0; i < g->got.n; i++) {
         free(g->got.v[i]);
@@ -318,15 +322,15 @@ static bool judge(struct game *g)
     return same;
 }
 
-static bool play(struct game *g, bool restarts)
+static bool run_test_case(struct test_case *g, bool restarts)
 {
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     g->engine = engine_open(&(struct engine_options){.query = &g->query,
                                                      .partitions = PARTITIONS,
                                                      .memory_max = 512 << 20},
-                            why);
+                            err);
     if (g->engine == NULL) {
-        return fails(g, "it does not start", why);
+        return report_failure(g, "it does not start", err);
     }
     memset(g->n_queue, 0, sizeof g->n_queue);
     memset(g->done, 0, sizeof g->done);
@@ -340,51 +344,51 @@ static bool play(struct game *g, bool restarts)
     for (uint32_t p = 0; p < PARTITIONS; p++) {
         g->partitions[p] = open_partition(g, p);
     }
-    give_table(g);
+    send_table(g);
     bool ok = true;
-    for (size_t i = 0; ok && i < g->n_in; i += PORTION) {
-        size_t n = g->n_in - i < PORTION ? g->n_in - i : PORTION;
+    for (size_t i = 0; ok && i < g->n_in; i += BATCH_RECORDS) {
+        size_t n = g->n_in - i < BATCH_RECORDS ? g->n_in - i : BATCH_RECORDS;
         g->now_ms = g->in[i + n - 1].time_ms;
-        ok = run(g, g->source, g->in + i, n, i, g->now_ms) && drain(g);
+        ok = run_task(g, g->source, g->in + i, n, i, g->now_ms) && drain(g);
         for (uint32_t p = 0; ok && restarts && p < PARTITIONS; p++) {
             ok = take_over(g, p);
         }
     }
-    for (int day = 1; ok && day <= 3; day++) { /* all windows close */
+    for (int day = 1; ok && day <= 3; day++) { /* advance time until all windows close */
         g->now_ms = midnight_ms + (uint64_t)day * 86400000;
-        ok = run(g, g->source, NULL, 0, 0, g->now_ms) && drain(g);
+        ok = run_task(g, g->source, NULL, 0, 0, g->now_ms) && drain(g);
     }
     engine_task_close(g->source);
     for (uint32_t p = 0; p < PARTITIONS; p++) {
         engine_task_close(g->partitions[p]);
     }
     engine_close(g->engine);
-    return ok && judge(g);
+    return ok && check_output(g);
 }
 
 int main(int argc, char **argv)
 {
     FILE *in = argc > 1 ? fopen(argv[1], "r") : NULL;
-    struct game *games[100] = {NULL};
-    size_t n = 0, room = 0, failed = 0, played = 0;
+    struct test_case *cases[100] = {NULL};
+    size_t n = 0, capacity = 0, failed = 0, n_run = 0;
     char *line = NULL;
-    while (in != NULL && getline(&line, &room, in) >= 0) {
+    while (in != NULL && getline(&line, &capacity, in) >= 0) {
         line[strcspn(line, "\n")] = '\0';
         if (strncmp(line, "== ", 3) == 0) {
-            sluice_assert(n < ARRAY_LEN(games));
-            games[n++] = new_game(xstrdup(line + 3));
+            sluice_assert(n < ARRAY_LEN(cases));
+            cases[n++] = new_test_case(xstrdup(line + 3));
         } else if (n > 0) {
-            read_line(games[n - 1], xstrdup(line));
+            read_line(cases[n - 1], xstrdup(line));
         }
     }
     for (size_t i = 0; i < n; i++) {
-        if (argc < 3 || strstr(games[i]->name, argv[2]) != NULL) {
-            complete(games[i]);
-            bool ok = play(games[i], false) && play(games[i], true);
-            printf("%s %s\n", ok ? "ok  " : "FAIL", games[i]->name);
+        if (argc < 3 || strstr(cases[i]->name, argv[2]) != NULL) {
+            finish_query(cases[i]);
+            bool ok = run_test_case(cases[i], false) && run_test_case(cases[i], true);
+            printf("%s %s\n", ok ? "ok  " : "FAIL", cases[i]->name);
             failed += !ok;
-            played++;
+            n_run++;
         }
     }
-    return played == 0 || failed > 0;
+    return n_run == 0 || failed > 0;
 }

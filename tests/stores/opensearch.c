@@ -1,4 +1,5 @@
-/* The sink for OpenSearch, against a real one (STORE_OPENSEARCH) or bulk.py (STORE_BULK), whichever is there. */
+/* Tests the OpenSearch sink against bulk.py (STORE_BULK) if set, otherwise against a real server
+ * (STORE_OPENSEARCH). */
 #include "batch.h"
 
 #include <jansson.h>
@@ -26,41 +27,42 @@ static void *open_index(const char *name, Sluice__DeliveryIndex__Rotation rotati
     Sluice__Delivery d = SLUICE__DELIVERY__INIT;
     d.connection = "c";
     d.index = &index;
-    return sink_with(&sink_opensearch, &d, &c);
+    return open_test_sink(&sink_opensearch, &d, &c);
 }
 
-/* GET of a path, as JSON */
-static json_t *ask(const char *path)
+/* Sends a GET request for `path` and returns the parsed JSON response. */
+static json_t *get_json(const char *path)
 {
     struct remote *r;
-    struct remote_answer a;
-    const char *why;
-    assert_int_equal(remote_open(&(struct remote_options){.address = address()}, &r, &why), 0);
+    struct remote_response a;
+    const char *err;
+    assert_int_equal(remote_open(&(struct remote_options){.address = address()}, &r, &err), 0);
     assert_int_equal(
         remote_call(
-            r, &(struct remote_request){.method = "GET", .path = path, .answer_max = 64 << 20}, &a),
+            r, &(struct remote_request){.method = "GET", .path = path, .response_max = 64 << 20},
+            &a),
         0);
     json_t *root =
         json_loadb((char *)a.body, a.body_len, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
     assert_non_null(root);
-    remote_answer_free(&a);
+    remote_response_free(&a);
     remote_close(r);
     return root;
 }
 
-static size_t documents(const char *index)
+static size_t count_documents(const char *index)
 {
     char path[300];
     if (getenv("STORE_BULK") != NULL) {
-        json_t *root = ask("/");
+        json_t *root = get_json("/");
         size_t n = json_object_size(json_object_get(root, index));
         json_decref(root);
         return n;
     }
     snprintf(path, sizeof path, "/%s/_refresh", index);
-    json_decref(ask(path));
+    json_decref(get_json(path));
     snprintf(path, sizeof path, "/%s/_count", index);
-    json_t *root = ask(path);
+    json_t *root = get_json(path);
     size_t n = (size_t)json_number_value(json_object_get(root, "count"));
     json_decref(root);
     return n;
@@ -71,20 +73,20 @@ static void test_a_repeat_is_harmless(void **state)
     (void)state;
     void *sink =
         open_index("logs-\xc3\xa4", SLUICE__DELIVERY_INDEX__ROTATION__DAY, "", "open sesame");
-    struct made *m = made_open();
+    struct test_batch *m = test_batch_open();
     for (int i = 0; i < 5000; i++) {
-        made_add(m, i % 2 == 0 ? "\xef\xbb\xbf{\"n\": 1,\r\n \"text\": \"a\\nb \xc3\xa4 \\\" "
-                                 "99999999999999999999\", \"big\": 1e30}\n"
-                               : "{\"n\":2}");
+        test_batch_add(m, i % 2 == 0 ? "\xef\xbb\xbf{\"n\": 1,\r\n \"text\": \"a\\nb \xc3\xa4 \\\" "
+                                       "99999999999999999999\", \"big\": 1e30}\n"
+                                     : "{\"n\":2}");
     }
-    m->v[1].sub = 7; /* of an aggregate: two records with one sequence number */
+    m->v[1].sub = 7; /* as in an aggregate: two records share one sequence number */
     m->v[1].offset = m->v[0].offset;
-    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_WRITTEN), 5000);
-    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_WRITTEN), 5000);
-    assert_int_equal(documents(getenv("STORE_BULK") != NULL ? "logs-\xc3\xa4-2023-11-14"
-                                                            : "logs-%C3%A4-2023-11-14"),
+    assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_WRITTEN), 5000);
+    assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_WRITTEN), 5000);
+    assert_int_equal(count_documents(getenv("STORE_BULK") != NULL ? "logs-\xc3\xa4-2023-11-14"
+                                                                  : "logs-%C3%A4-2023-11-14"),
                      5000);
-    made_close(m);
+    test_batch_close(m);
     sink_opensearch.close(sink);
 }
 
@@ -107,23 +109,23 @@ static void test_names_of_indexes(void **state)
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         void *sink = open_index("logs", cases[i].rotation, "", "open sesame");
-        struct made *m = made_open();
-        made_add(m, "{}");
+        struct test_batch *m = test_batch_open();
+        test_batch_add(m, "{}");
         m->v[0].time_ms = cases[i].s * 1000;
-        assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_WRITTEN), 1);
-        assert_int_equal(documents(cases[i].name), 1);
-        made_close(m);
+        assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_WRITTEN), 1);
+        assert_int_equal(count_documents(cases[i].name), 1);
+        test_batch_close(m);
         sink_opensearch.close(sink);
     }
 }
 
-/* The others of the batch are written. */
+/* Invalid records are refused, and the rest of the batch is written. */
 static void test_records_that_are_refused(void **state)
 {
     (void)state;
     void *sink =
         open_index("logs.refused", SLUICE__DELIVERY_INDEX__ROTATION__NEVER, "", "open sesame");
-    struct made *m = made_open();
+    struct test_batch *m = test_batch_open();
     static const char *const records[] = {"{\"n\": 1}",
                                           "no JSON",
                                           "[1]",
@@ -133,16 +135,16 @@ static void test_records_that_are_refused(void **state)
                                           "{\"n\": 1} {\"n\": 2}",
                                           "{\"n\":\"\\ud800\"}"};
     for (size_t i = 0; i < ARRAY_LEN(records); i++) {
-        made_add(m, records[i]);
+        test_batch_add(m, records[i]);
     }
-    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_REFUSED), 6);
+    assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_REFUSED), 6);
     assert_string_equal(m->v[1].message, "the record is no JSON object");
     assert_string_equal(m->v[4].code, "400 mapper_parsing_exception");
     assert_non_null(strstr(m->v[4].message, "failed to parse"));
     assert_non_null(strstr(m->v[4].detail, "\"esIndexName\":\"logs.refused\""));
-    assert_int_equal(m->v[5].fate, SINK_WRITTEN);
-    assert_int_equal(documents("logs.refused"), 2);
-    made_close(m);
+    assert_int_equal(m->v[5].outcome, SINK_WRITTEN);
+    assert_int_equal(count_documents("logs.refused"), 2);
+    test_batch_close(m);
     sink_opensearch.close(sink);
 }
 
@@ -151,34 +153,35 @@ static void test_ids_of_users(void **state)
     (void)state;
     void *sink =
         open_index("logs.ids", SLUICE__DELIVERY_INDEX__ROTATION__NEVER, "$.user.id", "open sesame");
-    struct made *m = made_open();
-    made_add(m, "{\"user\": {\"id\": \"a\\\"b/c\"}}");
-    made_add(m, "{\"user\": {\"id\": \"a\\\"b/c\"}, \"n\": 2}");
-    made_add(m, "{\"user\": {\"id\": 17}}");
-    made_add(m, "{\"user.id\": 17}");
-    made_add(m, "{\"n\": 17}");
-    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_WRITTEN), 5);
-    assert_int_equal(documents("logs.ids"), 3);
-    made_close(m);
+    struct test_batch *m = test_batch_open();
+    test_batch_add(m, "{\"user\": {\"id\": \"a\\\"b/c\"}}");
+    test_batch_add(m, "{\"user\": {\"id\": \"a\\\"b/c\"}, \"n\": 2}");
+    test_batch_add(m, "{\"user\": {\"id\": 17}}");
+    test_batch_add(m, "{\"user.id\": 17}");
+    test_batch_add(m, "{\"n\": 17}");
+    assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_WRITTEN), 5);
+    assert_int_equal(count_documents("logs.ids"), 3);
+    test_batch_close(m);
     sink_opensearch.close(sink);
 }
 
-/* The store would reject the whole request, at every retry. */
+/* A record with an overlong id is refused up front; otherwise the store would reject the whole
+ * request at every retry. */
 static void test_an_id_that_is_too_long(void **state)
 {
     (void)state;
     void *sink =
         open_index("logs.long", SLUICE__DELIVERY_INDEX__ROTATION__NEVER, "id", "open sesame");
-    struct made *m = made_open();
+    struct test_batch *m = test_batch_open();
     char records[2][600];
     for (int i = 0; i < 2; i++) {
         snprintf(records[i], sizeof records[i], "{\"id\": \"%0*d\"}", 513 - i, 0);
-        made_add(m, records[i]);
+        test_batch_add(m, records[i]);
     }
-    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_WRITTEN), 1);
-    assert_int_equal(m->v[0].fate, SINK_REFUSED);
-    assert_int_equal(documents("logs.long"), 1);
-    made_close(m);
+    assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_WRITTEN), 1);
+    assert_int_equal(m->v[0].outcome, SINK_REFUSED);
+    assert_int_equal(count_documents("logs.long"), 1);
+    test_batch_close(m);
     sink_opensearch.close(sink);
 }
 
@@ -186,28 +189,28 @@ static void test_a_store_that_is_busy(void **state)
 {
     (void)state;
     if (getenv("STORE_BULK") == NULL) {
-        return; /* a real one is busy only under load */
+        return; /* a real server is busy only under load */
     }
     void *sink =
         open_index("logs.busy", SLUICE__DELIVERY_INDEX__ROTATION__NEVER, "", "open sesame");
-    struct made *m = made_open();
-    made_add(m, "{\"n\": 1}");
-    made_add(m, "{\"busy\": 1}");
-    made_add(m, "{\"bad\": 1}");
-    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_AGAIN), 1);
+    struct test_batch *m = test_batch_open();
+    test_batch_add(m, "{\"n\": 1}");
+    test_batch_add(m, "{\"busy\": 1}");
+    test_batch_add(m, "{\"bad\": 1}");
+    assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_RETRY), 1);
     assert_string_equal(m->v[1].code, "429 rejected_execution_exception");
-    assert_string_equal(m->b.trouble, "queue is full");
-    assert_int_equal(m->v[2].fate, SINK_REFUSED);
+    assert_string_equal(m->b.error, "queue is full");
+    assert_int_equal(m->v[2].outcome, SINK_REFUSED);
     assert_string_equal(m->v[2].message, "failed to parse: not a number");
-    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_AGAIN), 1);
-    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_WRITTEN), 2);
-    assert_int_equal(documents("logs.busy"), 2);
+    assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_RETRY), 1);
+    assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_WRITTEN), 2);
+    assert_int_equal(count_documents("logs.busy"), 2);
     sink_opensearch.close(sink);
 
     sink = open_index("logs.busy", SLUICE__DELIVERY_INDEX__ROTATION__NEVER, "", "wrong");
-    assert_int_equal(made_write(m, &sink_opensearch, sink, SINK_AGAIN), 3);
-    assert_string_equal(m->b.trouble, "the store answers 401: missing authentication");
-    made_close(m);
+    assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_RETRY), 3);
+    assert_string_equal(m->b.error, "the store answers 401: missing authentication");
+    test_batch_close(m);
     sink_opensearch.close(sink);
 }
 
@@ -224,12 +227,12 @@ static void test_settings(void **state)
     d.connection = "c";
     d.index = &index;
     for (size_t i = 0; i < ARRAY_LEN(wrong); i++) {
-        char why[ERR_MAX] = "";
+        char err[ERR_MAX] = "";
         index.name = wrong[i];
         assert_null(sink_opensearch.open(
             &(struct sink_options){.delivery = &d, .connections = &connection, .n_connections = 1},
-            why));
-        assert_true(why[0] != '\0');
+            err));
+        assert_true(err[0] != '\0');
     }
 }
 

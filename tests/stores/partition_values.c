@@ -3,8 +3,8 @@
 #include "batch.h"
 
 /* Writes one record with that value and returns its outcome. `key` gets the store's last key. */
-static enum sink_fate write_value(const char *bucket, const char *prefix, const char *value,
-                                  bool verbatim, char key[2048])
+static enum sink_outcome write_value(const char *bucket, const char *prefix, const char *value,
+                                     bool verbatim, char key[2048])
 {
     Sluice__Connection c = SLUICE__CONNECTION__INIT;
     c.name = c.user = c.secret = "c";
@@ -15,15 +15,15 @@ static enum sink_fate write_value(const char *bucket, const char *prefix, const 
     Sluice__Delivery d = SLUICE__DELIVERY__INIT;
     d.connection = "c";
     d.objects = &objects;
-    void *sink = sink_with(&sink_s3, &d, &c);
-    struct made *m = made_open();
-    made_add(m, "x");
+    void *sink = open_test_sink(&sink_s3, &d, &c);
+    struct test_batch *m = test_batch_open();
+    test_batch_add(m, "x");
     m->v[0].keys = &(struct sink_key){"v", value};
     m->v[0].n_keys = 1;
     m->b.verbatim_values = verbatim;
-    made_write(m, &sink_s3, sink, SINK_WRITTEN);
-    enum sink_fate outcome = m->v[0].fate;
-    made_close(m);
+    test_batch_write(m, &sink_s3, sink, SINK_WRITTEN);
+    enum sink_outcome outcome = m->v[0].outcome;
+    test_batch_close(m);
     sink_s3.close(sink);
 
     FILE *log = fopen(getenv("STORE_LOG"), "r");
@@ -61,7 +61,7 @@ static void test_a_bad_prefix_fails_no_record(void **state)
 {
     (void)state;
     char key[2048];
-    assert_int_equal(write_value("strict", "p//", "a", false, key), SINK_AGAIN);
+    assert_int_equal(write_value("strict", "p//", "a", false, key), SINK_RETRY);
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-/* postgres.h: looking into the PostgreSQL of a test (STORE_POSTGRES). */
+/* postgres.h: runs SQL in a test's PostgreSQL server (STORE_POSTGRES). */
 #ifndef SLUICE_STORES_POSTGRES_H
 #define SLUICE_STORES_POSTGRES_H
 
@@ -6,8 +6,8 @@
 
 #include <libpq-fe.h>
 
-/* The first value that a statement gives; "" if there is none. */
-static inline const char *ask(const char *sql)
+/* Runs a statement. Returns its first value, or "" if there is none; valid until the next call. */
+static inline const char *run_sql(const char *sql)
 {
     static PGconn *connection;
     static char value[4096];
@@ -17,7 +17,7 @@ static inline const char *ask(const char *sql)
         snprintf(settings, sizeof settings,
                  "host=127.0.0.1 port=%.*s user=postgres dbname=postgres", (int)strcspn(port, "/"),
                  port);
-        connection = PQconnectdb(settings); /* until the program ends */
+        connection = PQconnectdb(settings); /* stays open until the program exits */
     }
     PGresult *r = PQexec(connection, sql);
     if (PQresultStatus(r) != PGRES_TUPLES_OK && PQresultStatus(r) != PGRES_COMMAND_OK) {

@@ -1,10 +1,11 @@
-/* The sink for Redshift against its stand-in (STORE_REDSHIFT), which is PostgreSQL (STORE_POSTGRES) with a COPY from S3. */
+/* Tests the Redshift sink against a mock (STORE_REDSHIFT), which is PostgreSQL (STORE_POSTGRES)
+ * plus COPY from S3. */
 #include "postgres.h"
 
 #include "bucket.h"
 #include "proto/util/err.h"
 
-static void *open_redshift(const char *table, const char *bucket, char why[ERR_MAX])
+static void *open_redshift(const char *table, const char *bucket, char err[ERR_MAX])
 {
     static uint8_t job_id[16];
     job_id[0]++;
@@ -39,78 +40,80 @@ static void *open_redshift(const char *table, const char *bucket, char why[ERR_M
     return sink_redshift.open(
         &(struct sink_options){
             .job_id = job_id, .delivery = &d, .connections = connections, .n_connections = 2},
-        why);
+        err);
 }
 
 static void test_a_batch_is_loaded_once(void **state)
 {
     (void)state;
-    char why[ERR_MAX] = "";
-    ask("CREATE SCHEMA s");
-    ask("CREATE TABLE s.rows (n int, t text, other int)");
+    char err[ERR_MAX] = "";
+    run_sql("CREATE SCHEMA s");
+    run_sql("CREATE TABLE s.rows (n int, t text, other int)");
     make_bucket("staging");
-    void *sink = open_redshift("S.rows", "staging", why);
+    void *sink = open_redshift("S.rows", "staging", err);
     assert_non_null(sink);
-    struct made *m = made_open();
-    made_add(m, "{\"n\": 1, \"t\": \"it's\"}");
-    made_add(m, "{\"n\": 2, \"t\": null, \"other\": 3}\n");
+    struct test_batch *m = test_batch_open();
+    test_batch_add(m, "{\"n\": 1, \"t\": \"it's\"}");
+    test_batch_add(m, "{\"n\": 2, \"t\": null, \"other\": 3}\n");
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(made_write(m, &sink_redshift, sink, SINK_WRITTEN), 2);
-        assert_string_equal(ask("SELECT count(*) || ' ' || sum(n) || ' ' || max(t) || ' ' || "
-                                "count(other) FROM s.rows"),
+        assert_int_equal(test_batch_write(m, &sink_redshift, sink, SINK_WRITTEN), 2);
+        assert_string_equal(run_sql("SELECT count(*) || ' ' || sum(n) || ' ' || max(t) || ' ' || "
+                                    "count(other) FROM s.rows"),
                             "2 3 it's 0");
     }
-    /* The next records, by a worker whose clock is behind; then a late word of the former one. */
-    struct made *next = made_open();
-    made_add(next, "{\"n\": 3}");
+    /* A worker with a slow clock writes the next records; then the previous worker's batch arrives
+     * late. */
+    struct test_batch *next = test_batch_open();
+    test_batch_add(next, "{\"n\": 3}");
     next->v[0].offset += 2;
     next->b.planned_ms -= 5000;
-    assert_int_equal(made_write(next, &sink_redshift, sink, SINK_WRITTEN), 1);
+    assert_int_equal(test_batch_write(next, &sink_redshift, sink, SINK_WRITTEN), 1);
     next->b.planned_ms += 9000;
     next->v[0].offset++;
-    assert_int_equal(made_write(next, &sink_redshift, sink, SINK_WRITTEN), 1);
-    assert_int_equal(made_write(m, &sink_redshift, sink, SINK_WRITTEN), 2);
-    assert_string_equal(ask("SELECT count(*) FROM s.rows"), "4");
-    made_close(next);
-    made_close(m);
+    assert_int_equal(test_batch_write(next, &sink_redshift, sink, SINK_WRITTEN), 1);
+    assert_int_equal(test_batch_write(m, &sink_redshift, sink, SINK_WRITTEN), 2);
+    assert_string_equal(run_sql("SELECT count(*) FROM s.rows"), "4");
+    test_batch_close(next);
+    test_batch_close(m);
     sink_redshift.close(sink);
 }
 
-static void test_troubles(void **state)
+static void test_errors(void **state)
 {
     (void)state;
-    char why[ERR_MAX] = "";
-    ask("CREATE TABLE bad (n int, t text)");
-    ask("CREATE TABLE stl_load_errors (err_reason text, colname text, line_number int, filename "
+    char err[ERR_MAX] = "";
+    run_sql("CREATE TABLE bad (n int, t text)");
+    run_sql(
+        "CREATE TABLE stl_load_errors (err_reason text, colname text, line_number int, filename "
         "text, starttime timestamptz)");
-    struct made *m = made_open();
-    made_add(m, "{\"n\": 1}");
-    made_add(m, "{\"n\": \"abc\"}");
-    void *sink = open_redshift("bad", "staging", why);
-    assert_int_equal(made_write(m, &sink_redshift, sink, SINK_AGAIN), 2);
-    assert_non_null(strstr(m->b.trouble, "invalid input syntax"));
+    struct test_batch *m = test_batch_open();
+    test_batch_add(m, "{\"n\": 1}");
+    test_batch_add(m, "{\"n\": \"abc\"}");
+    void *sink = open_redshift("bad", "staging", err);
+    assert_int_equal(test_batch_write(m, &sink_redshift, sink, SINK_RETRY), 2);
+    assert_non_null(strstr(m->b.error, "invalid input syntax"));
     m->b.n = 1;
-    assert_int_equal(made_write(m, &sink_redshift, sink, SINK_WRITTEN), 1);
-    assert_string_equal(ask("SELECT count(*) FROM bad"), "1");
+    assert_int_equal(test_batch_write(m, &sink_redshift, sink, SINK_WRITTEN), 1);
+    assert_string_equal(run_sql("SELECT count(*) FROM bad"), "1");
     sink_redshift.close(sink);
 
-    sink = open_redshift("bad", "nowhere", why);
-    assert_int_equal(made_write(m, &sink_redshift, sink, SINK_AGAIN), 1);
-    assert_non_null(strstr(m->b.trouble, "staging in bucket 'nowhere': NoSuchBucket"));
+    sink = open_redshift("bad", "nowhere", err);
+    assert_int_equal(test_batch_write(m, &sink_redshift, sink, SINK_RETRY), 1);
+    assert_non_null(strstr(m->b.error, "staging in bucket 'nowhere': NoSuchBucket"));
     sink_redshift.close(sink);
-    made_close(m);
+    test_batch_close(m);
 
     static const char *const wrong[] = {"", "a b", "a; DROP TABLE bad", "a..b", ".a", "\"a", "a."};
     for (size_t i = 0; i < ARRAY_LEN(wrong); i++) {
-        why[0] = '\0';
-        assert_null(open_redshift(wrong[i], "staging", why));
-        assert_true(why[0] != '\0');
+        err[0] = '\0';
+        assert_null(open_redshift(wrong[i], "staging", err));
+        assert_true(err[0] != '\0');
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_batch_is_loaded_once),
-                                       cmocka_unit_test(test_troubles)};
+                                       cmocka_unit_test(test_errors)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,6 @@
-/* Reference tables of continuous queries, from a real S3 (STORE_S3) and a real PostgreSQL (STORE_POSTGRES): as CSV, as JSON, packed. What is no table is refused, and nothing is changed there. */
+/* Tests loading the reference tables of continuous queries from a real S3 (STORE_S3) and PostgreSQL
+ * (STORE_POSTGRES), as CSV, JSON and compressed. Invalid sources are refused, and loading never
+ * modifies the source. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,15 +14,15 @@
 
 #include "bucket.h"
 #include "client/remote/s3.h"
-#include "client/worker/delivery/pack.h"
+#include "client/worker/delivery/compress.h"
 #include "client/worker/queries/table_load.h"
 #include "postgres.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-static const atomic_bool never;
+static const atomic_bool never_cancelled;
 
-static Sluice__JobTaskReply *task(void)
+static Sluice__JobTaskReply *make_task(void)
 {
     static Sluice__Connection s3, database;
     static Sluice__Connection *both[] = {&s3, &database};
@@ -41,16 +43,17 @@ static Sluice__JobTaskReply *task(void)
     return &t;
 }
 
-static char why[ERR_MAX];
+static char err[ERR_MAX];
 
-/* The file as text; NULL: `why`. */
-static char *loaded(const Sluice__QueryTable *t)
+/* Loads the table and returns it as a string that the caller frees. Returns NULL and fills `err` on
+ * failure. */
+static char *load_as_string(const Sluice__QueryTable *t)
 {
     uint8_t *data;
     size_t len;
-    why[0] = '\0';
-    if (!table_load(t, task(), &never, &data, &len, why)) {
-        assert_true(why[0] != '\0');
+    err[0] = '\0';
+    if (!table_load(t, make_task(), &never_cancelled, &data, &len, err)) {
+        assert_true(err[0] != '\0');
         return NULL;
     }
     char *text = xcalloc(1, len + 1);
@@ -59,21 +62,21 @@ static char *loaded(const Sluice__QueryTable *t)
     return text;
 }
 
-static void has(const Sluice__QueryTable *t, const char *expected)
+static void assert_table_equal(const Sluice__QueryTable *t, const char *expected)
 {
-    char *text = loaded(t);
+    char *text = load_as_string(t);
     if (text == NULL) {
-        fail_msg("%s", why);
+        fail_msg("%s", err);
     }
     assert_string_equal(text, expected);
     free(text);
 }
 
-static void refused(const Sluice__QueryTable *t, const char *expected)
+static void assert_refused(const Sluice__QueryTable *t, const char *expected)
 {
-    char *text = loaded(t);
-    if (text != NULL || strstr(why, expected) == NULL) {
-        fail_msg("'%s' does not say '%s'", text != NULL ? text : why, expected);
+    char *text = load_as_string(t);
+    if (text != NULL || strstr(err, expected) == NULL) {
+        fail_msg("'%s' does not say '%s'", text != NULL ? text : err, expected);
     }
 }
 
@@ -95,24 +98,25 @@ static Sluice__QueryTable csv_of(const char *sql)
 static void test_rows_of_a_database(void **state)
 {
     (void)state;
-    ask("CREATE TABLE regions (id int, name text)");
-    ask("INSERT INTO regions VALUES (1, 'a,\"b\"'), (2, NULL), (3, '')");
+    run_sql("CREATE TABLE regions (id int, name text)");
+    run_sql("INSERT INTO regions VALUES (1, 'a,\"b\"'), (2, NULL), (3, '')");
     Sluice__QueryTable t = csv_of("SELECT * FROM regions ORDER BY id;  ");
-    has(&t, "\"id\",\"name\"\n\"1\",\"a,\"\"b\"\"\"\n\"2\",\n\"3\",\"\"\n");
+    assert_table_equal(&t, "\"id\",\"name\"\n\"1\",\"a,\"\"b\"\"\"\n\"2\",\n\"3\",\"\"\n");
     t = rows_of("SELECT * FROM regions ORDER BY id -- all\n;", SLUICE__QUERY_FORMAT__QUERY_JSON);
-    has(&t, "{\"id\":1,\"name\":\"a,\\\"b\\\"\"}\n{\"id\":2,\"name\":null}\n{\"id\":3,\"name\":"
+    assert_table_equal(
+        &t, "{\"id\":1,\"name\":\"a,\\\"b\\\"\"}\n{\"id\":2,\"name\":null}\n{\"id\":3,\"name\":"
             "\"\"}\n");
     t = csv_of("SELECT id FROM regions WHERE id > 5");
-    has(&t, "\"id\"\n");
+    assert_table_equal(&t, "\"id\"\n");
     t = csv_of("SELECT count(*) FROM (SELECT generate_series(1, 5000)) x");
-    has(&t, "\"count\"\n\"5000\"\n");
+    assert_table_equal(&t, "\"count\"\n\"5000\"\n");
 }
 
 static void test_nothing_is_changed_there(void **state)
 {
     (void)state;
-    ask("CREATE TABLE kept AS SELECT 1 AS id");
-    ask("CREATE FUNCTION deletes() RETURNS int LANGUAGE sql AS 'DELETE FROM kept; SELECT 1'");
+    run_sql("CREATE TABLE kept AS SELECT 1 AS id");
+    run_sql("CREATE FUNCTION deletes() RETURNS int LANGUAGE sql AS 'DELETE FROM kept; SELECT 1'");
     static const char *const statements[][2] = {
         {"DELETE FROM kept", "syntax error"},
         {"SELECT 1; DELETE FROM kept", "multiple commands"},
@@ -121,11 +125,11 @@ static void test_nothing_is_changed_there(void **state)
         {"SELECT deletes()", "read-only"}};
     for (size_t i = 0; i < ARRAY_LEN(statements); i++) {
         Sluice__QueryTable t = csv_of(statements[i][0]);
-        refused(&t, statements[i][1]);
+        assert_refused(&t, statements[i][1]);
         t.format = SLUICE__QUERY_FORMAT__QUERY_JSON;
-        refused(&t, "");
+        assert_refused(&t, "");
     }
-    assert_string_equal(ask("SELECT count(*) FROM kept"), "1");
+    assert_string_equal(run_sql("SELECT count(*) FROM kept"), "1");
 }
 
 static void test_too_many_rows(void **state)
@@ -133,14 +137,14 @@ static void test_too_many_rows(void **state)
     (void)state;
     Sluice__QueryTable t =
         csv_of("SELECT repeat('x', 10000) AS text FROM generate_series(1, 7000)");
-    refused(&t, "more than 64 MiB");
+    assert_refused(&t, "more than 64 MiB");
 }
 
 static void put(const char *key, const void *data, size_t len)
 {
     struct s3 *s;
     const char *wrong = NULL;
-    struct s3_why refusal;
+    struct s3_error refusal;
     const struct remote_options o = {.address = getenv("STORE_S3"),
                                      .user = getenv("STORE_KEY"),
                                      .secret = getenv("STORE_SECRET")};
@@ -166,32 +170,33 @@ static void test_objects(void **state)
     t.bucket = (char *)"tables";
     t.object = (char *)"plain";
     put("plain", text, strlen(text));
-    has(&t, text);
+    assert_table_equal(&t, text);
 
-    struct pack *p = pack_open(SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP, strlen(text), "t");
-    pack_add(p, text, strlen(text));
-    pack_close(p, &packed, &len);
+    struct compressor *p =
+        compressor_open(SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP, strlen(text), "t");
+    compressor_add(p, text, strlen(text));
+    compressor_close(p, &packed, &len);
     put("packed", packed, len);
     t.object = (char *)"packed";
-    has(&t, text);
+    assert_table_equal(&t, text);
     put("cut", packed, len / 2);
     t.object = (char *)"cut";
-    refused(&t, "cannot be unpacked");
+    assert_refused(&t, "cannot be unpacked");
     free(packed);
 
-    p = pack_open(SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP, 65ull << 20, "t");
+    p = compressor_open(SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP, 65ull << 20, "t");
     for (int i = 0; i < 65; i++) {
-        pack_add(p, nothing, sizeof nothing);
+        compressor_add(p, nothing, sizeof nothing);
     }
-    pack_close(p, &packed, &len);
+    compressor_close(p, &packed, &len);
     put("bomb", packed, len);
     free(packed);
     t.object = (char *)"bomb";
-    refused(&t, "more than 64 MiB");
+    assert_refused(&t, "more than 64 MiB");
     t.object = (char *)"missing";
-    refused(&t, "NoSuchKey");
+    assert_refused(&t, "NoSuchKey");
     t.connection = (char *)"other";
-    refused(&t, "there is no connection 'other'");
+    assert_refused(&t, "there is no connection 'other'");
 }
 
 int main(void)

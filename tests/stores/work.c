@@ -1,5 +1,6 @@
-/* Checks of continuous queries as a worker makes them for a node: what a text needs, or its mistake; and nothing of this
- * machine's files. SLUICE_DUCKDB names DuckDB's library. */
+/* Tests the validation of continuous queries that a worker performs for a node. It returns the
+ * query's plan or its error, and cannot read local files. SLUICE_DUCKDB names the DuckDB
+ * library. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,13 +17,13 @@
 
 #define TEXT(t) ((char *)(uintptr_t)(t))
 
-struct checked {
+struct query_check_result {
     int code;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     json_t *plan;
 };
 
-static struct checked check(const char *text)
+static struct query_check_result check_query(const char *text)
 {
     Sluice__QueryColumn region = SLUICE__QUERY_COLUMN__INIT;
     Sluice__QueryInput input = SLUICE__QUERY_INPUT__INIT;
@@ -46,9 +47,9 @@ static struct checked check(const char *text)
     t.len = sluice__query__pack(&query, packed);
     sluice__work_done__init(&t.done);
     work_check_run(&t);
-    struct checked c = {.code = t.done.code};
-    err_set(c.why, "%s", t.why);
-    c.plan = t.done.code == 0 ? json_loadb(t.answer, t.answer_len, 0, NULL) : NULL;
+    struct query_check_result c = {.code = t.done.code};
+    err_set(c.err, "%s", t.err);
+    c.plan = t.done.code == 0 ? json_loadb(t.reply_payload, t.reply_payload_len, 0, NULL) : NULL;
     free(t.output);
     return c;
 }
@@ -56,9 +57,10 @@ static struct checked check(const char *text)
 static void what_a_query_needs(void **state)
 {
     (void)state;
-    struct checked c = check("INSERT INTO counts SELECT region, count(*) AS n FROM "
-                             "tumble(orders, INTERVAL 1 MINUTE) GROUP BY region");
-    assert_string_equal(c.why, "");
+    struct query_check_result c =
+        check_query("INSERT INTO counts SELECT region, count(*) AS n FROM "
+                    "tumble(orders, INTERVAL 1 MINUTE) GROUP BY region");
+    assert_string_equal(c.err, "");
     assert_non_null(c.plan);
     assert_true(json_integer_value(json_object_get(c.plan, "partitions")) > 0);
     json_decref(c.plan);
@@ -67,12 +69,12 @@ static void what_a_query_needs(void **state)
 static void what_is_wrong_with_it(void **state)
 {
     (void)state;
-    struct checked c = check("INSERT INTO counts SELECT nothing FROM orders");
+    struct query_check_result c = check_query("INSERT INTO counts SELECT nothing FROM orders");
     assert_int_equal(c.code, SLUICE_E_INVALID);
-    assert_non_null(strstr(c.why, "nothing"));
-    c = check("INSERT INTO counts SELECT * FROM read_text('/etc/hosts')");
+    assert_non_null(strstr(c.err, "nothing"));
+    c = check_query("INSERT INTO counts SELECT * FROM read_text('/etc/hosts')");
     assert_int_equal(c.code, SLUICE_E_INVALID);
-    assert_null(strstr(c.why, "localhost"));
+    assert_null(strstr(c.err, "localhost"));
 }
 
 int main(void)

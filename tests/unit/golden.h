@@ -1,4 +1,4 @@
-/* golden.h: the bytes of a file in tests/golden: hex, '#' begins a remark. */
+/* golden.h: reads the hex files in tests/golden. In these files, '#' starts a comment. */
 #ifndef GOLDEN_H
 #define GOLDEN_H
 
@@ -6,8 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* How many; the test fails if there are more than `size`. */
-static inline size_t golden(const char *name, uint8_t *bytes, size_t size)
+/* Decodes tests/golden/<name>.hex into `bytes`. Returns the number of bytes. Fails the test if
+ * there are more than `size`. */
+static inline size_t golden_read(const char *name, uint8_t *bytes, size_t size)
 {
     char path[1000], line[4096];
     snprintf(path, sizeof path, "%s/%s.hex", SLUICE_GOLDEN_DIR, name);

@@ -1,5 +1,6 @@
-/* A unit test that is given a word plays only the stories whose names it matches: build/unit/server_seal_test 'test_data*'.
- * Part of the library that all unit tests are linked with, so that no test has to see to it. */
+/* A unit test program that is given a pattern runs only the test cases that match it:
+ * build/unit/server_seal_test 'test_data*'.
+ * This file is in the library that all unit tests link with, so they need no code for it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,8 +8,9 @@
 
 #include <cmocka.h>
 
-/* glibc gives constructors the arguments of main(). */
-__attribute__((constructor)) static void choose_story(int argc, char **argv)
+/* Uses the first command-line argument as the test filter. glibc passes the arguments of main() to
+ * constructors. */
+__attribute__((constructor)) static void set_test_filter(int argc, char **argv)
 {
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);

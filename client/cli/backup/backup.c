@@ -52,7 +52,7 @@ const char *backup_kind(const Sluice__BackupItem *item, const char **name, const
 
 /* ---- the state ---- */
 
-static void take(Sluice__BackupContent *to, Sluice__BackupReply *page)
+static void append_page(Sluice__BackupContent *to, Sluice__BackupReply *page)
 {
     to->items = xrealloc(to->items, (to->n_items + page->n_items + 1) * sizeof *to->items);
     for (size_t i = 0; i < page->n_items; i++) {
@@ -65,19 +65,20 @@ static void take(Sluice__BackupContent *to, Sluice__BackupReply *page)
     }
 }
 
-/* All pages, or a code. */
-static int fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupContent *out,
-                 uint8_t cluster[16], char why[ERR_MAX])
+/* Fetches all pages of the cluster's state into `out`. Returns 0, or an error code and fills
+ * `err`. */
+static int fetch_pages(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupContent *out,
+                       uint8_t cluster[16], char err[ERR_MAX])
 {
     Sluice__Backup m = SLUICE__BACKUP__INIT;
     m.to = (ProtobufCBinaryData){CRYPT_PUBLIC, (uint8_t *)(uintptr_t)to};
     do {
         Sluice__BackupReply *page;
-        int code = cli_ask(c, FRAME_BACKUP, &m.base, NULL, &page, why, ERR_MAX);
+        int code = cli_ask(c, FRAME_BACKUP, &m.base, NULL, &page, err, ERR_MAX);
         if (code != SLUICE_E_OK) {
             return code;
         }
-        take(out, page);
+        append_page(out, page);
         memcpy(cluster, page->cluster_id.data, page->cluster_id.len == 16 ? 16 : 0);
         m.version = page->version;
         m.from = page->next;
@@ -89,7 +90,7 @@ static int fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupCo
 int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupContent **out,
                  uint8_t cluster[16])
 {
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     int code = SLUICE_E_REFUSED;
     if (!cli_open(c)) {
         return CLI_FAILED;
@@ -97,7 +98,7 @@ int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupCo
     for (unsigned i = 0; i < TRIES && code == SLUICE_E_REFUSED; i++) {
         *out = xcalloc(1, sizeof **out);
         sluice__backup_content__init(*out);
-        code = fetch(c, to, *out, cluster, why);
+        code = fetch_pages(c, to, *out, cluster, err);
         if (code != SLUICE_E_OK) {
             cli_free(*out);
             cli_sleep(c, PAUSE_MS);
@@ -105,12 +106,13 @@ int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupCo
     }
     return code == SLUICE_E_OK
                ? CLI_DONE
-               : cli_failed(c, "the cluster's state", code, sluice_error_outcome(code), why, "");
+               : cli_failed(c, "the cluster's state", code, sluice_error_outcome(code), err, "");
 }
 
 /* ---- the file ---- */
 
-/* Typed twice: what is mistyped would never open the file again. NULL: said. */
+/* Reads the passphrase for a new backup. At a terminal it is entered twice, because a typo would
+ * make the file unreadable. Prints an error and returns NULL on failure. */
 static char *new_passphrase(struct cli *c)
 {
     char *once = cli_secret(c, "passphrase-file", "passphrase for the backup (it is not shown)");
@@ -137,7 +139,7 @@ static char *new_passphrase(struct cli *c)
     return once;
 }
 
-static int write_backup(struct cli *c, struct backup_head *h, const struct backup_keys *keys)
+static int write_backup(struct cli *c, struct backup_header *h, const struct backup_keys *keys)
 {
     uint8_t public_key[CRYPT_PUBLIC];
     Sluice__BackupContent *content;
@@ -152,11 +154,11 @@ static int write_backup(struct cli *c, struct backup_head *h, const struct backu
     size_t len = sluice__backup_content__get_packed_size(content), n;
     uint8_t *packed = xmalloc(len + 1);
     sluice__backup_content__pack(content, packed);
-    uint8_t *file = backup_close(h, keys, (struct crypt_bytes){packed, len}, &n);
-    char name[64], where[BACKUP_WHERE_MAX];
+    uint8_t *file = backup_encrypt(h, keys, (struct crypt_bytes){packed, len}, &n);
+    char name[64], where[BACKUP_LOCATION_MAX];
     char made[CALENDAR_BASIC_MAX];
     calendar_format_basic(made, (int64_t)(h->made_ms / 1000));
-    snprintf(name, sizeof name, "sluice-%s" BACKUP_END, made);
+    snprintf(name, sizeof name, "sluice-%s" BACKUP_SUFFIX, made);
     bool ok = backup_write(c, c->words[0], name, file, n, where);
     if (ok && c->json) {
         cli_print_json(json_pack("{s:s, s:I, s:I}", "file", where, "bytes", (json_int_t)n, "things",
@@ -171,9 +173,9 @@ static int write_backup(struct cli *c, struct backup_head *h, const struct backu
     return ok ? CLI_DONE : CLI_FAILED;
 }
 
-static int backup(struct cli *c)
+static int run_backup(struct cli *c)
 {
-    struct backup_head h = {0};
+    struct backup_header h = {0};
     struct backup_keys keys;
     uint8_t random[BACKUP_RANDOM];
     char *passphrase = new_passphrase(c);
@@ -197,5 +199,5 @@ const struct cli_command cli_cluster_backup = {
     1,
     "Write streams' settings, users, policies, keys, connections, deliveries and functions into an "
     "encrypted file, without records. TO is a folder, or s3://BUCKET/PREFIX.",
-    {BACKUP_PLACE_OPTIONS},
-    backup};
+    {BACKUP_STORE_OPTIONS},
+    run_backup};

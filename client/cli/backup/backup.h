@@ -1,4 +1,4 @@
-/* backup.h: what `sluice cluster backup` and `sluice cluster restore` share. */
+/* backup.h: declarations shared by `sluice cluster backup` and `sluice cluster restore`. */
 #ifndef SLUICE_CLI_BACKUP_H
 #define SLUICE_CLI_BACKUP_H
 
@@ -6,35 +6,40 @@
 #include "client/cli/cli.h"
 #include "proto/util/err.h"
 
-enum { BACKUP_WHERE_MAX = 1400 };
+enum { BACKUP_LOCATION_MAX = 1400 };
 
 /* ---- backup.c ---- */
 
-/* The cluster's whole state, of one moment; secrets are boxed for the public key `to`. 0 and *out
- * (cli_free), or the exit status, as was said on stderr. */
+/* Fetches a consistent snapshot of the cluster's state, with secrets encrypted to the public key
+ * `to`. Returns 0 and sets *out (release with cli_free), or prints an error and returns the exit
+ * status. */
 int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupContent **out,
                  uint8_t cluster[16]);
-/* What it is, "stream" or "user", and its name, which the item has. */
+/* Returns the item's kind, such as "stream" or "user". Sets *name and *account, which point into
+ * the item. */
 const char *backup_kind(const Sluice__BackupItem *item, const char **name, const char **account);
 
 /* ---- backup_code.c: code of functions ---- */
 
-/* Adds the code of all functions that the content has. */
+/* Downloads the code of every function in the backup content and appends it to the content. */
 void backup_add_code(struct cli *c, Sluice__BackupContent *to);
 /* Uploads the code unless the function has some. Returns 0, or an error code and its reason. */
-int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[ERR_MAX]);
+int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char err[ERR_MAX]);
 
-/* ---- backup_place.c: a folder, or s3://BUCKET/PREFIX. Where: for messages. False: said on stderr. ---- */
+/* ---- backup_store.c: a directory or s3://BUCKET/PREFIX ---- */
 
-/* The whole file under that name, or nothing. */
+/* Atomically writes a backup file called `name` under `to`, and stores its full location in
+ * `where`. Prints an error and returns false on failure. */
 bool backup_write(struct cli *c, const char *to, const char *name, const uint8_t *data, size_t n,
-                  char where[BACKUP_WHERE_MAX]);
-/* The file itself, or the newest one of a folder. *data is malloc'ed. */
+                  char where[BACKUP_LOCATION_MAX]);
+/* Reads the backup file `from`, or the newest one if `from` is a directory or prefix, and stores
+ * its full location in `where`. The caller frees *data. Prints an error and returns false on
+ * failure. */
 bool backup_read(struct cli *c, const char *from, uint8_t **data, size_t *n,
-                 char where[BACKUP_WHERE_MAX]);
+                 char where[BACKUP_LOCATION_MAX]);
 
-#define BACKUP_END ".backup"
-#define BACKUP_PLACE_OPTIONS \
+#define BACKUP_SUFFIX ".backup"
+#define BACKUP_STORE_OPTIONS \
     {"passphrase-file", "FILE", \
      "file with the passphrase, - for standard input. Without it: " CLI_SECRET_VARIABLE \
      " of the environment, or typed at the terminal"}, \

@@ -1,5 +1,5 @@
-/* backup_code.c: the code of functions lies in their hidden streams, not in the cluster's state. So a backup
- * fetches it, and a restore uploads it anew. */
+/* backup_code.c: function code is stored in hidden streams, not in the cluster's state, so a backup
+ * downloads it and a restore uploads it again. */
 #include "client/cli/backup/backup.h"
 
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "proto/job.h"
 #include "proto/util/err.h"
 
-enum { ALL_MAX = 1 << 30, WAIT_MS = 200, WAITS = 300 };
+enum { TOTAL_CODE_BYTES_MAX = 1 << 30, WAIT_MS = 200, WAITS = 300 };
 
 static int connect_as(struct cli *c, const char *account, struct sluice **out)
 {
@@ -20,8 +20,8 @@ static int connect_as(struct cli *c, const char *account, struct sluice **out)
 
 /* ---- backup ---- */
 
-static void append(Sluice__BackupContent *to, const Sluice__BackupObject *o, const char *function,
-                   uint8_t *archive, size_t size)
+static void append_code_item(Sluice__BackupContent *to, const Sluice__BackupObject *o,
+                             const char *function, uint8_t *archive, size_t size)
 {
     Sluice__BackupItem item = SLUICE__BACKUP_ITEM__INIT;
     Sluice__BackupCode code = SLUICE__BACKUP_CODE__INIT;
@@ -36,17 +36,20 @@ static void append(Sluice__BackupContent *to, const Sluice__BackupObject *o, con
     to->items[to->n_items++] = packed;
 }
 
-/* What cannot be had is told, and left out: the rest of the backup is worth having. */
-static void add_one(struct cli *c, Sluice__BackupContent *to, const Sluice__BackupObject *o,
-                    const char *function, const Sluice__FunctionCode *code, uint64_t *all)
+/* Adds one function's code to the backup. Code that cannot be fetched is reported and skipped,
+ * because the rest of the backup is still useful. */
+static void add_function_code(struct cli *c, Sluice__BackupContent *to,
+                              const Sluice__BackupObject *o, const char *function,
+                              const Sluice__FunctionCode *code, uint64_t *total)
 {
     struct sluice *s = NULL;
     uint8_t *archive = NULL;
-    int rc = *all + code->size > ALL_MAX ? SLUICE_E_TOO_LARGE : connect_as(c, o->account, &s);
+    int rc = *total + code->size > TOTAL_CODE_BYTES_MAX ? SLUICE_E_TOO_LARGE
+                                                        : connect_as(c, o->account, &s);
     rc = rc == 0 ? function_code_get(s, function, code, &archive) : rc;
     if (rc == 0) {
-        *all += code->size;
-        append(to, o, function, archive, code->size);
+        *total += code->size;
+        append_code_item(to, o, function, archive, code->size);
     } else {
         cli_error("the code of function %s is left out: %s", function,
                   rc == SLUICE_E_TOO_LARGE ? "all code together has more than 1 GiB"
@@ -60,7 +63,7 @@ static void add_one(struct cli *c, Sluice__BackupContent *to, const Sluice__Back
 
 void backup_add_code(struct cli *c, Sluice__BackupContent *to)
 {
-    uint64_t all = 0;
+    uint64_t total = 0;
     size_t n = to->n_items;
     for (size_t i = 0; i < n; i++) {
         Sluice__BackupItem *item =
@@ -71,7 +74,7 @@ void backup_add_code(struct cli *c, Sluice__BackupContent *to)
             job_split(o->name, &name) == SLUICE__JOB_KIND__FUNCTION) {
             Sluice__JobInfo *job = sluice__job_info__unpack(NULL, o->body.len, o->body.data);
             if (job != NULL && job->function != NULL && job->function->code != NULL) {
-                add_one(c, to, o, name, job->function->code, &all);
+                add_function_code(c, to, o, name, job->function->code, &total);
             }
             cli_free(job);
         }
@@ -81,8 +84,9 @@ void backup_add_code(struct cli *c, Sluice__BackupContent *to)
 
 /* ---- restore ---- */
 
-/* Its definition was restored a moment ago. *has: it has code, which may be newer. */
-static int wait_ready(struct cli *c, const Sluice__BackupCode *b, bool *has, char why[ERR_MAX])
+/* Waits until a function that was just restored is ready. Sets *has_code if it already has code,
+ * which may be newer than the backup's. Returns 0 or an error code. */
+static int wait_ready(struct cli *c, const Sluice__BackupCode *b, bool *has_code, char err[ERR_MAX])
 {
     Sluice__JobList m = SLUICE__JOB_LIST__INIT;
     int rc = SLUICE_E_NOT_READY;
@@ -91,10 +95,10 @@ static int wait_ready(struct cli *c, const Sluice__BackupCode *b, bool *has, cha
     m.name = b->function;
     for (unsigned i = 0; i < WAITS && rc == SLUICE_E_NOT_READY; i++) {
         Sluice__JobListReply *reply;
-        rc = cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, why, ERR_MAX);
+        rc = cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, err, ERR_MAX);
         if (rc == 0) {
             const Sluice__JobInfo *job = reply->n_jobs == 1 ? reply->jobs[0] : NULL;
-            *has = job != NULL && job->function != NULL && job->function->code != NULL;
+            *has_code = job != NULL && job->function != NULL && job->function->code != NULL;
             rc = job != NULL && job->ready ? 0 : SLUICE_E_NOT_READY;
             cli_free(reply);
         }
@@ -105,29 +109,29 @@ static int wait_ready(struct cli *c, const Sluice__BackupCode *b, bool *has, cha
     return rc;
 }
 
-int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[ERR_MAX])
+int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char err[ERR_MAX])
 {
     uint8_t hash[FUNCTION_HASH];
     struct sluice *s = NULL;
-    bool has = false;
+    bool has_code = false;
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
     Sluice__Function f = SLUICE__FUNCTION__INIT;
     Sluice__FunctionCode code;
     Sluice__JobReply *reply;
     function_hash(b->archive.data, b->archive.len, hash);
-    int rc = wait_ready(c, b, &has, why);
-    if (rc != 0 || has) {
+    int rc = wait_ready(c, b, &has_code, err);
+    if (rc != 0 || has_code) {
         return rc;
     }
     if (b->archive.len == 0) {
-        return err_code(SLUICE_E_NOT_FOUND, why,
+        return err_code(SLUICE_E_NOT_FOUND, err,
                         "the backup does not contain it: upload it by 'sluice function update'");
     }
     rc = connect_as(c, b->account, &s);
     if (rc == 0) {
         rc = function_code_put(s, b->function, b->archive.data, b->archive.len, hash, &code);
-        err_set(why, "%s", sluice_message(s));
+        err_set(err, "%s", sluice_message(s));
         sluice_disconnect(s);
     }
     if (rc != 0) {
@@ -140,7 +144,7 @@ int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char why[ERR
     m.change = SLUICE__JOB_CHANGE__CHANGE__CODE;
     m.account = b->account;
     m.job = &job;
-    rc = cli_ask(c, FRAME_JOB_CHANGE, &m.base, NULL, &reply, why, ERR_MAX);
+    rc = cli_ask(c, FRAME_JOB_CHANGE, &m.base, NULL, &reply, err, ERR_MAX);
     if (rc == 0) {
         cli_free(reply);
     }

@@ -14,17 +14,18 @@ enum {
     COST_P_MAX = 16,
     MAGIC = 16,
     AT_CLUSTER = MAGIC,
-    AT_MADE = AT_CLUSTER + 16,
-    AT_VERSION = AT_MADE + 8,
+    AT_CREATED = AT_CLUSTER + 16,
+    AT_VERSION = AT_CREATED + 8,
     AT_COST = AT_VERSION + BACKUP_VERSION,
     AT_RANDOM = AT_COST + 3,
     AT_NONCE = AT_RANDOM + BACKUP_SALT,
     AT_CONTENT = AT_NONCE + CRYPT_NONCE,
-    AROUND = AT_CONTENT + CRYPT_TAG + CRYPT_HASH
+    FILE_OVERHEAD = AT_CONTENT + CRYPT_TAG + CRYPT_HASH
 };
 static const char magic[] = "SLUICE BACKUP ", version[] = "1\n";
 
-static bool make_keys(const struct backup_head *h, const char *passphrase, struct backup_keys *keys)
+static bool make_keys(const struct backup_header *h, const char *passphrase,
+                      struct backup_keys *keys)
 {
     uint8_t key[CRYPT_KEY];
     uint64_t blocks = 1ull << h->cost[0];
@@ -39,7 +40,7 @@ static bool make_keys(const struct backup_head *h, const char *passphrase, struc
     return ok;
 }
 
-bool backup_begin(struct backup_head *h, const uint8_t random[BACKUP_RANDOM],
+bool backup_begin(struct backup_header *h, const uint8_t random[BACKUP_RANDOM],
                   const char *passphrase, struct backup_keys *keys)
 {
     const uint8_t cost[] = {COST_LOG2_N, COST_R, COST_P};
@@ -48,15 +49,15 @@ bool backup_begin(struct backup_head *h, const uint8_t random[BACKUP_RANDOM],
     return make_keys(h, passphrase, keys);
 }
 
-uint8_t *backup_close(const struct backup_head *h, const struct backup_keys *keys,
-                      struct crypt_bytes content, size_t *n)
+uint8_t *backup_encrypt(const struct backup_header *h, const struct backup_keys *keys,
+                        struct crypt_bytes content, size_t *n)
 {
-    *n = AROUND + content.n;
+    *n = FILE_OVERHEAD + content.n;
     uint8_t *file = xcalloc(1, *n);
     memcpy(file, magic, strlen(magic));
     memcpy(file + strlen(magic), version, strlen(version));
     memcpy(file + AT_CLUSTER, h->cluster, sizeof h->cluster);
-    put_u64(file + AT_MADE, h->made_ms);
+    put_u64(file + AT_CREATED, h->made_ms);
     memcpy(file + AT_VERSION, h->version, strnlen(h->version, BACKUP_VERSION));
     memcpy(file + AT_COST, h->cost, sizeof h->cost);
     memcpy(file + AT_RANDOM, h->random, sizeof h->random);
@@ -66,8 +67,8 @@ uint8_t *backup_close(const struct backup_head *h, const struct backup_keys *key
     return file;
 }
 
-/* NULL, or what is wrong with the file. */
-static const char *read_head(const uint8_t *file, size_t n, struct backup_head *h)
+/* Checks the file's hash and parses its header. Returns NULL, or a static error message. */
+static const char *read_header(const uint8_t *file, size_t n, struct backup_header *h)
 {
     uint8_t hash[CRYPT_HASH] = {0};
     if (n < MAGIC || memcmp(file, magic, strlen(magic)) != 0) {
@@ -76,13 +77,13 @@ static const char *read_head(const uint8_t *file, size_t n, struct backup_head *
     if (memcmp(file + strlen(magic), version, strlen(version)) != 0) {
         return "a newer version of sluice wrote it: use that one";
     }
-    if (n >= AROUND) {
+    if (n >= FILE_OVERHEAD) {
         crypt_hash(&(struct crypt_bytes){file, n - CRYPT_HASH}, 1, hash);
     }
-    if (n < AROUND || memcmp(hash, file + n - CRYPT_HASH, CRYPT_HASH) != 0) {
+    if (n < FILE_OVERHEAD || memcmp(hash, file + n - CRYPT_HASH, CRYPT_HASH) != 0) {
         return "the file is damaged or incomplete";
     }
-    *h = (struct backup_head){.made_ms = get_u64(file + AT_MADE)};
+    *h = (struct backup_header){.made_ms = get_u64(file + AT_CREATED)};
     memcpy(h->cluster, file + AT_CLUSTER, sizeof h->cluster);
     memcpy(h->version, file + AT_VERSION, BACKUP_VERSION);
     memcpy(h->cost, file + AT_COST, sizeof h->cost);
@@ -92,13 +93,13 @@ static const char *read_head(const uint8_t *file, size_t n, struct backup_head *
     return cost_ok ? NULL : "the file asks for a cost of scrypt that is out of bounds";
 }
 
-const char *backup_open(const uint8_t *file, size_t n, const char *passphrase,
-                        struct backup_head *h, struct backup_keys *keys, uint8_t **content,
-                        size_t *len)
+const char *backup_decrypt(const uint8_t *file, size_t n, const char *passphrase,
+                           struct backup_header *h, struct backup_keys *keys, uint8_t **content,
+                           size_t *len)
 {
-    const char *why = read_head(file, n, h);
-    if (why != NULL) {
-        return why;
+    const char *err = read_header(file, n, h);
+    if (err != NULL) {
+        return err;
     }
     if (!make_keys(h, passphrase, keys)) {
         return "no memory for scrypt";

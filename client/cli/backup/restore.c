@@ -1,8 +1,8 @@
-/* sluice cluster restore: an empty cluster gets what a backup has.
+/* sluice cluster restore: loads a backup into an empty cluster.
  *
- * Each RESTORE request creates one item together with all that protects it, and restore_plan.h
- * orders the items. So the command may be interrupted anywhere. A policy marks a cluster whose
- * restore has begun: the same file may then continue, and no other. */
+ * Each RESTORE request creates one item together with everything that protects it, and
+ * restore_plan.h orders the items, so the command may be interrupted at any point. A marker policy
+ * shows that a restore has begun: only the same backup file may then continue it. */
 #include "client/cli/backup/restore_plan.h"
 
 #include <stdlib.h>
@@ -10,33 +10,33 @@
 
 #include "proto/util/err.h"
 
-enum { MARK_MAX = 40 };
+enum { MARKER_MAX = 40 };
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
-#define FIRST_USER "admin" /* every cluster that asks for credentials makes it */
+#define FIRST_USER "admin" /* created by every cluster that requires authentication */
 
-struct restore {
+struct restore_context {
     struct cli *c;
-    struct backup_head head;
+    struct backup_header head;
     struct backup_keys keys;
-    struct restore_plan plan;             /* the backup */
-    struct restore_plan present;          /* the cluster when the command began */
-    Sluice__BackupItem *own;              /* the backup's own key */
-    uint8_t root[CRYPT_KEY];              /* of the backup's cluster */
-    uint8_t boxed[CRYPT_KEY + CRYPT_BOX]; /* the same for the new one */
-    char mark[MARK_MAX];
+    struct restore_plan plan;             /* items of the backup */
+    struct restore_plan present;          /* items that the cluster had when the command started */
+    Sluice__BackupItem *own;              /* the backed-up cluster's own key */
+    uint8_t root[CRYPT_KEY];              /* root key of the backed-up cluster */
+    uint8_t boxed[CRYPT_KEY + CRYPT_BOX]; /* `root`, encrypted to the new cluster's import key */
+    char marker[MARKER_MAX];
 };
 
 /* ---- reading ---- */
 
-static void close_backup(struct restore *r)
+static void close_backup(struct restore_context *r)
 {
     restore_plan_deinit(&r->plan);
     restore_plan_deinit(&r->present);
     explicit_bzero(r, sizeof *r);
 }
 
-static bool take_content(struct restore *r, const Sluice__BackupContent *all)
+static bool load_content(struct restore_context *r, const Sluice__BackupContent *all)
 {
     if (!restore_plan_init(&r->plan, all)) {
         return false;
@@ -50,10 +50,10 @@ static bool take_content(struct restore *r, const Sluice__BackupContent *all)
                           (struct crypt_bytes){all->root.data, all->root.len}, r->root);
 }
 
-/* False: said. */
-static bool open_backup(struct restore *r)
+/* Reads, decrypts and parses the backup. Prints an error and returns false on failure. */
+static bool open_backup(struct restore_context *r)
 {
-    char where[BACKUP_WHERE_MAX];
+    char where[BACKUP_LOCATION_MAX];
     uint8_t *file, *content;
     size_t n, len;
     char *passphrase = cli_secret(r->c, "passphrase-file", "passphrase of the backup");
@@ -61,28 +61,28 @@ static bool open_backup(struct restore *r)
         cli_forget(passphrase);
         return false;
     }
-    const char *why = backup_open(file, n, passphrase, &r->head, &r->keys, &content, &len);
-    if (why != NULL && passphrase[0] == '\0' && strcmp(why, "wrong passphrase") == 0) {
-        why = "no passphrase was given: use --passphrase-file or SLUICE_SECRET, or a terminal";
+    const char *err = backup_decrypt(file, n, passphrase, &r->head, &r->keys, &content, &len);
+    if (err != NULL && passphrase[0] == '\0' && strcmp(err, "wrong passphrase") == 0) {
+        err = "no passphrase was given: use --passphrase-file or SLUICE_SECRET, or a terminal";
     }
     cli_forget(passphrase);
-    if (why == NULL) {
+    if (err == NULL) {
         char hash[33];
         cli_hex(&(ProtobufCBinaryData){8, file + n - CRYPT_HASH}, hash);
-        snprintf(r->mark, sizeof r->mark, "restore-%.16s", hash);
+        snprintf(r->marker, sizeof r->marker, "restore-%.16s", hash);
         Sluice__BackupContent *all = sluice__backup_content__unpack(NULL, len, content);
-        why = all != NULL && take_content(r, all) ? NULL : "its content cannot be read";
+        err = all != NULL && load_content(r, all) ? NULL : "its content cannot be read";
         cli_free(all);
         free(content);
     }
     free(file);
-    if (why != NULL) {
-        cli_error("%s: %s", where, why);
+    if (err != NULL) {
+        cli_error("%s: %s", where, err);
     }
-    return why == NULL;
+    return err == NULL;
 }
 
-static int show(const struct restore *r)
+static int print_contents(const struct restore_context *r)
 {
     static const char *const titles[] = {"KIND", "NAME", "ACCOUNT"};
     struct cli_table t = {.columns = ARRAY_LEN(titles)};
@@ -126,7 +126,7 @@ static bool is_user_data(const Sluice__BackupItem *item)
 }
 
 /* Returns true if the cluster has an item of the same name for each one of the backup. */
-static bool has_all_names(const struct restore *r)
+static bool has_all_names(const struct restore_context *r)
 {
     for (size_t i = 0; i < r->plan.n; i++) {
         const struct restore_step *s = &r->plan.steps[i];
@@ -138,8 +138,9 @@ static bool has_all_names(const struct restore *r)
     return true;
 }
 
-/* Is it empty, or has this very restore begun here? CLI_DONE, or the exit status. */
-static int check_empty(struct restore *r)
+/* Checks that the cluster is empty, or that a restore of this same file has begun on it. Returns
+ * CLI_DONE or the exit status. */
+static int check_empty(struct restore_context *r)
 {
     uint8_t public_key[CRYPT_PUBLIC], cluster[16];
     Sluice__BackupContent *now;
@@ -157,7 +158,7 @@ static int check_empty(struct restore *r)
     }
     for (size_t i = 0; i < r->present.n; i++) {
         const struct restore_step *s = &r->present.steps[i];
-        begun = begun || (s->stage == RESTORE_POLICIES && strcmp(s->name, r->mark) == 0);
+        begun = begun || (s->stage == RESTORE_POLICIES && strcmp(s->name, r->marker) == 0);
         if (first[0] == '\0' && is_user_data(s->item)) {
             snprintf(first, sizeof first, "%s %s", s->kind, s->name);
         }
@@ -174,8 +175,9 @@ static int check_empty(struct restore *r)
                            first, FIRST_USER);
 }
 
-/* The backup's root, for the keys that the new cluster has. */
-static int box_root(struct restore *r)
+/* Encrypts the backup's root key to the new cluster's import key. Returns CLI_DONE or the exit
+ * status. */
+static int box_root(struct restore_context *r)
 {
     Sluice__KeyList m = SLUICE__KEY_LIST__INIT;
     Sluice__KeyListReply *keys;
@@ -194,12 +196,12 @@ static int box_root(struct restore *r)
               : cli_error("the node that answers cannot take keys now: its vault is not open");
 }
 
-static int mark(struct restore *r, Sluice__AccessChange__Kind kind)
+static int change_marker(struct restore_context *r, Sluice__AccessChange__Kind kind)
 {
     Sluice__AccessChange m = SLUICE__ACCESS_CHANGE__INIT;
     Sluice__AccessReply *reply;
     m.kind = kind;
-    m.policy = r->mark;
+    m.policy = r->marker;
     if (kind == SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) {
         m.document = TEXT("{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Deny\","
                           "\"Action\":\"sluice:Restore\",\"Resource\":\"*\"}}");
@@ -211,9 +213,9 @@ static int mark(struct restore *r, Sluice__AccessChange__Kind kind)
     return status;
 }
 
-/* ---- one thing after another ---- */
+/* ---- restoring the items ---- */
 
-static int send_request(struct restore *r, enum frame_kind kind, const ProtobufCMessage *m,
+static int send_request(struct restore_context *r, enum frame_kind kind, const ProtobufCMessage *m,
                         char err[ERR_MAX])
 {
     ProtobufCMessage *reply;
@@ -224,7 +226,7 @@ static int send_request(struct restore *r, enum frame_kind kind, const ProtobufC
     return code;
 }
 
-static int restore_item(struct restore *r, Sluice__BackupItem *item, char err[ERR_MAX])
+static int restore_item(struct restore_context *r, Sluice__BackupItem *item, char err[ERR_MAX])
 {
     Sluice__Restore m = SLUICE__RESTORE__INIT;
     if (item->account != NULL) {
@@ -244,7 +246,7 @@ static int restore_item(struct restore *r, Sluice__BackupItem *item, char err[ER
 
 /* Sends the backup's own key, which changes nothing. Versions that cannot create an item together
  * with its protection refuse that key. Returns CLI_DONE, or the exit status. */
-static int check_version(struct restore *r)
+static int check_version(struct restore_context *r)
 {
     char err[ERR_MAX] = "";
     int code = restore_item(r, r->own, err);
@@ -259,7 +261,7 @@ static int check_version(struct restore *r)
 }
 
 /* Restores one item unless it depends on one that failed. Adds a failure to `failures`. */
-static void run_step(struct restore *r, struct restore_step *s, json_t *failures)
+static void run_step(struct restore_context *r, struct restore_step *s, json_t *failures)
 {
     char err[ERR_MAX] = "";
     int code = restore_plan_allows(&r->plan, &r->present, s, err) ? restore_item(r, s->item, err)
@@ -274,8 +276,9 @@ static void run_step(struct restore *r, struct restore_step *s, json_t *failures
                                               s->name, "account", s->account, "reason", reason));
 }
 
-/* Continues after a failure with all that does not depend on it. Returns the number of steps. */
-static size_t run_plan(struct restore *r, json_t *failures)
+/* Runs all steps in stage order. After a failure it continues with the steps that do not depend on
+ * it. Returns the number of steps. */
+static size_t run_plan(struct restore_context *r, json_t *failures)
 {
     size_t steps = 0;
     for (enum restore_stage stage = 0; stage < RESTORE_NEVER; stage++) {
@@ -289,16 +292,17 @@ static size_t run_plan(struct restore *r, json_t *failures)
     return steps;
 }
 
-static int restore_into(struct restore *r)
+static int restore_into(struct restore_context *r)
 {
     int status = check_empty(r);
     status = status == CLI_DONE ? box_root(r) : status;
     status = status == CLI_DONE ? check_version(r) : status;
-    status = status == CLI_DONE ? mark(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) : status;
+    status =
+        status == CLI_DONE ? change_marker(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) : status;
     if (status != CLI_DONE) {
         return status;
     }
-    restore_plan_date_consumers(&r->plan, r->head.made_ms);
+    restore_plan_set_consumer_times(&r->plan, r->head.made_ms);
     json_t *failures = json_array();
     size_t steps = run_plan(r, failures), failed = r->plan.n_failed;
     if (failed > 0) {
@@ -306,7 +310,7 @@ static int restore_into(struct restore *r)
                            "repeat the command: it restores only what is missing",
                            failed, steps);
     } else {
-        status = mark(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_DELETE);
+        status = change_marker(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_DELETE);
     }
     if (r->c->json && (status == CLI_DONE || failed > 0)) {
         cli_print_json(json_pack("{s:I, s:O}", "restored", (json_int_t)(steps - failed),
@@ -318,12 +322,12 @@ static int restore_into(struct restore *r)
     return status;
 }
 
-static int restore(struct cli *c)
+static int run_restore(struct cli *c)
 {
-    struct restore r = {.c = c};
+    struct restore_context r = {.c = c};
     int status = CLI_FAILED;
     if (open_backup(&r)) {
-        status = cli_flag(c, "dry-run") ? show(&r) : restore_into(&r);
+        status = cli_flag(c, "dry-run") ? print_contents(&r) : restore_into(&r);
     }
     close_backup(&r);
     return status;
@@ -339,5 +343,5 @@ const struct cli_command cli_cluster_restore = {
     "or a folder or s3://BUCKET/PREFIX, whose newest one is taken. After an interruption the same "
     "command goes on.",
     {{"dry-run", NULL, "only show what the backup has, and when it was made"},
-     BACKUP_PLACE_OPTIONS},
-    restore};
+     BACKUP_STORE_OPTIONS},
+    run_restore};

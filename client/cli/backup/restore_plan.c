@@ -14,7 +14,7 @@ static bool equal(const char *a, const char *b)
     return strcmp(a, b) == 0;
 }
 
-/* Returns the name of a job without its kind, and of any other item its name. */
+/* Returns the item's name, without the kind prefix if it is a job. */
 static const char *short_name(const struct restore_step *s)
 {
     const char *name = s->name;
@@ -78,7 +78,7 @@ static bool add_step(struct restore_plan *p, Sluice__BackupItem *item)
     } else if (item->code != NULL) {
         s->stage = RESTORE_CODE;
     } else {
-        s->stage = RESTORE_OTHER_JOBS; /* an unknown item is the cluster's to refuse */
+        s->stage = RESTORE_OTHER_JOBS; /* leave it to the cluster to reject an unknown item */
         return item->object == NULL || read_object(s, item->object);
     }
     return true;
@@ -174,7 +174,8 @@ static uint64_t find_arn_seconds(const void *policy, size_t n, const char *prefi
     return highest;
 }
 
-/* Returns the second in the consumer's ARN, by its own policy or else by those of users; or 0. */
+/* Returns the creation time (seconds) in the consumer's ARN, found in its resource policy or else
+ * in user policies. Returns 0 if none names it. */
 static uint64_t find_consumer_seconds(const struct restore_plan *p, const struct restore_step *s,
                                       const Sluice__BackupConsumer *c)
 {
@@ -194,7 +195,7 @@ static uint64_t find_consumer_seconds(const struct restore_plan *p, const struct
     return own != 0 ? own : highest;
 }
 
-void restore_plan_date_consumers(struct restore_plan *p, uint64_t default_ms)
+void restore_plan_set_consumer_times(struct restore_plan *p, uint64_t default_ms)
 {
     for (size_t i = 0; i < p->n; i++) {
         const Sluice__BackupStream *stream = p->steps[i].item->stream;
@@ -248,7 +249,8 @@ static bool job_uses_connection(Sluice__JobInfo *job, const struct restore_step 
     return false;
 }
 
-/* The statements of a query may name any stream and delivery of its account. */
+/* Returns true if the job may use the other item. A query is assumed to use every stream and
+ * delivery of its account. */
 static bool job_uses(Sluice__JobInfo *job, const struct restore_step *other)
 {
     const char *name = short_name(other);
@@ -306,8 +308,9 @@ static bool has_same_policies(const Sluice__UserInfo *a, const Sluice__UserInfo 
     return same;
 }
 
-/* A job runs with the permissions of whoever has its owner's name. The new cluster's first user
- * is never replaced, so it may own jobs only if it is as restricted as in the backup. */
+/* Checks that a job may be restored for its owner. A job runs with the permissions of the user who
+ * has the owner's name. The new cluster's first user is never replaced, so it may own jobs only if
+ * it has the same policies as in the backup. */
 static bool check_owner(const struct restore_plan *p, const struct restore_plan *present,
                         const Sluice__Caller *owner, char reason[ERR_MAX])
 {

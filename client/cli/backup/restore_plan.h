@@ -12,12 +12,14 @@
 /* An item depends only on items of earlier stages. */
 enum restore_stage {
     RESTORE_POLICIES,
-    RESTORE_ENDPOINTS, /* unrestricted until they have their policies, so they precede the rest */
+    /* early, because private endpoints are unrestricted until they have their policies */
+    RESTORE_ENDPOINTS,
     RESTORE_KEYS,
     RESTORE_ACCOUNTS,
     RESTORE_STREAMS,
     RESTORE_CONNECTIONS, /* before users: the only connection of its kind acts as the default */
-    RESTORE_USERS,       /* after streams: their programs might create those that are missing */
+    /* after streams: the users' programs might create streams that are still missing */
+    RESTORE_USERS,
     RESTORE_FUNCTIONS,
     RESTORE_CODE,
     RESTORE_DELIVERIES,
@@ -27,17 +29,17 @@ enum restore_stage {
 
 struct restore_step {
     Sluice__BackupItem *item;
-    const char *kind, *name, *account; /* backup_kind() */
+    const char *kind, *name, *account; /* results of backup_kind() */
     enum restore_stage stage;
-    /* The body of an object, unpacked; at most one is not NULL. */
-    Sluice__UserInfo *user; /* also of a private endpoint */
+    /* Unpacked body of the item's object. At most one of these three is not NULL. */
+    Sluice__UserInfo *user; /* also used for a private endpoint */
     Sluice__Connection *connection;
     Sluice__JobInfo *job;
 };
 
 struct restore_plan {
-    /* The first n_stored are in the order of the backup. The others, up to n, stand for code that
-     * a function had and the backup lacks; their archives are empty. */
+    /* The first n_stored steps are in backup order. The rest, up to n, are placeholders with empty
+     * archives for function code that the backup lacks. */
     struct restore_step *steps;
     size_t n_stored, n;
     const struct restore_step **failed;
@@ -47,15 +49,16 @@ struct restore_plan {
 /* Unpacks the content. Returns false if it is malformed. Deinitialize the plan in either case. */
 bool restore_plan_init(struct restore_plan *p, const Sluice__BackupContent *content);
 void restore_plan_deinit(struct restore_plan *p);
-/* Returns NULL if the plan has no such item. */
+/* Looks up a step by kind, account and name. Returns NULL if there is none. */
 const struct restore_step *restore_plan_find(const struct restore_plan *p, const char *kind,
                                              const char *account, const char *name);
-/* Gives a time of creation to consumers of older backups, which have none. It is a part of the
- * ARN, so it is taken from a policy that names the consumer; otherwise it is default_ms. */
-void restore_plan_date_consumers(struct restore_plan *p, uint64_t default_ms);
+/* Sets the creation time of consumers from older backups, which did not store it. The time is part
+ * of the ARN, so it is taken from a policy that names the consumer, or else is default_ms. */
+void restore_plan_set_consumer_times(struct restore_plan *p, uint64_t default_ms);
 /* Records that a step was not restored. Call it at most once for each step. */
 void restore_plan_fail(struct restore_plan *p, const struct restore_step *s);
-/* Returns false and fills `reason` if the step must wait. present: the items of the cluster. */
+/* Checks whether a step may run. `present` holds the items already in the cluster. Returns false
+ * and fills `reason` if the step must wait. */
 bool restore_plan_allows(const struct restore_plan *p, const struct restore_plan *present,
                          const struct restore_step *s, char reason[ERR_MAX]);
 

@@ -1,8 +1,9 @@
-/* sluice bench growth: how a stream on demand follows a load that doubles again and again.
+/* sluice bench growth: measures how an on-demand stream scales under a load that keeps doubling.
  *
- * Records come at the level's rate, whether or not earlier ones were acknowledged. The producer
- * sends throttled ones again, so they are late, not lost. A key that alone exceeds a shard could
- * never catch up: while HOT_WAITING of its records wait, further ones are skipped and counted. */
+ * The load is open-loop: records are put at the level's rate, whether or not earlier ones were
+ * acknowledged. The producer retries throttled records, so they are delayed, not lost. A key whose
+ * load alone exceeds a shard could never catch up, so its records are skipped and counted while
+ * HOT_WAITING of them are unacknowledged. */
 #include "client/cli/bench/bench_growth.h"
 
 #include <math.h>
@@ -12,7 +13,7 @@ enum {
     TICK_MS = 2,
     SECOND_MS = 1000,
     READY_MS = 60000,
-    DRAIN_S = 300, /* seconds noted after the last level */
+    DRAIN_S = 300, /* seconds of samples kept after the last level */
     HOT_WAITING = 1000,
     KEY_TEXT = 16,
     RECORDS_MAX = 100000000
@@ -20,22 +21,22 @@ enum {
 
 /* ---- keys ---- */
 
-static void share_out(struct growth *g)
+static void build_key_distribution(struct growth_bench *g)
 {
     double sum = 0;
-    g->sums = xcalloc(g->keys, sizeof *g->sums);
+    g->key_cdf = xcalloc(g->keys, sizeof *g->key_cdf);
     g->waiting = xcalloc(g->keys, sizeof *g->waiting);
     for (uint64_t i = 0; i < g->keys; i++) {
         sum += pow((double)(i + 1), -g->exponent);
-        g->sums[i] = sum;
+        g->key_cdf[i] = sum;
     }
     for (uint64_t i = 0; i < g->keys; i++) {
-        g->sums[i] /= sum;
+        g->key_cdf[i] /= sum;
     }
 }
 
-/* The same for each run, so that runs can be compared. */
-static uint32_t key_of(const struct growth *g, uint64_t record)
+/* Returns the key number for a record. The choice is deterministic, so that runs are comparable. */
+static uint32_t key_of(const struct growth_bench *g, uint64_t record)
 {
     uint64_t x = (record + 1) * 0x9e3779b97f4a7c15ull;
     x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ull;
@@ -45,7 +46,7 @@ static uint32_t key_of(const struct growth *g, uint64_t record)
     uint64_t high = g->keys - 1;
     while (low < high) {
         uint64_t middle = (low + high) / 2;
-        if (g->sums[middle] > wanted) {
+        if (g->key_cdf[middle] > wanted) {
             high = middle;
         } else {
             low = middle + 1;
@@ -54,12 +55,13 @@ static uint32_t key_of(const struct growth *g, uint64_t record)
     return (uint32_t)low;
 }
 
-static uint32_t hot_keys(const struct growth *g, double records_per_s)
+static uint32_t count_hot_keys(const struct growth_bench *g, double records_per_s)
 {
     double size = (double)(g->b.record_size + KEY_TEXT);
     double most = fmin(g->shard_records_per_s, g->shard_bytes_per_s / size);
     uint32_t n = 0;
-    while (n < g->keys && records_per_s * (g->sums[n] - (n > 0 ? g->sums[n - 1] : 0)) > most) {
+    while (n < g->keys &&
+           records_per_s * (g->key_cdf[n] - (n > 0 ? g->key_cdf[n - 1] : 0)) > most) {
         n++;
     }
     return n;
@@ -67,7 +69,7 @@ static uint32_t hot_keys(const struct growth *g, double records_per_s)
 
 /* ---- levels and seconds ---- */
 
-static bool plan(struct growth *g)
+static bool plan_levels(struct growth_bench *g)
 {
     g->levels = xcalloc(GROWTH_LEVELS_MAX, sizeof *g->levels);
     double mb = (double)g->from;
@@ -87,18 +89,18 @@ static bool plan(struct growth *g)
         return false;
     }
     g->records = xcalloc(g->n_records, sizeof *g->records);
-    g->n_seconds = growth_second_of(g, g->n_levels) + DRAIN_S;
+    g->n_seconds = growth_level_start_s(g, g->n_levels) + DRAIN_S;
     g->seconds = xcalloc(g->n_seconds, sizeof *g->seconds);
     return true;
 }
 
-static unsigned second_now(struct growth *g, uint64_t now)
+static unsigned second_now(struct growth_bench *g, uint64_t now)
 {
     uint64_t s = (now - g->b.load.start_ns) / 1000000000u;
     return (unsigned)min_u64(s, g->n_seconds - 1);
 }
 
-static struct growth_level *level_of(struct growth *g, uint64_t record)
+static struct growth_level *level_of(struct growth_bench *g, uint64_t record)
 {
     unsigned i = 0;
     while (i + 1 < g->n_levels && record >= g->levels[i + 1].first) {
@@ -107,26 +109,26 @@ static struct growth_level *level_of(struct growth *g, uint64_t record)
     return &g->levels[i];
 }
 
-static uint64_t due_ns(struct growth *g, uint64_t record)
+static uint64_t due_ns(struct growth_bench *g, uint64_t record)
 {
     const struct growth_level *l = level_of(g, record);
     double into = (double)(record - l->first) / (double)l->records * (double)g->every_s;
-    double s = (double)growth_second_of(g, (unsigned)(l - g->levels)) + into;
+    double s = (double)growth_level_start_s(g, (unsigned)(l - g->levels)) + into;
     return g->b.load.start_ns + (uint64_t)(s * 1e9);
 }
 
 /* ---- the load ---- */
 
-static void stop_at_end(struct growth *g)
+static void stop_at_end(struct growth_bench *g)
 {
-    if (g->sent == g->n_records && g->completed == g->sent && !g->asking) {
+    if (g->sent == g->n_records && g->completed == g->sent && !g->poll_in_flight) {
         bench_stop(&g->b);
     }
 }
 
 static void put_done(const struct sluice_put_result *r, void *user)
 {
-    struct growth *g = r->producer_user;
+    struct growth_bench *g = r->producer_user;
     struct bench *b = &g->b;
     struct growth_record *record = user;
     uint64_t now = bench_clock(b);
@@ -152,8 +154,8 @@ static void put_done(const struct sluice_put_result *r, void *user)
     stop_at_end(g);
 }
 
-/* False: the producer is full. */
-static bool put_one(struct growth *g, uint64_t now)
+/* Puts the next record. Returns false if the producer's buffer is full. */
+static bool put_one(struct growth_bench *g, uint64_t now)
 {
     struct growth_record *r = &g->records[g->sent];
     *r = (struct growth_record){.due_ns = due_ns(g, g->sent), .key = key_of(g, g->sent)};
@@ -187,7 +189,7 @@ static bool put_one(struct growth *g, uint64_t now)
     return true;
 }
 
-static void put_due(struct growth *g)
+static void put_due(struct growth_bench *g)
 {
     uint64_t now = env_clock_ns(g->b.cli->env);
     while (!g->full && g->sent < g->n_records && due_ns(g, g->sent) <= now && put_one(g, now)) {
@@ -195,18 +197,18 @@ static void put_due(struct growth *g)
     stop_at_end(g);
 }
 
-static void pace(struct env_timer *t)
+static void on_pacer_timer(struct env_timer *t)
 {
-    struct growth *g = container_of(t, struct growth, pacer);
+    struct growth_bench *g = container_of(t, struct growth_bench, pacer);
     put_due(g);
     if (g->sent < g->n_records) {
         env_timer_start_ms(t, TICK_MS);
     }
 }
 
-static void writable(struct sluice_producer *p, void *user)
+static void on_writable(struct sluice_producer *p, void *user)
 {
-    struct growth *g = user;
+    struct growth_bench *g = user;
     (void)p;
     g->full = false;
     if (g->b.load.started) {
@@ -216,12 +218,12 @@ static void writable(struct sluice_producer *p, void *user)
     }
 }
 
-/* ---- what the cluster makes of it ---- */
+/* ---- sampling the stream's shards and capacity ---- */
 
-static void told(const struct sluice_result *r, void *user)
+static void on_load_reply(const struct sluice_result *r, void *user)
 {
-    struct growth *g = user;
-    g->asking = false;
+    struct growth_bench *g = user;
+    g->poll_in_flight = false;
     if (r->code == 0) {
         const Sluice__StreamLoadReply *reply = (const void *)r->reply;
         struct growth_second *s = &g->seconds[second_now(g, env_clock_ns(g->b.cli->env))];
@@ -231,21 +233,22 @@ static void told(const struct sluice_result *r, void *user)
     stop_at_end(g);
 }
 
-static void each_second(struct env_timer *t)
+static void poll_stream_load(struct env_timer *t)
 {
-    struct growth *g = container_of(t, struct growth, clock);
+    struct growth_bench *g = container_of(t, struct growth_bench, clock);
     Sluice__StreamLoad m = SLUICE__STREAM_LOAD__INIT;
     m.name = (char *)(uintptr_t)g->b.stream;
-    if (!g->asking) {
+    if (!g->poll_in_flight) {
         struct sluice_client *client = g->b.cli->client;
-        g->asking = sluice_call(client, FRAME_STREAM_LOAD, &m.base, NULL, told, g) == 0;
+        g->poll_in_flight =
+            sluice_call(client, FRAME_STREAM_LOAD, &m.base, NULL, on_load_reply, g) == 0;
     }
     env_timer_start_ms(t, SECOND_MS);
 }
 
 /* ---- the run ---- */
 
-static int create(struct growth *g)
+static int create_stream(struct growth_bench *g)
 {
     struct cli *c = g->b.cli;
     Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
@@ -273,8 +276,9 @@ static int create(struct growth *g)
                : cli_error("bench growth: not every shard of '%s' has a leader", g->b.stream);
 }
 
-/* What a shard takes, and where the cluster splits it, are settings of its nodes: --split only makes sure of it. */
-static int ask_limits(struct growth *g)
+/* Fetches the per-shard limits and the split policy, which are node settings; --split only asserts
+ * the policy. Returns 0 or the exit status. */
+static int fetch_shard_limits(struct growth_bench *g)
 {
     struct cli *c = g->b.cli;
     const char *wanted = cli_value(c, "split");
@@ -291,7 +295,7 @@ static int ask_limits(struct growth *g)
     cli_free(reply);
     for (unsigned i = 0; i < g->n_levels; i++) {
         struct growth_level *l = &g->levels[i];
-        l->hot_keys = hot_keys(g, l->mb_per_s * 1e6 / (double)g->b.record_size);
+        l->hot_keys = count_hot_keys(g, l->mb_per_s * 1e6 / (double)g->b.record_size);
     }
     const char *border = g->split_middle ? "middle" : "load";
     return wanted == NULL || strcmp(wanted, border) == 0
@@ -301,7 +305,7 @@ static int ask_limits(struct growth *g)
                            border, wanted);
 }
 
-static int drop(struct growth *g)
+static int delete_stream(struct growth_bench *g)
 {
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     m.name = (char *)(uintptr_t)g->b.stream;
@@ -313,58 +317,58 @@ static int drop(struct growth *g)
     return status;
 }
 
-static int put_all(struct growth *g)
+static int put_all(struct growth_bench *g)
 {
     struct bench *b = &g->b;
     const struct sluice_producer_options o = {
-        .buffered_bytes_max = 256u << 20, .writable = writable, .user = g};
+        .buffered_bytes_max = 256u << 20, .writable = on_writable, .user = g};
     int code = sluice_producer_open(b->cli->client, b->stream, &o, &g->producer);
     if (code != 0) {
         return cli_failed(b->cli, "bench growth", code, SLUICE_REJECTED, "", "");
     }
-    /* The first answer is BUSY: it makes the producer tell when it is open. */
+    /* The first put returns BUSY, which makes the producer call `writable` once it is open. */
     const struct sluice_record probe = {.key = "k", .key_len = 1};
     g->full = sluice_producer_put(g->producer, &probe, NULL, NULL) == SLUICE_E_BUSY;
     while (g->full) {
         env_uv_run(b->cli->env);
     }
     bench_spent(b, &b->before);
-    env_timer_init(b->cli->env, &g->pacer, pace);
-    env_timer_init(b->cli->env, &g->clock, each_second);
+    env_timer_init(b->cli->env, &g->pacer, on_pacer_timer);
+    env_timer_init(b->cli->env, &g->clock, poll_stream_load);
     b->load.start_ns = b->start_ns = env_clock_ns(b->cli->env);
     b->load.started = true;
-    each_second(&g->clock);
-    pace(&g->pacer);
+    poll_stream_load(&g->clock);
+    on_pacer_timer(&g->pacer);
     bench_run(b);
     env_timer_close(&g->clock);
     env_timer_close(&g->pacer);
     sluice_producer_close(g->producer);
     bench_spent(b, &b->after);
-    g->n_seconds = max_u64(second_now(g, b->end_ns) + 1, growth_second_of(g, g->n_levels));
+    g->n_seconds = max_u64(second_now(g, b->end_ns) + 1, growth_level_start_s(g, g->n_levels));
     b->counted = b->load.acked;
     b->counted_bytes = b->load.acked * b->record_size;
     *b->latency = *b->load.latency;
     return 0;
 }
 
-static int run(struct growth *g)
+static int run_benchmark(struct growth_bench *g)
 {
-    int status = create(g);
+    int status = create_stream(g);
     if (status != 0) {
         return status;
     }
-    status = ask_limits(g);
+    status = fetch_shard_limits(g);
     status = status == 0 ? put_all(g) : status;
     status = status == 0 ? growth_check(g) : status;
     if (status == 0) {
-        growth_tell(g);
+        growth_print_summary(g);
         status = g->plot != NULL ? growth_plot(g) : 0;
     }
-    int dropped = cli_flag(g->b.cli, "keep") ? 0 : drop(g);
+    int dropped = cli_flag(g->b.cli, "keep") ? 0 : delete_stream(g);
     return status != 0 ? status : dropped;
 }
 
-static int options(struct growth *g, struct cli *c)
+static int parse_options(struct growth_bench *g, struct cli *c)
 {
     struct bench *b = &g->b;
     b->stream = cli_value(c, "stream") != NULL ? cli_value(c, "stream") : "bench-growth";
@@ -387,15 +391,15 @@ static int options(struct growth *g, struct cli *c)
         !cli_size(c, "record-size", 1024, GROWTH_STAMP, 1 << 20, &b->record_size)) {
         return CLI_USAGE;
     }
-    share_out(g);
-    return plan(g) ? 0 : cli_usage(c, "that is more than %d records", RECORDS_MAX);
+    build_key_distribution(g);
+    return plan_levels(g) ? 0 : cli_usage(c, "that is more than %d records", RECORDS_MAX);
 }
 
-static int growth(struct cli *c)
+static int run_growth_command(struct cli *c)
 {
-    struct growth g = {.b = {.cli = c, .test = "growth", .shards = 4, .consumers = 1}};
+    struct growth_bench g = {.b = {.cli = c, .test = "growth", .shards = 4, .consumers = 1}};
     struct bench *b = &g.b;
-    int status = options(&g, c);
+    int status = parse_options(&g, c);
     if (status == 0 && !cli_open(c)) {
         status = CLI_FAILED;
     }
@@ -403,14 +407,14 @@ static int growth(struct cli *c)
     if (status == 0) {
         bench_load_pool(b);
         bench_begin(b);
-        status = run(&g);
+        status = run_benchmark(&g);
         int closed = status == 0 ? bench_close(b) : 0;
         status = status == 0 ? closed : status;
     }
     free(g.levels);
     free(g.seconds);
     free(g.records);
-    free(g.sums);
+    free(g.key_cdf);
     free(g.waiting);
     return status;
 }
@@ -438,4 +442,4 @@ const struct cli_command cli_bench_growth = {
      {"keep", NULL, "do not delete the stream at the end"},
      {"admin", "LIST",
       "admin addresses of the nodes, HOST:PORT,... (default: those that the cluster knows)"}},
-    growth};
+    run_growth_command};

@@ -1,7 +1,7 @@
-/* bench_growth.h: what the parts of `sluice bench growth` share.
+/* bench_growth.h: declarations shared by the files of `sluice bench growth`.
  *
- * bench_growth.c: the load, and what is noted each second; bench_growth_check.c: reads everything
- * back; bench_growth_tell.c: the summary and the plot. */
+ * bench_growth.c generates the load and samples it every second. bench_growth_check.c reads
+ * everything back. bench_growth_report.c prints the summary and the plot. */
 #ifndef SLUICE_BENCH_GROWTH_H
 #define SLUICE_BENCH_GROWTH_H
 
@@ -9,20 +9,22 @@
 
 enum {
     GROWTH_LEVELS_MAX = 12,
-    GROWTH_STAMP = 12 /* first bytes of each record: its number, its key's number */
+    GROWTH_STAMP = 12 /* bytes at the start of each record: record number and key number */
 };
 
-/* The load stays the same during a level. */
+/* A period of the benchmark with constant load. */
 struct growth_level {
     double mb_per_s;
-    uint64_t first, records; /* number of its first record, and how many there are */
-    uint32_t hot_keys;       /* keys that alone exceed a shard: the first ones */
+    uint64_t first, records; /* number of the level's first record, and its record count */
+    /* number of keys whose load alone exceeds a shard's limit; these are the lowest key numbers */
+    uint32_t hot_keys;
     struct histogram latency;
 };
 
 struct growth_second {
     uint64_t offered, acked;
-    uint64_t throttled, hot; /* acknowledged after a limit held them back; of hot keys */
+    /* records acknowledged after being throttled, and how many of those had hot keys */
+    uint64_t throttled, hot;
     uint32_t shards, capacity;
 };
 
@@ -32,11 +34,11 @@ struct growth_record {
     bool acked, seen;
 };
 
-struct growth {
+struct growth_bench {
     struct bench b;
     uint64_t from, to, every_s, keys;
     double exponent;
-    double shard_bytes_per_s, shard_records_per_s; /* that a shard takes */
+    double shard_bytes_per_s, shard_records_per_s; /* write limits of one shard */
     const char *plot;
     struct growth_level *levels;
     unsigned n_levels;
@@ -44,26 +46,27 @@ struct growth {
     unsigned n_seconds;
     struct growth_record *records;
     uint64_t n_records, sent, completed, skipped;
-    double *sums;      /* of the probabilities of the keys up to this one */
-    uint32_t *waiting; /* records of each key that are not acknowledged yet */
+    double *key_cdf;   /* cumulative probability for each key */
+    uint32_t *waiting; /* number of unacknowledged records for each key */
     struct sluice_producer *producer;
     struct env_timer pacer, clock;
-    bool full, asking, split_middle;
-    /* What reading back found. */
-    uint64_t lost, doubled, disordered;
+    bool full, poll_in_flight, split_middle;
+    /* Results of reading the stream back. */
+    uint64_t lost, duplicated, out_of_order;
     unsigned splits, merges;
 };
 
-static inline unsigned growth_second_of(const struct growth *g, unsigned level)
+static inline unsigned growth_level_start_s(const struct growth_bench *g, unsigned level)
 {
     return (unsigned)(level * g->every_s);
 }
 
-/* Reads the whole stream, parents before their children. 0 or the exit status. */
-int growth_check(struct growth *g);
-/* Prints the summary, and makes the fields for the JSON line. */
-void growth_tell(struct growth *g);
-/* Writes the plot. 0 or the exit status. */
-int growth_plot(const struct growth *g);
+/* Reads the whole stream, parents before children, and checks for lost, duplicated and reordered
+ * records. Returns 0 or the exit status. */
+int growth_check(struct growth_bench *g);
+/* Prints the summary and builds the fields of the JSON result line. */
+void growth_print_summary(struct growth_bench *g);
+/* Writes the SVG plot. Returns 0 or the exit status. */
+int growth_plot(const struct growth_bench *g);
 
 #endif

@@ -1,19 +1,19 @@
-/* The records of `sluice bench growth`, read back: each acknowledged one once, and each key's in
- * the order in which they were put. Shards are read one after another by their numbers, so parents
- * come before their children. */
+/* Reads back the records of `sluice bench growth`, and checks that each acknowledged record appears
+ * once and that per-key order is preserved. Shards are read in order of their numbers, so parents
+ * come before children. */
 #include <stdlib.h>
 
 #include "client/cli/bench/bench_growth.h"
 
-struct check {
-    struct growth *g;
-    uint64_t *next; /* of each key: the least number that may come */
+struct growth_checker {
+    struct growth_bench *g;
+    uint64_t *next; /* for each key, the lowest record number that may come next */
     bool ended;
 };
 
-static void look_at(struct check *k, const struct batch_record *r)
+static void check_record(struct growth_checker *k, const struct batch_record *r)
 {
-    struct growth *g = k->g;
+    struct growth_bench *g = k->g;
     if (r->data_len < GROWTH_STAMP) {
         bench_errors(&g->b, 1, "the stream holds a record that is not of this run");
         return;
@@ -24,23 +24,23 @@ static void look_at(struct check *k, const struct batch_record *r)
         bench_errors(&g->b, 1, "the stream holds a record that is not of this run");
         return;
     }
-    g->doubled += g->records[i].seen;
-    g->disordered += i < k->next[key] && !g->records[i].seen;
+    g->duplicated += g->records[i].seen;
+    g->out_of_order += i < k->next[key] && !g->records[i].seen;
     g->records[i].seen = true;
     k->next[key] = max_u64(k->next[key], i + 1);
 }
 
-static void came(struct sluice_reader *r, const struct sluice_records *batch, void *user)
+static void on_records(struct sluice_reader *r, const struct sluice_records *batch, void *user)
 {
     (void)r;
     for (size_t i = 0; i < batch->n; i++) {
-        look_at(user, &batch->v[i]);
+        check_record(user, &batch->v[i]);
     }
 }
 
-static void ended(struct sluice_reader *r, const struct sluice_read_end *end, void *user)
+static void on_read_end(struct sluice_reader *r, const struct sluice_read_end *end, void *user)
 {
-    struct check *k = user;
+    struct growth_checker *k = user;
     (void)r;
     if (end->code != 0) {
         bench_error(&k->g->b, end->code, end->message);
@@ -49,12 +49,15 @@ static void ended(struct sluice_reader *r, const struct sluice_read_end *end, vo
     env_stop(k->g->b.cli->env);
 }
 
-static int read_shard(struct check *k, uint32_t shard)
+static int read_shard(struct growth_checker *k, uint32_t shard)
 {
     struct bench *b = &k->g->b;
     const struct sluice_position from = {.kind = SLUICE_TRIM_HORIZON};
-    const struct sluice_reader_options o = {
-        .no_follow = true, .timeout_ms = 60000, .records = came, .ended = ended, .user = k};
+    const struct sluice_reader_options o = {.no_follow = true,
+                                            .timeout_ms = 60000,
+                                            .records = on_records,
+                                            .ended = on_read_end,
+                                            .user = k};
     struct sluice_reader *reader;
     int code = sluice_reader_open(b->cli->client, b->stream, shard, &from, &o, &reader);
     if (code != 0) {
@@ -75,7 +78,7 @@ static int by_number(const void *a, const void *b)
     return (x->shard > y->shard) - (x->shard < y->shard);
 }
 
-static void judge(struct growth *g)
+static void report_violations(struct growth_bench *g)
 {
     for (uint64_t i = 0; i < g->n_records; i++) {
         g->lost += g->records[i].acked && !g->records[i].seen;
@@ -83,15 +86,15 @@ static void judge(struct growth *g)
     if (g->lost > 0) {
         bench_errors(&g->b, g->lost, "acknowledged records are lost");
     }
-    if (g->doubled > 0) {
-        bench_errors(&g->b, g->doubled, "records are stored twice");
+    if (g->duplicated > 0) {
+        bench_errors(&g->b, g->duplicated, "records are stored twice");
     }
-    if (g->disordered > 0) {
-        bench_errors(&g->b, g->disordered, "records of a key are not in the order of their puts");
+    if (g->out_of_order > 0) {
+        bench_errors(&g->b, g->out_of_order, "records of a key are not in the order of their puts");
     }
 }
 
-int growth_check(struct growth *g)
+int growth_check(struct growth_bench *g)
 {
     Sluice__StreamReply *reply;
     int status = cli_describe(g->b.cli, g->b.stream, &reply);
@@ -100,18 +103,18 @@ int growth_check(struct growth *g)
     }
     Sluice__StreamInfo *s = reply->stream;
     qsort(s->shards, s->n_shards, sizeof *s->shards, by_number);
-    struct check k = {.g = g, .next = xcalloc(g->keys, sizeof *k.next)};
-    unsigned of_one = 0;
+    struct growth_checker k = {.g = g, .next = xcalloc(g->keys, sizeof *k.next)};
+    unsigned split_children = 0;
     for (size_t i = 0; i < s->n_shards && status == 0; i++) {
-        of_one += s->shards[i]->n_parents == 1;
+        split_children += s->shards[i]->n_parents == 1;
         g->merges += s->shards[i]->n_parents == 2;
         status = read_shard(&k, s->shards[i]->shard);
     }
-    g->splits = of_one / 2;
+    g->splits = split_children / 2;
     free(k.next);
     cli_free(reply);
     if (status == 0) {
-        judge(g);
+        report_violations(g);
     }
     return status;
 }

@@ -1,5 +1,6 @@
-/* sluice bench publish: records put by another thread through a publisher, beside the same records put
- * on a loop as `sluice bench put` does. Both take turns, since what a machine can do changes. */
+/* sluice bench publish: compares putting records from another thread through a publisher with
+ * putting them on the event loop, as `sluice bench put` does. The two alternate, because the
+ * machine's speed varies over time. */
 #include <stdlib.h>
 
 #include "client/cli/bench/bench.h"
@@ -8,7 +9,8 @@
 enum {
     ROUNDS_MAX = 100,
     FLUSH_MS = 120000,
-    AT_FIRST = 200000 /* records that the buffer has room for, whatever becomes of them meanwhile */
+    /* records that fit in the buffer even if none is sent meanwhile */
+    ACCEPT_SAMPLE_RECORDS = 200000
 };
 
 struct publish_bench {
@@ -22,16 +24,17 @@ struct publish_bench {
     double plain[ROUNDS_MAX], published[ROUNDS_MAX], accepted[ROUNDS_MAX], ratio[ROUNDS_MAX];
 };
 
-static double since(struct bench *b, uint64_t start_ns)
+static double seconds_since(struct bench *b, uint64_t start_ns)
 {
     return (double)(env_clock_ns(b->cli->env) - start_ns) / 1e9;
 }
 
-/* *accepted: how many records a second were taken over at first. */
+/* Puts all records through the publisher. Sets *accepted to the records per second that it accepted
+ * before its buffer could fill. Returns 0 or an error code. */
 static int put_all(struct publish_bench *p, double *accepted)
 {
     struct bench *b = &p->b;
-    uint64_t start = env_clock_ns(b->cli->env), sample = min_u64(b->records, AT_FIRST);
+    uint64_t start = env_clock_ns(b->cli->env), sample = min_u64(b->records, ACCEPT_SAMPLE_RECORDS);
     int code = 0;
     for (uint64_t i = 0; i < b->records && code == 0; i++) {
         char key[BENCH_KEY];
@@ -43,24 +46,24 @@ static int put_all(struct publish_bench *p, double *accepted)
         code = p->futures ? sluice_publisher_put_future(p->stream, &r, &p->future[i])
                           : sluice_publisher_put(p->stream, &r, NULL, NULL);
         if (i + 1 == sample) {
-            *accepted = (double)sample / since(b, start);
+            *accepted = (double)sample / seconds_since(b, start);
         }
     }
     return code;
 }
 
-static bool play_round(struct publish_bench *p, uint64_t round)
+static bool run_round(struct publish_bench *p, uint64_t round)
 {
     struct bench *b = &p->b;
     uint64_t start = env_clock_ns(b->cli->env);
     if (!bench_load_quietly(b, b->records)) {
         return false;
     }
-    p->plain[round] = (double)b->records / since(b, start);
+    p->plain[round] = (double)b->records / seconds_since(b, start);
     start = env_clock_ns(b->cli->env);
     int code = put_all(p, &p->accepted[round]);
     code = code == 0 ? sluice_publisher_flush(p->publisher, FLUSH_MS) : code;
-    p->published[round] = (double)b->records / since(b, start);
+    p->published[round] = (double)b->records / seconds_since(b, start);
     p->ratio[round] = p->published[round] / p->plain[round];
     struct sluice_publisher_stats s;
     sluice_publisher_stats(p->publisher, &s);
@@ -98,7 +101,7 @@ static int publisher_open(struct publish_bench *p)
     return 0;
 }
 
-static int publish(struct cli *c)
+static int run_publish_command(struct cli *c)
 {
     struct publish_bench p = {0};
     struct bench *b = &p.b;
@@ -115,21 +118,21 @@ static int publish(struct cli *c)
         return status;
     }
     b->start_ns = env_clock_ns(c->env);
-    uint64_t played = 0;
-    while (played < p.rounds && play_round(&p, played)) {
-        played++;
+    uint64_t completed = 0;
+    while (completed < p.rounds && run_round(&p, completed)) {
+        completed++;
     }
     b->end_ns = env_clock_ns(c->env);
-    b->counted = 2 * played * b->records;
+    b->counted = 2 * completed * b->records;
     b->counted_bytes = b->counted * b->record_size;
     b->no_cost = true;
     sluice_publisher_close(p.publisher, 0);
     free(p.future);
-    if (played > 0) {
-        b->more = json_pack("{s:f, s:f, s:f, s:f}", "put_records_per_s", median(p.plain, played),
-                            "publish_records_per_s", median(p.published, played),
-                            "accepted_records_per_s", median(p.accepted, played), "publish_to_put",
-                            median(p.ratio, played));
+    if (completed > 0) {
+        b->more = json_pack("{s:f, s:f, s:f, s:f}", "put_records_per_s", median(p.plain, completed),
+                            "publish_records_per_s", median(p.published, completed),
+                            "accepted_records_per_s", median(p.accepted, completed),
+                            "publish_to_put", median(p.ratio, completed));
     }
     return bench_close(b);
 }
@@ -149,4 +152,4 @@ const struct cli_command cli_bench_publish = {
      {"rounds", "N", "how often each puts the records (default 5)"},
      {"aggregate", "BYTES", "pack records into aggregates of up to so many bytes (default 0: no)"},
      {"futures", NULL, "ask for the outcome of each record"}},
-    publish};
+    run_publish_command};

@@ -1,4 +1,5 @@
-/* sluice cluster rebalance: which replicas and leaderships move to nodes that have less to do, and what holds them. */
+/* sluice cluster rebalance: moves replicas and leaderships to less loaded nodes, and shows what
+ * blocks the moves. */
 #include "client/cli/cli.h"
 
 #define HOLD(name) SLUICE__REBALANCE_REPLY__HOLD__##name
@@ -15,7 +16,7 @@ static const char *hold_name(Sluice__RebalanceReply__Hold hold)
     return (unsigned)hold < ARRAY_LEN(names) ? names[hold] : "unknown";
 }
 
-static bool of_leader(const Sluice__RebalanceMove *m)
+static bool is_leadership_move(const Sluice__RebalanceMove *m)
 {
     return m->reason == REASON(LOAD) || m->reason == REASON(LEADERS);
 }
@@ -40,16 +41,16 @@ static json_t *moves_json(const Sluice__RebalanceReply *r)
     for (size_t i = 0; i < r->n_moves; i++) {
         const Sluice__RebalanceMove *m = r->moves[i];
         json_array_append_new(all, json_pack("{s:s, s:s, s:I, s:I, s:I, s:s}", "what",
-                                             of_leader(m) ? "leadership" : "replica", "stream",
-                                             m->stream, "shard", (json_int_t)m->shard, "from",
-                                             (json_int_t)m->from, "to", (json_int_t)m->to, "reason",
-                                             reason_text(m)));
+                                             is_leadership_move(m) ? "leadership" : "replica",
+                                             "stream", m->stream, "shard", (json_int_t)m->shard,
+                                             "from", (json_int_t)m->from, "to", (json_int_t)m->to,
+                                             "reason", reason_text(m)));
     }
     return all;
 }
 
-static void say_hold(const Sluice__RebalanceReply *r, Sluice__RebalanceReply__Hold hold,
-                     const char *what, uint64_t wait_ms)
+static void print_hold_reason(const Sluice__RebalanceReply *r, Sluice__RebalanceReply__Hold hold,
+                              const char *what, uint64_t wait_ms)
 {
     switch (hold) {
     case HOLD(FREE):
@@ -94,7 +95,7 @@ static void print_moves(const Sluice__RebalanceReply *r)
     }
     for (size_t i = 0; i < r->n_moves; i++) {
         const Sluice__RebalanceMove *m = r->moves[i];
-        cli_table_cell(&t, "%s", of_leader(m) ? "leadership" : "replica");
+        cli_table_cell(&t, "%s", is_leadership_move(m) ? "leadership" : "replica");
         cli_table_cell(&t, "%s", m->stream);
         cli_table_cell(&t, "%u", m->shard);
         cli_table_cell(&t, "%u", m->from);
@@ -107,7 +108,7 @@ static void print_moves(const Sluice__RebalanceReply *r)
     }
 }
 
-static int rebalance(struct cli *c)
+static int run_rebalance(struct cli *c)
 {
     Sluice__Rebalance m = SLUICE__REBALANCE__INIT;
     Sluice__RebalanceReply *r;
@@ -124,8 +125,8 @@ static int rebalance(struct cli *c)
         cli_free(r);
         return CLI_DONE;
     }
-    say_hold(r, r->leaders, "leadership", r->leaders_wait_ms);
-    say_hold(r, r->replicas, "replica", r->replicas_wait_ms);
+    print_hold_reason(r, r->leaders, "leadership", r->leaders_wait_ms);
+    print_hold_reason(r, r->replicas, "replica", r->replicas_wait_ms);
     if (r->n_moves > 0) {
         printf(m.dry_run ? "One after another these would move:\n\n"
                          : "One after another these move ('sluice cluster rebalance --dry-run' "
@@ -146,4 +147,4 @@ const struct cli_command cli_cluster_rebalance = {
     "this begins at once, and also if the setting rebalance is false. At most two replicas move at "
     "a time, and none while a node drains or is down.",
     {{"dry-run", NULL, "only show what would move, and why or why not"}},
-    rebalance};
+    run_rebalance};

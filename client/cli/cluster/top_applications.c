@@ -1,14 +1,14 @@
-/* Applications in `sluice top`: who works for them, how far they are behind, and what stands still. */
+/* The applications table of `sluice top`: consumer instances, lag and stalled shards. */
 #include <stdlib.h>
 
 #include "client/cli/cluster/top.h"
 #include "client/cli/jobs/job.h"
 #include "proto/job.h"
 
-static void take(struct cli *c, struct top_application *out)
+static void fetch_application(struct cli *c, struct top_application *out)
 {
-    struct app a;
-    out->known = app_ask(c, out->name, true, &a) == CLI_DONE;
+    struct app_description a;
+    out->known = app_fetch(c, out->name, true, &a) == CLI_DONE;
     if (out->known) {
         out->workers = a.info->n_workers;
         out->lag = app_lag(&a);
@@ -46,7 +46,7 @@ static void add_job_states(struct cli *c, Sluice__JobKind kind, struct top_look 
         a->lag = (struct app_lag){.known = s->lag_known,
                                   .records = s->records_behind,
                                   .millis = s->millis_behind,
-                                  .still = s->shards_stalled};
+                                  .stalled = s->shards_stalled};
     }
     free(states);
     free(rows);
@@ -65,12 +65,12 @@ void top_applications(struct cli *c, struct top_look *out)
     out->applications = xcalloc(reply->n_streams + 1, sizeof *out->applications);
     for (size_t i = 0; i < reply->n_streams; i++) {
         const char *group = reply->streams[i]->name;
-        if (group[0] == APP_MARK) {
+        if (group[0] == APP_GROUP_PREFIX) {
             struct top_application *a = &out->applications[out->n_applications++];
             const char *job;
             snprintf(a->name, sizeof a->name, "%s", group + 1);
             if (job_split(a->name, &job) == SLUICE__JOB_KIND__JOB_NONE) {
-                take(c, a);
+                fetch_application(c, a);
             }
         }
     }
@@ -82,7 +82,7 @@ void top_applications(struct cli *c, struct top_look *out)
 
 void top_applications_print(FILE *to, const struct top_look *now)
 {
-    static const char *const names[] = {"APPLICATION",    "WORKERS",     "SHARDS",     "HELD",
+    static const char *const names[] = {"APPLICATION",    "WORKERS",     "SHARDS",      "HELD",
                                         "RECORDS BEHIND", "TIME BEHIND", "STAND STILL", "STATE"};
     struct cli_table t = {.columns = ARRAY_LEN(names)};
     if (now->n_applications == 0) {
@@ -112,7 +112,7 @@ void top_applications_print(FILE *to, const struct top_look *now)
             cli_table_cell(&t, "?");
             cli_table_cell(&t, "?");
         }
-        cli_table_cell(&t, "%u", a->lag.still);
+        cli_table_cell(&t, "%u", a->lag.stalled);
         cli_table_cell(&t, "%s", a->state != NULL ? a->state : "-");
     }
     fputc('\n', to);
@@ -134,7 +134,7 @@ json_t *top_applications_json(const struct top_look *now)
             json_object_update_new(o, json_pack("{s:I, s:I, s:I, s:I}", "workers",
                                                 (json_int_t)a->workers, "shards",
                                                 (json_int_t)a->shards, "held", (json_int_t)a->held,
-                                                "still", (json_int_t)a->lag.still));
+                                                "still", (json_int_t)a->lag.stalled));
             json_object_set_new(o, "behind", a->lag.known ? behind : json_null());
             if (!a->lag.known) {
                 json_decref(behind);

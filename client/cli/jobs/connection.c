@@ -1,6 +1,7 @@
-/* sluice connection create|list|describe|update|delete: named addresses with their secrets, for jobs.
+/* sluice connection create|list|describe|update|delete: manages connections, the named addresses
+ * and secrets that jobs use.
  *
- * A secret never stands on the command line, where every user of the machine could read it. */
+ * A secret is never passed on the command line, where every user of the machine could read it. */
 #include "client/cli/cli.h"
 
 #include <stdlib.h>
@@ -16,13 +17,14 @@
 #define TLS(name) SLUICE__CONNECTION__TLS__##name
 #define SECRET_VARIABLE CLI_SECRET_VARIABLE
 
-/* ask: there should be one. NULL: said on stderr. */
-static char *secret(struct cli *c, bool ask)
+/* Reads the connection's secret from --secret-file or the environment, or, if `interactive`, from
+ * the terminal. Prints an error and returns NULL on failure. */
+static char *read_secret(struct cli *c, bool interactive)
 {
     char prompt[200];
     snprintf(prompt, sizeof prompt, "secret of connection '%.100s' (it is not shown; empty: none)",
              c->words[0]);
-    return cli_secret(c, "secret-file", ask ? prompt : NULL);
+    return cli_secret(c, "secret-file", interactive ? prompt : NULL);
 }
 
 /* ---- output ---- */
@@ -53,7 +55,7 @@ static void print_warning(const Sluice__Connection *x)
     }
 }
 
-static json_t *to_json(const Sluice__Connection *x)
+static json_t *connection_to_json(const Sluice__Connection *x)
 {
     char created[32], updated[32], warning[CONNECTION_WARNING_MAX];
     cli_time_text(x->created_ms, created);
@@ -66,7 +68,7 @@ static json_t *to_json(const Sluice__Connection *x)
                      get_warning(x, warning));
 }
 
-static void print(const Sluice__Connection *x)
+static void print_connection(const Sluice__Connection *x)
 {
     char created[32], updated[32];
     cli_time_text(x->created_ms, created);
@@ -89,10 +91,11 @@ static void print(const Sluice__Connection *x)
     print_warning(x);
 }
 
-/* ---- looking ---- */
+/* ---- list and describe ---- */
 
-/* 0 and the answer (cli_free), or the exit status. */
-static int fetch(struct cli *c, const char *name, Sluice__ConnectionListReply **reply)
+/* Fetches one connection, or all if `name` is empty. Returns 0 and sets *reply (release with
+ * cli_free), or returns the exit status. */
+static int fetch_connections(struct cli *c, const char *name, Sluice__ConnectionListReply **reply)
 {
     Sluice__ConnectionList m = SLUICE__CONNECTION_LIST__INIT;
     m.name = TEXT(name);
@@ -104,12 +107,12 @@ static int fetch(struct cli *c, const char *name, Sluice__ConnectionListReply **
     return status;
 }
 
-static int list(struct cli *c)
+static int run_list(struct cli *c)
 {
     static const char *const titles[] = {"NAME", "KIND", "ADDRESS", "USER"};
     Sluice__ConnectionListReply *reply;
     struct cli_table t = {.columns = ARRAY_LEN(titles)};
-    int status = fetch(c, "", &reply);
+    int status = fetch_connections(c, "", &reply);
     if (status != CLI_DONE) {
         return status;
     }
@@ -119,7 +122,7 @@ static int list(struct cli *c)
     }
     for (size_t i = 0; i < reply->n_connections; i++) {
         const Sluice__Connection *x = reply->connections[i];
-        json_array_append_new(all, to_json(x));
+        json_array_append_new(all, connection_to_json(x));
         cli_table_cell(&t, "%s", x->name);
         cli_table_cell(&t, "%s%s", connection_noun(x->kind), x->by_default ? " (default)" : "");
         cli_table_cell(&t, "%s", x->address);
@@ -135,33 +138,33 @@ static int list(struct cli *c)
 }
 
 const struct cli_command cli_connection_list = {
-    "connection",     "list", "", 0, 0, "List the connections. Their secrets are never shown.",
-    {{.name = NULL}}, list};
+    "connection",     "list",  "", 0, 0, "List the connections. Their secrets are never shown.",
+    {{.name = NULL}}, run_list};
 
-static int describe(struct cli *c)
+static int run_describe(struct cli *c)
 {
     Sluice__ConnectionListReply *reply;
-    int status = fetch(c, c->words[0], &reply);
+    int status = fetch_connections(c, c->words[0], &reply);
     if (status != CLI_DONE) {
         return status;
     }
     if (c->json) {
-        cli_print_json(to_json(reply->connections[0]));
+        cli_print_json(connection_to_json(reply->connections[0]));
     } else {
-        print(reply->connections[0]);
+        print_connection(reply->connections[0]);
     }
     cli_free(reply);
     return CLI_DONE;
 }
 
 const struct cli_command cli_connection_describe = {
-    "connection",     "describe", "NAME", 1, 1, "Show a connection, without its secret.",
-    {{.name = NULL}}, describe};
+    "connection",     "describe",  "NAME", 1, 1, "Show a connection, without its secret.",
+    {{.name = NULL}}, run_describe};
 
-/* ---- changing ---- */
+/* ---- create, update and delete ---- */
 
-static int change(struct cli *c, Sluice__ConnectionChange__Change what, Sluice__Connection *x,
-                  const char *done)
+static int send_change(struct cli *c, Sluice__ConnectionChange__Change what, Sluice__Connection *x,
+                       const char *done)
 {
     Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
     Sluice__ConnectionReply *reply;
@@ -177,7 +180,7 @@ static int change(struct cli *c, Sluice__ConnectionChange__Change what, Sluice__
     } else if (what == CHANGE(DELETE)) {
         cli_print_json(json_pack("{s:s}", "deleted", x->name));
     } else {
-        cli_print_json(to_json(reply->connection));
+        cli_print_json(connection_to_json(reply->connection));
     }
     cli_free(reply);
     return CLI_DONE;
@@ -213,28 +216,28 @@ static bool apply_tls_options(struct cli *c, Sluice__Connection *x,
 
 /* Applies the options to x. `stored` is NULL for a new connection. x owns its
  * strings, including the secret. Returns false after printing an error. */
-static bool take_options(struct cli *c, Sluice__Connection *x, const Sluice__Connection *stored)
+static bool apply_options(struct cli *c, Sluice__Connection *x, const Sluice__Connection *stored)
 {
-    const bool fresh = stored == NULL;
-    char why[ERR_MAX];
+    const bool is_new = stored == NULL;
+    char err[ERR_MAX];
     job_string_set(&x->warning, "", 0);
-    if (!cli_connection_apply_options(c, x, fresh) || !apply_tls_options(c, x, stored)) {
+    if (!cli_connection_apply_options(c, x, is_new) || !apply_tls_options(c, x, stored)) {
         return false;
     }
-    if (!connection_ok(x, why) || !connection_check_security(x, why)) {
-        cli_usage(c, "%s", why);
+    if (!connection_ok(x, err) || !connection_check_security(x, err)) {
+        cli_usage(c, "%s", err);
         return false;
     }
-    bool moves =
-        !fresh && (cli_value(c, "address") != NULL || connection_needs_secret(stored, x) != NULL);
-    bool usual = x->user[0] != '\0' || !destination_find(x->kind)->secret_needs_user;
-    char *with = secret(c, moves || (fresh && usual));
-    if (with == NULL) {
+    bool needs_new_secret =
+        !is_new && (cli_value(c, "address") != NULL || connection_needs_secret(stored, x) != NULL);
+    bool expects_secret = x->user[0] != '\0' || !destination_find(x->kind)->secret_needs_user;
+    char *secret = read_secret(c, needs_new_secret || (is_new && expects_secret));
+    if (secret == NULL) {
         return false;
     }
-    job_string_set(&x->secret, with, strlen(with));
-    cli_forget(with);
-    if (fresh && x->user[0] != '\0' && x->secret[0] == '\0') {
+    job_string_set(&x->secret, secret, strlen(secret));
+    cli_forget(secret);
+    if (is_new && x->user[0] != '\0' && x->secret[0] == '\0') {
         cli_usage(c,
                   "user '%s' needs a secret: in a file (--secret-file), in " SECRET_VARIABLE
                   ", or typed at a terminal",
@@ -245,12 +248,12 @@ static bool take_options(struct cli *c, Sluice__Connection *x, const Sluice__Con
 }
 
 /* Frees x. */
-static int finish(struct cli *c, const Sluice__Connection *stored, Sluice__Connection *x,
-                  const char *done)
+static int create_or_update(struct cli *c, const Sluice__Connection *stored, Sluice__Connection *x,
+                            const char *done)
 {
     int status = CLI_USAGE;
-    if (take_options(c, x, stored)) {
-        status = change(c, stored == NULL ? CHANGE(CREATE) : CHANGE(UPDATE), x, done);
+    if (apply_options(c, x, stored)) {
+        status = send_change(c, stored == NULL ? CHANGE(CREATE) : CHANGE(UPDATE), x, done);
     }
     if (x->secret[0] != '\0') {
         explicit_bzero(x->secret, strlen(x->secret));
@@ -259,11 +262,11 @@ static int finish(struct cli *c, const Sluice__Connection *stored, Sluice__Conne
     return status;
 }
 
-static int create(struct cli *c)
+static int run_create(struct cli *c)
 {
     Sluice__Connection *x = job_message_create(&sluice__connection__descriptor);
     job_string_set(&x->name, c->words[0], strlen(c->words[0]));
-    return finish(c, NULL, x, "created");
+    return create_or_update(c, NULL, x, "created");
 }
 
 static Sluice__Connection *copy_connection(const Sluice__Connection *x)
@@ -276,23 +279,23 @@ static Sluice__Connection *copy_connection(const Sluice__Connection *x)
     return copy;
 }
 
-static int update(struct cli *c)
+static int run_update(struct cli *c)
 {
     Sluice__ConnectionListReply *reply;
-    int status = fetch(c, c->words[0], &reply);
+    int status = fetch_connections(c, c->words[0], &reply);
     if (status == CLI_DONE) {
         const Sluice__Connection *stored = reply->connections[0];
-        status = finish(c, stored, copy_connection(stored), "updated");
+        status = create_or_update(c, stored, copy_connection(stored), "updated");
         cli_free(reply);
     }
     return status;
 }
 
-static int delete (struct cli *c)
+static int run_delete(struct cli *c)
 {
     Sluice__Connection x = SLUICE__CONNECTION__INIT;
     x.name = TEXT(c->words[0]);
-    return change(c, CHANGE(DELETE), &x, "deleted");
+    return send_change(c, CHANGE(DELETE), &x, "deleted");
 }
 
 struct cli_command cli_connection_create = {
@@ -303,7 +306,7 @@ struct cli_command cli_connection_create = {
     1,
     "Keep an address with its secret, so that deliveries can go there. The cluster encrypts the "
     "secret.",
-    .run = create};
+    .run = run_create};
 struct cli_command cli_connection_update = {
     "connection",
     "update",
@@ -312,7 +315,7 @@ struct cli_command cli_connection_update = {
     1,
     "Change a connection. What is not given stays, the secret too. Deliveries follow within "
     "seconds.",
-    .run = update};
+    .run = run_update};
 const struct cli_command cli_connection_delete = {
-    "connection",     "delete", "NAME", 1, 1, "Delete a connection that no job needs.",
-    {{.name = NULL}}, delete};
+    "connection",     "delete",  "NAME", 1, 1, "Delete a connection that no job needs.",
+    {{.name = NULL}}, run_delete};

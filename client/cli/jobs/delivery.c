@@ -1,5 +1,5 @@
-/* sluice delivery create|list|describe|update|pause|resume|delete: streams that are written to S3,
- * OpenSearch, databases or HTTP endpoints. */
+/* sluice delivery create|list|describe|update|pause|resume|delete: manages deliveries, which write
+ * streams to S3, OpenSearch, databases or HTTP endpoints. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,9 +27,9 @@ static void print_state(const struct cli_job_state *s)
     cli_job_print_lag(s);
 }
 
-/* ---- looking ---- */
+/* ---- list and describe ---- */
 
-static void cells(struct cli_table *t, const Sluice__JobInfo *job)
+static void add_list_cells(struct cli_table *t, const Sluice__JobInfo *job)
 {
     struct strbuf target = {0};
     job_option_format(job_option_find(delivery_descriptor.options, "to"), &job->base, &target);
@@ -38,18 +38,18 @@ static void cells(struct cli_table *t, const Sluice__JobInfo *job)
     strbuf_free(&target);
 }
 
-static int list(struct cli *c)
+static int run_list(struct cli *c)
 {
-    static const struct cli_job_list deliveries = {KIND, .titles = {"FROM", "TO"}, .cells = cells,
-                                                   .json = cli_job_json};
+    static const struct cli_job_list deliveries = {KIND, .titles = {"FROM", "TO"},
+                                                   .cells = add_list_cells, .json = cli_job_json};
     return cli_job_list(c, &deliveries);
 }
 
 const struct cli_command cli_delivery_list = {
-    "delivery",       "list", "", 0, 0, "List the deliveries, where they go, and how they are.",
-    {{.name = NULL}}, list};
+    "delivery",       "list",  "", 0, 0, "List the deliveries, where they go, and how they are.",
+    {{.name = NULL}}, run_list};
 
-static int describe(struct cli *c)
+static int run_describe(struct cli *c)
 {
     Sluice__JobListReply *reply;
     struct cli_job_state s;
@@ -80,34 +80,34 @@ const struct cli_command cli_delivery_describe = {
     1,
     "Show a delivery: its settings, its state with the reason, and how far it is behind.",
     {{.name = NULL}},
-    describe};
+    run_describe};
 
-/* ---- changing ---- */
+/* ---- create, update and delete ---- */
 
-static int create(struct cli *c)
+static int run_create(struct cli *c)
 {
     return cli_job_create(c, KIND);
 }
 
-static int update(struct cli *c)
+static int run_update(struct cli *c)
 {
     return cli_job_update(c, KIND);
 }
 
-static int pause_it(struct cli *c)
+static int run_pause(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(PAUSE), "paused");
+    return cli_job_change_state(c, KIND, CHANGE(PAUSE), "paused");
 }
-static int resume(struct cli *c)
+static int run_resume(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(RESUME), "resumed");
+    return cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
 }
-static int delete (struct cli *c)
+static int run_delete(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(DELETE), "deleted");
+    return cli_job_change_state(c, KIND, CHANGE(DELETE), "deleted");
 }
 
-static int logs(struct cli *c)
+static int run_logs(struct cli *c)
 {
     return cli_job_logs(c, KIND);
 }
@@ -119,7 +119,7 @@ struct cli_command cli_delivery_create = {
     1,
     1,
     "Write the records of a stream to a store, for as long as the delivery exists.",
-    .run = create};
+    .run = run_create};
 struct cli_command cli_delivery_update = {
     "delivery",
     "update",
@@ -127,7 +127,7 @@ struct cli_command cli_delivery_update = {
     1,
     1,
     "Change a delivery. What is not given stays. It has the rights of whoever updated it last.",
-    .run = update};
+    .run = run_update};
 const struct cli_command cli_delivery_pause = {
     "delivery",
     "pause",
@@ -136,10 +136,10 @@ const struct cli_command cli_delivery_pause = {
     1,
     "Stop writing. Records wait in the stream, while it keeps them.",
     {{.name = NULL}},
-    pause_it};
+    run_pause};
 const struct cli_command cli_delivery_resume = {
-    "delivery",       "resume", "NAME", 1, 1, "Go on where a paused delivery stopped.",
-    {{.name = NULL}}, resume};
+    "delivery",       "resume",  "NAME", 1, 1, "Go on where a paused delivery stopped.",
+    {{.name = NULL}}, run_resume};
 const struct cli_command cli_delivery_delete = {
     "delivery",
     "delete",
@@ -148,7 +148,7 @@ const struct cli_command cli_delivery_delete = {
     1,
     "Delete a delivery. What it has written stays, and its workers finish what they write now.",
     {{.name = NULL}},
-    delete};
+    run_delete};
 const struct cli_command cli_delivery_logs = {
     "delivery",
     "logs",
@@ -157,4 +157,4 @@ const struct cli_command cli_delivery_logs = {
     1,
     "Show what a delivery's workers say: the last 500 lines are kept.",
     {CLI_JOB_LOGS_OPTIONS},
-    logs};
+    run_logs};

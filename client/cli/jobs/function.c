@@ -1,4 +1,5 @@
-/* sluice function create|update|list|describe|pause|resume|delete|logs: code that streams and people call. */
+/* sluice function create|update|list|describe|pause|resume|delete|logs: manages functions, which
+ * mappings, deliveries and users invoke. */
 #include "client/cli/jobs/function.h"
 
 #include <stdlib.h>
@@ -10,11 +11,11 @@
 
 #define CHANGE(name) SLUICE__JOB_CHANGE__CHANGE__##name
 #define KIND SLUICE__JOB_KIND__FUNCTION
-enum { READY_MS = 20000, LOOK_MS = 100 };
+enum { READY_MS = 20000, POLL_MS = 100 };
 
 /* ---- output ---- */
 
-static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
+static json_t *function_to_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
 {
     static const Sluice__Function none = SLUICE__FUNCTION__INIT;
     const Sluice__Function *f = job->function != NULL ? job->function : &none;
@@ -23,17 +24,16 @@ static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s
     for (size_t i = 0; f->code != NULL && i < f->code->sha256.len && i < 32; i++) {
         snprintf(hash + 2 * i, 3, "%02x", f->code->sha256.data[i]);
     }
-    json_t *more =
-        json_pack("{s:s, s:I, s:o, s:o}", "code_sha256", hash, "code_bytes",
-                  f->code != NULL ? (json_int_t)f->code->size : 0, "calls",
-                  cli_job_count_json(s, s->sum.records_in), "failed",
-                  cli_job_count_json(s, s->sum.records_failed));
+    json_t *more = json_pack("{s:s, s:I, s:o, s:o}", "code_sha256", hash, "code_bytes",
+                             f->code != NULL ? (json_int_t)f->code->size : 0, "calls",
+                             cli_job_count_json(s, s->sum.records_in), "failed",
+                             cli_job_count_json(s, s->sum.records_failed));
     json_object_update(out, more);
     json_decref(more);
     return out;
 }
 
-static void cells(struct cli_table *t, const Sluice__JobInfo *job)
+static void add_list_cells(struct cli_table *t, const Sluice__JobInfo *job)
 {
     char bytes[32];
     const Sluice__Function *f = job->function;
@@ -44,10 +44,11 @@ static void cells(struct cli_table *t, const Sluice__JobInfo *job)
                    f != NULL && f->code != NULL ? cli_bytes((double)f->code->size, bytes) : "-");
 }
 
-static int list(struct cli *c)
+static int run_list(struct cli *c)
 {
     static const struct cli_job_list functions = {KIND, .titles = {"RUNTIME", "HANDLER", "CODE"},
-                                                  .cells = cells, .json = to_json};
+                                                  .cells = add_list_cells,
+                                                  .json = function_to_json};
     return cli_job_list(c, &functions);
 }
 
@@ -60,7 +61,7 @@ static void print_settings(const Sluice__JobInfo *job)
     }
 }
 
-static int describe(struct cli *c)
+static int run_describe(struct cli *c)
 {
     Sluice__JobListReply *reply;
     struct cli_job_state s;
@@ -72,7 +73,7 @@ static int describe(struct cli *c)
     const Sluice__JobInfo *job = reply->jobs[0];
     cli_job_state(c, reply, &s);
     if (c->json) {
-        json_t *out = to_json(job, &s);
+        json_t *out = function_to_json(job, &s);
         const Sluice__Function *f = job->function;
         json_object_set_new(out, "environment",
                             f != NULL ? cli_tags_json(f->environment, f->n_environment)
@@ -95,12 +96,12 @@ static int describe(struct cli *c)
     return status;
 }
 
-/* ---- changing ---- */
+/* ---- create, update and delete ---- */
 
-/* Until the function's hidden streams are there. */
+/* Polls until the function's hidden streams exist. Returns the exit status. */
 static int wait_ready(struct cli *c)
 {
-    for (unsigned waited = 0;; waited += LOOK_MS) {
+    for (unsigned waited = 0;; waited += POLL_MS) {
         Sluice__JobListReply *reply;
         int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
         if (status != CLI_DONE) {
@@ -115,13 +116,14 @@ static int wait_ready(struct cli *c)
             return cli_error("function %s is still being created: see 'sluice cluster status'",
                              c->words[0]);
         }
-        cli_sleep(c, LOOK_MS);
+        cli_sleep(c, POLL_MS);
     }
 }
 
-/* The upload follows the creation, and waits for the function by describing it. Returns false, after
- * printing the refusal, if that is not allowed. A condition on tags cannot be tested in advance. */
-static bool may_wait(struct cli *c, size_t n_tags)
+/* Checks before creating a function that the user may describe it, which the upload needs in order
+ * to wait for it. Prints the denial and returns false otherwise. With tags it returns true, because
+ * tag conditions cannot be tested in advance. */
+static bool check_describe_allowed(struct cli *c, size_t n_tags)
 {
     Sluice__JobList m = SLUICE__JOB_LIST__INIT;
     Sluice__JobListReply *reply = NULL;
@@ -143,7 +145,7 @@ static bool may_wait(struct cli *c, size_t n_tags)
     return code != SLUICE_E_DENIED;
 }
 
-static int create_with(struct cli *c, const struct cli_archive *archive)
+static int create_function(struct cli *c, const struct cli_archive *archive)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo *job = cli_job_new(KIND);
@@ -151,9 +153,9 @@ static int create_with(struct cli *c, const struct cli_archive *archive)
     if (cli_job_read_options(c, job, true)) {
         Sluice__JobInfo request = *job; /* gets a name that it does not own */
         m.change = CHANGE(CREATE);
-        status = archive->data == NULL      ? cli_job_change(c, &m, &request, "created")
-                 : may_wait(c, job->n_tags) ? cli_job_change(c, &m, &request, NULL)
-                                            : CLI_FAILED;
+        status = archive->data == NULL ? cli_job_change(c, &m, &request, "created")
+                 : check_describe_allowed(c, job->n_tags) ? cli_job_change(c, &m, &request, NULL)
+                                                          : CLI_FAILED;
     }
     cli_free(job);
     if (status != CLI_DONE || archive->data == NULL) {
@@ -177,7 +179,7 @@ static int create_with(struct cli *c, const struct cli_archive *archive)
     return status;
 }
 
-static int create(struct cli *c)
+static int run_create(struct cli *c)
 {
     struct cli_archive archive;
     if (!cli_archive_read(c, &archive)) {
@@ -185,12 +187,12 @@ static int create(struct cli *c)
     }
     int status = archive.data == NULL && cli_value(c, "http") == NULL
                      ? cli_usage(c, "--zip, --folder or --http is needed: what shall be called?")
-                     : create_with(c, &archive);
+                     : create_function(c, &archive);
     free(archive.data);
     return status;
 }
 
-/* Does an option name settings, rather than code? */
+/* Returns true if any option other than --zip and --folder is given. */
 static bool has_settings(const struct cli *c)
 {
     for (size_t i = 0; c->command->options[i].name != NULL; i++) {
@@ -202,7 +204,7 @@ static bool has_settings(const struct cli *c)
     return false;
 }
 
-static int update(struct cli *c)
+static int run_update(struct cli *c)
 {
     struct cli_archive archive;
     Sluice__JobListReply *reply;
@@ -253,19 +255,19 @@ static int update(struct cli *c)
     return status;
 }
 
-static int pause_it(struct cli *c)
+static int run_pause(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(PAUSE), "paused");
+    return cli_job_change_state(c, KIND, CHANGE(PAUSE), "paused");
 }
-static int resume(struct cli *c)
+static int run_resume(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(RESUME), "resumed");
+    return cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
 }
-static int delete (struct cli *c)
+static int run_delete(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(DELETE), "deleted");
+    return cli_job_change_state(c, KIND, CHANGE(DELETE), "deleted");
 }
-static int logs(struct cli *c)
+static int run_logs(struct cli *c)
 {
     return cli_job_logs(c, KIND);
 }
@@ -277,7 +279,7 @@ struct cli_command cli_function_create = {
     1,
     1,
     "Make a function of code for AWS Lambda, or of an HTTP address.",
-    .run = create};
+    .run = run_create};
 struct cli_command cli_function_update = {
     "function",
     "update",
@@ -285,9 +287,10 @@ struct cli_command cli_function_update = {
     1,
     1,
     "Change a function's code or settings. What is not given stays.",
-    .run = update};
+    .run = run_update};
 const struct cli_command cli_function_list = {
-    "function", "list", "", 0, 0, "List the functions, and how they are.", {{.name = NULL}}, list};
+    "function",       "list",  "", 0, 0, "List the functions, and how they are.",
+    {{.name = NULL}}, run_list};
 const struct cli_command cli_function_describe = {
     "function",
     "describe",
@@ -296,12 +299,12 @@ const struct cli_command cli_function_describe = {
     1,
     "Show a function: its settings, and its state with the reason.",
     {{.name = NULL}},
-    describe};
+    run_describe};
 const struct cli_command cli_function_pause = {
-    "function",       "pause", "NAME", 1, 1, "Take no calls for now. Mappings wait.",
-    {{.name = NULL}}, pause_it};
-const struct cli_command cli_function_resume = {"function",          "resume",         "NAME", 1, 1,
-                                                "Take calls again.", {{.name = NULL}}, resume};
+    "function",       "pause",  "NAME", 1, 1, "Take no calls for now. Mappings wait.",
+    {{.name = NULL}}, run_pause};
+const struct cli_command cli_function_resume = {
+    "function", "resume", "NAME", 1, 1, "Take calls again.", {{.name = NULL}}, run_resume};
 const struct cli_command cli_function_delete = {
     "function",
     "delete",
@@ -310,7 +313,7 @@ const struct cli_command cli_function_delete = {
     1,
     "Delete a function with its code and its logs.",
     {{"force", NULL, "also if mappings or deliveries call it"}},
-    delete};
+    run_delete};
 const struct cli_command cli_function_logs = {
     "function",
     "logs",
@@ -319,4 +322,4 @@ const struct cli_command cli_function_logs = {
     1,
     "Show what a function printed, and what its workers say: the last 500 lines are kept.",
     {CLI_JOB_LOGS_OPTIONS},
-    logs};
+    run_logs};

@@ -1,4 +1,4 @@
-/* function_code.c: a zip archive, or a folder that is made one, goes to a function. */
+/* function_code.c: uploads a function's code from a zip archive or a directory. */
 #include "client/cli/jobs/function.h"
 
 #include <archive.h>
@@ -17,8 +17,9 @@ enum { BLOCK = 64 << 10 };
 
 /* ---- a file ---- */
 
-/* What the archive says of itself. False: said on stderr. */
-static bool check(const char *name, const struct cli_archive *a)
+/* Checks the archive's entries: it must be readable, unencrypted, not empty and not too large
+ * unpacked. Prints an error and returns false otherwise. */
+static bool validate_archive(const char *name, const struct cli_archive *a)
 {
     struct archive *in = archive_read_new();
     struct archive_entry *entry;
@@ -32,13 +33,13 @@ static bool check(const char *name, const struct cli_archive *a)
         unpacked += (uint64_t)archive_entry_size(entry);
         files++;
     }
-    char why[ERR_MAX];
-    err_set(why, "%s", rc != ARCHIVE_EOF ? archive_error_string(in) : "");
+    char err[ERR_MAX];
+    err_set(err, "%s", rc != ARCHIVE_EOF ? archive_error_string(in) : "");
     archive_read_free(in);
     if (encrypted) {
         cli_error("'%s' is encrypted, and workers have no password for it", name);
     } else if (rc != ARCHIVE_EOF) {
-        cli_error("'%s' is no zip archive that can be read: %s", name, why);
+        cli_error("'%s' is no zip archive that can be read: %s", name, err);
     } else if (files == 0) {
         cli_error("'%s' has no files in it", name);
     } else if (unpacked > FUNCTION_UNPACKED_MAX) {
@@ -79,17 +80,17 @@ static bool read_file(const char *name, struct cli_archive *out)
                (cli_error("cannot read '%s': %s", name, strerror(errno)), false);
     }
     fclose(f);
-    return good && check(name, out);
+    return good && validate_archive(name, out);
 }
 
-/* ---- a folder ---- */
+/* ---- a directory ---- */
 
-/* An archive grows in memory; archive_write_open()'s callback. */
-static la_ssize_t grow(struct archive *to, void *arg, const void *data, size_t n)
+/* Write callback of archive_write_open(): appends to the in-memory archive. */
+static la_ssize_t append_to_archive(struct archive *to, void *arg, const void *data, size_t n)
 {
     struct cli_archive *a = arg;
-    if (a->size + n > (size_t)FUNCTION_ARCHIVE_MAX +
-                          BLOCK) { /* more than one byte too many, so that it is noticed */
+    if (a->size + n > (size_t)FUNCTION_ARCHIVE_MAX + BLOCK) {
+        /* allow a little over the limit, so that too_large() reports the size */
         archive_set_error(to, EFBIG, "too large");
         return -1;
     }
@@ -130,14 +131,15 @@ static int by_name(const FTSENT **a, const FTSENT **b)
     return strcmp((*a)->fts_name, (*b)->fts_name);
 }
 
-/* In order of their names, so that the same files make the same archive. */
-static bool add_files(struct archive *to, const char *folder)
+/* Adds all files under the directory in name order, so that the same files give the same
+ * archive. */
+static bool add_files(struct archive *to, const char *directory)
 {
-    char *paths[] = {TEXT(folder), NULL};
+    char *paths[] = {TEXT(directory), NULL};
     FTS *tree = fts_open(paths, FTS_LOGICAL | FTS_NOCHDIR, by_name);
     FTSENT *f;
     bool good = tree != NULL;
-    size_t head = strlen(folder), files = 0;
+    size_t head = strlen(directory), files = 0;
     while (good && (f = fts_read(tree)) != NULL) {
         const char *name = f->fts_path + head;
         name += strspn(name, "/");
@@ -161,36 +163,37 @@ static bool add_files(struct archive *to, const char *folder)
     return good && files > 0;
 }
 
-static bool pack_folder(const char *folder, struct cli_archive *out)
+static bool zip_directory(const char *directory, struct cli_archive *out)
 {
     struct archive *to = archive_write_new();
     bool good = archive_write_set_format_zip(to) == ARCHIVE_OK &&
                 archive_write_set_bytes_in_last_block(to, 1) == ARCHIVE_OK &&
-                archive_write_open(to, out, NULL, grow, NULL) == ARCHIVE_OK &&
-                add_files(to, folder) && archive_write_close(to) == ARCHIVE_OK;
-    char why[ERR_MAX];
+                archive_write_open(to, out, NULL, append_to_archive, NULL) == ARCHIVE_OK &&
+                add_files(to, directory) && archive_write_close(to) == ARCHIVE_OK;
+    char err[ERR_MAX];
     const char *error = archive_error_string(to);
-    err_set(why, "%s", error != NULL ? error : strerror(errno));
+    err_set(err, "%s", error != NULL ? error : strerror(errno));
     bool large = archive_errno(to) == EFBIG;
     archive_write_free(to);
     if (!good && large) {
-        cli_error("folder '%s' has more than %d MiB as a zip archive", folder,
+        cli_error("folder '%s' has more than %d MiB as a zip archive", directory,
                   FUNCTION_ARCHIVE_MAX >> 20);
     } else if (!good) {
-        cli_error("cannot pack folder '%s': %s", folder, why);
+        cli_error("cannot pack folder '%s': %s", directory, err);
     }
-    return good && !too_large(folder, out->size) && check(folder, out);
+    return good && !too_large(directory, out->size) && validate_archive(directory, out);
 }
 
 bool cli_archive_read(struct cli *c, struct cli_archive *out)
 {
-    const char *zip = cli_value(c, "zip"), *folder = cli_value(c, "folder");
+    const char *zip = cli_value(c, "zip"), *directory = cli_value(c, "folder");
     *out = (struct cli_archive){0};
-    if (zip != NULL && folder != NULL) {
+    if (zip != NULL && directory != NULL) {
         cli_error("--zip and --folder exclude each other");
         return false;
     }
-    bool good = zip != NULL ? read_file(zip, out) : folder == NULL || pack_folder(folder, out);
+    bool good =
+        zip != NULL ? read_file(zip, out) : directory == NULL || zip_directory(directory, out);
     if (!good) {
         free(out->data);
         out->data = NULL;

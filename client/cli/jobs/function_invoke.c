@@ -9,13 +9,14 @@
 
 enum {
     EVENT_MAX_KIB = 6 << 10,
-    WAIT_MS = 1000000, /* the longest that a function may take, and its start */
-    QUIET_MS = 5000    /* then it is told what goes on */
+    WAIT_MS = 1000000,     /* covers the longest function timeout plus startup */
+    NOTICE_AFTER_MS = 5000 /* delay before a "still waiting" notice is printed */
 };
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
-/* Whatever JSON allows is taken: large numbers, and zeros in texts. */
+/* Returns true if the text is valid JSON. Large numbers and NUL characters in strings are
+ * accepted. */
 static bool is_json(const char *text, json_error_t *error)
 {
     json_t *parsed =
@@ -24,8 +25,9 @@ static bool is_json(const char *text, json_error_t *error)
     return parsed != NULL;
 }
 
-/* The option is JSON itself, or names a file. To be freed; NULL: said on stderr. */
-static char *event_of(struct cli *c)
+/* Returns the event from --event, which is JSON or a file name, as a malloc'ed string. Prints an
+ * error and returns NULL on failure. */
+static char *read_event(struct cli *c)
 {
     const char *value = cli_value(c, "event");
     json_error_t error;
@@ -52,7 +54,7 @@ struct invocation {
     bool done;
 };
 
-static void print_answer(struct cli *c, const Sluice__InvokeReply *m, const char *payload, size_t n)
+static void print_reply(struct cli *c, const Sluice__InvokeReply *m, const char *payload, size_t n)
 {
     if (m->tail.len > 0) {
         char *tail =
@@ -66,19 +68,19 @@ static void print_answer(struct cli *c, const Sluice__InvokeReply *m, const char
     }
     if (c->json) {
         json_error_t error;
-        json_t *answer =
+        json_t *result =
             json_loadb(n > 0 ? payload : "null", n > 0 ? n : 4, JSON_DECODE_ANY, &error);
-        answer = answer != NULL ? answer : json_stringn(payload, n);
+        result = result != NULL ? result : json_stringn(payload, n);
         cli_print_json(json_pack("{s:s, s:I, s:o}", "error", m->error, "version",
                                  (json_int_t)m->version, "answer",
-                                 answer != NULL ? answer : json_null()));
+                                 result != NULL ? result : json_null()));
     } else if (n > 0) {
         fwrite(payload, 1, n, stdout);
         fputs(payload[n - 1] != '\n' ? "\n" : "", stdout);
     }
 }
 
-static void answered(const struct sluice_result *r, void *user)
+static void on_reply(const struct sluice_result *r, void *user)
 {
     struct invocation *x = user;
     const Sluice__InvokeReply *m = (const Sluice__InvokeReply *)r->reply;
@@ -87,15 +89,16 @@ static void answered(const struct sluice_result *r, void *user)
     } else if (r->code != 0) {
         x->status = cli_failed(x->cli, "function invoke", r->code, r->outcome, r->message, r->hint);
     } else {
-        print_answer(x->cli, m, r->payload, r->payload_len);
+        print_reply(x->cli, m, r->payload, r->payload_len);
         x->status = m->error[0] == '\0' ? CLI_DONE : cli_error("the function failed");
     }
     x->done = true;
     env_stop(x->cli->env);
 }
 
-/* Nodes do not tell which of the two it is. */
-static void takes_long(struct env_timer *t)
+/* Prints a notice that the call is slow. Nodes do not report whether the function is running or
+ * waiting for a worker. */
+static void print_waiting_notice(struct env_timer *t)
 {
     (void)t;
     fputs(
@@ -103,14 +106,14 @@ static void takes_long(struct env_timer *t)
         stderr);
 }
 
-static int invoke(struct cli *c)
+static int run_invoke(struct cli *c)
 {
     struct invocation x = {.cli = c};
     Sluice__Invoke m = SLUICE__INVOKE__INIT;
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
-    char *event = event_of(c);
+    char *event = read_event(c);
     if (event == NULL) {
         return CLI_FAILED;
     }
@@ -124,9 +127,9 @@ static int invoke(struct cli *c)
                                           .no_busy_wait = true,
                                           .payload = event,
                                           .payload_len = n};
-    env_timer_init(c->env, &x.timer, takes_long);
-    env_timer_start_ms(&x.timer, QUIET_MS);
-    int code = sluice_call(c->client, FRAME_INVOKE, &m.base, &o, answered, &x);
+    env_timer_init(c->env, &x.timer, print_waiting_notice);
+    env_timer_start_ms(&x.timer, NOTICE_AFTER_MS);
+    int code = sluice_call(c->client, FRAME_INVOKE, &m.base, &o, on_reply, &x);
     while (code == 0 && !x.done) {
         env_uv_run(c->env);
     }
@@ -144,4 +147,4 @@ const struct cli_command cli_function_invoke = {
     "Call a function once, and print what it returns.",
     {{"event", "JSON", "what it is given: JSON, a file that has some, or - (default: {})"},
      {"tail", NULL, "show the end of what it printed as well"}},
-    invoke};
+    run_invoke};

@@ -10,7 +10,7 @@
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
-/* ---- looking ---- */
+/* ---- listing ---- */
 
 int cli_job_fetch(struct cli *c, Sluice__JobKind kind, const char *name, const char *after,
                   Sluice__JobListReply **reply)
@@ -48,9 +48,9 @@ static void add_row(const struct cli_job_list *l, const Sluice__JobInfo *job,
     json_array_append_new(all, l->json(job, s));
     cli_table_cell(t, "%s", job->name);
     l->cells(t, job);
-    bool cut = strlen(s->reason) > REASON_MAX; /* `describe` prints all of it */
+    bool truncated = strlen(s->reason) > REASON_MAX; /* `describe` prints all of it */
     cli_table_cell(t, "%s%s%.*s%s", s->word, s->reason[0] != '\0' ? ": " : "",
-                   cut ? REASON_MAX - 3 : REASON_MAX, s->reason, cut ? "..." : "");
+                   truncated ? REASON_MAX - 3 : REASON_MAX, s->reason, truncated ? "..." : "");
 }
 
 static void add_page(struct cli *c, const struct cli_job_list *l, const Sluice__JobListReply *page,
@@ -102,7 +102,8 @@ int cli_job_list(struct cli *c, const struct cli_job_list *l)
 
 /* ---- changing ---- */
 
-/* Its workers let go of it first. Until then nothing else can have its name. */
+/* Waits up to 30 s for a deleted job to disappear. Its workers must release it first, and until
+ * then its name cannot be reused. */
 static void await_deletion(struct cli *c, const Sluice__JobInfo *job)
 {
     enum { WAIT_MS = 100, WAITS = 300 };
@@ -112,7 +113,8 @@ static void await_deletion(struct cli *c, const Sluice__JobInfo *job)
     for (unsigned i = 0; i < WAITS; i++) {
         Sluice__JobListReply *reply;
         if (cli_ask(c, FRAME_JOB_LIST, &m.base, NULL, &reply, NULL, 0) != 0) {
-            return; /* it is gone, or nobody can tell now: that it ends is sure */
+            /* deleted, or the cluster is unavailable; either way the deletion will complete */
+            return;
         }
         cli_free(reply);
         cli_sleep(c, WAIT_MS);
@@ -143,8 +145,8 @@ int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, co
     return CLI_DONE;
 }
 
-int cli_job_simply(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Change what,
-                   const char *done)
+int cli_job_change_state(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Change what,
+                         const char *done)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;

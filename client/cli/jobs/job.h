@@ -1,4 +1,4 @@
-/* job.h: what the commands about jobs share: deliveries, functions, mappings. */
+/* job.h: helpers shared by the commands for jobs: deliveries, functions, mappings and queries. */
 #ifndef SLUICE_CLI_JOB_H
 #define SLUICE_CLI_JOB_H
 
@@ -25,12 +25,13 @@ struct cli_job_state *cli_job_states(struct cli *c, Sluice__JobKind kind, char *
 json_t *cli_job_count_json(const struct cli_job_state *s, uint64_t count);
 /* Adds state, reason, all counts, records_behind and ms_behind to a JSON object. */
 void cli_job_state_json(json_t *to, const struct cli_job_state *s);
-void cli_job_print_state(const struct cli_job_state *s); /* "state       running" */
+/* prints a line such as "state       running" */
+void cli_job_print_state(const struct cli_job_state *s);
 /* Prints "behind      12 records, 1.5 s", and the number of expired records if there are any. */
 void cli_job_print_lag(const struct cli_job_state *s);
-void cli_job_print_origin(
-    const Sluice__JobInfo *job); /* when it was made, and whose rights it has */
-/* `sluice NOUN logs`, with its options. */
+/* prints the creation time and the owner, whose permissions the job uses */
+void cli_job_print_origin(const Sluice__JobInfo *job);
+/* Implements `sluice NOUN logs`, including --limit and --follow. Returns the exit status. */
 int cli_job_logs(struct cli *c, Sluice__JobKind kind);
 #define CLI_JOB_LOGS_OPTIONS \
     {"limit", "N", "only the last N"}, \
@@ -38,15 +39,16 @@ int cli_job_logs(struct cli *c, Sluice__JobKind kind);
         "follow", NULL, "go on with new lines" \
     }
 
-/* ---- job.c: looking at jobs, and changing them ---- */
+/* ---- job.c: listing and changing jobs ---- */
 
-/* 0 and the answer (cli_free), or the exit status. With a name it has one job. */
+/* Fetches the job `name`, or a page of jobs after `after` if the name is empty. Returns 0 and sets
+ * *reply (release with cli_free), or returns the exit status. */
 int cli_job_fetch(struct cli *c, Sluice__JobKind kind, const char *name, const char *after,
                   Sluice__JobListReply **reply);
-/* A list: a row for each job, with its state in the last column. */
+/* Layout of a `list` command's output: one row per job, with the state in the last column. */
 struct cli_job_list {
     Sluice__JobKind kind;
-    const char *titles[6]; /* without STATE; ended by NULL */
+    const char *titles[6]; /* NULL-terminated column titles, without NAME and STATE */
     void (*cells)(struct cli_table *t, const Sluice__JobInfo *job);
     json_t *(*json)(const Sluice__JobInfo *job, const struct cli_job_state *s);
 };
@@ -54,20 +56,22 @@ int cli_job_list(struct cli *c, const struct cli_job_list *l);
 /* What all kinds have: name, status, version, created, owner, tags, and the settings. */
 json_t *cli_job_json(const Sluice__JobInfo *job, const struct cli_job_state *s);
 
-/* Sends the change of the job that the command line names. The exit status, with "created delivery logs" said.
- * done NULL: nothing is said. */
+/* Sends a change for the job named on the command line. On success prints a line such as "created
+ * delivery logs", where `done` is the verb; NULL prints nothing. Returns the exit status. */
 int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, const char *done);
-/* One that needs no settings: PAUSE, RESUME, DELETE. */
-int cli_job_simply(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Change what,
-                   const char *done);
+/* Sends a job change that has no settings: PAUSE, RESUME or DELETE. Returns the exit status. */
+int cli_job_change_state(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Change what,
+                         const char *done);
 
 /* ---- options ---- */
 
-/* --start. *at: to `start` if it is given, else unchanged. */
+/* Parses --start into `start` and points *at to it. *at is unchanged if the option is absent.
+ * Prints an error and returns false if it is invalid. */
 bool cli_job_start(struct cli *c, Sluice__Position *start, Sluice__Position **at);
 
 /* ---- app.c ---- */
 
-const char *cli_duration(uint64_t ms, char out[32]); /* "1.5 s", "3 min", "7 h" */
+/* formats a duration as "1.5 s", "3 min" or "7 h" */
+const char *cli_duration(uint64_t ms, char out[32]);
 
 #endif

@@ -11,7 +11,8 @@
 #define TEXT(s) ((char *)(uintptr_t)(s))
 enum { PAGE = 500 };
 
-/* Calls `each` for the items whose keys begin so, in order. *after: where to go on; to be freed. */
+/* Calls `each`, in key order, for the items that have the prefix and follow *after. Updates *after
+ * to the last key; the caller frees its data. Returns the exit status. */
 static int each_item(struct cli *c, Sluice__JobKind kind, const char *name, const char *prefix,
                      ProtobufCBinaryData *after, void (*each)(const Sluice__Item *item, void *arg),
                      void *arg)
@@ -121,9 +122,9 @@ struct cli_job_state *cli_job_states(struct cli *c, Sluice__JobKind kind, char *
     return states;
 }
 
-json_t *cli_job_count_json(const struct cli_job_state *s, uint64_t count)
+json_t *cli_job_count_json(const struct cli_job_state *s, uint64_t count_item)
 {
-    return s->known ? json_integer((json_int_t)count) : json_null();
+    return s->known ? json_integer((json_int_t)count_item) : json_null();
 }
 
 void cli_job_state_json(json_t *to, const struct cli_job_state *s)
@@ -132,8 +133,8 @@ void cli_job_state_json(json_t *to, const struct cli_job_state *s)
     json_object_set_new(to, "state", json_string(s->word));
     json_object_set_new(to, "reason", json_string(s->reason));
     for (unsigned i = 0; i < counts->n_fields; i++) {
-        uint64_t count = get_u64((const char *)&s->sum + counts->fields[i].offset);
-        json_object_set_new(to, counts->fields[i].name, cli_job_count_json(s, count));
+        uint64_t count_item = get_u64((const char *)&s->sum + counts->fields[i].offset);
+        json_object_set_new(to, counts->fields[i].name, cli_job_count_json(s, count_item));
     }
     bool lag = s->status.lag_known;
     json_object_set_new(to, "records_behind",
@@ -175,14 +176,14 @@ void cli_job_print_origin(const Sluice__JobInfo *job)
 
 /* ---- logs ---- */
 
-struct lines {
+struct log_printer {
     struct cli *c;
-    uint64_t skip; /* so many of the oldest are not wanted */
+    uint64_t skip; /* number of oldest lines still to skip */
 };
 
 static void print_line(const Sluice__Item *item, void *arg)
 {
-    struct lines *all = arg;
+    struct log_printer *all = arg;
     Sluice__JobLine *line = sluice__job_line__unpack(NULL, item->value.len, item->value.data);
     char time[32];
     if (line != NULL && all->skip > 0) {
@@ -200,7 +201,7 @@ static void print_line(const Sluice__Item *item, void *arg)
     sluice__job_line__free_unpacked(line, NULL);
 }
 
-static void count(const Sluice__Item *item, void *arg)
+static void count_item(const Sluice__Item *item, void *arg)
 {
     (void)item;
     (*(uint64_t *)arg)++;
@@ -208,11 +209,12 @@ static void count(const Sluice__Item *item, void *arg)
 
 int cli_job_logs(struct cli *c, Sluice__JobKind kind)
 {
-    enum { LINES_MAX = 500, LOOK_MS = 1000 };
-    uint64_t wanted, there = 0;
+    enum { LINES_MAX = 500, POLL_MS = 1000 };
+    uint64_t wanted, total = 0;
     ProtobufCBinaryData after = {0};
-    struct lines all = {.c = c};
-    Sluice__JobListReply *job; /* else what is missing would be its hidden stream */
+    struct log_printer all = {.c = c};
+    /* fetched first, so that a "not found" error names the job, not its hidden stream */
+    Sluice__JobListReply *job;
     if (!cli_number(c, "limit", LINES_MAX, 1, LINES_MAX, &wanted)) {
         return CLI_USAGE;
     }
@@ -221,17 +223,17 @@ int cli_job_logs(struct cli *c, Sluice__JobKind kind)
         return status;
     }
     cli_free(job);
-    status = each_item(c, kind, c->words[0], JOB_LINE_PREFIX, &after, count, &there);
+    status = each_item(c, kind, c->words[0], JOB_LINE_PREFIX, &after, count_item, &total);
     free(after.data);
     after = (ProtobufCBinaryData){0};
-    all.skip = there > wanted ? there - wanted : 0;
+    all.skip = total > wanted ? total - wanted : 0;
     while (status == CLI_DONE) {
         status = each_item(c, kind, c->words[0], JOB_LINE_PREFIX, &after, print_line, &all);
         fflush(stdout);
         if (!cli_flag(c, "follow")) {
             break;
         }
-        cli_sleep(c, LOOK_MS);
+        cli_sleep(c, POLL_MS);
     }
     free(after.data);
     return status;

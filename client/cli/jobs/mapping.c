@@ -1,4 +1,5 @@
-/* sluice mapping create|update|list|describe|pause|resume|delete|logs: streams whose records go to a function. */
+/* sluice mapping create|update|list|describe|pause|resume|delete|logs: manages event source
+ * mappings, which invoke a function with a stream's records. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +12,7 @@
 
 /* ---- output ---- */
 
-static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
+static json_t *mapping_to_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
 {
     static const Sluice__Mapping none = SLUICE__MAPPING__INIT;
     const Sluice__Mapping *m = job->mapping != NULL ? job->mapping : &none;
@@ -27,20 +28,20 @@ static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s
     return out;
 }
 
-static void cells(struct cli_table *t, const Sluice__JobInfo *job)
+static void add_list_cells(struct cli_table *t, const Sluice__JobInfo *job)
 {
     cli_table_cell(t, "%s", job->stream);
     cli_table_cell(t, "%s", job->mapping != NULL ? job->mapping->function : "");
 }
 
-static int list(struct cli *c)
+static int run_list(struct cli *c)
 {
     static const struct cli_job_list mappings = {KIND, .titles = {"FROM", "FUNCTION"},
-                                                 .cells = cells, .json = to_json};
+                                                 .cells = add_list_cells, .json = mapping_to_json};
     return cli_job_list(c, &mappings);
 }
 
-static int describe(struct cli *c)
+static int run_describe(struct cli *c)
 {
     Sluice__JobListReply *reply;
     struct cli_job_state s;
@@ -51,7 +52,7 @@ static int describe(struct cli *c)
     const Sluice__JobInfo *job = reply->jobs[0];
     cli_job_state(c, reply, &s);
     if (c->json) {
-        cli_print_json(to_json(job, &s));
+        cli_print_json(mapping_to_json(job, &s));
     } else {
         printf("name        %s\n", job->name);
         cli_job_print_state(&s);
@@ -68,7 +69,7 @@ static int describe(struct cli *c)
     return status;
 }
 
-/* ---- changing ---- */
+/* ---- create, update and delete ---- */
 
 /* Returns false after printing an error if --filter is not a JSON object. The nodes validate the
  * pattern itself. */
@@ -90,29 +91,29 @@ static bool check_filter(struct cli *c)
     return valid;
 }
 
-static int create(struct cli *c)
+static int run_create(struct cli *c)
 {
     return check_filter(c) ? cli_job_create(c, KIND) : CLI_USAGE;
 }
 
-static int update(struct cli *c)
+static int run_update(struct cli *c)
 {
     return check_filter(c) ? cli_job_update(c, KIND) : CLI_USAGE;
 }
 
-static int pause_it(struct cli *c)
+static int run_pause(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(PAUSE), "paused");
+    return cli_job_change_state(c, KIND, CHANGE(PAUSE), "paused");
 }
-static int resume(struct cli *c)
+static int run_resume(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(RESUME), "resumed");
+    return cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
 }
-static int delete (struct cli *c)
+static int run_delete(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(DELETE), "deleted");
+    return cli_job_change_state(c, KIND, CHANGE(DELETE), "deleted");
 }
-static int logs(struct cli *c)
+static int run_logs(struct cli *c)
 {
     return cli_job_logs(c, KIND);
 }
@@ -124,7 +125,7 @@ struct cli_command cli_mapping_create = {
     1,
     1,
     "Call a function with the records of a stream, in batches, in order per key.",
-    .run = create};
+    .run = run_create};
 struct cli_command cli_mapping_update = {
     "mapping",
     "update",
@@ -132,9 +133,10 @@ struct cli_command cli_mapping_update = {
     1,
     1,
     "Change a mapping. What is not given stays. It has the rights of whoever updated it last.",
-    .run = update};
+    .run = run_update};
 const struct cli_command cli_mapping_list = {
-    "mapping", "list", "", 0, 0, "List the mappings, and how they are.", {{.name = NULL}}, list};
+    "mapping",        "list",  "", 0, 0, "List the mappings, and how they are.",
+    {{.name = NULL}}, run_list};
 const struct cli_command cli_mapping_describe = {
     "mapping",
     "describe",
@@ -143,7 +145,7 @@ const struct cli_command cli_mapping_describe = {
     1,
     "Show a mapping: its settings, its state with the reason, and how far it is behind.",
     {{.name = NULL}},
-    describe};
+    run_describe};
 const struct cli_command cli_mapping_pause = {
     "mapping",
     "pause",
@@ -152,13 +154,13 @@ const struct cli_command cli_mapping_pause = {
     1,
     "Stop calling. Records wait in the stream, while it keeps them.",
     {{.name = NULL}},
-    pause_it};
+    run_pause};
 const struct cli_command cli_mapping_resume = {
-    "mapping",        "resume", "NAME", 1, 1, "Go on where a paused mapping stopped.",
-    {{.name = NULL}}, resume};
+    "mapping",        "resume",  "NAME", 1, 1, "Go on where a paused mapping stopped.",
+    {{.name = NULL}}, run_resume};
 const struct cli_command cli_mapping_delete = {
-    "mapping",        "delete", "NAME", 1, 1, "Delete a mapping. The function stays.",
-    {{.name = NULL}}, delete};
+    "mapping",        "delete",  "NAME", 1, 1, "Delete a mapping. The function stays.",
+    {{.name = NULL}}, run_delete};
 const struct cli_command cli_mapping_logs = {
     "mapping",
     "logs",
@@ -167,4 +169,4 @@ const struct cli_command cli_mapping_logs = {
     1,
     "Show what a mapping's workers say: the last 500 lines are kept.",
     {CLI_JOB_LOGS_OPTIONS},
-    logs};
+    run_logs};

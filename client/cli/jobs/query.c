@@ -1,4 +1,5 @@
-/* sluice query create|list|describe|update|pause|resume|delete|logs: SQL that goes on as records arrive. */
+/* sluice query create|list|describe|update|pause|resume|delete|logs: manages continuous SQL
+ * queries. */
 #include "client/cli/streams/app.h"
 #include "client/cli/jobs/query.h"
 
@@ -14,14 +15,15 @@
 
 /* ---- output ---- */
 
-static const Sluice__Query *settings(const Sluice__JobInfo *job)
+static const Sluice__Query *query_settings(const Sluice__JobInfo *job)
 {
-    static const Sluice__Query none = SLUICE__QUERY__INIT; /* who may not describe it is not told */
+    /* a user without permission to describe the query receives no settings */
+    static const Sluice__Query none = SLUICE__QUERY__INIT;
     return job->query != NULL ? job->query : &none;
 }
 
-/* "orders, customers"; to be freed. */
-static char *streams(const Sluice__Query *q)
+/* Returns the query's input streams as a malloc'ed string such as "orders, customers". */
+static char *join_input_names(const Sluice__Query *q)
 {
     char *text;
     size_t n;
@@ -48,38 +50,38 @@ static json_t *inputs_json(const Sluice__Query *q)
     return all;
 }
 
-static json_t *to_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
+static json_t *query_to_json(const Sluice__JobInfo *job, const struct cli_job_state *s)
 {
-    const Sluice__Query *q = settings(job);
+    const Sluice__Query *q = query_settings(job);
     json_t *out = cli_job_json(job, s), *tables = json_array();
     for (size_t i = 0; i < q->n_tables; i++) {
         json_array_append_new(tables, json_string(q->tables[i]->name));
     }
-    json_t *more = json_pack(
-        "{s:s, s:o, s:o, s:o}", "text", q->text, "inputs", inputs_json(q), "tables", tables,
-        "rows_out", cli_job_count_json(s, s->sum.records_out));
+    json_t *more =
+        json_pack("{s:s, s:o, s:o, s:o}", "text", q->text, "inputs", inputs_json(q), "tables",
+                  tables, "rows_out", cli_job_count_json(s, s->sum.records_out));
     json_object_update(out, more);
     json_decref(more);
     return out;
 }
 
-static void cells(struct cli_table *t, const Sluice__JobInfo *job)
+static void add_list_cells(struct cli_table *t, const Sluice__JobInfo *job)
 {
-    char *from = streams(settings(job));
+    char *from = join_input_names(query_settings(job));
     cli_table_cell(t, "%s", from);
     free(from);
 }
 
-static int list(struct cli *c)
+static int run_list(struct cli *c)
 {
-    static const struct cli_job_list queries = {KIND, .titles = {"FROM"}, .cells = cells,
-                                                .json = to_json};
+    static const struct cli_job_list queries = {KIND, .titles = {"FROM"}, .cells = add_list_cells,
+                                                .json = query_to_json};
     return cli_job_list(c, &queries);
 }
 
 static void print_settings(const Sluice__JobInfo *job)
 {
-    char *from = streams(settings(job));
+    char *from = join_input_names(query_settings(job));
     printf("from        %s\n", from);
     free(from);
     cli_job_print_settings(job);
@@ -93,7 +95,7 @@ static void print_text(const Sluice__Query *q)
     free(text);
 }
 
-static int describe(struct cli *c)
+static int run_describe(struct cli *c)
 {
     Sluice__JobListReply *reply;
     struct cli_job_state s;
@@ -105,7 +107,7 @@ static int describe(struct cli *c)
     const Sluice__JobInfo *job = reply->jobs[0];
     cli_job_state(c, reply, &s);
     if (c->json) {
-        json_t *out = to_json(job, &s);
+        json_t *out = query_to_json(job, &s);
         json_object_set_new(out, "ms_since_saved", cli_job_count_json(&s, s.status.millis_unsaved));
         cli_print_json(out);
     } else {
@@ -118,19 +120,19 @@ static int describe(struct cli *c)
                    (unsigned long long)s.sum.records_failed);
         }
         cli_job_print_lag(&s);
-        if (settings(job)->partitions > 0 && s.known) {
+        if (query_settings(job)->partitions > 0 && s.known) {
             printf("saved       %s ago\n", cli_duration(s.status.millis_unsaved, time));
         }
         cli_job_print_origin(job);
-        print_text(settings(job));
+        print_text(query_settings(job));
     }
     cli_free(reply);
     return status;
 }
 
-/* ---- changing ---- */
+/* ---- create, update and delete ---- */
 
-static int create_it(struct cli *c, Sluice__JobInfo *job)
+static int create_query(struct cli *c, Sluice__JobInfo *job)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__Position oldest = SLUICE__POSITION__INIT;
@@ -152,17 +154,18 @@ static int create_it(struct cli *c, Sluice__JobInfo *job)
     return status;
 }
 
-static int create(struct cli *c)
+static int run_create(struct cli *c)
 {
     Sluice__JobInfo *job = cli_job_new(KIND);
     job->query = job_message_create(&sluice__query__descriptor);
-    int status = create_it(c, job);
+    int status = create_query(c, job);
     cli_free(job);
     return status;
 }
 
-/* A text that groups needs partitions, which the query has or never gets. */
-static int update_it(struct cli *c, Sluice__JobInfo *now)
+/* Applies the options to an existing query. SQL that groups or joins needs partitions, which a
+ * query gets only at creation, so a change that needs new ones is refused. */
+static int update_query(struct cli *c, Sluice__JobInfo *now)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
@@ -190,13 +193,13 @@ static int update_it(struct cli *c, Sluice__JobInfo *now)
     return status;
 }
 
-static int update(struct cli *c)
+static int run_update(struct cli *c)
 {
     Sluice__JobListReply *reply;
     int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
     if (status == CLI_DONE) {
         status = reply->jobs[0]->query != NULL
-                     ? update_it(c, reply->jobs[0])
+                     ? update_query(c, reply->jobs[0])
                      : cli_error("you may not see the settings of query %s, and so not change them",
                                  c->words[0]);
         cli_free(reply);
@@ -204,24 +207,24 @@ static int update(struct cli *c)
     return status;
 }
 
-static int pause_it(struct cli *c)
+static int run_pause(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(PAUSE), "paused");
+    return cli_job_change_state(c, KIND, CHANGE(PAUSE), "paused");
 }
-static int resume(struct cli *c)
+static int run_resume(struct cli *c)
 {
     Sluice__Position start = SLUICE__POSITION__INIT, *at = NULL;
     if (!cli_job_start(c, &start, &at)) {
         return CLI_USAGE;
     }
     return at != NULL ? query_resume_from(c, at)
-                      : cli_job_simply(c, KIND, CHANGE(RESUME), "resumed");
+                      : cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
 }
-static int delete (struct cli *c)
+static int run_delete(struct cli *c)
 {
-    return cli_job_simply(c, KIND, CHANGE(DELETE), "deleted");
+    return cli_job_change_state(c, KIND, CHANGE(DELETE), "deleted");
 }
-static int logs(struct cli *c)
+static int run_logs(struct cli *c)
 {
     return cli_job_logs(c, KIND);
 }
@@ -234,7 +237,7 @@ struct cli_command cli_query_create = {
     2,
     "Run SQL for ever: what its statements make of the records is written to streams and "
     "deliveries.",
-    .run = create};
+    .run = run_create};
 struct cli_command cli_query_update = {
     "query",
     "update",
@@ -242,10 +245,10 @@ struct cli_command cli_query_update = {
     1,
     2,
     "Change a query. What is not given stays. It has the rights of whoever updated it last.",
-    .run = update};
+    .run = run_update};
 const struct cli_command cli_query_list = {
-    "query",          "list", "", 0, 0, "List the queries, what they read, and how they are.",
-    {{.name = NULL}}, list};
+    "query",          "list",  "", 0, 0, "List the queries, what they read, and how they are.",
+    {{.name = NULL}}, run_list};
 const struct cli_command cli_query_describe = {
     "query",
     "describe",
@@ -254,10 +257,10 @@ const struct cli_command cli_query_describe = {
     1,
     "Show a query: its text, its state with the reason, and how far it is behind.",
     {{.name = NULL}},
-    describe};
+    run_describe};
 const struct cli_command cli_query_pause = {
-    "query",          "pause", "NAME", 1, 1, "Stop a query. Records wait in their streams.",
-    {{.name = NULL}}, pause_it};
+    "query",          "pause",  "NAME", 1, 1, "Stop a query. Records wait in their streams.",
+    {{.name = NULL}}, run_pause};
 const struct cli_command cli_query_resume = {
     "query",
     "resume",
@@ -268,10 +271,10 @@ const struct cli_command cli_query_resume = {
     {{"start", "POSITION",
       "begin anew from there instead: oldest, latest or a time. What is read again is written "
       "again"}},
-    resume};
+    run_resume};
 const struct cli_command cli_query_delete = {
-    "query",          "delete", "NAME", 1, 1, "Delete a query. What it has written stays.",
-    {{.name = NULL}}, delete};
+    "query",          "delete",  "NAME", 1, 1, "Delete a query. What it has written stays.",
+    {{.name = NULL}}, run_delete};
 const struct cli_command cli_query_logs = {
     "query",
     "logs",
@@ -280,4 +283,4 @@ const struct cli_command cli_query_logs = {
     1,
     "Show what a query's workers say: the last 500 lines are kept.",
     {CLI_JOB_LOGS_OPTIONS},
-    logs};
+    run_logs};

@@ -1,16 +1,18 @@
-/* query.h: options of `sluice query` as settings. */
+/* query.h: converts the options of `sluice query` into a query's settings. */
 #ifndef SLUICE_CLI_QUERY_H
 #define SLUICE_CLI_QUERY_H
 
 #include "client/cli/jobs/job.h"
 
-/* Sets what the command line has, and leaves the rest. *planned: the text, or what it reads, is another one. False: said on
- * stderr, end with CLI_USAGE. */
+/* Applies the command line's options to q and leaves the other settings unchanged. Sets *planned if
+ * the SQL text or its inputs changed, so that it must be planned again. Prints an error and returns
+ * false on failure; the caller then exits with CLI_USAGE. */
 bool query_options_read(struct cli *c, Sluice__JobInfo *job, bool creating, bool *planned);
-/* What the text means: its streams with their columns, and how many partitions it needs if it has none. The exit status;
- * *out as a message to be freed. */
+/* Plans the query's SQL to fill in its input streams with their columns, and the partition count if
+ * it has none. Sets *out to the completed message, which the caller frees. Returns the exit
+ * status. */
 int query_complete(struct cli *c, const Sluice__Query *q, Sluice__Query **out);
-/* Lets the paused query that the command line names begin anew from there. The exit status. */
+/* Restarts the paused query named on the command line from `start`. Returns the exit status. */
 int query_resume_from(struct cli *c, Sluice__Position *start);
 
 #endif

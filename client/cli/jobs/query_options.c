@@ -11,27 +11,28 @@
 
 enum { TEXT_KIB = 98, FILE_KIB = 64 };
 
-static void set_all(char **to, const char *text)
+static void set_string(char **to, const char *text)
 {
     job_string_set(to, text, strlen(text));
 }
 
 /* ---- tables ---- */
 
-/* JSON has objects on its lines. */
-static Sluice__QueryFormat format_of(const char *name, const uint8_t *data, size_t n)
+/* Returns JSON (one object per line) if the file's suffix or first byte indicates it, otherwise
+ * CSV. */
+static Sluice__QueryFormat detect_table_format(const char *name, const uint8_t *data, size_t n)
 {
     size_t len = strlen(name);
-    static const char *const endings[] = {".json", ".jsonl", ".ndjson", ".json.gz", ".jsonl.gz"};
+    static const char *const suffixes[] = {".json", ".jsonl", ".ndjson", ".json.gz", ".jsonl.gz"};
     bool json = n > 0 && data[0] == '{';
-    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
-        size_t end = strlen(endings[i]);
-        json |= len > end && strcmp(name + len - end, endings[i]) == 0;
+    for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+        size_t end = strlen(suffixes[i]);
+        json |= len > end && strcmp(name + len - end, suffixes[i]) == 0;
     }
     return json ? SLUICE__QUERY_FORMAT__QUERY_JSON : SLUICE__QUERY_FORMAT__QUERY_CSV;
 }
 
-static bool take_file(struct cli *c, Sluice__QueryTable *t, const char *path)
+static bool load_table_file(struct cli *c, Sluice__QueryTable *t, const char *path)
 {
     char *text = cli_read_text(path, FILE_KIB);
     if (text == NULL) {
@@ -43,11 +44,11 @@ static bool take_file(struct cli *c, Sluice__QueryTable *t, const char *path)
         cli_usage(c, "--table %s: '%s' has nothing in it", t->name, path);
         return false;
     }
-    t->format = format_of(path, t->data.data, t->data.len);
+    t->format = detect_table_format(path, t->data.data, t->data.len);
     return true;
 }
 
-static bool take_object(struct cli *c, Sluice__QueryTable *t, const char *url)
+static bool parse_table_url(struct cli *c, Sluice__QueryTable *t, const char *url)
 {
     const char *bucket = url + 5, *slash = strchr(bucket, '/');
     if (slash == NULL || slash == bucket || slash[1] == '\0') {
@@ -55,26 +56,27 @@ static bool take_object(struct cli *c, Sluice__QueryTable *t, const char *url)
         return false;
     }
     job_string_set(&t->bucket, bucket, (size_t)(slash - bucket));
-    set_all(&t->object, slash + 1);
-    t->format = format_of(url, NULL, 0);
+    set_string(&t->object, slash + 1);
+    t->format = detect_table_format(url, NULL, 0);
     return true;
 }
 
-/* NAME or NAME(COLUMNS) */
-static bool take_name(struct cli *c, Sluice__QueryTable *t, const char *text, size_t n)
+/* Parses NAME or NAME(COLUMNS) into the table. Prints a usage error and returns false on
+ * failure. */
+static bool parse_table_name(struct cli *c, Sluice__QueryTable *t, const char *text, size_t n)
 {
     const char *open = memchr(text, '(', n);
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     job_string_set(&t->name, text, open != NULL ? (size_t)(open - text) : n);
     if (open == NULL) {
         return true;
     }
     char *columns = strndup(open + 1, n - (size_t)(open - text) - 2);
     sluice_assert(columns != NULL);
-    Sluice__StreamColumns *all = column_text_read(columns, why);
+    Sluice__StreamColumns *all = column_text_read(columns, err);
     free(columns);
     if (all == NULL) {
-        cli_usage(c, "--table %s: %s", t->name, why);
+        cli_usage(c, "--table %s: %s", t->name, err);
         return false;
     }
     t->columns = all->columns;
@@ -85,8 +87,9 @@ static bool take_name(struct cli *c, Sluice__QueryTable *t, const char *text, si
     return true;
 }
 
-/* Behind the name and its columns, which may have = in paths. */
-static const char *source_of(const char *text)
+/* Returns the SOURCE in NAME=SOURCE or NAME(COLUMNS)=SOURCE, or NULL. Column paths may contain
+ * '='. */
+static const char *find_table_source(const char *text)
 {
     const char *open = strchr(text, '('), *equals = strchr(text, '=');
     if (open != NULL && equals != NULL && open < equals) {
@@ -96,9 +99,9 @@ static const char *source_of(const char *text)
     return equals != NULL && equals > text && equals[1] != '\0' ? equals + 1 : NULL;
 }
 
-static bool take_table(struct cli *c, struct job_field tables, const char *text)
+static bool parse_table(struct cli *c, struct job_field tables, const char *text)
 {
-    const char *from = source_of(text);
+    const char *from = find_table_source(text);
     if (from == NULL) {
         cli_usage(c,
                   "--table: NAME=FILE, NAME(COLUMNS)=s3://BUCKET/KEY or NAME(COLUMNS)=postgres:"
@@ -107,7 +110,7 @@ static bool take_table(struct cli *c, struct job_field tables, const char *text)
         return false;
     }
     Sluice__QueryTable *t = job_field_append_message(tables);
-    if (!take_name(c, t, text, (size_t)(from - text) - 1)) {
+    if (!parse_table_name(c, t, text, (size_t)(from - text) - 1)) {
         return false;
     }
     bool object = strncmp(from, "s3://", 5) == 0, rows = strncmp(from, "postgres:", 9) == 0;
@@ -117,13 +120,13 @@ static bool take_table(struct cli *c, struct job_field tables, const char *text)
         return false;
     }
     if (rows) {
-        set_all(&t->sql, from + 9);
+        set_string(&t->sql, from + 9);
     }
-    return rows || (object ? take_object(c, t, from) : take_file(c, t, from));
+    return rows || (object ? parse_table_url(c, t, from) : load_table_file(c, t, from));
 }
 
 /* --table replaces all tables. */
-static bool take_tables(struct cli *c, Sluice__Query *q, bool *planned)
+static bool parse_tables(struct cli *c, Sluice__Query *q, bool *planned)
 {
     struct job_field tables = job_field_find(&q->base, "tables");
     const char *text;
@@ -132,16 +135,16 @@ static bool take_tables(struct cli *c, Sluice__Query *q, bool *planned)
         *planned = true;
     }
     for (unsigned at = 0; (text = cli_each_value(c, "table", &at)) != NULL;) {
-        if (!take_table(c, tables, text)) {
+        if (!parse_table(c, tables, text)) {
             return false;
         }
     }
     return true;
 }
 
-/* ---- all ---- */
+/* ---- the whole query ---- */
 
-static bool take_text(struct cli *c, Sluice__Query *q, bool *planned)
+static bool read_statements(struct cli *c, Sluice__Query *q, bool *planned)
 {
     const char *file = cli_value(c, "file");
     if (file != NULL && c->n_words == 2) {
@@ -152,7 +155,7 @@ static bool take_text(struct cli *c, Sluice__Query *q, bool *planned)
                  : c->n_words == 2 ? xstrdup(c->words[1])
                                    : NULL;
     if (text != NULL) {
-        set_all(&q->text, text);
+        set_string(&q->text, text);
         *planned = true;
         free(text);
     } else if (q->text[0] == '\0' && file == NULL) {
@@ -166,7 +169,7 @@ bool query_options_read(struct cli *c, Sluice__JobInfo *job, bool creating, bool
     Sluice__Query *q = job->query;
     *planned = cli_value(c, "dialect") != NULL || cli_value(c, "source") != NULL ||
                cli_value(c, "target") != NULL;
-    if (!take_text(c, q, planned) || !take_tables(c, q, planned) ||
+    if (!read_statements(c, q, planned) || !parse_tables(c, q, planned) ||
         !cli_job_apply_options(c, job, creating)) {
         return false;
     }
@@ -185,5 +188,5 @@ bool query_options_read(struct cli *c, Sluice__JobInfo *job, bool creating, bool
 int query_complete(struct cli *c, const Sluice__Query *q, Sluice__Query **out)
 {
     const char *arguments[] = {"sluice-query", "complete", c->endpoints, NULL};
-    return query_program_ask(arguments, &q->base, &sluice__query__descriptor, out);
+    return query_program_call(arguments, &q->base, &sluice__query__descriptor, out);
 }

@@ -1,16 +1,18 @@
-/* query_resume.c: `sluice query resume`, where the query stopped or from another position.
+/* query_resume.c: `sluice query resume --start`, which restarts a paused query from another
+ * position.
  *
- * The second is three steps, as of AWS's StartApplication (server/aws/analytics/analytics_run.c): workers that still read
- * finish; the query's application is reset, unless no worker has ever read for it; and the query is resumed with the
- * position, which makes its partitions leave out what they had before. */
+ * It takes the same three steps as AWS's StartApplication (server/aws/analytics/analytics_run.c).
+ * It waits for workers that are still reading. It resets the query's application, unless no worker
+ * has ever read for it. Then it resumes the query with the position, which makes the partitions
+ * discard their earlier data. */
 #include "client/cli/streams/app.h"
 #include "client/cli/jobs/query.h"
 
 #include "proto/job.h"
 
-enum { QUIET_MS = 30000, LOOK_MS = 200 };
+enum { IDLE_TIMEOUT_MS = 30000, POLL_MS = 200 };
 
-static int paused(struct cli *c)
+static int require_paused(struct cli *c)
 {
     Sluice__JobListReply *reply;
     int status = cli_job_fetch(c, SLUICE__JOB_KIND__QUERY, c->words[0], "", &reply);
@@ -24,7 +26,7 @@ static int paused(struct cli *c)
     return status;
 }
 
-static bool is_quiet(struct cli *c, char *group)
+static bool has_no_workers(struct cli *c, char *group)
 {
     Sluice__Application m = SLUICE__APPLICATION__INIT;
     const struct sluice_call_options o = {.stream = group};
@@ -37,19 +39,19 @@ static bool is_quiet(struct cli *c, char *group)
     return none;
 }
 
-static int wait_quiet(struct cli *c, char *group)
+static int wait_for_no_workers(struct cli *c, char *group)
 {
-    for (unsigned waited = 0; !is_quiet(c, group); waited += LOOK_MS) {
-        if (waited >= QUIET_MS) {
+    for (unsigned waited = 0; !has_no_workers(c, group); waited += POLL_MS) {
+        if (waited >= IDLE_TIMEOUT_MS) {
             return cli_error("workers still finish what query %s was about: try again soon",
                              c->words[0]);
         }
-        cli_sleep(c, LOOK_MS);
+        cli_sleep(c, POLL_MS);
     }
     return CLI_DONE;
 }
 
-static int reset(struct cli *c, char *group, Sluice__Position *start)
+static int reset_application(struct cli *c, char *group, Sluice__Position *start)
 {
     char message[SLUICE_MESSAGE_MAX];
     Sluice__ApplicationReset m = SLUICE__APPLICATION_RESET__INIT;
@@ -61,11 +63,12 @@ static int reset(struct cli *c, char *group, Sluice__Position *start)
         cli_free(reply);
         return CLI_DONE;
     }
-    /* No worker has come yet, or there is not even a place for one: the first one looks at the query. */
-    bool never = code == SLUICE_E_INVALID || code == SLUICE_E_NOT_FOUND;
-    return never ? CLI_DONE
-                 : cli_error("query %s: %s", c->words[0],
-                             message[0] != '\0' ? message : sluice_error_text(code));
+    /* No worker has joined yet, or the application does not exist. The first worker then takes the
+     * position from the query. */
+    bool never_started = code == SLUICE_E_INVALID || code == SLUICE_E_NOT_FOUND;
+    return never_started ? CLI_DONE
+                         : cli_error("query %s: %s", c->words[0],
+                                     message[0] != '\0' ? message : sluice_error_text(code));
 }
 
 int query_resume_from(struct cli *c, Sluice__Position *start)
@@ -76,16 +79,17 @@ int query_resume_from(struct cli *c, Sluice__Position *start)
     char application[JOB_FULL_NAME_MAX + 1], group[APP_GROUP_NAME];
     snprintf(application, sizeof application, "query:%.64s", c->words[0]);
     app_group(application, group);
-    int status = paused(c);
+    int status = require_paused(c);
     if (start->kind != SLUICE__POSITION__KIND__AT_TIME) {
-        /* The oldest has a time, too: a query that begins elsewhere than before is another plan. */
+        /* Set a time for TRIM_HORIZON too, so that the start differs from the previous one and
+         * yields a new plan. */
         start->time_ms = env_wall_ms(c->env);
     }
     if (start->kind == SLUICE__POSITION__KIND__LATEST) {
         start->kind = SLUICE__POSITION__KIND__AT_TIME;
     }
-    status = status == CLI_DONE ? wait_quiet(c, group) : status;
-    status = status == CLI_DONE ? reset(c, group, start) : status;
+    status = status == CLI_DONE ? wait_for_no_workers(c, group) : status;
+    status = status == CLI_DONE ? reset_application(c, group, start) : status;
     if (status == CLI_DONE) {
         query.start = start;
         job.kind = SLUICE__JOB_KIND__QUERY;

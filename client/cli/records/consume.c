@@ -1,5 +1,5 @@
-/* sluice consume: works for an application: prints the records of its share of the shards, or gives them
- * to a program. */
+/* sluice consume: runs a consumer instance of an application. It prints the records of its share of
+ * the shards, or passes them to a program. */
 #include "client/cli/records/consume.h"
 
 #include <signal.h>
@@ -7,9 +7,9 @@
 
 #include "client/common/moment.h"
 
-int64_t consume_stored(const struct sluice_consumer_shard *s,
-                       const struct sluice_consumer_record *r, struct batch_record *v,
-                       struct sluice_records *one)
+int64_t consume_convert_record(const struct sluice_consumer_shard *s,
+                               const struct sluice_consumer_record *r, struct batch_record *v,
+                               struct sluice_records *one)
 {
     *v = (struct batch_record){.offset = r->offset,
                                .key = r->key,
@@ -21,45 +21,47 @@ int64_t consume_stored(const struct sluice_consumer_shard *s,
     return r->subs > 1 ? (int64_t)r->sub : RECORDS_PLAIN;
 }
 
-/* ---- printing: on one thread ------------------------------------------------------------------------ */
+/* ---- printing, on a single thread ---- */
 
-void consume_give_up(struct consume *m)
+void consume_abort(struct consume_context *m)
 {
     if (!__atomic_exchange_n(&m->broken, true, __ATOMIC_RELAXED)) {
-        kill(getpid(), SIGTERM); /* sluice_consumer_run() ends in order */
+        kill(getpid(), SIGTERM); /* makes sluice_consumer_run() shut down cleanly */
     }
 }
 
-/* A quiet stream causes no write that would fail when the reader has left. */
-static bool is_reader_gone(void *user)
+/* Returns true if the reader of standard output has exited. This is polled because an idle stream
+ * causes no write that would fail. */
+static bool is_output_closed(void *user)
 {
-    struct consume *m = user;
-    bool gone = records_out_gone();
-    if (gone) {
+    struct consume_context *m = user;
+    bool closed = records_out_gone();
+    if (closed) {
         __atomic_store_n(&m->broken, true, __ATOMIC_RELAXED);
     }
-    return gone;
+    return closed;
 }
 
-static int print(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
+static int print_records(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
-    struct consume *m = s->user;
+    struct consume_context *m = s->user;
     for (size_t i = 0; i < r->n && !m->out.broken; i++) {
         struct batch_record v;
         struct sluice_records one;
-        int64_t sub = consume_stored(s, &r->v[i], &v, &one);
+        int64_t sub = consume_convert_record(s, &r->v[i], &v, &one);
         records_out_add(&m->out, &one, 0, sub);
     }
     if (!records_out_flush(&m->out)) {
-        consume_give_up(m);
+        consume_abort(m);
         return 1;
     }
     return 0;
 }
 
-/* ---- the command -------------------------------------------------------------------------------------- */
+/* ---- the command
+ * -------------------------------------------------------------------------------------- */
 
-bool consume_start(struct cli *c, struct sluice_position *start)
+bool consume_parse_start(struct cli *c, struct sluice_position *start)
 {
     const char *text = cli_value(c, "from");
     if (text == NULL || strcmp(text, "trim-horizon") == 0) {
@@ -76,9 +78,9 @@ bool consume_start(struct cli *c, struct sluice_position *start)
     return true;
 }
 
-static void trouble(const char *text, void *user)
+static void on_error(const char *text, void *user)
 {
-    const struct consume *m = user;
+    const struct consume_context *m = user;
     if (!__atomic_load_n(&m->broken, __ATOMIC_RELAXED)) {
         cli_error("consume: %s", text);
     }
@@ -94,27 +96,27 @@ static void use_multilang(struct sluice_consumer_options *o)
     o->checkpoints = SLUICE_CONSUMER_MANUAL;
 }
 
-static int consume(struct cli *c)
+static int run_consume(struct cli *c)
 {
-    struct consume m = {
+    struct consume_context m = {
         .command = "consume", .program = c->program, .application = c->words[0], .json = c->json};
     char worker[65] = "";
     struct sluice_client_options client = {.endpoints = c->endpoints};
     struct sluice_consumer_options o = {.application = c->words[0],
                                         .streams = c->words[1],
                                         .process_records =
-                                            c->program != NULL ? lines_process : print,
-                                        .trouble = trouble,
+                                            c->program != NULL ? lines_process : print_records,
+                                        .trouble = on_error,
                                         .user = &m,
                                         .push = cli_flag(c, "push"),
                                         .worker = cli_value(c, "worker"),
                                         .client = &client};
     const char *protocol = cli_value(c, "protocol"), *format = cli_value(c, "format");
-    uint64_t threads, most, gather_ms, shards;
+    uint64_t threads, batch_max, gather_ms, shards;
     bool multilang = protocol != NULL && strcmp(protocol, "multilang") == 0;
     if (!cli_named(c, 0, "APPLICATION") || !cli_named(c, 1, "STREAM") ||
-        !consume_start(c, &o.start) || !cli_number(c, "parallel", 16, 1, 1000, &threads) ||
-        !cli_number(c, "batch", 0, 1, UINT32_MAX, &most) ||
+        !consume_parse_start(c, &o.start) || !cli_number(c, "parallel", 16, 1, 1000, &threads) ||
+        !cli_number(c, "batch", 0, 1, UINT32_MAX, &batch_max) ||
         !cli_number(c, "gather", c->program != NULL && !multilang ? 1000 : 0, 0, 3600000,
                     &gather_ms) ||
         !cli_number(c, "shards", 0, 1, 1000, &shards)) {
@@ -132,7 +134,7 @@ static int consume(struct cli *c)
     if (multilang && format != NULL) {
         return cli_usage(c, "--format is for lines: --protocol multilang has a format of its own");
     }
-    if (!child_program_there(&m)) {
+    if (!child_program_exists(&m)) {
         return CLI_FAILED;
     }
     if (multilang) {
@@ -143,12 +145,12 @@ static int consume(struct cli *c)
     }
     m.json = format != NULL ? strcmp(format, "json") == 0 : c->json;
     o.threads = c->program != NULL ? (unsigned)threads : 1;
-    o.records_max = (uint32_t)most;
+    o.records_max = (uint32_t)batch_max;
     o.gather_ms = (uint32_t)gather_ms;
     o.leases_max = (uint32_t)shards;
     sluice_client_environment(&client);
     records_out_open(&m.out, m.json);
-    int code = sluice_consumer_run_until(&o, c->program == NULL ? is_reader_gone : NULL);
+    int code = sluice_consumer_run_until(&o, c->program == NULL ? is_output_closed : NULL);
     records_out_close(&m.out);
     return code == 0 && !m.broken ? CLI_DONE : CLI_FAILED;
 }
@@ -178,4 +180,4 @@ const struct cli_command cli_consume_command = {
      {"shards", "N", "take N shards at most (default 1000)"},
      {"push", NULL, "nodes push new records to a registered consumer, which is made if need be"},
      {"worker", "NAME", "what lists call this worker (default: the name of this machine)"}},
-    consume};
+    run_consume};

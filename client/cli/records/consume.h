@@ -1,4 +1,4 @@
-/* consume.h: what the files of `sluice consume` and `sluice transform` share. */
+/* consume.h: declarations shared by `sluice consume` and `sluice transform`. */
 #ifndef SLUICE_CLI_CONSUME_H
 #define SLUICE_CLI_CONSUME_H
 
@@ -7,45 +7,53 @@
 #include "client/cli/records/records.h"
 #include "client/consumer/consumer.h"
 
-struct consume {
-    const char *command;  /* "consume" */
-    char *const *program; /* NULL-ended; NULL: records are printed */
+struct consume_context {
+    const char *command; /* command name for messages, such as "consume" */
+    /* NULL-terminated argv of the user's program; NULL if records are printed */
+    char *const *program;
     const char *application;
     bool json;
-    bool broken; /* by any thread: it cannot go on */
+    bool broken; /* set by any thread after a fatal error */
     struct records_out out;
 };
 
-/* The record as `get` and `tail` know it: one, in `v`. Returns its place in an aggregate, or RECORDS_PLAIN. */
-int64_t consume_stored(const struct sluice_consumer_shard *s,
-                       const struct sluice_consumer_record *r, struct batch_record *v,
-                       struct sluice_records *one);
+/* Converts a consumer record to the form that `get` and `tail` print: *one becomes a batch whose
+ * only record is *v. Returns the sub-sequence number, or RECORDS_PLAIN if the record was not
+ * aggregated. */
+int64_t consume_convert_record(const struct sluice_consumer_shard *s,
+                               const struct sluice_consumer_record *r, struct batch_record *v,
+                               struct sluice_records *one);
 
-/* --from of a new application. False: said on the standard error. */
-bool consume_start(struct cli *c, struct sluice_position *start);
+/* Parses --from, the start position of a new application. Prints an error and returns false if it
+ * is invalid. */
+bool consume_parse_start(struct cli *c, struct sluice_position *start);
 
-/* Gives everything back, and ends with status 1. */
-void consume_give_up(struct consume *m);
+/* Stops the command after a fatal error: it releases its leases and exits with status 1. */
+void consume_abort(struct consume_context *m);
 
-/* ---- consume_child.c: a program of the user's ---- */
+/* ---- consume_child.c: running the user's program ---- */
 
-struct child {
-    pid_t pid;  /* 0: it does not run */
-    int input;  /* its standard input */
-    int output; /* its standard output; -1: it has this program's */
+struct consume_child {
+    pid_t pid;  /* 0 if the program is not running */
+    int input;  /* pipe to the program's standard input */
+    int output; /* pipe from the program's standard output; -1 if it inherits ours */
 };
-/* Can the program be started? Asked before the application is made. False: said on the standard error. */
-bool child_program_there(const struct consume *m);
-/* Starts it with SLUICE_APPLICATION in its environment, and SLUICE_STREAM and SLUICE_SHARD if it is for
- * one shard (s not NULL). False: said on the standard error. */
-bool child_start(struct child *c, struct consume *m, const struct sluice_consumer_shard *s,
-                 bool answers);
-/* Closes its standard input and waits for its end. True: exit status 0. False: said on the standard error. */
-bool child_end(struct child *c, const struct consume *m);
-/* The same, and says nothing. Its status as waitpid() tells it. */
-int child_status(struct child *c);
+/* Checks, before the application is created, that the program is executable. Prints an error and
+ * returns false if not. */
+bool child_program_exists(const struct consume_context *m);
+/* Starts the program with SLUICE_APPLICATION in its environment, plus SLUICE_STREAM and
+ * SLUICE_SHARD if it serves one shard (s is not NULL). Prints an error and returns false on
+ * failure. */
+bool child_start(struct consume_child *c, struct consume_context *m,
+                 const struct sluice_consumer_shard *s, bool pipe_output);
+/* Closes the program's standard input and waits for it to exit. Returns true for exit status 0;
+ * otherwise prints an error and returns false. */
+bool child_finish(struct consume_child *c, const struct consume_context *m);
+/* Closes the program's pipes and waits for it to exit, without printing anything. Returns the
+ * waitpid() status. */
+int child_wait(struct consume_child *c);
 
-/* ---- the protocols; s->user is a struct consume ---- */
+/* ---- consumer callbacks of the two protocols; s->user is a struct consume_context ---- */
 
 int lines_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r);
 

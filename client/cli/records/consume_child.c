@@ -1,4 +1,4 @@
-/* A program of the user's that gets a shard's records. */
+/* Starts and waits for the user's program that receives a shard's records. */
 #include "client/cli/records/consume.h"
 
 #include <errno.h>
@@ -12,9 +12,10 @@
 
 extern char **environ;
 
-/* This program's environment, and *own variables behind it that free_environment() frees. */
-static char **child_environment(const struct consume *m, const struct sluice_consumer_shard *s,
-                                size_t *own)
+/* Returns a copy of the environment with the SLUICE_* variables appended, and sets *own to their
+ * number. Release it with free_environment(). */
+static char **child_environment(const struct consume_context *m,
+                                const struct sluice_consumer_shard *s, size_t *own)
 {
     size_t n = 0, at = 0;
     while (environ[n] != NULL) {
@@ -54,28 +55,30 @@ static void free_environment(char **all, size_t own)
     free(all);
 }
 
-/* Ctrl-C in a terminal is for this program alone, which then lets the others end. And they begin with
- * the signals that any program begins with. */
-static int spawn(pid_t *pid, char *const *program, const posix_spawn_file_actions_t *files,
-                 char **environment)
+/* Spawns the program in its own process group, so that Ctrl-C reaches only this command, which then
+ * stops its children in order. The signal mask and SIGPIPE are reset to their defaults. Returns 0
+ * or an errno value. */
+static int spawn_program(pid_t *pid, char *const *program, const posix_spawn_file_actions_t *files,
+                         char **environment)
 {
-    posix_spawnattr_t how;
+    posix_spawnattr_t attributes;
     sigset_t none, pipe;
     sigemptyset(&none);
     sigemptyset(&pipe);
     sigaddset(&pipe, SIGPIPE);
-    posix_spawnattr_init(&how);
-    posix_spawnattr_setflags(&how, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF |
-                                       POSIX_SPAWN_SETSIGMASK);
-    posix_spawnattr_setpgroup(&how, 0);
-    posix_spawnattr_setsigmask(&how, &none);
-    posix_spawnattr_setsigdefault(&how, &pipe);
-    int code = posix_spawnp(pid, program[0], files, &how, program, environment);
-    posix_spawnattr_destroy(&how);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF |
+                                              POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setpgroup(&attributes, 0);
+    posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setsigdefault(&attributes, &pipe);
+    int code = posix_spawnp(pid, program[0], files, &attributes, program, environment);
+    posix_spawnattr_destroy(&attributes);
     return code;
 }
 
-/* As posix_spawnp() looks for it. */
+/* Searches PATH for the program as posix_spawnp() does. Returns 0 if it is executable, or an errno
+ * value. */
 static int find_program(const char *name)
 {
     const char *path = getenv("PATH");
@@ -83,35 +86,35 @@ static int find_program(const char *name)
         return access(name, X_OK) == 0 || path == NULL ? 0 : errno;
     }
     int code = ENOENT;
-    char *folders = xstrdup(path), *rest = folders;
-    for (char *folder; code != 0 && (folder = strsep(&rest, ":")) != NULL;) {
+    char *directories = xstrdup(path), *rest = directories;
+    for (char *directory; code != 0 && (directory = strsep(&rest, ":")) != NULL;) {
         char file[PATH_MAX];
-        snprintf(file, sizeof file, "%s/%s", folder[0] != '\0' ? folder : ".", name);
+        snprintf(file, sizeof file, "%s/%s", directory[0] != '\0' ? directory : ".", name);
         code = access(file, X_OK) == 0 ? 0 : errno == EACCES ? EACCES : code;
     }
-    free(folders);
+    free(directories);
     return code;
 }
 
-static void cannot_start(const struct consume *m, int code)
+static void report_start_error(const struct consume_context *m, int code)
 {
     cli_error("%s: cannot start '%s': %s", m->command, m->program[0], strerror(code));
 }
 
-bool child_program_there(const struct consume *m)
+bool child_program_exists(const struct consume_context *m)
 {
     int code = m->program != NULL ? find_program(m->program[0]) : 0;
     if (code != 0) {
-        cannot_start(m, code);
+        report_start_error(m, code);
     }
     return code == 0;
 }
 
-bool child_start(struct child *c, struct consume *m, const struct sluice_consumer_shard *s,
-                 bool answers)
+bool child_start(struct consume_child *c, struct consume_context *m,
+                 const struct sluice_consumer_shard *s, bool answers)
 {
     int in[2], out[2] = {-1, -1};
-    *c = (struct child){.input = -1, .output = -1};
+    *c = (struct consume_child){.input = -1, .output = -1};
     if (pipe2(in, O_CLOEXEC) != 0) {
         cli_error("%s: no pipe: %s", m->command, strerror(errno));
         return false;
@@ -130,7 +133,7 @@ bool child_start(struct child *c, struct consume *m, const struct sluice_consume
     }
     size_t own;
     char **environment = child_environment(m, s, &own);
-    int code = spawn(&c->pid, m->program, &files, environment);
+    int code = spawn_program(&c->pid, m->program, &files, environment);
     free_environment(environment, own);
     posix_spawn_file_actions_destroy(&files);
     close(in[0]);
@@ -140,9 +143,9 @@ bool child_start(struct child *c, struct consume *m, const struct sluice_consume
     c->input = in[1];
     c->output = out[0];
     if (code != 0) {
-        cannot_start(m, code);
+        report_start_error(m, code);
         if (code != EAGAIN && code != ENOMEM) {
-            consume_give_up(m); /* it will not get better */
+            consume_abort(m); /* a permanent error: retrying will not help */
         }
         c->pid = 0;
         close(c->input);
@@ -153,7 +156,7 @@ bool child_start(struct child *c, struct consume *m, const struct sluice_consume
     return code == 0;
 }
 
-int child_status(struct child *c)
+int child_wait(struct consume_child *c)
 {
     int status = -1;
     close(c->input);
@@ -166,9 +169,9 @@ int child_status(struct child *c)
     return status;
 }
 
-bool child_end(struct child *c, const struct consume *m)
+bool child_finish(struct consume_child *c, const struct consume_context *m)
 {
-    int status = child_status(c);
+    int status = child_wait(c);
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
         return true;
     }

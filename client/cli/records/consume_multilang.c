@@ -1,11 +1,12 @@
-/* The protocol of AWS's MultiLangDaemon, so that record processors written for it run unchanged, such as
- * those of PyPI's amazon_kclpy: a program for each shard, a JSON object a line both ways.
+/* The protocol of AWS's MultiLangDaemon, so that record processors written for it, such as those of
+ * PyPI's amazon_kclpy, run unchanged. One process serves each shard, and each message is a JSON
+ * object on one line.
  *
- *   to the program    initialize, processRecords, leaseLost, shardEnded, shutdownRequested, and the
- *                     answer to a checkpoint
- *   from the program  checkpoint, any number; then status: done. Other lines are its own talk
+ *   to the program    initialize, processRecords, leaseLost, shardEnded, shutdownRequested, and
+ *                     checkpoint responses
+ *   from the program  any number of checkpoints, then status. Other lines go to stderr
  *
- * A program that ends before it should has lost what it knew. Another one begins at the last checkpoint. */
+ * A program that exits early loses its state. Its replacement starts at the last checkpoint. */
 #include "client/cli/records/consume.h"
 
 #include <stdlib.h>
@@ -16,20 +17,21 @@
 
 enum {
     LINE_MAX_BYTES = 64 << 10,
-    REFUSED_MAX = 100 /* checkpoints in a row: then the program is given up */
+    REFUSED_MAX = 100 /* consecutive refused checkpoints after which the program is stopped */
 };
 
-struct talk {
-    struct child child;
-    FILE *answers;
-    const struct sluice_consumer_record *v; /* that it was given last */
+struct multilang_session {
+    struct consume_child child;
+    FILE *responses;
+    const struct sluice_consumer_record *v; /* records of the current processRecords action */
     size_t n;
-    unsigned refused; /* checkpoints in a row, of this action */
+    unsigned refused; /* consecutive refused checkpoints during the current action */
 };
 
-/* ---- lines ---------------------------------------------------------------------------------------- */
+/* ---- lines
+ * ---------------------------------------------------------------------------------------- */
 
-static bool say(struct talk *t, json_t *j)
+static bool send_message(struct multilang_session *t, json_t *j)
 {
     char *text = json_dumps(j, JSON_COMPACT);
     json_decref(j);
@@ -40,12 +42,13 @@ static bool say(struct talk *t, json_t *j)
     return good;
 }
 
-/* Its next object with an "action"; NULL: it has ended. */
-static json_t *hear(struct talk *t)
+/* Returns the program's next JSON object that has an "action", copying other lines to stderr.
+ * Returns NULL at the end of its output. */
+static json_t *receive_message(struct multilang_session *t)
 {
     char *line = xmalloc(LINE_MAX_BYTES);
     json_t *j = NULL;
-    while (j == NULL && fgets(line, LINE_MAX_BYTES, t->answers) != NULL) {
+    while (j == NULL && fgets(line, LINE_MAX_BYTES, t->responses) != NULL) {
         if (line[strspn(line, " \r\n")] == '\0') {
             continue;
         }
@@ -60,9 +63,11 @@ static json_t *hear(struct talk *t)
     return j;
 }
 
-/* ---- checkpoints ----------------------------------------------------------------------------------- */
+/* ---- checkpoints
+ * ----------------------------------------------------------------------------------- */
 
-/* KCL's names, which programs compare. */
+/* Returns KCL's exception name for an error code (programs compare these names), or JSON null for
+ * 0. */
 static json_t *error_name(int code)
 {
     switch (code) {
@@ -79,8 +84,8 @@ static json_t *error_name(int code)
     }
 }
 
-static int save(const struct talk *t, struct sluice_consumer_shard *s, const char *sequence,
-                uint32_t sub)
+static int save_checkpoint(const struct multilang_session *t, struct sluice_consumer_shard *s,
+                           const char *sequence, uint32_t sub)
 {
     struct seqno q;
     if (sequence == NULL) {
@@ -89,7 +94,8 @@ static int save(const struct talk *t, struct sluice_consumer_shard *s, const cha
     if (!seqno_parse(sequence, &q)) {
         return SLUICE_E_INVALID;
     }
-    /* How many records share an older one's number is not known any more, and does not matter. */
+    /* For a record of an earlier batch, the size of its aggregate is no longer known, and does not
+     * matter. */
     struct sluice_consumer_record last = {.offset = q.offset, .sub = sub, .subs = UINT32_MAX};
     if (t->n > 0 && q.offset >= t->v[0].offset) {
         for (size_t i = 0; i < t->n; i++) {
@@ -99,31 +105,37 @@ static int save(const struct talk *t, struct sluice_consumer_shard *s, const cha
     return sluice_consumer_checkpoint(s, &last);
 }
 
-static bool saved(struct talk *t, struct sluice_consumer_shard *s, const json_t *wish)
+static bool handle_checkpoint(struct multilang_session *t, struct sluice_consumer_shard *s,
+                              const json_t *request)
 {
-    json_t *sequence = json_object_get(wish, "sequenceNumber"),
-           *sub = json_object_get(wish, "subSequenceNumber");
+    json_t *sequence = json_object_get(request, "sequenceNumber"),
+           *sub = json_object_get(request, "subSequenceNumber");
     json_int_t number = json_integer_value(sub);
     bool fits = number >= 0 && number < UINT32_MAX;
-    int code = fits ? save(t, s, json_string_value(sequence), (uint32_t)number) : SLUICE_E_INVALID;
+    int code = fits ? save_checkpoint(t, s, json_string_value(sequence), (uint32_t)number)
+                    : SLUICE_E_INVALID;
     t->refused = code == 0 ? 0 : t->refused + 1;
-    return say(t, json_pack("{s:s, s:O?, s:O?, s:o}", "action", "checkpoint", "sequenceNumber",
-                            sequence, "subSequenceNumber", sub, "error", error_name(code)));
+    return send_message(t, json_pack("{s:s, s:O?, s:O?, s:o}", "action", "checkpoint",
+                                     "sequenceNumber", sequence, "subSequenceNumber", sub, "error",
+                                     error_name(code)));
 }
 
-/* ---- one action -------------------------------------------------------------------------------------- */
+/* ---- one action
+ * -------------------------------------------------------------------------------------- */
 
-static struct talk *talk_end(struct talk *t)
+static struct multilang_session *end_session(struct multilang_session *t)
 {
-    t->child.output = -1; /* closed with the stream */
-    fclose(t->answers);
-    child_status(&t->child);
+    t->child.output = -1; /* fclose() closes the descriptor */
+    fclose(t->responses);
+    child_wait(&t->child);
     free(t);
     return NULL;
 }
 
-/* What the program did wrong, which said j last; NULL: nothing. */
-static const char *fault(const struct talk *t, const json_t *j, const char *action)
+/* Validates j, the program's latest message, or NULL at the end of its output. Returns a
+ * description of the protocol violation, or NULL if there is none. */
+static const char *protocol_violation(const struct multilang_session *t, const json_t *j,
+                                      const char *action)
 {
     const char *what = json_string_value(json_object_get(j, "action")),
                *to = json_string_value(json_object_get(j, "responseFor"));
@@ -141,53 +153,54 @@ static const char *fault(const struct talk *t, const json_t *j, const char *acti
     return to != NULL && strcmp(to, action) == 0 ? NULL : "answered to another action";
 }
 
-/* Sends it and serves the program until it says that it is done. False: it did something else, which is
- * told. */
-static bool act(struct talk *t, struct sluice_consumer_shard *s, const char *action,
-                json_t *message)
+/* Sends an action and serves the program's checkpoint requests until it reports completion. Prints
+ * an error and returns false on a protocol violation. */
+static bool run_action(struct multilang_session *t, struct sluice_consumer_shard *s,
+                       const char *action, json_t *message)
 {
     json_object_set_new(message, "action", json_string(action));
-    const char *wrong = say(t, message) ? NULL : fault(t, NULL, action);
+    const char *violation = send_message(t, message) ? NULL : protocol_violation(t, NULL, action);
     t->refused = 0;
-    for (bool done = false; wrong == NULL && !done;) {
-        json_t *j = hear(t);
-        wrong = fault(t, j, action);
-        done =
-            wrong == NULL && strcmp(json_string_value(json_object_get(j, "action")), "status") == 0;
-        if (wrong == NULL && !done && !saved(t, s, j)) {
-            wrong = fault(t, NULL, action);
+    for (bool done = false; violation == NULL && !done;) {
+        json_t *j = receive_message(t);
+        violation = protocol_violation(t, j, action);
+        done = violation == NULL &&
+               strcmp(json_string_value(json_object_get(j, "action")), "status") == 0;
+        if (violation == NULL && !done && !handle_checkpoint(t, s, j)) {
+            violation = protocol_violation(t, NULL, action);
         }
         json_decref(j);
     }
-    if (wrong != NULL) {
-        cli_error("consume: the program for shard %u of '%s' %s", s->shard, s->stream, wrong);
+    if (violation != NULL) {
+        cli_error("consume: the program for shard %u of '%s' %s", s->shard, s->stream, violation);
     }
-    return wrong == NULL;
+    return violation == NULL;
 }
 
-/* The last action of a shard. */
-static int act_last(struct sluice_consumer_shard *s, const char *action)
+/* Sends a shard's final action and ends the program. Returns 0, or SLUICE_CONSUMER_RESTART on
+ * failure. */
+static int run_final_action(struct sluice_consumer_shard *s, const char *action)
 {
-    struct talk *t = s->state;
-    bool good = t != NULL && act(t, s, action, json_object());
+    struct multilang_session *t = s->state;
+    bool good = t != NULL && run_action(t, s, action, json_object());
     if (t != NULL) {
-        s->state = talk_end(t);
+        s->state = end_session(t);
     }
     return good ? 0 : SLUICE_CONSUMER_RESTART;
 }
 
-/* ---- the shard's life ---------------------------------------------------------------------------------- */
+/* ---- consumer callbacks ---- */
 
 int multilang_initialize(struct sluice_consumer_shard *s,
                          const struct sluice_consumer_position *checkpoint)
 {
-    struct talk *t = xcalloc(1, sizeof *t);
+    struct multilang_session *t = xcalloc(1, sizeof *t);
     if (!child_start(&t->child, s->user, s, true)) {
         free(t);
         return 1;
     }
-    t->answers = fdopen(t->child.output, "r");
-    sluice_assert(t->answers != NULL);
+    t->responses = fdopen(t->child.output, "r");
+    sluice_assert(t->responses != NULL);
     char shard[32], sequence[SEQNO_TEXT_MAX] = "TRIM_HORIZON";
     snprintf(shard, sizeof shard, "shardId-%012u", s->shard);
     if (checkpoint != NULL) {
@@ -197,15 +210,16 @@ int multilang_initialize(struct sluice_consumer_shard *s,
     json_t *m =
         json_pack("{s:s, s:s, s:I}", "shardId", shard, "sequenceNumber", sequence,
                   "subSequenceNumber", (json_int_t)(checkpoint != NULL ? checkpoint->sub : 0));
-    if (!act(t, s, "initialize", m)) {
-        talk_end(t);
+    if (!run_action(t, s, "initialize", m)) {
+        end_session(t);
         return 1;
     }
     s->state = t;
     return 0;
 }
 
-/* Keys are UTF-8 where they come from AWS's clients. What is none in others is replaced. */
+/* Returns the partition key as a JSON string. If the key is not valid UTF-8, which AWS clients
+ * never send, its non-ASCII bytes become U+FFFD. */
 static json_t *key_text(const struct sluice_consumer_record *r)
 {
     json_t *text = json_stringn(r->key, r->key_len);
@@ -227,7 +241,8 @@ static json_t *key_text(const struct sluice_consumer_record *r)
     return text;
 }
 
-static json_t *record(const struct sluice_consumer_shard *s, const struct sluice_consumer_record *r)
+static json_t *record_to_json(const struct sluice_consumer_shard *s,
+                              const struct sluice_consumer_record *r)
 {
     char sequence[SEQNO_TEXT_MAX];
     sluice_consumer_sequence(s, r, sequence);
@@ -244,40 +259,40 @@ static json_t *record(const struct sluice_consumer_shard *s, const struct sluice
 
 int multilang_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
-    struct talk *t = s->state;
+    struct multilang_session *t = s->state;
     json_t *records = json_array();
     for (size_t i = 0; i < r->n; i++) {
-        json_array_append_new(records, record(s, &r->v[i]));
+        json_array_append_new(records, record_to_json(s, &r->v[i]));
     }
     t->v = r->v;
     t->n = r->n;
-    bool good = act(t, s, "processRecords",
-                    json_pack("{s:o, s:I}", "records", records, "millisBehindLatest",
-                              (json_int_t)r->millis_behind));
+    bool good = run_action(t, s, "processRecords",
+                           json_pack("{s:o, s:I}", "records", records, "millisBehindLatest",
+                                     (json_int_t)r->millis_behind));
     t->v = NULL;
     t->n = 0;
     if (!good) {
-        s->state = talk_end(t);
+        s->state = end_session(t);
     }
     return good ? 0 : SLUICE_CONSUMER_RESTART;
 }
 
 int multilang_shutdown(struct sluice_consumer_shard *s)
 {
-    struct talk *t = s->state;
-    if (t != NULL && !act(t, s, "shutdownRequested", json_object())) {
-        s->state = talk_end(t);
+    struct multilang_session *t = s->state;
+    if (t != NULL && !run_action(t, s, "shutdownRequested", json_object())) {
+        s->state = end_session(t);
     }
     return 0;
 }
 
 int multilang_lost(struct sluice_consumer_shard *s)
 {
-    act_last(s, "leaseLost");
+    run_final_action(s, "leaseLost");
     return 0;
 }
 
 int multilang_ended(struct sluice_consumer_shard *s)
 {
-    return act_last(s, "shardEnded");
+    return run_final_action(s, "shardEnded");
 }

@@ -1,8 +1,8 @@
-/* A program that answers each line with one line. Its input is written while its answers are read, since
- * neither pipe holds everything.
+/* Runs a program that outputs one line per input line. Input is written while output is read,
+ * because neither pipe can hold a whole batch.
  *
- * Most programs gather what they write to a pipe, unless they are told not to, and the last answers do not
- * come. Then the input is closed: the program answers, ends, and the next call starts another one. */
+ * Most programs buffer their output to a pipe by default, so the last responses never arrive. The
+ * input is then closed: the program flushes and exits, and the next call starts a new one. */
 #include "client/cli/records/filter.h"
 
 #include <errno.h>
@@ -19,24 +19,24 @@
 
 enum {
     BLOCK = 64 << 10,
-    LINE_MAX_BYTES = 16 << 20, /* the largest record in base64, and some room */
-    SILENT_MS = 2000,          /* then its input is closed */
-    END_MS = 5000
+    LINE_MAX_BYTES = 16 << 20, /* the largest record in base64, plus a margin */
+    SILENT_MS = 2000,          /* a program that is silent for this long has its input closed */
+    EXIT_TIMEOUT_MS = 5000
 };
 
-struct filter {
-    struct filter *next;
-    struct child child;
+struct filter_process {
+    struct filter_process *next;
+    struct consume_child child;
     struct lines lines;
     char block[BLOCK];
 };
 
-struct filters {
-    struct consume *m;
+struct filter_pool {
+    struct consume_context *m;
     unsigned timeout_s;
-    struct env_uv_lock lock; /* of `idle` */
-    struct filter *idle;
-    bool advised; /* atomic */
+    struct env_uv_lock lock; /* protects `idle` */
+    struct filter_process *idle;
+    bool warned; /* the warning about buffered output was printed; atomic */
 };
 
 static uint64_t now_ms(void)
@@ -46,11 +46,12 @@ static uint64_t now_ms(void)
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-/* ---- one program -------------------------------------------------------------------------------- */
+/* ---- one program
+ * -------------------------------------------------------------------------------- */
 
-static struct filter *start(struct filters *all)
+static struct filter_process *start_filter(struct filter_pool *all)
 {
-    struct filter *f = xcalloc(1, sizeof *f);
+    struct filter_process *f = xcalloc(1, sizeof *f);
     if (!child_start(&f->child, all->m, NULL, true)) {
         free(f);
         return NULL;
@@ -61,7 +62,7 @@ static struct filter *start(struct filters *all)
     return f;
 }
 
-static void close_input(struct filter *f)
+static void close_input(struct filter_process *f)
 {
     if (f->child.input >= 0) {
         close(f->child.input);
@@ -69,93 +70,95 @@ static void close_input(struct filter *f)
     }
 }
 
-/* Its status. One that does not end when its input does is killed. */
-static int stop(struct filter *f, bool at_once)
+/* Closes the program's input, waits for it to exit and frees f. The program is killed after
+ * EXIT_TIMEOUT_MS, or immediately if `at_once`. Returns the waitpid() status. */
+static int stop_filter(struct filter_process *f, bool at_once)
 {
     close_input(f);
-    uint64_t until = now_ms() + (at_once ? 0 : END_MS);
-    siginfo_t gone = {0};
-    while (waitid(P_PID, (id_t)f->child.pid, &gone, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-           gone.si_pid == 0) {
+    uint64_t until = now_ms() + (at_once ? 0 : EXIT_TIMEOUT_MS);
+    siginfo_t exited = {0};
+    while (waitid(P_PID, (id_t)f->child.pid, &exited, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+           exited.si_pid == 0) {
         if (now_ms() >= until) {
             kill(f->child.pid, SIGKILL);
             break;
         }
         nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
     }
-    int status = child_status(&f->child);
+    int status = child_wait(&f->child);
     lines_deinit(&f->lines);
     free(f);
     return status;
 }
 
-/* ---- a call -------------------------------------------------------------------------------------- */
+/* ---- a call
+ * -------------------------------------------------------------------------------------- */
 
-struct talk {
-    struct filters *all;
-    struct filter *filter;
+struct filter_call {
+    struct filter_pool *all;
+    struct filter_process *filter;
     const char *text;
-    size_t len, sent;   /* bytes of the lines */
-    size_t n, answered; /* lines */
-    filter_answer answer;
+    size_t len, sent;    /* size of `text` and how much of it was written, in bytes */
+    size_t n, responses; /* number of input lines, and of responses so far */
+    filter_response_cb on_response;
     void *arg;
-    uint64_t heard_ms;
+    uint64_t last_output_ms;
 };
-enum outcome { GOES_ON, DONE, ENDED, SILENT, TOO_MANY, TOO_LONG, UNFIT };
+enum filter_outcome { IN_PROGRESS, DONE, ENDED, SILENT, TOO_MANY, TOO_LONG, REJECTED };
 
-static void send_more(struct talk *t)
+static void send_more(struct filter_call *t)
 {
     ssize_t n = write(t->filter->child.input, t->text + t->sent, t->len - t->sent);
     if (n > 0) {
         t->sent += (size_t)n;
     } else if (n < 0 && errno != EAGAIN && errno != EINTR) {
-        t->sent = t->len; /* it reads no more; its answers will tell */
+        t->sent = t->len; /* the program stopped reading; its output decides the outcome */
     }
 }
 
-/* Gives the answers that have come, and counts them. */
-static enum outcome take_lines(struct talk *t,
-                               int (*next)(struct lines *l, const char **line, size_t *len))
+/* Passes the complete response lines to the callback and counts them. */
+static enum filter_outcome
+deliver_lines(struct filter_call *t, int (*next)(struct lines *l, const char **line, size_t *len))
 {
     const char *line;
     size_t len;
     int got;
     while ((got = next(&t->filter->lines, &line, &len)) == 1) {
-        if (t->answered == t->n) {
+        if (t->responses == t->n) {
             return TOO_MANY;
         }
-        if (!t->answer(t->arg, t->answered, line, len)) {
-            return UNFIT;
+        if (!t->on_response(t->arg, t->responses, line, len)) {
+            return REJECTED;
         }
-        t->answered++;
+        t->responses++;
     }
-    return got < 0 ? TOO_LONG : GOES_ON;
+    return got < 0 ? TOO_LONG : IN_PROGRESS;
 }
 
-static enum outcome hear(struct talk *t)
+static enum filter_outcome read_responses(struct filter_call *t)
 {
-    struct filter *f = t->filter;
+    struct filter_process *f = t->filter;
     ssize_t n = read(f->child.output, f->block, sizeof f->block);
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) {
-        return GOES_ON;
+        return IN_PROGRESS;
     }
-    enum outcome how;
+    enum filter_outcome outcome;
     if (n <= 0) {
-        how = take_lines(t, lines_last);
-        return how != GOES_ON ? how : t->n > 0 && t->answered == t->n ? DONE : ENDED;
+        outcome = deliver_lines(t, lines_last);
+        return outcome != IN_PROGRESS ? outcome : t->n > 0 && t->responses == t->n ? DONE : ENDED;
     }
-    t->heard_ms = now_ms();
+    t->last_output_ms = now_ms();
     lines_feed(&f->lines, f->block, (size_t)n);
-    how = take_lines(t, lines_next);
-    if (how != GOES_ON || t->answered < t->n) {
-        return how;
+    outcome = deliver_lines(t, lines_next);
+    if (outcome != IN_PROGRESS || t->responses < t->n) {
+        return outcome;
     }
     return f->lines.carry_len > 0 || t->sent < t->len ? TOO_MANY : DONE;
 }
 
-static void let_it_end(struct talk *t)
+static void force_flush(struct filter_call *t)
 {
-    if (!__atomic_exchange_n(&t->all->advised, true, __ATOMIC_RELAXED)) {
+    if (!__atomic_exchange_n(&t->all->warned, true, __ATOMIC_RELAXED)) {
         cli_error(
             "transform: '%s' gathers its answers, or is slow: it is ended and started again for "
             "each portion of records. Make it write each line at once: sed -u, jq --unbuffered, "
@@ -165,83 +168,83 @@ static void let_it_end(struct talk *t)
     close_input(t->filter);
 }
 
-static enum outcome wait_for_more(struct talk *t)
+static enum filter_outcome wait_for_more(struct filter_call *t)
 {
     struct pollfd v[2] = {
         {.fd = t->filter->child.output, .events = POLLIN},
         {.fd = t->sent < t->len ? t->filter->child.input : -1, .events = POLLOUT}};
-    uint64_t silent = now_ms() - t->heard_ms;
+    uint64_t silent = now_ms() - t->last_output_ms;
     if (silent >= (uint64_t)t->all->timeout_s * 1000) {
         return SILENT;
     }
     if (silent >= SILENT_MS && t->sent == t->len && t->filter->child.input >= 0) {
-        let_it_end(t);
+        force_flush(t);
     }
     poll(v, 2, 200);
     if (v[1].revents != 0) {
         send_more(t);
     }
-    return v[0].revents != 0 ? hear(t) : GOES_ON;
+    return v[0].revents != 0 ? read_responses(t) : IN_PROGRESS;
 }
 
-/* Ends the program, and says why. */
-static void tell(struct talk *t, enum outcome how)
+/* Stops the program and prints why the call failed. */
+static void report_failure(struct filter_call *t, enum filter_outcome outcome)
 {
     const char *name = t->all->m->program[0];
-    struct consume *m = t->all->m;
-    int status = stop(t->filter, how != ENDED);
+    struct consume_context *m = t->all->m;
+    int status = stop_filter(t->filter, outcome != ENDED);
     if (__atomic_load_n(&m->broken, __ATOMIC_RELAXED)) {
-        return; /* one reason is enough */
+        return; /* a fatal error was already reported */
     }
-    switch (how) {
+    switch (outcome) {
     case ENDED:
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
             cli_error(
                 "transform: '%s' ended with status 0 after %zu of %zu answers. It must answer each "
                 "line with exactly one, an empty one for nothing: sed -u '/WORD/!s/.*//' instead "
                 "of grep WORD",
-                name, t->answered, t->n);
+                name, t->responses, t->n);
             break;
         }
         cli_error(
             WIFSIGNALED(status) ? "transform: '%s' was ended by signal %d after %zu of %zu answers"
                                 : "transform: '%s' ended with status %d after %zu of %zu answers",
-            name, WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), t->answered, t->n);
+            name, WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), t->responses, t->n);
         break;
     case SILENT:
         cli_error(
             "transform: '%s' was ended, since it did not answer for %u s after %zu of %zu answers",
-            name, t->all->timeout_s, t->answered, t->n);
+            name, t->all->timeout_s, t->responses, t->n);
         break;
     case TOO_MANY:
         cli_error(
             "transform: '%s' answers with more lines than it gets. It must answer each line with "
             "exactly one, an empty one for nothing; with --format json an array holds many records",
             name);
-        consume_give_up(m);
+        consume_abort(m);
         break;
     case TOO_LONG:
         cli_error("transform: '%s' answered with a line of more than %d MiB", name,
                   LINE_MAX_BYTES >> 20);
-        consume_give_up(m);
+        consume_abort(m);
         break;
-    case UNFIT: /* was told */
-    case GOES_ON:
+    case REJECTED: /* already reported by the callback */
+    case IN_PROGRESS:
     case DONE:
         break;
     }
 }
 
-static struct filter *take(struct filters *f)
+static struct filter_process *acquire_filter(struct filter_pool *f)
 {
     env_uv_lock(&f->lock);
-    struct filter *idle = f->idle;
+    struct filter_process *idle = f->idle;
     f->idle = idle != NULL ? idle->next : NULL;
     env_uv_unlock(&f->lock);
-    return idle != NULL ? idle : start(f);
+    return idle != NULL ? idle : start_filter(f);
 }
 
-static void give(struct filters *f, struct filter *one)
+static void release_filter(struct filter_pool *f, struct filter_process *one)
 {
     env_uv_lock(&f->lock);
     one->next = f->idle;
@@ -249,13 +252,14 @@ static void give(struct filters *f, struct filter *one)
     env_uv_unlock(&f->lock);
 }
 
-bool filters_call(struct filters *f, const char *text, size_t len, size_t n, filter_answer answer,
-                  void *arg)
+bool filters_call(struct filter_pool *f, const char *text, size_t len, size_t n,
+                  filter_response_cb answer, void *arg)
 {
-    struct talk t = {.all = f, .answer = answer, .arg = arg, .heard_ms = now_ms()};
-    enum outcome how;
-    while ((t.filter = take(f)) != NULL && (how = hear(&t)) == ENDED) {
-        stop(t.filter, false); /* while it had nothing to do */
+    struct filter_call t = {
+        .all = f, .on_response = answer, .arg = arg, .last_output_ms = now_ms()};
+    enum filter_outcome outcome;
+    while ((t.filter = acquire_filter(f)) != NULL && (outcome = read_responses(&t)) == ENDED) {
+        stop_filter(t.filter, false); /* the program exited while idle */
     }
     if (t.filter == NULL) {
         return false;
@@ -263,37 +267,37 @@ bool filters_call(struct filters *f, const char *text, size_t len, size_t n, fil
     t.text = text;
     t.len = len;
     t.n = n;
-    while (how == GOES_ON) {
-        how = wait_for_more(&t);
+    while (outcome == IN_PROGRESS) {
+        outcome = wait_for_more(&t);
     }
-    if (how == DONE && t.filter->child.input >= 0) {
-        give(f, t.filter);
+    if (outcome == DONE && t.filter->child.input >= 0) {
+        release_filter(f, t.filter);
         return true;
     }
-    if (how == DONE) {
-        stop(t.filter, false);
+    if (outcome == DONE) {
+        stop_filter(t.filter, false);
         return true;
     }
-    tell(&t, how);
+    report_failure(&t, outcome);
     return false;
 }
 
-/* ---- all ----------------------------------------------------------------------------------------- */
+/* ---- the pool ---- */
 
-struct filters *filters_open(struct consume *m, unsigned timeout_s)
+struct filter_pool *filters_open(struct consume_context *m, unsigned timeout_s)
 {
-    struct filters *f = xcalloc(1, sizeof *f);
+    struct filter_pool *f = xcalloc(1, sizeof *f);
     f->m = m;
     f->timeout_s = timeout_s;
     env_uv_lock_init(&f->lock);
     return f;
 }
 
-void filters_close(struct filters *f)
+void filters_close(struct filter_pool *f)
 {
-    for (struct filter *one; (one = f->idle) != NULL;) {
+    for (struct filter_process *one; (one = f->idle) != NULL;) {
         f->idle = one->next;
-        stop(one, false);
+        stop_filter(one, false);
     }
     env_uv_lock_deinit(&f->lock);
     free(f);

@@ -1,23 +1,25 @@
-/* filter.h: programs of the user's that answer each line with one line, for `sluice transform`.
+/* filter.h: a pool of user processes for `sluice transform`, each of which outputs one line per
+ * input line.
  *
- * They run for as long as the command does. A call takes one that is idle, or starts another, so there
- * are at most as many as calls at a time. Any thread. */
+ * The processes live as long as the command. A call takes an idle one or starts a new one, so there
+ * are at most as many as concurrent calls. Thread-safe. */
 #ifndef SLUICE_CLI_FILTER_H
 #define SLUICE_CLI_FILTER_H
 
 #include "client/cli/records/consume.h"
 
-struct filters;
+struct filter_pool;
 
-struct filters *filters_open(struct consume *m, unsigned timeout_s);
-void filters_close(struct filters *f); /* ends them; no call runs */
+struct filter_pool *filters_open(struct consume_context *m, unsigned timeout_s);
+void filters_close(struct filter_pool *f); /* stops the processes; no call may be in progress */
 
-/* Takes the answer to line i, without its end. False: it will not do, as was told; no more are given. */
-typedef bool (*filter_answer)(void *arg, size_t i, const char *line, size_t len);
+/* Callback that receives the response to line i, without its newline. To reject the response and
+ * abort the call, it prints an error and returns false. */
+typedef bool (*filter_response_cb)(void *arg, size_t i, const char *line, size_t len);
 
-/* Gives n lines, which are `text`, and waits for n answers. False: told on the standard error. The program
- * that failed is ended then. */
-bool filters_call(struct filters *f, const char *text, size_t len, size_t n, filter_answer answer,
-                  void *arg);
+/* Sends the n lines in `text` to a process and waits for n responses. On failure, prints an error,
+ * stops that process and returns false. */
+bool filters_call(struct filter_pool *f, const char *text, size_t len, size_t n,
+                  filter_response_cb on_response, void *arg);
 
 #endif

@@ -1,6 +1,8 @@
-/* input.h: a file or the standard input, read in large blocks on a helper thread while the loop works on the block before.
+/* input.h: reads a file or standard input in large blocks on a helper thread, while the event loop
+ * processes the previous block.
  *
- * A byte order mark at the very beginning is left out, and UTF-16 and UTF-32 that begin with one come as UTF-8, unless the input is wanted as it is. */
+ * Unless `raw` is set, a leading byte order mark is removed, and UTF-16 or UTF-32 that starts with
+ * one is converted to UTF-8. */
 #ifndef SLUICE_INPUT_H
 #define SLUICE_INPUT_H
 
@@ -9,29 +11,35 @@
 #include "proto/util/err.h"
 
 enum { INPUT_BLOCK_BYTES = 1 << 20 };
-enum input_got { INPUT_BLOCK, INPUT_WAIT, INPUT_END, INPUT_FAILED };
+enum input_status { INPUT_BLOCK, INPUT_WAIT, INPUT_END, INPUT_FAILED };
 
-struct input {
+struct cli_input {
     struct env *env;
     int fd;
-    bool as_it_is;
-    void (*ready)(struct input *i); /* after INPUT_WAIT: ask again. Never within input_next() */
-    /* The module's own. */
+    bool raw;
+    /* called after INPUT_WAIT, when input_next() should be retried; never from within it */
+    void (*ready)(struct cli_input *i);
+    /* The remaining fields are private to input.c. */
     struct env_job job;
-    bool runs, full, begun, ended;
-    char *buffers[3]; /* being read; given out; what is read before it is UTF-8 */
-    size_t from, n;   /* of buffers[0] */
+    bool job_running, full, begun, ended;
+    /* 0: being filled; 1: handed to the caller; 2: bytes before conversion to UTF-8 */
+    char *buffers[3];
+    size_t from, n; /* start and end of the data in buffers[0] */
     struct encoding_decoder decoder;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
 };
 
-/* env, fd, as_it_is and ready are set, the rest is zero. */
-void input_open(struct input *i);
-/* Frees, but for a job that still runs: then the process must end. */
-void input_close(struct input *i);
-/* INPUT_BLOCK: *data is valid until the next call. INPUT_FAILED: why tells, and everything before it was given out. */
-enum input_got input_next(struct input *i, const char **data, size_t *n);
-/* How the text was saved, as soon as there was a block. */
-static inline enum encoding_kind input_encoding(const struct input *i) { return i->decoder.kind; }
+/* Allocates the buffers. The caller sets env, fd, raw and ready first, and zeroes the rest. */
+void input_open(struct cli_input *i);
+/* Frees the buffers, unless a read is still in progress; in that case the process must exit. */
+void input_close(struct cli_input *i);
+/* Returns INPUT_BLOCK with the next block, which stays valid until the next call, or INPUT_WAIT or
+ * INPUT_END. INPUT_FAILED comes after all data before the error, and `err` has the reason. */
+enum input_status input_next(struct cli_input *i, const char **data, size_t *n);
+/* Returns the input's detected encoding. Valid after the first block. */
+static inline enum encoding_kind input_encoding(const struct cli_input *i)
+{
+    return i->decoder.kind;
+}
 
 #endif

@@ -1,9 +1,8 @@
-/* sluice produce: records from the standard input, and what became of each on the standard output, so
- * that any program can put records through a pipe.
+/* sluice produce: reads records from standard input and writes each one's outcome to standard
+ * output, so that any program can put records through a pipe.
  *
- * Outcomes are told in the order of the input. Reading waits while too many records have none, or while
- * nobody reads what is told. Both ends of the pipe are served by helper threads, so the loop never
- * waits. */
+ * Outcomes are written in input order. Reading pauses while too many records are pending or the
+ * output is not being read. Helper threads serve both pipes, so the event loop never blocks. */
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -20,73 +19,74 @@ enum {
     KEY_BYTES = 16
 };
 
-struct slot {
+struct produce_slot {
     struct sluice_put_result result;
-    char *message; /* of a failure */
+    char *message; /* error message if the put failed, malloc'ed */
     size_t size;
     bool ended;
 };
 
-struct producing {
+struct produce_context {
     struct cli *cli;
     struct sluice_publisher_stream *stream;
     struct core_counts counts;
     /* Input. */
-    struct input input;
+    struct cli_input input;
     bool framed, keyed, eof, waits;
     struct lines lines;
     struct {
         char *data;
         size_t len, pos, cap;
-    } frames; /* what was read of them */
+    } frames; /* buffered input in --frames mode */
     uint64_t number, key_seed;
-    char failed[160]; /* why reading stopped */
-    /* Records whose outcome was not told yet, a ring. */
-    struct slot *slots;
+    char failed[160]; /* error that stopped reading, or "" */
+    /* Ring of the records whose outcome has not been written yet. */
+    struct produce_slot *slots;
     uint64_t n_slots, first, n;
     size_t bytes;
-    /* Output: one text is filled while the other one is written. */
+    /* Output, double-buffered: `text` is filled while `writing` is written. */
     char *text, *writing;
     size_t text_len, writing_len;
     struct env_job job;
     bool writes, broken;
-    int broken_why; /* errno */
+    int write_errno; /* errno of the failed write */
     struct env_task task;
     uint64_t rejected, unknown;
 };
 
 /* ---- outcomes ------------------------------------------------------------------------------ */
 
-static void work(struct env_task *t);
+static void on_task(struct env_task *t);
 
-static void soon(struct producing *p)
+static void schedule_task(struct produce_context *p)
 {
-    env_defer(p->cli->env, &p->task, work);
+    env_defer(p->cli->env, &p->task, on_task);
 }
 
-static void ended(const struct sluice_put_result *r, void *user)
+static void on_put_done(const struct sluice_put_result *r, void *user)
 {
-    struct producing *p = r->producer_user;
-    struct slot *s = user;
+    struct produce_context *p = r->producer_user;
+    struct produce_slot *s = user;
     s->result = *r;
     s->message = r->code != 0 ? xstrdup(r->message) : NULL;
     s->ended = true;
     p->rejected += r->outcome == SLUICE_REJECTED;
     p->unknown += r->outcome == SLUICE_UNKNOWN;
-    soon(p);
+    schedule_task(p);
 }
 
-static void tell(struct producing *p, struct slot *s)
+static void format_outcome(struct produce_context *p, struct produce_slot *s)
 {
     const struct sluice_put_result *r = &s->result;
-    char *out = p->text + p->text_len, sequence[SEQNO_TEXT_MAX], place[16] = "";
+    char *out = p->text + p->text_len, sequence[SEQNO_TEXT_MAX], sub_sequence[16] = "";
     int n;
     if (r->code == 0) {
         sluice_put_sequence(r, sequence);
         if (r->aggregated) {
-            snprintf(place, sizeof place, " %u", r->sub_sequence);
+            snprintf(sub_sequence, sizeof sub_sequence, " %u", r->sub_sequence);
         }
-        n = snprintf(out, OUT_LINE, "done %u %s %u%s\n", r->shard, sequence, r->attempts, place);
+        n = snprintf(out, OUT_LINE, "done %u %s %u%s\n", r->shard, sequence, r->attempts,
+                     sub_sequence);
     } else {
         for (char *c = s->message; *c != '\0'; c++) {
             *c = *c == '\n' ? ' ' : *c;
@@ -99,30 +99,30 @@ static void tell(struct producing *p, struct slot *s)
     p->text_len += (size_t)n;
     p->bytes -= s->size;
     free(s->message);
-    *s = (struct slot){0};
+    *s = (struct produce_slot){0};
 }
 
-/* On a helper thread. */
+/* Writes the output buffer to standard output. Runs on a helper thread. */
 static void write_text(struct env_job *j)
 {
-    struct producing *p = container_of(j, struct producing, job);
+    struct produce_context *p = container_of(j, struct produce_context, job);
     if (!cli_write(STDOUT_FILENO, p->writing, p->writing_len)) {
-        p->broken_why = errno;
+        p->write_errno = errno;
         p->broken = true;
     }
 }
 
-static void written(struct env_job *j)
+static void on_written(struct env_job *j)
 {
-    struct producing *p = container_of(j, struct producing, job);
+    struct produce_context *p = container_of(j, struct produce_context, job);
     p->writes = false;
-    soon(p);
+    schedule_task(p);
 }
 
-static void tell_all(struct producing *p)
+static void flush_outcomes(struct produce_context *p)
 {
     while (p->n > 0 && p->slots[p->first].ended && p->text_len + OUT_LINE <= OUT_BYTES) {
-        tell(p, &p->slots[p->first]);
+        format_outcome(p, &p->slots[p->first]);
         p->first = (p->first + 1) % p->n_slots;
         p->n--;
     }
@@ -133,19 +133,20 @@ static void tell_all(struct producing *p)
         p->writing_len = p->text_len;
         p->text_len = 0;
         p->writes = true;
-        env_job_submit(p->cli->env, ENV_QUEUE_SYNC, &p->job, write_text, written);
+        env_job_submit(p->cli->env, ENV_QUEUE_SYNC, &p->job, write_text, on_written);
     }
 }
 
 /* ---- records ------------------------------------------------------------------------------- */
 
-struct piece {
+struct produce_record {
     const char *key, *data;
     size_t key_len, data_len;
 };
 
-/* 1: a record; 0: more must be read; -1: that is none. */
-static int next_line(struct producing *p, struct piece *r)
+/* Parses the next input line into *r. Returns 1 for a record, 0 if more input is needed, or -1 if
+ * the line is invalid. */
+static int next_line(struct produce_context *p, struct produce_record *r)
 {
     int got = lines_next(&p->lines, &r->data, &r->data_len);
     if (got == 0 && p->eof) {
@@ -172,7 +173,7 @@ static uint32_t big_endian(const char *p)
     return __builtin_bswap32(get_u32(p));
 }
 
-static int next_frame(struct producing *p, struct piece *r)
+static int next_frame(struct produce_context *p, struct produce_record *r)
 {
     const char *at = p->frames.data + p->frames.pos;
     size_t left = p->frames.len - p->frames.pos;
@@ -200,7 +201,7 @@ static int next_frame(struct producing *p, struct piece *r)
     return 1;
 }
 
-static void feed(struct producing *p, const char *data, size_t n)
+static void feed_input(struct produce_context *p, const char *data, size_t n)
 {
     if (!p->framed) {
         lines_feed(&p->lines, data, n);
@@ -219,42 +220,42 @@ static void feed(struct producing *p, const char *data, size_t n)
     p->frames.len = left + n;
 }
 
-static void put(struct producing *p, const struct piece *piece)
+static void put_record(struct produce_context *p, const struct produce_record *record)
 {
-    struct slot *s = &p->slots[(p->first + p->n) % p->n_slots];
-    char spread[KEY_BYTES + 1];
-    struct batch_record r = {.key = (const uint8_t *)piece->key,
-                             .key_len = (uint32_t)piece->key_len,
-                             .data = (const uint8_t *)piece->data,
-                             .data_len = (uint32_t)piece->data_len};
-    if (r.key_len == 0) { /* a key of its own for each record spreads them evenly */
-        snprintf(spread, sizeof spread, "%016llx",
+    struct produce_slot *s = &p->slots[(p->first + p->n) % p->n_slots];
+    char generated_key[KEY_BYTES + 1];
+    struct batch_record r = {.key = (const uint8_t *)record->key,
+                             .key_len = (uint32_t)record->key_len,
+                             .data = (const uint8_t *)record->data,
+                             .data_len = (uint32_t)record->data_len};
+    if (r.key_len == 0) { /* a unique key per record spreads the records evenly over the shards */
+        snprintf(generated_key, sizeof generated_key, "%016llx",
                  (unsigned long long)(p->key_seed + p->number * 0x9e3779b97f4a7c15ull));
-        r.key = (const uint8_t *)spread;
+        r.key = (const uint8_t *)generated_key;
         r.key_len = KEY_BYTES;
     }
     p->number++;
     p->n++;
-    s->size = piece->key_len + piece->data_len;
+    s->size = record->key_len + record->data_len;
     p->bytes += s->size;
-    core_put(p->stream, &r, NULL, ended, s, env_now_ns(p->cli->env));
+    core_put(p->stream, &r, NULL, on_put_done, s, env_now_ns(p->cli->env));
 }
 
 /* ---- the loop ------------------------------------------------------------------------------ */
 
-static void input_ready(struct input *i)
+static void input_ready(struct cli_input *i)
 {
-    soon(container_of(i, struct producing, input));
+    schedule_task(container_of(i, struct produce_context, input));
 }
 
-static void read_more(struct producing *p)
+static void read_more(struct produce_context *p)
 {
-    struct piece r = {0};
+    struct produce_record r = {0};
     while (!p->broken && p->failed[0] == '\0' && p->n < p->n_slots && p->bytes < BYTES_MAX) {
         int got = p->framed ? next_frame(p, &r) : next_line(p, &r);
         if (got > 0) {
-            put(p, &r);
-            r = (struct piece){0};
+            put_record(p, &r);
+            r = (struct produce_record){0};
             continue;
         }
         if (got < 0 || p->eof) {
@@ -264,12 +265,12 @@ static void read_more(struct producing *p)
         size_t n;
         switch (input_next(&p->input, &data, &n)) {
         case INPUT_BLOCK:
-            feed(p, data, n);
+            feed_input(p, data, n);
             break;
         case INPUT_WAIT:
             return;
         case INPUT_FAILED:
-            snprintf(p->failed, sizeof p->failed, "%.159s", p->input.why);
+            snprintf(p->failed, sizeof p->failed, "%.159s", p->input.err);
             return;
         case INPUT_END:
             p->eof = true;
@@ -278,24 +279,24 @@ static void read_more(struct producing *p)
     }
 }
 
-static void work(struct env_task *t)
+static void on_task(struct env_task *t)
 {
-    struct producing *p = container_of(t, struct producing, task);
-    tell_all(p);
+    struct produce_context *p = container_of(t, struct produce_context, task);
+    flush_outcomes(p);
     read_more(p);
-    bool over = p->failed[0] != '\0' || (p->eof && p->n == 0);
-    if (p->broken || (over && p->n == 0 && p->text_len == 0 && !p->writes)) {
+    bool finished = p->failed[0] != '\0' || (p->eof && p->n == 0);
+    if (p->broken || (finished && p->n == 0 && p->text_len == 0 && !p->writes)) {
         env_stop(p->cli->env);
     }
 }
 
-static void run(struct producing *p, uint64_t timeout_s, uint64_t aggregate)
+static void run_loop(struct produce_context *p, uint64_t timeout_s, uint64_t aggregate)
 {
     struct cli *c = p->cli;
-    const struct core_options o = {
+    const struct publisher_core_options o = {
         .lifetime_ms = timeout_s * 1000, .aggregate_bytes = (uint32_t)aggregate, .user = p};
     p->input =
-        (struct input){.env = c->env, .fd = STDIN_FILENO, .as_it_is = true, .ready = input_ready};
+        (struct cli_input){.env = c->env, .fd = STDIN_FILENO, .raw = true, .ready = input_ready};
     p->slots = xcalloc(p->n_slots, sizeof *p->slots);
     p->text = xmalloc(OUT_BYTES);
     p->writing = xmalloc(OUT_BYTES);
@@ -303,13 +304,13 @@ static void run(struct producing *p, uint64_t timeout_s, uint64_t aggregate)
     p->stream = core_stream_new(core_open(c->client, &o, &p->counts), c->words[0]);
     input_open(&p->input);
     lines_init(&p->lines, BATCH_RECORD_BYTES_MAX);
-    soon(p);
+    schedule_task(p);
     env_uv_run(c->env);
 }
 
-static int produce(struct cli *c)
+static int run_produce(struct cli *c)
 {
-    struct producing *p = xcalloc(1, sizeof *p);
+    struct produce_context *p = xcalloc(1, sizeof *p);
     uint64_t timeout_s, aggregate;
     p->cli = c;
     p->framed = cli_flag(c, "frames");
@@ -325,19 +326,19 @@ static int produce(struct cli *c)
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
-    run(p, timeout_s, aggregate);
+    run_loop(p, timeout_s, aggregate);
     int status = p->unknown > 0 ? CLI_UNKNOWN : p->rejected > 0 ? CLI_FAILED : CLI_DONE;
     if (p->broken) {
-        status = p->broken_why == EPIPE
+        status = p->write_errno == EPIPE
                      ? CLI_FAILED
                      : cli_error("produce: the outcomes cannot be written: %s; records whose "
                                  "outcome is missing may be stored",
-                                 strerror(p->broken_why));
+                                 strerror(p->write_errno));
     } else if (p->failed[0] != '\0') {
         status = cli_error("produce: %s; nothing behind it was read", p->failed);
     }
     fflush(stdout);
-    _exit(status); /* a helper may wait for input that never comes */
+    _exit(status); /* a helper thread may be blocked on input that never arrives */
 }
 
 const struct cli_command cli_produce_command = {
@@ -365,4 +366,4 @@ const struct cli_command cli_produce_command = {
      {"aggregate", "BYTES",
       "pack records into aggregates of up to so many bytes (default 0: no). The place in the "
       "aggregate is the last word of 'done'"}},
-    produce};
+    run_produce};

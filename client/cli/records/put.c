@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "client/cli/records/rest.h"
+#include "client/cli/records/unacked.h"
 #include "client/common/lines.h"
 #include "proto/util/err.h"
 
@@ -27,14 +27,14 @@ struct putting {
     regex_t regex;
     bool by_regex;
     uint64_t key_seed, key_count;
-    struct input input;
+    struct cli_input input;
     bool eof, told_encoding;
     struct lines lines;
     const char *line; /* cut and not yet taken by the producer */
     size_t line_len;
     bool has_line;
     bool crlf, told_crlf; /* --crlf; a carriage return at a line's end was told of */
-    struct rest *rest; /* with --rest: the lines for rest_fd; reading waits while they are too many */
+    struct unacked_lines *rest; /* with --rest: the lines for rest_fd; reading waits while they are too many */
     int rest_fd;
     /* Outcome. */
     uint64_t n_lines, acked, acked_bytes, first_failed, start_ns, unknown, throttled;
@@ -133,7 +133,7 @@ static void put_done(const struct sluice_put_result *r, void *user)
     struct putting *p = r->producer_user;
     if (r->code == 0) {
         if (p->rest != NULL) {
-            rest_acknowledged(p->rest, (uint64_t)(uintptr_t)user >> LENGTH_BITS);
+            unacked_acknowledge(p->rest, (uint64_t)(uintptr_t)user >> LENGTH_BITS);
         }
         p->acked++;
         p->acked_bytes += (uintptr_t)user & ((1 << LENGTH_BITS) - 1);
@@ -191,7 +191,7 @@ static size_t spread_key(struct putting *p, char out[16])
 /* The line without the carriage return that Windows puts before its end. That one is never part of a key. */
 static size_t text_len(struct putting *p)
 {
-    bool cr = !p->input.as_it_is && p->line_len > 0 && p->line[p->line_len - 1] == '\r';
+    bool cr = !p->input.raw && p->line_len > 0 && p->line[p->line_len - 1] == '\r';
     if (cr && !p->crlf && !p->told_crlf) {
         p->told_crlf = true;
         note(p, "line %llu ends in a carriage return, as Windows saves lines: it is part of the record (--crlf leaves it out)", (unsigned long long)p->n_lines + 1);
@@ -206,7 +206,7 @@ static bool put_line(struct putting *p)
     if (p->held) {
         return false;
     }
-    if (p->rest != NULL && rest_bytes(p->rest) > REST_BYTES_MAX) {
+    if (p->rest != NULL && unacked_bytes(p->rest) > REST_BYTES_MAX) {
         return false;
     }
     size_t text = text_len(p);
@@ -232,7 +232,7 @@ static bool put_line(struct putting *p)
     }
     p->n_lines++;
     if (p->rest != NULL) {
-        rest_add(p->rest, p->line, p->line_len);
+        unacked_add(p->rest, p->line, p->line_len);
     }
     if (code != 0) {
         const char *message;
@@ -265,11 +265,11 @@ static bool read_line(struct putting *p)
         p->has_line = got == 1;
         const char *data = NULL;
         size_t n = 0;
-        enum input_got input = p->has_line ? INPUT_BLOCK : input_next(&p->input, &data, &n);
+        enum input_status input = p->has_line ? INPUT_BLOCK : input_next(&p->input, &data, &n);
         if (input == INPUT_WAIT) {
             return false;
         } else if (input == INPUT_FAILED) {
-            fail_line(p, p->n_lines + 1, SLUICE_E_INVALID, SLUICE_REJECTED, p->input.why);
+            fail_line(p, p->n_lines + 1, SLUICE_E_INVALID, SLUICE_REJECTED, p->input.err);
             return true;
         } else if (input == INPUT_END) {
             p->eof = true;
@@ -302,7 +302,7 @@ static void cut(struct putting *p)
     finish_when_read(p);
 }
 
-static void input_ready(struct input *i) { cut(container_of(i, struct putting, input)); }
+static void input_ready(struct cli_input *i) { cut(container_of(i, struct putting, input)); }
 
 static void writable(struct sluice_producer *producer, void *user)
 {
@@ -318,7 +318,7 @@ static void writable(struct sluice_producer *producer, void *user)
 
 /* ---- what is missing ------------------------------------------------------------------------------------------------------- */
 
-static void rest_ready(struct input *i) { env_stop(i->env); }
+static void rest_ready(struct cli_input *i) { env_stop(i->env); }
 
 /* What was not cut into lines yet, and what was not read. An interrupt ends reading, unless nobody has to be waited for. */
 static bool write_unread(struct putting *p)
@@ -332,14 +332,14 @@ static bool write_unread(struct putting *p)
     }
     bool waits = fstat(p->input.fd, &file) != 0 || !S_ISREG(file.st_mode);
     p->input.ready = rest_ready;
-    for (enum input_got got = INPUT_BLOCK; good && !(p->interrupted && waits) && (got == INPUT_BLOCK || got == INPUT_WAIT);) {
+    for (enum input_status got = INPUT_BLOCK; good && !(p->interrupted && waits) && (got == INPUT_BLOCK || got == INPUT_WAIT);) {
         got = input_next(&p->input, &text, &n);
         if (got == INPUT_WAIT) {
             env_uv_run(p->cli->env);
         } else if (got == INPUT_BLOCK) {
             good = cli_write(p->rest_fd, text, n);
         } else if (got == INPUT_FAILED) {
-            cli_error("%s", p->input.why);
+            cli_error("%s", p->input.err);
         }
     }
     return good;
@@ -348,7 +348,7 @@ static bool write_unread(struct putting *p)
 /* After a put that is not complete. */
 static void write_rest(struct putting *p, const char *file)
 {
-    int64_t lines = rest_write(p->rest, p->rest_fd);
+    int64_t lines = unacked_write(p->rest, p->rest_fd);
     if (lines < 0 || !write_unread(p)) {
         cli_error("cannot write '%s': %s", file, strerror(errno));
         return;
@@ -374,7 +374,7 @@ static bool open_rest(struct putting *p, const char *file)
         cli_error("cannot empty '%s': %s", file, strerror(errno));
         return false;
     }
-    p->rest = rest_open();
+    p->rest = unacked_open();
     return true;
 }
 
@@ -444,9 +444,9 @@ static int put(struct cli *c)
         }
         p->by_regex = true;
     }
-    p->input = (struct input){.fd = strcmp(file, "-") == 0 ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC), .as_it_is = cli_flag(c, "raw"), .ready = input_ready};
+    p->input = (struct cli_input){.fd = strcmp(file, "-") == 0 ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC), .raw = cli_flag(c, "raw"), .ready = input_ready};
     p->crlf = cli_flag(c, "crlf");
-    if (p->crlf && p->input.as_it_is) {
+    if (p->crlf && p->input.raw) {
         return cli_usage(c, "--crlf and --raw exclude each other");
     }
     if (p->input.fd < 0) {
@@ -494,7 +494,7 @@ static int put(struct cli *c)
     if (rest != NULL && status != CLI_DONE) {
         write_rest(p, rest);
     }
-    if (p->input.runs) {
+    if (p->input.job_running) {
         /* The helper may wait for input that never comes. */
         fflush(stdout);
         _exit(status);
@@ -502,7 +502,7 @@ static int put(struct cli *c)
     if (p->by_regex) {
         regfree(&p->regex);
     }
-    rest_close(p->rest);
+    unacked_close(p->rest);
     lines_deinit(&p->lines);
     input_close(&p->input);
     if (p->input.fd != STDIN_FILENO) {

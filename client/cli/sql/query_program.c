@@ -10,10 +10,11 @@
 
 extern char **environ;
 
-enum { ANSWER_MAX = 16 << 20 };
+enum { REPLY_MAX = 16 << 20 };
 
-/* The one beside this program goes before others. False: there is none. */
-static bool beside(char path[4096 + 16])
+/* Looks for sluice-query in this program's directory, which takes precedence over PATH. Returns
+ * false if it is not there. */
+static bool find_sibling_program(char path[4096 + 16])
 {
     ssize_t n = readlink("/proc/self/exe", path, 4096);
     path[n > 0 ? n : 0] = '\0';
@@ -24,23 +25,23 @@ static bool beside(char path[4096 + 16])
     return slash != NULL && access(path, X_OK) == 0;
 }
 
-static int cannot_run(int code)
+static int report_exec_error(int code)
 {
     return code == ENOENT ? cli_error("sluice-query is missing: install the package of that name")
                           : cli_error("cannot run sluice-query: %s", strerror(code));
 }
 
-int query_program_become(const char *const *arguments)
+int query_program_exec(const char *const *arguments)
 {
     char path[4096 + 16];
-    if (beside(path)) {
+    if (find_sibling_program(path)) {
         execv(path, (char *const *)(uintptr_t)arguments);
     }
     execvp("sluice-query", (char *const *)(uintptr_t)arguments);
-    return cannot_run(errno);
+    return report_exec_error(errno);
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static bool write_all(int fd, const uint8_t *data, size_t n)
 {
@@ -55,8 +56,9 @@ static bool write_all(int fd, const uint8_t *data, size_t n)
     return lseek(fd, 0, SEEK_SET) == 0;
 }
 
-/* 0 and its exit status, or an errno. Its standard input and output are files in memory, so neither waits for the other. */
-static int run(const char *const *arguments, int in, int out, int *status)
+/* Runs sluice-query and stores its waitpid() status. Its standard input and output are memory
+ * files, so neither side blocks. Returns 0 or an errno value. */
+static int spawn_and_wait(const char *const *arguments, int in, int out, int *status)
 {
     char path[4096 + 16];
     char *const *words = (char *const *)(uintptr_t)arguments;
@@ -65,8 +67,9 @@ static int run(const char *const *arguments, int in, int out, int *status)
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, in, STDIN_FILENO);
     posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
-    int code = beside(path) ? posix_spawn(&pid, path, &files, NULL, words, environ)
-                            : posix_spawnp(&pid, "sluice-query", &files, NULL, words, environ);
+    int code = find_sibling_program(path)
+                   ? posix_spawn(&pid, path, &files, NULL, words, environ)
+                   : posix_spawnp(&pid, "sluice-query", &files, NULL, words, environ);
     posix_spawn_file_actions_destroy(&files);
     while (code == 0 && waitpid(pid, status, 0) < 0) {
         code = errno == EINTR ? 0 : errno;
@@ -74,11 +77,11 @@ static int run(const char *const *arguments, int in, int out, int *status)
     return code;
 }
 
-/* NULL: what it wrote is no such message. */
-static ProtobufCMessage *read_answer(int fd, const ProtobufCMessageDescriptor *kind)
+/* Decodes the contents of fd as a message of type `kind`. Returns NULL if it is not one. */
+static ProtobufCMessage *read_reply(int fd, const ProtobufCMessageDescriptor *kind)
 {
     off_t size = lseek(fd, 0, SEEK_END);
-    if (size < 0 || size > ANSWER_MAX || lseek(fd, 0, SEEK_SET) != 0) {
+    if (size < 0 || size > REPLY_MAX || lseek(fd, 0, SEEK_SET) != 0) {
         return NULL;
     }
     uint8_t *data = xmalloc((size_t)size + 1);
@@ -91,23 +94,23 @@ static ProtobufCMessage *read_answer(int fd, const ProtobufCMessageDescriptor *k
     return m;
 }
 
-int query_program_ask(const char *const *arguments, const ProtobufCMessage *question,
-                      const ProtobufCMessageDescriptor *answers, void *answer)
+int query_program_call(const char *const *arguments, const ProtobufCMessage *request,
+                       const ProtobufCMessageDescriptor *reply_type, void *reply)
 {
-    size_t n = protobuf_c_message_get_packed_size(question);
+    size_t n = protobuf_c_message_get_packed_size(request);
     uint8_t *data = xmalloc(n + 1);
-    protobuf_c_message_pack(question, data);
+    protobuf_c_message_pack(request, data);
     int in = memfd_create("question", MFD_CLOEXEC), out = memfd_create("answer", MFD_CLOEXEC);
-    int ended = 0, status = CLI_FAILED;
+    int wait_status = 0, status = CLI_FAILED;
     bool ready = in >= 0 && out >= 0 && write_all(in, data, n);
-    int code = ready ? run(arguments, in, out, &ended) : errno;
+    int code = ready ? spawn_and_wait(arguments, in, out, &wait_status) : errno;
     ProtobufCMessage *m = NULL;
     if (code != 0) {
-        status = cannot_run(code);
-    } else if (WIFSIGNALED(ended)) {
-        status = cli_error("sluice-query was ended by signal %d", WTERMSIG(ended));
-    } else if (WEXITSTATUS(ended) == 0) {
-        m = read_answer(out, answers);
+        status = report_exec_error(code);
+    } else if (WIFSIGNALED(wait_status)) {
+        status = cli_error("sluice-query was ended by signal %d", WTERMSIG(wait_status));
+    } else if (WEXITSTATUS(wait_status) == 0) {
+        m = read_reply(out, reply_type);
         status = m != NULL ? CLI_DONE
                            : cli_error("sluice-query gave no answer: is it of another version?");
     }
@@ -118,6 +121,6 @@ int query_program_ask(const char *const *arguments, const ProtobufCMessage *ques
         close(out);
     }
     free(data);
-    *(ProtobufCMessage **)answer = m;
+    *(ProtobufCMessage **)reply = m;
     return status;
 }

@@ -1,13 +1,16 @@
-/* query_program.h: sluice-query, the program that has DuckDB. Nothing here is linked with it, so it is asked as a process. */
+/* query_program.h: runs sluice-query, the program that contains DuckDB, as a separate process, so
+ * that the CLI need not link it. */
 #ifndef SLUICE_CLI_QUERY_PROGRAM_H
 #define SLUICE_CLI_QUERY_PROGRAM_H
 
 #include "client/cli/cli.h"
 
-/* arguments: "sluice-query", its command and more, ended by NULL. Returns only if it cannot run, as was said. */
-int query_program_become(const char *const *arguments);
-/* Gives it a message, and takes another one (cli_free). The exit status; what is wrong was said. */
-int query_program_ask(const char *const *arguments, const ProtobufCMessage *question,
-                      const ProtobufCMessageDescriptor *answers, void *answer);
+/* Replaces this process with sluice-query. `arguments` is its NULL-terminated argv. Returns only on
+ * failure, with the exit status, after printing an error. */
+int query_program_exec(const char *const *arguments);
+/* Runs sluice-query with a protobuf request on its standard input, and decodes its output into
+ * *reply (release with cli_free). Returns the exit status; errors have been printed. */
+int query_program_call(const char *const *arguments, const ProtobufCMessage *request,
+                       const ProtobufCMessageDescriptor *reply_type, void *reply);
 
 #endif

@@ -1,10 +1,10 @@
-/* sluice sql: hands over to sluice-query, which has the engine (client/query). */
+/* sluice sql: executes sluice-query, which contains the SQL engine (client/query). */
 #include "client/cli/sql/query_program.h"
 #include "client/cli/sql/sql.h"
 
 enum { ARGUMENTS = 2 * CLI_OPTIONS_MAX + CLI_WORDS_MAX + 8 };
 
-static int sql(struct cli *c)
+static int run_sql(struct cli *c)
 {
     static const char *const passed[] = {"format", "to", "file", "follow", "memory"};
     const char *arguments[ARGUMENTS] = {"sluice-query", "sql"};
@@ -21,7 +21,7 @@ static int sql(struct cli *c)
         if (value != NULL) {
             snprintf(names[i], sizeof names[i], "--%s", passed[i]);
             arguments[n++] = names[i];
-            if (value[0] != '\0') { /* else a flag */
+            if (value[0] != '\0') { /* an empty value means the option is a flag */
                 arguments[n++] = value;
             }
         }
@@ -37,7 +37,7 @@ static int sql(struct cli *c)
     for (unsigned i = 0; i < c->n_words; i++) {
         arguments[n++] = c->words[i];
     }
-    return query_program_become(arguments);
+    return query_program_exec(arguments);
 }
 
 const struct cli_command cli_sql_command = {
@@ -57,4 +57,4 @@ const struct cli_command cli_sql_command = {
      {"remote", NULL, "let a worker of the cluster run the statement, with your rights"},
      {"rows", "N", "remote: cut the result off behind so many rows (default 10000)"},
      {"timeout", "SECONDS", "remote: how long it may take, up to 300 (default 30)"}},
-    sql};
+    run_sql};

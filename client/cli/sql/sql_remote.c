@@ -1,4 +1,5 @@
-/* sluice sql --remote: a worker of the cluster runs the statement, so that no engine is needed here. */
+/* sluice sql --remote: a worker of the cluster runs the statement, so that no engine is needed
+ * here. */
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
@@ -14,18 +15,19 @@ enum {
     MEMORY_MIB = 256,
     MEMORY_MIB_MIN = 64,
     MEMORY_MIB_MAX = 1024,
-    MARGIN_MS = 20000, /* until a worker has it, and for the answer's way */
-    BUSY_MS = 30000,   /* so long a worker that is free is waited for */
-    AGAIN_MS = 500
+    /* added to the timeout, for dispatch to a worker and transfer of the reply */
+    MARGIN_MS = 20000,
+    BUSY_MS = 30000, /* longest wait for a free worker */
+    RETRY_MS = 500
 };
 
-struct asking {
+struct remote_statement {
     struct cli *cli;
     int code, status;
     bool done;
 };
 
-static bool format_of(const struct cli *c, Sluice__Statement__Format *out)
+static bool parse_format(const struct cli *c, Sluice__Statement__Format *out)
 {
     static const char *const names[] = {[SLUICE__STATEMENT__FORMAT__JSON] = "json",
                                         [SLUICE__STATEMENT__FORMAT__CSV] = "csv",
@@ -43,8 +45,8 @@ static bool format_of(const struct cli *c, Sluice__Statement__Format *out)
     return false;
 }
 
-/* What the result alone does not tell. */
-static void tell_cut(const Sluice__StatementReply *m)
+/* Warns on stderr if the result was truncated or if values did not fit their columns. */
+static void print_result_warnings(const Sluice__StatementReply *m)
 {
     if (m->cut == SLUICE__STATEMENT_REPLY__CUT__ROWS) {
         fprintf(stderr, "sluice: there are more than these %llu rows: --rows takes more\n",
@@ -57,20 +59,21 @@ static void tell_cut(const Sluice__StatementReply *m)
     }
 }
 
-static void answered(const struct sluice_result *r, void *user)
+static void on_reply(const struct sluice_result *r, void *user)
 {
-    struct asking *a = user;
+    struct remote_statement *a = user;
     const Sluice__StatementReply *m = (const Sluice__StatementReply *)r->reply;
     a->code = r->code;
     if (r->code == 0 && m->crc != crc32c(0, r->payload, r->payload_len)) {
         a->status = cli_error("the answer was damaged on its way. Run the statement again");
     } else if (r->code == 0) {
         bool written = cli_write(STDOUT_FILENO, r->payload, r->payload_len);
-        tell_cut(m);
+        print_result_warnings(m);
         a->status =
             written ? CLI_DONE : cli_error("the result is not complete: %s", strerror(errno));
     } else if ((r->code == SLUICE_E_INVALID || r->code == SLUICE_E_REFUSED) &&
-               r->message[0] != '\0') { /* the statement's own mistake */
+               r->message[0] != '\0') {
+        /* an error in the statement itself */
         a->status = cli_error("sql: %s", r->message);
     } else if (r->code != SLUICE_E_BUSY) {
         a->status = cli_failed(a->cli, "sql", r->code, r->outcome, r->message, r->hint);
@@ -79,23 +82,23 @@ static void answered(const struct sluice_result *r, void *user)
     env_stop(a->cli->env);
 }
 
-static int ask_once(struct asking *a, const Sluice__Statement *m)
+static int send_statement(struct remote_statement *a, const Sluice__Statement *m)
 {
     const struct sluice_call_options o = {
         .timeout_ms = m->time_ms + MARGIN_MS, .once = true, .patient = true, .no_busy_wait = true};
     a->done = false;
-    int code = sluice_call(a->cli->client, FRAME_STATEMENT, &m->base, &o, answered, a);
+    int code = sluice_call(a->cli->client, FRAME_STATEMENT, &m->base, &o, on_reply, a);
     while (code == 0 && !a->done) {
         env_uv_run(a->cli->env);
     }
     return code;
 }
 
-static int ask(struct cli *c, const Sluice__Statement *m)
+static int run_statement(struct cli *c, const Sluice__Statement *m)
 {
-    struct asking a = {.cli = c};
-    int code = ask_once(&a, m);
-    for (unsigned waited = 0; code == 0 && a.code == SLUICE_E_BUSY; waited += AGAIN_MS) {
+    struct remote_statement a = {.cli = c};
+    int code = send_statement(&a, m);
+    for (unsigned waited = 0; code == 0 && a.code == SLUICE_E_BUSY; waited += RETRY_MS) {
         if (waited == 0) {
             fprintf(
                 stderr,
@@ -105,8 +108,8 @@ static int ask(struct cli *c, const Sluice__Statement *m)
         if (waited >= BUSY_MS) {
             return cli_error("sql: all workers have been busy for %d s", BUSY_MS / 1000);
         }
-        cli_sleep(c, AGAIN_MS);
-        code = ask_once(&a, m);
+        cli_sleep(c, RETRY_MS);
+        code = send_statement(&a, m);
     }
     return code == 0 ? a.status : cli_error("%s", sluice_error_text(code));
 }
@@ -125,7 +128,8 @@ int sql_remote(struct cli *c)
     if (c->n_words != 1) {
         return cli_usage(c, "--remote takes one statement, as an argument");
     }
-    if (!format_of(c, &m.format) || !cli_number(c, "timeout", SECONDS, 1, SECONDS_MAX, &seconds) ||
+    if (!parse_format(c, &m.format) ||
+        !cli_number(c, "timeout", SECONDS, 1, SECONDS_MAX, &seconds) ||
         !cli_number(c, "rows", ROWS, 1, ROWS_MAX, &rows) ||
         !cli_number(c, "memory", MEMORY_MIB, MEMORY_MIB_MIN, MEMORY_MIB_MAX, &memory)) {
         return CLI_USAGE;
@@ -134,5 +138,5 @@ int sql_remote(struct cli *c)
     m.time_ms = (uint32_t)seconds * 1000;
     m.rows = (uint32_t)rows;
     m.memory_mib = (uint32_t)memory;
-    return cli_open(c) ? ask(c, &m) : CLI_FAILED;
+    return cli_open(c) ? run_statement(c, &m) : CLI_FAILED;
 }

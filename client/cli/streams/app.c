@@ -1,4 +1,5 @@
-/* sluice app list|describe|leases|lag: applications, whose workers share the shards of streams. */
+/* sluice app list|describe|leases|lag: shows applications (consumer groups), whose consumer
+ * instances share the shards of streams. */
 #include "client/cli/streams/app.h"
 #include "client/cli/jobs/job.h"
 
@@ -7,10 +8,10 @@
 
 #include "proto/job.h"
 
-enum { NAME_ROOM = 129, LIST_PAGE = 1000 };
-/* ---- asking ---- */
+enum { NAME_CAPACITY = 129, LIST_PAGE = 1000 };
+/* ---- fetching ---- */
 
-void app_free(struct app *d)
+void app_free(struct app_description *d)
 {
     for (size_t i = 0; i < d->n; i++) {
         cli_free(d->replies[i]);
@@ -19,7 +20,7 @@ void app_free(struct app *d)
     free(d->leases);
 }
 
-static void take(struct app *d, Sluice__ApplicationReply *reply)
+static void add_reply(struct app_description *d, Sluice__ApplicationReply *reply)
 {
     const Sluice__ApplicationInfo *info = reply->application;
     d->replies = xrealloc(d->replies, (d->n + 1) * sizeof *d->replies);
@@ -31,12 +32,12 @@ static void take(struct app *d, Sluice__ApplicationReply *reply)
     }
 }
 
-int app_ask(struct cli *c, const char *name, bool quiet, struct app *d)
+int app_fetch(struct cli *c, const char *name, bool quiet, struct app_description *d)
 {
     char group[APP_GROUP_NAME];
     Sluice__Application m = SLUICE__APPLICATION__INIT;
     const struct sluice_call_options o = {.stream = group};
-    *d = (struct app){0};
+    *d = (struct app_description){0};
     app_group(name, group);
     for (bool more = true; more;) {
         Sluice__ApplicationReply *reply;
@@ -53,28 +54,28 @@ int app_ask(struct cli *c, const char *name, bool quiet, struct app *d)
             cli_free(reply);
             return cli_error("the node's answer names no application");
         }
-        take(d, reply);
+        add_reply(d, reply);
         more = reply->application->more && reply->application->n_leases > 0;
         m.after = more ? d->leases[d->n_leases - 1]->id : NULL;
     }
     return CLI_DONE;
 }
 
-/* ---- telling ---- */
+/* ---- formatting ---- */
 
 static bool is_done(const Sluice__Lease *l)
 {
     return l->checkpoint != NULL && l->checkpoint->ended;
 }
 
-struct app_lag app_lag(const struct app *d)
+struct app_lag app_lag(const struct app_description *d)
 {
     struct app_lag sum = {.known = true};
     for (size_t i = 0; i < d->n_leases; i++) {
         sum.records += d->leases[i]->records_behind;
         sum.millis = max_u64(sum.millis, d->leases[i]->millis_behind);
         sum.known = sum.known && d->leases[i]->lag_known;
-        sum.still += d->leases[i]->still_ms != 0;
+        sum.stalled += d->leases[i]->still_ms != 0;
     }
     return sum;
 }
@@ -116,7 +117,7 @@ static void lag_cells(struct cli_table *t, struct app_lag l)
     }
 }
 
-static json_t *names(char *const *list, size_t n)
+static json_t *strings_to_json(char *const *list, size_t n)
 {
     json_t *all = json_array();
     for (size_t i = 0; i < n; i++) {
@@ -125,8 +126,8 @@ static json_t *names(char *const *list, size_t n)
     return all;
 }
 
-/* "a, b" */
-static void join(char *const *list, size_t n, char *out, size_t size)
+/* Joins the strings into `out` as "a, b", truncating to `size`. */
+static void join_strings(char *const *list, size_t n, char *out, size_t size)
 {
     size_t at = 0;
     out[0] = '\0';
@@ -146,14 +147,15 @@ static void start_text(const Sluice__Position *start, char out[64])
     }
 }
 
-static void heads(struct cli_table *t, const char *const *texts)
+static void add_title_cells(struct cli_table *t, const char *const *texts)
 {
     for (; *texts != NULL; texts++) {
         cli_table_cell(t, "%s", *texts);
     }
 }
 
-/* Prints what was gathered, unless that failed. Takes both. */
+/* Prints the collected list if `status` is CLI_DONE. Frees `all` and the table either way. Returns
+ * the exit status. */
 static int print_or_drop(struct cli *c, int status, json_t *all, struct cli_table *t)
 {
     if (status == CLI_DONE) {
@@ -168,16 +170,16 @@ static int print_or_drop(struct cli *c, int status, json_t *all, struct cli_tabl
 
 static int list_one(struct cli *c, const char *name, json_t *all, struct cli_table *t)
 {
-    struct app d;
+    struct app_description d;
     char streams[160];
-    int status = app_ask(c, name, false, &d);
+    int status = app_fetch(c, name, false, &d);
     if (status == CLI_DONE) {
         struct app_lag lag = app_lag(&d);
-        join(d.info->streams, d.info->n_streams, streams, sizeof streams);
-        json_array_append_new(all,
-                              json_pack("{s:s, s:o, s:I, s:o}", "name", name, "streams",
-                                        names(d.info->streams, d.info->n_streams), "workers",
-                                        (json_int_t)d.info->n_workers, "behind", lag_json(lag)));
+        join_strings(d.info->streams, d.info->n_streams, streams, sizeof streams);
+        json_array_append_new(all, json_pack("{s:s, s:o, s:I, s:o}", "name", name, "streams",
+                                             strings_to_json(d.info->streams, d.info->n_streams),
+                                             "workers", (json_int_t)d.info->n_workers, "behind",
+                                             lag_json(lag)));
         cli_table_cell(t, "%s", name);
         cli_table_cell(t, "%s", streams);
         cli_table_cell(t, "%zu", d.info->n_workers);
@@ -193,9 +195,9 @@ static int list(struct cli *c)
                                          "RECORDS BEHIND", "TIME BEHIND", NULL};
     json_t *all = json_array();
     struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
-    char after[NAME_ROOM] = "";
+    char after[NAME_CAPACITY] = "";
     int status = CLI_DONE;
-    heads(&t, titles);
+    add_title_cells(&t, titles);
     for (bool more = true; more && status == CLI_DONE;) {
         Sluice__StreamList m = SLUICE__STREAM_LIST__INIT;
         Sluice__StreamListReply *reply;
@@ -208,7 +210,8 @@ static int list(struct cli *c)
         }
         for (size_t i = 0; i < reply->n_streams && status == CLI_DONE; i++) {
             const char *group = reply->streams[i]->name;
-            if (group[0] == APP_MARK) { /* an older node lists streams */
+            if (group[0] == APP_GROUP_PREFIX) {
+                /* an older node ignores the filter and lists streams */
                 status = list_one(c, group + 1, all, &t);
             }
             snprintf(after, sizeof after, "%s", group);
@@ -231,7 +234,7 @@ const struct cli_command cli_app_list = {
 
 /* ---- describe ---- */
 
-static json_t *info_json(const struct app *d)
+static json_t *info_json(const struct app_description *d)
 {
     const Sluice__ApplicationInfo *x = d->info;
     char start[64];
@@ -249,20 +252,20 @@ static json_t *info_json(const struct app *d)
     }
     start_text(x->start, start);
     return json_pack("{s:s, s:o, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:o}", "name",
-                     x->name, "streams", names(x->streams, x->n_streams), "start", start, "run",
-                     (json_int_t)x->run, "lease_ms", (json_int_t)x->lease_ms, "shards",
+                     x->name, "streams", strings_to_json(x->streams, x->n_streams), "start", start,
+                     "run", (json_int_t)x->run, "lease_ms", (json_int_t)x->lease_ms, "shards",
                      (json_int_t)d->n_leases, "held", (json_int_t)held, "done", (json_int_t)done,
-                     "still", (json_int_t)app_lag(d).still, "behind", lag_json(app_lag(d)),
-                     "workers", workers, "notes", names(x->notes, x->n_notes));
+                     "still", (json_int_t)app_lag(d).stalled, "behind", lag_json(app_lag(d)),
+                     "workers", workers, "notes", strings_to_json(x->notes, x->n_notes));
 }
 
-static void print_info(const struct app *d)
+static void print_info(const struct app_description *d)
 {
     const Sluice__ApplicationInfo *x = d->info;
     json_t *j = info_json(d);
     struct app_lag lag = app_lag(d);
     char text[1024], behind[32];
-    join(x->streams, x->n_streams, text, sizeof text);
+    join_strings(x->streams, x->n_streams, text, sizeof text);
     printf("name     %s\nstreams  %s\nstart    %s\n", x->name, text,
            json_string_value(json_object_get(j, "start")));
     printf("run      %llu\n", (unsigned long long)x->run);
@@ -294,8 +297,8 @@ static void print_info(const struct app *d)
 
 static int describe(struct cli *c)
 {
-    struct app d;
-    int status = app_ask(c, c->words[0], false, &d);
+    struct app_description d;
+    int status = app_fetch(c, c->words[0], false, &d);
     if (status == CLI_DONE && c->json) {
         cli_print_json(info_json(&d));
     } else if (status == CLI_DONE) {
@@ -317,7 +320,7 @@ const struct cli_command cli_app_describe = {
 
 /* ---- leases and lag ---- */
 
-/* What becomes of a shard, in words. */
+/* Writes a short description of the lease's state to `out`. */
 static void state_text(const Sluice__Lease *l, char out[160])
 {
     char text[32];
@@ -333,7 +336,7 @@ static void state_text(const Sluice__Lease *l, char out[160])
                                      : "free");
 }
 
-static struct app_lag lag_one(const Sluice__Lease *l)
+static struct app_lag lease_lag(const Sluice__Lease *l)
 {
     return (struct app_lag){
         .records = l->records_behind, .millis = l->millis_behind, .known = l->lag_known};
@@ -346,18 +349,18 @@ static json_t *lease_json(const Sluice__Lease *l)
         (json_int_t)l->id->shard, "worker", l->worker, "counter", (json_int_t)l->counter,
         "checkpoint",
         known_number(l->checkpoint != NULL, l->checkpoint != NULL ? l->checkpoint->offset : 0),
-        "done", is_done(l), "behind", lag_json(lag_one(l)), "waiting", l->waiting, "still_ms",
+        "done", is_done(l), "behind", lag_json(lease_lag(l)), "waiting", l->waiting, "still_ms",
         (json_int_t)l->still_ms);
 }
 
 static int leases(struct cli *c)
 {
     static const char *const titles[] = {"STREAM", "SHARD", "WORKER", "CHECKPOINT", "STATE", NULL};
-    struct app d;
+    struct app_description d;
     struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
     json_t *all = json_array();
-    int status = app_ask(c, c->words[0], false, &d);
-    heads(&t, titles);
+    int status = app_fetch(c, c->words[0], false, &d);
+    add_title_cells(&t, titles);
     for (size_t i = 0; i < d.n_leases; i++) {
         const Sluice__Lease *l = d.leases[i];
         char state[160];
@@ -387,7 +390,7 @@ const struct cli_command cli_app_leases = {"app",
                                            {{.name = NULL}},
                                            leases};
 
-static int most_behind(const void *a, const void *b)
+static int by_lag_descending(const void *a, const void *b)
 {
     const Sluice__Lease *x = *(const Sluice__Lease *const *)a;
     const Sluice__Lease *y = *(const Sluice__Lease *const *)b;
@@ -400,13 +403,13 @@ static int lag(struct cli *c)
 {
     static const char *const titles[] = {"STREAM", "SHARD", "WORKER", "RECORDS",
                                          "TIME",   "STATE", NULL};
-    struct app d;
+    struct app_description d;
     struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
     json_t *all = json_array();
-    int status = app_ask(c, c->words[0], false, &d);
-    heads(&t, titles);
+    int status = app_fetch(c, c->words[0], false, &d);
+    add_title_cells(&t, titles);
     if (d.n_leases > 0) {
-        qsort(d.leases, d.n_leases, sizeof *d.leases, most_behind);
+        qsort(d.leases, d.n_leases, sizeof *d.leases, by_lag_descending);
     }
     for (size_t i = 0; i < d.n_leases; i++) {
         const Sluice__Lease *l = d.leases[i];
@@ -416,7 +419,7 @@ static int lag(struct cli *c)
             cli_table_cell(&t, "%s", l->id->stream);
             cli_table_cell(&t, "%u", l->id->shard);
             cli_table_cell(&t, "%s", l->worker[0] != '\0' ? l->worker : "none");
-            lag_cells(&t, lag_one(l));
+            lag_cells(&t, lease_lag(l));
             state_text(l, state);
             cli_table_cell(&t, "%s", state);
         }

@@ -1,39 +1,43 @@
-/* app.h: an application as the cluster describes it, for `sluice app` and `sluice top`. */
+/* app.h: fetches an application's description from the cluster, for `sluice app` and `sluice
+ * top`. */
 #ifndef SLUICE_CLI_APP_H
 #define SLUICE_CLI_APP_H
 
 #include "client/cli/cli.h"
 
 enum { APP_GROUP_NAME = 200 };
-#define APP_MARK '@' /* before the name of an application's group */
+#define APP_GROUP_PREFIX '@' /* prefix that turns an application's name into its group's name */
 
 static inline void app_group(const char *name, char out[APP_GROUP_NAME])
 {
-    snprintf(out, APP_GROUP_NAME, "%c%s", APP_MARK, name);
+    snprintf(out, APP_GROUP_NAME, "%c%s", APP_GROUP_PREFIX, name);
 }
 
-/* Described in as many answers as it takes. */
-struct app {
+/* An application's description, assembled from one or more paged replies. */
+struct app_description {
     Sluice__ApplicationReply **replies;
     size_t n;
-    const Sluice__ApplicationInfo *info; /* of the first one: all but the leases */
+    const Sluice__ApplicationInfo *info; /* from the first reply; complete except for the leases */
     const Sluice__Lease **leases;
     size_t n_leases;
 };
-/* The exit status, and what went wrong is told unless quiet; app_free() in any case. */
-int app_ask(struct cli *c, const char *name, bool quiet, struct app *out);
-void app_free(struct app *a);
+/* Fetches an application's description. Returns the exit status, and prints errors unless `quiet`.
+ * Call app_free() in either case. */
+int app_fetch(struct cli *c, const char *name, bool quiet, struct app_description *out);
+void app_free(struct app_description *a);
 
-/* Of all shards; known: of each of them. still: shards whose checkpoint stands still. */
+/* An application's lag over all shards. `known` is true if every shard's lag is known, and
+ * `stalled` counts the shards whose checkpoint is not advancing. */
 struct app_lag {
     uint64_t records, millis;
-    unsigned still;
+    unsigned stalled;
     bool known;
 };
-struct app_lag app_lag(const struct app *a);
+struct app_lag app_lag(const struct app_description *a);
 
-/* CLI_DONE if no application with live workers and no job reads the stream. Else the exit status, and who
- * does is told. Those that the user may not look at do not count. */
-int app_none_reads(struct cli *c, const char *stream);
+/* Returns CLI_DONE if no job and no application with live consumer instances reads the stream.
+ * Otherwise prints the readers and returns the exit status. Readers that the user may not describe
+ * are ignored. */
+int app_check_no_readers(struct cli *c, const char *stream);
 
 #endif

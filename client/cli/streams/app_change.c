@@ -1,11 +1,11 @@
-/* sluice app reset|streams|delete: changes of applications. */
+/* sluice app reset|streams|delete: commands that change applications. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/streams/app.h"
 #include "client/common/moment.h"
 
-static int reset(struct cli *c)
+static int run_reset(struct cli *c)
 {
     const char *to = cli_value(c, "to");
     char group[APP_GROUP_NAME];
@@ -30,7 +30,7 @@ static int reset(struct cli *c)
                          to);
     }
     if (strncmp(c->words[0], "query:", 6) == 0) {
-        /* Its own stream has parts of results that would count twice. */
+        /* A query's hidden stream holds partial results, which a plain reset would count twice. */
         return cli_error(
             "app reset: this is how query %s reads. To let it begin anew: 'sluice query "
             "pause %s', then 'sluice query resume %s --start POSITION'",
@@ -60,10 +60,11 @@ const struct cli_command cli_app_reset = {
     1,
     "Let an application read all shards anew from another position. Its workers may go on running.",
     {{"to", "POSITION", "trim-horizon, latest or a time: " MOMENT_FORMS}},
-    reset};
+    run_reset};
 
-/* A name that does not exist is told before anything changes. */
-static int exists(struct cli *c, char *stream)
+/* Checks that a stream exists, so that a wrong name is reported before anything changes. Returns
+ * the exit status. */
+static int require_stream(struct cli *c, char *stream)
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     Sluice__StreamReply *reply;
@@ -81,7 +82,7 @@ static int exists(struct cli *c, char *stream)
                                           : sluice_error_text(code));
 }
 
-static int streams(struct cli *c)
+static int run_streams(struct cli *c)
 {
     if (!cli_open(c)) {
         return CLI_FAILED;
@@ -94,7 +95,7 @@ static int streams(struct cli *c)
     m.streams = xcalloc(strlen(names) + 1, sizeof *m.streams);
     for (char *rest = names, *one; status == CLI_DONE && (one = strsep(&rest, ",")) != NULL;) {
         m.streams[m.n_streams++] = one;
-        status = one[0] != '\0' ? exists(c, one)
+        status = one[0] != '\0' ? require_stream(c, one)
                                 : cli_usage(c, "name the streams as in orders,payments, not '%s'",
                                             c->words[1]);
     }
@@ -126,16 +127,16 @@ const struct cli_command cli_app_streams = {
     "that "
     "stay keep their checkpoints, new ones begin where the application once began.",
     {{.name = NULL}},
-    streams};
+    run_streams};
 
-static int delete (struct cli *c)
+static int run_delete(struct cli *c)
 {
     char group[APP_GROUP_NAME];
     Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
     Sluice__StreamReply *reply;
-    struct app d = {0};
+    struct app_description d = {0};
     if (!cli_flag(c, "force")) {
-        int status = app_ask(c, c->words[0], false, &d);
+        int status = app_fetch(c, c->words[0], false, &d);
         size_t workers = d.info != NULL ? d.info->n_workers : 0;
         app_free(&d);
         if (workers > 0) {
@@ -169,4 +170,4 @@ const struct cli_command cli_app_delete = {
     1,
     "Delete an application and its checkpoints. Its streams stay.",
     {{"force", NULL, "do so although it has live workers: they stop"}},
-    delete};
+    run_delete};

@@ -1,12 +1,13 @@
-/* sluice shard heat, sluice stream explain: what is written to a stream, and what its shards are like because of it. */
+/* sluice shard heat, sluice stream explain: show a stream's write load and the scaling decisions
+ * that follow from it. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/cli.h"
 
-enum { SHARDS_LEAST = 4 }; /* of a stream on demand */
+enum { ON_DEMAND_SHARDS_MIN = 4 }; /* minimum shard count of an on-demand stream */
 
-static int ask(struct cli *c, Sluice__StreamLoadReply **reply)
+static int fetch_load(struct cli *c, Sluice__StreamLoadReply **reply)
 {
     Sluice__StreamLoad m = SLUICE__STREAM_LOAD__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
@@ -38,21 +39,22 @@ static json_t *shard_json(const Sluice__ShardLoad *s)
                      keys_json(h));
 }
 
-/* A key as people know it: its name, else its hash key. */
+/* Formats a hot key for display: its partition key if known, otherwise its hash key. */
 static void key_text(const Sluice__HotKey *k, char *out, size_t size)
 {
     char hash[40];
     cli_hash_text(&k->hash, hash);
     snprintf(out, size, "%s", k->name[0] != '\0' ? k->name : hash);
-    for (char *c = out; *c != '\0'; c++) { /* users' text stays text on a terminal */
+    for (char *c = out; *c != '\0'; c++) {
+        /* keys are untrusted: do not send control characters to the terminal */
         *c = (unsigned char)*c < 0x20 || *c == 0x7f ? '?' : *c;
     }
 }
 
-static int heat(struct cli *c)
+static int run_heat(struct cli *c)
 {
     Sluice__StreamLoadReply *reply;
-    int status = ask(c, &reply);
+    int status = fetch_load(c, &reply);
     if (status != 0) {
         return status;
     }
@@ -104,7 +106,7 @@ const struct cli_command cli_shard_heat = {
     "the shard's limit. REFUSED/S are the records that the limit refused. HOTTEST KEY is a single "
     "partition key that makes more than a tenth of the load.",
     {{.name = NULL}},
-    heat};
+    run_heat};
 
 /* ---- explain ---- */
 
@@ -191,7 +193,7 @@ static json_t *explain_json(const Sluice__StreamLoadReply *r)
                      decisions_json(r->next, r->n_next), "events", events_json(r));
 }
 
-static void say_now(const Sluice__StreamLoadReply *r)
+static void print_current_load(const Sluice__StreamLoadReply *r)
 {
     uint64_t bytes = 0;
     uint64_t records = 0;
@@ -208,7 +210,7 @@ static void say_now(const Sluice__StreamLoadReply *r)
            (unsigned long long)refused);
 }
 
-static void say_keys(const Sluice__StreamLoadReply *r)
+static void print_hot_keys(const Sluice__StreamLoadReply *r)
 {
     for (size_t i = 0; i < r->n_shards; i++) {
         const Sluice__ShardHeat *h = r->shards[i]->heat;
@@ -223,7 +225,7 @@ static void say_keys(const Sluice__StreamLoadReply *r)
     }
 }
 
-static void say_capacity(const Sluice__StreamLoadReply *r)
+static void print_capacity(const Sluice__StreamLoadReply *r)
 {
     uint32_t kib = 0;
     uint32_t records = 0;
@@ -236,7 +238,7 @@ static void say_capacity(const Sluice__StreamLoadReply *r)
            (unsigned long long)(r->wanted_shards * r->shard_records_per_s));
     if (bytes - min_u64(bytes, r->shard_bytes_per_s) < (uint64_t)r->warm_mibps << 20) {
         printf("so much warm throughput was asked for.\n");
-    } else if (r->wanted_shards > SHARDS_LEAST) {
+    } else if (r->wanted_shards > ON_DEMAND_SHARDS_MIN) {
         printf("twice the highest load of the last 30 days (%.1f MiB/s and %u records/s), "
                "rounded up.\n",
                kib / 1024.0, records);
@@ -246,17 +248,17 @@ static void say_capacity(const Sluice__StreamLoadReply *r)
     printf("It needs %u open shards for that, and has %zu.\n", r->wanted_shards, r->n_shards);
 }
 
-static void say_time(uint64_t ms)
+static void print_time(uint64_t ms)
 {
     char when[32] = "";
     cli_time_text(ms, when);
     printf("  %s  ", when);
 }
 
-static void say_decision(const Sluice__ScalingDecision *d, bool past)
+static void print_decision(const Sluice__ScalingDecision *d, bool past)
 {
     if (past) {
-        say_time(d->ms);
+        print_time(d->ms);
     } else {
         printf("  ");
     }
@@ -268,26 +270,26 @@ static void say_decision(const Sluice__ScalingDecision *d, bool past)
     }
 }
 
-/* Splits, merges and everything else in one list, by time. */
-static void say_past(const Sluice__StreamLoadReply *r)
+/* Prints past splits, merges and other events as one list in time order. */
+static void print_history(const Sluice__StreamLoadReply *r)
 {
     size_t d = 0;
     size_t e = 0;
     while (d < r->n_decisions || e < r->n_events) {
         if (e == r->n_events || (d < r->n_decisions && r->decisions[d]->ms <= r->events[e]->ms)) {
-            say_decision(r->decisions[d++], true);
+            print_decision(r->decisions[d++], true);
         } else {
             char text[200];
-            say_time(r->events[e]->ms);
+            print_time(r->events[e]->ms);
             puts(event_text(r->events[e++], text, sizeof text));
         }
     }
 }
 
-static int explain(struct cli *c)
+static int run_explain(struct cli *c)
 {
     Sluice__StreamLoadReply *r;
-    int status = ask(c, &r);
+    int status = fetch_load(c, &r);
     if (status != 0) {
         return status;
     }
@@ -298,16 +300,16 @@ static int explain(struct cli *c)
     }
     if (r->on_demand) {
         printf("Stream %s is on demand: the cluster splits and merges its shards.\n", c->words[0]);
-        say_capacity(r);
+        print_capacity(r);
     } else {
         printf("Stream %s is provisioned: its %zu open shards are yours to split and merge.\n",
                c->words[0], r->n_shards);
     }
-    say_now(r);
-    say_keys(r);
+    print_current_load(r);
+    print_hot_keys(r);
     if (r->n_decisions + r->n_events > 0) {
         printf("Lately:\n");
-        say_past(r);
+        print_history(r);
     }
     if (r->on_demand) {
         if (r->n_decisions == 0) {
@@ -315,7 +317,7 @@ static int explain(struct cli *c)
         }
         printf(r->n_next > 0 ? "Next:\n" : "The cluster has nothing to split or merge now.\n");
         for (size_t i = 0; i < r->n_next; i++) {
-            say_decision(r->next[i], false);
+            print_decision(r->next[i], false);
         }
     }
     cli_free(r);
@@ -331,4 +333,4 @@ const struct cli_command cli_stream_explain = {"stream",
                                                "take and why, what the cluster split or merged "
                                                "lately, and what it would do next.",
                                                {{.name = NULL}},
-                                               explain};
+                                               run_explain};

@@ -1,4 +1,5 @@
-/* sluice stream metrics: what the cluster measured of a stream, each metric as a line with a chart, or as JSON. */
+/* sluice stream metrics: prints a stream's metric history, as one line with a chart per metric or
+ * as JSON. */
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,18 +13,18 @@ enum {
     MINUTE_MS = 60000,
     QUERIES_MAX = 500,
     SPAN_MS = 3 * 3600000,
-    MINUTES_KEPT_MS = 3 * 3600000,
-    FIVES_KEPT_MS = 2 * 86400000
+    MINUTE_RETENTION_MS = 3 * 3600000,
+    FIVE_MINUTE_RETENTION_MS = 2 * 86400000
 };
 
-struct span {
+struct metrics_span {
     uint64_t from_ms, to_ms;
     uint32_t period_s;
 };
 
-/* ---- asking ---- */
+/* ---- fetching ---- */
 
-static const char *dimension(const Sluice__MetricName *m, const char *name)
+static const char *find_dimension(const Sluice__MetricName *m, const char *name)
 {
     for (size_t i = 0; i < m->n_dimensions; i++) {
         if (strcmp(m->dimensions[i]->name, name) == 0) {
@@ -33,15 +34,15 @@ static const char *dimension(const Sluice__MetricName *m, const char *name)
     return NULL;
 }
 
-/* Those of the stream itself and of its consumers, but not of its shards. */
-struct name_list {
+/* Names of the metrics of a stream and its consumers, excluding per-shard metrics. */
+struct metric_name_list {
     Sluice__MetricName *v[QUERIES_MAX];
     size_t n;
-    Sluice__MetricsReply **replies; /* that hold them */
+    Sluice__MetricsReply **replies; /* replies that own the names */
     size_t n_replies;
 };
 
-static void names_free(struct name_list *l)
+static void names_free(struct metric_name_list *l)
 {
     for (size_t i = 0; i < l->n_replies; i++) {
         cli_free(l->replies[i]);
@@ -49,19 +50,19 @@ static void names_free(struct name_list *l)
     free(l->replies);
 }
 
-static void take_names(struct name_list *l, Sluice__MetricsReply *reply)
+static void add_names(struct metric_name_list *l, Sluice__MetricsReply *reply)
 {
     l->replies = xrealloc(l->replies, (l->n_replies + 1) * sizeof(void *));
     l->replies[l->n_replies++] = reply;
     for (size_t i = 0; i < reply->n_names; i++) {
-        if (dimension(reply->names[i], "ShardId") == NULL && l->n < QUERIES_MAX) {
+        if (find_dimension(reply->names[i], "ShardId") == NULL && l->n < QUERIES_MAX) {
             l->v[l->n++] = reply->names[i];
         }
     }
 }
 
-/* 0, or the exit status. */
-static int ask_names(struct cli *c, struct name_list *out)
+/* Fetches the names of the stream's metrics. Returns 0 or the exit status. */
+static int fetch_names(struct cli *c, struct metric_name_list *out)
 {
     Sluice__Metrics m = SLUICE__METRICS__INIT;
     Sluice__MetricName filter = SLUICE__METRIC_NAME__INIT;
@@ -81,14 +82,14 @@ static int ask_names(struct cli *c, struct name_list *out)
         if (status != CLI_DONE) {
             return status;
         }
-        take_names(out, reply);
+        add_names(out, reply);
         m.after = reply->next;
     } while (m.after.len > 0);
     return CLI_DONE;
 }
 
-static int ask_rows(struct cli *c, const struct span *span, Sluice__MetricName **names, size_t n,
-                    Sluice__MetricsReply **out)
+static int fetch_rows(struct cli *c, const struct metrics_span *span, Sluice__MetricName **names,
+                      size_t n, Sluice__MetricsReply **out)
 {
     Sluice__Metrics m = SLUICE__METRICS__INIT;
     Sluice__MetricQuery *queries = xcalloc(n, sizeof *queries);
@@ -111,13 +112,14 @@ static int ask_rows(struct cli *c, const struct span *span, Sluice__MetricName *
 
 /* ---- printing ---- */
 
-/* Counts and bytes are added up; times are not. */
+/* Returns true for a duration metric. Durations are averaged, whereas counts and bytes are
+ * summed. */
 static bool is_time(const char *unit)
 {
     return strcmp(unit, "Milliseconds") == 0;
 }
 
-static const char *figure(double v, const char *unit, char out[32])
+static const char *format_value(double v, const char *unit, char out[32])
 {
     char number[32];
     if (isnan(v)) {
@@ -126,7 +128,7 @@ static const char *figure(double v, const char *unit, char out[32])
     if (strcmp(unit, "Bytes") == 0) {
         return cli_bytes(v, out);
     }
-    bool small = v == floor(v) && fabs(v) < 1000; /* not 4.00 records */
+    bool small = v == floor(v) && fabs(v) < 1000; /* print "4" records, not "4.00" */
     if (small) {
         snprintf(number, sizeof number, "%.0f", v);
     }
@@ -135,8 +137,8 @@ static const char *figure(double v, const char *unit, char out[32])
     return out;
 }
 
-static void print_line(struct cli_table *t, const struct span *span, const Sluice__MetricName *name,
-                       const Sluice__MetricRows *rows)
+static void print_line(struct cli_table *t, const struct metrics_span *span,
+                       const Sluice__MetricName *name, const Sluice__MetricRows *rows)
 {
     double values[BARS + 1];
     char bars[CHART_BAR_BYTES * ARRAY_LEN(values) + 1];
@@ -146,7 +148,7 @@ static void print_line(struct cli_table *t, const struct span *span, const Sluic
     size_t n = min_u64((span->to_ms - 1) / period_ms - first + 1, ARRAY_LEN(values));
     double samples = 0;
     double sum = 0;
-    double most = NAN;
+    double highest = NAN;
     for (size_t i = 0; i < n; i++) {
         values[i] = NAN;
     }
@@ -156,22 +158,23 @@ static void print_line(struct cli_table *t, const struct span *span, const Sluic
         double v = is_time(name->unit) ? r->sum / r->samples : r->sum;
         samples += r->samples;
         sum += r->sum;
-        most = fmax(most, is_time(name->unit) ? r->maximum : v);
+        highest = fmax(highest, is_time(name->unit) ? r->maximum : v);
         if (at < n) {
             values[at] = v;
         }
     }
-    const char *consumer = dimension(name, "ConsumerName");
+    const char *consumer = find_dimension(name, "ConsumerName");
     chart_text_bars(bars, values, n);
     cli_table_cell(t, "%s%s%s", name->metric, consumer != NULL ? " of " : "",
                    consumer != NULL ? consumer : "");
-    cli_table_cell(t, "%s", is_time(name->unit) ? "" : figure(sum, name->unit, text[0]));
-    cli_table_cell(t, "%s", is_time(name->unit) ? figure(sum / samples, name->unit, text[1]) : "");
-    cli_table_cell(t, "%s", figure(most, name->unit, text[2]));
+    cli_table_cell(t, "%s", is_time(name->unit) ? "" : format_value(sum, name->unit, text[0]));
+    cli_table_cell(t, "%s",
+                   is_time(name->unit) ? format_value(sum / samples, name->unit, text[1]) : "");
+    cli_table_cell(t, "%s", format_value(highest, name->unit, text[2]));
     cli_table_cell(t, "%s", bars);
 }
 
-static json_t *to_json(const Sluice__MetricName *name, const Sluice__MetricRows *rows)
+static json_t *metric_to_json(const Sluice__MetricName *name, const Sluice__MetricRows *rows)
 {
     json_t *periods = json_array();
     for (size_t i = 0; i < rows->n_rows; i++) {
@@ -182,16 +185,17 @@ static json_t *to_json(const Sluice__MetricName *name, const Sluice__MetricRows 
                                                  "samples", r->samples, "sum", r->sum, "minimum",
                                                  r->minimum, "maximum", r->maximum));
     }
-    const char *consumer = dimension(name, "ConsumerName");
+    const char *consumer = find_dimension(name, "ConsumerName");
     return json_pack("{s:s, s:s, s:s, s:o}", "metric", name->metric, "consumer",
                      consumer != NULL ? consumer : "", "unit", name->unit, "periods", periods);
 }
 
-static int print(struct cli *c, const struct span *span, Sluice__MetricName **names, size_t n)
+static int print_metrics(struct cli *c, const struct metrics_span *span, Sluice__MetricName **names,
+                         size_t n)
 {
     static const char *const heads[] = {"METRIC", "TOTAL", "MEAN", "HIGHEST", "CHART"};
     Sluice__MetricsReply *reply;
-    int status = n > 0 ? ask_rows(c, span, names, n, &reply) : CLI_DONE;
+    int status = n > 0 ? fetch_rows(c, span, names, n, &reply) : CLI_DONE;
     if (status != CLI_DONE) {
         return status;
     }
@@ -203,7 +207,7 @@ static int print(struct cli *c, const struct span *span, Sluice__MetricName **na
     for (size_t i = 0; i < n; i++) {
         if (reply->results[i]->n_rows > 0) {
             print_line(&t, span, names[i], reply->results[i]);
-            json_array_append_new(all, to_json(names[i], reply->results[i]));
+            json_array_append_new(all, metric_to_json(names[i], reply->results[i]));
         }
     }
     if (json_array_size(all) == 0) {
@@ -226,19 +230,20 @@ static int print(struct cli *c, const struct span *span, Sluice__MetricName **na
 
 /* ---- the command ---- */
 
-/* The shortest period that was kept for as long and gives at most BARS of them. */
-static uint32_t period_for(const struct span *s, uint64_t now_ms)
+/* Returns the shortest period, in seconds, that is still retained at the span's start and gives at
+ * most BARS data points. */
+static uint32_t period_for(const struct metrics_span *s, uint64_t now_ms)
 {
     uint64_t ago = now_ms > s->from_ms ? now_ms - s->from_ms : 0;
-    uint64_t unit = ago <= MINUTES_KEPT_MS + MINUTE_MS ? 1
-                    : ago <= FIVES_KEPT_MS + MINUTE_MS ? 5
-                                                       : 60;
+    uint64_t unit = ago <= MINUTE_RETENTION_MS + MINUTE_MS        ? 1
+                    : ago <= FIVE_MINUTE_RETENTION_MS + MINUTE_MS ? 5
+                                                                  : 60;
     uint64_t minutes = (s->to_ms - s->from_ms + MINUTE_MS - 1) / MINUTE_MS;
     uint64_t period = max_u64((minutes + BARS * unit - 1) / (BARS * unit), 1) * unit;
     return (uint32_t)min_u64(period * 60, UINT32_MAX / 60 * 60);
 }
 
-static bool take_span(struct cli *c, struct span *s)
+static bool parse_span(struct cli *c, struct metrics_span *s)
 {
     const char *from = cli_value(c, "from");
     const char *to = cli_value(c, "to");
@@ -246,7 +251,7 @@ static bool take_span(struct cli *c, struct span *s)
         return false;
     }
     uint64_t now_ms = env_wall_ms(c->env);
-    *s = (struct span){.from_ms = now_ms - SPAN_MS, .to_ms = now_ms};
+    *s = (struct metrics_span){.from_ms = now_ms - SPAN_MS, .to_ms = now_ms};
     if ((from != NULL && !cli_parse_time(c, from, &s->from_ms)) ||
         (to != NULL && !cli_parse_time(c, to, &s->to_ms))) {
         cli_usage(c, "--from, --to: a time (" MOMENT_FORMS ") is needed");
@@ -260,15 +265,16 @@ static bool take_span(struct cli *c, struct span *s)
     return true;
 }
 
-static int metrics(struct cli *c)
+static int run_metrics(struct cli *c)
 {
-    struct span span;
-    struct name_list names = {.n = 0};
-    if (!cli_named(c, 0, "STREAM") || !take_span(c, &span)) {
+    struct metrics_span span;
+    struct metric_name_list names = {.n = 0};
+    if (!cli_named(c, 0, "STREAM") || !parse_span(c, &span)) {
         return CLI_USAGE;
     }
-    int status = ask_names(c, &names);
-    if (status == CLI_DONE && names.n == 0) { /* a deleted stream has metrics, too */
+    int status = fetch_names(c, &names);
+    if (status == CLI_DONE && names.n == 0) {
+        /* check existence only now, because a deleted stream still has metrics */
         Sluice__StreamReply *stream;
         status = cli_describe(c, c->words[0], &stream);
         if (status == CLI_DONE) {
@@ -281,7 +287,7 @@ static int metrics(struct cli *c)
                            "--metric all is shown",
                            c->words[0], metric);
     }
-    status = status == CLI_DONE ? print(c, &span, names.v, names.n) : status;
+    status = status == CLI_DONE ? print_metrics(c, &span, names.v, names.n) : status;
     names_free(&names);
     return status;
 }
@@ -298,4 +304,4 @@ const struct cli_command cli_stream_metrics = {
     {{"from", "TIME", "from then on (default: -3h); " MOMENT_FORMS},
      {"to", "TIME", "until then (default: now)"},
      {"metric", "NAME", "this metric alone, such as IncomingBytes"}},
-    metrics};
+    run_metrics};

@@ -134,7 +134,7 @@ char *cli_read_text(const char *file, unsigned kib)
     if (f != stdin) {
         fclose(f);
     }
-    char *text = wrong == NULL ? encoding_text(raw, raw_n, &n) : NULL;
+    char *text = wrong == NULL ? encoding_to_utf8(raw, raw_n, &n) : NULL;
     free(raw);
     if (wrong == NULL && text == NULL) {
         wrong = "it begins with the byte order mark of UTF-16 or UTF-32, but is neither; save it as UTF-8";

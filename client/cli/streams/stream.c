@@ -350,7 +350,7 @@ static int delete(struct cli *c)
     m.name = (char *)(uintptr_t)c->words[0];
     m.keep_if_consumers = cli_flag(c, "keep-if-consumers");
     Sluice__StreamReply *reply;
-    int status = cli_flag(c, "force") ? CLI_DONE : app_none_reads(c, m.name);
+    int status = cli_flag(c, "force") ? CLI_DONE : app_check_no_readers(c, m.name);
     if (status != CLI_DONE) {
         return status;
     }

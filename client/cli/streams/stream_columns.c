@@ -1,11 +1,12 @@
-/* sluice stream columns: which columns the records of a stream have, for `sluice sql` and continuous queries. */
+/* sluice stream columns: shows or declares the columns of a stream's records, for `sluice sql` and
+ * continuous queries. */
 #include "client/cli/sql/query_program.h"
 #include "client/common/column_text.h"
 #include "proto/util/err.h"
 
 #include <stdlib.h>
 
-static int fetch(struct cli *c, Sluice__StreamReply **reply)
+static int fetch_columns(struct cli *c, Sluice__StreamReply **reply)
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
@@ -13,7 +14,7 @@ static int fetch(struct cli *c, Sluice__StreamReply **reply)
     return cli_request(c, FRAME_STREAM_DESCRIBE, &m.base, NULL, reply);
 }
 
-static int show(struct cli *c, const Sluice__StreamColumns *all)
+static int print_columns(struct cli *c, const Sluice__StreamColumns *all)
 {
     static const Sluice__StreamColumns none = SLUICE__STREAM_COLUMNS__INIT;
     struct cli_table t = {.columns = 3};
@@ -40,12 +41,12 @@ static int show(struct cli *c, const Sluice__StreamColumns *all)
     return cli_print_list(c, list, &t);
 }
 
-static int declare(struct cli *c, Sluice__StreamColumns *columns)
+static int store_columns(struct cli *c, Sluice__StreamColumns *declared)
 {
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     Sluice__StreamReply *reply;
     m.name = (char *)(uintptr_t)c->words[0];
-    m.columns = columns;
+    m.columns = declared;
     int status = cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply);
     if (status == CLI_DONE) {
         cli_free(reply);
@@ -53,16 +54,18 @@ static int declare(struct cli *c, Sluice__StreamColumns *columns)
     return status;
 }
 
-/* DuckDB judges the types, or finds the columns if there are none. */
-static int judge(struct cli *c, const Sluice__StreamColumns *wanted, Sluice__StreamColumns **out)
+/* Runs sluice-query to validate the column types with DuckDB, or to infer the columns if none are
+ * given. Returns the exit status. */
+static int resolve_columns(struct cli *c, const Sluice__StreamColumns *wanted,
+                           Sluice__StreamColumns **out)
 {
     const char *arguments[] = {"sluice-query", "columns", c->words[0], c->endpoints, NULL};
-    return query_program_ask(arguments, &wanted->base, &sluice__stream_columns__descriptor, out);
+    return query_program_call(arguments, &wanted->base, &sluice__stream_columns__descriptor, out);
 }
 
-static int columns(struct cli *c)
+static int run_columns(struct cli *c)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     bool infer = cli_flag(c, "infer"), clear = cli_flag(c, "clear"), given = c->n_words == 2;
     Sluice__StreamColumns none = SLUICE__STREAM_COLUMNS__INIT, *wanted = NULL, *all = NULL;
     Sluice__StreamReply *reply;
@@ -70,20 +73,20 @@ static int columns(struct cli *c)
         return cli_usage(c, "COLUMNS, --infer and --clear exclude each other");
     }
     if (infer + clear + given == 0) {
-        int status = fetch(c, &reply);
+        int status = fetch_columns(c, &reply);
         if (status == CLI_DONE) {
-            status = show(c, reply->stream->columns);
+            status = print_columns(c, reply->stream->columns);
             cli_free(reply);
         }
         return status;
     }
-    if (given && (wanted = column_text_read(c->words[1], why)) == NULL) {
-        return cli_usage(c, "%s", why);
+    if (given && (wanted = column_text_read(c->words[1], err)) == NULL) {
+        return cli_usage(c, "%s", err);
     }
-    int status = clear ? CLI_DONE : judge(c, wanted != NULL ? wanted : &none, &all);
-    status = status == CLI_DONE ? declare(c, clear ? &none : all) : status;
+    int status = clear ? CLI_DONE : resolve_columns(c, wanted != NULL ? wanted : &none, &all);
+    status = status == CLI_DONE ? store_columns(c, clear ? &none : all) : status;
     if (status == CLI_DONE) {
-        status = show(c, all);
+        status = print_columns(c, all);
     }
     cli_free(wanted);
     cli_free(all);
@@ -100,4 +103,4 @@ const struct cli_command cli_stream_columns = {
     "Without them SQL finds them by the newest records.",
     {{"infer", NULL, "declare them as the newest records have them"},
      {"clear", NULL, "they are not declared any more"}},
-    columns};
+    run_columns};

@@ -1,4 +1,5 @@
-/* stream_readers.c: see app.h. Applications say themselves which streams they read, so each is asked. */
+/* stream_readers.c: finds the jobs and applications that read a stream (see app.h). Only an
+ * application itself records which streams it reads, so each one is queried. */
 #include "client/cli/streams/app.h"
 
 #include <stdarg.h>
@@ -8,15 +9,16 @@
 
 enum { LIST_PAGE = 1000, NAMED_MAX = 5 };
 
-struct readers {
+struct stream_reader_list {
     const char *stream;
-    char text[800]; /* the first ones, by name */
+    char text[800]; /* descriptions of the first NAMED_MAX readers */
     size_t len;
     unsigned n;
 };
 
-static void add(struct readers *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static void add(struct readers *r, const char *format, ...)
+static void add_reader(struct stream_reader_list *r, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+static void add_reader(struct stream_reader_list *r, const char *format, ...)
 {
     if (r->n++ < NAMED_MAX) {
         va_list args;
@@ -29,27 +31,29 @@ static void add(struct readers *r, const char *format, ...)
     }
 }
 
-/* Who has no right to look is not told: he could delete streams before there were applications, too. */
-static int look_at_application(struct cli *c, const char *name, struct readers *r)
+/* Adds the application to `r` if it has live consumer instances on the stream. One that the user
+ * may not describe is skipped, so that deleting a stream needs no additional permission. Returns
+ * the exit status. */
+static int check_application(struct cli *c, const char *name, struct stream_reader_list *r)
 {
-    char group[APP_GROUP_NAME], why[SLUICE_MESSAGE_MAX];
+    char group[APP_GROUP_NAME], err[SLUICE_MESSAGE_MAX];
     Sluice__Application m = SLUICE__APPLICATION__INIT;
     const struct sluice_call_options o = {.stream = group};
     Sluice__ApplicationReply *reply;
     app_group(name, group);
-    int code = cli_ask(c, FRAME_APPLICATION, &m.base, &o, &reply, why, sizeof why);
+    int code = cli_ask(c, FRAME_APPLICATION, &m.base, &o, &reply, err, sizeof err);
     if (code != 0) {
         return sluice_error_retry(code) == SLUICE_RETRY_NEVER
                    ? CLI_DONE
                    : cli_error("stream '%s' stays: whether application '%s' reads it cannot be "
                                "told now (%s). Try again, or use --force",
-                               r->stream, name, why[0] != '\0' ? why : sluice_error_text(code));
+                               r->stream, name, err[0] != '\0' ? err : sluice_error_text(code));
     }
     const Sluice__ApplicationInfo *x = reply->application;
     for (size_t i = 0; x != NULL && x->n_workers > 0 && i < x->n_streams; i++) {
         if (strcmp(x->streams[i], r->stream) == 0) {
-            add(r, "application '%.128s' (%zu live worker%s)", name, x->n_workers,
-                x->n_workers == 1 ? "" : "s");
+            add_reader(r, "application '%.128s' (%zu live worker%s)", name, x->n_workers,
+                       x->n_workers == 1 ? "" : "s");
             break;
         }
     }
@@ -57,7 +61,7 @@ static int look_at_application(struct cli *c, const char *name, struct readers *
     return CLI_DONE;
 }
 
-static int look_at_applications(struct cli *c, struct readers *r)
+static int check_applications(struct cli *c, struct stream_reader_list *r)
 {
     char after[APP_GROUP_NAME] = "";
     int status = CLI_DONE;
@@ -72,9 +76,10 @@ static int look_at_applications(struct cli *c, struct readers *r)
         }
         for (size_t i = 0; i < reply->n_streams && status == CLI_DONE; i++) {
             const char *group = reply->streams[i]->name, *job;
-            if (group[0] == APP_MARK && /* an older node lists streams */
+            /* an older node ignores the filter and lists streams */
+            if (group[0] == APP_GROUP_PREFIX &&
                 job_split(group + 1, &job) == SLUICE__JOB_KIND__JOB_NONE) {
-                status = look_at_application(c, group + 1, r);
+                status = check_application(c, group + 1, r);
             }
             snprintf(after, sizeof after, "%s", group);
         }
@@ -84,7 +89,7 @@ static int look_at_applications(struct cli *c, struct readers *r)
     return status;
 }
 
-static void look_at_jobs(struct cli *c, struct readers *r)
+static void check_jobs(struct cli *c, struct stream_reader_list *r)
 {
     char after[160] = "";
     do {
@@ -97,8 +102,8 @@ static void look_at_jobs(struct cli *c, struct readers *r)
         for (size_t i = 0; i < reply->n_jobs; i++) {
             const Sluice__JobInfo *job = reply->jobs[i];
             if (!job->deleting && job_reads(job, r->stream)) {
-                add(r, "%s '%.64s'%s", job_noun(job->kind), job->name,
-                    job->paused ? " (paused)" : "");
+                add_reader(r, "%s '%.64s'%s", job_noun(job->kind), job->name,
+                           job->paused ? " (paused)" : "");
             }
         }
         snprintf(after, sizeof after, "%s", reply->next);
@@ -106,14 +111,14 @@ static void look_at_jobs(struct cli *c, struct readers *r)
     } while (after[0] != '\0');
 }
 
-int app_none_reads(struct cli *c, const char *stream)
+int app_check_no_readers(struct cli *c, const char *stream)
 {
-    struct readers r = {.stream = stream};
+    struct stream_reader_list r = {.stream = stream};
     if (!cli_open(c)) {
         return CLI_FAILED;
     }
-    look_at_jobs(c, &r);
-    int status = look_at_applications(c, &r);
+    check_jobs(c, &r);
+    int status = check_applications(c, &r);
     if (status != CLI_DONE || r.n == 0) {
         return status;
     }

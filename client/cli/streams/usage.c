@@ -1,4 +1,5 @@
-/* sluice usage: what streams and their consumers used, as a table, as JSON or as CSV. */
+/* sluice usage: prints the resource usage of streams and their consumers as a table, JSON or
+ * CSV. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -12,17 +13,17 @@ enum { SUBJECTS_MAX = 200000 };
 struct usage_list {
     Sluice__UsageSubject **subjects;
     size_t n;
-    Sluice__UsageReply **replies; /* that hold them */
+    Sluice__UsageReply **replies; /* replies that own the subjects */
     size_t n_replies;
     uint64_t hour_ms, complete_from_ms;
 };
 
-struct printing {
+struct usage_printer {
     struct cli *c;
     bool total, begun;
 };
 
-/* ---- asking ---- */
+/* ---- fetching ---- */
 
 static void list_free(struct usage_list *l)
 {
@@ -44,8 +45,9 @@ static int by_name(const void *a, const void *b)
     return order != 0 ? order : (x->created_ms > y->created_ms) - (x->created_ms < y->created_ms);
 }
 
-/* All answers to the question, by name. 0 or the exit status. */
-static int ask(struct cli *c, Sluice__Usage m, struct usage_list *out)
+/* Fetches all pages of a usage request and sorts the subjects by name. Returns 0 or the exit
+ * status. */
+static int fetch_usage(struct cli *c, Sluice__Usage m, struct usage_list *out)
 {
     *out = (struct usage_list){0};
     for (bool more = true; more;) {
@@ -117,7 +119,7 @@ static json_t *row_json(const struct usage_list *l, const Sluice__UsageSubject *
         gib(r->extended_kib_hours), "long_term_gib_hours", gib(r->long_term_kib_hours));
 }
 
-/* The names of a row's values. */
+/* Prints the row's keys as the CSV header, and releases the row. */
 static void print_csv_head(json_t *row)
 {
     const char *comma = "";
@@ -129,7 +131,8 @@ static void print_csv_head(json_t *row)
     json_decref(row);
 }
 
-/* The values, in the order of the names. No text in it needs quotes. */
+/* Prints the row's values as a CSV line in header order, and releases the row. No value needs
+ * quoting. */
 static void print_csv(json_t *row)
 {
     const char *name;
@@ -150,8 +153,9 @@ static void print_csv(json_t *row)
     json_decref(row);
 }
 
-/* One array, however long: it is never in memory as a whole. */
-static void print_json(struct printing *p, json_t *row)
+/* Prints the row as the next element of a JSON array, and releases it. The array is streamed, never
+ * held in memory. */
+static void print_json(struct usage_printer *p, json_t *row)
 {
     char *text = json_dumps(row, JSON_COMPACT | JSON_REAL_PRECISION(12));
     printf("%s%s", p->begun ? "," : "[", text);
@@ -159,8 +163,9 @@ static void print_json(struct printing *p, json_t *row)
     json_decref(row);
 }
 
-static void table_row(const struct printing *p, struct cli_table *t, const struct usage_list *l,
-                      const Sluice__UsageSubject *s, const Sluice__UsageRow *r)
+static void table_row(const struct usage_printer *p, struct cli_table *t,
+                      const struct usage_list *l, const Sluice__UsageSubject *s,
+                      const Sluice__UsageRow *r)
 {
     char in[32];
     char out[32];
@@ -180,7 +185,7 @@ static void table_row(const struct printing *p, struct cli_table *t, const struc
     cli_table_cell(t, "%.2f", hours(l, r->on_demand_ms));
 }
 
-static void print_list(struct printing *p, const struct usage_list *l)
+static void print_list(struct usage_printer *p, const struct usage_list *l)
 {
     static const char *const heads[] = {
         "STREAM",    "CONSUMER",    "FROM", "RECORDS IN",  "IN",
@@ -212,15 +217,15 @@ static void print_list(struct printing *p, const struct usage_list *l)
 
 /* ---- the command ---- */
 
-/* The first moment of the month, UTC. */
-static uint64_t month_begin(uint64_t now_ms)
+/* Returns the start of the current UTC month, in ms since the epoch. */
+static uint64_t month_start_ms(uint64_t now_ms)
 {
     struct calendar_time now = calendar_from_seconds((int64_t)(now_ms / 1000));
     return (uint64_t)calendar_days(now.year, now.month, 1) * 86400000;
 }
 
-/* False: said on stderr. */
-static bool take_time(struct cli *c, const char *option, const char *text, uint64_t *ms)
+/* Parses a time option if it is given. Prints a usage error and returns false if it is invalid. */
+static bool parse_time_option(struct cli *c, const char *option, const char *text, uint64_t *ms)
 {
     if (text != NULL && !cli_parse_time(c, text, ms)) {
         cli_usage(c, "--%s: a time (" MOMENT_FORMS ") is needed, not '%s'", option, text);
@@ -229,12 +234,13 @@ static bool take_time(struct cli *c, const char *option, const char *text, uint6
     return true;
 }
 
-static bool take_range(struct cli *c, Sluice__Usage *m)
+static bool parse_range(struct cli *c, Sluice__Usage *m)
 {
     const char *from = cli_value(c, "from");
     const char *to = cli_value(c, "to");
     const char *by = cli_value(c, "by");
-    if (!take_time(c, "from", from, &m->from_ms) || !take_time(c, "to", to, &m->to_ms)) {
+    if (!parse_time_option(c, "from", from, &m->from_ms) ||
+        !parse_time_option(c, "to", to, &m->to_ms)) {
         return false;
     }
     if (to != NULL && from != NULL && m->from_ms > m->to_ms) {
@@ -253,22 +259,23 @@ static bool take_range(struct cli *c, Sluice__Usage *m)
         if (!cli_open_loop(c)) {
             return false;
         }
-        m->from_ms = month_begin(env_wall_ms(c->env));
+        m->from_ms = month_start_ms(env_wall_ms(c->env));
     }
     return true;
 }
 
-/* Hours of all streams may be millions: so they are asked for and printed stream by stream. */
-static int print_each(struct printing *p, const Sluice__Usage *m, const struct usage_list *all)
+/* Fetches and prints usage one stream at a time, because all streams together may have millions of
+ * hourly rows. */
+static int print_each(struct usage_printer *p, const Sluice__Usage *m, const struct usage_list *all)
 {
     for (size_t i = 0; i < all->n; i++) {
         if (i > 0 && strcmp(all->subjects[i]->stream, all->subjects[i - 1]->stream) == 0) {
             continue;
         }
         struct usage_list one;
-        Sluice__Usage asked = *m;
-        asked.name = all->subjects[i]->stream;
-        int status = ask(p->c, asked, &one);
+        Sluice__Usage request = *m;
+        request.name = all->subjects[i]->stream;
+        int status = fetch_usage(p->c, request, &one);
         if (status != CLI_DONE) {
             return status;
         }
@@ -278,13 +285,13 @@ static int print_each(struct printing *p, const Sluice__Usage *m, const struct u
     return CLI_DONE;
 }
 
-static int usage(struct cli *c)
+static int run_usage(struct cli *c)
 {
     Sluice__Usage m = SLUICE__USAGE__INIT;
-    if ((c->n_words > 0 && !cli_named(c, 0, "STREAM")) || !take_range(c, &m)) {
+    if ((c->n_words > 0 && !cli_named(c, 0, "STREAM")) || !parse_range(c, &m)) {
         return CLI_USAGE;
     }
-    struct printing p = {.c = c, .total = m.by == SLUICE__USAGE__BY__TOTAL};
+    struct usage_printer p = {.c = c, .total = m.by == SLUICE__USAGE__BY__TOTAL};
     Sluice__Usage first = m;
     if (c->n_words > 0) {
         m.name = first.name = (char *)(uintptr_t)c->words[0];
@@ -292,7 +299,7 @@ static int usage(struct cli *c)
         first.by = SLUICE__USAGE__BY__TOTAL;
     }
     struct usage_list all;
-    int status = ask(c, first, &all);
+    int status = fetch_usage(c, first, &all);
     if (status != CLI_DONE) {
         return status;
     }
@@ -332,4 +339,4 @@ const struct cli_command cli_usage_command = {
      {"by", "SPAN",
       "a line for each hour or day, or one with the total (default). Hours are kept "
       "for 35 days, days for 13 months"}},
-    usage};
+    run_usage};

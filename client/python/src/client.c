@@ -1,30 +1,31 @@
-/* client.c: streams and their records, for simple programs. A handle serves one thread at a time, which Python sees to. */
+/* client.c: stream management and simple blocking puts and reads. The Python layer ensures that
+ * only one thread uses a handle at a time. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "native.h"
 
-enum { GATHERED_MAX = 1000 }; /* records that are handed to Python at a time */
+enum { READ_BATCH_MAX = 1000 }; /* maximum number of records passed to Python in one callback */
 
 static const char capsule_name[] = "sluice client";
 
-struct client {
+struct py_client {
     struct sluice *sluice;
-}; /* NULL: closed */
+}; /* `sluice` is NULL once the client is closed */
 
-static void destroy(PyObject *capsule)
+static void client_destroy(PyObject *capsule)
 {
-    struct client *c = PyCapsule_GetPointer(capsule, capsule_name);
+    struct py_client *c = PyCapsule_GetPointer(capsule, capsule_name);
     if (c->sluice != NULL) {
         sluice_disconnect(c->sluice);
     }
     free(c);
 }
 
-static struct sluice *sluice_of(PyObject *capsule)
+static struct sluice *get_connection(PyObject *capsule)
 {
-    struct client *c = PyCapsule_GetPointer(capsule, capsule_name);
+    struct py_client *c = PyCapsule_GetPointer(capsule, capsule_name);
     if (c != NULL && c->sluice == NULL) {
         native_raise(SLUICE_E_SHUTTING_DOWN, "the client is closed");
     }
@@ -38,7 +39,7 @@ static PyObject *client_open(PyObject *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "z", &endpoints)) {
         return NULL;
     }
-    struct client *c = calloc(1, sizeof *c);
+    struct py_client *c = calloc(1, sizeof *c);
     if (c == NULL) {
         return PyErr_NoMemory();
     }
@@ -47,13 +48,13 @@ static PyObject *client_open(PyObject *self, PyObject *args)
         free(c);
         return native_raise(code, NULL);
     }
-    return PyCapsule_New(c, capsule_name, destroy);
+    return PyCapsule_New(c, capsule_name, client_destroy);
 }
 
 static PyObject *client_close(PyObject *self, PyObject *capsule)
 {
     (void)self;
-    struct client *c = PyCapsule_GetPointer(capsule, capsule_name);
+    struct py_client *c = PyCapsule_GetPointer(capsule, capsule_name);
     if (c == NULL) {
         return NULL;
     }
@@ -64,12 +65,13 @@ static PyObject *client_close(PyObject *self, PyObject *capsule)
     Py_RETURN_NONE;
 }
 
-/* Names the stream where the node's words do not. */
-static PyObject *raise_about(const char *stream, int code, const char *message)
+/* Raises the exception for `code`. Adds the stream's name to not-found and already-exists errors if
+ * the node sent no detail. Returns NULL. */
+static PyObject *raise_stream_error(const char *stream, int code, const char *message)
 {
     char text[200];
-    bool says = message[0] != '\0' && strcmp(message, sluice_error_text(code)) != 0;
-    if (!says && (code == SLUICE_E_NOT_FOUND || code == SLUICE_E_EXISTS)) {
+    bool has_detail = message[0] != '\0' && strcmp(message, sluice_error_text(code)) != 0;
+    if (!has_detail && (code == SLUICE_E_NOT_FOUND || code == SLUICE_E_EXISTS)) {
         snprintf(text, sizeof text,
                  code == SLUICE_E_EXISTS ? "stream '%.128s' exists already"
                                          : "there is no stream '%.128s'",
@@ -79,9 +81,10 @@ static PyObject *raise_about(const char *stream, int code, const char *message)
     return native_raise(code, message);
 }
 
-/* The reply, or NULL with an exception. */
-static ProtobufCMessage *ask(struct sluice *s, const char *stream, enum frame_kind kind,
-                             const ProtobufCMessage *message)
+/* Sends a request with the GIL released. Returns the reply, which the caller frees, or NULL with an
+ * exception set. */
+static ProtobufCMessage *send_request(struct sluice *s, const char *stream, enum frame_kind kind,
+                                      const ProtobufCMessage *message)
 {
     ProtobufCMessage *reply = NULL;
     int code;
@@ -89,7 +92,7 @@ static ProtobufCMessage *ask(struct sluice *s, const char *stream, enum frame_ki
     code = sluice_request(s, kind, message, NULL, &reply);
     Py_END_ALLOW_THREADS
     if (code != 0) {
-        raise_about(stream, code, sluice_message(s));
+        raise_stream_error(stream, code, sluice_message(s));
         return NULL;
     }
     return reply;
@@ -106,8 +109,9 @@ static PyObject *stream_create(PyObject *self, PyObject *args)
         return NULL;
     }
     m.on_demand = on_demand;
-    struct sluice *s = sluice_of(capsule);
-    ProtobufCMessage *reply = s != NULL ? ask(s, m.name, FRAME_STREAM_CREATE, &m.base) : NULL;
+    struct sluice *s = get_connection(capsule);
+    ProtobufCMessage *reply =
+        s != NULL ? send_request(s, m.name, FRAME_STREAM_CREATE, &m.base) : NULL;
     if (reply == NULL) {
         return NULL;
     }
@@ -123,8 +127,9 @@ static PyObject *stream_delete(PyObject *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "Os", &capsule, &m.name)) {
         return NULL;
     }
-    struct sluice *s = sluice_of(capsule);
-    ProtobufCMessage *reply = s != NULL ? ask(s, m.name, FRAME_STREAM_DELETE, &m.base) : NULL;
+    struct sluice *s = get_connection(capsule);
+    ProtobufCMessage *reply =
+        s != NULL ? send_request(s, m.name, FRAME_STREAM_DELETE, &m.base) : NULL;
     if (reply == NULL) {
         return NULL;
     }
@@ -132,7 +137,7 @@ static PyObject *stream_delete(PyObject *self, PyObject *args)
     Py_RETURN_NONE;
 }
 
-static const char *status_of(const Sluice__StreamInfo *i)
+static const char *status_name(const Sluice__StreamInfo *i)
 {
     static const char *const names[] = {"CREATING", "ACTIVE", "UPDATING", "DELETING"};
     return (unsigned)i->status < sizeof names / sizeof *names ? names[i->status] : "UNKNOWN";
@@ -151,7 +156,8 @@ static PyObject *shard_info(const Sluice__ShardInfo *s)
                                (Py_ssize_t)s->hash_last.len, parents);
 }
 
-/* (name, status, on demand, retention in hours, open shards, created, shards) */
+/* Returns a stream's description as the tuple (name, status, on demand, retention in hours, open
+ * shards, creation time, shards). */
 static PyObject *stream_info(const Sluice__StreamInfo *i)
 {
     PyObject *shards = PyList_New(0);
@@ -164,9 +170,9 @@ static PyObject *stream_info(const Sluice__StreamInfo *i)
     }
     return shards == NULL
                ? NULL
-               : Py_BuildValue("ssOIIKN", i->name, status_of(i), i->on_demand ? Py_True : Py_False,
-                               i->retention_hours, i->shard_count,
-                               (unsigned long long)i->created_ms, shards);
+               : Py_BuildValue("ssOIIKN", i->name, status_name(i),
+                               i->on_demand ? Py_True : Py_False, i->retention_hours,
+                               i->shard_count, (unsigned long long)i->created_ms, shards);
 }
 
 static PyObject *stream_describe(PyObject *self, PyObject *args)
@@ -177,8 +183,9 @@ static PyObject *stream_describe(PyObject *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "Os", &capsule, &m.name)) {
         return NULL;
     }
-    struct sluice *s = sluice_of(capsule);
-    ProtobufCMessage *reply = s != NULL ? ask(s, m.name, FRAME_STREAM_DESCRIBE, &m.base) : NULL;
+    struct sluice *s = get_connection(capsule);
+    ProtobufCMessage *reply =
+        s != NULL ? send_request(s, m.name, FRAME_STREAM_DESCRIBE, &m.base) : NULL;
     if (reply == NULL) {
         return NULL;
     }
@@ -188,7 +195,8 @@ static PyObject *stream_describe(PyObject *self, PyObject *args)
     return out;
 }
 
-/* Streams behind the name `after`, and whether there are more. */
+/* stream_list(client, after): returns a list of the streams whose names sort after `after`, and
+ * whether there are more. */
 static PyObject *stream_list(PyObject *self, PyObject *args)
 {
     (void)self;
@@ -197,8 +205,8 @@ static PyObject *stream_list(PyObject *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "Os", &capsule, &m.after)) {
         return NULL;
     }
-    struct sluice *s = sluice_of(capsule);
-    ProtobufCMessage *reply = s != NULL ? ask(s, "", FRAME_STREAM_LIST, &m.base) : NULL;
+    struct sluice *s = get_connection(capsule);
+    ProtobufCMessage *reply = s != NULL ? send_request(s, "", FRAME_STREAM_LIST, &m.base) : NULL;
     if (reply == NULL) {
         return NULL;
     }
@@ -225,7 +233,7 @@ static PyObject *client_put(PyObject *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "Osy#y#", &capsule, &stream, &key, &key_len, &data, &data_len)) {
         return NULL;
     }
-    struct sluice *s = sluice_of(capsule);
+    struct sluice *s = get_connection(capsule);
     if (s == NULL) {
         return NULL;
     }
@@ -239,29 +247,29 @@ static PyObject *client_put(PyObject *self, PyObject *args)
 
 /* ---- reading ---- */
 
-struct reading {
-    PyThreadState *thread; /* Python's, while it is let go */
-    PyObject *each; /* called with a list of records; an answer that is not true ends the reading */
+struct py_read {
+    PyThreadState *thread; /* saved Python thread state while the GIL is released */
+    PyObject *each; /* callback that receives a list of records; a false result ends the read */
     PyObject *list;
     bool failed;
 };
 
-static bool hand_over(struct reading *r)
+static bool flush_records(struct py_read *r)
 {
     PyObject *list = r->list;
     r->list = NULL;
     if (list == NULL) {
         return true;
     }
-    PyObject *answer = PyObject_CallFunctionObjArgs(r->each, list, NULL);
+    PyObject *result = PyObject_CallFunctionObjArgs(r->each, list, NULL);
     Py_DECREF(list);
-    int more = answer != NULL ? PyObject_IsTrue(answer) : -1;
-    Py_XDECREF(answer);
+    int more = result != NULL ? PyObject_IsTrue(result) : -1;
+    Py_XDECREF(result);
     r->failed = more < 0;
     return more > 0;
 }
 
-static bool take(struct reading *r, const struct sluice_records *b, size_t i)
+static bool append_record(struct py_read *r, const struct sluice_records *b, size_t i)
 {
     const struct batch_record *v = &b->v[i];
     PyObject *record = native_record_new(&(struct native_record){.key = v->key,
@@ -276,33 +284,34 @@ static bool take(struct reading *r, const struct sluice_records *b, size_t i)
     r->list = r->list != NULL ? r->list : PyList_New(0);
     r->failed = record == NULL || r->list == NULL || PyList_Append(r->list, record) != 0;
     Py_XDECREF(record);
-    return !r->failed && (PyList_Size(r->list) < GATHERED_MAX || hand_over(r));
+    return !r->failed && (PyList_Size(r->list) < READ_BATCH_MAX || flush_records(r));
 }
 
 static bool each(const struct sluice_records *b, size_t i, void *user)
 {
-    struct reading *r = user;
+    struct py_read *r = user;
     PyEval_RestoreThread(r->thread);
-    bool more = take(r, b, i);
+    bool more = append_record(r, b, i);
     r->thread = PyEval_SaveThread();
     return more;
 }
 
-/* client_read(client, stream, shard or -1 for all, position, each) */
+/* client_read(client, stream, shard, position, each): reads one shard, or all if shard is -1, and
+ * passes lists of records to each(). */
 static PyObject *client_read(PyObject *self, PyObject *args)
 {
     (void)self;
     PyObject *capsule, *position;
     const char *stream;
     long shard;
-    struct reading r = {0};
+    struct py_read r = {0};
     struct sluice_position from;
     if (!PyArg_ParseTuple(args, "OslO!O", &capsule, &stream, &shard, &PyTuple_Type, &position,
                           &r.each) ||
         !native_position(position, &from)) {
         return NULL;
     }
-    struct sluice *s = sluice_of(capsule);
+    struct sluice *s = get_connection(capsule);
     if (s == NULL) {
         return NULL;
     }
@@ -311,7 +320,7 @@ static PyObject *client_read(PyObject *self, PyObject *args)
                          : sluice_get(s, stream, (uint32_t)shard, &from, each, &r);
     PyEval_RestoreThread(r.thread);
     if (!r.failed && code == 0) {
-        hand_over(&r);
+        flush_records(&r);
     }
     Py_XDECREF(r.list);
     if (r.failed) {
@@ -320,8 +329,9 @@ static PyObject *client_read(PyObject *self, PyObject *args)
     if (code == 0) {
         return Py_NewRef(Py_None);
     }
-    return shard < 0 ? raise_about(stream, code, sluice_message(s))
-                     : native_raise(code, sluice_message(s)); /* the shard may be what is missing */
+    /* "not found" may refer to the shard, so do not blame the stream */
+    return shard < 0 ? raise_stream_error(stream, code, sluice_message(s))
+                     : native_raise(code, sluice_message(s));
 }
 
 PyMethodDef native_client_methods[] = {

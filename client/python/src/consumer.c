@@ -1,4 +1,5 @@
-/* consumer.c: a shard's records on their way to Python. The consumer's threads call the handler's methods, one shard at a time each. */
+/* consumer.c: passes a consumer's records and events to a Python handler. The consumer's threads
+ * call the handler's methods; each thread handles one shard at a time. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,17 +8,20 @@
 
 static const char consumer_name[] = "sluice consumer", shard_name[] = "sluice shard";
 
-struct consumer {
-    struct sluice_consumer_threads *threads; /* both NULL: stopped */
+struct py_consumer {
+    /* `threads` and `transform` are both NULL once the consumer is stopped */
+    struct sluice_consumer_threads *threads;
     struct sluice_transform *transform;
     PyObject *handler;
 };
 
-/* What a method answered, as the C library has it: 0 done, else a failure, after which the same call comes again. Exceptions are told to the handler's `failed`. */
-static int answer_of(struct consumer *c, PyObject *answer)
+/* Converts the result of a Python method, whose reference it consumes, to a callback return code.
+ * If the result is NULL, passes the exception to the handler's failed() method. Returns 0 on
+ * success, or 1, which makes the library repeat the call. */
+static int result_to_code(struct py_consumer *c, PyObject *result)
 {
-    if (answer != NULL) {
-        Py_DECREF(answer);
+    if (result != NULL) {
+        Py_DECREF(result);
         return 0;
     }
     PyObject *type, *value, *trace;
@@ -26,24 +30,25 @@ static int answer_of(struct consumer *c, PyObject *answer)
     if (value != NULL && trace != NULL) {
         PyException_SetTraceback(value, trace);
     }
-    PyObject *told =
+    PyObject *handled =
         PyObject_CallMethod(c->handler, "failed", "(O)", value != NULL ? value : Py_None);
-    if (told == NULL) {
+    if (handled == NULL) {
         PyErr_WriteUnraisable(c->handler);
     }
-    Py_XDECREF(told);
+    Py_XDECREF(handled);
     Py_XDECREF(type);
     Py_XDECREF(value);
     Py_XDECREF(trace);
     return 1;
 }
 
-/* The handler's own object for the shard is in s->state: a reference. */
+/* Calls the handler's initialize() for a shard, and stores a reference to the returned object in
+ * s->state. Returns 0, or 1 if it raised an exception. */
 static int initialize(struct sluice_consumer_shard *s,
                       const struct sluice_consumer_position *checkpoint)
 {
     (void)checkpoint;
-    struct consumer *c = s->user;
+    struct py_consumer *c = s->user;
     PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *capsule = PyCapsule_New(s, shard_name, NULL);
     PyObject *state = capsule != NULL ? PyObject_CallMethod(c->handler, "initialize", "sIO",
@@ -52,7 +57,7 @@ static int initialize(struct sluice_consumer_shard *s,
     Py_XDECREF(capsule);
     int code = 0;
     if (state == NULL) {
-        code = answer_of(c, NULL);
+        code = result_to_code(c, NULL);
     } else {
         Py_XDECREF(s->state);
         s->state = state;
@@ -61,8 +66,8 @@ static int initialize(struct sluice_consumer_shard *s,
     return code;
 }
 
-static PyObject *records_of(const struct sluice_consumer_shard *s,
-                            const struct sluice_consumer_records *r)
+static PyObject *records_to_list(const struct sluice_consumer_shard *s,
+                                 const struct sluice_consumer_records *r)
 {
     PyObject *list = PyList_New((Py_ssize_t)r->n);
     for (size_t i = 0; list != NULL && i < r->n; i++) {
@@ -88,44 +93,44 @@ static PyObject *records_of(const struct sluice_consumer_shard *s,
 
 int native_shard_failed(const struct sluice_consumer_shard *s)
 {
-    return answer_of(s->user, NULL);
+    return result_to_code(s->user, NULL);
 }
 
 PyObject *native_shard_call(const struct sluice_consumer_shard *s, const char *method,
                             const struct sluice_consumer_records *r)
 {
-    struct consumer *c = s->user;
-    PyObject *list = records_of(s, r);
-    PyObject *answer = list != NULL
+    struct py_consumer *c = s->user;
+    PyObject *list = records_to_list(s, r);
+    PyObject *result = list != NULL
                            ? PyObject_CallMethod(c->handler, method, "OOKK", s->state, list,
                                                  (unsigned long long)r->millis_behind,
                                                  (unsigned long long)r->expired)
                            : NULL;
     Py_XDECREF(list);
-    return answer;
+    return result;
 }
 
 static int process_records(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     PyGILState_STATE gil = PyGILState_Ensure();
-    int code = answer_of(s->user, native_shard_call(s, "process_records", r));
+    int code = result_to_code(s->user, native_shard_call(s, "process_records", r));
     PyGILState_Release(gil);
     return code;
 }
 
-static int call(struct sluice_consumer_shard *s, const char *method)
+static int call_shard_method(struct sluice_consumer_shard *s, const char *method)
 {
-    struct consumer *c = s->user;
+    struct py_consumer *c = s->user;
     if (s->state == NULL) {
-        return 0; /* it was never initialized */
+        return 0; /* the shard was never initialized */
     }
     PyGILState_STATE gil = PyGILState_Ensure();
-    int code = answer_of(c, PyObject_CallMethod(c->handler, method, "(O)", s->state));
+    int code = result_to_code(c, PyObject_CallMethod(c->handler, method, "(O)", s->state));
     PyGILState_Release(gil);
     return code;
 }
 
-static void forget(struct sluice_consumer_shard *s)
+static void release_shard_state(struct sluice_consumer_shard *s)
 {
     PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *state = s->state;
@@ -136,68 +141,70 @@ static void forget(struct sluice_consumer_shard *s)
 
 static int lease_lost(struct sluice_consumer_shard *s)
 {
-    int code = call(s, "lease_lost");
-    forget(s);
+    int code = call_shard_method(s, "lease_lost");
+    release_shard_state(s);
     return code;
 }
 
 static int shard_ended(struct sluice_consumer_shard *s)
 {
-    int code = call(s, "shard_ended");
+    int code = call_shard_method(s, "shard_ended");
     if (code == 0) {
-        forget(s);
+        release_shard_state(s);
     }
     return code;
 }
 
 static int shutdown_requested(struct sluice_consumer_shard *s)
 {
-    return call(s, "shutdown_requested");
+    return call_shard_method(s, "shutdown_requested");
 }
 
-static void trouble(const char *text, void *user)
+static void on_error(const char *text, void *user)
 {
-    struct consumer *c = user;
+    struct py_consumer *c = user;
     PyGILState_STATE gil = PyGILState_Ensure();
-    PyObject *answer = PyObject_CallMethod(c->handler, "trouble", "s", text);
-    if (answer == NULL) {
+    PyObject *result = PyObject_CallMethod(c->handler, "trouble", "s", text);
+    if (result == NULL) {
         PyErr_WriteUnraisable(c->handler);
     }
-    Py_XDECREF(answer);
+    Py_XDECREF(result);
     PyGILState_Release(gil);
 }
 
-/* The application cannot be worked for. */
-static void ended(struct sluice_consumer *none, int code, const char *message, void *user)
+/* Callback for an error that ends the consumer. Passes it to the handler's ended() method as an
+ * exception object. */
+static void on_ended(struct sluice_consumer *none, int code, const char *message, void *user)
 {
     (void)none;
-    struct consumer *c = user;
+    struct py_consumer *c = user;
     PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *type, *value, *trace;
     native_raise(code, message);
     PyErr_Fetch(&type, &value, &trace);
     PyErr_NormalizeException(&type, &value, &trace);
-    PyObject *answer = PyObject_CallMethod(c->handler, "ended", "(O)", value);
-    if (answer == NULL) {
+    PyObject *result = PyObject_CallMethod(c->handler, "ended", "(O)", value);
+    if (result == NULL) {
         PyErr_WriteUnraisable(c->handler);
     }
-    Py_XDECREF(answer);
+    Py_XDECREF(result);
     Py_XDECREF(type);
     Py_XDECREF(value);
     Py_XDECREF(trace);
     PyGILState_Release(gil);
 }
 
-static void destroy(PyObject *capsule)
+static void consumer_destroy(PyObject *capsule)
 {
-    struct consumer *c = PyCapsule_GetPointer(capsule, consumer_name);
+    struct py_consumer *c = PyCapsule_GetPointer(capsule, consumer_name);
     if (c->threads == NULL && c->transform == NULL) {
         Py_DECREF(c->handler);
         free(c);
     }
 }
 
-static int start(struct consumer *c, struct sluice_consumer_options *o, const char *target)
+static int start_consumer_or_transform(struct py_consumer *c, struct sluice_consumer_options *o,
+                                       const char *target)
 {
     if (target == NULL) {
         return sluice_consumer_start(o, &c->threads);
@@ -209,8 +216,9 @@ static int start(struct consumer *c, struct sluice_consumer_options *o, const ch
         &c->transform);
 }
 
-/* consumer_start(handler, endpoints, application, streams, position, manual, checkpoint_ms, push, prefetch_bytes, records_max, leases_max, lease_ms, threads, worker, target)
- * With a target (not None) it is a transformation. */
+/* consumer_start(handler, endpoints, application, streams, position, manual, checkpoint_ms, push,
+ * prefetch_bytes, records_max, leases_max, lease_ms, threads, worker, target)
+ * Starts a consumer, or a transformation if target is not None. Returns its handle. */
 static PyObject *consumer_start(PyObject *self, PyObject *args)
 {
     (void)self;
@@ -223,8 +231,8 @@ static PyObject *consumer_start(PyObject *self, PyObject *args)
                                         .lease_lost = lease_lost,
                                         .shard_ended = shard_ended,
                                         .shutdown_requested = shutdown_requested,
-                                        .trouble = trouble,
-                                        .ended = ended};
+                                        .trouble = on_error,
+                                        .ended = on_ended};
     if (!PyArg_ParseTuple(args, "OzssO!iIpKIIIIzz", &handler, &endpoints, &o.application,
                           &o.streams, &PyTuple_Type, &position, &checkpoints, &o.checkpoint_ms,
                           &push, &prefetch, &o.records_max, &o.leases_max, &o.lease_ms, &o.threads,
@@ -234,7 +242,7 @@ static PyObject *consumer_start(PyObject *self, PyObject *args)
     }
     struct sluice_client_options client = {.endpoints = endpoints};
     sluice_client_environment(&client);
-    struct consumer *c = calloc(1, sizeof *c);
+    struct py_consumer *c = calloc(1, sizeof *c);
     if (c == NULL) {
         return PyErr_NoMemory();
     }
@@ -246,21 +254,21 @@ static PyObject *consumer_start(PyObject *self, PyObject *args)
     o.prefetch_bytes = prefetch;
     int code;
     Py_BEGIN_ALLOW_THREADS
-    code = start(c, &o, target);
+    code = start_consumer_or_transform(c, &o, target);
     Py_END_ALLOW_THREADS
     if (code != 0) {
         Py_DECREF(c->handler);
         free(c);
         return native_raise(code, NULL);
     }
-    return PyCapsule_New(c, consumer_name, destroy);
+    return PyCapsule_New(c, consumer_name, consumer_destroy);
 }
 
-/* Every shard is checkpointed and given back when it returns. */
+/* Stops the consumer. Every shard is checkpointed and its lease released before this returns. */
 static PyObject *consumer_stop(PyObject *self, PyObject *capsule)
 {
     (void)self;
-    struct consumer *c = PyCapsule_GetPointer(capsule, consumer_name);
+    struct py_consumer *c = PyCapsule_GetPointer(capsule, consumer_name);
     if (c == NULL) {
         return NULL;
     }
@@ -279,7 +287,8 @@ static PyObject *consumer_stop(PyObject *self, PyObject *capsule)
     return code != 0 ? native_raise(code, NULL) : Py_NewRef(Py_None);
 }
 
-/* Within a method of the handler: saves that the record and everything before it is processed. */
+/* shard_checkpoint(shard, record or None): checkpoints the record and everything before it. Valid
+ * only inside a method of the handler. */
 static PyObject *shard_checkpoint(PyObject *self, PyObject *args)
 {
     (void)self;
@@ -289,8 +298,8 @@ static PyObject *shard_checkpoint(PyObject *self, PyObject *args)
     }
     struct sluice_consumer_shard *s = PyCapsule_GetPointer(capsule, shard_name);
     struct sluice_consumer_record last = {0};
-    if (s == NULL ||
-        (record != Py_None && !native_record_place(record, &last.offset, &last.sub, &last.subs))) {
+    if (s == NULL || (record != Py_None &&
+                      !native_record_position(record, &last.offset, &last.sub, &last.subs))) {
         return NULL;
     }
     int code;

@@ -1,11 +1,11 @@
-/* module.c: the module sluice._native. */
+/* module.c: initialization and shared helpers of the module sluice._native. */
 #include <string.h>
 
 #include "native.h"
 
 static PyObject *error_class;
 
-/* Py_NewRef() is not part of 3.9's stable interface. */
+/* Raises the registered exception class with the arguments (code, name, message). Returns NULL. */
 PyObject *native_raise(int code, const char *message)
 {
     const char *text = message != NULL && message[0] != '\0' ? message : sluice_error_text(code);
@@ -30,7 +30,7 @@ bool native_position(PyObject *tuple, struct sluice_position *out)
     return true;
 }
 
-/* The class that native_raise() raises. */
+/* set_error(class): registers the exception class that native_raise() raises. */
 static PyObject *set_error(PyObject *self, PyObject *class)
 {
     (void)self;
@@ -63,7 +63,8 @@ PyMODINIT_FUNC PyInit__native(void)
     if (module == NULL) {
         return NULL;
     }
-    if (!native_record_ready(module) || PyModule_AddFunctions(module, native_client_methods) != 0 ||
+    if (!native_record_init_type(module) ||
+        PyModule_AddFunctions(module, native_client_methods) != 0 ||
         PyModule_AddFunctions(module, native_producer_methods) != 0 ||
         PyModule_AddFunctions(module, native_consumer_methods) != 0 ||
         PyModule_AddStringConstant(module, "version", SLUICE_VERSION) != 0) {

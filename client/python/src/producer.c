@@ -1,7 +1,7 @@
-/* producer.c: puts, and what became of them.
+/* producer.c: asynchronous puts and their results.
  *
- * Outcomes come on the publisher's thread, which must not wait for Python. They are gathered there, and a thread of
- * Python takes all that are there at a time. */
+ * Results arrive on the publisher's thread, which must not wait for the GIL. It queues them, and a
+ * Python thread drains the queue. */
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,8 +10,8 @@
 #include "client/publisher/publisher.h"
 #include "native.h"
 
-struct done {
-    PyObject *future; /* a reference */
+struct py_put_result {
+    PyObject *future; /* owned reference */
     int code;
     enum sluice_outcome outcome;
     uint32_t shard;
@@ -19,28 +19,28 @@ struct done {
     bool duplicate;
     uint64_t time_ms;
     char sequence[SEQNO_TEXT_MAX];
-    char *message; /* NULL: none */
+    char *message; /* error detail, or NULL */
 };
-struct producer {
-    struct sluice_publisher *publisher; /* NULL: closed */
+struct py_producer {
+    struct sluice_publisher *publisher; /* NULL once the producer is closed */
     pthread_mutex_t lock;
-    pthread_cond_t there;
-    struct done *done;
+    pthread_cond_t results_ready;
+    struct py_put_result *done;
     size_t n, size;
-    bool over;
+    bool closed;
 };
 
 static const char capsule_name[] = "sluice producer";
 
-static struct producer *producer_of(PyObject *capsule)
+static struct py_producer *producer_of(PyObject *capsule)
 {
     return PyCapsule_GetPointer(capsule, capsule_name);
 }
 
-/* NULL, with an exception: it is closed. */
-static struct producer *open_producer(PyObject *capsule)
+/* Returns the capsule's producer, or NULL with an exception set if it is closed. */
+static struct py_producer *get_open_producer(PyObject *capsule)
 {
-    struct producer *p = producer_of(capsule);
+    struct py_producer *p = producer_of(capsule);
     if (p != NULL && p->publisher == NULL) {
         native_raise(SLUICE_E_SHUTTING_DOWN, "the producer is closed");
         return NULL;
@@ -48,13 +48,13 @@ static struct producer *open_producer(PyObject *capsule)
     return p;
 }
 
-/* Python has closed it before. */
-static void destroy(PyObject *capsule)
+/* Capsule destructor. Frees the producer only if Python has already closed it. */
+static void producer_destroy(PyObject *capsule)
 {
-    struct producer *p = producer_of(capsule);
+    struct py_producer *p = producer_of(capsule);
     if (p->publisher == NULL) {
         free(p->done);
-        pthread_cond_destroy(&p->there);
+        pthread_cond_destroy(&p->results_ready);
         pthread_mutex_destroy(&p->lock);
         free(p);
     }
@@ -62,14 +62,14 @@ static void destroy(PyObject *capsule)
 
 static void put_done(const struct sluice_put_result *r, void *user)
 {
-    struct producer *p = r->producer_user;
-    struct done d = {.future = user,
-                     .code = r->code,
-                     .outcome = r->outcome,
-                     .shard = r->shard,
-                     .attempts = r->attempts,
-                     .duplicate = r->duplicate,
-                     .time_ms = r->time_ms};
+    struct py_producer *p = r->producer_user;
+    struct py_put_result d = {.future = user,
+                              .code = r->code,
+                              .outcome = r->outcome,
+                              .shard = r->shard,
+                              .attempts = r->attempts,
+                              .duplicate = r->duplicate,
+                              .time_ms = r->time_ms};
     if (r->code == 0) {
         sluice_put_sequence(r, d.sequence);
     } else if (r->message != NULL && r->message[0] != '\0') {
@@ -78,16 +78,16 @@ static void put_done(const struct sluice_put_result *r, void *user)
     pthread_mutex_lock(&p->lock);
     if (p->n == p->size) {
         size_t size = p->size > 0 ? p->size * 2 : 1024;
-        struct done *more = realloc(p->done, size * sizeof *more);
+        struct py_put_result *more = realloc(p->done, size * sizeof *more);
         if (more == NULL) {
-            abort(); /* somebody would wait for this outcome for ever */
+            abort(); /* dropping the result would block its future forever */
         }
         p->done = more;
         p->size = size;
     }
     p->done[p->n++] = d;
     if (p->n == 1) {
-        pthread_cond_signal(&p->there);
+        pthread_cond_signal(&p->results_ready);
     }
     pthread_mutex_unlock(&p->lock);
 }
@@ -103,7 +103,7 @@ static PyObject *producer_open(PyObject *self, PyObject *args)
                           &lifetime_ms, &rate, &aggregate)) {
         return NULL;
     }
-    struct producer *p = calloc(1, sizeof *p);
+    struct py_producer *p = calloc(1, sizeof *p);
     if (p == NULL) {
         return PyErr_NoMemory();
     }
@@ -111,7 +111,7 @@ static PyObject *producer_open(PyObject *self, PyObject *args)
     pthread_condattr_t monotonic;
     pthread_condattr_init(&monotonic);
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&p->there, &monotonic);
+    pthread_cond_init(&p->results_ready, &monotonic);
     pthread_condattr_destroy(&monotonic);
     struct sluice_client_options client = {.endpoints = endpoints};
     sluice_client_environment(&client);
@@ -128,7 +128,7 @@ static PyObject *producer_open(PyObject *self, PyObject *args)
         free(p);
         return native_raise(code, NULL);
     }
-    PyObject *capsule = PyCapsule_New(p, capsule_name, destroy);
+    PyObject *capsule = PyCapsule_New(p, capsule_name, producer_destroy);
     if (capsule == NULL) {
         sluice_publisher_close(p->publisher, 0);
         free(p);
@@ -136,7 +136,8 @@ static PyObject *producer_open(PyObject *self, PyObject *args)
     return capsule;
 }
 
-/* put(producer, stream, key, data, hash key or None, future) */
+/* producer_put(producer, stream, key, data, hash key or None, future): queues a record.
+ * producer_results() later returns its result together with the future. */
 static PyObject *producer_put(PyObject *self, PyObject *args)
 {
     (void)self;
@@ -149,7 +150,7 @@ static PyObject *producer_put(PyObject *self, PyObject *args)
                           &hash, &hash_len, &future)) {
         return NULL;
     }
-    struct producer *p = open_producer(capsule);
+    struct py_producer *p = get_open_producer(capsule);
     if (p == NULL) {
         return NULL;
     }
@@ -174,7 +175,7 @@ static PyObject *producer_put(PyObject *self, PyObject *args)
     Py_INCREF(future);
     int code;
     Py_BEGIN_ALLOW_THREADS
-    /* it may wait for room; the arguments are held by the caller */
+    /* May block until there is buffer space. The caller keeps the arguments alive. */
     code = sluice_publisher_put(s, &r, put_done, future);
     Py_END_ALLOW_THREADS
     if (code != 0) {
@@ -184,7 +185,7 @@ static PyObject *producer_put(PyObject *self, PyObject *args)
     Py_RETURN_NONE;
 }
 
-static void wait_some(struct producer *p, unsigned ms)
+static void wait_for_results(struct py_producer *p, unsigned ms)
 {
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
@@ -192,15 +193,17 @@ static void wait_some(struct producer *p, unsigned ms)
     until.tv_sec += ms / 1000 + until.tv_nsec / 1000000000;
     until.tv_nsec %= 1000000000;
     pthread_mutex_lock(&p->lock);
-    while (p->n == 0 && !p->over) {
-        if (pthread_cond_timedwait(&p->there, &p->lock, &until) != 0) {
+    while (p->n == 0 && !p->closed) {
+        if (pthread_cond_timedwait(&p->results_ready, &p->lock, &until) != 0) {
             break;
         }
     }
     pthread_mutex_unlock(&p->lock);
 }
 
-/* All outcomes that are there, after up to ms: a list of (future, code, unknown, message, shard, sequence number, arrival, attempts, duplicate). None: no more will come. */
+/* producer_results(producer, ms): waits up to ms for results. Returns all queued ones as a list of
+ * (future, code, unknown, message, shard, sequence number, arrival time, attempts, duplicate), or
+ * None if the producer is closed and none remain. */
 static PyObject *producer_results(PyObject *self, PyObject *args)
 {
     (void)self;
@@ -209,17 +212,17 @@ static PyObject *producer_results(PyObject *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "OI", &capsule, &ms)) {
         return NULL;
     }
-    struct producer *p = producer_of(capsule);
+    struct py_producer *p = producer_of(capsule);
     if (p == NULL) {
         return NULL;
     }
     Py_BEGIN_ALLOW_THREADS
-    wait_some(p, ms);
+    wait_for_results(p, ms);
     Py_END_ALLOW_THREADS
     pthread_mutex_lock(&p->lock);
-    struct done *done = p->done;
+    struct py_put_result *done = p->done;
     size_t n = p->n;
-    bool over = p->over && n == 0;
+    bool over = p->closed && n == 0;
     p->done = NULL;
     p->n = p->size = 0;
     pthread_mutex_unlock(&p->lock);
@@ -229,7 +232,7 @@ static PyObject *producer_results(PyObject *self, PyObject *args)
     }
     PyObject *list = PyList_New((Py_ssize_t)n);
     for (size_t i = 0; i < n; i++) {
-        struct done *d = &done[i];
+        struct py_put_result *d = &done[i];
         PyObject *one =
             list != NULL
                 ? Py_BuildValue("NiOzIsKIO", d->future, d->code,
@@ -256,7 +259,7 @@ static PyObject *producer_flush(PyObject *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "OK", &capsule, &ms)) {
         return NULL;
     }
-    struct producer *p = open_producer(capsule);
+    struct py_producer *p = get_open_producer(capsule);
     if (p == NULL) {
         return NULL;
     }
@@ -267,7 +270,8 @@ static PyObject *producer_flush(PyObject *self, PyObject *args)
     return code != 0 ? native_raise(code, NULL) : Py_NewRef(Py_None);
 }
 
-/* Each record has its outcome when it returns; results() tells them, and then None. */
+/* producer_close(producer, ms): closes the publisher, after which every record has a result.
+ * producer_results() returns the remaining ones, and then None. */
 static PyObject *producer_close(PyObject *self, PyObject *args)
 {
     (void)self;
@@ -276,7 +280,7 @@ static PyObject *producer_close(PyObject *self, PyObject *args)
     if (!PyArg_ParseTuple(args, "OK", &capsule, &ms)) {
         return NULL;
     }
-    struct producer *p = producer_of(capsule);
+    struct py_producer *p = producer_of(capsule);
     if (p == NULL) {
         return NULL;
     }
@@ -286,8 +290,8 @@ static PyObject *producer_close(PyObject *self, PyObject *args)
         Py_BEGIN_ALLOW_THREADS
         sluice_publisher_close(publisher, ms);
         pthread_mutex_lock(&p->lock);
-        p->over = true;
-        pthread_cond_broadcast(&p->there);
+        p->closed = true;
+        pthread_cond_broadcast(&p->results_ready);
         pthread_mutex_unlock(&p->lock);
         Py_END_ALLOW_THREADS
     }
@@ -297,12 +301,12 @@ static PyObject *producer_close(PyObject *self, PyObject *args)
 static PyObject *producer_metrics(PyObject *self, PyObject *capsule)
 {
     (void)self;
-    struct producer *p = open_producer(capsule);
+    struct py_producer *p = get_open_producer(capsule);
     if (p == NULL) {
         return NULL;
     }
-    size_t size =
-        sluice_publisher_metrics(p->publisher, NULL, 0) + 256; /* numbers grow meanwhile */
+    /* extra space, because the counters may grow between the two calls */
+    size_t size = sluice_publisher_metrics(p->publisher, NULL, 0) + 256;
     char *text = malloc(size);
     if (text == NULL) {
         return PyErr_NoMemory();
@@ -316,7 +320,7 @@ static PyObject *producer_metrics(PyObject *self, PyObject *capsule)
 static PyObject *producer_buffered(PyObject *self, PyObject *capsule)
 {
     (void)self;
-    struct producer *p = producer_of(capsule);
+    struct py_producer *p = producer_of(capsule);
     if (p == NULL) {
         return NULL;
     }

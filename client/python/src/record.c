@@ -1,10 +1,11 @@
-/* record.c: a record as Python sees it. Numbers become Python's own when they are asked for. */
+/* record.c: the Python type sluice.Record. Numeric fields are converted to Python objects only when
+ * they are accessed. */
 #include <string.h>
 
 #include "native.h"
 
-struct record {
-    PyObject_HEAD PyObject *data, *key; /* bytes */
+struct py_record {
+    PyObject_HEAD PyObject *data, *key; /* Python bytes objects */
     uint64_t offset, created_s, time_ms;
     uint32_t shard, sub, subs;
 };
@@ -14,7 +15,7 @@ static PyTypeObject *record_type;
 static PyObject *get_data(PyObject *self, void *closure)
 {
     (void)closure;
-    return Py_NewRef(((struct record *)self)->data);
+    return Py_NewRef(((struct py_record *)self)->data);
 }
 
 static PyObject *get_key(PyObject *self, void *closure)
@@ -22,7 +23,7 @@ static PyObject *get_key(PyObject *self, void *closure)
     (void)closure;
     char *text;
     Py_ssize_t len;
-    if (PyBytes_AsStringAndSize(((struct record *)self)->key, &text, &len) != 0) {
+    if (PyBytes_AsStringAndSize(((struct py_record *)self)->key, &text, &len) != 0) {
         return NULL;
     }
     return PyUnicode_DecodeUTF8(text, len, "surrogateescape");
@@ -31,7 +32,7 @@ static PyObject *get_key(PyObject *self, void *closure)
 static PyObject *get_sequence(PyObject *self, void *closure)
 {
     (void)closure;
-    const struct record *r = (struct record *)self;
+    const struct py_record *r = (struct py_record *)self;
     char text[SEQNO_TEXT_MAX];
     seqno_format(&(struct seqno){.shard_created_s = r->created_s,
                                  .shard = r->shard,
@@ -44,19 +45,19 @@ static PyObject *get_sequence(PyObject *self, void *closure)
 static PyObject *get_sub(PyObject *self, void *closure)
 {
     (void)closure;
-    return PyLong_FromUnsignedLong(((struct record *)self)->sub);
+    return PyLong_FromUnsignedLong(((struct py_record *)self)->sub);
 }
 
 static PyObject *get_shard(PyObject *self, void *closure)
 {
     (void)closure;
-    return PyLong_FromUnsignedLong(((struct record *)self)->shard);
+    return PyLong_FromUnsignedLong(((struct py_record *)self)->shard);
 }
 
 static PyObject *get_arrival(PyObject *self, void *closure)
 {
     (void)closure;
-    return PyLong_FromUnsignedLongLong(((struct record *)self)->time_ms);
+    return PyLong_FromUnsignedLongLong(((struct py_record *)self)->time_ms);
 }
 
 static PyGetSetDef members[] = {
@@ -76,7 +77,7 @@ static PyObject *repr(PyObject *self)
     PyObject *key = get_key(self, NULL), *number = get_sequence(self, NULL), *text = NULL;
     if (key != NULL && number != NULL) {
         text = PyUnicode_FromFormat("Record(partition_key=%R, sequence_number=%R, data=%R)", key,
-                                    number, ((struct record *)self)->data);
+                                    number, ((struct py_record *)self)->data);
     }
     Py_XDECREF(key);
     Py_XDECREF(number);
@@ -85,7 +86,7 @@ static PyObject *repr(PyObject *self)
 
 static void dealloc(PyObject *self)
 {
-    struct record *r = (struct record *)self;
+    struct py_record *r = (struct py_record *)self;
     Py_XDECREF(r->data);
     Py_XDECREF(r->key);
     PyTypeObject *type = Py_TYPE(self);
@@ -94,7 +95,7 @@ static void dealloc(PyObject *self)
     Py_DECREF(type);
 }
 
-static PyObject *refuse(PyTypeObject *type, PyObject *args, PyObject *kwargs)
+static PyObject *reject_construction(PyTypeObject *type, PyObject *args, PyObject *kwargs)
 {
     (void)type, (void)args, (void)kwargs;
     PyErr_SetString(PyExc_TypeError, "records come from streams");
@@ -104,7 +105,7 @@ static PyObject *refuse(PyTypeObject *type, PyObject *args, PyObject *kwargs)
 PyObject *native_record_new(const struct native_record *from)
 {
     allocfunc allocate = (allocfunc)PyType_GetSlot(record_type, Py_tp_alloc);
-    struct record *r = (struct record *)allocate(record_type, 0);
+    struct py_record *r = (struct py_record *)allocate(record_type, 0);
     if (r == NULL) {
         return NULL;
     }
@@ -123,31 +124,31 @@ PyObject *native_record_new(const struct native_record *from)
     return (PyObject *)r;
 }
 
-bool native_record_place(PyObject *record, uint64_t *offset, uint32_t *sub, uint32_t *subs)
+bool native_record_position(PyObject *record, uint64_t *offset, uint32_t *sub, uint32_t *subs)
 {
     if (Py_TYPE(record) != record_type) {
         PyErr_SetString(PyExc_TypeError, "a record is expected");
         return false;
     }
-    const struct record *r = (struct record *)record;
+    const struct py_record *r = (struct py_record *)record;
     *offset = r->offset;
     *sub = r->sub;
     *subs = r->subs;
     return true;
 }
 
-bool native_record_ready(PyObject *module)
+bool native_record_init_type(PyObject *module)
 {
     static PyType_Slot slots[] = {
         {Py_tp_doc, "A record of a stream."},
         {Py_tp_getset, members},
         {Py_tp_repr, repr},
         {Py_tp_dealloc, dealloc},
-        {Py_tp_new, refuse},
+        {Py_tp_new, reject_construction},
         {0, NULL},
     };
     static PyType_Spec spec = {.name = "sluice.Record",
-                               .basicsize = sizeof(struct record),
+                               .basicsize = sizeof(struct py_record),
                                .flags = Py_TPFLAGS_DEFAULT,
                                .slots = slots};
     record_type = (PyTypeObject *)PyType_FromSpec(&spec);

@@ -1,26 +1,28 @@
-/* transform.c: what Python makes of a shard's records, on its way to the target stream. */
+/* transform.c: puts the records that a Python transformation returns into the target stream. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/transform/transform.h"
 #include "native.h"
 
-struct output {
-    Py_ssize_t of; /* which record it was made of */
+struct py_transform_output {
+    Py_ssize_t input_index; /* index of the input record that this output was derived from */
     struct sluice_record record;
     struct hash128 hash;
 };
 
-/* (number of the record, key or None, data, hash key or None); its bytes are those of the tuple. */
-static bool read_output(PyObject *tuple, size_t records, struct output *o)
+/* Parses the tuple (input index, key or None, data, hash key or None) into *o, which then points
+ * into the tuple's objects. Returns false with an exception set on error. */
+static bool read_output(PyObject *tuple, size_t records, struct py_transform_output *o)
 {
     const char *key, *data, *hash;
     Py_ssize_t key_len, data_len, hash_len;
-    if (!PyArg_ParseTuple(tuple, "nz#y#z#", &o->of, &key, &key_len, &data, &data_len, &hash,
-                          &hash_len)) {
+    if (!PyArg_ParseTuple(tuple, "nz#y#z#", &o->input_index, &key, &key_len, &data, &data_len,
+                          &hash, &hash_len)) {
         return false;
     }
-    if (o->of < 0 || (size_t)o->of >= records || (hash != NULL && hash_len != sizeof o->hash.b)) {
+    if (o->input_index < 0 || (size_t)o->input_index >= records ||
+        (hash != NULL && hash_len != sizeof o->hash.b)) {
         native_raise(SLUICE_E_INVALID, "an explicit hash key has 128 bits");
         return false;
     }
@@ -36,22 +38,23 @@ static bool read_output(PyObject *tuple, size_t records, struct output *o)
 }
 
 static int put_all(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r,
-                   const struct output *v, size_t n)
+                   const struct py_transform_output *v, size_t n)
 {
     int code = 0;
     for (size_t i = 0; i < n && code == 0; i++) {
-        code = sluice_transform_of(s, &r->v[v[i].of]);
+        code = sluice_transform_of(s, &r->v[v[i].input_index]);
         code = code == 0 ? sluice_transform_put(s, &v[i].record) : code;
     }
     return code;
 }
 
-/* False: an exception is set. */
+/* Puts a Python list of output tuples into the target stream. Returns false with an exception set
+ * on error. */
 static bool put_list(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r,
                      PyObject *list)
 {
     Py_ssize_t n = PyList_Size(list);
-    struct output *v = n > 0 ? calloc((size_t)n, sizeof *v) : NULL;
+    struct py_transform_output *v = n > 0 ? calloc((size_t)n, sizeof *v) : NULL;
     bool good = n == 0 || v != NULL || (n > 0 && PyErr_NoMemory() != NULL);
     for (Py_ssize_t i = 0; good && i < n; i++) {
         good = read_output(PyList_GetItem(list, i), r->n, &v[i]);
@@ -59,7 +62,7 @@ static bool put_list(struct sluice_consumer_shard *s, const struct sluice_consum
     if (good && n > 0) {
         int code;
         Py_BEGIN_ALLOW_THREADS
-        /* it may wait for room; the list holds the bytes */
+        /* May block until there is buffer space. The list keeps the data alive. */
         code = put_all(s, r, v, (size_t)n);
         Py_END_ALLOW_THREADS
         good = code == 0;

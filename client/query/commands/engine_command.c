@@ -1,4 +1,5 @@
-/* engine_command.c: sluice-query engine: engine.h behind pipes, as wire.h has it. */
+/* engine_command.c: sluice-query engine, which serves engine.h over standard input and output with
+ * the protocol of wire.h. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -12,39 +13,39 @@
 
 enum { TASKS_MAX = 1 << 20 };
 
-struct server {
+struct engine_server {
     struct engine *engine;
     Sluice__Query *query;
-    struct engine_task **tasks; /* by the caller's numbers */
+    struct engine_task **tasks; /* indexed by the task numbers that the caller assigns */
     size_t n_tasks;
     struct engine_record *records;
     size_t cap_records;
-    struct out_buffer body, answer;
-    struct wire_head head; /* of the answer */
-    bool ready;            /* else `why` tells what is missing */
-    char why[ERR_MAX];
+    struct out_buffer body, reply;
+    struct wire_head head; /* header of the reply */
+    bool ready;            /* startup succeeded; otherwise `err` holds the reason */
+    char err[ERR_MAX];
 };
 
-static struct engine_task *task_of(struct server *s, uint32_t number)
+static struct engine_task *find_task(struct engine_server *s, uint32_t number)
 {
     struct engine_task *t = number < s->n_tasks ? s->tasks[number] : NULL;
     if (t == NULL) {
-        err_set(s->why, "there is no task %u", number);
+        err_set(s->err, "there is no task %u", number);
     }
     return t;
 }
 
-static bool open_engine(struct server *s, const struct wire_head *h)
+static bool open_engine(struct engine_server *s, const struct wire_head *h)
 {
     s->query = s->engine == NULL ? sluice__query__unpack(NULL, s->body.len, s->body.data) : NULL;
     if (s->query == NULL) {
-        return err_fail(s->why, "the query is no message of this version");
+        return err_fail(s->err, "the query is no message of this version");
     }
     const struct engine_options o = {.query = s->query,
                                      .partitions = (uint32_t)h->a,
                                      .memory_max = h->b,
                                      .record_max = (uint32_t)h->c};
-    s->engine = engine_open(&o, s->why);
+    s->engine = engine_open(&o, s->err);
     if (s->engine == NULL) {
         return false;
     }
@@ -54,20 +55,20 @@ static bool open_engine(struct server *s, const struct wire_head *h)
         bool stream = t->stream[0] != '\0';
         const char *kind = stream ? "stream " : "delivery ",
                    *name = stream ? t->stream : t->delivery;
-        out_append(&s->answer, kind, strlen(kind));
-        out_append(&s->answer, name, strlen(name));
-        out_u8(&s->answer, '\n');
+        out_append(&s->reply, kind, strlen(kind));
+        out_append(&s->reply, name, strlen(name));
+        out_u8(&s->reply, '\n');
     }
     s->head.a = engine_id(s->engine);
     return true;
 }
 
-static bool open_task(struct server *s, const struct wire_head *h)
+static bool open_task(struct engine_server *s, const struct wire_head *h)
 {
     struct wire_task t;
     if (s->engine == NULL || s->body.len < sizeof t || h->task >= TASKS_MAX ||
         (h->task < s->n_tasks && s->tasks[h->task] != NULL)) {
-        return err_fail(s->why, "task %u cannot be opened", h->task);
+        return err_fail(s->err, "task %u cannot be opened", h->task);
     }
     memcpy(&t, s->body.data, sizeof t);
     out_u8(&s->body, 0);
@@ -90,33 +91,35 @@ static bool open_task(struct server *s, const struct wire_head *h)
 
 /* ---- running ---- */
 
-static void say(struct server *s, const struct wire_output *o, const void *key, const void *data)
+static void append_output(struct engine_server *s, const struct wire_output *o, const void *key,
+                          const void *data)
 {
-    out_append(&s->answer, o, sizeof *o);
-    out_append(&s->answer, key, o->key_len);
-    out_append(&s->answer, data, o->data_len);
+    out_append(&s->reply, o, sizeof *o);
+    out_append(&s->reply, key, o->key_len);
+    out_append(&s->reply, data, o->data_len);
     s->head.n++;
 }
 
-static void output(void *user, const struct engine_output *o)
+static void on_output(void *user, const struct engine_output *o)
 {
     const struct wire_output w = {.record = o->record,
                                   .target = o->target,
                                   .partition = o->partition,
                                   .key_len = o->key_len,
                                   .data_len = o->data_len};
-    say(user, &w, o->key, o->data);
+    append_output(user, &w, o->key, o->data);
 }
 
-static void line(void *user, const char *text)
+static void on_log_line(void *user, const char *text)
 {
     const struct wire_output w = {
         .record = UINT64_MAX, .target = WIRE_LOG, .data_len = (uint32_t)strlen(text)};
-    say(user, &w, "", text);
+    append_output(user, &w, "", text);
 }
 
-/* The records point into the body. False: it has others than the head says. */
-static bool read_records(struct server *s, const struct wire_head *h, struct cursor *c)
+/* Parses the request's records into s->records, which point into the request body. Returns false if
+ * the body does not hold exactly h->n records. */
+static bool read_records(struct engine_server *s, const struct wire_head *h, struct cursor *c)
 {
     if (h->n > s->cap_records) {
         s->cap_records = (size_t)h->n * 2;
@@ -140,9 +143,9 @@ static bool read_records(struct server *s, const struct wire_head *h, struct cur
     return !c->bad && c->left == 0;
 }
 
-static bool run(struct server *s, const struct wire_head *h)
+static bool handle_run(struct engine_server *s, const struct wire_head *h)
 {
-    struct engine_task *t = task_of(s, h->task);
+    struct engine_task *t = find_task(s, h->task);
     struct cursor c = {.p = s->body.data, .left = s->body.len};
     if (t == NULL) {
         return false;
@@ -150,7 +153,7 @@ static bool run(struct server *s, const struct wire_head *h)
     const uint8_t *cuts = h->b < s->body.len ? cursor_take(&c, h->b * sizeof(uint64_t)) : NULL;
     c.bad |= h->b > 0 && cuts == NULL;
     if (!read_records(s, h, &c)) {
-        return err_fail(s->why, "the request is not what its head says");
+        return err_fail(s->err, "the request is not what its head says");
     }
     const struct engine_input in = {.records = s->records,
                                     .n = h->n,
@@ -158,9 +161,9 @@ static bool run(struct server *s, const struct wire_head *h)
                                     .cuts = (const uint64_t *)(const void *)cuts,
                                     .n_cuts = h->b,
                                     .ended = (h->flags & 1) != 0};
-    const struct engine_sink to = {.output = output, .log = line, .user = s};
+    const struct engine_sink to = {.output = on_output, .log = on_log_line, .user = s};
     struct engine_counts counts = {0};
-    if (!engine_run(t, &in, &to, &counts, s->why)) {
+    if (!engine_run(t, &in, &to, &counts, s->err)) {
         return false;
     }
     s->head.a = counts.rows;
@@ -172,17 +175,17 @@ static bool run(struct server *s, const struct wire_head *h)
 
 /* ---- state ---- */
 
-static void piece(void *user, const void *data, size_t len)
+static void on_state_piece(void *user, const void *data, size_t len)
 {
-    struct server *s = user;
-    out_u32(&s->answer, (uint32_t)len);
-    out_append(&s->answer, data, len);
+    struct engine_server *s = user;
+    out_u32(&s->reply, (uint32_t)len);
+    out_append(&s->reply, data, len);
     s->head.n++;
 }
 
-static bool close_task(struct server *s, uint32_t number)
+static bool close_task(struct engine_server *s, uint32_t number)
 {
-    struct engine_task *t = task_of(s, number);
+    struct engine_task *t = find_task(s, number);
     if (t != NULL) {
         engine_task_close(t);
         s->tasks[number] = NULL;
@@ -190,10 +193,10 @@ static bool close_task(struct server *s, uint32_t number)
     return t != NULL;
 }
 
-static bool answer(struct server *s, const struct wire_head *h)
+static bool handle_request(struct engine_server *s, const struct wire_head *h)
 {
     if (!s->ready) {
-        return false; /* `why` tells it */
+        return false; /* s->err still holds the startup error */
     }
     struct engine_task *t;
     switch (h->kind) {
@@ -202,17 +205,17 @@ static bool answer(struct server *s, const struct wire_head *h)
     case WIRE_TASK:
         return open_task(s, h);
     case WIRE_RESTORE:
-        t = task_of(s, h->task);
-        return t != NULL && engine_restore(t, s->body.data, s->body.len, s->why);
+        t = find_task(s, h->task);
+        return t != NULL && engine_restore(t, s->body.data, s->body.len, s->err);
     case WIRE_RUN:
-        return run(s, h);
+        return handle_run(s, h);
     case WIRE_SAVE:
-        t = task_of(s, h->task);
-        return t != NULL && engine_save(t, piece, s, s->why);
+        t = find_task(s, h->task);
+        return t != NULL && engine_save(t, on_state_piece, s, s->err);
     case WIRE_CLOSE:
         return close_task(s, h->task);
     default:
-        return err_fail(s->why, "there is no request %u", h->kind);
+        return err_fail(s->err, "there is no request %u", h->kind);
     }
 }
 
@@ -221,7 +224,7 @@ static bool read_all(void *to, size_t n)
     return fread(to, 1, n, stdin) == n;
 }
 
-static bool serve_one(struct server *s)
+static bool serve_one(struct engine_server *s)
 {
     struct wire_head h;
     if (!read_all(&h, sizeof h) || h.len > WIRE_BODY_MAX) {
@@ -233,24 +236,24 @@ static bool serve_one(struct server *s)
         return false;
     }
     s->body.len = h.len;
-    s->answer.len = 0;
+    s->reply.len = 0;
     s->head = (struct wire_head){.kind = h.kind, .task = h.task};
-    if (!answer(s, &h)) {
-        s->answer.len = 0;
-        out_append(&s->answer, s->why, strlen(s->why));
+    if (!handle_request(s, &h)) {
+        s->reply.len = 0;
+        out_append(&s->reply, s->err, strlen(s->err));
         s->head = (struct wire_head){.kind = WIRE_FAILED, .task = h.task};
     }
-    s->head.len = s->answer.len;
+    s->head.len = s->reply.len;
     return fwrite(&s->head, sizeof s->head, 1, stdout) == 1 &&
-           fwrite(s->answer.data, 1, s->answer.len, stdout) == s->answer.len && fflush(stdout) == 0;
+           fwrite(s->reply.data, 1, s->reply.len, stdout) == s->reply.len && fflush(stdout) == 0;
 }
 
-int command_engine(int n, char **words)
+int command_engine(int n, char **args)
 {
-    struct server s = {0};
-    bool open = n > 1 && strcmp(words[1], "unprotected") == 0;
-    s.ready = duckdb_load(s.why) && (open || lockdown_enter(s.why));
-    if (s.ready && !open) {
+    struct engine_server s = {0};
+    bool unprotected = n > 1 && strcmp(args[1], "unprotected") == 0;
+    s.ready = duckdb_load(s.err) && (unprotected || lockdown_enter(s.err));
+    if (s.ready && !unprotected) {
         lockdown_end_with_caller();
     }
     while (serve_one(&s) && (s.engine == NULL || !engine_dead(s.engine))) {
@@ -269,6 +272,6 @@ int command_engine(int n, char **words)
     free(s.tasks);
     free(s.records);
     out_free(&s.body);
-    out_free(&s.answer);
+    out_free(&s.reply);
     return 0;
 }

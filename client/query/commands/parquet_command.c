@@ -1,7 +1,8 @@
 /* parquet_command.c: sluice-query parquet ROWS TO COMPRESSION [NAME TYPE PATH]...
  *
- * ROWS has a JSON object on each line. Prints the numbers of rows, from 0, whose values do not fit their columns: they are
- * not in TO. Exit status 0, or 1 with the reason on the standard error. */
+ * Converts the file ROWS, with one JSON object per line, to the Parquet file TO. Rows whose values
+ * do not fit their columns are omitted, and their 0-based numbers are printed. The exit status is
+ * 0, or 1 with the reason on standard error. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,32 +14,31 @@
 
 enum { MEMORY_MAX = 1 << 30 };
 
-static void say_row(int64_t row, void *user)
+static void print_rejected_row(int64_t row, void *user)
 {
     (void)user;
     printf("%" PRId64 "\n", row);
 }
 
-int command_parquet(int n, char **words)
+int command_parquet(int n, char **args)
 {
-    struct parquet_options o = {.rows = words[0],
-                                .to = words[1],
-                                .compression = words[2],
-                                .refused = say_row,
+    struct parquet_options o = {.rows = args[0],
+                                .to = args[1],
+                                .compression = args[2],
+                                .refused = print_rejected_row,
                                 .n_columns = (size_t)(n - 3) / 3};
     struct parquet_column *columns = xcalloc(o.n_columns + 1, sizeof *columns);
     for (size_t i = 0; i < o.n_columns; i++) {
-        char **of = words + 3 + 3 * i;
+        char **of = args + 3 + 3 * i;
         columns[i] = (struct parquet_column){.name = of[0], .type = of[1], .path = of[2]};
     }
     o.columns = columns;
-    char why[ERR_MAX] = "";
-    struct duckdb *d =
-        duckdb_start(MEMORY_MAX, 1,
-                     why); /* one thread: rows keep their order, and the bytes are the same again */
-    bool ok = d != NULL && parquet_write(d, &o, why);
+    char err[ERR_MAX] = "";
+    /* one thread keeps the row order, so the output is reproducible */
+    struct duckdb *d = duckdb_start(MEMORY_MAX, 1, err);
+    bool ok = d != NULL && parquet_write(d, &o, err);
     if (!ok) {
-        fprintf(stderr, "sluice-query: %s\n", why);
+        fprintf(stderr, "sluice-query: %s\n", err);
     }
     if (d != NULL) {
         duckdb_end(d);

@@ -1,6 +1,7 @@
-/* plan_command.c: what a query's text means, for those who write and check queries. Reads a packed Query from the standard
- * input, and prints the plan as JSON, or what is wrong. Exit status 1: the text has a mistake; 2: something else is amiss.
- * A worker that checks somebody's text has it locked up. */
+/* plan_command.c: sluice-query plan, for developers and for validating queries. Reads a packed
+ * Query from standard input and prints its plan as JSON, or an error. The exit status is 1 for an
+ * invalid query and 2 for any other failure. Workers pass `locked` to plan untrusted SQL in the
+ * sandbox. */
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,7 +35,7 @@ static json_t *columns(const struct plan_columns *c)
     return list;
 }
 
-static json_t *statement(const struct plan_statement *s)
+static json_t *statement_to_json(const struct plan_statement *s)
 {
     json_t *feeds = json_array();
     for (size_t i = 0; i < s->n_feeds; i++) {
@@ -52,7 +53,7 @@ static json_t *statement(const struct plan_statement *s)
                      (int)s->into);
 }
 
-static json_t *describe(const struct plan *p)
+static json_t *plan_to_json(const struct plan *p)
 {
     json_t *relations = json_array(), *statements = json_array(), *targets = json_array();
     for (size_t i = 0; i < p->n_relations; i++) {
@@ -62,7 +63,7 @@ static json_t *describe(const struct plan *p)
                                                    columns(&r->columns)));
     }
     for (size_t i = 0; i < p->n_statements; i++) {
-        json_array_append_new(statements, statement(&p->statements[i]));
+        json_array_append_new(statements, statement_to_json(&p->statements[i]));
     }
     for (size_t i = 0; i < p->n_targets; i++) {
         const struct plan_target *t = &p->targets[i];
@@ -73,16 +74,16 @@ static json_t *describe(const struct plan *p)
                                t->format == SLUICE__QUERY_FORMAT__QUERY_CSV ? "csv" : "json"));
     }
     return json_pack("{s:i, s:I, s:o, s:o, s:o}", "partitions",
-                     !p->partitioned ? 0
-                     : p->spreads    ? 4
-                                     : 1,
+                     !p->partitioned         ? 0
+                     : p->partitioned_by_key ? 4
+                                             : 1,
                      "id", (json_int_t)p->id, "targets", targets, "relations", relations,
                      "statements", statements);
 }
 
 int command_plan(bool locked)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     uint8_t *packed = xmalloc(QUERY_MAX);
     size_t n = fread(packed, 1, QUERY_MAX, stdin);
     Sluice__Query *q = sluice__query__unpack(NULL, n, packed);
@@ -91,21 +92,21 @@ int command_plan(bool locked)
         fputs("sluice-query: this is no packed Query\n", stderr);
         return 2;
     }
-    struct duckdb *d = duckdb_start(MEMORY, 1, why);
+    struct duckdb *d = duckdb_start(MEMORY, 1, err);
     if (d != NULL && locked &&
-        (!lockdown_enter(why) || !duckdb_run(d, "SET temp_directory = ''", why) ||
-         !duckdb_run(d, "SET enable_external_access = false", why))) {
-        fprintf(stderr, "%s\n", why);
+        (!lockdown_enter(err) || !duckdb_run(d, "SET temp_directory = ''", err) ||
+         !duckdb_run(d, "SET enable_external_access = false", err))) {
+        fprintf(stderr, "%s\n", err);
         return 2;
     }
-    struct plan *p = d != NULL ? plan_make(d, q, why) : NULL;
+    struct plan *p = d != NULL ? plan_make(d, q, err) : NULL;
     if (p != NULL) {
-        json_t *plan = describe(p);
+        json_t *plan = plan_to_json(p);
         json_dumpf(plan, stdout, JSON_INDENT(1) | JSON_PRESERVE_ORDER);
         fputs("\n", stdout);
         json_decref(plan);
     } else {
-        fprintf(stderr, "%s\n", why);
+        fprintf(stderr, "%s\n", err);
     }
     int status = p != NULL ? 0 : d != NULL ? 1 : 2;
     plan_free(p);

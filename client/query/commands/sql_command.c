@@ -1,6 +1,6 @@
 /* sql_command.c: sluice-query sql [OPTION]... [STATEMENT]...
  *
- * `sluice sql` hands over to it, and its help tells the options. */
+ * `sluice sql` executes this command, and its help describes the options. */
 #include <getopt.h>
 #include <poll.h>
 #include <stdio.h>
@@ -15,12 +15,12 @@
 
 enum { MEMORY_MIB = 1024 };
 
-struct options {
+struct sql_options {
     const char *format, *output, *file, *memory, *endpoints;
     bool follow;
 };
 
-static int complain(const char *format, const char *what)
+static int print_error(const char *format, const char *what)
 {
     fputs("sluice sql: ", stderr);
     fprintf(stderr, format, what);
@@ -28,8 +28,8 @@ static int complain(const char *format, const char *what)
     return 2;
 }
 
-/* 0, or the exit status. */
-static int read_options(int n, char **words, struct options *o)
+/* Parses the command-line options into o. Returns 0, or the exit status on error. */
+static int read_options(int n, char **args, struct sql_options *o)
 {
     static const struct option all[] = {{"format", required_argument, NULL, 'f'},
                                         {"to", required_argument, NULL, 'o'},
@@ -38,7 +38,7 @@ static int read_options(int n, char **words, struct options *o)
                                         {"memory", required_argument, NULL, 'm'},
                                         {"endpoints", required_argument, NULL, 'e'},
                                         {NULL, 0, NULL, 0}};
-    for (int c; (c = getopt_long(n, words, "+", all, NULL)) != -1;) {
+    for (int c; (c = getopt_long(n, args, "+", all, NULL)) != -1;) {
         switch (c) {
         case 'f':
             o->format = optarg;
@@ -66,7 +66,7 @@ static int read_options(int n, char **words, struct options *o)
     return 0;
 }
 
-static bool format_of(const char *name, enum output_format *out)
+static bool parse_format(const char *name, enum output_format *out)
 {
     static const char *const names[] = {[OUTPUT_TABLE] = "table",
                                         [OUTPUT_LIST] = "list",
@@ -81,51 +81,52 @@ static bool format_of(const char *name, enum output_format *out)
     return false;
 }
 
-static int run_texts(struct shell *s, const struct options *o, int n, char **words)
+static int run_statements(struct shell *s, const struct sql_options *o, int n, char **args)
 {
     int status = o->file != NULL ? shell_run_file(s, o->file) : 0;
     for (int i = 0; i < n && status == 0; i++) {
-        status = shell_run(s, words[i]);
+        status = shell_run(s, args[i]);
     }
     return status;
 }
 
-/* 0, or 1: something is missing. Whoever has stopped reading a pipe knows that. */
-static int end_output(FILE *out, const char *name)
+/* Flushes the output. Returns 0, or 1 if not all of it was written. Prints an error unless the
+ * cause is a pipe that its reader closed. */
+static int flush_output(FILE *out, const char *name)
 {
     bool written = fflush(out) == 0 && ferror(out) == 0;
     struct pollfd to = {.fd = fileno(out)};
     if (!written && (poll(&to, 1, 0) != 1 || (to.revents & POLLERR) == 0)) {
-        complain("the result is not complete: %s took no more of it. Is its disk full?",
-                 name != NULL ? name : "the standard output");
+        print_error("the result is not complete: %s took no more of it. Is its disk full?",
+                    name != NULL ? name : "the standard output");
     }
     return written ? 0 : 1;
 }
 
-int command_sql(int n, char **words)
+int command_sql(int n, char **args)
 {
-    struct options o = {0};
+    struct sql_options o = {0};
     struct shell s = {.out = stdout};
-    char why[ERR_MAX];
-    int status = read_options(n, words, &o);
+    char err[ERR_MAX];
+    int status = read_options(n, args, &o);
     if (status != 0) {
         return status;
     }
-    if (o.format != NULL && !format_of(o.format, &s.session.format)) {
-        return complain("there is no format '%s': table, list, csv or json", o.format);
+    if (o.format != NULL && !parse_format(o.format, &s.session.format)) {
+        return print_error("there is no format '%s': table, list, csv or json", o.format);
     }
     enum output_format format = s.session.format;
     unsigned long memory = o.memory != NULL ? strtoul(o.memory, NULL, 10) : MEMORY_MIB;
     if (memory < 64 || memory > 1 << 20) {
-        return complain("--memory %s: it takes 64 to 1048576 MiB", o.memory);
+        return print_error("--memory %s: it takes 64 to 1048576 MiB", o.memory);
     }
     struct sluice_client_options client = {.endpoints = o.endpoints,
                                            .agent = "sluice-query/" SLUICE_VERSION};
     sluice_client_environment(&client);
     const struct session_options session = {.client = &client,
                                             .memory_max = (uint64_t)memory << 20};
-    if (!session_open(&s.session, &session, why)) {
-        return complain("%s", why) / 2;
+    if (!session_open(&s.session, &session, err)) {
+        return print_error("%s", err) / 2;
     }
     s.session.format = format;
     s.follow = o.follow;
@@ -138,12 +139,12 @@ int command_sql(int n, char **words)
     }
     s.session.cut = s.out == stdout && isatty(STDOUT_FILENO) == 1;
     if (s.out == NULL) {
-        status = complain("cannot write %s", o.output);
+        status = print_error("cannot write %s", o.output);
     } else if (optind < n || o.file != NULL) {
-        status = run_texts(&s, &o, n - optind, words + optind);
+        status = run_statements(&s, &o, n - optind, args + optind);
     } else {
         status = shell_interactive(&s);
     }
     session_close(&s.session);
-    return status == 0 ? end_output(s.out, o.output) : status;
+    return status == 0 ? flush_output(s.out, o.output) : status;
 }

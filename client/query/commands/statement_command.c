@@ -1,10 +1,13 @@
-/* statement_command.c: sluice-query statement: one statement that a node has sent to a worker (server/work).
+/* statement_command.c: sluice-query statement, which runs one SQL statement that a node has sent to
+ * a worker (server/work).
  *
- * The standard input has a Work, packed, behind its length in four bytes, the lowest one first: the statement, its bounds,
- * the nodes, and a ticket to read streams. It stays open: the process ends with whoever holds its other end. The standard
- * output gets a StatementReply in the same form, and the rows behind it. Who runs it ends it if it takes too long.
- * Exit status 0; 1: the statement has a mistake or needs too much; 2: something else is amiss. The standard error says
- * what. SLUICE_CA names the nodes' authorities. */
+ * Standard input carries a four-byte little-endian length and a packed Work: the statement, its
+ * limits, the nodes, and a ticket to read streams. The input stays open, and the process exits when
+ * the caller closes it. Standard output carries a StatementReply in the same framing, followed by
+ * the rows. The caller enforces the timeout.
+ *
+ * The exit status is 0, 1 if the statement is invalid or exceeds a limit, or 2 for any other
+ * failure. Standard error has the reason. SLUICE_CA names the CA certificates of the nodes. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -23,16 +26,16 @@
 
 enum { WORK_MAX = 256 << 10, PORTS_MAX = 64, COLUMNS_BYTES = 64 << 10, THREADS = 4 };
 
-static int complain(const char *why)
+static int print_error(const char *err)
 {
     char text[512];
-    snprintf(text, sizeof text, "%s", why);
-    utf8_tame(text, strlen(text), "\t\n"); /* it may quote a record */
+    snprintf(text, sizeof text, "%s", err);
+    utf8_tame(text, strlen(text), "\t\n"); /* the message may quote a record */
     fprintf(stderr, "%s\n", text);
     return 1;
 }
 
-/* ---- what is asked ---- */
+/* ---- the request ---- */
 
 static Sluice__Work *read_work(void)
 {
@@ -48,8 +51,8 @@ static Sluice__Work *read_work(void)
     return m;
 }
 
-/* "host:port,host:port"; to be freed. */
-static char *endpoints_of(const Sluice__Work *m)
+/* Returns the nodes' addresses as "host:port,host:port". The caller frees the result. */
+static char *join_endpoints(const Sluice__Work *m)
 {
     char *text;
     size_t n;
@@ -62,25 +65,27 @@ static char *endpoints_of(const Sluice__Work *m)
     return text;
 }
 
-struct ports {
+struct port_list {
     uint16_t v[PORTS_MAX];
     size_t n;
 };
 
 static void add_port(void *arg, const char *host, uint16_t port)
 {
-    struct ports *p = arg;
+    struct port_list *p = arg;
     (void)host;
     if (p->n < PORTS_MAX) {
         p->v[p->n++] = port;
     }
 }
 
-/* Files cannot be read later on, so that connections share what is read here. */
-static bool open_tls(struct tls_context **out, char why[ERR_MAX])
+/* Loads the CA certificates of SLUICE_CA into a TLS context that all connections share, because the
+ * sandbox forbids reading files later. Sets *out to NULL if SLUICE_CA is not set. Returns false on
+ * error. */
+static bool open_tls(struct tls_context **out, char err[ERR_MAX])
 {
     const char *ca = getenv("SLUICE_CA");
-    struct env *env; /* stays, as the context does */
+    struct env *env; /* never freed, like the TLS context */
     char reason[256];
     *out = NULL;
     if (ca == NULL || ca[0] == '\0') {
@@ -88,16 +93,17 @@ static bool open_tls(struct tls_context **out, char why[ERR_MAX])
     }
     if (env_uv_open(&env) != 0 ||
         tls_context_open(env, out, &(struct tls_options){.authorities = ca}, reason) != 0) {
-        return err_fail(why, "the authorities in %s cannot be used: %s", ca, reason);
+        return err_fail(err, "the authorities in %s cannot be used: %s", ca, reason);
     }
     return true;
 }
 
 /* ---- running ---- */
 
-/* From here on the process reaches the nodes, and nothing else. DuckDB keeps nothing on disk, reads none of it, and cannot
- * be told otherwise. */
-static bool close_up(struct session *s, const struct ports *p, bool open, char why[ERR_MAX])
+/* Restricts the process to connections to the nodes' ports, disables DuckDB's temporary files and
+ * file access, and locks its configuration. Returns false on error. */
+static bool enter_sandbox(struct sql_session *s, const struct port_list *p, bool unprotected,
+                          char err[ERR_MAX])
 {
     char threads[32];
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
@@ -105,22 +111,22 @@ static bool close_up(struct session *s, const struct ports *p, bool open, char w
              cores < 1         ? 1
              : cores > THREADS ? THREADS
                                : cores);
-    if (!open && !lockdown_enter_connected(p->v, p->n, why)) {
+    if (!unprotected && !lockdown_enter_connected(p->v, p->n, err)) {
         return false;
     }
     lockdown_end_with_caller();
-    return duckdb_run(s->duckdb, threads, why) &&
-           duckdb_run(s->duckdb, "SET temp_directory = ''", why) &&
-           duckdb_run(s->duckdb, "SET enable_external_access = false", why) &&
-           duckdb_run(s->duckdb, "SET lock_configuration = true", why);
+    return duckdb_run(s->duckdb, threads, err) &&
+           duckdb_run(s->duckdb, "SET temp_directory = ''", err) &&
+           duckdb_run(s->duckdb, "SET enable_external_access = false", err) &&
+           duckdb_run(s->duckdb, "SET lock_configuration = true", err);
 }
 
-struct columns {
+struct result_columns {
     Sluice__StatementColumn **list;
     size_t n, bytes;
 };
 
-static char *copy(struct row_text t)
+static char *copy_value(struct row_text t)
 {
     char *text = xmalloc(t.n + 1);
     memcpy(text, t.p != NULL ? t.p : "", t.p != NULL ? t.n : 0);
@@ -130,30 +136,31 @@ static char *copy(struct row_text t)
 
 static bool add_column(void *user, const struct row_text *values, size_t n)
 {
-    struct columns *c = user;
+    struct result_columns *c = user;
     c->bytes += n == 2 ? values[0].n + values[1].n + 16 : 0;
     if (n == 2 && c->bytes <= COLUMNS_BYTES) {
         c->list = xrealloc(c->list, (c->n + 1) * sizeof *c->list);
         c->list[c->n] = xmalloc(sizeof **c->list);
         sluice__statement_column__init(c->list[c->n]);
-        c->list[c->n]->name = copy(values[0]);
-        c->list[c->n++]->type = copy(values[1]);
+        c->list[c->n]->name = copy_value(values[0]);
+        c->list[c->n++]->type = copy_value(values[1]);
     }
     return true;
 }
 
-/* What is no query has none. */
-static struct columns describe(struct session *s, const char *text)
+/* Returns the names and types of the statement's result columns, or an empty list if it is not a
+ * query. */
+static struct result_columns describe_columns(struct sql_session *s, const char *text)
 {
-    struct columns c = {NULL, 0, 0};
-    char *query = statement_bare(text), why[ERR_MAX];
+    struct result_columns c = {NULL, 0, 0};
+    char *query = statement_bare(text), err[ERR_MAX];
     char *tree = sql_tree(s->duckdb, query);
     if (tree != NULL) {
         struct sql sql;
         sql_begin(&sql);
         fprintf(sql.out, "SELECT column_name, column_type FROM (DESCRIBE %s\n)", query);
         fclose(sql.out);
-        rows_run(s->duckdb, sql.text, &(struct rows_sink){.row = add_column, .user = &c}, why);
+        rows_run(s->duckdb, sql.text, &(struct rows_sink){.row = add_column, .user = &c}, err);
         free(sql.text);
     }
     free(tree);
@@ -161,10 +168,10 @@ static struct columns describe(struct session *s, const char *text)
     return c;
 }
 
-static void explain(const Sluice__Statement *m, char why[ERR_MAX])
+static void explain_out_of_memory(const Sluice__Statement *m, char err[ERR_MAX])
 {
-    if (strstr(why, "Out of Memory Error") != NULL) {
-        err_set(why,
+    if (strstr(err, "Out of Memory Error") != NULL) {
+        err_set(err,
                 "the statement needs more than %u MiB of memory: ask for less at once, or allow it "
                 "more",
                 m->memory_mib);
@@ -178,9 +185,9 @@ static uint64_t now_ms(void)
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-/* ---- the answer ---- */
+/* ---- the reply ---- */
 
-static bool write_answer(Sluice__StatementReply *m, const char *rows, size_t n)
+static bool write_reply(Sluice__StatementReply *m, const char *rows, size_t n)
 {
     m->crc = crc32c(0, rows, n);
     size_t len = sluice__statement_reply__get_packed_size(m);
@@ -193,35 +200,35 @@ static bool write_answer(Sluice__StatementReply *m, const char *rows, size_t n)
     return ok;
 }
 
-static int run(struct session *s, const Sluice__Statement *m)
+static int run_statement(struct sql_session *s, const Sluice__Statement *m)
 {
     static const enum output_format formats[] = {OUTPUT_JSON, OUTPUT_CSV, OUTPUT_TABLE,
                                                  OUTPUT_LIST};
-    struct bounds bounds = {.rows_max = m->rows, .bytes_max = m->bytes};
-    char why[ERR_MAX] = "", *rows = NULL;
+    struct result_limit bounds = {.rows_max = m->rows, .bytes_max = m->bytes};
+    char err[ERR_MAX] = "", *rows = NULL;
     size_t n = 0;
     const char *end = statement_end(m->text);
     if (statement_empty(m->text) || (end != NULL && !statement_empty(end))) {
-        return complain("one statement is taken at a time");
+        return print_error("one statement is taken at a time");
     }
     FILE *to = open_memstream(&rows, &n);
     sluice_assert(to != NULL);
     s->format = formats[m->format];
-    s->bounds = &bounds;
+    s->limit = &bounds;
     uint64_t from_ms = now_ms();
-    bool ok = session_run(s, m->text, to, why);
-    s->bounds = NULL;
+    bool ok = session_run(s, m->text, to, err);
+    s->limit = NULL;
     fclose(to);
     if (!ok) {
-        explain(m, why);
-        return complain(why);
+        explain_out_of_memory(m, err);
+        return print_error(err);
     }
     Sluice__StatementReply reply = SLUICE__STATEMENT_REPLY__INIT;
-    n = bounds_end(&bounds, s->format, rows, n);
-    struct columns c = describe(s, m->text);
+    n = result_limit_length(&bounds, s->format, rows, n);
+    struct result_columns c = describe_columns(s, m->text);
     if (c.bytes > COLUMNS_BYTES) {
-        return complain("the result has too many columns: their names and types take more than "
-                        "64 KiB");
+        return print_error("the result has too many columns: their names and types take more than "
+                           "64 KiB");
     }
     reply.columns = c.list;
     reply.n_columns = c.n;
@@ -230,24 +237,25 @@ static int run(struct session *s, const Sluice__Statement *m)
     reply.took_ms = now_ms() - from_ms;
     reply.read_records = atomic_load(&s->streams.read_records);
     reply.read_bytes = atomic_load(&s->streams.read_bytes);
-    streams_misfits(&s->streams, why);
-    utf8_tame(why, strlen(why), "");
-    reply.misfit = why;
-    return write_answer(&reply, rows, n) ? 0 : 1;
+    streams_get_mismatch(&s->streams, err);
+    utf8_tame(err, strlen(err), "");
+    reply.misfit = err;
+    return write_reply(&reply, rows, n) ? 0 : 1;
 }
 
-int command_statement(bool open)
+int command_statement(bool unprotected)
 {
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     struct tls_context *tls;
-    struct ports ports = {.n = 0};
-    struct session s;
+    struct port_list ports = {.n = 0};
+    struct sql_session s;
     Sluice__Work *m = read_work();
     if (m == NULL || m->statement == NULL || m->n_nodes == 0 ||
         (unsigned)m->statement->format > SLUICE__STATEMENT__FORMAT__LIST) {
-        return 2 * complain("sluice-query statement is for sluice-worker, which gives it its work");
+        return 2 *
+               print_error("sluice-query statement is for sluice-worker, which gives it its work");
     }
-    struct sluice_client_options client = {.endpoints = endpoints_of(m),
+    struct sluice_client_options client = {.endpoints = join_endpoints(m),
                                            .agent = "sluice-query/" SLUICE_VERSION,
                                            .account = m->account[0] != '\0' ? m->account : NULL};
     if (m->access_key[0] != '\0') {
@@ -255,16 +263,16 @@ int command_statement(bool open)
         client.secret_key = m->secret_key;
     }
     sluice_endpoints_each(client.endpoints, add_port, &ports);
-    if (!open_tls(&tls, why)) {
-        return 2 * complain(why);
+    if (!open_tls(&tls, err)) {
+        return 2 * print_error(err);
     }
     client.tls = tls;
     const struct session_options o = {
         .client = &client, .memory_max = (uint64_t)m->statement->memory_mib << 20, .threads = 1};
-    if (!session_open(&s, &o, why) || !close_up(&s, &ports, open, why)) {
-        return 2 * complain(why);
+    if (!session_open(&s, &o, err) || !enter_sandbox(&s, &ports, unprotected, err)) {
+        return 2 * print_error(err);
     }
-    int status = run(&s, m->statement);
+    int status = run_statement(&s, m->statement);
     fflush(stderr);
-    _exit(status); /* DuckDB's threads may be in the middle of a shard */
+    _exit(status); /* skip exit handlers: DuckDB's threads may still be scanning a shard */
 }

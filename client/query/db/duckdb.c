@@ -15,23 +15,24 @@
 
 /* ---- the library ---- */
 
-/* SLUICE_DUCKDB, then the folder of packages, then one beside the program, then the system's. */
+/* Loads libduckdb.so once. Tries $SLUICE_DUCKDB, /usr/lib/sluice, the program's directory and the
+ * system's search path, in that order. Returns NULL if all fail. */
 static void *open_library(void)
 {
-    static void *library; /* stays, as its threads may be in it until the end */
+    static void *library; /* never unloaded, because its threads may run until the process exits */
     if (library != NULL) {
         return library;
     }
-    char program[4096], beside[4200];
+    char program[4096], sibling[4200];
     ssize_t n = readlink("/proc/self/exe", program, sizeof program - 1);
     program[n > 0 ? n : 0] = '\0';
     char *slash = strrchr(program, '/');
-    snprintf(beside, sizeof beside, "%.*s/libduckdb.so", slash != NULL ? (int)(slash - program) : 0,
-             program);
-    const char *const places[] = {getenv("SLUICE_DUCKDB"), "/usr/lib/sluice/libduckdb.so", beside,
-                                  "libduckdb.so"};
-    for (size_t i = 0; i < ARRAY_LEN(places) && library == NULL; i++) {
-        library = places[i] != NULL ? dlopen(places[i], RTLD_NOW | RTLD_LOCAL) : NULL;
+    snprintf(sibling, sizeof sibling, "%.*s/libduckdb.so",
+             slash != NULL ? (int)(slash - program) : 0, program);
+    const char *const candidates[] = {getenv("SLUICE_DUCKDB"), "/usr/lib/sluice/libduckdb.so",
+                                      sibling, "libduckdb.so"};
+    for (size_t i = 0; i < ARRAY_LEN(candidates) && library == NULL; i++) {
+        library = candidates[i] != NULL ? dlopen(candidates[i], RTLD_NOW | RTLD_LOCAL) : NULL;
     }
     return library;
 }
@@ -70,7 +71,7 @@ static bool library_check_version(void *library, char err[512])
     return false;
 }
 
-static bool find_functions(struct duckdb *d, char why[ERR_MAX])
+static bool find_functions(struct duckdb *d, char err[ERR_MAX])
 {
     const char *missing = NULL;
 #define X(type, name, parameters) \
@@ -79,7 +80,7 @@ static bool find_functions(struct duckdb *d, char why[ERR_MAX])
     DUCKDB_FUNCTIONS(X)
 #undef X
     if (missing != NULL) {
-        err_set(why, "libduckdb.so lacks duckdb_%s: it is too old", missing);
+        err_set(err, "libduckdb.so lacks duckdb_%s: it is too old", missing);
     }
     return missing == NULL;
 }
@@ -87,7 +88,7 @@ static bool find_functions(struct duckdb *d, char why[ERR_MAX])
 /* ---- a database ---- */
 
 static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned threads,
-                          char why[ERR_MAX])
+                          char err[ERR_MAX])
 {
     char memory[32], count[16], *error = NULL;
     snprintf(memory, sizeof memory, "%" PRIu64 "MB", max_u64(memory_max >> 20, 16));
@@ -95,12 +96,12 @@ static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned thread
     const char *const settings[][2] = {
         {"memory_limit", memory},
         {"threads", count},
-        {"autoinstall_known_extensions", "false"}, /* nothing is fetched from anywhere */
+        {"autoinstall_known_extensions", "false"}, /* never download extensions */
         {"autoload_known_extensions", "false"},
     };
     void *config;
     if (d->create_config(&config) != 0) {
-        return err_fail(why, "DuckDB has no memory");
+        return err_fail(err, "DuckDB has no memory");
     }
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
         d->set_config(config, settings[i][0], settings[i][1]);
@@ -108,7 +109,7 @@ static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned thread
     bool ok = d->open_ext(NULL, &d->database, config, &error) == 0 &&
               d->connect(d->database, &d->connection) == 0;
     if (!ok) {
-        err_set(why, "DuckDB does not start: %s", error != NULL ? error : "");
+        err_set(err, "DuckDB does not start: %s", error != NULL ? error : "");
     }
     if (error != NULL) {
         d->free(error);
@@ -117,22 +118,22 @@ static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned thread
     return ok;
 }
 
-bool duckdb_load(char why[ERR_MAX])
+bool duckdb_load(char err[ERR_MAX])
 {
-    bool there = open_library() != NULL;
-    if (!there) {
-        err_set(why,
+    bool loaded = open_library() != NULL;
+    if (!loaded) {
+        err_set(err,
                 "libduckdb.so is missing: install the package sluice-query, or name the library "
                 "by SLUICE_DUCKDB (with the source: client/query/library build prints one)");
     }
-    return there && library_check_version(open_library(), why);
+    return loaded && library_check_version(open_library(), err);
 }
 
-struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char why[ERR_MAX])
+struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char err[ERR_MAX])
 {
     struct duckdb *d = xcalloc(1, sizeof *d);
-    if (duckdb_load(why) && (d->library = open_library(), find_functions(d, why)) &&
-        open_database(d, memory_max, threads, why)) {
+    if (duckdb_load(err) && (d->library = open_library(), find_functions(d, err)) &&
+        open_database(d, memory_max, threads, err)) {
         return d;
     }
     duckdb_end(d);
@@ -147,27 +148,27 @@ void duckdb_end(struct duckdb *d)
     if (d->database != NULL) {
         d->close(&d->database);
     }
-    free(d); /* the library stays: its threads may still be in it */
+    free(d); /* the library stays loaded, because its threads may still be running */
 }
 
 /* ---- SQL ---- */
 
-static bool run(struct duckdb *d, const char *sql, duckdb_result *r, char why[ERR_MAX])
+static bool run_query(struct duckdb *d, const char *sql, duckdb_result *r, char err[ERR_MAX])
 {
     *r = (duckdb_result){.error = NULL};
     bool ok = d->query(d->connection, sql, r) == 0;
     if (!ok) {
         const char *error = d->result_error(r);
-        err_set(why, "%s", error != NULL ? error : "the statement failed");
+        err_set(err, "%s", error != NULL ? error : "the statement failed");
         d->destroy_result(r);
     }
     return ok;
 }
 
-bool duckdb_run(struct duckdb *d, const char *sql, char why[ERR_MAX])
+bool duckdb_run(struct duckdb *d, const char *sql, char err[ERR_MAX])
 {
     duckdb_result r;
-    bool ok = run(d, sql, &r, why);
+    bool ok = run_query(d, sql, &r, err);
     if (ok) {
         d->destroy_result(&r);
     }
@@ -175,10 +176,10 @@ bool duckdb_run(struct duckdb *d, const char *sql, char why[ERR_MAX])
 }
 
 bool duckdb_numbers(struct duckdb *d, const char *sql, void (*each)(int64_t value, void *user),
-                    void *user, char why[ERR_MAX])
+                    void *user, char err[ERR_MAX])
 {
     duckdb_result r;
-    if (!run(d, sql, &r, why)) {
+    if (!run_query(d, sql, &r, err)) {
         return false;
     }
     for (void *chunk; (chunk = d->fetch_chunk(r)) != NULL; d->destroy_data_chunk(&chunk)) {

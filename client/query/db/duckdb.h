@@ -1,7 +1,8 @@
-/* duckdb.h: the part of DuckDB's C API that is in use, from a library that is looked for when the program starts.
+/* duckdb.h: a small wrapper around DuckDB, whose library is loaded at run time.
  *
- * DuckDB has 70 MB, and no package in Debian. So nothing is linked with it: whoever needs it has it beside the programs
- * (client/query/library), and everything else works without. The C API is stable. */
+ * DuckDB is 70 MB and has no Debian package, so nothing links against it. Installations that need
+ * it provide the library (see client/query/library), and everything else works without it. DuckDB's
+ * C API is stable. */
 #ifndef SLUICE_QUERY_DUCKDB_H
 #define SLUICE_QUERY_DUCKDB_H
 
@@ -11,20 +12,22 @@
 
 #include "proto/util/err.h"
 
-struct duckdb; /* a database in memory, with one connection */
+struct duckdb; /* an in-memory database with one connection */
 
 /* Loads the library ahead of duckdb_start(), for a caller that cannot open files later. One thread.
  * Returns false if the library is missing or its version is not supported. */
-bool duckdb_load(char why[ERR_MAX]);
+bool duckdb_load(char err[ERR_MAX]);
 
-/* NULL: `why` says what is missing. memory_max: bytes; threads: at least 1. Files can be read and written. */
-struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char why[ERR_MAX]);
+/* Opens an in-memory database with file access enabled. memory_max is in bytes, and threads is at
+ * least 1. Returns NULL and fills err on failure. */
+struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char err[ERR_MAX]);
 void duckdb_end(struct duckdb *d);
 
-/* Runs SQL. False: `why` has DuckDB's own words. */
-bool duckdb_run(struct duckdb *d, const char *sql, char why[ERR_MAX]);
-/* Runs SQL whose answer is one column of BIGINT, and calls each for every value. */
+/* Runs SQL and discards the result. Returns false on failure, with DuckDB's message in err. */
+bool duckdb_run(struct duckdb *d, const char *sql, char err[ERR_MAX]);
+/* Runs a query that returns one BIGINT column, and calls each() for every value. Returns false and
+ * fills err on failure. */
 bool duckdb_numbers(struct duckdb *d, const char *sql, void (*each)(int64_t value, void *user),
-                    void *user, char why[ERR_MAX]);
+                    void *user, char err[ERR_MAX]);
 
 #endif

@@ -1,5 +1,5 @@
-/* duckdb_api.h: DuckDB's own functions, as far as they are in use. For the files of this folder that speak
- * to DuckDB itself; all others use duckdb.h. */
+/* duckdb_api.h: declarations for the part of DuckDB's C API that Sluice uses. Only for files that
+ * call DuckDB directly; all others use duckdb.h. */
 #ifndef SLUICE_QUERY_DUCKDB_API_H
 #define SLUICE_QUERY_DUCKDB_API_H
 
@@ -13,7 +13,7 @@ typedef struct {
     void *data;
 } duckdb_result;
 
-/* A text as it lies in a vector: short ones in place. */
+/* A string in a DuckDB vector. Strings of up to 12 bytes are stored inline. */
 typedef union {
     struct {
         uint32_t length;
@@ -60,7 +60,8 @@ enum duckdb_type {
     DUCKDB_ARRAY
 };
 
-/* Type and name of each function; 0 is success. */
+/* X-macro that lists the return type, name (without "duckdb_") and parameters of each function.
+ * Status results are 0 on success. */
 #define DUCKDB_FUNCTIONS(X) \
     X(int, create_config, (void **)) \
     X(int, set_config, (void *, const char *, const char *)) \

@@ -12,7 +12,7 @@ enum { DEPTH_MAX = 64, NUMBER_MAX = 63, HUGE_DIGITS = 38 };
 
 /* ---- times ---- */
 
-/* A date alone is no time: it stays a text, which compares and sorts as well. */
+/* A date without a time is rejected. It stays a string, which compares and sorts correctly too. */
 bool field_time(const char *p, size_t n, int64_t *us)
 {
     unsigned options =
@@ -28,7 +28,8 @@ bool field_time(const char *p, size_t n, int64_t *us)
 
 /* ---- values ---- */
 
-/* A whole number of many digits. */
+/* Parses a long integer into v. Returns FIELD_BIGINT or FIELD_HUGEINT, or FIELD_TEXT if it has more
+ * than 38 digits. */
 static enum field_type read_huge(const char *p, const char *end, struct field_value *v)
 {
     bool minus = *p == '-';
@@ -45,8 +46,8 @@ static enum field_type read_huge(const char *p, const char *end, struct field_va
     return v->huge == v->integer ? FIELD_BIGINT : FIELD_HUGEINT;
 }
 
-/* Behind the string whose opening quote is before p; NULL: it does not end. An odd number of backslashes before a quote
- * makes it a part of the string. */
+/* Returns the position after the JSON string whose opening quote precedes p, or NULL if it is
+ * unterminated. A quote after an odd number of backslashes is escaped. */
 static char *string_end(char *p, const char *end)
 {
     const char *start = p;
@@ -63,7 +64,8 @@ static char *string_end(char *p, const char *end)
     return NULL;
 }
 
-/* The same for the list or object whose opening bracket is at p. What is in it is not looked at. */
+/* Returns the position after the array or object that starts at p, or NULL if it is unbalanced or
+ * nested too deeply. Does not validate its contents. */
 static char *nested_end(char *p, const char *end)
 {
     uint64_t maps = 0;
@@ -93,25 +95,27 @@ static char *nested_end(char *p, const char *end)
     return NULL;
 }
 
-static bool is_blank(char c)
+static bool is_whitespace(char c)
 {
     return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
-static bool in_number(char c)
+static bool is_number_char(char c)
 {
     return (c >= '0' && c <= '9') || c == '-' || c == '+' || c == '.' || c == 'e' || c == 'E';
 }
 
-/* A number that is longer than the reader takes. As a number of floating point it may be infinite, which a sum shows; its
- * text is in `data`. False: it is none of these. */
-static bool long_number(struct json_reader *j, double *number)
+/* Parses a number that is too long for the JSON reader as a double. The result may be infinite,
+ * which shows in a sum; the exact digits remain in the `data` column. Returns false if the next
+ * token is not such a number. */
+static bool read_long_number(struct json_reader *j, double *number)
 {
     size_t n = 0;
-    while (j->at + n < j->end && in_number(j->at[n])) {
+    while (j->at + n < j->end && is_number_char(j->at[n])) {
         n++;
     }
-    if (n <= NUMBER_MAX || j->at + n == j->end) { /* something always follows in an object */
+    if (n <= NUMBER_MAX || j->at + n == j->end) {
+        /* inside an object, a number is never the last token */
         return false;
     }
     char *end;
@@ -121,14 +125,14 @@ static bool long_number(struct json_reader *j, double *number)
     return whole;
 }
 
-static void blanks(struct json_reader *j)
+static void skip_whitespace(struct json_reader *j)
 {
-    while (j->at < j->end && is_blank(*j->at)) {
+    while (j->at < j->end && is_whitespace(*j->at)) {
         j->at++;
     }
 }
 
-static bool is_whole(const char *p, const char *end)
+static bool is_integer(const char *p, const char *end)
 {
     while (p < end && *p != '.' && *p != 'e' && *p != 'E') {
         p++;
@@ -136,14 +140,15 @@ static bool is_whole(const char *p, const char *end)
     return p == end;
 }
 
-/* Reads a value as what it is. False: not well-formed. */
+/* Reads the next JSON value into v, and its narrowest type into *type. Returns false if it is
+ * malformed. */
 static bool read_value(struct json_reader *j, struct field_value *v, enum field_type *type)
 {
     struct json_level level;
-    blanks(j);
+    skip_whitespace(j);
     *v = (struct field_value){.there = true, .text = j->at};
     char *start = j->at;
-    if (long_number(j, &v->number)) {
+    if (read_long_number(j, &v->number)) {
         v->n = (size_t)(j->at - start);
         *type = FIELD_DOUBLE;
         return true;
@@ -167,7 +172,7 @@ static bool read_value(struct json_reader *j, struct field_value *v, enum field_
     case JSON_IS_FLOAT:
         v->number = j->number;
         *type = FIELD_DOUBLE;
-        if (is_whole(start, j->at)) { /* many digits */
+        if (is_integer(start, j->at)) { /* an integer too large for the JSON reader */
             *type = read_huge(start, j->at, v);
         }
         break;
@@ -197,7 +202,8 @@ static char *digits_end(char *p, const char *end)
     return p;
 }
 
-/* Behind the number at p, of any length; NULL: it is none. What it is, nobody wants to know. */
+/* Returns the position after the JSON number at p, of any length, without computing its value.
+ * Returns NULL if it is malformed. */
 static char *number_end(char *p, const char *end)
 {
     p += *p == '-';
@@ -222,7 +228,7 @@ static char *number_end(char *p, const char *end)
 static bool skip_value(struct json_reader *j)
 {
     struct json_level level;
-    blanks(j);
+    skip_whitespace(j);
     if (j->at == j->end) {
         return false;
     }
@@ -230,7 +236,7 @@ static bool skip_value(struct json_reader *j)
         j->at = string_end(j->at + 1, j->end);
     } else if (*j->at == '{' || *j->at == '[') {
         j->at = nested_end(j->at, j->end);
-    } else if (in_number(*j->at)) {
+    } else if (is_number_char(*j->at)) {
         j->at = number_end(j->at, j->end);
     } else {
         return json_reader_next(j, &level) != JSON_IS_BAD;
@@ -238,7 +244,7 @@ static bool skip_value(struct json_reader *j)
     return j->at != NULL;
 }
 
-enum field_type field_type_both(enum field_type a, enum field_type b)
+enum field_type field_type_widen(enum field_type a, enum field_type b)
 {
     if (a == b || b == FIELD_UNKNOWN) {
         return a;
@@ -256,7 +262,7 @@ enum field_type field_type_both(enum field_type a, enum field_type b)
 
 /* ---- records ---- */
 
-static struct field *find(struct fields *f, const char *name, size_t n)
+static struct field *find_or_add_field(struct fields *f, const char *name, size_t n)
 {
     for (size_t i = 0; i < f->n; i++) {
         if (f->v[i].n == n && memcmp(f->v[i].name, name, n) == 0) {
@@ -276,12 +282,13 @@ static struct field *find(struct fields *f, const char *name, size_t n)
     return &f->v[f->n++];
 }
 
-/* Whether the whole is well-formed is seen at its end alone, so what it says is taken over after that. */
-bool fields_learn(struct fields *f, char *text, size_t n)
+/* Collects the members first and merges them into f afterwards, because the record may turn out to
+ * be malformed at its end. */
+bool fields_infer(struct fields *f, char *text, size_t n)
 {
     struct json_reader j = {.at = text, .end = text + n};
     struct json_level level;
-    struct seen {
+    struct seen_member {
         const char *name;
         size_t n;
         enum field_type type;
@@ -294,16 +301,16 @@ bool fields_learn(struct fields *f, char *text, size_t n)
             cap = cap * 2 + 16;
             seen = xrealloc(seen, cap * sizeof *seen);
         }
-        struct seen *s = &seen[n_seen++];
+        struct seen_member *s = &seen[n_seen++];
         if (!json_reader_key(&j, &s->name, &s->n) || !read_value(&j, &v, &s->type)) {
             more = -1;
         }
     }
     bool ok = more == 0 && json_reader_ended(&j);
     for (size_t i = 0; ok && i < n_seen; i++) {
-        struct field *x = find(f, seen[i].name, seen[i].n);
+        struct field *x = find_or_add_field(f, seen[i].name, seen[i].n);
         if (x != NULL) {
-            x->type = field_type_both(x->type, seen[i].type);
+            x->type = field_type_widen(x->type, seen[i].type);
         }
     }
     free(seen);
@@ -319,7 +326,9 @@ void fields_free(struct fields *f)
     *f = (struct fields){0};
 }
 
-/* Records mostly have their members in the same order: the search begins behind the last one found. */
+/* Returns the index of the field `name` in wanted, or n_wanted if it is absent. The search starts
+ * at `from`, after the previous match, because records usually have their members in the same
+ * order. */
 static size_t wanted_find(const struct field *const *wanted, size_t n_wanted, size_t from,
                           const char *name, size_t n)
 {
@@ -332,10 +341,10 @@ static size_t wanted_find(const struct field *const *wanted, size_t n_wanted, si
     return n_wanted;
 }
 
-/* As read_value() for a field that wants the text alone. */
+/* Reads the next JSON value verbatim, for a FIELD_RAW. Returns false if it is malformed. */
 static bool read_raw(struct json_reader *j, struct field_value *v)
 {
-    blanks(j);
+    skip_whitespace(j);
     char *start = j->at;
     bool ok = skip_value(j);
     size_t n = ok ? (size_t)(j->at - start) : 0;
@@ -350,14 +359,14 @@ static bool read_wanted(struct json_reader *j, const struct field *f, struct fie
     return f->type == FIELD_RAW ? read_raw(j, v) : read_value(j, v, is);
 }
 
-static bool fits(enum field_type value, enum field_type column)
+static bool type_fits(enum field_type value, enum field_type column)
 {
     return column == FIELD_RAW || column == FIELD_TEXT || column == FIELD_UNKNOWN ||
-           field_type_both(column, value) == column;
+           field_type_widen(column, value) == column;
 }
 
 enum fields_result fields_read(const struct field *const *wanted, size_t n_wanted, char *text,
-                               size_t n, struct field_value *out, size_t *misfit,
+                               size_t n, struct field_value *out, size_t *mismatch,
                                enum field_type *type)
 {
     struct json_reader j = {.at = text, .end = text + n};
@@ -378,10 +387,10 @@ enum fields_result fields_read(const struct field *const *wanted, size_t n_wante
             more = -1;
         } else if (i < n_wanted) {
             next = i + 1;
-            if (!fits(is, wanted[i]->type)) {
-                result = FIELDS_MISFIT;
-                *misfit = i;
-                *type = field_type_both(wanted[i]->type, is);
+            if (!type_fits(is, wanted[i]->type)) {
+                result = FIELDS_MISMATCH;
+                *mismatch = i;
+                *type = field_type_widen(wanted[i]->type, is);
             }
         }
     }
@@ -392,9 +401,10 @@ enum fields_result fields_read(const struct field *const *wanted, size_t n_wante
     return result;
 }
 
-/* ---- within a value ---- */
+/* ---- nested values ---- */
 
-/* Goes to the entry that the step names. False: it is not there. */
+/* Advances the reader to the member or element that `step` names. Returns false if there is
+ * none. */
 static bool step_into(struct json_reader *j, const struct field_step *step)
 {
     struct json_level level;
@@ -412,7 +422,7 @@ static bool step_into(struct json_reader *j, const struct field_step *step)
             if (n == step->n && memcmp(name, step->name, n) == 0) {
                 return true;
             }
-        } else if (entry++ == step->entry) {
+        } else if (entry++ == step->index) {
             return true;
         }
         if (!skip_value(j)) {

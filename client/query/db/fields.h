@@ -1,7 +1,8 @@
-/* fields.h: the members of records' JSON objects as typed columns.
+/* fields.h: reads the members of JSON records as typed columns.
  *
- * The types are learnt from some records. A later value that does not fit its column is told, so that the
- * caller can widen the column and read again: nothing is rounded, cut or left out in silence. Pure. */
+ * Column types are inferred from a sample of records. A later value that does not fit its column is
+ * reported, so that the caller can widen the column and read again. No value is silently rounded,
+ * truncated or dropped. The module does no I/O. */
 #ifndef SLUICE_QUERY_FIELDS_H
 #define SLUICE_QUERY_FIELDS_H
 
@@ -12,15 +13,16 @@
 __extension__ typedef __int128 field_huge;
 
 enum field_type {
-    FIELD_UNKNOWN, /* null in all records so far: read as text */
+    FIELD_UNKNOWN, /* null in all records so far; read as a string */
     FIELD_BOOLEAN,
     FIELD_BIGINT,
-    FIELD_HUGEINT, /* whole numbers of up to 38 digits */
+    FIELD_HUGEINT, /* integers of up to 38 digits */
     FIELD_DOUBLE,
-    FIELD_TIME, /* a text as 2026-01-31T12:00:00Z; microseconds since 1970. Without an offset it is UTC */
-    FIELD_JSON, /* an object or a list, as it stands */
-    FIELD_TEXT, /* any: strings as they are, everything else as it stands */
-    FIELD_RAW   /* any value as it stands, quotes included. For fields_read() alone */
+    /* a string like 2026-01-31T12:00:00Z (UTC if it has no offset), as µs since the epoch */
+    FIELD_TIME,
+    FIELD_JSON, /* an object or array, verbatim */
+    FIELD_TEXT, /* any value: strings are unquoted, and other values are verbatim */
+    FIELD_RAW   /* any value verbatim, including quotes; only for fields_read() */
 };
 
 struct field {
@@ -32,47 +34,50 @@ struct fields {
     struct field *v;
     size_t n, cap;
 };
-enum { FIELDS_MAX = 1000 }; /* members beyond them are not columns */
+enum { FIELDS_MAX = 1000 }; /* maximum number of columns; further members are ignored */
 
-/* Takes the types of a record's members into account. The text is written over. False: it is no JSON object,
- * and nothing is learnt. */
-bool fields_learn(struct fields *f, char *text, size_t n);
-/* The narrowest type that has room for both. */
-enum field_type field_type_both(enum field_type a, enum field_type b);
+/* Adds a record's members to f, widening the column types as needed. Overwrites `text`. Returns
+ * false, and leaves f unchanged, if the record is not a JSON object. */
+bool fields_infer(struct fields *f, char *text, size_t n);
+/* Returns the narrowest type that can hold the values of both types. */
+enum field_type field_type_widen(enum field_type a, enum field_type b);
 void fields_free(struct fields *f);
 
 struct field_value {
-    bool there; /* false: absent or null */
+    bool there; /* false if the member is absent or null */
     bool boolean;
-    int64_t integer; /* BIGINT, TIME */
-    field_huge huge; /* BIGINT, HUGEINT */
-    double number;   /* DOUBLE */
+    int64_t integer; /* value of a FIELD_BIGINT or FIELD_TIME */
+    field_huge huge; /* value of a FIELD_BIGINT or FIELD_HUGEINT */
+    double number;   /* value of a FIELD_DOUBLE */
     const char *text;
     size_t n;
 };
 enum fields_result {
     FIELDS_READ,
-    FIELDS_NO_OBJECT, /* all values are absent */
-    FIELDS_MISFIT     /* wanted[*misfit] needs the type *type */
+    FIELDS_NO_OBJECT, /* the record is not a JSON object; all values are absent */
+    FIELDS_MISMATCH   /* the field wanted[*mismatch] must be widened to *type */
 };
-/* The values of the fields `wanted`, of `n_wanted` pointers, into out. Texts point into `text`, which is written
- * over. */
+/* Reads the values of the n_wanted fields from the JSON record `text` into out. Overwrites `text`,
+ * and string values point into it. */
 enum fields_result fields_read(const struct field *const *wanted, size_t n_wanted, char *text,
-                               size_t n, struct field_value *out, size_t *misfit,
+                               size_t n, struct field_value *out, size_t *mismatch,
                                enum field_type *type);
 
-/* A step into a value: a member, or an entry of a list. */
+/* One step of a JSON path: an object member or an array element. */
 struct field_step {
-    char *name; /* NULL: the entry `entry` */
-    size_t n, entry;
+    char *name; /* member name; NULL selects the array element `index` */
+    size_t n, index;
 };
-/* Finds a value in the JSON `*text`, which is written over. False: there is none. */
+/* Narrows *text and *n to the JSON value at `path`. Overwrites the text. Returns false if there is
+ * no such value. */
 bool field_find(char **text, size_t *n, const struct field_step *path, size_t n_path);
-/* A string of JSON with its quotes, as it is without: in place. False: it is none. */
+/* Unquotes a JSON string in place, and updates *text and *n. Returns false if it is not a
+ * string. */
 bool field_string(char **text, size_t *n);
-/* Is it well-formed throughout? The text is written over. */
+/* Returns true if all of `text` is well-formed JSON. Overwrites `text`. */
 bool field_json_valid(char *text, size_t n);
-/* Reads "2026-01-31T12:00:00Z" as FIELD_TIME has it. */
+/* Parses a time like "2026-01-31T12:00:00Z" into microseconds since the epoch. Returns false if it
+ * is not a time. */
 bool field_time(const char *text, size_t n, int64_t *us);
 
 #endif

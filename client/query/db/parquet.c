@@ -1,5 +1,5 @@
-/* parquet.c: see parquet.h. All rows are read as JSON; then each value is cast, and a NULL where there was something is a
- * value that does not fit. */
+/* parquet.c: see parquet.h. All rows are read as JSON, and then each value is cast to its column's
+ * type. A value does not fit if the cast turns it into NULL. */
 #include "client/query/db/parquet.h"
 
 #include <ctype.h>
@@ -15,8 +15,8 @@
 
 /* ---- columns ---- */
 
-/* Each part in quotes of its own, as a name may have any character in it. */
-static void put_part(FILE *out, const char *part, size_t n)
+/* Writes one component of a JSON path. It is quoted, because a name may contain any character. */
+static void put_path_component(FILE *out, const char *part, size_t n)
 {
     fputs(".\"", out);
     for (size_t i = 0; i < n; i++) {
@@ -30,16 +30,16 @@ static void put_part(FILE *out, const char *part, size_t n)
 
 static void put_path(FILE *out, const struct parquet_column *c)
 {
-    struct sql path; /* a text like the others, before it is quoted as a whole */
+    struct sql path; /* the JSON path, which is then quoted as one SQL string */
     sql_begin(&path);
     fputc('$', path.out);
     const char *at = c->path + (strncmp(c->path, "$.", 2) == 0 ? 2 : 0);
     if (c->path[0] == '\0') {
-        put_part(path.out, c->name, strlen(c->name));
+        put_path_component(path.out, c->name, strlen(c->name));
     }
     while (*at != '\0' && strcmp(c->path, "$") != 0) {
         size_t n = strcspn(at, ".");
-        put_part(path.out, at, n);
+        put_path_component(path.out, at, n);
         at += n + (at[n] == '.');
     }
     fclose(path.out);
@@ -54,7 +54,8 @@ static void put_text(FILE *out, const struct parquet_column *c)
     fputc(')', out);
 }
 
-/* Times come as texts, and as seconds or milliseconds since 1970. */
+/* Writes the SQL expression for a column's typed value. A timestamp may be a string, or seconds or
+ * milliseconds since the epoch. */
 static void put_value(FILE *out, const struct parquet_column *c)
 {
     const char *type = delivery_column_type(c->type);
@@ -64,7 +65,7 @@ static void put_value(FILE *out, const struct parquet_column *c)
         fputc(')', out);
         return;
     }
-    bool time = strcmp(type, "TIMESTAMP") == 0; /* in UTC, whatever offset the text has */
+    bool time = strcmp(type, "TIMESTAMP") == 0; /* converted to UTC from the offset in the string */
     if (time) {
         fputs("coalesce(make_timestamp((TRY_CAST(", out);
         put_text(out, c);
@@ -77,13 +78,13 @@ static void put_value(FILE *out, const struct parquet_column *c)
     fprintf(out, time ? " AS TIMESTAMPTZ))))" : " AS %s)", type);
 }
 
-static bool columns_ok(const struct parquet_options *o, char why[ERR_MAX])
+static bool check_column_types(const struct parquet_options *o, char err[ERR_MAX])
 {
     for (size_t i = 0; i < o->n_columns; i++) {
         const struct parquet_column *c = &o->columns[i];
         if (delivery_column_type(c->type) == NULL) {
             return err_fail(
-                why,
+                err,
                 "column '%.64s' has the unknown type '%.64s'; there are string, int, bigint, "
                 "double, boolean, timestamp, date, json and decimal(P,S)",
                 c->name, c->type);
@@ -103,7 +104,7 @@ static void put_copy(FILE *out, const struct parquet_options *o)
     fputs(o->in_place ? ", USE_TMP_FILE false)" : ")", out);
 }
 
-static bool write_found(struct duckdb *d, const struct parquet_options *o, char why[ERR_MAX])
+static bool write_inferred(struct duckdb *d, const struct parquet_options *o, char err[ERR_MAX])
 {
     struct sql s;
     sql_begin(&s);
@@ -112,16 +113,16 @@ static bool write_found(struct duckdb *d, const struct parquet_options *o, char 
     fputs(", format = 'newline_delimited', sample_size = -1, maximum_object_size = 16777216))",
           s.out);
     put_copy(s.out, o);
-    return sql_run(&s, d, why);
+    return sql_run(&s, d, err);
 }
 
-bool parquet_write(struct duckdb *d, const struct parquet_options *o, char why[ERR_MAX])
+bool parquet_write(struct duckdb *d, const struct parquet_options *o, char err[ERR_MAX])
 {
-    if (!columns_ok(o, why)) {
+    if (!check_column_types(o, err)) {
         return false;
     }
     if (o->n_columns == 0) {
-        return write_found(d, o, why);
+        return write_inferred(d, o, err);
     }
     struct sql s;
     sql_begin(&s);
@@ -136,8 +137,8 @@ bool parquet_write(struct duckdb *d, const struct parquet_options *o, char why[E
     fputs(" AS wrong FROM read_json_objects(", s.out);
     sql_text(s.out, o->rows);
     fputs(", format = 'newline_delimited', maximum_object_size = 16777216)", s.out);
-    if (!sql_run(&s, d, why) || !duckdb_numbers(d, "SELECT row FROM rows WHERE wrong ORDER BY row",
-                                                o->refused, o->user, why)) {
+    if (!sql_run(&s, d, err) || !duckdb_numbers(d, "SELECT row FROM rows WHERE wrong ORDER BY row",
+                                                o->refused, o->user, err)) {
         return false;
     }
     sql_begin(&s);
@@ -150,5 +151,5 @@ bool parquet_write(struct duckdb *d, const struct parquet_options *o, char why[E
     }
     fputs(" FROM rows WHERE NOT wrong ORDER BY row)", s.out);
     put_copy(s.out, o);
-    return sql_run(&s, d, why) && duckdb_run(d, "DROP TABLE rows", why);
+    return sql_run(&s, d, err) && duckdb_run(d, "DROP TABLE rows", err);
 }

@@ -10,7 +10,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-struct taker {
+struct row_reader {
     struct duckdb *d;
     const struct rows_sink *sink;
     size_t n;
@@ -19,7 +19,7 @@ struct taker {
     int *types;
 };
 
-static struct row_text value(struct taker *t, void *chunk, size_t column, uint64_t row)
+static struct row_text cell_text(struct row_reader *t, void *chunk, size_t column, uint64_t row)
 {
     void *vector = t->d->data_chunk_get_vector(chunk, column);
     const uint64_t *valid = t->d->vector_get_validity(vector);
@@ -40,13 +40,13 @@ static struct row_text value(struct taker *t, void *chunk, size_t column, uint64
                              s->here.length};
 }
 
-/* False: enough. */
-static bool take_chunk(struct taker *t, void *chunk)
+/* Passes the rows of a chunk to the sink. Returns false if the sink asked to stop. */
+static bool deliver_chunk(struct row_reader *t, void *chunk)
 {
     uint64_t n = t->d->data_chunk_get_size(chunk);
     for (uint64_t i = 0; i < n; i++) {
         for (size_t c = 0; c < t->n; c++) {
-            t->values[c] = value(t, chunk, c, i);
+            t->values[c] = cell_text(t, chunk, c, i);
         }
         if (!t->sink->row(t->sink->user, t->values, t->n)) {
             return false;
@@ -55,11 +55,12 @@ static bool take_chunk(struct taker *t, void *chunk)
     return true;
 }
 
-/* A streaming result tells its error when it is fetched. */
-static bool take(struct duckdb *d, duckdb_result *r, const struct rows_sink *sink,
-                 char why[ERR_MAX])
+/* Fetches a result and passes it to the sink. Returns false and fills err on failure; a streaming
+ * result reports its error only while it is fetched. */
+static bool deliver_result(struct duckdb *d, duckdb_result *r, const struct rows_sink *sink,
+                           char err[ERR_MAX])
 {
-    struct taker t = {.d = d, .sink = sink, .n = d->column_count(r)};
+    struct row_reader t = {.d = d, .sink = sink, .n = d->column_count(r)};
     t.values = xcalloc(t.n + 1, sizeof *t.values);
     t.numbers = xcalloc(t.n + 1, sizeof *t.numbers);
     t.types = xcalloc(t.n + 1, sizeof *t.types);
@@ -70,11 +71,11 @@ static bool take(struct duckdb *d, duckdb_result *r, const struct rows_sink *sin
     }
     bool more = sink->begin == NULL || sink->begin(sink->user, names, t.n);
     for (void *chunk; more && (chunk = d->fetch_chunk(*r)) != NULL; d->destroy_data_chunk(&chunk)) {
-        more = take_chunk(&t, chunk);
+        more = deliver_chunk(&t, chunk);
     }
     const char *error = more ? d->result_error(r) : NULL;
     if (error != NULL) {
-        err_set(why, "%s", error);
+        err_set(err, "%s", error);
     }
     free(names);
     free(t.types);
@@ -83,7 +84,7 @@ static bool take(struct duckdb *d, duckdb_result *r, const struct rows_sink *sin
     return error == NULL;
 }
 
-bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, char why[ERR_MAX])
+bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, char err[ERR_MAX])
 {
     void *prepared = NULL, *pending = NULL;
     duckdb_result r = {.error = NULL};
@@ -96,10 +97,10 @@ bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, c
     } else if (d->execute_pending(pending, &r) != 0) {
         error = d->result_error(&r);
     } else {
-        ok = take(d, &r, sink, why);
+        ok = deliver_result(d, &r, sink, err);
     }
     if (error != NULL) {
-        err_set(why, "%s", error);
+        err_set(err, "%s", error);
     }
     d->destroy_result(&r);
     d->destroy_pending(&pending);
@@ -107,26 +108,26 @@ bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, c
     return ok;
 }
 
-void rows_explain(struct duckdb *d, const char *query, char why[ERR_MAX])
+void rows_explain(struct duckdb *d, const char *query, char err[ERR_MAX])
 {
     void *prepared = NULL;
     if (d->prepare(d->connection, query, &prepared) != 0) {
-        err_set(why, "%s", d->prepare_error(prepared));
+        err_set(err, "%s", d->prepare_error(prepared));
     }
     d->destroy_prepare(&prepared);
 }
 
 bool rows_query(struct duckdb *d, const char *query, const struct rows_sink *sink,
-                char why[ERR_MAX])
+                char err[ERR_MAX])
 {
     struct sql s;
     sql_begin(&s);
     fprintf(s.out, "SELECT CAST(COLUMNS(*) AS VARCHAR) FROM (%s\n)", query);
     fclose(s.out);
-    bool ok = rows_run(d, s.text, sink, why);
+    bool ok = rows_run(d, s.text, sink, err);
     free(s.text);
     if (!ok) {
-        rows_explain(d, query, why);
+        rows_explain(d, query, err);
     }
     return ok;
 }
@@ -142,11 +143,11 @@ static bool keep_first(void *user, const struct row_text *values, size_t n)
     return false;
 }
 
-char *rows_value(struct duckdb *d, const char *sql, char why[ERR_MAX])
+char *rows_value(struct duckdb *d, const char *sql, char err[ERR_MAX])
 {
     char *out = NULL;
     const struct rows_sink sink = {.row = keep_first, .user = &out};
-    why[0] = '\0';
-    rows_run(d, sql, &sink, why);
+    err[0] = '\0';
+    rows_run(d, sql, &sink, err);
     return out;
 }

@@ -1,4 +1,4 @@
-/* rows.h: the rows of a statement's result as texts. */
+/* rows.h: delivers the result rows of a statement as strings. */
 #ifndef SLUICE_QUERY_ROWS_H
 #define SLUICE_QUERY_ROWS_H
 
@@ -8,27 +8,29 @@
 #include "proto/util/err.h"
 
 struct row_text {
-    const char *p; /* NULL: there is no value. Not ended by a zero */
+    const char *p; /* not NUL-terminated; NULL for SQL NULL */
     size_t n;
 };
 struct rows_sink {
-    /* Before the first row. May be NULL. False: no row is wanted. */
+    /* Optional callback with the column names, before the first row. Returns false to skip all
+     * rows. */
     bool (*begin)(void *user, const char *const *names, size_t n);
-    /* False: enough. */
+    /* Called for each row. Returns false to stop. */
     bool (*row)(void *user, const struct row_text *values, size_t n);
     void *user;
 };
 
-/* Runs a SELECT, and gives each row while the next ones are still being made. Other statements have few columns or none:
- * those that are no texts and no BIGINT are left out. False: `why` has DuckDB's words. */
-bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, char why[ERR_MAX]);
-/* The same for a query of any types: all columns become texts. */
+/* Runs a statement and streams its rows to the sink. Only VARCHAR and BIGINT values are delivered;
+ * other types appear as NULL. Returns false on failure, with DuckDB's message in err. */
+bool rows_run(struct duckdb *d, const char *sql, const struct rows_sink *sink, char err[ERR_MAX]);
+/* Like rows_run(), but casts every column of the query to a string. */
 bool rows_query(struct duckdb *d, const char *query, const struct rows_sink *sink,
-                char why[ERR_MAX]);
-/* After a failure of a text that has the query in it: if the query is wrong by itself, `why` becomes its own message, which
- * does not quote what was put around it. */
-void rows_explain(struct duckdb *d, const char *query, char why[ERR_MAX]);
-/* The one value of a one-row result; to be freed. NULL: there is none, or `why` says what failed. */
-char *rows_value(struct duckdb *d, const char *sql, char why[ERR_MAX]);
+                char err[ERR_MAX]);
+/* Improves the error of a statement that wraps `query`. If the query fails to prepare on its own,
+ * replaces err with that message, which does not quote the wrapper. */
+void rows_explain(struct duckdb *d, const char *query, char err[ERR_MAX]);
+/* Returns the first value of the query's first row, which the caller frees. Returns NULL if there
+ * is none (err is then empty) or if the query fails (err has the reason). */
+char *rows_value(struct duckdb *d, const char *sql, char err[ERR_MAX]);
 
 #endif

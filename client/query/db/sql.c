@@ -13,19 +13,19 @@ void sql_begin(struct sql *s)
     sluice_assert(s->out != NULL);
 }
 
-bool sql_run(struct sql *s, struct duckdb *d, char why[ERR_MAX])
+bool sql_run(struct sql *s, struct duckdb *d, char err[ERR_MAX])
 {
     fclose(s->out);
-    bool ok = duckdb_run(d, s->text, why);
+    bool ok = duckdb_run(d, s->text, err);
     free(s->text);
     return ok;
 }
 
 char *sql_value(struct sql *s, struct duckdb *d)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     fclose(s->out);
-    char *value = rows_value(d, s->text, why);
+    char *value = rows_value(d, s->text, err);
     free(s->text);
     return value;
 }
@@ -34,7 +34,7 @@ void sql_serialized(FILE *out, const char *query)
 {
     fputs("replace(CAST(json_serialize_sql(", out);
     sql_text(out, query);
-    /* DuckDB's "no place" is more than jansson's whole numbers are. */
+    /* DuckDB's value for "no location" is too large for jansson's integers. */
     fputs(") AS VARCHAR), '\"query_location\":18446744073709551615', "
           "'\"query_location\":9007199254740991')",
           out);
@@ -50,7 +50,7 @@ char *sql_tree(struct duckdb *d, const char *query)
     return sql_value(&s, d);
 }
 
-static void quoted(FILE *out, const char *text, char quote)
+static void write_quoted(FILE *out, const char *text, char quote)
 {
     fputc(quote, out);
     for (const char *p = text; *p != '\0'; p++) {
@@ -64,10 +64,10 @@ static void quoted(FILE *out, const char *text, char quote)
 
 void sql_name(FILE *out, const char *name)
 {
-    quoted(out, name, '"');
+    write_quoted(out, name, '"');
 }
 
 void sql_text(FILE *out, const char *text)
 {
-    quoted(out, text, '\'');
+    write_quoted(out, text, '\'');
 }

@@ -1,4 +1,4 @@
-/* sql.h: statements that are put together, with users' names and texts quoted. */
+/* sql.h: builds SQL statements, quoting user-supplied identifiers and strings. */
 #ifndef SLUICE_QUERY_SQL_H
 #define SLUICE_QUERY_SQL_H
 
@@ -10,17 +10,20 @@
 struct sql {
     char *text;
     size_t len;
-    FILE *out; /* write to it */
+    FILE *out; /* stream to which the caller writes the statement */
 };
 void sql_begin(struct sql *s);
-/* Ends and runs it. False: `why`. */
-bool sql_run(struct sql *s, struct duckdb *d, char why[ERR_MAX]);
-/* Ends it, and returns the one value of its one row; to be freed. NULL: it has none, or failed. */
+/* Runs the statement and frees it. Returns false and fills err on failure. */
+bool sql_run(struct sql *s, struct duckdb *d, char err[ERR_MAX]);
+/* Runs the statement and frees it. Returns its single value, which the caller frees, or NULL if
+ * there is none or the statement failed. */
 char *sql_value(struct sql *s, struct duckdb *d);
-/* How DuckDB understands a query, as JSON; to be freed. NULL: it is no SELECT. */
+/* Returns DuckDB's parse tree of the query as JSON, which the caller frees. Returns NULL if the
+ * query is not a valid SELECT. */
 char *sql_tree(struct duckdb *d, const char *query);
 
-/* SQL of the text that json_serialize_sql() gives for a query, which may be an error. */
+/* Writes an SQL expression that yields json_serialize_sql() of the query: a parse tree or an error,
+ * as JSON. */
 void sql_serialized(FILE *out, const char *query);
 
 void sql_name(FILE *out, const char *name);

@@ -22,8 +22,8 @@ void vector_text(struct duckdb *d, void *vector, uint64_t row, const void *p, si
     }
 }
 
-void vector_known(struct duckdb *d, void *vector, uint64_t row, enum stream_column column,
-                  const struct vector_record *r)
+void vector_stream_column(struct duckdb *d, void *vector, uint64_t row, enum stream_column column,
+                          const struct vector_record *r)
 {
     char text[SEQNO_TEXT_MAX];
     switch (column) {

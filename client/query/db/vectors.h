@@ -1,4 +1,4 @@
-/* vectors.h: members of records, and what their stream knows of them, in vectors of DuckDB. */
+/* vectors.h: stores record fields and built-in stream columns in DuckDB vectors. */
 #ifndef SLUICE_QUERY_VECTORS_H
 #define SLUICE_QUERY_VECTORS_H
 
@@ -7,9 +7,9 @@
 #include "client/query/db/stream_columns.h"
 
 void vector_null(struct duckdb *d, void *vector, uint64_t row);
-/* Bytes that are no text are NULL. */
+/* Stores a string in the given row of the vector, or NULL if it is not valid UTF-8. */
 void vector_text(struct duckdb *d, void *vector, uint64_t row, const void *p, size_t n);
-/* The vector's type is that of the field. */
+/* Stores a field's value in the given row of the vector, which must have the field's type. */
 void vector_field(struct duckdb *d, void *vector, uint64_t row, const struct field *f,
                   const struct field_value *v);
 
@@ -18,7 +18,7 @@ struct vector_record {
     uint32_t key_len, data_len, shard;
     uint64_t offset, time_ms, shard_created_s;
 };
-void vector_known(struct duckdb *d, void *vector, uint64_t row, enum stream_column column,
-                  const struct vector_record *r);
+void vector_stream_column(struct duckdb *d, void *vector, uint64_t row, enum stream_column column,
+                          const struct vector_record *r);
 
 #endif

@@ -40,8 +40,8 @@ struct engine_relation {
     struct prepared lines; /* TABLE: all of part_<r> */
     struct row_span span;
     struct out_buffer portion; /* INNER: the rows */
-    size_t n;             /* of them */
-    uint32_t *origins;    /* where its rows come from, as in block.h */
+    size_t n;                  /* of them */
+    uint32_t *origins;         /* where its rows come from, as in block.h */
     size_t n_origins;
 };
 
@@ -58,7 +58,7 @@ struct engine_feed {
 struct engine_statement {
     const struct plan_statement *is;
     struct prepared query;
-    size_t first;        /* of its own columns, behind __at, __time and __key */
+    size_t first;             /* of its own columns, behind __at, __time and __key */
     struct out_buffer *names; /* of these, for JSON, then those of the function */
     struct engine_feed *feeds;
     int64_t pane_us; /* HOP, SLIDE */
@@ -78,17 +78,17 @@ struct engine_run {
     uint64_t *failed;            /* bits, by record */
     struct said outputs;
     struct out_buffer *blocks; /* rows for each partition and feed */
-    size_t *sizes;        /* of each partition's */
-    int64_t *greatest;    /* of each feed */
-    int64_t *clocks;      /* of each feed, for blocks_put() */
-    int64_t clock;        /* source shards: when the last record arrived */
+    size_t *sizes;             /* of each partition's */
+    int64_t *greatest;         /* of each feed */
+    int64_t *clocks;           /* of each feed, for blocks_put() */
+    int64_t clock;             /* source shards: when the last record arrived */
     uint64_t rows, late, failed_rows;
-    unsigned faults;     /* rows that were left out of windows */
-    unsigned told;       /* lines of tables that were left out */
-    const char *reason;  /* of rows that are being told */
-    uint64_t strange;    /* rows with times that no calendar has */
-    size_t widest;       /* bytes of the largest row of the feed that runs */
-    int64_t result_time; /* HOP: of all results; BLOCK_NEVER: they have their own */
+    unsigned faults;          /* rows that were left out of windows */
+    unsigned told;            /* lines of tables that were left out */
+    const char *reason;       /* of rows that are being told */
+    uint64_t strange;         /* rows with times that no calendar has */
+    size_t widest;            /* bytes of the largest row of the feed that runs */
+    int64_t result_time;      /* HOP: of all results; BLOCK_NEVER: they have their own */
     struct out_buffer merged; /* while rows of a pane are merged */
     uint64_t n_merged;
     char *why;   /* ERR_MAX */
@@ -120,11 +120,11 @@ struct engine {
 /* What a partition has for a statement. */
 struct engine_windows {
     int64_t done; /* HOP: windows that ended by then are closed; others: rows before it are final */
-    struct kept_panes *panes; /* HOP, SLIDE: of each feed */
-    struct kept_keys keys;    /* SESSION, STAGGER: of all feeds */
+    struct kept_panes *panes;   /* HOP, SLIDE: of each feed */
+    struct kept_keys keys;      /* SESSION, STAGGER: of all feeds */
     struct out_buffer *arrived; /* ARRIVED: the rows of this record, of each feed */
-    struct kept_keys *newest; /* feeds of PLAN_LATEST */
-    struct out_buffer *late;  /* rows of this record that came too late, of each feed */
+    struct kept_keys *newest;   /* feeds of PLAN_LATEST */
+    struct out_buffer *late;    /* rows of this record that came too late, of each feed */
     struct row_state *function;
 };
 
@@ -134,7 +134,7 @@ struct engine_table {
     uint64_t load; /* that is in force */
     bool loaded;
     struct out_buffer rows;
-    uint64_t next;       /* load whose parts come now */
+    uint64_t next;            /* load whose parts come now */
     struct out_buffer *parts; /* as they are in the hidden stream; not there: empty */
     uint32_t n_parts, n_there;
 };

@@ -35,14 +35,14 @@ bool push_fail(struct engine *e, const char *why)
 /* ---- results ---- */
 
 /* What the statement's function adds to the row. */
-static const struct row_answer *added(struct engine *e, struct engine_statement *s,
-                                      const struct push_row *r, struct row_answer answers[8])
+static const struct row_result *added(struct engine *e, struct engine_statement *s,
+                                      const struct push_row *r, struct row_result answers[8])
 {
     const struct row_function *f = s->is->function;
     struct engine_task *t = e->run.task;
     double inputs[64];
     for (size_t i = 0; i < 8; i++) {
-        answers[i] = (struct row_answer){.number = NAN};
+        answers[i] = (struct row_result){.number = NAN};
     }
     if (t->windows == NULL || f->n_inputs > ARRAY_LEN(inputs)) {
         return answers;
@@ -54,7 +54,7 @@ static const struct row_answer *added(struct engine *e, struct engine_statement 
     return answers;
 }
 
-static void add_json(struct engine_statement *s, size_t n, const struct row_answer *a,
+static void add_json(struct engine_statement *s, size_t n, const struct row_result *a,
                      struct out_buffer *out)
 {
     out->len--; /* the closing bracket */
@@ -72,7 +72,7 @@ static void add_json(struct engine_statement *s, size_t n, const struct row_answ
     out_u8(out, '}');
 }
 
-static void add_cells(size_t n, const struct row_answer *a, struct out_buffer *out)
+static void add_cells(size_t n, const struct row_result *a, struct out_buffer *out)
 {
     for (size_t i = 0; i < n; i++) {
         bool there = a[i].text != NULL || !isnan(a[i].number);
@@ -87,7 +87,7 @@ static void add_cells(size_t n, const struct row_answer *a, struct out_buffer *o
 }
 
 static void to_target(struct engine *e, struct engine_statement *s, const struct push_row *r,
-                      const struct row_answer *a)
+                      const struct row_result *a)
 {
     struct said *o = &e->run.outputs;
     size_t n = s->query.n - s->first, key_len = 0;
@@ -114,7 +114,7 @@ static void to_target(struct engine *e, struct engine_statement *s, const struct
 
 void push_result(struct engine *e, struct engine_statement *s, const struct push_row *r)
 {
-    struct row_answer answers[8];
+    struct row_result answers[8];
     size_t said =
         e->run.outputs.bytes.len + (s->is->inner ? e->relations[s->is->into].portion.len : 0);
     if (e->run.broken || said > e->said_max) {
@@ -124,7 +124,7 @@ void push_result(struct engine *e, struct engine_statement *s, const struct push
                     s->is->line);
         return;
     }
-    const struct row_answer *a = s->n_added > 0 ? added(e, s, r, answers) : NULL;
+    const struct row_result *a = s->n_added > 0 ? added(e, s, r, answers) : NULL;
     if (!s->is->inner) {
         to_target(e, s, r, a);
         return;

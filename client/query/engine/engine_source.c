@@ -84,8 +84,8 @@ static void put_known(const struct engine *e, const struct source_reading *s, vo
     }
     for (size_t i = 0; i < STREAM_COLUMNS; i++) {
         if (s->known[i] >= 0) {
-            vector_known(d, d->data_chunk_get_vector(chunk, (uint64_t)s->known[i]), row,
-                         (enum stream_column)i, &record);
+            vector_stream_column(d, d->data_chunk_get_vector(chunk, (uint64_t)s->known[i]), row,
+                                 (enum stream_column)i, &record);
         }
     }
 }

@@ -35,9 +35,9 @@ struct kept_key {
     char *key;
     uint32_t key_len, hash;
     struct out_buffer *rows; /* of each feed */
-    int64_t first;      /* the earliest row */
-    int64_t due;        /* no window of it ends earlier */
-    size_t slot;        /* in the heap */
+    int64_t first;           /* the earliest row */
+    int64_t due;             /* no window of it ends earlier */
+    size_t slot;             /* in the heap */
 };
 struct kept_keys {
     size_t n_feeds;

@@ -23,7 +23,7 @@ static bool read_step(const char **p, bool first, struct field_step *s)
     *s = (struct field_step){0};
     if (*at == '[' && at[1] >= '0' && at[1] <= '9') {
         char *behind;
-        s->entry = strtoul(at + 1, &behind, 10);
+        s->index = strtoul(at + 1, &behind, 10);
         *p = behind + 1;
         return *behind == ']';
     }
@@ -248,7 +248,7 @@ static bool json_row(struct record_reader *r, uint64_t row, const void *data, si
     const struct field *fields = r->fields;
     enum fields_result result =
         fields_read(r->pointers, r->n_fields, copy(r, data, n), n, r->values, &wrong, &type);
-    if (result == FIELDS_MISFIT) {
+    if (result == FIELDS_MISMATCH) {
         fields = r->raw;
         result = fields_read(r->raw_pointers, r->n_fields, copy(r, data, n), n, r->values, &wrong,
                              &type);

@@ -1,7 +1,8 @@
-/* forest.c: RANDOM_CUT_FOREST: how much a row differs from the rows before it, and by which of its columns.
+/* forest.c: RANDOM_CUT_FOREST, which scores how much a row differs from earlier rows, and
+ * attributes the score to its columns.
  *
- * Each tree has a sample of its own, in which a row is the rarer the older it is. The score is the average of what the
- * trees say. A row is judged before it is learnt. */
+ * Each tree has its own sample, which favors recent rows. The score is the mean of the trees'
+ * scores. A row is scored before it is added to the samples. */
 #include <jansson.h>
 #include <math.h>
 #include <stdlib.h>
@@ -11,13 +12,13 @@
 #include "proto/base.h"
 
 struct row_forest {
-    size_t inputs, rows, dimensions; /* dimensions: of `rows` rows, one behind the other */
+    size_t inputs, rows, dimensions; /* rows is the shingle size; dimensions is inputs * rows */
     size_t n_trees, samples;
     double decay;
     bool explained, directed;
-    char **names; /* as JSON */
+    char **names; /* names of the input columns, as JSON strings */
     struct forest_tree **trees;
-    double *recent; /* dimensions: the newest rows, the oldest first */
+    double *recent; /* the current shingle: `dimensions` values of the latest rows, oldest first */
     double *high, *low;
     uint64_t seen, random;
     char *text;
@@ -47,9 +48,10 @@ struct row_forest *row_forest_open(const struct row_function *f, struct row_byte
         s->names[i] = name != NULL ? json_dumps(name, JSON_ENCODE_ANY) : NULL;
         json_decref(name);
     }
-    bool ok = saved == NULL || (row_take(saved, &s->seen, sizeof s->seen) &&
-                                row_take(saved, &s->random, sizeof s->random) &&
-                                row_take(saved, s->recent, s->dimensions * sizeof *s->recent));
+    bool ok =
+        saved == NULL || (row_bytes_read(saved, &s->seen, sizeof s->seen) &&
+                          row_bytes_read(saved, &s->random, sizeof s->random) &&
+                          row_bytes_read(saved, s->recent, s->dimensions * sizeof *s->recent));
     for (size_t i = 0; i < s->n_trees; i++) {
         s->trees[i] = forest_tree_open(s->samples, s->dimensions);
         ok = ok && (saved == NULL || forest_tree_restore(s->trees[i], saved));
@@ -91,8 +93,9 @@ void row_forest_save(const struct row_forest *s, FILE *out)
     }
 }
 
-/* {"column":{"DIRECTION":"HIGH","STRENGTH":"0.1234","ATTRIBUTION_SCORE":"0.1234"},...} */
-static const char *explain(struct row_forest *s)
+/* Returns the explanation of the last score, valid until the next call:
+ * {"column":{"DIRECTION":"HIGH","STRENGTH":"0.1234","ATTRIBUTION_SCORE":"0.1234"},...} */
+static const char *format_explanation(struct row_forest *s)
 {
     free(s->text);
     FILE *out = open_memstream(&s->text, &s->len);
@@ -115,7 +118,7 @@ static const char *explain(struct row_forest *s)
     return s->text;
 }
 
-static void learn(struct row_forest *s)
+static void offer_to_trees(struct row_forest *s)
 {
     for (size_t i = 0; i < s->n_trees; i++) {
         double chance = -forest_ln(forest_uniform(&s->random));
@@ -124,13 +127,13 @@ static void learn(struct row_forest *s)
     }
 }
 
-void row_forest_next(struct row_forest *s, const double *v, struct row_answer *out)
+void row_forest_next(struct row_forest *s, const double *v, struct row_result *out)
 {
     double score = 0;
     memmove(s->recent, s->recent + s->inputs, (s->dimensions - s->inputs) * sizeof *v);
     memcpy(s->recent + s->dimensions - s->inputs, v, s->inputs * sizeof *v);
     for (size_t i = 0; i < s->dimensions; i++) {
-        s->recent[i] += 0.0; /* -0 and 0 are one point */
+        s->recent[i] += 0.0; /* normalize -0 to 0, because points are compared bytewise */
     }
     s->seen++;
     memset(s->high, 0, s->dimensions * sizeof *s->high);
@@ -142,10 +145,10 @@ void row_forest_next(struct row_forest *s, const double *v, struct row_answer *o
         }
     }
     if (s->seen >= s->rows) {
-        learn(s);
+        offer_to_trees(s);
     }
-    out[0] = (struct row_answer){.number = score / (double)s->n_trees};
+    out[0] = (struct row_result){.number = score / (double)s->n_trees};
     if (s->explained) {
-        out[1] = (struct row_answer){.text = explain(s)};
+        out[1] = (struct row_result){.text = format_explanation(s)};
     }
 }

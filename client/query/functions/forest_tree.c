@@ -8,25 +8,26 @@
 
 #include "proto/base.h"
 
-/* A node's number: that of an inner node, or ~slot of a leaf. */
+/* A node reference is the index of an inner node, or ~slot for a leaf. EMPTY is the root of an
+ * empty tree. */
 enum { EMPTY = INT_MIN };
 
-struct inner {
-    double cut; /* points up to it are left */
+struct forest_node {
+    double cut; /* points with a coordinate <= cut go to the left child */
     int left, right, dimension;
 };
-struct sample {
+struct forest_sample {
     double key;
     int leaf;
 };
 struct forest_tree {
     size_t dimensions;
     int samples_max, n_samples, root;
-    struct inner *inner;    /* samples_max */
-    double *boxes;          /* of each inner node: the least of each dimension, then the most */
-    double *points;         /* of each leaf */
-    int *counts;            /* of each leaf: samples that are the same point; 0: it is free */
-    struct sample *samples; /* a heap: the highest key first */
+    struct forest_node *inner; /* array of samples_max inner nodes */
+    double *boxes;             /* bounding box of each inner node: all minima, then all maxima */
+    double *points;            /* coordinates of each leaf */
+    int *counts;               /* number of identical samples in each leaf; 0 if the leaf is free */
+    struct forest_sample *samples; /* max-heap by key */
     int *free_inner, n_free_inner, *free_leaves, n_free_leaves;
     int *path;
 };
@@ -95,33 +96,34 @@ void forest_tree_close(struct forest_tree *t)
 
 /* ---- boxes ---- */
 
-static const double *least(const struct forest_tree *t, int node)
+static const double *box_min(const struct forest_tree *t, int node)
 {
     return node >= 0 ? t->boxes + (size_t)node * 2 * t->dimensions
                      : t->points + (size_t)~node * t->dimensions;
 }
 
-static const double *most(const struct forest_tree *t, int node)
+static const double *box_max(const struct forest_tree *t, int node)
 {
-    return least(t, node) + (node >= 0 ? t->dimensions : 0);
+    return box_min(t, node) + (node >= 0 ? t->dimensions : 0);
 }
 
-static void box_of_children(struct forest_tree *t, int node)
+static void update_box(struct forest_tree *t, int node)
 {
     double *low = t->boxes + (size_t)node * 2 * t->dimensions, *high = low + t->dimensions;
     int a = t->inner[node].left, b = t->inner[node].right;
     for (size_t i = 0; i < t->dimensions; i++) {
-        low[i] = fmin(least(t, a)[i], least(t, b)[i]);
-        high[i] = fmax(most(t, a)[i], most(t, b)[i]);
+        low[i] = fmin(box_min(t, a)[i], box_min(t, b)[i]);
+        high[i] = fmax(box_max(t, a)[i], box_max(t, b)[i]);
     }
 }
 
-/* From the root to the leaf where the point is or would be. Returns the number of inner nodes in t->path. */
+/* Descends from the root to the leaf where the point is or would be, and sets *leaf. Returns the
+ * number of inner nodes stored in t->path. */
 static int descend(const struct forest_tree *t, const double *point, int *leaf)
 {
     int n = 0, node = t->root;
     while (node >= 0) {
-        const struct inner *i = &t->inner[node];
+        const struct forest_node *i = &t->inner[node];
         t->path[n++] = node;
         node = point[i->dimension] <= i->cut ? i->left : i->right;
     }
@@ -129,13 +131,13 @@ static int descend(const struct forest_tree *t, const double *point, int *leaf)
     return n;
 }
 
-static bool same(const struct forest_tree *t, int leaf, const double *point)
+static bool leaf_equals(const struct forest_tree *t, int leaf, const double *point)
 {
     return memcmp(t->points + (size_t)leaf * t->dimensions, point, t->dimensions * sizeof *point) ==
            0;
 }
 
-/* ---- points come and go ---- */
+/* ---- insertion and removal ---- */
 
 static int new_leaf(struct forest_tree *t, const double *point)
 {
@@ -145,11 +147,12 @@ static int new_leaf(struct forest_tree *t, const double *point)
     return leaf;
 }
 
-/* A random cut of the box around the node and the point. True: it parts the two. */
-static bool cut_off(const struct forest_tree *t, int node, const double *point, uint64_t *random,
-                    struct inner *cut)
+/* Draws a random cut of the bounding box of the node and the point. Returns true, and sets *cut, if
+ * it separates the two. */
+static bool try_random_cut(const struct forest_tree *t, int node, const double *point,
+                           uint64_t *random, struct forest_node *cut)
 {
-    const double *low = least(t, node), *high = most(t, node);
+    const double *low = box_min(t, node), *high = box_max(t, node);
     double total = 0;
     for (size_t i = 0; i < t->dimensions; i++) {
         total += fmax(high[i], point[i]) - fmin(low[i], point[i]);
@@ -159,32 +162,34 @@ static bool cut_off(const struct forest_tree *t, int node, const double *point, 
         double from = fmin(low[i], point[i]), range = fmax(high[i], point[i]) - from;
         bool below = point[i] < low[i];
         bool above = point[i] > high[i];
-        bool last = node < 0 && (below || above); /* a leaf is always parted from another point */
+        /* a leaf is always separated from a different point */
+        bool last = node < 0 && (below || above);
         if (at > range) {
             at -= range;
-            if (last) { /* in case that rounding leaves nothing behind */
-                *cut = (struct inner){.cut = below ? point[i] : high[i], .dimension = (int)i};
+            if (last) { /* fallback in case rounding skips all remaining dimensions */
+                *cut = (struct forest_node){.cut = below ? point[i] : high[i], .dimension = (int)i};
             }
             continue;
         }
-        double place = from + at;
-        if (below && place < low[i]) {
-            *cut = (struct inner){.cut = place, .dimension = (int)i};
+        double position = from + at;
+        if (below && position < low[i]) {
+            *cut = (struct forest_node){.cut = position, .dimension = (int)i};
             return true;
         }
-        if (above && place >= high[i]) {
-            *cut = (struct inner){.cut = place < point[i] ? place : high[i], .dimension = (int)i};
+        if (above && position >= high[i]) {
+            *cut = (struct forest_node){.cut = position < point[i] ? position : high[i],
+                                        .dimension = (int)i};
             return true;
         }
         if (last) {
-            *cut = (struct inner){.cut = below ? point[i] : high[i], .dimension = (int)i};
+            *cut = (struct forest_node){.cut = below ? point[i] : high[i], .dimension = (int)i};
         }
         return last;
     }
     return cut->dimension >= 0;
 }
 
-static int add(struct forest_tree *t, const double *point, uint64_t *random)
+static int insert_point(struct forest_tree *t, const double *point, uint64_t *random)
 {
     int *link = &t->root;
     if (t->root == EMPTY) {
@@ -194,18 +199,19 @@ static int add(struct forest_tree *t, const double *point, uint64_t *random)
     }
     for (;;) {
         int node = *link;
-        struct inner cut = {.dimension = -1};
-        if ((node >= 0 || !same(t, ~node, point)) && cut_off(t, node, point, random, &cut)) {
+        struct forest_node cut = {.dimension = -1};
+        if ((node >= 0 || !leaf_equals(t, ~node, point)) &&
+            try_random_cut(t, node, point, random, &cut)) {
             int leaf = new_leaf(t, point), parent = t->free_inner[--t->n_free_inner];
             bool left = point[cut.dimension] <= cut.cut;
             cut.left = left ? ~leaf : node;
             cut.right = left ? node : ~leaf;
             t->inner[parent] = cut;
-            box_of_children(t, parent);
+            update_box(t, parent);
             *link = parent;
             return leaf;
         }
-        if (node < 0) { /* the same point, or too close to be told apart */
+        if (node < 0) { /* the same point, or too close to distinguish */
             t->counts[~node]++;
             return ~node;
         }
@@ -214,12 +220,12 @@ static int add(struct forest_tree *t, const double *point, uint64_t *random)
             low[i] = fmin(low[i], point[i]);
             high[i] = fmax(high[i], point[i]);
         }
-        struct inner *i = &t->inner[node];
+        struct forest_node *i = &t->inner[node];
         link = point[i->dimension] <= i->cut ? &i->left : &i->right;
     }
 }
 
-static void take_out(struct forest_tree *t, int leaf)
+static void remove_point(struct forest_tree *t, int leaf)
 {
     if (--t->counts[leaf] > 0) {
         return;
@@ -233,25 +239,25 @@ static void take_out(struct forest_tree *t, int leaf)
     }
     int parent = t->path[n - 1];
     int rest = t->inner[parent].left == ~leaf ? t->inner[parent].right : t->inner[parent].left;
-    struct inner *above = n > 1 ? &t->inner[t->path[n - 2]] : NULL;
+    struct forest_node *above = n > 1 ? &t->inner[t->path[n - 2]] : NULL;
     *(above == NULL ? &t->root : above->left == parent ? &above->left : &above->right) = rest;
     t->free_inner[t->n_free_inner++] = parent;
     for (int i = n - 1; i-- > 0;) {
-        box_of_children(t, t->path[i]);
+        update_box(t, t->path[i]);
     }
 }
 
 /* ---- the sample ---- */
 
-static void sink(struct forest_tree *t, int i)
+static void sift_down(struct forest_tree *t, int i)
 {
-    struct sample *s = t->samples;
+    struct forest_sample *s = t->samples;
     for (int child = 2 * i + 1; child < t->n_samples; child = 2 * i + 1) {
         child += child + 1 < t->n_samples && s[child + 1].key > s[child].key;
         if (s[i].key >= s[child].key) {
             break;
         }
-        struct sample swap = s[i];
+        struct forest_sample swap = s[i];
         s[i] = s[child];
         s[child] = swap;
         i = child;
@@ -264,15 +270,15 @@ void forest_tree_offer(struct forest_tree *t, const double *point, double key, u
         if (key >= t->samples[0].key) {
             return;
         }
-        take_out(t, t->samples[0].leaf);
-        t->samples[0] = (struct sample){.key = key, .leaf = add(t, point, random)};
-        sink(t, 0);
+        remove_point(t, t->samples[0].leaf);
+        t->samples[0] = (struct forest_sample){.key = key, .leaf = insert_point(t, point, random)};
+        sift_down(t, 0);
         return;
     }
     int i = t->n_samples++;
-    t->samples[i] = (struct sample){.key = key, .leaf = add(t, point, random)};
+    t->samples[i] = (struct forest_sample){.key = key, .leaf = insert_point(t, point, random)};
     for (int up = (i - 1) / 2; i > 0 && t->samples[i].key > t->samples[up].key; up = (i - 1) / 2) {
-        struct sample swap = t->samples[i];
+        struct forest_sample swap = t->samples[i];
         t->samples[i] = t->samples[up];
         t->samples[up] = swap;
         i = up;
@@ -281,19 +287,20 @@ void forest_tree_offer(struct forest_tree *t, const double *point, double key, u
 
 /* ---- scores ---- */
 
-static void share(const struct forest_tree *t, const double *point, int node, double all,
-                  double part, double *high, double *low)
+static void attribute_score(const struct forest_tree *t, const double *point, int node, double all,
+                            double part, double *high, double *low)
 {
-    const double *from = least(t, node), *to = most(t, node);
+    const double *from = box_min(t, node), *to = box_max(t, node);
     for (size_t i = 0; i < t->dimensions; i++) {
         high[i] += part * fmax(point[i] - to[i], 0) / all;
         low[i] += part * fmax(from[i] - point[i], 0) / all;
     }
 }
 
-static double outside(const struct forest_tree *t, const double *point, int node, double *range)
+static double distance_to_box(const struct forest_tree *t, const double *point, int node,
+                              double *range)
 {
-    const double *from = least(t, node), *to = most(t, node);
+    const double *from = box_min(t, node), *to = box_max(t, node);
     double gap = 0;
     *range = 0;
     for (size_t i = 0; i < t->dimensions; i++) {
@@ -304,7 +311,8 @@ static double outside(const struct forest_tree *t, const double *point, int node
     return gap;
 }
 
-/* Upwards from the leaf: each node's box would have cut the point off with some probability, at that node's depth. */
+/* Works upward from the leaf. Each ancestor contributes the score of its depth, weighted by the
+ * probability that a cut there would isolate the point. */
 double forest_tree_score(struct forest_tree *t, const double *point, double *high, double *low)
 {
     int leaf, n = t->root == EMPTY ? -1 : descend(t, point, &leaf);
@@ -312,7 +320,8 @@ double forest_tree_score(struct forest_tree *t, const double *point, double *hig
         return 0;
     }
     double range, norm = log2_of(t->n_samples + 1.0), score;
-    if (same(t, leaf, point)) { /* one of many: the more there are, the less it stands out */
+    if (leaf_equals(t, leaf, point)) {
+        /* a duplicate: the more copies there are, the lower the score */
         double count = t->counts[leaf];
         score = (1 - count / (2.0 * t->n_samples)) / (n + log2_of(count + 1));
         for (size_t i = 0; high != NULL && i < t->dimensions; i++) {
@@ -321,15 +330,15 @@ double forest_tree_score(struct forest_tree *t, const double *point, double *hig
         }
         return norm * score;
     }
-    double *mine = NULL, gap = outside(t, point, ~leaf, &range);
+    double *mine = NULL, gap = distance_to_box(t, point, ~leaf, &range);
     score = 1.0 / (n + 1);
     if (high != NULL) {
         mine = xcalloc(2 * t->dimensions, sizeof *mine);
-        share(t, point, ~leaf, gap, score, mine, mine + t->dimensions);
+        attribute_score(t, point, ~leaf, gap, score, mine, mine + t->dimensions);
     }
     for (int depth = n; depth-- > 0;) {
-        gap = outside(t, point, t->path[depth], &range);
-        if (gap == 0) { /* inside of this box, and so of all above */
+        gap = distance_to_box(t, point, t->path[depth], &range);
+        if (gap == 0) { /* inside this box, and therefore inside all its ancestors */
             break;
         }
         double apart = gap / range;
@@ -338,7 +347,8 @@ double forest_tree_score(struct forest_tree *t, const double *point, double *hig
             mine[i] *= 1 - apart;
         }
         if (high != NULL) {
-            share(t, point, t->path[depth], gap, apart / (depth + 1), mine, mine + t->dimensions);
+            attribute_score(t, point, t->path[depth], gap, apart / (depth + 1), mine,
+                            mine + t->dimensions);
         }
     }
     for (size_t i = 0; high != NULL && i < t->dimensions; i++) {
@@ -349,7 +359,7 @@ double forest_tree_score(struct forest_tree *t, const double *point, double *hig
     return norm * score;
 }
 
-/* ---- saving: nodes from the root on, left before right; then the samples with the numbers of their leaves ---- */
+/* ---- saving: the nodes in preorder, then the samples with their leaf numbers ---- */
 
 static void save_node(const struct forest_tree *t, int node, int *numbers, int *n, FILE *out)
 {
@@ -357,7 +367,7 @@ static void save_node(const struct forest_tree *t, int node, int *numbers, int *
     fwrite(&dimension, sizeof dimension, 1, out);
     if (node < 0) {
         numbers[~node] = (*n)++;
-        fwrite(least(t, node), sizeof(double), t->dimensions, out);
+        fwrite(box_min(t, node), sizeof(double), t->dimensions, out);
         return;
     }
     fwrite(&t->inner[node].cut, sizeof(double), 1, out);
@@ -382,7 +392,7 @@ void forest_tree_save(const struct forest_tree *t, FILE *out)
 static bool restore_node(struct forest_tree *t, struct row_bytes *in, int *node, int deep)
 {
     int dimension;
-    if (!row_take(in, &dimension, sizeof dimension) || dimension >= (int)t->dimensions ||
+    if (!row_bytes_read(in, &dimension, sizeof dimension) || dimension >= (int)t->dimensions ||
         deep > t->samples_max) {
         return false;
     }
@@ -392,7 +402,7 @@ static bool restore_node(struct forest_tree *t, struct row_bytes *in, int *node,
         }
         int leaf = t->free_leaves[--t->n_free_leaves];
         double *point = t->points + (size_t)leaf * t->dimensions;
-        bool ok = row_take(in, point, t->dimensions * sizeof *point);
+        bool ok = row_bytes_read(in, point, t->dimensions * sizeof *point);
         for (size_t i = 0; i < t->dimensions; i++) {
             ok = ok && isfinite(point[i]);
         }
@@ -402,30 +412,30 @@ static bool restore_node(struct forest_tree *t, struct row_bytes *in, int *node,
     if (t->n_free_inner == 0) {
         return false;
     }
-    struct inner i = {.dimension = dimension};
+    struct forest_node i = {.dimension = dimension};
     *node = t->free_inner[--t->n_free_inner];
-    if (!row_take(in, &i.cut, sizeof i.cut) || !restore_node(t, in, &i.left, deep + 1) ||
+    if (!row_bytes_read(in, &i.cut, sizeof i.cut) || !restore_node(t, in, &i.left, deep + 1) ||
         !restore_node(t, in, &i.right, deep + 1)) {
         return false;
     }
     t->inner[*node] = i;
-    box_of_children(t, *node);
+    update_box(t, *node);
     return true;
 }
 
 bool forest_tree_restore(struct forest_tree *t, struct row_bytes *in)
 {
     int n;
-    if (!row_take(in, &n, sizeof n) || n < 0 || n > t->samples_max ||
+    if (!row_bytes_read(in, &n, sizeof n) || n < 0 || n > t->samples_max ||
         (n > 0 && !restore_node(t, in, &t->root, 0))) {
         return false;
     }
-    int leaves =
-        t->samples_max - t->n_free_leaves; /* their slots are 0, 1, 2... as they were read */
+    /* the leaves have the slots 0, 1, 2, ... in the order read */
+    int leaves = t->samples_max - t->n_free_leaves;
     for (; t->n_samples < n; t->n_samples++) {
-        struct sample *s = &t->samples[t->n_samples];
-        if (!row_take(in, &s->key, sizeof s->key) || !row_take(in, &s->leaf, sizeof s->leaf) ||
-            s->leaf < 0 || s->leaf >= leaves) {
+        struct forest_sample *s = &t->samples[t->n_samples];
+        if (!row_bytes_read(in, &s->key, sizeof s->key) ||
+            !row_bytes_read(in, &s->leaf, sizeof s->leaf) || s->leaf < 0 || s->leaf >= leaves) {
             return false;
         }
         t->counts[s->leaf]++;

@@ -1,4 +1,4 @@
-/* functions.c: which functions there are, and what they have in common: see functions.h. */
+/* functions.c: the table of row functions and their common code. See functions.h. */
 #include "client/query/functions/functions.h"
 
 #include <math.h>
@@ -12,23 +12,23 @@
 
 /* ---- parameters ---- */
 
-struct parameter {
+struct row_parameter {
     const char *name;
-    double least, most, usual; /* usual: NAN if it must be given */
+    double least, most, default_value; /* default_value is NAN for a required parameter */
 };
-static const struct parameter forest[] = {
+static const struct row_parameter forest[] = {
     {"numberOfTrees", 1, 1000, 100},      {"subSampleSize", 10, 1000, 256},
     {"timeDecay", 1, 2147483647, 100000}, {"shingleSize", 1, 30, 1},
     {"withDirectionality", 0, 1, 0},
 };
-static const struct parameter hotspots[] = {
+static const struct row_parameter hotspots[] = {
     {"windowSize", 100, 1000, NAN},
     {"scanRadius", 0, 1e300, NAN},
     {"minimumNumberOfPointsInAHotspot", 2, 1000, NAN},
 };
-static const struct function {
+static const struct row_function_def {
     const char *name;
-    const struct parameter *parameters;
+    const struct row_parameter *parameters;
     size_t n;
     size_t columns;
     const char *names[2], *types[2];
@@ -43,62 +43,62 @@ static const struct function {
     [ROW_HOTSPOTS] = {"hotspots", hotspots, 3, 1, {"HOTSPOTS_RESULT"}, {"VARCHAR"}},
 };
 
-static bool set(struct row_function *f, const struct function *of, const double *given, size_t n,
-                char why[ERR_MAX])
+static bool set_options(struct row_function *f, const struct row_function_def *of,
+                        const double *given, size_t n, char err[ERR_MAX])
 {
     if (n > of->n) {
-        return err_fail(why, "%s takes up to %zu numbers", of->name, of->n);
+        return err_fail(err, "%s takes up to %zu numbers", of->name, of->n);
     }
     for (size_t i = 0; i < of->n; i++) {
-        const struct parameter *p = &of->parameters[i];
-        double v = f->options[i] = i < n ? given[i] : p->usual;
+        const struct row_parameter *p = &of->parameters[i];
+        double v = f->options[i] = i < n ? given[i] : p->default_value;
         if (p->most > 1e10 && !(v > 0 && v <= p->most)) {
-            return err_fail(why, "%s: %s must be a number above zero", of->name, p->name);
+            return err_fail(err, "%s: %s must be a number above zero", of->name, p->name);
         }
         if (p->most < 1e10 && !(v >= p->least && v <= p->most && v == floor(v))) {
-            return err_fail(why, "%s: %s must be a whole number from %.0f to %.0f", of->name,
+            return err_fail(err, "%s: %s must be a whole number from %.0f to %.0f", of->name,
                             p->name, p->least, p->most);
         }
     }
     return true;
 }
 
-bool row_function_named(struct row_function *f, const char *name, const double *given, size_t n,
-                        char why[ERR_MAX])
+bool row_function_init(struct row_function *f, const char *name, const double *given, size_t n,
+                       char err[ERR_MAX])
 {
     size_t i = 0;
     while (i < ARRAY_LEN(functions) && strcasecmp(functions[i].name, name) != 0) {
         i++;
     }
     if (i == ARRAY_LEN(functions)) {
-        return err_fail(why, "there is no function %s over the rows of a stream", name);
+        return err_fail(err, "there is no function %s over the rows of a stream", name);
     }
     *f = (struct row_function){.kind = (enum row_function_kind)i};
-    if (!set(f, &functions[i], given, n, why)) {
+    if (!set_options(f, &functions[i], given, n, err)) {
         return false;
     }
     if (f->kind == ROW_HOTSPOTS && f->options[2] > f->options[0]) {
-        return err_fail(why, "hotspots: a hotspot cannot have more points than the window");
+        return err_fail(err, "hotspots: a hotspot cannot have more points than the window");
     }
     if (f->kind != ROW_HOTSPOTS && f->options[1] >= f->options[2]) {
-        return err_fail(why, "%s: subSampleSize must be less than timeDecay", functions[i].name);
+        return err_fail(err, "%s: subSampleSize must be less than timeDecay", functions[i].name);
     }
     return true;
 }
 
-bool row_function_fits(const struct row_function *f, char why[ERR_MAX])
+bool row_function_check_inputs(const struct row_function *f, char err[ERR_MAX])
 {
     size_t rows = f->kind == ROW_HOTSPOTS ? 1 : (size_t)f->options[3];
     if (f->n_inputs == 0) {
-        return err_fail(why, "%s needs a column with numbers", functions[f->kind].name);
+        return err_fail(err, "%s needs a column with numbers", functions[f->kind].name);
     }
     if (f->n_inputs > 30 || f->n_inputs * rows > ROW_DIMENSIONS_MAX) {
-        return err_fail(why, "%s looks at up to 30 columns, and %d columns times shingleSize",
+        return err_fail(err, "%s looks at up to 30 columns, and %d columns times shingleSize",
                         functions[f->kind].name, ROW_DIMENSIONS_MAX);
     }
     if (f->kind != ROW_HOTSPOTS &&
         f->options[0] * f->options[1] * (double)(f->n_inputs * rows) > ROW_NUMBERS_MAX) {
-        return err_fail(why,
+        return err_fail(err,
                         "%s: trees, samples, columns and shingleSize make more than %d numbers",
                         functions[f->kind].name, ROW_NUMBERS_MAX);
     }
@@ -119,20 +119,20 @@ struct row_state {
     struct row_function f;
     struct row_forest *forest;
     struct row_hotspots *hotspots;
-    double *last; /* of each input: what a row without a value counts as */
+    double *last; /* last value of each input, which replaces a NULL */
 };
 
 struct row_state *row_state_open(const struct row_function *f, const void *saved, size_t len)
 {
-    char why[ERR_MAX];
-    if (!row_function_fits(f, why)) {
+    char err[ERR_MAX];
+    if (!row_function_check_inputs(f, err)) {
         return NULL;
     }
     struct row_state *s = xcalloc(1, sizeof *s);
     struct row_bytes in = {.p = saved, .left = saved != NULL ? len : 0};
     s->f = *f;
     s->last = xcalloc(f->n_inputs, sizeof *s->last);
-    bool ok = saved == NULL || row_take(&in, s->last, f->n_inputs * sizeof *s->last);
+    bool ok = saved == NULL || row_bytes_read(&in, s->last, f->n_inputs * sizeof *s->last);
     if (f->kind == ROW_HOTSPOTS) {
         s->hotspots = row_hotspots_open(f, saved != NULL ? &in : NULL);
         ok = ok && s->hotspots != NULL;
@@ -147,9 +147,10 @@ struct row_state *row_state_open(const struct row_function *f, const void *saved
     return s;
 }
 
-void row_state_next(struct row_state *s, const double *v, struct row_answer *out)
+void row_state_next(struct row_state *s, const double *v, struct row_result *out)
 {
-    for (size_t i = 0; i < s->f.n_inputs; i++) { /* 1e100: sums and squares stay numbers */
+    for (size_t i = 0; i < s->f.n_inputs; i++) {
+        /* clamp to 1e100, so that sums and squares stay finite */
         s->last[i] = isnan(v[i]) ? s->last[i] : fmin(fmax(v[i], -1e100), 1e100);
     }
     if (s->hotspots != NULL) {
@@ -184,7 +185,7 @@ void row_state_close(struct row_state *s)
     }
 }
 
-bool row_take(struct row_bytes *in, void *to, size_t n)
+bool row_bytes_read(struct row_bytes *in, void *to, size_t n)
 {
     if (n > in->left) {
         return false;

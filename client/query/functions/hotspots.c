@@ -1,8 +1,8 @@
-/* hotspots.c: HOTSPOTS: where the newest rows of a stream lie close together.
+/* hotspots.c: HOTSPOTS, which finds dense clusters among the latest rows of a stream.
  *
- * Rows are neighbours if they are no further apart than the radius. Whoever is connected by neighbours is a group, and a
- * group with enough rows is a hotspot. Which rows are neighbours is kept in bits, so that a new row costs a look at each
- * other row, and groups are found 64 rows at a time. */
+ * Two rows are neighbors if their distance is at most the radius. A connected component with enough
+ * rows is a hotspot. Adjacency is stored as a bit matrix, so a new row costs one comparison with
+ * each other row, and components are searched 64 rows at a time. */
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,16 +15,16 @@ enum { ROWS_MAX = 1000, WORDS = (ROWS_MAX + 63) / 64 };
 struct row_hotspots {
     size_t inputs, rows, points_min;
     double radius;
-    uint64_t seen;                  /* the next row's place is seen % rows */
-    double *points;                 /* rows * inputs */
-    uint64_t near[ROWS_MAX][WORDS]; /* of each row: its neighbours */
+    uint64_t seen;  /* number of rows so far; the next one goes to slot seen % rows */
+    double *points; /* ring buffer of rows * inputs coordinates */
+    uint64_t near[ROWS_MAX][WORDS]; /* bitmap of each row's neighbors */
     char *text;
     size_t len;
 };
 
-static void connect(struct row_hotspots *s, size_t place, size_t n)
+static void update_neighbors(struct row_hotspots *s, size_t slot, size_t n)
 {
-    const double *a = s->points + place * s->inputs;
+    const double *a = s->points + slot * s->inputs;
     for (size_t i = 0; i < s->rows; i++) {
         const double *b = s->points + i * s->inputs;
         double square = 0;
@@ -32,10 +32,10 @@ static void connect(struct row_hotspots *s, size_t place, size_t n)
             square += (a[j] - b[j]) * (a[j] - b[j]);
         }
         uint64_t close = i < n && square <= s->radius * s->radius;
-        s->near[i][place / 64] &= ~(1ULL << (place % 64));
-        s->near[i][place / 64] |= close << (place % 64);
-        s->near[place][i / 64] &= ~(1ULL << (i % 64));
-        s->near[place][i / 64] |= close << (i % 64);
+        s->near[i][slot / 64] &= ~(1ULL << (slot % 64));
+        s->near[i][slot / 64] |= close << (slot % 64);
+        s->near[slot][i / 64] &= ~(1ULL << (i % 64));
+        s->near[slot][i / 64] |= close << (i % 64);
     }
 }
 
@@ -47,14 +47,15 @@ struct row_hotspots *row_hotspots_open(const struct row_function *f, struct row_
     s->radius = f->options[1];
     s->points_min = (size_t)f->options[2];
     s->points = xcalloc(s->rows * s->inputs, sizeof *s->points);
-    if (saved != NULL && (!row_take(saved, &s->seen, sizeof s->seen) ||
-                          !row_take(saved, s->points, s->rows * s->inputs * sizeof *s->points))) {
+    if (saved != NULL &&
+        (!row_bytes_read(saved, &s->seen, sizeof s->seen) ||
+         !row_bytes_read(saved, s->points, s->rows * s->inputs * sizeof *s->points))) {
         row_hotspots_close(s);
         return NULL;
     }
     size_t n = (size_t)min_u64(s->seen, s->rows);
     for (size_t i = 0; i < n; i++) {
-        connect(s, i, n);
+        update_neighbors(s, i, n);
     }
     return s;
 }
@@ -74,9 +75,10 @@ void row_hotspots_save(const struct row_hotspots *s, FILE *out)
     fwrite(s->points, sizeof *s->points, s->rows * s->inputs, out);
 }
 
-/* The rows that are connected with one, which leave `rest`. Returns how many. */
-static size_t group(const struct row_hotspots *s, size_t first, uint64_t rest[WORDS],
-                    uint64_t members[WORDS])
+/* Sets `members` to the rows connected to the row `first`, and removes them from `rest`. Returns
+ * their number. */
+static size_t collect_component(const struct row_hotspots *s, size_t first, uint64_t rest[WORDS],
+                                uint64_t members[WORDS])
 {
     uint64_t next[WORDS] = {0};
     size_t n = 0;
@@ -116,14 +118,15 @@ static void put_values(const struct row_hotspots *s, const uint64_t members[WORD
     }
 }
 
-/* {"hotspots":[{"minValues":[1,2],"maxValues":[3,4],"density":5},...]} */
-void row_hotspots_next(struct row_hotspots *s, const double *v, struct row_answer *out)
+/* Adds a row, and outputs the current hotspots as
+ * {"hotspots":[{"minValues":[1,2],"maxValues":[3,4],"density":5},...]} */
+void row_hotspots_next(struct row_hotspots *s, const double *v, struct row_result *out)
 {
-    size_t place = s->seen % s->rows;
-    memcpy(s->points + place * s->inputs, v, s->inputs * sizeof *v);
+    size_t slot = s->seen % s->rows;
+    memcpy(s->points + slot * s->inputs, v, s->inputs * sizeof *v);
     s->seen++;
     size_t n = (size_t)min_u64(s->seen, s->rows);
-    connect(s, place, n);
+    update_neighbors(s, slot, n);
     free(s->text);
     FILE *text = open_memstream(&s->text, &s->len);
     sluice_assert(text != NULL);
@@ -134,7 +137,7 @@ void row_hotspots_next(struct row_hotspots *s, const double *v, struct row_answe
     const char *separator = "{\"hotspots\":[";
     for (size_t i = 0; i < n; i++) {
         bool left = (rest[i / 64] >> (i % 64) & 1) != 0;
-        size_t count = left ? group(s, i, rest, members) : 0;
+        size_t count = left ? collect_component(s, i, rest, members) : 0;
         if (count < s->points_min) {
             continue;
         }
@@ -143,7 +146,7 @@ void row_hotspots_next(struct row_hotspots *s, const double *v, struct row_answe
         put_values(s, members, false, low, text);
         fputs("],\"maxValues\":[", text);
         put_values(s, members, true, high, text);
-        for (size_t j = 0; j < s->inputs; j++) { /* a side of no length counts as the radius */
+        for (size_t j = 0; j < s->inputs; j++) { /* a side of length 0 counts as the radius */
             size *= high[j] > low[j] ? high[j] - low[j] : s->radius;
         }
         fprintf(text, "],\"density\":%.17g}", fmin((double)count / size, 1e300));
@@ -151,5 +154,5 @@ void row_hotspots_next(struct row_hotspots *s, const double *v, struct row_answe
     }
     fputs(separator[0] == ',' ? "]}" : "{\"hotspots\":[]}", text);
     fclose(text);
-    out[0] = (struct row_answer){.text = s->text};
+    out[0] = (struct row_result){.text = s->text};
 }

@@ -1,4 +1,5 @@
-/* kinesis.c: an application's statements, and what they come to. See kinesis.h and kinesis_tree.h. */
+/* kinesis.c: parses an application's statements and writes the translated query. See kinesis.h and
+ * kinesis_tree.h. */
 #include "client/query/kinesis/kinesis.h"
 
 #include <stdlib.h>
@@ -17,18 +18,19 @@ struct kda_stream *kda_stream(struct kda *k, enum kda_stream_kind kind, const ch
     struct kda_stream *s = kda_new(k, sizeof *s);
     *s = (struct kda_stream){.kind = kind,
                              .name = name,
-                             .at = kda_next(k),
+                             .at = kda_peek(k),
                              .filled = kind != KDA_INNER,
                              .next = k->streams};
     for (const struct kda_stream *o = k->streams; o != NULL; o = o->next) {
-        if (kda_same(o->name, name)) {
+        if (kda_names_equal(o->name, name)) {
             kda_fail(k, NULL, "%s is there already; take another name", name);
         }
     }
     return k->streams = s;
 }
 
-/* An input is called as its prefix is, or with the number that AWS puts behind it. */
+/* Returns the stream with this name, or NULL. An input is also found with the suffix _001, which
+ * AWS appends to its name. */
 static struct kda_stream *find_stream(struct kda *k, const char *name)
 {
     struct kda_stream *found = NULL;
@@ -36,7 +38,7 @@ static struct kda_stream *find_stream(struct kda *k, const char *name)
         size_t n = strlen(s->name);
         bool numbered = s->kind == KDA_SOURCE && strncasecmp(s->name, name, n) == 0 &&
                         strcmp(name + n, "_001") == 0;
-        found = kda_same(s->name, name) || (found == NULL && numbered) ? s : found;
+        found = kda_names_equal(s->name, name) || (found == NULL && numbered) ? s : found;
     }
     return found;
 }
@@ -45,7 +47,7 @@ struct kda_stream *kda_find(struct kda *k, const struct kda_token *name)
 {
     struct kda_stream *s = find_stream(k, name->text);
     if (s == NULL) {
-        if (kda_same(name->text, "ERROR_STREAM")) {
+        if (kda_names_equal(name->text, "ERROR_STREAM")) {
             kda_fail(k, name,
                      "error_stream is not read here; the query's option for errors names a "
                      "stream for them");
@@ -61,7 +63,7 @@ struct kda_stream *kda_find(struct kda *k, const struct kda_token *name)
     return s;
 }
 
-void kda_state(struct kda *k, struct kda_stream *into, const char *text)
+void kda_add_statement(struct kda *k, struct kda_stream *into, const char *text)
 {
     struct kda_statement *s = kda_new(k, sizeof *s);
     *s = (struct kda_statement){.into = into, .text = text, .line = k->line};
@@ -74,32 +76,32 @@ void kda_state(struct kda *k, struct kda_stream *into, const char *text)
     }
 }
 
-/* A name that no column has yet. */
-static const char *other_name(struct kda *k, const struct kda_stream *s, const char *name)
+/* Returns `name`, with a numeric suffix if the stream already has such a column. */
+static const char *unique_column_name(struct kda *k, const struct kda_stream *s, const char *name)
 {
     const char *one = name;
     for (size_t i = 0, n = 2; i < s->n; i++) {
-        if (kda_same(s->columns[i].name, one)) {
-            one = kda_text(k, "%s_%zu", name, n++);
+        if (kda_names_equal(s->columns[i].name, one)) {
+            one = kda_format(k, "%s_%zu", name, n++);
             i = (size_t)-1;
         }
     }
     return one;
 }
 
-static bool goes_up(const struct kda_node *n)
+static bool is_monotonic(const struct kda_node *n)
 {
     return n->kind == KDA_ROWTIME || (n->kind == KDA_STEP && n->of[0]->kind == KDA_ROWTIME);
 }
 
-static void columns_of(struct kda *k, const struct kda_select *q, struct kda_stream *s)
+static void derive_columns(struct kda *k, const struct kda_select *q, struct kda_stream *s)
 {
     s->columns = kda_new(k, q->items.n * sizeof *s->columns + 1);
     for (size_t i = 0; i < q->items.n; i++) {
         const struct kda_node *n = q->items.v[i].node;
-        struct kda_column c = {.name = other_name(k, s, q->items.v[i].name),
+        struct kda_column c = {.name = unique_column_name(k, s, q->items.v[i].name),
                                .type = n->type,
-                               .rises = q->next == NULL && goes_up(n)};
+                               .follows_rowtime = q->next == NULL && is_monotonic(n)};
         if (n->kind == KDA_RECORD) {
             c.n_fields = n->n;
             c.fields = kda_new(k, n->n * sizeof *c.fields + 1);
@@ -111,20 +113,22 @@ static void columns_of(struct kda *k, const struct kda_select *q, struct kda_str
     }
 }
 
-static void fill(struct kda *k, struct kda_select *q, struct kda_stream *s, const size_t *targets)
+static void emit_inserts(struct kda *k, struct kda_select *q, struct kda_stream *s,
+                         const size_t *targets)
 {
     for (; q != NULL && !k->failed; q = q->next) {
         kda_split(k, q);
         kda_outer(k, q, s, targets);
-        kda_state(k, s, kda_write(k, q, s, targets));
+        kda_add_statement(k, s, kda_write(k, q, s, targets));
     }
 }
 
-struct kda_stream *kda_step(struct kda *k, struct kda_select *q)
+struct kda_stream *kda_emit_step(struct kda *k, struct kda_select *q)
 {
-    struct kda_stream *s = kda_stream(k, KDA_INNER, kda_text(k, "%s step %u", k->into, ++k->steps));
-    columns_of(k, q, s);
-    fill(k, q, s, NULL);
+    struct kda_stream *s =
+        kda_stream(k, KDA_INNER, kda_format(k, "%s step %u", k->into, ++k->steps));
+    derive_columns(k, q, s);
+    emit_inserts(k, q, s, NULL);
     return s;
 }
 
@@ -132,7 +136,7 @@ struct kda_stream *kda_step(struct kda *k, struct kda_select *q)
 
 static void skip_description(struct kda *k)
 {
-    if (kda_accept(k, "DESCRIPTION") && kda_take(k)->kind != KDA_STRING) {
+    if (kda_accept(k, "DESCRIPTION") && kda_consume(k)->kind != KDA_STRING) {
         kda_fail(k, NULL, "a text in ' ' is expected behind DESCRIPTION");
     }
 }
@@ -140,14 +144,14 @@ static void skip_description(struct kda *k)
 static void create_stream(struct kda *k)
 {
     struct kda_items names = {.n = 0};
-    k->line = kda_next(k)->line;
-    struct kda_stream *s = kda_stream(k, KDA_INNER, kda_next(k)->text);
+    k->line = kda_peek(k)->line;
+    struct kda_stream *s = kda_stream(k, KDA_INNER, kda_peek(k)->text);
     kda_name(k);
     kda_expect(k, "(");
-    size_t room = 0;
+    size_t capacity = 0;
     do {
-        if (s->n == room) {
-            struct kda_column *more = kda_new(k, (room = 2 * room + 8) * sizeof *more);
+        if (s->n == capacity) {
+            struct kda_column *more = kda_new(k, (capacity = 2 * capacity + 8) * sizeof *more);
             if (s->n > 0) {
                 memcpy(more, s->columns, s->n * sizeof *more);
             }
@@ -155,12 +159,12 @@ static void create_stream(struct kda *k)
         }
         const char *name = kda_name(k)->text;
         struct kda_declared d = kda_declaration(k);
-        if (strcmp(other_name(k, s, name), name) != 0) {
+        if (strcmp(unique_column_name(k, s, name), name) != 0) {
             kda_fail(k, NULL, "the column %s is there twice; capitals make no difference", name);
         }
         s->columns[s->n++] = (struct kda_column){
             .name = name, .declared = d.sql, .type = d.type, .length = d.length};
-        kda_add(k, &names, name, NULL); /* for its bound */
+        kda_add(k, &names, name, NULL); /* only to enforce the limit on the number of columns */
         if (kda_accept(k, "NOT")) {
             kda_expect(k, "NULL");
         }
@@ -169,7 +173,8 @@ static void create_stream(struct kda *k)
     skip_description(k);
 }
 
-/* (columns) behind INSERT INTO: which column of the stream each item goes to. */
+/* Parses the column list after INSERT INTO. Returns the index in s of each listed column, and sets
+ * *n to their number. */
 static size_t *read_targets(struct kda *k, const struct kda_stream *s, size_t *n)
 {
     size_t *targets = kda_new(k, (s->n + 1) * sizeof *targets);
@@ -178,7 +183,7 @@ static size_t *read_targets(struct kda *k, const struct kda_stream *s, size_t *n
     do {
         const struct kda_token *name = kda_name(k);
         size_t i = 0;
-        while (i < s->n && !kda_same(s->columns[i].name, name->text)) {
+        while (i < s->n && !kda_names_equal(s->columns[i].name, name->text)) {
             i++;
         }
         if (i == s->n || *n == s->n) {
@@ -196,7 +201,7 @@ static void create_pump(struct kda *k)
     const struct kda_token *name = kda_name(k);
     k->line = name->line;
     k->steps = 0;
-    if (kda_is(kda_next(k), "STOPPED")) {
+    if (kda_is(kda_peek(k), "STOPPED")) {
         kda_fail(k, NULL, "a stopped pump does nothing; leave it out");
     }
     kda_accept(k, "STARTED");
@@ -213,27 +218,27 @@ static void create_pump(struct kda *k)
         kda_fail(k, into, "%s is an input; pumps write to streams that CREATE STREAM makes",
                  s->name);
     }
-    k->into = kda_text(k, "%s %s", s->name, name->text);
-    size_t n = s->n, *targets = kda_is(kda_next(k), "(") ? read_targets(k, s, &n) : NULL;
-    const struct kda_token *at = kda_next(k);
+    k->into = kda_format(k, "%s %s", s->name, name->text);
+    size_t n = s->n, *targets = kda_is(kda_peek(k), "(") ? read_targets(k, s, &n) : NULL;
+    const struct kda_token *at = kda_peek(k);
     struct kda_select *q = kda_query(k);
     if (q->items.n != n) {
         kda_fail(k, at, "the SELECT has %zu columns for the %zu of %s", q->items.n, n, s->name);
     }
-    fill(k, q, s, targets);
+    emit_inserts(k, q, s, targets);
 }
 
 static void create_view(struct kda *k)
 {
-    struct kda_stream *s = kda_stream(k, KDA_INNER, kda_next(k)->text);
-    k->line = kda_next(k)->line;
+    struct kda_stream *s = kda_stream(k, KDA_INNER, kda_peek(k)->text);
+    k->line = kda_peek(k)->line;
     k->into = kda_name(k)->text;
     k->steps = 0;
     skip_description(k);
     kda_expect(k, "AS");
     struct kda_select *q = kda_query(k);
-    columns_of(k, q, s);
-    fill(k, q, s, NULL);
+    derive_columns(k, q, s);
+    emit_inserts(k, q, s, NULL);
 }
 
 static void create_function(struct kda *k)
@@ -244,7 +249,7 @@ static void create_function(struct kda *k)
     struct kda_function *f = kda_new(k, sizeof *f);
     f->name = kda_name(k)->text;
     kda_expect(k, "(");
-    while (!kda_is(kda_next(k), ")") && f->n < KDA_ARGUMENTS_MAX && kda_more(k)) {
+    while (!kda_is(kda_peek(k), ")") && f->n < KDA_ARGUMENTS_MAX && kda_more(k)) {
         f->parameters[f->n] = kda_name(k)->text;
         f->types[f->n++] = kda_declaration(k);
         if (!kda_accept(k, ",")) {
@@ -261,8 +266,9 @@ static void create_function(struct kda *k)
     f->body = k->at;
     f->next = k->functions;
     k->functions = f;
-    while (kda_more(k) && !kda_is(kda_next(k), ";")) { /* read where it is called */
-        kda_take(k);
+    while (kda_more(k) && !kda_is(kda_peek(k), ";")) {
+        /* skip the body, which is parsed at each call */
+        kda_consume(k);
     }
 }
 
@@ -275,8 +281,9 @@ static void read_statement(struct kda *k)
                    {"PUMP", create_pump},
                    {"VIEW", create_view},
                    {"FUNCTION", create_function}};
-    const struct kda_token *t = kda_next(k);
-    if (kda_accept(k, "ALTER") && kda_accept(k, "PUMP")) { /* all pumps are started */
+    const struct kda_token *t = kda_peek(k);
+    if (kda_accept(k, "ALTER") && kda_accept(k, "PUMP")) {
+        /* no effect, because all pumps are started anyway */
         kda_name(k);
         kda_expect(k, "START");
         return;
@@ -298,13 +305,13 @@ static void read_statement(struct kda *k)
         }
     }
     kda_fail(k, NULL, "CREATE %s is not supported; an application has streams, pumps and functions",
-             kda_next(k)->text);
+             kda_peek(k)->text);
 }
 
 /* ---- inputs and outputs ---- */
 
-static void declare(struct kda *k, enum kda_stream_kind kind, const char *name, size_t n,
-                    Sluice__QueryColumn *const *columns)
+static void declare_stream(struct kda *k, enum kda_stream_kind kind, const char *name, size_t n,
+                           Sluice__QueryColumn *const *columns)
 {
     struct kda_stream *s = kda_stream(k, kind, name);
     s->columns = kda_new(k, n * sizeof *s->columns + 1);
@@ -323,24 +330,25 @@ static void declare_inputs(struct kda *k)
     for (size_t i = 0; i < q->n_inputs; i++) {
         const Sluice__QueryInput *in = q->inputs[i];
         bool named = in->name != NULL && in->name[0] != '\0';
-        declare(k, KDA_SOURCE, named ? in->name : in->stream, in->n_columns, in->columns);
+        declare_stream(k, KDA_SOURCE, named ? in->name : in->stream, in->n_columns, in->columns);
     }
     for (size_t i = 0; i < q->n_tables; i++) {
-        declare(k, KDA_TABLE, q->tables[i]->name, q->tables[i]->n_columns, q->tables[i]->columns);
+        declare_stream(k, KDA_TABLE, q->tables[i]->name, q->tables[i]->n_columns,
+                       q->tables[i]->columns);
     }
 }
 
-static struct kda_stream *output_of(struct kda *k, size_t i)
+static struct kda_stream *find_output_stream(struct kda *k, size_t i)
 {
     struct kda_stream *s = find_stream(k, k->query->outputs[i]->name);
     for (size_t j = 0; j < i; j++) {
-        if (kda_same(k->query->outputs[i]->name, k->query->outputs[j]->name)) {
+        if (kda_names_equal(k->query->outputs[i]->name, k->query->outputs[j]->name)) {
             kda_fail(k, NULL,
                      "two outputs have the name %s; pump into a second stream for the second",
                      k->query->outputs[i]->name);
         }
     }
-    if (s == NULL && kda_same(k->query->outputs[i]->name, "ERROR_STREAM")) {
+    if (s == NULL && kda_names_equal(k->query->outputs[i]->name, "ERROR_STREAM")) {
         if (k->query->errors == NULL || k->query->errors[0] == '\0') {
             kda_fail(k, NULL,
                      "error_stream is no output here; the query's option for errors names a stream "
@@ -358,16 +366,17 @@ static struct kda_stream *output_of(struct kda *k, size_t i)
 
 /* ---- the result ---- */
 
-/* A stream that only leaves the application is written to its output at once, unless it has times: AWS writes them in a
- * form of its own. */
-static const char *direct(const struct kda *k, const struct kda_stream *s)
+/* Returns the name of the output that pumps can write to directly instead of to s, or NULL. That
+ * requires that nothing else reads s and that it has no timestamp columns, which must be converted
+ * to AWS's format. */
+static const char *direct_output_name(const struct kda *k, const struct kda_stream *s)
 {
     bool times = false;
     for (size_t i = 0; i < s->n; i++) {
         times |= s->columns[i].type == KDA_TIME;
     }
     for (size_t i = 0; i < k->query->n_outputs; i++) {
-        if (!s->read && !times && kda_same(k->query->outputs[i]->name, s->name)) {
+        if (!s->read && !times && kda_names_equal(k->query->outputs[i]->name, s->name)) {
             return k->query->outputs[i]->name;
         }
     }
@@ -389,8 +398,8 @@ static void write_column(FILE *out, const struct kda_column *c)
 static void write_outputs(struct kda *k, FILE *out)
 {
     for (size_t i = 0; i < k->query->n_outputs; i++) {
-        const struct kda_stream *s = output_of(k, i);
-        if (s == NULL || direct(k, s) != NULL || !s->filled) {
+        const struct kda_stream *s = find_output_stream(k, i);
+        if (s == NULL || direct_output_name(k, s) != NULL || !s->filled) {
             continue;
         }
         fputs("INSERT INTO output.", out);
@@ -409,7 +418,7 @@ static void write_result(struct kda *k, FILE *out)
 {
     unsigned line = 1;
     for (const struct kda_stream *s = k->streams; s != NULL; s = s->next) {
-        if (s->kind == KDA_INNER && s->filled && direct(k, s) == NULL) {
+        if (s->kind == KDA_INNER && s->filled && direct_output_name(k, s) == NULL) {
             fputs("CREATE STREAM ", out);
             sql_name(out, s->name);
             fputs("; ", out);
@@ -422,7 +431,7 @@ static void write_result(struct kda *k, FILE *out)
         for (; line < s->line; line++) {
             fputc('\n', out);
         }
-        const char *output = direct(k, s->into);
+        const char *output = direct_output_name(k, s->into);
         fputs(output != NULL ? "INSERT INTO output." : "INSERT INTO ", out);
         sql_name(out, output != NULL ? output : s->into->name);
         fprintf(out, " %s; ", s->text);
@@ -431,13 +440,13 @@ static void write_result(struct kda *k, FILE *out)
     write_outputs(k, out);
 }
 
-char *kinesis_translate(const Sluice__Query *q, char why[ERR_MAX])
+char *kinesis_translate(const Sluice__Query *q, char err[ERR_MAX])
 {
-    struct kda k = {.query = q, .why = why, .into = "", .line = 1};
+    struct kda k = {.query = q, .err = err, .into = "", .line = 1};
     char *text = NULL;
     size_t n = 0;
     k.next = &k.statements;
-    kda_read(&k, q->text != NULL ? q->text : "", NULL);
+    kda_tokenize(&k, q->text != NULL ? q->text : "", NULL);
     declare_inputs(&k);
     while (kda_more(&k)) {
         if (!kda_accept(&k, ";")) {

@@ -1,15 +1,16 @@
-/* kinesis.h: applications of Kinesis Data Analytics for SQL, in Sluice's own language of queries.
+/* kinesis.h: translates Kinesis Data Analytics SQL applications into Sluice's query language.
  *
- * Each pump becomes an INSERT INTO in the line where the pump stands, so that messages about the result name the
- * user's lines. What becomes of what is in deploy/manual/sql-kinesis.md. */
+ * Each pump becomes an INSERT INTO on the same line, so that errors in the translation have the
+ * user's line numbers. deploy/manual/sql-kinesis.md lists the mappings. */
 #ifndef SLUICE_QUERY_KINESIS_H
 #define SLUICE_QUERY_KINESIS_H
 
 #include "client/query/plan/plan.h"
 #include "proto/util/err.h"
 
-/* The text, to be freed. NULL: `why` says where (line:column of q->text), what is wrong or not supported, and what to
- * write instead where there is something. Only looks at the query; any thread. */
-char *kinesis_translate(const Sluice__Query *q, char why[ERR_MAX]);
+/* Translates q->text. Does not modify q, and is thread-safe. Returns the translation, which the
+ * caller frees, or NULL. Then err has the line and column, what is invalid or unsupported, and an
+ * alternative if there is one. */
+char *kinesis_translate(const Sluice__Query *q, char err[ERR_MAX]);
 
 #endif

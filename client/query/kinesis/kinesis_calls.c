@@ -1,4 +1,5 @@
-/* kinesis_calls.c: functions as they are written: arguments with words between them, DISTINCT, OVER. */
+/* kinesis_calls.c: parses function calls, including keyword-separated arguments, DISTINCT and
+ * OVER. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,23 +8,24 @@
 
 struct kda_node *kda_cast(struct kda *k, struct kda_node *of, const struct kda_declared *to)
 {
-    if (of->type == KDA_SPAN && of->us > 0 && to->type != KDA_TEXT) { /* (a - b) HOUR as a number */
-        of =
-            kda_make(k, KDA_INTEGER, kda_text(k, "(epoch_us(%%1) // %lld)", (long long)of->us), of);
+    if (of->type == KDA_SPAN && of->us > 0 && to->type != KDA_TEXT) {
+        /* an interval such as (a - b) HOUR, cast to a number */
+        of = kda_make(k, KDA_INTEGER, kda_format(k, "(epoch_us(%%1) // %lld)", (long long)of->us),
+                      of);
     }
     if (to->type == KDA_TEXT) {
         of = of->type == KDA_TEXT ? of : kda_make(k, KDA_TEXT, "CAST(%1 AS VARCHAR)", of);
         return to->length == 0
                    ? of
-                   : kda_make(k, KDA_TEXT, kda_text(k, "left(%%1, %u)", to->length), of);
+                   : kda_make(k, KDA_TEXT, kda_format(k, "left(%%1, %u)", to->length), of);
     }
     bool same = of->declared != NULL && strcasecmp(of->declared, to->sql) == 0;
     return same || (to->type == KDA_TIME && of->type == KDA_TIME)
                ? of
-               : kda_make(k, to->type, kda_text(k, "TRY_CAST(%%1 AS %s)", to->sql), of);
+               : kda_make(k, to->type, kda_format(k, "TRY_CAST(%%1 AS %s)", to->sql), of);
 }
 
-static struct kda_node *cast(struct kda *k)
+static struct kda_node *parse_cast(struct kda *k)
 {
     struct kda_node *n = kda_expression(k);
     kda_expect(k, "AS");
@@ -31,24 +33,25 @@ static struct kda_node *cast(struct kda *k)
     return kda_cast(k, n, &to);
 }
 
-static struct kda_node *extract(struct kda *k)
+static struct kda_node *parse_extract(struct kda *k)
 {
-    const struct kda_token *unit = kda_take(k);
+    const struct kda_token *unit = kda_consume(k);
     if (!kda_is_unit(unit)) {
         kda_fail(k, unit, "YEAR, MONTH, DAY, HOUR, MINUTE or SECOND is expected here");
     }
     kda_expect(k, "FROM");
-    return kda_make(k, KDA_INTEGER, kda_text(k, "extract(%s FROM %%1)", unit->text),
+    return kda_make(k, KDA_INTEGER, kda_format(k, "extract(%s FROM %%1)", unit->text),
                     kda_expression(k));
 }
 
-/* `IN` is no condition here. */
-static struct kda_node *position(struct kda *k)
+/* Parses the arguments of POSITION(a IN b). The first is not parsed as a general expression, which
+ * would take IN as an operator. */
+static struct kda_node *parse_position(struct kda *k)
 {
-    const struct kda_token *t = kda_next(k);
+    const struct kda_token *t = kda_peek(k);
     struct kda_node *what = NULL;
     if (t->kind == KDA_STRING) {
-        what = kda_quoted(k, kda_take(k)->text);
+        what = kda_quoted(k, kda_consume(k)->text);
     } else if (kda_accept(k, "(")) {
         what = kda_expression(k);
         kda_expect(k, ")");
@@ -59,7 +62,7 @@ static struct kda_node *position(struct kda *k)
     return kda_make(k, KDA_INTEGER, "strpos(%2, %1)", what, kda_expression(k));
 }
 
-static struct kda_node *substring(struct kda *k)
+static struct kda_node *parse_substring(struct kda *k)
 {
     struct kda_node *of = kda_expression(k), *length = NULL;
     if (!kda_accept(k, ",")) {
@@ -81,18 +84,18 @@ static struct kda_node *substring(struct kda *k)
                     of, from, length);
 }
 
-static struct kda_node *trim(struct kda *k)
+static struct kda_node *parse_trim(struct kda *k)
 {
     const char *text = kda_accept(k, "LEADING")    ? "ltrim(%1, %2)"
                        : kda_accept(k, "TRAILING") ? "rtrim(%1, %2)"
                                                    : "trim(%1, %2)";
     kda_accept(k, "BOTH");
-    struct kda_node *what = kda_is(kda_next(k), "FROM") ? kda_quoted(k, " ") : kda_expression(k);
+    struct kda_node *what = kda_is(kda_peek(k), "FROM") ? kda_quoted(k, " ") : kda_expression(k);
     return kda_accept(k, "FROM") ? kda_make(k, KDA_TEXT, text, kda_expression(k), what)
                                  : kda_make(k, KDA_TEXT, text, what, kda_quoted(k, " "));
 }
 
-static struct kda_node *overlay(struct kda *k)
+static struct kda_node *parse_overlay(struct kda *k)
 {
     struct kda_node *of = kda_expression(k);
     kda_expect(k, "PLACING");
@@ -105,7 +108,8 @@ static struct kda_node *overlay(struct kda *k)
                     from, length);
 }
 
-static struct kda_node *rounded(struct kda *k, struct kda_node *of, int64_t us, int64_t months)
+static struct kda_node *make_time_step(struct kda *k, struct kda_node *of, int64_t us,
+                                       int64_t months)
 {
     struct kda_node *n = kda_make(k, KDA_TIME, "", of);
     n->kind = KDA_STEP;
@@ -114,14 +118,14 @@ static struct kda_node *rounded(struct kda *k, struct kda_node *of, int64_t us, 
     return n;
 }
 
-static struct kda_node *step(struct kda *k)
+static struct kda_node *parse_step(struct kda *k)
 {
     struct kda_node *of = kda_expression(k);
     kda_expect(k, "BY");
-    const struct kda_token *at = kda_next(k);
+    const struct kda_token *at = kda_peek(k);
     struct kda_node *by = kda_expression(k);
     if (by->kind == KDA_INTERVAL && by->us + by->months > 0) {
-        return rounded(k, of, by->us, by->months);
+        return make_time_step(k, of, by->us, by->months);
     }
     if (by->kind != KDA_CONSTANT || strtod(by->text, NULL) <= 0) {
         kda_fail(k, at, "STEP goes BY a number or an interval above zero");
@@ -138,16 +142,16 @@ static struct kda_node *floor_or_ceiling(struct kda *k, bool up)
     int64_t us, months;
     kda_unit(k, &us, &months);
     if (!up) {
-        return rounded(k, of, us, months);
+        return make_time_step(k, of, us, months);
     }
     struct kda_node *unit = kda_constant(k, KDA_SPAN, "");
     unit->kind = KDA_INTERVAL;
     unit->us = us;
     unit->months = months;
     of = kda_make(k, KDA_TIME, "(%1 - to_microseconds(1))", of);
-    return kda_make(k, KDA_TIME, "(%1 + %2)", rounded(k, of, us, months), unit);
+    return kda_make(k, KDA_TIME, "(%1 + %2)", make_time_step(k, of, us, months), unit);
 }
-static struct kda_node *down(struct kda *k)
+static struct kda_node *parse_floor(struct kda *k)
 {
     return floor_or_ceiling(k, false);
 }
@@ -167,17 +171,27 @@ static struct kda_node *monotonic(struct kda *k)
 static const struct {
     const char *name;
     struct kda_node *(*read)(struct kda *k);
-} worded[] = {
-    {"CAST", cast}, {"EXTRACT", extract}, {"POSITION", position},   {"SUBSTRING", substring},
-    {"TRIM", trim}, {"OVERLAY", overlay}, {"STEP", step},           {"FLOOR", down},
-    {"CEIL", up},   {"CEILING", up},      {"MONOTONIC", monotonic},
+} special_forms[] = {
+    {"CAST", parse_cast},
+    {"EXTRACT", parse_extract},
+    {"POSITION", parse_position},
+    {"SUBSTRING", parse_substring},
+    {"TRIM", parse_trim},
+    {"OVERLAY", parse_overlay},
+    {"STEP", parse_step},
+    {"FLOOR", parse_floor},
+    {"CEIL", up},
+    {"CEILING", up},
+    {"MONOTONIC", monotonic},
 };
 
-/* ---- functions that the text makes ---- */
+/* ---- user-defined functions ---- */
 
-/* Its body is read again for each call, with the arguments in the place of the parameters. */
-static struct kda_node *own(struct kda *k, struct kda_function *f, const struct kda_token *name,
-                            size_t n, struct kda_node **of)
+/* Inlines a call of a user-defined function by parsing its body again, with the arguments bound to
+ * its parameters. Returns the resulting expression. */
+static struct kda_node *inline_user_function(struct kda *k, struct kda_function *f,
+                                             const struct kda_token *name, size_t n,
+                                             struct kda_node **of)
 {
     if (n != f->n) {
         kda_fail(k, name, "%s takes %zu arguments, not %zu", f->name, f->n, n);
@@ -196,10 +210,10 @@ static struct kda_node *own(struct kda *k, struct kda_function *f, const struct 
     return kda_cast(k, result, &f->returns);
 }
 
-/* ---- any ---- */
+/* ---- general calls ---- */
 
-static size_t arguments(struct kda *k, const struct kda_token *name, struct kda_node **of,
-                        bool *distinct)
+static size_t parse_arguments(struct kda *k, const struct kda_token *name, struct kda_node **of,
+                              bool *distinct)
 {
     size_t n = 0;
     *distinct = kda_accept(k, "DISTINCT");
@@ -207,7 +221,7 @@ static size_t arguments(struct kda *k, const struct kda_token *name, struct kda_
     if (kda_is(name, "COUNT") && kda_accept(k, "*")) {
         of[n++] = kda_constant(k, KDA_ANY, "*");
     }
-    while (!kda_is(kda_next(k), ")") && kda_more(k)) {
+    while (!kda_is(kda_peek(k), ")") && kda_more(k)) {
         if (n == KDA_ARGUMENTS_MAX) {
             kda_fail(k, NULL, "a function takes up to %d arguments", KDA_ARGUMENTS_MAX);
             break;
@@ -223,25 +237,25 @@ static size_t arguments(struct kda *k, const struct kda_token *name, struct kda_
 
 struct kda_node *kda_call(struct kda *k, const struct kda_token *name)
 {
-    for (size_t i = 0; i < ARRAY_LEN(worded); i++) {
-        if (kda_is(name, worded[i].name)) {
-            struct kda_node *n = worded[i].read(k);
+    for (size_t i = 0; i < ARRAY_LEN(special_forms); i++) {
+        if (kda_is(name, special_forms[i].name)) {
+            struct kda_node *n = special_forms[i].read(k);
             kda_expect(k, ")");
             return n;
         }
     }
     struct kda_node *of[KDA_ARGUMENTS_MAX], *n = NULL;
     bool distinct;
-    size_t count = arguments(k, name, of, &distinct);
+    size_t count = parse_arguments(k, name, of, &distinct);
     for (struct kda_function *f = k->functions; f != NULL && !k->failed; f = f->next) {
         if (strcmp(f->name, name->text) == 0) {
-            return own(k, f, name, count, of);
+            return inline_user_function(k, f, name, count, of);
         }
     }
     if (!k->failed) {
         n = kda_aggregate(k, name, count, of, distinct);
         n = n != NULL ? n : kda_parsed_log(k, name, count, of);
-        n = n != NULL ? n : kda_plain(k, name, count, of);
+        n = n != NULL ? n : kda_scalar(k, name, count, of);
     }
     if (n == NULL) {
         kda_fail(k, name,

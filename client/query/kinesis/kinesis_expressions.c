@@ -1,20 +1,20 @@
-/* kinesis_expressions.c: what stands between functions and names: operators, conditions, literals, CASE. */
+/* kinesis_expressions.c: parses expressions: operators, predicates, literals and CASE. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/query/kinesis/kinesis_tree.h"
 #include "proto/base.h"
 
-static struct kda_node *node(struct kda *k, enum kda_kind kind, enum kda_type type)
+static struct kda_node *new_node(struct kda *k, enum kda_kind kind, enum kda_type type)
 {
     struct kda_node *n = kda_new(k, sizeof *n);
-    *n = (struct kda_node){.kind = kind, .type = type, .at = kda_next(k), .text = "NULL"};
+    *n = (struct kda_node){.kind = kind, .type = type, .at = kda_peek(k), .text = "NULL"};
     return n;
 }
 
 struct kda_node *kda_constant(struct kda *k, enum kda_type type, const char *text)
 {
-    struct kda_node *n = node(k, KDA_CONSTANT, type);
+    struct kda_node *n = new_node(k, KDA_CONSTANT, type);
     n->text = text;
     return n;
 }
@@ -33,10 +33,10 @@ struct kda_node *kda_quoted(struct kda *k, const char *text)
     return kda_constant(k, KDA_TEXT, quoted);
 }
 
-struct kda_node *kda_form(struct kda *k, enum kda_type type, const char *text, size_t n,
-                          struct kda_node *const *of)
+struct kda_node *kda_template(struct kda *k, enum kda_type type, const char *text, size_t n,
+                              struct kda_node *const *of)
 {
-    struct kda_node *f = node(k, KDA_FORM, type);
+    struct kda_node *f = new_node(k, KDA_TEMPLATE, type);
     f->text = text;
     f->n = n;
     f->of = kda_new(k, n * sizeof *f->of + 1);
@@ -49,7 +49,7 @@ struct kda_node *kda_form(struct kda *k, enum kda_type type, const char *text, s
 
 /* ---- arithmetic ---- */
 
-static struct kda_node *primary(struct kda *k);
+static struct kda_node *parse_primary(struct kda *k);
 
 static enum kda_type number_type(const struct kda_node *a, const struct kda_node *b)
 {
@@ -58,19 +58,19 @@ static enum kda_type number_type(const struct kda_node *a, const struct kda_node
                                                             : KDA_NUMBER;
 }
 
-static struct kda_node *factor(struct kda *k)
+static struct kda_node *parse_factor(struct kda *k)
 {
     bool minus = false, sign = false;
-    while (kda_is(kda_next(k), "-") || kda_is(kda_next(k), "+")) {
-        minus ^= kda_is(kda_take(k), "-");
+    while (kda_is(kda_peek(k), "-") || kda_is(kda_peek(k), "+")) {
+        minus ^= kda_is(kda_consume(k), "-");
         sign = true;
     }
-    struct kda_node *n = primary(k);
+    struct kda_node *n = parse_primary(k);
     return sign && minus ? kda_make(k, n->type, "(-%1)", n) : n;
 }
 
-/* Whole numbers give whole numbers, and a division by zero gives NULL. */
-static struct kda_node *divide(struct kda *k, struct kda_node *a, struct kda_node *b)
+/* Returns the node for a / b. Integer operands give an integer, and division by zero gives NULL. */
+static struct kda_node *make_division(struct kda *k, struct kda_node *a, struct kda_node *b)
 {
     enum kda_type type = number_type(a, b);
     if (a->type == KDA_SPAN) {
@@ -84,13 +84,13 @@ static struct kda_node *divide(struct kda *k, struct kda_node *a, struct kda_nod
                     a, b);
 }
 
-static struct kda_node *product(struct kda *k)
+static struct kda_node *parse_product(struct kda *k)
 {
-    struct kda_node *a = factor(k);
-    while (kda_is(kda_next(k), "*") || kda_is(kda_next(k), "/") || kda_is(kda_next(k), "%")) {
-        const struct kda_token *sign = kda_take(k);
-        struct kda_node *b = factor(k);
-        a = kda_is(sign, "/") ? divide(k, a, b)
+    struct kda_node *a = parse_factor(k);
+    while (kda_is(kda_peek(k), "*") || kda_is(kda_peek(k), "/") || kda_is(kda_peek(k), "%")) {
+        const struct kda_token *sign = kda_consume(k);
+        struct kda_node *b = parse_factor(k);
+        a = kda_is(sign, "/") ? make_division(k, a, b)
             : kda_is(sign, "*")
                 ? kda_make(
                       k, a->type == KDA_SPAN || b->type == KDA_SPAN ? KDA_SPAN : number_type(a, b),
@@ -108,18 +108,18 @@ static enum kda_type sum_type(const struct kda_node *a, const struct kda_node *b
     return a->type == KDA_SPAN || b->type == KDA_SPAN ? KDA_SPAN : number_type(a, b);
 }
 
-static struct kda_node *sum(struct kda *k)
+static struct kda_node *parse_sum(struct kda *k)
 {
-    struct kda_node *a = product(k);
+    struct kda_node *a = parse_product(k);
     for (;;) {
         if (kda_accept(k, "+")) {
-            struct kda_node *b = product(k);
+            struct kda_node *b = parse_product(k);
             a = kda_make(k, sum_type(a, b, false), "(%1 + %2)", a, b);
         } else if (kda_accept(k, "-")) {
-            struct kda_node *b = product(k);
+            struct kda_node *b = parse_product(k);
             a = kda_make(k, sum_type(a, b, true), "(%1 - %2)", a, b);
         } else if (kda_accept(k, "||")) {
-            struct kda_node *b = product(k);
+            struct kda_node *b = parse_product(k);
             a = kda_make(k, KDA_TEXT, "(%1 || %2)", a, b);
         } else {
             return a;
@@ -129,11 +129,11 @@ static struct kda_node *sum(struct kda *k)
 
 /* ---- conditions ---- */
 
-static struct kda_node *list(struct kda *k, struct kda_node *a)
+static struct kda_node *parse_in_list(struct kda *k, struct kda_node *a)
 {
     struct kda_node *all = NULL;
     kda_expect(k, "(");
-    if (kda_is(kda_next(k), "SELECT")) {
+    if (kda_is(kda_peek(k), "SELECT")) {
         kda_fail(k, NULL,
                  "a SELECT in a condition is not supported; join with the reference table");
     }
@@ -145,10 +145,11 @@ static struct kda_node *list(struct kda *k, struct kda_node *a)
     return kda_make(k, KDA_OTHER, "(%1 IN (%2))", a, all);
 }
 
-/* SQL's pattern for SIMILAR TO as a regular expression. */
-static struct kda_node *similar(struct kda *k, struct kda_node *a)
+/* Parses the pattern of `a SIMILAR TO pattern`, and returns the equivalent regular expression
+ * match. */
+static struct kda_node *parse_similar_to(struct kda *k, struct kda_node *a)
 {
-    struct kda_node *pattern = sum(k);
+    struct kda_node *pattern = parse_sum(k);
     const char *p = kda_constant_text(k, pattern, "the pattern of SIMILAR TO");
     char *text = kda_new(k, 2 * strlen(p) + 1), *o = text;
     bool inside = false;
@@ -166,13 +167,13 @@ static struct kda_node *similar(struct kda *k, struct kda_node *a)
             *o++ = *p;
         }
     }
-    if (kda_is(kda_next(k), "ESCAPE")) {
+    if (kda_is(kda_peek(k), "ESCAPE")) {
         kda_fail(k, NULL, "SIMILAR TO with ESCAPE is not supported; put the character into [ ]");
     }
     return kda_make(k, KDA_OTHER, "regexp_full_match(%1, %2, 's')", a, kda_quoted(k, text));
 }
 
-static struct kda_node *is(struct kda *k, struct kda_node *a)
+static struct kda_node *parse_is(struct kda *k, struct kda_node *a)
 {
     bool negated = kda_accept(k, "NOT");
     static const char *const words[][3] = {
@@ -190,57 +191,58 @@ static struct kda_node *is(struct kda *k, struct kda_node *a)
     kda_expect(k, "FROM");
     return kda_make(k, KDA_OTHER,
                     negated ? "(%1 IS NOT DISTINCT FROM %2)" : "(%1 IS DISTINCT FROM %2)", a,
-                    sum(k));
+                    parse_sum(k));
 }
 
-static struct kda_node *between(struct kda *k, struct kda_node *a)
+static struct kda_node *parse_between(struct kda *k, struct kda_node *a)
 {
     bool either = kda_accept(k, "SYMMETRIC");
     kda_accept(k, "ASYMMETRIC");
-    struct kda_node *low = sum(k);
+    struct kda_node *low = parse_sum(k);
     kda_expect(k, "AND");
-    struct kda_node *high = sum(k);
+    struct kda_node *high = parse_sum(k);
     return kda_make(k, KDA_OTHER,
                     either ? "(%1 BETWEEN least(%2, %3) AND greatest(%2, %3))"
                            : "(%1 BETWEEN %2 AND %3)",
                     a, low, high);
 }
 
-static struct kda_node *like(struct kda *k, struct kda_node *a)
+static struct kda_node *parse_like(struct kda *k, struct kda_node *a)
 {
-    struct kda_node *b = sum(k);
-    return kda_accept(k, "ESCAPE") ? kda_make(k, KDA_OTHER, "(%1 LIKE %2 ESCAPE %3)", a, b, sum(k))
-                                   : kda_make(k, KDA_OTHER, "(%1 LIKE %2)", a, b);
+    struct kda_node *b = parse_sum(k);
+    return kda_accept(k, "ESCAPE")
+               ? kda_make(k, KDA_OTHER, "(%1 LIKE %2 ESCAPE %3)", a, b, parse_sum(k))
+               : kda_make(k, KDA_OTHER, "(%1 LIKE %2)", a, b);
 }
 
-static struct kda_node *condition(struct kda *k)
+static struct kda_node *parse_comparison(struct kda *k)
 {
-    static const char *const signs[][2] = {
+    static const char *const operators[][2] = {
         {"=", "(%1 = %2)"},   {"<>", "(%1 <> %2)"}, {"!=", "(%1 <> %2)"}, {"<=", "(%1 <= %2)"},
         {">=", "(%1 >= %2)"}, {"<", "(%1 < %2)"},   {">", "(%1 > %2)"},
     };
-    struct kda_node *a = sum(k);
+    struct kda_node *a = parse_sum(k);
     for (;;) {
         size_t i = 0;
-        while (i < ARRAY_LEN(signs) && !kda_accept(k, signs[i][0])) {
+        while (i < ARRAY_LEN(operators) && !kda_accept(k, operators[i][0])) {
             i++;
         }
-        if (i < ARRAY_LEN(signs)) {
-            a = kda_make(k, KDA_OTHER, signs[i][1], a, sum(k));
+        if (i < ARRAY_LEN(operators)) {
+            a = kda_make(k, KDA_OTHER, operators[i][1], a, parse_sum(k));
             continue;
         }
         if (kda_accept(k, "IS")) {
-            a = is(k, a);
+            a = parse_is(k, a);
             continue;
         }
         bool negated = kda_accept(k, "NOT");
-        struct kda_node *b = kda_accept(k, "IN")        ? list(k, a)
-                             : kda_accept(k, "BETWEEN") ? between(k, a)
-                             : kda_accept(k, "LIKE")    ? like(k, a)
+        struct kda_node *b = kda_accept(k, "IN")        ? parse_in_list(k, a)
+                             : kda_accept(k, "BETWEEN") ? parse_between(k, a)
+                             : kda_accept(k, "LIKE")    ? parse_like(k, a)
                                                         : NULL;
         if (b == NULL && kda_accept(k, "SIMILAR")) {
             kda_expect(k, "TO");
-            b = similar(k, a);
+            b = parse_similar_to(k, a);
         }
         if (b == NULL) {
             if (negated) {
@@ -252,7 +254,7 @@ static struct kda_node *condition(struct kda *k)
     }
 }
 
-static struct kda_node *conjunction(struct kda *k)
+static struct kda_node *parse_conjunction(struct kda *k)
 {
     struct kda_node *all = NULL;
     do {
@@ -260,7 +262,7 @@ static struct kda_node *conjunction(struct kda *k)
         while (kda_accept(k, "NOT")) {
             nots++;
         }
-        struct kda_node *a = condition(k);
+        struct kda_node *a = parse_comparison(k);
         a = nots % 2 != 0 ? kda_make(k, KDA_OTHER, "(NOT %1)", a) : a;
         all = all == NULL ? a : kda_make(k, KDA_OTHER, "(%1 AND %2)", all, a);
     } while (kda_accept(k, "AND"));
@@ -275,18 +277,18 @@ struct kda_node *kda_expression(struct kda *k)
                  KDA_DEPTH_MAX);
     }
     do {
-        struct kda_node *a = conjunction(k);
+        struct kda_node *a = parse_conjunction(k);
         all = all == NULL ? a : kda_make(k, KDA_OTHER, "(%1 OR %2)", all, a);
     } while (kda_accept(k, "OR"));
     k->depth--;
     return all;
 }
 
-/* ---- what operators stand between ---- */
+/* ---- operands ---- */
 
-static struct kda_node *cases(struct kda *k)
+static struct kda_node *parse_case(struct kda *k)
 {
-    struct kda_node *all = NULL, *of = kda_is(kda_next(k), "WHEN") ? NULL : kda_expression(k);
+    struct kda_node *all = NULL, *of = kda_is(kda_peek(k), "WHEN") ? NULL : kda_expression(k);
     enum kda_type type = KDA_ANY;
     while (kda_accept(k, "WHEN")) {
         struct kda_node *when = kda_expression(k);
@@ -307,22 +309,22 @@ static struct kda_node *cases(struct kda *k)
                       : kda_make(k, type, "CASE %3 %1 ELSE %2 END", all, otherwise, of);
 }
 
-static struct kda_node *bracket(struct kda *k)
+static struct kda_node *parse_parenthesized(struct kda *k)
 {
-    if (kda_is(kda_next(k), "SELECT")) {
+    if (kda_is(kda_peek(k), "SELECT")) {
         kda_fail(k, NULL, "a SELECT in an expression is not supported; join with it in FROM");
     }
     struct kda_node *n = kda_expression(k);
-    if (kda_is(kda_next(k), ",")) {
+    if (kda_is(kda_peek(k), ",")) {
         kda_fail(k, NULL, "rows of values are not supported; compare one value after the other");
     }
     kda_expect(k, ")");
-    if (!kda_is_unit(kda_next(k))) {
+    if (!kda_is_unit(kda_peek(k))) {
         return n;
     }
-    int64_t us, months; /* (a - b) HOUR: the time between them, in hours */
+    int64_t us, months; /* (a - b) HOUR: the difference of two timestamps, in hours */
     kda_unit(k, &us, &months);
-    if (us == 0 || kda_is(kda_next(k), "TO")) {
+    if (us == 0 || kda_is(kda_peek(k), "TO")) {
         kda_fail(k, NULL, "times between times have one of the units DAY, HOUR, MINUTE and SECOND");
     }
     n = kda_make(k, KDA_SPAN, "%1", n);
@@ -330,11 +332,11 @@ static struct kda_node *bracket(struct kda *k)
     return n;
 }
 
-/* DATE '2026-01-31' and its like. */
-static struct kda_node *moment(struct kda *k)
+/* Parses a DATE, TIME or TIMESTAMP literal, such as DATE '2026-01-31'. */
+static struct kda_node *parse_time_literal(struct kda *k)
 {
-    const struct kda_token *what = kda_take(k);
-    struct kda_node *text = kda_quoted(k, kda_take(k)->text);
+    const struct kda_token *what = kda_consume(k);
+    struct kda_node *text = kda_quoted(k, kda_consume(k)->text);
     return kda_make(k, kda_is(what, "TIMESTAMP") ? KDA_TIME : KDA_OTHER,
                     kda_is(what, "TIMESTAMP") ? "TIMESTAMP %1"
                     : kda_is(what, "DATE")    ? "DATE %1"
@@ -342,38 +344,38 @@ static struct kda_node *moment(struct kda *k)
                     text);
 }
 
-static struct kda_node *word(struct kda *k)
+static struct kda_node *parse_word(struct kda *k)
 {
-    const struct kda_token *t = kda_next(k), *after = t + (t->kind != KDA_END);
+    const struct kda_token *t = kda_peek(k), *after = t + (t->kind != KDA_END);
     bool text = after->kind == KDA_STRING;
     if (text && (kda_is(t, "DATE") || kda_is(t, "TIME") || kda_is(t, "TIMESTAMP"))) {
-        return moment(k);
+        return parse_time_literal(k);
     }
     if (text && kda_is(t, "X")) {
         kda_fail(k, t, "binary texts are not supported");
     }
     if (kda_accept(k, "CASE")) {
-        return cases(k);
+        return parse_case(k);
     }
     if (kda_accept(k, "INTERVAL")) {
         return kda_interval(k);
     }
     if (kda_is(t, "TRUE") || kda_is(t, "FALSE") || kda_is(t, "NULL") || kda_is(t, "UNKNOWN")) {
-        kda_take(k);
+        kda_consume(k);
         return kda_constant(k, kda_is(t, "NULL") ? KDA_ANY : KDA_OTHER,
                             kda_is(t, "UNKNOWN") ? "NULL::BOOLEAN" : t->text);
     }
     if (t->kind == KDA_WORD && kda_is(after, "(")) {
-        kda_take(k);
-        kda_take(k);
+        kda_consume(k);
+        kda_consume(k);
         return kda_call(k, t);
     }
     return kda_lookup(k);
 }
 
-static struct kda_node *literal(struct kda *k)
+static struct kda_node *parse_literal(struct kda *k)
 {
-    const struct kda_token *t = kda_take(k);
+    const struct kda_token *t = kda_consume(k);
     enum kda_type number = strpbrk(t->text, ".eE") != NULL ? KDA_NUMBER : KDA_INTEGER;
     struct kda_node *n =
         t->kind == KDA_STRING ? kda_quoted(k, t->text) : kda_constant(k, number, t->text);
@@ -381,17 +383,17 @@ static struct kda_node *literal(struct kda *k)
     return n;
 }
 
-static struct kda_node *primary(struct kda *k)
+static struct kda_node *parse_primary(struct kda *k)
 {
-    const struct kda_token *t = kda_next(k);
+    const struct kda_token *t = kda_peek(k);
     if (kda_accept(k, "(")) {
-        return bracket(k);
+        return parse_parenthesized(k);
     }
     if (t->kind == KDA_STRING || t->kind == KDA_DIGITS) {
-        return literal(k);
+        return parse_literal(k);
     }
     if (t->kind == KDA_WORD || t->kind == KDA_QUOTED) {
-        return word(k);
+        return parse_word(k);
     }
     kda_fail(k, t, "a value is expected here, not %s",
              t->kind == KDA_END ? "the end of the text" : t->text);

@@ -1,15 +1,17 @@
-/* kinesis_from.c: what a SELECT reads: streams, tables, other SELECTs, and windows over them. */
+/* kinesis_from.c: parses the FROM clause: streams, tables, subqueries, joins and window
+ * specifications. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/query/kinesis/kinesis_tree.h"
 #include "proto/base.h"
 
-enum { ROWS_US = 3600 * 1000000LL }; /* how far ROWS look back: a result needs an end */
+/* maximum time span of a ROWS window, in µs, so that its state is bounded */
+enum { ROWS_US = 3600 * 1000000LL };
 
 /* ---- windows ---- */
 
-static void over_keys(struct kda *k, struct kda_over *o)
+static void parse_over_keys(struct kda *k, struct kda_over *o)
 {
     struct kda_items keys = {.n = 0};
     if (kda_accept(k, "PARTITION")) {
@@ -25,16 +27,16 @@ static void over_keys(struct kda *k, struct kda_over *o)
     }
     if (kda_accept(k, "ORDER")) {
         kda_expect(k, "BY");
-        const struct kda_token *at = kda_next(k);
+        const struct kda_token *at = kda_peek(k);
         if (kda_expression(k)->kind != KDA_ROWTIME) {
             kda_fail(k, at, "windows are ordered by ROWTIME; leave out ORDER BY");
         }
     }
 }
 
-static void over_size(struct kda *k, struct kda_over *o)
+static void parse_over_size(struct kda *k, struct kda_over *o)
 {
-    const struct kda_token *at = kda_next(k);
+    const struct kda_token *at = kda_peek(k);
     bool rows = kda_accept(k, "ROWS");
     if (!rows && !kda_accept(k, "RANGE")) {
         kda_fail(k, at, "a window needs its size, as in RANGE INTERVAL '1' MINUTE PRECEDING");
@@ -67,13 +69,13 @@ struct kda_over *kda_over(struct kda *k, const struct kda_over *named)
     struct kda_over *o = kda_new(k, sizeof *o);
     o->rows = -1;
     if (kda_accept(k, "(")) {
-        over_keys(k, o);
-        over_size(k, o);
+        parse_over_keys(k, o);
+        parse_over_size(k, o);
         kda_expect(k, ")");
         return o;
     }
     const struct kda_token *name = kda_name(k);
-    while (named != NULL && !kda_same(named->name, name->text)) {
+    while (named != NULL && !kda_names_equal(named->name, name->text)) {
         named = named->next;
     }
     if (named == NULL) {
@@ -99,11 +101,11 @@ static bool ends_item(const struct kda_token *t)
     return ends;
 }
 
-/* AS name (columns) */
+/* Parses the optional alias of a FROM item: [AS] name [(columns)]. */
 static void read_alias(struct kda *k, struct kda_source *s)
 {
     bool as = kda_accept(k, "AS");
-    if (!as && ends_item(kda_next(k))) {
+    if (!as && ends_item(kda_peek(k))) {
         return;
     }
     s->name = kda_name(k)->text;
@@ -126,7 +128,7 @@ static void read_alias(struct kda *k, struct kda_source *s)
     kda_expect(k, ")");
 }
 
-static void of_stream(struct kda_source *s, struct kda_stream *stream)
+static void bind_stream(struct kda_source *s, struct kda_stream *stream)
 {
     s->stream = stream;
     s->name = stream->name;
@@ -135,12 +137,13 @@ static void of_stream(struct kda_source *s, struct kda_stream *stream)
     stream->read = true;
 }
 
-/* A SELECT that looks at each row by itself becomes a part of the outer one; others are steps of their own. */
-static struct kda_select *of_select(struct kda *k, struct kda_source *s)
+/* Parses a subquery in FROM. If it is row-by-row and the only item, returns it to be merged into
+ * the outer SELECT. Otherwise emits it as an intermediate stream and returns NULL. */
+static struct kda_select *parse_subquery(struct kda *k, struct kda_source *s)
 {
     struct kda_select *q = kda_query(k);
     kda_expect(k, ")");
-    size_t i = k->at; /* what follows: another item? */
+    size_t i = k->at; /* look ahead, past the alias, for another FROM item */
     i += kda_is(&k->tokens[i], "AS");
     i += k->tokens[i].kind != KDA_END && !ends_item(&k->tokens[i]);
     if (kda_is(&k->tokens[i], "(")) {
@@ -153,8 +156,8 @@ static struct kda_select *of_select(struct kda *k, struct kda_source *s)
     for (size_t j = 0; j < ARRAY_LEN(ends); j++) {
         alone |= kda_is(&k->tokens[i], ends[j]);
     }
-    if (!alone || k->select->n_seen > 0 || !kda_simple(q)) {
-        of_stream(s, kda_step(k, q));
+    if (!alone || k->select->n_seen > 0 || !kda_is_row_by_row(q)) {
+        bind_stream(s, kda_emit_step(k, q));
         return NULL;
     }
     s->name = "SELECT";
@@ -169,32 +172,32 @@ static struct kda_select *of_select(struct kda *k, struct kda_source *s)
 static void read_over(struct kda *k, struct kda_source *s)
 {
     if (kda_accept(k, "OVER")) {
-        if (kda_is(kda_next(k), "(")) {
+        if (kda_is(kda_peek(k), "(")) {
             s->over = kda_over(k, NULL);
         } else {
-            s->over_name = k->at;
+            s->over_name_token = k->at;
             kda_name(k);
         }
     }
 }
 
-static struct kda_source *item(struct kda *k, struct kda_select *to)
+static struct kda_source *parse_from_item(struct kda *k, struct kda_select *to)
 {
     struct kda_source *s = kda_new(k, sizeof *s);
     struct kda_select *merged = NULL;
-    s->at = kda_next(k);
+    s->at = kda_peek(k);
     if (kda_accept(k, "(")) {
-        merged = of_select(k, s);
+        merged = parse_subquery(k, s);
     } else if (kda_is(s->at, "TABLE") && kda_is(s->at + 1, "(")) {
         k->at += 2;
-        of_stream(s, kda_table_function(k));
+        bind_stream(s, kda_table_function(k));
         kda_expect(k, ")");
     } else {
         const struct kda_token *name = kda_name(k);
-        while (kda_accept(k, ".")) { /* of a schema */
+        while (kda_accept(k, ".")) { /* skip schema qualifiers */
             name = kda_name(k);
         }
-        of_stream(s, kda_find(k, name));
+        bind_stream(s, kda_find(k, name));
         s->name = name->text;
     }
     read_over(k, s);
@@ -212,8 +215,9 @@ static struct kda_source *item(struct kda *k, struct kda_select *to)
 
 /* ---- joins ---- */
 
-/* A column that both sides have: it is looked up in the newest item alone, then in the others. */
-static struct kda_node *using(struct kda *k, struct kda_select *s)
+/* Parses USING (columns) and returns the join condition. Each column is resolved twice: in the last
+ * FROM item, and in the earlier ones. */
+static struct kda_node *parse_using(struct kda *k, struct kda_select *s)
 {
     struct kda_node *all = NULL;
     struct kda_source *seen[KDA_FROM_MAX];
@@ -236,8 +240,9 @@ static struct kda_node *using(struct kda *k, struct kda_select *s)
     return all;
 }
 
-/* The words between two items; NULL: there are none. */
-static const char *join(struct kda *k)
+/* Parses the join operator between two FROM items. Returns its DuckDB spelling, or NULL if none
+ * follows. */
+static const char *parse_join_type(struct kda *k)
 {
     static const char *const kinds[][2] = {{"INNER", "JOIN"},
                                            {"LEFT", "LEFT JOIN"},
@@ -254,7 +259,7 @@ static const char *join(struct kda *k)
             return kinds[i][1];
         }
     }
-    if (kda_is(kda_next(k), "NATURAL") || kda_is(kda_next(k), "OUTER")) {
+    if (kda_is(kda_peek(k), "NATURAL") || kda_is(kda_peek(k), "OUTER")) {
         kda_fail(k, NULL, "write JOIN or LEFT JOIN, with ON");
     }
     return NULL;
@@ -262,18 +267,19 @@ static const char *join(struct kda *k)
 
 void kda_from(struct kda *k, struct kda_select *s)
 {
-    item(k, s);
-    for (const char *how = join(k); how != NULL && !k->failed; how = join(k)) {
+    parse_from_item(k, s);
+    for (const char *how = parse_join_type(k); how != NULL && !k->failed;
+         how = parse_join_type(k)) {
         if (s->n_from == KDA_FROM_MAX) {
             kda_fail(k, NULL, "a SELECT reads up to %d streams and tables", KDA_FROM_MAX);
             break;
         }
-        struct kda_source *right = item(k, s);
+        struct kda_source *right = parse_from_item(k, s);
         right->join = how;
         if (kda_accept(k, "ON")) {
             right->on = kda_expression(k);
         } else if (kda_accept(k, "USING")) {
-            right->on = using(k, s);
+            right->on = parse_using(k, s);
         }
     }
 }

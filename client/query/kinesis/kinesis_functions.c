@@ -1,4 +1,4 @@
-/* kinesis_functions.c: which of DuckDB's functions stands for which of the dialect. */
+/* kinesis_functions.c: maps the Kinesis dialect's functions to DuckDB's. */
 #include "client/query/kinesis/kinesis_functions.h"
 
 #include <stdlib.h>
@@ -6,9 +6,10 @@
 
 #include "proto/base.h"
 
-enum { FIRST = KDA_OTHER + 1 }; /* the type of the first argument */
+enum { FIRST = KDA_OTHER + 1 }; /* pseudo-type: the result has the type of the first argument */
 
-static bool counted(struct kda *k, const struct kda_token *name, size_t n, size_t min, size_t max)
+static bool check_arg_count(struct kda *k, const struct kda_token *name, size_t n, size_t min,
+                            size_t max)
 {
     if (n < min || n > max) {
         kda_fail(k, name, "%s takes %zu argument%s here, not %zu", name->text, n < min ? min : max,
@@ -22,7 +23,8 @@ static bool counted(struct kda *k, const struct kda_token *name, size_t n, size_
 static const struct {
     const char *name;
     unsigned char min, max, type;
-    const char *group, *window; /* NULL: only the other */
+    /* SQL templates without and with OVER; NULL if that form is not supported */
+    const char *group, *window;
 } aggregates[] = {
     {"COUNT", 1, 1, KDA_INTEGER, "count(%s%%1)", "count(%s%%1)"},
     {"SUM", 1, 1, FIRST, "sum(%s%%1)", "sum(%s%%1)"},
@@ -44,23 +46,24 @@ static const struct {
      "list({'v': CAST(%s%%1 AS DOUBLE), 't': %%3}) FILTER (WHERE %%1 IS NOT NULL)"},
 };
 
-/* Each `half` microseconds that a value is older halve its weight. */
-static struct kda_node *weighted(struct kda *k, struct kda_node *values,
-                                 const struct kda_node *half)
+/* Returns the node for EXP_AVG: the average of `values`, where a value's weight halves with each
+ * half_life of its age. */
+static struct kda_node *make_exp_avg(struct kda *k, struct kda_node *values,
+                                     const struct kda_node *half_life)
 {
-    if (half->kind != KDA_INTERVAL || half->us <= 0) {
-        kda_fail(k, half->at, "EXP_AVG takes an interval such as INTERVAL '10' SECOND");
+    if (half_life->kind != KDA_INTERVAL || half_life->us <= 0) {
+        kda_fail(k, half_life->at, "EXP_AVG takes an interval such as INTERVAL '10' SECOND");
         return values;
     }
     const char *weight =
-        kda_text(k, "pow(CAST(0.5 AS DOUBLE), (%%2 - e.t) // %lld)", (long long)half->us);
+        kda_format(k, "pow(CAST(0.5 AS DOUBLE), (%%2 - e.t) // %lld)", (long long)half_life->us);
     struct kda_node *clock = kda_constant(k, KDA_INTEGER, "");
     clock->kind = KDA_CLOCK;
     return kda_make(k, KDA_NUMBER,
-                    kda_text(k,
-                             "(list_sum(list_transform(%%1, lambda e: e.v * %s)) / "
-                             "list_sum(list_transform(%%1, lambda e: %s)))",
-                             weight, weight),
+                    kda_format(k,
+                               "(list_sum(list_transform(%%1, lambda e: e.v * %s)) / "
+                               "list_sum(list_transform(%%1, lambda e: %s)))",
+                               weight, weight),
                     values, clock);
 }
 
@@ -74,12 +77,12 @@ struct kda_node *kda_aggregate(struct kda *k, const struct kda_token *name, size
     if (i == ARRAY_LEN(aggregates)) {
         return NULL;
     }
-    if (!counted(k, name, n, aggregates[i].min, aggregates[i].max)) {
+    if (!check_arg_count(k, name, n, aggregates[i].min, aggregates[i].max)) {
         return of[0] = kda_constant(k, KDA_ANY, "NULL");
     }
     if (kda_accept(k, "RESPECT")) {
         kda_expect(k, "NULLS");
-    } else if (kda_is(kda_next(k), "IGNORE")) {
+    } else if (kda_is(kda_peek(k), "IGNORE")) {
         kda_fail(k, NULL, "IGNORE NULLS is not supported; leave out the rows with WHERE");
     }
     bool over = kda_accept(k, "OVER");
@@ -93,10 +96,10 @@ struct kda_node *kda_aggregate(struct kda *k, const struct kda_token *name, size
         kda_fail(k, name, "%s needs OVER here", name->text);
         text = "NULL%s";
     }
-    struct kda_node *a =
-        kda_form(k, aggregates[i].type == FIRST ? all[0]->type : (enum kda_type)aggregates[i].type,
-                 kda_text(k, text, distinct ? "DISTINCT " : ""),
-                 strstr(text, "%%*") != NULL ? n : n + 1, all);
+    struct kda_node *a = kda_template(
+        k, aggregates[i].type == FIRST ? all[0]->type : (enum kda_type)aggregates[i].type,
+        kda_format(k, text, distinct ? "DISTINCT " : ""), strstr(text, "%%*") != NULL ? n : n + 1,
+        all);
     a->kind = KDA_AGGREGATE;
     struct kda_select *s = k->select;
     if (over) {
@@ -106,16 +109,16 @@ struct kda_node *kda_aggregate(struct kda *k, const struct kda_token *name, size
     } else {
         s->aggregate = s->aggregate != NULL ? s->aggregate : name;
     }
-    return kda_is(name, "EXP_AVG") ? weighted(k, a, of[1]) : a;
+    return kda_is(name, "EXP_AVG") ? make_exp_avg(k, a, of[1]) : a;
 }
 
-/* ---- of one row ---- */
+/* ---- scalar functions ---- */
 
 static const struct {
     const char *name;
     unsigned char min, max, type;
     const char *text;
-} plain[] = {
+} scalar_templates[] = {
     {"ABS", 1, 1, FIRST, "abs(%1)"},
     {"CHAR_LENGTH", 1, 1, KDA_INTEGER, "length(%1)"},
     {"CHARACTER_LENGTH", 1, 1, KDA_INTEGER, "length(%1)"},
@@ -143,7 +146,7 @@ static const struct {
     {"UPPER", 1, 1, KDA_TEXT, "upper(%1)"},
 };
 
-static struct kda_node *difference(struct kda *k, struct kda_node **of)
+static struct kda_node *make_tsdiff(struct kda *k, struct kda_node **of)
 {
     struct kda_node *v[2];
     for (size_t i = 0; i < 2; i++) {
@@ -152,7 +155,8 @@ static struct kda_node *difference(struct kda *k, struct kda_node **of)
     return kda_make(k, KDA_INTEGER, "(%2 - %1)", v[0], v[1]);
 }
 
-/* The weeks of a month and of a year, which begin on Sundays. */
+/* SQL for Java's date patterns W (week of the month) and w (week of the year). Weeks start on
+ * Sunday. */
 static const char *const weeks[][2] = {
     {"'W'", "CAST((day(%1) + dayofweek(date_trunc('month', %1)) - 1) // 7 + 1 AS VARCHAR)"},
     {"'w'",
@@ -182,8 +186,9 @@ static struct kda_node *text_to_time(struct kda *k, struct kda_node **of)
                     of[1], kda_quoted(k, format));
 }
 
-/* $1 of Java is \1 here. */
-static struct kda_node *replacement(struct kda *k, struct kda_node *of)
+/* Converts a Java replacement string to DuckDB's syntax, in which $1 is \1. Returns it as a
+ * constant. */
+static struct kda_node *convert_replacement(struct kda *k, struct kda_node *of)
 {
     const char *p = kda_constant_text(k, of, "the replacement");
     char *text = kda_new(k, 2 * strlen(p) + 1), *o = text;
@@ -214,34 +219,37 @@ static struct kda_node *regex_replace(struct kda *k, struct kda_node **of)
                     : first
                         ? "(left(%1, %4 - 1) || regexp_replace(substring(%1, %4), %2, %3))"
                         : "(left(%1, %4 - 1) || regexp_replace(substring(%1, %4), %2, %3, 'g'))",
-                    of[0], kda_quoted(k, pattern), replacement(k, of[2]), of[3]);
+                    of[0], kda_quoted(k, pattern), convert_replacement(k, of[2]), of[3]);
 }
 
 static const struct {
     const char *name;
     size_t n;
     struct kda_node *(*make)(struct kda *k, struct kda_node **of);
-} made[] = {
-    {"TSDIFF", 2, difference},           {"TIMESTAMP_TO_CHAR", 2, time_to_text},
+} scalar_builders[] = {
+    {"TSDIFF", 2, make_tsdiff},          {"TIMESTAMP_TO_CHAR", 2, time_to_text},
     {"DATE_TO_CHAR", 2, time_to_text},   {"CHAR_TO_TIMESTAMP", 2, text_to_time},
     {"REGEX_REPLACE", 5, regex_replace},
 };
 
-struct kda_node *kda_plain(struct kda *k, const struct kda_token *name, size_t n,
-                           struct kda_node **of)
+struct kda_node *kda_scalar(struct kda *k, const struct kda_token *name, size_t n,
+                            struct kda_node **of)
 {
-    for (size_t i = 0; i < ARRAY_LEN(made); i++) {
-        if (kda_is(name, made[i].name)) {
-            return counted(k, name, n, made[i].n, made[i].n) ? made[i].make(k, of)
-                                                             : kda_constant(k, KDA_ANY, "NULL");
+    for (size_t i = 0; i < ARRAY_LEN(scalar_builders); i++) {
+        if (kda_is(name, scalar_builders[i].name)) {
+            return check_arg_count(k, name, n, scalar_builders[i].n, scalar_builders[i].n)
+                       ? scalar_builders[i].make(k, of)
+                       : kda_constant(k, KDA_ANY, "NULL");
         }
     }
-    for (size_t i = 0; i < ARRAY_LEN(plain); i++) {
-        if (kda_is(name, plain[i].name)) {
-            return counted(k, name, n, plain[i].min, plain[i].max)
-                       ? kda_form(
-                             k, plain[i].type == FIRST ? of[0]->type : (enum kda_type)plain[i].type,
-                             plain[i].text, n, of)
+    for (size_t i = 0; i < ARRAY_LEN(scalar_templates); i++) {
+        if (kda_is(name, scalar_templates[i].name)) {
+            return check_arg_count(k, name, n, scalar_templates[i].min, scalar_templates[i].max)
+                       ? kda_template(k,
+                                      scalar_templates[i].type == FIRST
+                                          ? of[0]->type
+                                          : (enum kda_type)scalar_templates[i].type,
+                                      scalar_templates[i].text, n, of)
                        : kda_constant(k, KDA_ANY, "NULL");
         }
     }

@@ -1,5 +1,5 @@
-/* kinesis_logs.c: functions that make records of a log's lines. Each field is an expression of its own, so that no
- * record exists when the statement runs. */
+/* kinesis_logs.c: the *_LOG_PARSE functions, which split a log line into a record. Each field
+ * becomes a separate expression, so no record value exists at run time. */
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,16 +9,18 @@
 
 enum { FIELDS_MAX = 100 };
 
-struct fields {
+struct kda_log_fields {
     const char *names[FIELDS_MAX];
     struct kda_declared types[FIELDS_MAX];
-    unsigned long start[FIELDS_MAX], length[FIELDS_MAX]; /* FIXED_COLUMN_LOG_PARSE */
+    /* character range of each field, for FIXED_COLUMN_LOG_PARSE */
+    unsigned long start[FIELDS_MAX], length[FIELDS_MAX];
     size_t n;
 };
 
-static struct kda_node *record(struct kda *k, const struct fields *f, struct kda_node **of)
+static struct kda_node *make_record(struct kda *k, const struct kda_log_fields *f,
+                                    struct kda_node **of)
 {
-    struct kda_node *r = kda_form(k, KDA_OTHER, "", f->n, of);
+    struct kda_node *r = kda_template(k, KDA_OTHER, "", f->n, of);
     r->kind = KDA_RECORD;
     r->names = kda_new(k, f->n * sizeof *r->names + 1);
     memcpy(r->names, f->names, f->n * sizeof *r->names);
@@ -28,16 +30,18 @@ static struct kda_node *record(struct kda *k, const struct fields *f, struct kda
     return r;
 }
 
-static void number_fields(struct kda *k, struct fields *f, size_t n)
+static void number_fields(struct kda *k, struct kda_log_fields *f, size_t n)
 {
     for (f->n = 0; f->n < n && f->n < FIELDS_MAX; f->n++) {
-        f->names[f->n] = kda_text(k, "COLUMN%zu", f->n + 1);
+        f->names[f->n] = kda_format(k, "COLUMN%zu", f->n + 1);
         f->types[f->n] = (struct kda_declared){.sql = "VARCHAR", .type = KDA_TEXT};
     }
 }
 
-/* 'NAME TYPE VARCHAR(16) START 3 FOR 5, ...': its words are read as the text's are. */
-static void read_fields(struct kda *k, const struct kda_node *of, struct fields *f, bool fixed)
+/* Parses a string constant that lists columns, 'NAME TYPE VARCHAR(16) START 3 FOR 5, ...', into f.
+ * Temporarily points the SQL tokenizer at the string. */
+static void read_fields(struct kda *k, const struct kda_node *of, struct kda_log_fields *f,
+                        bool fixed_column_log_parse)
 {
     const char *text = kda_constant_text(k, of, "the list of columns");
     if (k->failed) {
@@ -45,7 +49,7 @@ static void read_fields(struct kda *k, const struct kda_node *of, struct fields 
     }
     struct kda_token *tokens = k->tokens;
     size_t n = k->n, at = k->at;
-    kda_read(k, text, of->at);
+    kda_tokenize(k, text, of->at);
     do {
         if (f->n == FIELDS_MAX) {
             kda_fail(k, NULL, "a line has up to %d columns", FIELDS_MAX);
@@ -54,16 +58,16 @@ static void read_fields(struct kda *k, const struct kda_node *of, struct fields 
         f->names[f->n] = kda_name(k)->text;
         kda_accept(k, "TYPE");
         f->types[f->n] = kda_declaration(k);
-        if (kda_next(k)->kind == KDA_STRING) {
+        if (kda_peek(k)->kind == KDA_STRING) {
             kda_fail(k, NULL, "patterns of times are not supported here; use CHAR_TO_TIMESTAMP");
         }
         if (kda_accept(k, "NOT")) {
             kda_expect(k, "NULL");
         }
-        if (fixed) {
+        if (fixed_column_log_parse) {
             kda_expect(k, "START");
-            f->start[f->n] = strtoul(kda_take(k)->text, NULL, 10);
-            f->length[f->n] = kda_accept(k, "FOR") ? strtoul(kda_take(k)->text, NULL, 10) : 0;
+            f->start[f->n] = strtoul(kda_consume(k)->text, NULL, 10);
+            f->length[f->n] = kda_accept(k, "FOR") ? strtoul(kda_consume(k)->text, NULL, 10) : 0;
         }
         f->n++;
     } while (kda_accept(k, ","));
@@ -75,25 +79,27 @@ static void read_fields(struct kda *k, const struct kda_node *of, struct fields 
     k->at = k->failed ? n - 1 : at;
 }
 
-/* The groups of a pattern that the whole line must match; else all are NULL. */
-static struct kda_node *by_pattern(struct kda *k, struct kda_node *line, const char *pattern,
-                                   struct fields *f)
+/* Returns a record of the capture groups of `pattern`. All fields are NULL unless the whole line
+ * matches. */
+static struct kda_node *record_from_regex(struct kda *k, struct kda_node *line, const char *pattern,
+                                          struct kda_log_fields *f)
 {
     struct kda_node *of[FIELDS_MAX];
-    struct kda_node *whole = kda_quoted(k, kda_text(k, "^(?:%s)$", pattern));
+    struct kda_node *whole = kda_quoted(k, kda_format(k, "^(?:%s)$", pattern));
     for (size_t i = 0; i < f->n; i++) {
         of[i] = kda_make(
             k, KDA_TEXT,
-            kda_text(k, "CASE WHEN regexp_matches(%%1, %%2) THEN regexp_extract(%%1, %%2, %zu) END",
-                     i + 1),
+            kda_format(k,
+                       "CASE WHEN regexp_matches(%%1, %%2) THEN regexp_extract(%%1, %%2, %zu) END",
+                       i + 1),
             line, whole);
     }
-    return record(k, f, of);
+    return make_record(k, f, of);
 }
 
-static struct kda_node *regex(struct kda *k, size_t n, struct kda_node **of)
+static struct kda_node *regex_log_parse(struct kda *k, size_t n, struct kda_node **of)
 {
-    struct fields f = {.n = 0};
+    struct kda_log_fields f = {.n = 0};
     unsigned groups;
     const char *pattern = kda_regex(k, of[1], &groups);
     number_fields(k, &f, groups);
@@ -105,11 +111,12 @@ static struct kda_node *regex(struct kda *k, size_t n, struct kda_node **of)
         kda_fail(k, of[1]->at, "the pattern has %u groups in ( ) for %zu columns", groups, f.n);
         f.n = 0;
     }
-    return by_pattern(k, of[0], pattern, &f);
+    return record_from_regex(k, of[0], pattern, &f);
 }
 
-/* Its own signs for classes; and what repeats takes as little as it can. */
-static struct kda_node *fast_regex(struct kda *k, size_t n, struct kda_node **of)
+/* Translates FAST_REGEX_LOG_PARSE, whose patterns have their own character classes, such as
+ * <Digit>, and whose quantifiers are lazy. */
+static struct kda_node *fast_regex_log_parse(struct kda *k, size_t n, struct kda_node **of)
 {
     static const char *const classes[][2] = {
         {"<Digit>", "[0-9]"},       {"<Upper>", "[A-Z]"},
@@ -123,7 +130,7 @@ static struct kda_node *fast_regex(struct kda *k, size_t n, struct kda_node **of
     (void)n;
     const char *p = kda_constant_text(k, of[1], "a regular expression");
     char *text = kda_new(k, 14 * strlen(p) + 1), *o = text;
-    struct fields f = {.n = 0};
+    struct kda_log_fields f = {.n = 0};
     size_t groups = 0;
     while (*p != '\0') {
         size_t i = 0;
@@ -149,11 +156,13 @@ static struct kda_node *fast_regex(struct kda *k, size_t n, struct kda_node **of
         }
     }
     number_fields(k, &f, groups);
-    return by_pattern(k, of[0], text, &f);
+    return record_from_regex(k, of[0], text, &f);
 }
 
-/* Apache's format of a log as a pattern: a group for each %. */
-static const char *apache(struct kda *k, const struct kda_node *at, const char *p, size_t *groups)
+/* Returns a regular expression for the Apache log format p, with one capture group per % directive.
+ * Adds their number to *groups. */
+static const char *apache_format_to_regex(struct kda *k, const struct kda_node *at, const char *p,
+                                          size_t *groups)
 {
     char *text = kda_new(k, 32 * strlen(p) + 1), *o = text;
     bool quoted = false;
@@ -171,7 +180,7 @@ static const char *apache(struct kda *k, const struct kda_node *at, const char *
             continue;
         }
         p += 1 + strspn(p + 1, "!0123456789,<>");
-        if (*p == '[' || *p == '{') { /* %{Referer}i */
+        if (*p == '[' || *p == '{') { /* skip a parameter, as in %{Referer}i */
             p += strcspn(p, "]}");
             p += *p != '\0';
         }
@@ -189,7 +198,7 @@ static const char *apache(struct kda *k, const struct kda_node *at, const char *
     return text;
 }
 
-static struct kda_node *w3c(struct kda *k, size_t n, struct kda_node **of)
+static struct kda_node *w3c_log_parse(struct kda *k, size_t n, struct kda_node **of)
 {
     static const char *const formats[][2] = {
         {"COMMON", "%h %l %u %t \"%r\" %>s %b"},
@@ -207,35 +216,38 @@ static struct kda_node *w3c(struct kda *k, size_t n, struct kda_node **of)
         kda_fail(k, of[1]->at,
                  "the format '%s' is not supported; write it as Apache does: '%%h %%l'", format);
     }
-    struct fields f = {.n = 0};
+    struct kda_log_fields f = {.n = 0};
     size_t groups = 0;
-    const char *pattern = strcmp(format, "%[User-agent]i") == 0 ? (groups = 1, "(.*)")
-                                                                : apache(k, of[1], format, &groups);
+    const char *pattern = strcmp(format, "%[User-agent]i") == 0
+                              ? (groups = 1, "(.*)")
+                              : apache_format_to_regex(k, of[1], format, &groups);
     number_fields(k, &f, groups);
-    return by_pattern(k, of[0], pattern, &f);
+    return record_from_regex(k, of[0], pattern, &f);
 }
 
-/* "Jan  5 10:11:12 server message": the year is that in which it arrived. */
-static struct kda_node *syslog(struct kda *k, size_t n, struct kda_node **of)
+/* Translates SYS_LOG_PARSE, for lines like "Jan  5 10:11:12 server message". The year is taken from
+ * ROWTIME. */
+static struct kda_node *sys_log_parse(struct kda *k, size_t n, struct kda_node **of)
 {
     (void)n;
-    struct fields f = {.n = 0};
+    struct kda_log_fields f = {.n = 0};
     number_fields(k, &f, 2);
     f.types[0] = (struct kda_declared){.sql = "TIMESTAMP", .type = KDA_TIME};
     struct kda_node *row = kda_constant(k, KDA_TIME, "");
     row->kind = KDA_ROWTIME;
-    return record(k, &f,
-                  (struct kda_node *[]){
-                      kda_make(k, KDA_TIME,
-                               "try_strptime(concat(year(%2), ' ', left(%1, 15)), '%%Y %%b %%d "
-                               "%%H:%%M:%%S')",
-                               of[0], row),
-                      kda_make(k, KDA_TEXT, "substring(%1, 17)", of[0])});
+    return make_record(
+        k, &f,
+        (struct kda_node *[]){
+            kda_make(k, KDA_TIME,
+                     "try_strptime(concat(year(%2), ' ', left(%1, 15)), '%%Y %%b %%d "
+                     "%%H:%%M:%%S')",
+                     of[0], row),
+            kda_make(k, KDA_TEXT, "substring(%1, 17)", of[0])});
 }
 
-static struct kda_node *variable(struct kda *k, size_t n, struct kda_node **of)
+static struct kda_node *variable_column_log_parse(struct kda *k, size_t n, struct kda_node **of)
 {
-    struct fields f = {.n = 0};
+    struct kda_log_fields f = {.n = 0};
     struct kda_node *parts[FIELDS_MAX];
     if (n > 3) {
         kda_fail(
@@ -252,25 +264,25 @@ static struct kda_node *variable(struct kda *k, size_t n, struct kda_node **of)
         read_fields(k, of[1], &f, false);
     }
     for (size_t i = 0; i < f.n; i++) {
-        parts[i] =
-            kda_make(k, KDA_TEXT, kda_text(k, "string_split(%%1, %%2)[%zu]", i + 1), of[0], of[2]);
+        parts[i] = kda_make(k, KDA_TEXT, kda_format(k, "string_split(%%1, %%2)[%zu]", i + 1), of[0],
+                            of[2]);
     }
-    return record(k, &f, parts);
+    return make_record(k, &f, parts);
 }
 
-static struct kda_node *fixed(struct kda *k, size_t n, struct kda_node **of)
+static struct kda_node *fixed_column_log_parse(struct kda *k, size_t n, struct kda_node **of)
 {
     (void)n;
-    struct fields f = {.n = 0};
+    struct kda_log_fields f = {.n = 0};
     struct kda_node *parts[FIELDS_MAX];
     read_fields(k, of[1], &f, true);
     for (size_t i = 0; i < f.n; i++) {
-        const char *text =
-            f.length[i] == 0 ? kda_text(k, "substring(%%1, %lu)", f.start[i] + 1)
-                             : kda_text(k, "substring(%%1, %lu, %lu)", f.start[i] + 1, f.length[i]);
+        const char *text = f.length[i] == 0 ? kda_format(k, "substring(%%1, %lu)", f.start[i] + 1)
+                                            : kda_format(k, "substring(%%1, %lu, %lu)",
+                                                         f.start[i] + 1, f.length[i]);
         parts[i] = kda_make(k, KDA_TEXT, text, of[0]);
     }
-    return record(k, &f, parts);
+    return make_record(k, &f, parts);
 }
 
 static const struct {
@@ -278,13 +290,13 @@ static const struct {
     size_t min, max;
     struct kda_node *(*make)(struct kda *k, size_t n, struct kda_node **of);
 } functions[] = {
-    {"REGEX_LOG_PARSE", 2, 3, regex},
-    {"FAST_REGEX_LOG_PARSE", 2, 2, fast_regex},
-    {"FAST_REGEX_LOG_PARSER", 2, 2, fast_regex},
-    {"W3C_LOG_PARSE", 2, 2, w3c},
-    {"SYS_LOG_PARSE", 1, 1, syslog},
-    {"VARIABLE_COLUMN_LOG_PARSE", 3, 5, variable},
-    {"FIXED_COLUMN_LOG_PARSE", 2, 2, fixed},
+    {"REGEX_LOG_PARSE", 2, 3, regex_log_parse},
+    {"FAST_REGEX_LOG_PARSE", 2, 2, fast_regex_log_parse},
+    {"FAST_REGEX_LOG_PARSER", 2, 2, fast_regex_log_parse},
+    {"W3C_LOG_PARSE", 2, 2, w3c_log_parse},
+    {"SYS_LOG_PARSE", 1, 1, sys_log_parse},
+    {"VARIABLE_COLUMN_LOG_PARSE", 3, 5, variable_column_log_parse},
+    {"FIXED_COLUMN_LOG_PARSE", 2, 2, fixed_column_log_parse},
 };
 
 struct kda_node *kda_parsed_log(struct kda *k, const struct kda_token *name, size_t n,

@@ -1,9 +1,8 @@
-/* kinesis_outer.c: LEFT JOIN and RIGHT JOIN of two streams. The rows of the one without a window stay, whether they have a
- * partner or not:
- *
- *   JOIN                     gives those that have one
- *   a stream of both sides   is looked at in sliding windows: how many partners had each row?
- *   those that had none      come out with NULL in the other side's place */
+/* kinesis_outer.c: translates LEFT JOIN and RIGHT JOIN of two streams. The side without a window is
+ * the preserved side. The join is rewritten in three parts:
+ * - An inner JOIN emits the rows that have a match.
+ * - Both sides are merged into one stream, on which a sliding window counts each row's matches.
+ * - Rows without a match are emitted with NULL for the other side's columns. */
 #include <string.h>
 
 #include "client/query/kinesis/kinesis_functions.h"
@@ -12,13 +11,15 @@
 
 enum { KEYS_MAX = 16, COPIES_MAX = 100000 };
 
-struct outer {
+struct kda_outer_join {
     struct kda *k;
-    const struct kda_source *stays, *other;
-    struct kda_node *keys[2][KEYS_MAX]; /* what ON compares: of the one that stays, of the other */
+    const struct kda_source *preserved, *other;
+    /* operands of the equalities in ON: [0] of the preserved side, [1] of the other */
+    struct kda_node *keys[2][KEYS_MAX];
     size_t n_keys;
-    struct kda_items columns;     /* of the one that stays, as the result needs them */
-    struct kda_source *unmatched; /* has them, in the same order, behind the side and the keys */
+    struct kda_items columns; /* columns of the preserved side that the result uses */
+    /* stream with match counts; its columns are the side, the keys, `columns`, the count */
+    struct kda_source *unmatched;
     size_t copies;
 };
 
@@ -32,35 +33,37 @@ static const char *type_name(const struct kda_node *n)
     return n->declared != NULL ? n->declared : name != NULL ? name : "VARCHAR";
 }
 
-/* Does it look at nothing but columns of the source? */
-static bool only_of(const struct kda_node *n, const struct kda_source *s)
+/* Returns true if the expression uses only constants and columns of the source s. */
+static bool uses_only_source(const struct kda_node *n, const struct kda_source *s)
 {
-    bool only =
-        n->kind == KDA_CONSTANT || n->kind == KDA_FORM || (n->kind == KDA_COLUMN && n->source == s);
+    bool only = n->kind == KDA_CONSTANT || n->kind == KDA_TEMPLATE ||
+                (n->kind == KDA_COLUMN && n->source == s);
     for (size_t i = 0; i < n->n; i++) {
-        only = only && only_of(n->of[i], s);
+        only = only && uses_only_source(n->of[i], s);
     }
     return only;
 }
 
-static bool read_on(struct outer *o, struct kda_node *on)
+static bool extract_join_keys(struct kda_outer_join *o, struct kda_node *on)
 {
-    if (on == NULL || on->kind != KDA_FORM || on->n != 2 || o->n_keys == KEYS_MAX) {
+    if (on == NULL || on->kind != KDA_TEMPLATE || on->n != 2 || o->n_keys == KEYS_MAX) {
         return false;
     }
     if (strcmp(on->text, "(%1 AND %2)") == 0) {
-        return read_on(o, on->of[0]) && read_on(o, on->of[1]);
+        return extract_join_keys(o, on->of[0]) && extract_join_keys(o, on->of[1]);
     }
-    bool turned = only_of(on->of[1], o->stays) && only_of(on->of[0], o->other);
-    o->keys[0][o->n_keys] = on->of[turned];
-    o->keys[1][o->n_keys++] = on->of[!turned];
+    bool swapped =
+        uses_only_source(on->of[1], o->preserved) && uses_only_source(on->of[0], o->other);
+    o->keys[0][o->n_keys] = on->of[swapped];
+    o->keys[1][o->n_keys++] = on->of[!swapped];
     return strcmp(on->text, "(%1 = %2)") == 0 &&
-           (turned || (only_of(on->of[0], o->stays) && only_of(on->of[1], o->other)));
+           (swapped ||
+            (uses_only_source(on->of[0], o->preserved) && uses_only_source(on->of[1], o->other)));
 }
 
-/* ---- the result without a partner ---- */
+/* ---- rows without a match ---- */
 
-static size_t column_of(struct outer *o, struct kda_node *n)
+static size_t preserved_column_index(struct kda_outer_join *o, struct kda_node *n)
 {
     size_t i = 0;
     while (i < o->columns.n && strcmp(o->columns.v[i].name, n->text) != 0) {
@@ -72,8 +75,9 @@ static size_t column_of(struct outer *o, struct kda_node *n)
     return i;
 }
 
-/* The tree again, with the other side's columns as NULL. Without o->unmatched it only finds the columns. */
-static struct kda_node *without(struct outer *o, struct kda_node *n)
+/* Returns a copy of the expression in which the other side's columns are NULL. While o->unmatched
+ * is NULL, it serves only to collect o->columns. */
+static struct kda_node *copy_with_nulls(struct kda_outer_join *o, struct kda_node *n)
 {
     struct kda *k = o->k;
     if (n == NULL || ++o->copies > COPIES_MAX || k->failed) {
@@ -83,12 +87,12 @@ static struct kda_node *without(struct outer *o, struct kda_node *n)
         return n;
     }
     if ((n->kind == KDA_COLUMN || n->kind == KDA_ROWTIME) && n->source == o->other) {
-        return kda_constant(k, n->type, kda_text(k, "CAST(NULL AS %s)", type_name(n)));
+        return kda_constant(k, n->type, kda_format(k, "CAST(NULL AS %s)", type_name(n)));
     }
     struct kda_node *copy = kda_new(k, sizeof *copy);
     *copy = *n;
     if (n->kind == KDA_COLUMN) {
-        size_t i = column_of(o, n);
+        size_t i = preserved_column_index(o, n);
         if (o->unmatched != NULL) {
             copy->text = o->unmatched->columns[1 + o->n_keys + i].name;
             copy->declared = NULL;
@@ -97,30 +101,31 @@ static struct kda_node *without(struct outer *o, struct kda_node *n)
     copy->source = NULL;
     copy->of = kda_new(k, n->n * sizeof *copy->of + 1);
     for (size_t i = 0; i < n->n; i++) {
-        copy->of[i] = without(o, n->of[i]);
+        copy->of[i] = copy_with_nulls(o, n->of[i]);
     }
     return copy;
 }
 
-/* ---- both sides in a stream ---- */
+/* ---- merging both sides ---- */
 
-static struct kda_stream *both_sides(struct outer *o)
+static struct kda_stream *emit_both_sides(struct kda_outer_join *o)
 {
     struct kda *k = o->k;
-    struct kda_stream *u = kda_stream(k, KDA_INNER, kda_text(k, "%s step %u", k->into, ++k->steps));
+    struct kda_stream *u =
+        kda_stream(k, KDA_INNER, kda_format(k, "%s step %u", k->into, ++k->steps));
     u->columns = kda_new(k, (1 + o->n_keys + o->columns.n) * sizeof *u->columns);
     u->columns[u->n++] =
         (struct kda_column){.name = "side", .declared = "INTEGER", .type = KDA_INTEGER};
     for (size_t i = 0; i < o->n_keys + o->columns.n; i++) {
         const struct kda_node *n = i < o->n_keys ? o->keys[0][i] : o->columns.v[i - o->n_keys].node;
         u->columns[u->n++] =
-            (struct kda_column){.name = kda_text(k, i < o->n_keys ? "key %zu" : "column %zu", i),
+            (struct kda_column){.name = kda_format(k, i < o->n_keys ? "key %zu" : "column %zu", i),
                                 .declared = type_name(n),
                                 .type = n->type};
     }
     for (int side = 0; side < 2; side++) {
         struct kda_source *from = kda_new(k, sizeof *from);
-        *from = side == 0 ? *o->stays : *o->other;
+        *from = side == 0 ? *o->preserved : *o->other;
         from->over = NULL;
         struct kda_select s = {
             .at = from->at, .seen = {from}, .from = {from}, .n_seen = 1, .n_from = 1};
@@ -131,18 +136,18 @@ static struct kda_stream *both_sides(struct outer *o)
                     : side == 0   ? o->columns.v[i - o->n_keys].node
                                   : kda_constant(k, KDA_ANY, "NULL"));
         }
-        for (size_t i = 0; side == 1 && i < o->n_keys; i++) { /* NULL is no partner */
+        for (size_t i = 0; side == 1 && i < o->n_keys; i++) { /* a NULL key matches nothing */
             struct kda_node *there = kda_make(k, KDA_OTHER, "(%1 IS NOT NULL)", o->keys[side][i]);
             s.where =
                 s.where == NULL ? there : kda_make(k, KDA_OTHER, "(%1 AND %2)", s.where, there);
         }
-        kda_state(k, u, kda_write(k, &s, u, NULL));
+        kda_add_statement(k, u, kda_write(k, &s, u, NULL));
     }
     return u;
 }
 
-static struct kda_source *source_of(struct kda *k, struct kda_stream *of,
-                                    const struct kda_token *at)
+static struct kda_source *make_source(struct kda *k, struct kda_stream *of,
+                                      const struct kda_token *at)
 {
     struct kda_source *s = kda_new(k, sizeof *s);
     of->read = true;
@@ -151,11 +156,12 @@ static struct kda_source *source_of(struct kda *k, struct kda_stream *of,
     return s;
 }
 
-/* Each row with the number of its partners, in the last column. */
-static struct kda_source *count_partners(struct outer *o, struct kda_stream *u)
+/* Emits a stream that has the rows of u, with each row's number of matches as the last column.
+ * Returns it as a FROM item. */
+static struct kda_source *count_matches(struct kda_outer_join *o, struct kda_stream *u)
 {
     struct kda *k = o->k;
-    struct kda_source *from = source_of(k, u, o->stays->at);
+    struct kda_source *from = make_source(k, u, o->preserved->at);
     struct kda_over *over = kda_new(k, sizeof *over);
     *over = (struct kda_over){.n = o->n_keys, .us = o->other->over->us, .rows = -1};
     over->keys = kda_new(k, o->n_keys * sizeof *over->keys + 1);
@@ -175,7 +181,7 @@ static struct kda_source *count_partners(struct outer *o, struct kda_stream *u)
     kda_add(k, &s.items, "partners", count);
     s.over = s.at;
     s.over_us = over->us;
-    return source_of(k, kda_step(k, &s), from->at);
+    return make_source(k, kda_emit_step(k, &s), from->at);
 }
 
 void kda_outer(struct kda *k, struct kda_select *s, struct kda_stream *into, const size_t *targets)
@@ -184,26 +190,28 @@ void kda_outer(struct kda *k, struct kda_select *s, struct kda_stream *into, con
         return;
     }
     bool right = strcmp(s->from[1]->join, "RIGHT JOIN") == 0;
-    struct outer o = {.k = k, .stays = s->from[right], .other = s->from[!right]};
-    if (s->from[1]->join[0] == 'F' || o.stays->stream->kind == KDA_TABLE ||
-        o.other->stream->kind == KDA_TABLE || o.stays->over != NULL || o.other->over == NULL ||
-        o.other->over->rows >= 0 || o.other->over->n > 0 || !read_on(&o, s->from[1]->on)) {
-        return; /* kinesis_write.c says why */
+    struct kda_outer_join o = {.k = k, .preserved = s->from[right], .other = s->from[!right]};
+    if (s->from[1]->join[0] == 'F' || o.preserved->stream->kind == KDA_TABLE ||
+        o.other->stream->kind == KDA_TABLE || o.preserved->over != NULL || o.other->over == NULL ||
+        o.other->over->rows >= 0 || o.other->over->n > 0 ||
+        !extract_join_keys(&o, s->from[1]->on)) {
+        return; /* not rewritten; kinesis_write.c reports the join if it is unsupported */
     }
     for (size_t i = 0; i < s->items.n; i++) {
-        without(&o, s->items.v[i].node);
+        copy_with_nulls(&o, s->items.v[i].node);
     }
-    without(&o, s->where);
-    o.unmatched = count_partners(&o, both_sides(&o));
+    copy_with_nulls(&o, s->where);
+    o.unmatched = count_matches(&o, emit_both_sides(&o));
     struct kda_select rest = {
         .at = s->at, .seen = {o.unmatched}, .from = {o.unmatched}, .n_seen = 1, .n_from = 1};
     for (size_t i = 0; i < s->items.n; i++) {
-        kda_add(k, &rest.items, s->items.v[i].name, without(&o, s->items.v[i].node));
+        kda_add(k, &rest.items, s->items.v[i].name, copy_with_nulls(&o, s->items.v[i].node));
     }
     rest.where = kda_constant(k, KDA_OTHER, "(\"side\" = 0 AND \"partners\" = 0)");
     if (s->where != NULL) {
-        rest.where = kda_make(k, KDA_OTHER, "(%1 AND %2)", rest.where, without(&o, s->where));
+        rest.where =
+            kda_make(k, KDA_OTHER, "(%1 AND %2)", rest.where, copy_with_nulls(&o, s->where));
     }
-    kda_state(k, into, kda_write(k, &rest, into, targets));
+    kda_add_statement(k, into, kda_write(k, &rest, into, targets));
     s->from[1]->join = "JOIN";
 }

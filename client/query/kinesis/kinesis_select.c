@@ -1,11 +1,13 @@
-/* kinesis_select.c: a SELECT with its clauses. FROM and WINDOW say what names mean, so they are read first. */
+/* kinesis_select.c: parses a SELECT. FROM and WINDOW define names, so they are parsed before the
+ * other clauses. */
 #include <string.h>
 
 #include "client/query/kinesis/kinesis_tree.h"
 #include "proto/base.h"
 
-/* The clause's place in this SELECT, outside of brackets; 0: it has none. */
-static size_t find(const struct kda *k, const char *clause)
+/* Returns the token index of the keyword `clause` in the current SELECT, outside parentheses, or 0
+ * if it is absent. */
+static size_t find_clause(const struct kda *k, const char *clause)
 {
     int depth = 0;
     for (size_t i = k->at; k->tokens[i].kind != KDA_END && depth >= 0; i++) {
@@ -21,8 +23,9 @@ static size_t find(const struct kda *k, const char *clause)
     return 0;
 }
 
-/* Without FROM, the first bracket that is never closed may be why. */
-static void tell_missing(struct kda *k, const struct kda_select *s)
+/* Reports a SELECT without FROM. Blames an unclosed parenthesis if there is one, because it may
+ * hide the FROM. */
+static void report_missing_from(struct kda *k, const struct kda_select *s)
 {
     const struct kda_token *open = NULL;
     int depth = 0;
@@ -35,7 +38,7 @@ static void tell_missing(struct kda *k, const struct kda_select *s)
              depth > 0 ? "the bracket is not closed" : "the SELECT has no FROM");
 }
 
-/* WINDOW a AS (...), b AS (...) */
+/* Parses the definitions in WINDOW a AS (...), b AS (...). */
 static void read_windows(struct kda *k, struct kda_select *s)
 {
     do {
@@ -50,8 +53,9 @@ static void read_windows(struct kda *k, struct kda_select *s)
 
 /* ---- items ---- */
 
-/* name.* and record.*; false: it is something else. */
-static bool stars(struct kda *k, struct kda_select *s)
+/* Parses the select item source.* or record.*, and adds its columns. Returns false if the next item
+ * is something else. */
+static bool parse_qualified_star(struct kda *k, struct kda_select *s)
 {
     size_t i = k->at;
     while ((k->tokens[i].kind == KDA_WORD || k->tokens[i].kind == KDA_QUOTED) &&
@@ -62,13 +66,13 @@ static bool stars(struct kda *k, struct kda_select *s)
         return false;
     }
     for (size_t j = 0; j < s->n_seen && i == k->at + 2; j++) {
-        if (kda_same(s->seen[j]->name, kda_next(k)->text)) {
-            kda_star(k, &s->items, s->seen[j]);
+        if (kda_names_equal(s->seen[j]->name, kda_peek(k)->text)) {
+            kda_expand_star(k, &s->items, s->seen[j]);
             k->at = k->failed ? k->at : i + 1;
             return true;
         }
     }
-    struct kda_token dot = k->tokens[i - 1]; /* for the name without its star */
+    struct kda_token dot = k->tokens[i - 1]; /* hide ".*" while the name is resolved */
     k->tokens[i - 1].kind = KDA_END;
     struct kda_node *record = kda_lookup(k);
     k->tokens[i - 1] = dot;
@@ -87,11 +91,11 @@ static void read_item(struct kda *k, struct kda_select *s)
 {
     if (kda_accept(k, "*")) {
         for (size_t i = 0; i < s->n_seen; i++) {
-            kda_star(k, &s->items, s->seen[i]);
+            kda_expand_star(k, &s->items, s->seen[i]);
         }
         return;
     }
-    if (stars(k, s)) {
+    if (parse_qualified_star(k, s)) {
         return;
     }
     size_t start = k->at;
@@ -104,8 +108,8 @@ static void read_item(struct kda *k, struct kda_select *s)
             (i - start) % 2 != 0 ? kda_is(t, ".") : t->kind == KDA_WORD || t->kind == KDA_QUOTED;
     }
     bool as = kda_accept(k, "AS");
-    const struct kda_token *t = kda_next(k);
-    const char *name = path ? last->text : kda_text(k, "EXPR$%zu", s->items.n);
+    const struct kda_token *t = kda_peek(k);
+    const char *name = path ? last->text : kda_format(k, "EXPR$%zu", s->items.n);
     if (as || t->kind == KDA_QUOTED || (t->kind == KDA_WORD && !kda_is(t, "FROM"))) {
         name = kda_name(k)->text;
     }
@@ -119,13 +123,13 @@ static void read_list(struct kda *k, struct kda_items *to)
     do {
         kda_add(k, to, "", kda_expression(k));
         if (kda_accept(k, "DESC") && to->n > 0) {
-            to->v[to->n - 1].falls = true;
+            to->v[to->n - 1].descending = true;
         }
         kda_accept(k, "ASC");
     } while (kda_accept(k, ","));
 }
 
-/* WINDOWED BY STAGGER (PARTITION BY ... RANGE INTERVAL ...) */
+/* Parses the rest of WINDOWED BY STAGGER (PARTITION BY ... RANGE INTERVAL ...). */
 static void read_stagger(struct kda *k, struct kda_select *s)
 {
     kda_expect(k, "BY");
@@ -136,7 +140,7 @@ static void read_stagger(struct kda *k, struct kda_select *s)
         read_list(k, &s->keys);
     }
     kda_expect(k, "RANGE");
-    const struct kda_token *at = kda_next(k);
+    const struct kda_token *at = kda_peek(k);
     const struct kda_node *size = kda_expression(k);
     kda_accept(k, "PRECEDING");
     kda_expect(k, ")");
@@ -165,7 +169,7 @@ static void read_clauses(struct kda *k, struct kda_select *s, size_t window_end)
     if (kda_accept(k, "WINDOWED")) {
         read_stagger(k, s);
     }
-    if (kda_is(kda_next(k), "WINDOW")) {
+    if (kda_is(kda_peek(k), "WINDOW")) {
         k->at = window_end;
     }
     if (kda_accept(k, "ORDER")) {
@@ -173,37 +177,39 @@ static void read_clauses(struct kda *k, struct kda_select *s, size_t window_end)
         s->named = true;
         read_list(k, &s->order);
     }
-    if (kda_is(kda_next(k), "LIMIT") || kda_is(kda_next(k), "FETCH")) {
+    if (kda_is(kda_peek(k), "LIMIT") || kda_is(kda_peek(k), "FETCH")) {
         kda_fail(k, NULL,
                  "a stream has no end to count to; TOP_K_ITEMS_TUMBLING counts in windows");
     }
 }
 
-/* OVER in FROM names windows that stand behind it, and those name columns of FROM. */
+/* Parses FROM, then WINDOW, and then resolves the window names used in FROM: windows refer to
+ * columns of FROM, and OVER in FROM refers to windows. Sets *window_end to the token after the
+ * WINDOW clause. */
 static void read_from(struct kda *k, struct kda_select *s, size_t *window_end)
 {
-    size_t window = find(k, "WINDOW");
+    size_t window = find_clause(k, "WINDOW");
     kda_from(k, s);
-    size_t behind = k->at;
+    size_t after_from = k->at;
     if (window > 0 && !k->failed) {
         k->at = window + 1;
         read_windows(k, s);
         *window_end = k->at;
     }
     for (size_t i = 0; i < s->n_seen && !k->failed; i++) {
-        if (s->seen[i]->over_name > 0) {
-            k->at = s->seen[i]->over_name;
+        if (s->seen[i]->over_name_token > 0) {
+            k->at = s->seen[i]->over_name_token;
             s->seen[i]->over = kda_over(k, s->windows);
         }
     }
-    k->at = k->failed ? k->at : behind;
+    k->at = k->failed ? k->at : after_from;
 }
 
 static struct kda_select *read_select(struct kda *k)
 {
     struct kda_select *s = kda_new(k, sizeof *s);
     size_t window_end = 0;
-    s->at = kda_next(k);
+    s->at = kda_peek(k);
     s->outer = k->select;
     k->select = s;
     if (kda_is(s->at, "VALUES")) {
@@ -213,23 +219,23 @@ static struct kda_select *read_select(struct kda *k)
     kda_accept(k, "STREAM");
     s->distinct = kda_accept(k, "DISTINCT");
     kda_accept(k, "ALL");
-    size_t items = k->at, from = find(k, "FROM");
+    size_t items = k->at, from = find_clause(k, "FROM");
     if (from == 0) {
-        tell_missing(k, s);
+        report_missing_from(k, s);
         k->select = s->outer;
         return s;
     }
     k->at = from + 1;
     read_from(k, s, &window_end);
-    size_t behind = k->at;
+    size_t after_from = k->at;
     k->at = k->failed ? k->at : items;
     do {
         read_item(k, s);
     } while (kda_accept(k, ","));
     if (!k->failed && k->at != from) {
-        kda_fail(k, NULL, "a comma or FROM is expected here, not %s", kda_next(k)->text);
+        kda_fail(k, NULL, "a comma or FROM is expected here, not %s", kda_peek(k)->text);
     }
-    k->at = k->failed ? k->at : behind;
+    k->at = k->failed ? k->at : after_from;
     read_clauses(k, s, window_end);
     k->select = s->outer;
     return s;
@@ -251,19 +257,19 @@ struct kda_select *kda_query(struct kda *k)
                      first->items.n);
         }
     }
-    if (kda_is(kda_next(k), "EXCEPT") || kda_is(kda_next(k), "INTERSECT")) {
-        kda_fail(k, NULL, "%s is not supported; filter with WHERE or a join", kda_next(k)->text);
+    if (kda_is(kda_peek(k), "EXCEPT") || kda_is(kda_peek(k), "INTERSECT")) {
+        kda_fail(k, NULL, "%s is not supported; filter with WHERE or a join", kda_peek(k)->text);
     }
     k->depth--;
     return first;
 }
 
-static bool of_time(const struct kda_node *n)
+static bool is_rowtime_expr(const struct kda_node *n)
 {
     return n->kind == KDA_ROWTIME || (n->kind == KDA_STEP && n->of[0]->kind == KDA_ROWTIME);
 }
 
-bool kda_simple(const struct kda_select *s)
+bool kda_is_row_by_row(const struct kda_select *s)
 {
     size_t streams = 0;
     for (size_t i = 0; i < s->n_from; i++) {
@@ -271,7 +277,7 @@ bool kda_simple(const struct kda_select *s)
     }
     bool ordered = false;
     for (size_t i = 0; i < s->order.n; i++) {
-        ordered |= !of_time(s->order.v[i].node) || s->order.v[i].falls;
+        ordered |= !is_rowtime_expr(s->order.v[i].node) || s->order.v[i].descending;
     }
     return s->next == NULL && !s->distinct && !s->grouped && !s->stagger && s->aggregate == NULL &&
            s->over == NULL && streams < 2 && !ordered;

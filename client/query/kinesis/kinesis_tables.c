@@ -1,4 +1,5 @@
-/* kinesis_tables.c: FROM TABLE(function(CURSOR(SELECT ...), ...)): each is a step of its own. */
+/* kinesis_tables.c: translates FROM TABLE(function(CURSOR(SELECT ...), ...)). Each call becomes an
+ * intermediate stream. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,22 +12,23 @@
 
 enum { NUMBERS_MAX = 8 };
 
-struct call {
+struct kda_table_call {
     struct kda_stream *of;
     const struct kda_token *name, *column;
     double numbers[NUMBERS_MAX];
     size_t n;
 };
 
-/* SELECT * FROM stream is the stream itself. */
-static struct kda_stream *cursor(struct kda *k)
+/* Parses CURSOR(SELECT ...). Returns the selected stream itself for SELECT * FROM stream, and
+ * otherwise a new intermediate stream. */
+static struct kda_stream *parse_cursor(struct kda *k)
 {
     kda_expect(k, "CURSOR");
     kda_expect(k, "(");
     struct kda_select *q = kda_query(k);
     kda_expect(k, ")");
     struct kda_stream *of =
-        q->n_from == 1 && kda_simple(q) && q->where == NULL ? q->from[0]->stream : NULL;
+        q->n_from == 1 && kda_is_row_by_row(q) && q->where == NULL ? q->from[0]->stream : NULL;
     for (size_t i = 0; of != NULL && i < q->items.n; i++) {
         const struct kda_node *n = q->items.v[i].node;
         bool same = q->items.n == of->n && n->kind == KDA_COLUMN &&
@@ -34,22 +36,22 @@ static struct kda_stream *cursor(struct kda *k)
                     strcmp(q->items.v[i].name, n->text) == 0;
         of = same ? of : NULL;
     }
-    return of != NULL ? of : kda_step(k, q);
+    return of != NULL ? of : kda_emit_step(k, q);
 }
 
-static void read_call(struct kda *k, struct call *c)
+static void read_call(struct kda *k, struct kda_table_call *c)
 {
     c->name = kda_name(k);
     kda_expect(k, "(");
-    c->of = cursor(k);
+    c->of = parse_cursor(k);
     while (kda_accept(k, ",")) {
-        const struct kda_token *t = kda_take(k);
+        const struct kda_token *t = kda_consume(k);
         if (t->kind == KDA_STRING && c->column == NULL && c->n == 0) {
             c->column = t;
             continue;
         }
         bool no = kda_is(t, "FALSE"), minus = kda_is(t, "-");
-        t = minus ? kda_take(k) : t;
+        t = minus ? kda_consume(k) : t;
         if ((t->kind != KDA_DIGITS && !no && !kda_is(t, "TRUE")) || c->n == NUMBERS_MAX) {
             kda_fail(k, t, "a number is expected here");
             break;
@@ -60,18 +62,20 @@ static void read_call(struct kda *k, struct call *c)
     kda_expect(k, ")");
 }
 
-static struct kda_stream *result(struct kda *k, const struct kda_stream *of, size_t room)
+static struct kda_stream *new_result_stream(struct kda *k, const struct kda_stream *of,
+                                            size_t extra_columns)
 {
-    struct kda_stream *s = kda_stream(k, KDA_INNER, kda_text(k, "%s step %u", k->into, ++k->steps));
-    s->columns = kda_new(k, (of->n + room) * sizeof *s->columns + 1);
+    struct kda_stream *s =
+        kda_stream(k, KDA_INNER, kda_format(k, "%s step %u", k->into, ++k->steps));
+    s->columns = kda_new(k, (of->n + extra_columns) * sizeof *s->columns + 1);
     s->filled = true;
     return s;
 }
 
-static const struct kda_column *counted_column(struct kda *k, const struct call *c)
+static const struct kda_column *counted_column(struct kda *k, const struct kda_table_call *c)
 {
     for (size_t i = 0; c->column != NULL && i < c->of->n; i++) {
-        if (kda_same(c->of->columns[i].name, c->column->text)) {
+        if (kda_names_equal(c->of->columns[i].name, c->column->text)) {
             return &c->of->columns[i];
         }
     }
@@ -81,8 +85,10 @@ static const struct kda_column *counted_column(struct kda *k, const struct call 
     return &none;
 }
 
-/* TOP_K_ITEMS_TUMBLING and COUNT_DISTINCT_ITEMS_TUMBLING; exact, unlike AWS's. */
-static struct kda_stream *counts(struct kda *k, const struct call *c, bool top)
+/* Emits TOP_K_ITEMS_TUMBLING (if `top`) or COUNT_DISTINCT_ITEMS_TUMBLING, and returns the result
+ * stream. The counts are exact, unlike AWS's. */
+static struct kda_stream *emit_count_function(struct kda *k, const struct kda_table_call *c,
+                                              bool top)
 {
     const struct kda_column *column = counted_column(k, c);
     double seconds = c->n > 0 ? c->numbers[c->n - 1] : 0, most = top ? c->numbers[0] : 1;
@@ -92,7 +98,7 @@ static struct kda_stream *counts(struct kda *k, const struct call *c, bool top)
                      : "%s takes the column, and 1 to 3600 seconds",
                  c->name->text);
     }
-    struct kda_stream *s = result(k, c->of, 2);
+    struct kda_stream *s = new_result_stream(k, c->of, 2);
     s->columns[s->n++] =
         top ? (struct kda_column){.name = "ITEM", .type = column->type}
             : (struct kda_column){.name = "NUMBER_OF_DISTINCT_ITEMS", .type = KDA_INTEGER};
@@ -119,23 +125,23 @@ static struct kda_stream *counts(struct kda *k, const struct call *c, bool top)
         fprintf(sql.out, " LIMIT %.0f", most);
     }
     fclose(sql.out);
-    kda_state(k, s, kda_text(k, "%s", sql.text));
+    kda_add_statement(k, s, kda_format(k, "%s", sql.text));
     free(sql.text);
     return s;
 }
 
-/* What looks at one row after the other: functions.h. */
-static struct kda_stream *rows(struct kda *k, const struct call *c)
+/* Emits a call of a stateful row function of functions.h, and returns the result stream. */
+static struct kda_stream *emit_row_function(struct kda *k, const struct kda_table_call *c)
 {
     struct row_function f = {.kind = ROW_FOREST};
-    char why[ERR_MAX];
-    if (!row_function_named(&f, c->name->text, c->numbers, c->n, why)) {
-        kda_fail(k, c->name, "%s", why);
+    char err[ERR_MAX];
+    if (!row_function_init(&f, c->name->text, c->numbers, c->n, err)) {
+        kda_fail(k, c->name, "%s", err);
         return c->of;
     }
     const char *const *names, *const *types;
     size_t more = row_function_columns(&f, &names, &types);
-    struct kda_stream *s = result(k, c->of, more);
+    struct kda_stream *s = new_result_stream(k, c->of, more);
     if (c->of->n > 0) {
         memcpy(s->columns, c->of->columns, c->of->n * sizeof *s->columns);
     }
@@ -156,25 +162,25 @@ static struct kda_stream *rows(struct kda *k, const struct call *c)
     }
     fputc(')', sql.out);
     fclose(sql.out);
-    kda_state(k, s, kda_text(k, "%s", sql.text));
+    kda_add_statement(k, s, kda_format(k, "%s", sql.text));
     free(sql.text);
     return s;
 }
 
 struct kda_stream *kda_table_function(struct kda *k)
 {
-    struct call c = {.n = 0};
+    struct kda_table_call c = {.n = 0};
     read_call(k, &c);
     if (k->failed) {
         return c.of;
     }
     c.of->read = true;
     if (kda_is(c.name, "TOP_K_ITEMS_TUMBLING") || kda_is(c.name, "COUNT_DISTINCT_ITEMS_TUMBLING")) {
-        return counts(k, &c, kda_is(c.name, "TOP_K_ITEMS_TUMBLING"));
+        return emit_count_function(k, &c, kda_is(c.name, "TOP_K_ITEMS_TUMBLING"));
     }
     if (kda_is(c.name, "GROUP_RANK")) {
         kda_fail(k, c.name,
                  "GROUP_RANK is not supported; sort with ORDER BY FLOOR(ROWTIME TO SECOND)");
     }
-    return rows(k, &c);
+    return emit_row_function(k, &c);
 }

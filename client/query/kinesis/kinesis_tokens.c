@@ -1,4 +1,4 @@
-/* kinesis_tokens.c: the text as tokens; memory and errors of the translation. */
+/* kinesis_tokens.c: the tokenizer, and the translator's memory and error handling. */
 #include "client/query/kinesis/kinesis_tree.h"
 
 #include <ctype.h>
@@ -24,7 +24,7 @@ void *kda_new(struct kda *k, size_t size)
     return b->data;
 }
 
-char *kda_text(struct kda *k, const char *format, ...)
+char *kda_format(struct kda *k, const char *format, ...)
 {
     va_list args, again;
     va_start(args, format);
@@ -62,11 +62,11 @@ void kda_fail(struct kda *k, const struct kda_token *at, const char *format, ...
     if (k->failed) {
         return;
     }
-    at = at != NULL ? at : kda_next(k);
-    int n = snprintf(k->why, ERR_MAX, "%u:%u: ", at->line, at->column);
+    at = at != NULL ? at : kda_peek(k);
+    int n = snprintf(k->err, ERR_MAX, "%u:%u: ", at->line, at->column);
     va_list args;
     va_start(args, format);
-    vsnprintf(k->why + n, ERR_MAX - (size_t)n, format, args);
+    vsnprintf(k->err + n, ERR_MAX - (size_t)n, format, args);
     va_end(args);
     k->failed = true;
     k->at = k->n - 1;
@@ -74,29 +74,29 @@ void kda_fail(struct kda *k, const struct kda_token *at, const char *format, ...
 
 /* ---- tokens ---- */
 
-struct reader {
+struct kda_lexer {
     struct kda *k;
     const char *p;
     unsigned line, column;
-    size_t room;
+    size_t capacity;
 };
 
-static void forward(struct reader *r)
+static void advance_char(struct kda_lexer *r)
 {
     if (*r->p == '\n') {
         r->line++;
         r->column = 0;
     }
-    r->column += ((unsigned char)*r->p & 0xc0) != 0x80; /* characters, not bytes */
+    r->column += ((unsigned char)*r->p & 0xc0) != 0x80; /* count characters, not bytes */
     r->p++;
 }
 
-static struct kda_token *add(struct reader *r, enum kda_token_kind kind)
+static struct kda_token *add_token(struct kda_lexer *r, enum kda_token_kind kind)
 {
     struct kda *k = r->k;
-    if (k->n == r->room) {
-        r->room = r->room * 2 + 64;
-        struct kda_token *more = kda_new(k, r->room * sizeof *more);
+    if (k->n == r->capacity) {
+        r->capacity = r->capacity * 2 + 64;
+        struct kda_token *more = kda_new(k, r->capacity * sizeof *more);
         if (k->n > 0) {
             memcpy(more, k->tokens, k->n * sizeof *more);
         }
@@ -107,68 +107,70 @@ static struct kda_token *add(struct reader *r, enum kda_token_kind kind)
     return t;
 }
 
-static bool skip_comment(struct reader *r)
+static bool skip_comment(struct kda_lexer *r)
 {
     if (strncmp(r->p, "--", 2) == 0 || strncmp(r->p, "//", 2) == 0) {
         while (*r->p != '\0' && *r->p != '\n') {
-            forward(r);
+            advance_char(r);
         }
         return true;
     }
     if (strncmp(r->p, "/*", 2) == 0) {
         while (*r->p != '\0' && strncmp(r->p, "*/", 2) != 0) {
-            forward(r);
+            advance_char(r);
         }
         for (int i = 0; i < 2 && *r->p != '\0'; i++) {
-            forward(r);
+            advance_char(r);
         }
         return true;
     }
     return false;
 }
 
-static bool letter(char c)
+static bool is_word_char(char c)
 {
     return isalnum((unsigned char)c) || c == '_' || c == '$' || (unsigned char)c >= 0x80;
 }
 
-static void read_word(struct reader *r)
+static void read_word(struct kda_lexer *r)
 {
-    struct kda_token *t = add(r, KDA_WORD);
+    struct kda_token *t = add_token(r, KDA_WORD);
     const char *start = r->p;
-    while (letter(*r->p)) {
-        forward(r);
+    while (is_word_char(*r->p)) {
+        advance_char(r);
     }
-    char *text = kda_text(r->k, "%.*s", (int)(r->p - start), start);
+    char *text = kda_format(r->k, "%.*s", (int)(r->p - start), start);
     for (char *c = text; *c != '\0'; c++) {
         *c = (char)toupper((unsigned char)*c);
     }
     t->text = text;
 }
 
-static void read_digits(struct reader *r)
+static void read_digits(struct kda_lexer *r)
 {
-    struct kda_token *t = add(r, KDA_DIGITS);
+    struct kda_token *t = add_token(r, KDA_DIGITS);
     const char *start = r->p;
     while (isdigit((unsigned char)*r->p) || *r->p == '.') {
-        forward(r);
+        advance_char(r);
     }
     if (*r->p == 'e' || *r->p == 'E') {
         size_t sign = r->p[1] == '+' || r->p[1] == '-';
         if (isdigit((unsigned char)r->p[1 + sign])) {
             for (size_t i = 0; i <= sign || isdigit((unsigned char)*r->p); i++) {
-                forward(r);
+                advance_char(r);
             }
         }
     }
-    t->text = kda_text(r->k, "%.*s", (int)(r->p - start), start);
-    if (strchr(t->text, '.') != strrchr(t->text, '.') || letter(*r->p)) {
+    t->text = kda_format(r->k, "%.*s", (int)(r->p - start), start);
+    if (strchr(t->text, '.') != strrchr(t->text, '.') || is_word_char(*r->p)) {
         kda_fail(r->k, t, "%s is no number", t->text);
     }
 }
 
-/* U&'\0009' is a text with characters by their numbers. */
-static const char *by_numbers(struct kda *k, const struct kda_token *at, const char *text)
+/* Returns the contents of a string like U&'\0009' with its escapes decoded. Only escapes of ASCII
+ * characters are supported. */
+static const char *decode_unicode_escapes(struct kda *k, const struct kda_token *at,
+                                          const char *text)
 {
     char *out = kda_new(k, strlen(text) + 1), *o = out;
     for (const char *p = text; *p != '\0'; p++) {
@@ -200,32 +202,32 @@ static size_t quoted_length(const char *p)
     return n;
 }
 
-static void read_quoted(struct reader *r, enum kda_token_kind kind, bool numbers)
+static void read_quoted(struct kda_lexer *r, enum kda_token_kind kind, bool unicode_escapes)
 {
-    struct kda_token *t = add(r, kind);
+    struct kda_token *t = add_token(r, kind);
     char quote = *r->p, *text = kda_new(r->k, quoted_length(r->p) + 1), *o = text;
-    forward(r);
+    advance_char(r);
     while (*r->p != '\0' && (*r->p != quote || r->p[1] == quote)) {
         if (*r->p == quote) {
-            forward(r);
+            advance_char(r);
         }
         *o++ = *r->p;
-        forward(r);
+        advance_char(r);
     }
-    t->text = numbers ? by_numbers(r->k, t, text) : text;
+    t->text = unicode_escapes ? decode_unicode_escapes(r->k, t, text) : text;
     if (*r->p == '\0') {
         kda_fail(r->k, t, "the %s has no end", quote == '"' ? "quoted name" : "text");
     } else if (kind == KDA_QUOTED && text[0] == '\0') {
         kda_fail(r->k, t, "a name is empty");
     } else {
-        forward(r);
+        advance_char(r);
     }
 }
 
-static void read_sign(struct reader *r)
+static void read_operator(struct kda_lexer *r)
 {
     static const char *const two[] = {"<>", "<=", ">=", "!=", "||"};
-    struct kda_token *t = add(r, KDA_SIGN);
+    struct kda_token *t = add_token(r, KDA_OPERATOR);
     if (strchr("+-*/=<>(),;.[]{}:?|!%", *r->p) == NULL) {
         kda_fail(r->k, t, "nothing begins with the character %c", *r->p);
         return;
@@ -234,52 +236,52 @@ static void read_sign(struct reader *r)
     for (size_t i = 0; i < ARRAY_LEN(two); i++) {
         n = strncmp(r->p, two[i], 2) == 0 ? 2 : n;
     }
-    t->text = kda_text(r->k, "%.*s", (int)n, r->p);
+    t->text = kda_format(r->k, "%.*s", (int)n, r->p);
     while (n-- > 0) {
-        forward(r);
+        advance_char(r);
     }
 }
 
-void kda_read(struct kda *k, const char *text, const struct kda_token *from)
+void kda_tokenize(struct kda *k, const char *text, const struct kda_token *from)
 {
-    struct reader r = {.k = k,
-                       .p = text,
-                       .line = from != NULL ? from->line : 1,
-                       .column = from != NULL ? from->column + 1 : 1};
+    struct kda_lexer r = {.k = k,
+                          .p = text,
+                          .line = from != NULL ? from->line : 1,
+                          .column = from != NULL ? from->column + 1 : 1};
     k->tokens = NULL;
     k->n = k->at = 0;
     while (*r.p != '\0' && !k->failed) {
         if (isspace((unsigned char)*r.p)) {
-            forward(&r);
+            advance_char(&r);
         } else if (skip_comment(&r)) {
             continue;
         } else if (strncasecmp(r.p, "U&'", 3) == 0) {
-            forward(&r);
-            forward(&r);
+            advance_char(&r);
+            advance_char(&r);
             read_quoted(&r, KDA_STRING, true);
         } else if (isdigit((unsigned char)*r.p) ||
                    (*r.p == '.' && isdigit((unsigned char)r.p[1]))) {
             read_digits(&r);
-        } else if (letter(*r.p)) {
+        } else if (is_word_char(*r.p)) {
             read_word(&r);
         } else if (*r.p == '"' || *r.p == '\'') {
             read_quoted(&r, *r.p == '"' ? KDA_QUOTED : KDA_STRING, false);
         } else {
-            read_sign(&r);
+            read_operator(&r);
         }
     }
-    add(&r, KDA_END);
+    add_token(&r, KDA_END);
     k->at = k->failed ? k->n - 1 : 0;
 }
 
 /* ---- reading ---- */
 
-const struct kda_token *kda_next(const struct kda *k)
+const struct kda_token *kda_peek(const struct kda *k)
 {
     return &k->tokens[k->at];
 }
 
-const struct kda_token *kda_take(struct kda *k)
+const struct kda_token *kda_consume(struct kda *k)
 {
     const struct kda_token *t = &k->tokens[k->at];
     k->at += k->at + 1 < k->n;
@@ -288,21 +290,21 @@ const struct kda_token *kda_take(struct kda *k)
 
 bool kda_is(const struct kda_token *t, const char *word)
 {
-    return (t->kind == KDA_WORD || t->kind == KDA_SIGN) && strcmp(t->text, word) == 0;
+    return (t->kind == KDA_WORD || t->kind == KDA_OPERATOR) && strcmp(t->text, word) == 0;
 }
 
 bool kda_accept(struct kda *k, const char *word)
 {
-    bool is = kda_is(kda_next(k), word);
+    bool is = kda_is(kda_peek(k), word);
     if (is) {
-        kda_take(k);
+        kda_consume(k);
     }
     return is;
 }
 
 void kda_expect(struct kda *k, const char *word)
 {
-    const struct kda_token *t = kda_next(k);
+    const struct kda_token *t = kda_peek(k);
     if (!kda_accept(k, word)) {
         kda_fail(k, t, "%s is expected here, not %s", word,
                  t->kind == KDA_END ? "the end of the text" : t->text);
@@ -311,15 +313,15 @@ void kda_expect(struct kda *k, const char *word)
 
 const struct kda_token *kda_name(struct kda *k)
 {
-    const struct kda_token *t = kda_next(k);
+    const struct kda_token *t = kda_peek(k);
     if (t->kind != KDA_WORD && t->kind != KDA_QUOTED) {
         kda_fail(k, t, "a name is expected here, not %s",
                  t->kind == KDA_END ? "the end of the text" : t->text);
     }
-    return kda_take(k);
+    return kda_consume(k);
 }
 
 bool kda_more(const struct kda *k)
 {
-    return !k->failed && kda_next(k)->kind != KDA_END;
+    return !k->failed && kda_peek(k)->kind != KDA_END;
 }

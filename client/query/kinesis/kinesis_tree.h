@@ -1,11 +1,13 @@
-/* kinesis_tree.h: what the files of the dialect share: tokens, expressions, streams and SELECTs.
+/* kinesis_tree.h: types shared by the Kinesis SQL translator: tokens, expressions, streams and
+ * SELECTs.
  *
- * A text is read once, from its start to its end. Names are looked up while expressions are read, for which FROM and
- * WINDOW are read before the rest of their SELECT. An expression is a tree whose leaves and forms are DuckDB's SQL
- * already; only what depends on the statement's window (ROWTIME, STEP, aggregates) has a kind of its own.
+ * The translator makes a single pass. It resolves names while it parses expressions, and therefore
+ * parses FROM and WINDOW before the rest of a SELECT. An expression is a tree of DuckDB SQL
+ * fragments. Only nodes that depend on the statement's window (ROWTIME, STEP, aggregates) have
+ * kinds of their own.
  *
- * The first error stays, and moves the reader to the end of the text, where all loops end. Nothing returns NULL for
- * an error. All memory is freed at once, by kda_free(). */
+ * The first error is kept and moves the parser to the last token, which ends all loops. No function
+ * returns NULL on error. kda_free() frees all memory at once. */
 #ifndef SLUICE_QUERY_KINESIS_TREE_H
 #define SLUICE_QUERY_KINESIS_TREE_H
 
@@ -14,7 +16,7 @@
 #include "client/query/kinesis/kinesis.h"
 
 enum {
-    KDA_DEPTH_MAX = 60, /* brackets in brackets, SELECTs in SELECTs */
+    KDA_DEPTH_MAX = 60, /* maximum nesting of parentheses and SELECTs */
     KDA_OUT_MAX = 1 << 20,
     KDA_FROM_MAX = PLAN_FEEDS_MAX,
     KDA_ARGUMENTS_MAX = 16,
@@ -23,71 +25,74 @@ enum {
 
 /* ---- tokens: kinesis_tokens.c ---- */
 
-enum kda_token_kind { KDA_END, KDA_WORD, KDA_QUOTED, KDA_STRING, KDA_DIGITS, KDA_SIGN };
+enum kda_token_kind { KDA_END, KDA_WORD, KDA_QUOTED, KDA_STRING, KDA_DIGITS, KDA_OPERATOR };
 struct kda_token {
     enum kda_token_kind kind;
-    const char *text; /* WORD: in capitals; QUOTED, STRING: what was meant */
+    const char *text; /* upper-cased for KDA_WORD; unquoted for KDA_QUOTED and KDA_STRING */
     unsigned line, column;
 };
 
 struct kda {
     const Sluice__Query *query;
     struct kda_token *tokens;
-    size_t n, at; /* the last token is KDA_END */
+    size_t n, at; /* number of tokens, of which the last is KDA_END, and index of the current one */
     unsigned depth;
-    char *why;
+    char *err;
     bool failed;
     struct kda_block *memory;
 
-    struct kda_stream *streams;     /* the newest first */
-    struct kda_function *functions; /* that the text makes */
-    struct kda_function *call;      /* whose body is read: its parameters are names */
-    struct kda_select *select;      /* that is read */
+    struct kda_stream *streams;     /* list of all streams and tables, newest first */
+    struct kda_function *functions; /* list of the user-defined functions */
+    struct kda_function *call;      /* user-defined function whose body is being parsed, or NULL */
+    struct kda_select *select;      /* the SELECT being parsed, or NULL */
     struct kda_statement *statements, **next;
-    const char *into; /* the pump's stream: for the names of its steps */
+    const char *into; /* name prefix for the intermediate streams of the current pump or view */
     unsigned line, steps;
-    size_t written; /* bytes of statements, up to KDA_OUT_MAX */
+    size_t written; /* total bytes of the emitted statements; at most KDA_OUT_MAX */
 };
 
-void *kda_new(struct kda *k, size_t size); /* zeroes */
-char *kda_text(struct kda *k, const char *format, ...) __attribute__((format(printf, 2, 3)));
-char *kda_append(char *to, const char *text); /* returns the end, where no NUL is written */
+void *kda_new(struct kda *k, size_t size); /* returns zeroed memory that lives until kda_free() */
+char *kda_format(struct kda *k, const char *format, ...) __attribute__((format(printf, 2, 3)));
+char *kda_append(char *to, const char *text); /* returns the end of the copy; writes no NUL */
 void kda_free(struct kda *k);
-/* at: NULL is the present token. */
+/* Records an error at the token `at` (NULL for the current one) and skips to the end of the input.
+ * Only the first error is kept. */
 void kda_fail(struct kda *k, const struct kda_token *at, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* The text's tokens become those that are read. from: where the text begins, for messages. */
-void kda_read(struct kda *k, const char *text, const struct kda_token *from);
+/* Tokenizes `text` and makes it the parser's input. `from` is the string token that contains the
+ * text, for error positions, or NULL. */
+void kda_tokenize(struct kda *k, const char *text, const struct kda_token *from);
 
-const struct kda_token *kda_next(const struct kda *k);
-const struct kda_token *kda_take(struct kda *k);
-bool kda_is(const struct kda_token *t, const char *word); /* a word or a sign */
+const struct kda_token *kda_peek(const struct kda *k);
+const struct kda_token *kda_consume(struct kda *k);
+/* true if t is this keyword or operator */
+bool kda_is(const struct kda_token *t, const char *word);
 bool kda_accept(struct kda *k, const char *word);
 void kda_expect(struct kda *k, const char *word);
 const struct kda_token *kda_name(struct kda *k);
-bool kda_more(const struct kda *k); /* there is a token, and nothing failed */
+bool kda_more(const struct kda *k); /* true if tokens remain and no error has occurred */
 
 /* ---- expressions: kinesis_expressions.c ---- */
 
 enum kda_type {
-    KDA_ANY, /* not known */
+    KDA_ANY, /* unknown type */
     KDA_INTEGER,
     KDA_NUMBER,
     KDA_TEXT,
     KDA_TIME,
-    KDA_SPAN, /* between two times */
+    KDA_SPAN, /* an interval */
     KDA_OTHER
 };
 enum kda_kind {
-    KDA_CONSTANT,  /* text */
-    KDA_FORM,      /* text, where %1 to %9 stand for `of`, and %* for all of them */
-    KDA_COLUMN,    /* text: its name; of `source` */
-    KDA_ROWTIME,   /* of `source`; NULL: the newest row of FROM */
-    KDA_CLOCK,     /* the same in microseconds */
-    KDA_STEP,      /* of[0], rounded down to `us` or `months` */
-    KDA_INTERVAL,  /* us or months */
-    KDA_AGGREGATE, /* as FORM; `over` is its window, or NULL: the group */
-    KDA_RECORD     /* of: its fields, called `names` */
+    KDA_CONSTANT,  /* a literal; `text` is its SQL */
+    KDA_TEMPLATE,  /* `text` is SQL in which %1 to %9 refer to the nodes in `of`, and %* to all */
+    KDA_COLUMN,    /* the column named `text` of `source` */
+    KDA_ROWTIME,   /* ROWTIME of `source` or, if that is NULL, of the newest row in FROM */
+    KDA_CLOCK,     /* ROWTIME in microseconds */
+    KDA_STEP,      /* the time of[0], rounded down to a multiple of `us` or `months` */
+    KDA_INTERVAL,  /* an interval of `us` microseconds or `months` months */
+    KDA_AGGREGATE, /* like KDA_TEMPLATE; aggregates over the window `over`, or the group if NULL */
+    KDA_RECORD     /* a record with the fields `of`, named `names` */
 };
 struct kda_node {
     enum kda_kind kind;
@@ -100,37 +105,40 @@ struct kda_node {
     const struct kda_source *source;
     int64_t us, months;
     const struct kda_over *over;
-    const char *declared; /* COLUMN: its type, if that is known */
-    bool monotonic;       /* MONOTONIC() says so */
-    bool rises;           /* COLUMN: with the time of its row */
-    bool walked;          /* kinesis_split.c was here */
+    const char *declared; /* for KDA_COLUMN: the declared DuckDB type, or NULL if unknown */
+    bool monotonic;       /* the expression is wrapped in MONOTONIC() */
+    /* for KDA_COLUMN: the value is derived from ROWTIME and never decreases */
+    bool follows_rowtime;
+    bool walked; /* already visited by kinesis_split.c */
 };
 struct kda_node *kda_expression(struct kda *k);
 struct kda_node *kda_constant(struct kda *k, enum kda_type type, const char *text);
-struct kda_node *kda_quoted(struct kda *k, const char *text); /* a text as a constant */
-struct kda_node *kda_form(struct kda *k, enum kda_type type, const char *text, size_t n,
-                          struct kda_node *const *of);
+struct kda_node *kda_quoted(struct kda *k, const char *text); /* returns a string literal node */
+struct kda_node *kda_template(struct kda *k, enum kda_type type, const char *text, size_t n,
+                              struct kda_node *const *of);
 #define kda_make(k, type, text, ...) \
-    kda_form(k, type, text, \
-             sizeof((struct kda_node *[]){__VA_ARGS__}) / sizeof(struct kda_node *), \
-             (struct kda_node *[]){__VA_ARGS__})
+    kda_template(k, type, text, \
+                 sizeof((struct kda_node *[]){__VA_ARGS__}) / sizeof(struct kda_node *), \
+                 (struct kda_node *[]){__VA_ARGS__})
 
 /* ---- functions ---- */
 
 struct kda_declared {
-    const char *sql; /* DuckDB's name */
+    const char *sql; /* DuckDB's name for the type */
     enum kda_type type;
-    unsigned length; /* of texts; 0: any */
+    unsigned length; /* maximum length of a string type; 0 if unlimited */
 };
-/* kinesis_calls.c: the name was read, and its bracket. */
+/* Parses the rest of a function call, after its name and opening parenthesis (kinesis_calls.c). */
 struct kda_node *kda_call(struct kda *k, const struct kda_token *name);
-/* kinesis_types.c */
+/* Parses a type name, such as VARCHAR(16) (kinesis_types.c). */
 struct kda_declared kda_declaration(struct kda *k);
 enum kda_type kda_type_of(const char *sql);
-struct kda_node *kda_interval(struct kda *k); /* behind INTERVAL */
+/* parses the rest of a literal after the keyword INTERVAL */
+struct kda_node *kda_interval(struct kda *k);
 bool kda_unit(struct kda *k, int64_t *us, int64_t *months);
 bool kda_is_unit(const struct kda_token *t);
-/* Java's patterns in DuckDB's words. */
+/* Converts a constant Java date pattern to DuckDB's format for parsing (if `reads`) or printing.
+ * Sets *zone if it has a time zone. */
 const char *kda_time_format(struct kda *k, const struct kda_node *pattern, bool reads, bool *zone);
 const char *kda_regex(struct kda *k, const struct kda_node *pattern, unsigned *groups);
 const char *kda_constant_text(struct kda *k, const struct kda_node *n, const char *what);
@@ -138,12 +146,12 @@ const char *kda_constant_text(struct kda *k, const struct kda_node *n, const cha
 /* ---- streams and SELECTs ---- */
 
 struct kda_column {
-    const char *name, *declared; /* declared: DuckDB's type; NULL: not known */
+    const char *name, *declared; /* `declared` is the DuckDB type, or NULL if unknown */
     enum kda_type type;
     unsigned length;
-    bool rises;
-    struct kda_node *is;       /* what stands for it: of a SELECT that was merged into this one */
-    struct kda_column *fields; /* of a record */
+    bool follows_rowtime;
+    struct kda_node *is;       /* defining expression, if the column belongs to a merged subquery */
+    struct kda_column *fields; /* fields, if the column is a record */
     size_t n_fields;
 };
 enum kda_stream_kind { KDA_SOURCE, KDA_INNER, KDA_TABLE };
@@ -156,28 +164,29 @@ struct kda_stream {
     bool filled, read;
     struct kda_stream *next;
 };
-struct kda_over { /* rows before each row */
+struct kda_over { /* a sliding window of the rows that precede each row */
     const char *name;
     struct kda_node **keys;
     size_t n;
-    int64_t us, rows; /* rows: -1 if it is of time */
+    int64_t us, rows; /* window size in µs and in rows; rows is -1 for a RANGE window */
     struct kda_over *next;
 };
 struct kda_source { /* an item of FROM */
     const char *name;
-    struct kda_stream *stream; /* NULL: the columns are of a merged SELECT */
+    struct kda_stream *stream; /* NULL if the item is a merged subquery */
     struct kda_column *columns;
     size_t n;
     const struct kda_over *over;
-    size_t over_name; /* the token that names it; 0: none does */
-    const char *join; /* "JOIN", "LEFT JOIN", ...; NULL: the first */
+    /* index of the token that names the item's window; 0 if there is none */
+    size_t over_name_token;
+    const char *join; /* "JOIN", "LEFT JOIN", ...; NULL for the first item */
     struct kda_node *on;
     const struct kda_token *at;
 };
 struct kda_item {
     const char *name;
     struct kda_node *node;
-    bool falls; /* ORDER BY: DESC */
+    bool descending; /* the item has DESC in ORDER BY */
 };
 struct kda_items {
     struct kda_item *v;
@@ -185,43 +194,52 @@ struct kda_items {
 };
 struct kda_select {
     const struct kda_token *at;
-    struct kda_source *seen[KDA_FROM_MAX], *from[KDA_FROM_MAX]; /* what names mean; what is read */
+    /* seen: items for name resolution; from: items really read, after merging subqueries */
+    struct kda_source *seen[KDA_FROM_MAX], *from[KDA_FROM_MAX];
     size_t n_seen, n_from;
     struct kda_over *windows;
     struct kda_items items, keys, order;
     struct kda_node *where, *having;
     bool distinct, grouped, stagger;
     int64_t stagger_us;
-    const struct kda_token *aggregate, *over; /* the first of each */
-    int64_t over_us;                          /* the longest OVER */
-    struct kda_select *outer, *next;          /* next: UNION ALL */
-    bool named;                               /* items can be named: ORDER BY, HAVING */
+    /* first aggregate call without OVER, and first with OVER; NULL if none */
+    const struct kda_token *aggregate, *over;
+    int64_t over_us;                 /* size of the longest OVER window, in µs */
+    struct kda_select *outer, *next; /* enclosing SELECT, and next SELECT of a UNION ALL */
+    bool named;                      /* names may refer to select items, as in ORDER BY */
 };
-struct kda_select *kda_query(struct kda *k);                            /* kinesis_select.c */
-void kda_from(struct kda *k, struct kda_select *s);                     /* kinesis_from.c */
-struct kda_over *kda_over(struct kda *k, const struct kda_over *named); /* kinesis_from.c */
-bool kda_simple(const struct kda_select *s); /* looks at each row by itself */
-struct kda_node *kda_lookup(struct kda *k);  /* kinesis_names.c: a name with dots */
-void kda_star(struct kda *k, struct kda_items *to, const struct kda_source *of);
-bool kda_same(const char *a, const char *b); /* but for capitals */
+/* parses a SELECT or a UNION ALL of SELECTs (kinesis_select.c) */
+struct kda_select *kda_query(struct kda *k);
+void kda_from(struct kda *k, struct kda_select *s); /* parses the items of FROM (kinesis_from.c) */
+/* parses a window specification or name (kinesis_from.c) */
+struct kda_over *kda_over(struct kda *k, const struct kda_over *named);
+/* true if the SELECT handles each row independently */
+bool kda_is_row_by_row(const struct kda_select *s);
+/* parses and resolves a dotted name (kinesis_names.c) */
+struct kda_node *kda_lookup(struct kda *k);
+void kda_expand_star(struct kda *k, struct kda_items *to, const struct kda_source *of);
+bool kda_names_equal(const char *a, const char *b); /* compares names, ignoring case */
 void kda_add(struct kda *k, struct kda_items *to, const char *name, struct kda_node *node);
 
-struct kda_stream *kda_find(struct kda *k, const struct kda_token *name); /* kinesis.c */
+/* returns the named stream or table, or reports an error (kinesis.c) */
+struct kda_stream *kda_find(struct kda *k, const struct kda_token *name);
 struct kda_stream *kda_stream(struct kda *k, enum kda_stream_kind kind, const char *name);
-/* A stream of the SELECT's results: a step of its own. */
-struct kda_stream *kda_step(struct kda *k, struct kda_select *s);
-struct kda_stream *kda_table_function(struct kda *k); /* kinesis_tables.c: behind TABLE ( */
+/* Emits the SELECT as a statement that writes to a new intermediate stream. Returns that stream. */
+struct kda_stream *kda_emit_step(struct kda *k, struct kda_select *s);
+/* parses the call after "TABLE (" (kinesis_tables.c) */
+struct kda_stream *kda_table_function(struct kda *k);
 
-/* ---- what comes out ---- */
+/* ---- output ---- */
 
 struct kda_statement {
     struct kda_stream *into;
-    const char *text; /* behind INSERT INTO name */
+    const char *text; /* the SQL that follows INSERT INTO name */
     unsigned line;
     struct kda_statement *next;
 };
-void kda_state(struct kda *k, struct kda_stream *into, const char *text);
-/* kinesis_write.c: SELECT ..., for the columns of `into`. targets: which of them the items go to; NULL: in order. */
+void kda_add_statement(struct kda *k, struct kda_stream *into, const char *text);
+/* Returns the SQL of a SELECT that produces the columns of `into` (kinesis_write.c). `targets`
+ * gives the column index for each select item; NULL means in order. */
 char *kda_write(struct kda *k, const struct kda_select *s, const struct kda_stream *into,
                 const size_t *targets);
 

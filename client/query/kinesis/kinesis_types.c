@@ -1,4 +1,5 @@
-/* kinesis_types.c: types, intervals, and Java's patterns for times and texts in DuckDB's words. */
+/* kinesis_types.c: parses types and intervals, and converts Java's date patterns and regular
+ * expressions to DuckDB's syntax. */
 #include <ctype.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -44,13 +45,14 @@ enum kda_type kda_type_of(const char *sql)
     return strcasecmp(sql, "TIMESTAMPTZ") == 0 ? KDA_TIME : KDA_OTHER;
 }
 
-/* The numbers in brackets behind a type. */
-static size_t measures(struct kda *k, unsigned long v[2])
+/* Parses the optional length, or precision and scale, in parentheses after a type into v. Returns
+ * how many numbers there were. */
+static size_t parse_type_modifiers(struct kda *k, unsigned long v[2])
 {
     size_t n = 0;
     if (kda_accept(k, "(")) {
         do {
-            const struct kda_token *t = kda_take(k);
+            const struct kda_token *t = kda_consume(k);
             v[n++] = strtoul(t->text, NULL, 10);
             if (t->kind != KDA_DIGITS || v[n - 1] > 100000000) {
                 kda_fail(k, t, "the length of a type is expected here");
@@ -63,7 +65,7 @@ static size_t measures(struct kda *k, unsigned long v[2])
 
 struct kda_declared kda_declaration(struct kda *k)
 {
-    const struct kda_token *t = kda_take(k);
+    const struct kda_token *t = kda_consume(k);
     size_t i = 0;
     while (i < ARRAY_LEN(types) && !kda_is(t, types[i].name)) {
         i++;
@@ -77,11 +79,11 @@ struct kda_declared kda_declaration(struct kda *k)
     struct kda_declared d = {.sql = types[i].sql, .type = types[i].type};
     kda_accept(k, kda_is(t, "DOUBLE") ? "PRECISION" : "VARYING");
     unsigned long v[2] = {0, 0};
-    size_t n = measures(k, v);
+    size_t n = parse_type_modifiers(k, v);
     if (d.type == KDA_TEXT) {
         d.length = (unsigned)(n > 0 ? v[0] : kda_is(t, "VARCHAR") ? 0 : 1);
     } else if (strcmp(d.sql, "DECIMAL") == 0) {
-        d.sql = kda_text(k, "DECIMAL(%lu,%lu)", n > 0 ? v[0] : 19, v[1]);
+        d.sql = kda_format(k, "DECIMAL(%lu,%lu)", n > 0 ? v[0] : 19, v[1]);
         if (n > 0 && (v[0] == 0 || v[0] > 38 || v[1] > v[0])) {
             kda_fail(k, t, "DECIMAL has 1 to 38 digits");
         }
@@ -117,28 +119,29 @@ bool kda_is_unit(const struct kda_token *t)
     return unit_of(t) < ARRAY_LEN(units);
 }
 
-static size_t take_unit(struct kda *k)
+static size_t parse_unit(struct kda *k)
 {
-    const struct kda_token *t = kda_take(k);
+    const struct kda_token *t = kda_consume(k);
     size_t i = unit_of(t);
     if (i == ARRAY_LEN(units)) {
         kda_fail(k, t, "YEAR, MONTH, DAY, HOUR, MINUTE or SECOND is expected here");
         i--;
     }
     unsigned long v[2];
-    measures(k, v);
+    parse_type_modifiers(k, v);
     return i;
 }
 
 bool kda_unit(struct kda *k, int64_t *us, int64_t *months)
 {
-    size_t i = take_unit(k);
+    size_t i = parse_unit(k);
     *us = units[i].us;
     *months = units[i].months;
     return !k->failed;
 }
 
-/* The numbers of '1 02:03:04.5', from the unit `first` to `last`. */
+/* Parses an interval string like '1 02:03:04.5', whose fields have the units `first` to `last`,
+ * into the node `to`. Returns false if it is malformed. */
 static bool parse_interval(const char *p, size_t first, size_t last, struct kda_node *to)
 {
     p += strspn(p, " ");
@@ -174,13 +177,13 @@ struct kda_node *kda_interval(struct kda *k)
 {
     int64_t sign = kda_accept(k, "-") ? -1 : 1;
     kda_accept(k, "+");
-    const struct kda_token *t = kda_take(k);
+    const struct kda_token *t = kda_consume(k);
     struct kda_node *n = kda_constant(k, KDA_SPAN, "");
     n->kind = KDA_INTERVAL;
     if (t->kind != KDA_STRING) {
         kda_fail(k, t, "a number in ' ' is expected behind INTERVAL, as in INTERVAL '1' MINUTE");
     }
-    size_t first = take_unit(k), last = kda_accept(k, "TO") ? take_unit(k) : first;
+    size_t first = parse_unit(k), last = kda_accept(k, "TO") ? parse_unit(k) : first;
     if (last < first || (first < 2) != (last < 2) || !parse_interval(t->text, first, last, n)) {
         kda_fail(k, t, "'%s' is no interval of %s", t->text, units[first].name);
     }
@@ -206,7 +209,8 @@ const char *kda_constant_text(struct kda *k, const struct kda_node *n, const cha
     return text;
 }
 
-/* Java's letters, how often they stand there at least, and what DuckDB has for it. */
+/* Maps a Java date pattern letter, repeated at least `from` times, to DuckDB's format specifiers
+ * for printing and for parsing. */
 static const struct {
     char letter;
     unsigned char from;
@@ -221,7 +225,7 @@ static const struct {
     {'z', 1, "UTC", "%z"}, {'Z', 1, "+0000", "%z"}, {'X', 1, "Z", "%z"},
 };
 
-static const char *letter_of(char c, size_t n, bool reads)
+static const char *find_date_specifier(char c, size_t n, bool reads)
 {
     for (size_t i = 0; i < ARRAY_LEN(letters); i++) {
         if (letters[i].letter == c && n >= letters[i].from) {
@@ -246,7 +250,7 @@ const char *kda_time_format(struct kda *k, const struct kda_node *pattern, bool 
         } else if (!quoted && isalpha((unsigned char)*p)) {
             char c = *p;
             size_t n = strspn(p, (char[]){c, '\0'});
-            const char *found = letter_of(c == 'h' && reads && !half ? 'H' : c, n, reads);
+            const char *found = find_date_specifier(c == 'h' && reads && !half ? 'H' : c, n, reads);
             if (found == NULL) {
                 kda_fail(k, pattern->at, "the letter %c in a pattern of times is not supported", c);
                 return "";
@@ -263,18 +267,20 @@ const char *kda_time_format(struct kda *k, const struct kda_node *pattern, bool 
     return out;
 }
 
-/* Java's regular expressions that RE2 lacks are refused; the rest is the same. */
+/* Converts a Java regular expression to RE2's syntax, and sets *groups to its number of capture
+ * groups. Reports an error for constructs that RE2 lacks. */
 const char *kda_regex(struct kda *k, const struct kda_node *pattern, unsigned *groups)
 {
-    static const char *const lacks[] = {"(?=", "(?!", "(?<=", "(?<!", "(?>",
-                                        "*+",  "++",  "?+",   "}+"};
+    static const char *const unsupported[] = {"(?=", "(?!", "(?<=", "(?<!", "(?>",
+                                              "*+",  "++",  "?+",   "}+"};
     const char *p = kda_constant_text(k, pattern, "a regular expression");
     char *out = kda_new(k, 2 * strlen(p) + 1), *o = out;
     bool inside = false;
     for (*groups = 0; *p != '\0'; p++) {
-        for (size_t i = 0; i < ARRAY_LEN(lacks) && !inside; i++) {
-            if (strncmp(p, lacks[i], strlen(lacks[i])) == 0) {
-                kda_fail(k, pattern->at, "%s in a regular expression is not supported", lacks[i]);
+        for (size_t i = 0; i < ARRAY_LEN(unsupported) && !inside; i++) {
+            if (strncmp(p, unsupported[i], strlen(unsupported[i])) == 0) {
+                kda_fail(k, pattern->at, "%s in a regular expression is not supported",
+                         unsupported[i]);
             }
         }
         if (*p == '\\' && p[1] != '\0') {

@@ -1,12 +1,13 @@
-/* kinesis_windows.c: which window a SELECT means: see kinesis_write.c. */
+/* kinesis_windows.c: determines the window of a SELECT from its clauses. kinesis_write.c lists the
+ * kinds. */
 #include "client/query/kinesis/kinesis_write.h"
 
-bool kda_steps(const struct kda_node *n)
+bool kda_is_time_step(const struct kda_node *n)
 {
-    return n->kind == KDA_STEP && (n->of[0]->kind == KDA_ROWTIME || n->of[0]->rises);
+    return n->kind == KDA_STEP && (n->of[0]->kind == KDA_ROWTIME || n->of[0]->follows_rowtime);
 }
 
-/* The window of grouped rows, from the keys that go up with time. */
+/* Derives the tumbling window of a grouped SELECT from the keys that increase with time. */
 static void find_tumble(struct kda_writer *w, const struct kda_items *keys)
 {
     bool rows = false;
@@ -14,14 +15,14 @@ static void find_tumble(struct kda_writer *w, const struct kda_items *keys)
     w->grouped = !w->s->distinct;
     for (size_t i = 0; i < keys->n; i++) {
         const struct kda_node *n = keys->v[i].node;
-        if (kda_steps(n)) {
+        if (kda_is_time_step(n)) {
             if (n->months != 0) {
                 kda_fail(w->k, n->at,
                          "windows have up to days; add up the days' results where they go");
             }
             w->us = w->us == 0 || n->us < w->us ? n->us : w->us;
         }
-        rows |= n->kind == KDA_ROWTIME || (n->kind == KDA_COLUMN && n->rises);
+        rows |= n->kind == KDA_ROWTIME || (n->kind == KDA_COLUMN && n->follows_rowtime);
     }
     for (size_t i = 0; i < keys->n && w->us == 0; i++) {
         const struct kda_node *n = keys->v[i].node;
@@ -30,7 +31,8 @@ static void find_tumble(struct kda_writer *w, const struct kda_items *keys)
             w->time = n->of[0];
         }
     }
-    if (w->us == 0 && rows) { /* rows of the same time: each is in one window with its like */
+    if (w->us == 0 && rows) {
+        /* grouped by ROWTIME itself: any window size keeps equal times together */
         w->us = 1000000;
         w->grouped = false;
     }
@@ -43,13 +45,14 @@ static void find_tumble(struct kda_writer *w, const struct kda_items *keys)
     }
 }
 
-/* ORDER BY sorts the rows of a second, or what its first key says. */
+/* Derives the tumbling window within which ORDER BY sorts: the step of its first key, or one
+ * second. */
 static void find_sorted(struct kda_writer *w)
 {
     const struct kda_node *first = w->s->order.v[0].node;
     w->window = KDA_TUMBLE;
-    w->us = kda_steps(first) && first->months == 0 ? first->us : 1000000;
-    if ((!kda_steps(first) && first->kind != KDA_ROWTIME) || w->s->order.v[0].falls) {
+    w->us = kda_is_time_step(first) && first->months == 0 ? first->us : 1000000;
+    if ((!kda_is_time_step(first) && first->kind != KDA_ROWTIME) || w->s->order.v[0].descending) {
         kda_fail(
             w->k, first->at,
             "streams are sorted in windows; begin with ORDER BY FLOOR(\"%s\".ROWTIME TO SECOND)",
@@ -57,12 +60,12 @@ static void find_sorted(struct kda_writer *w)
     }
 }
 
-bool kda_sorts(const struct kda_select *s)
+bool kda_needs_sort(const struct kda_select *s)
 {
     bool is = false;
     for (size_t i = 0; i < s->order.n; i++) {
         const struct kda_node *n = s->order.v[i].node;
-        is |= s->order.v[i].falls ||
+        is |= s->order.v[i].descending ||
               (n->kind != KDA_ROWTIME && !(n->kind == KDA_STEP && n->of[0]->kind == KDA_ROWTIME));
     }
     return is;
@@ -104,7 +107,7 @@ void kda_find_window(struct kda_writer *w)
     bool groups = s->grouped || s->distinct || s->stagger || s->aggregate != NULL;
     if (streams == 0) {
         kda_fail(w->k, s->at, "a pump reads at least one stream");
-    } else if ((groups || kda_sorts(s)) && s->over != NULL) {
+    } else if ((groups || kda_needs_sort(s)) && s->over != NULL) {
         kda_fail(w->k, s->at,
                  "GROUP BY and OVER are steps of their own; put the first into a stream, and the "
                  "other into another pump");
@@ -116,7 +119,7 @@ void kda_find_window(struct kda_writer *w)
         find_tumble(w, s->distinct ? &s->items : &s->keys);
     } else if (s->over != NULL || streams > 1) {
         find_slide(w, streams);
-    } else if (kda_sorts(s)) {
+    } else if (kda_needs_sort(s)) {
         find_sorted(w);
     }
 }

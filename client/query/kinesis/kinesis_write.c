@@ -1,11 +1,13 @@
-/* kinesis_write.c: a SELECT as Sluice's own language has it.
+/* kinesis_write.c: writes a parsed SELECT in Sluice's query language.
  *
- * The SELECT's window says how streams stand in FROM, and what ROWTIME means:
+ * The SELECT's window determines how its streams appear in FROM, and what ROWTIME means:
  *
- *   each record by itself    "S"                          the record's time
- *   GROUP BY STEP(ROWTIME)   tumble("S", size)            the window's end; rounded down: its start
- *   WINDOWED BY KDA_STAGGER      stagger("S", size, keys)     the window's end
- *   OVER, joins of streams   slide("S", size)             the row's; of a join: that of its newest row */
+ *   Kinesis SQL              FROM                       ROWTIME
+ *   no window                "S"                        the record's time
+ *   GROUP BY STEP(ROWTIME)   tumble("S", size)          the window's end; rounded down, its start
+ *   WINDOWED BY STAGGER      stagger("S", size, keys)   the window's end
+ *   OVER, stream joins       slide("S", size)           the row's time; in a join, the newest
+ *   row's */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,13 +17,13 @@
 #include "client/query/db/sql.h"
 #include "proto/base.h"
 
-enum { NODES_DEEP_MAX = 2000 };
+enum { NODE_DEPTH_MAX = 2000 };
 
-static void put(struct kda_writer *w, const struct kda_node *n);
+static void put_node(struct kda_writer *w, const struct kda_node *n);
 
 /* ---- expressions ---- */
 
-static void put_span(FILE *out, int64_t us, int64_t months)
+static void put_interval(FILE *out, int64_t us, int64_t months)
 {
     static const struct {
         int64_t us;
@@ -51,7 +53,7 @@ static void put_clock(struct kda_writer *w, const struct kda_source *of)
         if (of == s->from[i] || (of == NULL && s->from[i]->stream->kind != KDA_TABLE)) {
             fputs(separator, w->out);
             separator = ", ";
-            if (!w->bare && s->n_from > 1) {
+            if (!w->unqualified && s->n_from > 1) {
                 sql_name(w->out, s->from[i]->name);
                 fputc('.', w->out);
             }
@@ -61,14 +63,15 @@ static void put_clock(struct kda_writer *w, const struct kda_source *of)
     fputs(newest ? ")" : "", w->out);
 }
 
-/* Results of windows come a microsecond before the window's end. */
+/* Writes ROWTIME. Times from intermediate streams are rounded up to a millisecond, because a
+ * window's results are stamped one microsecond before its end. */
 static void put_rowtime(struct kda_writer *w, const struct kda_node *n)
 {
     bool inner = false;
     for (size_t i = 0; i < w->s->n_from; i++) {
         inner |= w->s->from[i]->stream->kind == KDA_INNER;
     }
-    if (w->grouped && !w->inside) {
+    if (w->grouped && !w->in_aggregate) {
         fputs("make_timestamp(epoch_us(window_end))", w->out);
         return;
     }
@@ -80,18 +83,18 @@ static void put_rowtime(struct kda_writer *w, const struct kda_node *n)
 static void put_step(struct kda_writer *w, const struct kda_node *n)
 {
     bool start =
-        w->grouped && !w->inside && n->of[0]->kind == KDA_ROWTIME && w->window == KDA_TUMBLE;
+        w->grouped && !w->in_aggregate && n->of[0]->kind == KDA_ROWTIME && w->window == KDA_TUMBLE;
     if (start && n->us == w->us) {
         fputs("make_timestamp(epoch_us(window_start))", w->out);
         return;
     }
     fputs("time_bucket(", w->out);
-    put_span(w->out, n->us, n->months);
+    put_interval(w->out, n->us, n->months);
     fputs(", ", w->out);
     if (start) {
         fputs("make_timestamp(epoch_us(window_start))", w->out);
     } else {
-        put(w, n->of[0]);
+        put_node(w, n->of[0]);
     }
     fputs(", TIMESTAMP '1970-01-01')", w->out);
 }
@@ -101,19 +104,19 @@ static void put_over(struct kda_writer *w, const struct kda_over *o)
     fputs(" OVER (", w->out);
     for (size_t i = 0; i < o->n; i++) {
         fputs(i == 0 ? "PARTITION BY " : ", ", w->out);
-        put(w, o->keys[i]);
+        put_node(w, o->keys[i]);
     }
     fputs(o->n > 0 ? " ORDER BY " : "ORDER BY ", w->out);
     put_clock(w, NULL);
     if (o->rows >= 0) {
         fprintf(w->out, " ROWS BETWEEN %" PRId64 " PRECEDING AND CURRENT ROW", o->rows);
-    } else if (o->us != w->us) { /* else it is what slide() shows of each row */
+    } else if (o->us != w->us) { /* otherwise slide() itself limits the frame to this range */
         fprintf(w->out, " + 0 RANGE BETWEEN %" PRId64 " PRECEDING AND CURRENT ROW", o->us);
     }
     fputc(')', w->out);
 }
 
-static void put_form(struct kda_writer *w, const struct kda_node *n)
+static void put_template(struct kda_writer *w, const struct kda_node *n)
 {
     for (const char *p = n->text; *p != '\0'; p++) {
         if (*p != '%') {
@@ -126,18 +129,18 @@ static void put_form(struct kda_writer *w, const struct kda_node *n)
         } else if (*p == '*') {
             for (size_t i = 0; i < n->n; i++) {
                 fputs(i == 0 ? "" : ", ", w->out);
-                put(w, n->of[i]);
+                put_node(w, n->of[i]);
             }
         } else {
             sluice_assert(*p >= '1' && (size_t)(*p - '1') < n->n);
-            put(w, n->of[*p - '1']);
+            put_node(w, n->of[*p - '1']);
         }
     }
 }
 
 static void put_column(struct kda_writer *w, const struct kda_node *n)
 {
-    if (!w->bare && n->source != NULL && w->s->n_from > 1) {
+    if (!w->unqualified && n->source != NULL && w->s->n_from > 1) {
         sql_name(w->out, n->source->name);
         fputc('.', w->out);
     }
@@ -146,19 +149,19 @@ static void put_column(struct kda_writer *w, const struct kda_node *n)
 
 static void put_aggregate(struct kda_writer *w, const struct kda_node *n)
 {
-    bool inside = w->inside;
-    w->inside = true;
-    put_form(w, n);
+    bool inside = w->in_aggregate;
+    w->in_aggregate = true;
+    put_template(w, n);
     if (n->over != NULL) {
         put_over(w, n->over);
     }
-    w->inside = inside;
+    w->in_aggregate = inside;
 }
 
-static void put(struct kda_writer *w, const struct kda_node *n)
+static void put_node(struct kda_writer *w, const struct kda_node *n)
 {
-    /* What stands in several places is written in each of them: so the length has a bound. */
-    if (w->k->failed || ftell(w->out) > KDA_OUT_MAX || w->depth > NODES_DEEP_MAX) {
+    /* A shared node is written once per use, so the output's length must be limited. */
+    if (w->k->failed || ftell(w->out) > KDA_OUT_MAX || w->depth > NODE_DEPTH_MAX) {
         kda_fail(w->k, n->at, "the statement is too long; make a stream of a part of it");
         return;
     }
@@ -167,8 +170,8 @@ static void put(struct kda_writer *w, const struct kda_node *n)
     case KDA_CONSTANT:
         fputs(n->text, w->out);
         break;
-    case KDA_FORM:
-        put_form(w, n);
+    case KDA_TEMPLATE:
+        put_template(w, n);
         break;
     case KDA_COLUMN:
         put_column(w, n);
@@ -183,7 +186,7 @@ static void put(struct kda_writer *w, const struct kda_node *n)
         put_step(w, n);
         break;
     case KDA_INTERVAL:
-        put_span(w->out, n->us, n->months);
+        put_interval(w->out, n->us, n->months);
         break;
     case KDA_AGGREGATE:
         put_aggregate(w, n);
@@ -205,19 +208,19 @@ static void put_stream(struct kda_writer *w, const struct kda_source *s)
     sql_name(w->out, s->stream->name);
     if (window) {
         fputs(", ", w->out);
-        put_span(w->out, w->us, 0);
-        w->bare = true;
+        put_interval(w->out, w->us, 0);
+        w->unqualified = true;
         for (size_t i = 0; i < w->s->keys.n && w->window == KDA_STAGGER; i++) {
             fputs(", ", w->out);
             w->grouped = false;
-            put(w, w->s->keys.v[i].node);
+            put_node(w, w->s->keys.v[i].node);
             w->grouped = true;
         }
         if (w->time != NULL) {
             fputs(", \"time\" := ", w->out);
-            put(w, w->time);
+            put_node(w, w->time);
         }
-        w->bare = false;
+        w->unqualified = false;
         fputc(')', w->out);
     }
     if (window || strcmp(s->name, s->stream->name) != 0) {
@@ -226,8 +229,10 @@ static void put_stream(struct kda_writer *w, const struct kda_source *s)
     }
 }
 
-/* Of each two rows that are joined, the older one is in its stream's window before the newer one. */
-static const char *put_times(struct kda_writer *w, size_t i)
+/* Writes the join conditions between FROM item i and the earlier streams: of two joined rows, the
+ * older must be within its stream's window before the newer. Returns the separator for the next
+ * condition. */
+static const char *put_join_time_ranges(struct kda_writer *w, size_t i)
 {
     const struct kda_source *const *from = (const struct kda_source *const *)w->s->from;
     const char *separator = "";
@@ -246,7 +251,8 @@ static const char *put_times(struct kda_writer *w, size_t i)
     return separator;
 }
 
-/* A stream's row without a partner is known to have none only later; a table is there as a whole. */
+/* Rejects any remaining outer join other than a LEFT JOIN with a table. A table is complete,
+ * whereas a stream's matching row may still arrive. */
 static void check_outer(struct kda_writer *w, const struct kda_source *right)
 {
     bool outer = strcmp(right->join, "JOIN") != 0;
@@ -273,19 +279,19 @@ static void put_from(struct kda_writer *w)
         fprintf(w->out, " %s ", s->from[i]->join);
         put_stream(w, s->from[i]);
         fputs(" ON ", w->out);
-        const char *separator = put_times(w, i);
+        const char *separator = put_join_time_ranges(w, i);
         if (s->from[i]->on != NULL) {
             fputs(separator, w->out);
-            put(w, s->from[i]->on);
+            put_node(w, s->from[i]->on);
         } else if (separator[0] == '\0') {
             fputs("true", w->out);
         }
     }
     if (s->where != NULL) {
         fputs(" WHERE ", w->out);
-        w->inside = true; /* rows, not windows */
-        put(w, s->where);
-        w->inside = false;
+        w->in_aggregate = true; /* WHERE filters input rows, not windows */
+        put_node(w, s->where);
+        w->in_aggregate = false;
     }
 }
 
@@ -302,7 +308,7 @@ static void put_groups(struct kda_writer *w)
         bool window = w->grouped && (n->kind == KDA_ROWTIME ||
                                      (n->kind == KDA_STEP && n->of[0]->kind == KDA_ROWTIME));
         if (!window && n->kind != KDA_CONSTANT) {
-            put(w, n);
+            put_node(w, n);
             fputs(", ", w->out);
         }
         if (window && w->window == KDA_STAGGER) {
@@ -312,19 +318,19 @@ static void put_groups(struct kda_writer *w)
     fputs("window_start, window_end", w->out);
     if (s->having != NULL) {
         fputs(" HAVING ", w->out);
-        put(w, s->having);
+        put_node(w, s->having);
     }
 }
 
 static void put_order(struct kda_writer *w)
 {
     const char *separator = " ORDER BY ";
-    for (size_t i = 0; i < w->s->order.n && kda_sorts(w->s); i++) {
+    for (size_t i = 0; i < w->s->order.n && kda_needs_sort(w->s); i++) {
         const struct kda_node *n = w->s->order.v[i].node;
-        if (!kda_steps(n) && !(w->grouped && n->kind == KDA_ROWTIME)) {
+        if (!kda_is_time_step(n) && !(w->grouped && n->kind == KDA_ROWTIME)) {
             fputs(separator, w->out);
-            put(w, n);
-            fputs(w->s->order.v[i].falls ? " DESC" : "", w->out);
+            put_node(w, n);
+            fputs(w->s->order.v[i].descending ? " DESC" : "", w->out);
             separator = ", ";
         }
     }
@@ -339,7 +345,7 @@ static void put_item(struct kda_writer *w, const struct kda_column *c, const cha
         struct kda_declared to = {.sql = c->declared, .type = c->type, .length = c->length};
         n = kda_cast(w->k, n, &to);
     }
-    put(w, n);
+    put_node(w, n);
     fputs(" AS ", w->out);
     sql_name(w->out, name);
 }
@@ -361,7 +367,7 @@ static void put_items(struct kda_writer *w, const struct kda_stream *into, const
         for (size_t j = 0; j < c->n_fields && n->kind == KDA_RECORD && j < n->n; j++) {
             fputs(separator, w->out);
             separator = ", ";
-            put_item(w, &c->fields[j], kda_text(w->k, "%s.%s", c->name, c->fields[j].name),
+            put_item(w, &c->fields[j], kda_format(w->k, "%s.%s", c->name, c->fields[j].name),
                      n->of[j]);
         }
         if (c->n_fields == 0) {
@@ -389,7 +395,7 @@ char *kda_write(struct kda *k, const struct kda_select *s, const struct kda_stre
         put_order(&w);
     }
     fclose(w.out);
-    char *copy = kda_text(k, "%s", text);
+    char *copy = kda_format(k, "%s", text);
     free(text);
     return copy;
 }

@@ -1,4 +1,4 @@
-/* kinesis_write.h: a SELECT that is written, and its window. */
+/* kinesis_write.h: the state for writing one translated SELECT, including its window. */
 #ifndef SLUICE_QUERY_KINESIS_WRITE_H
 #define SLUICE_QUERY_KINESIS_WRITE_H
 
@@ -10,23 +10,25 @@ struct kda_writer {
     const struct kda_select *s;
     enum kda_window { KDA_EACH, KDA_TUMBLE, KDA_STAGGER, KDA_SLIDE } window;
     int64_t us;
-    const struct kda_node *time; /* TUMBLE: the column whose time counts; NULL: the row's */
-    bool grouped;                /* rows are of windows: ROWTIME is the window's */
-    bool inside;                 /* an aggregate */
-    bool bare;                   /* names have no table */
+    const struct kda_node *time; /* for KDA_TUMBLE: the event time column; NULL to use ROWTIME */
+    bool grouped;                /* each result row represents a window, whose end is its ROWTIME */
+    bool in_aggregate; /* writing an expression over input rows: inside an aggregate or WHERE */
+    bool unqualified;  /* write column names without a table qualifier */
     unsigned depth;
 };
 
-/* Which window the SELECT's clauses mean: w->window, us, time and grouped. */
+/* Determines the SELECT's window from its clauses, and sets w->window, us, time and grouped. */
 void kda_find_window(struct kda_writer *w);
-/* Is it ROWTIME, rounded down? */
-bool kda_steps(const struct kda_node *n);
-/* Does ORDER BY ask for more than the order in which rows come? */
-bool kda_sorts(const struct kda_select *s);
+/* Returns true if the node is ROWTIME, or a column derived from it, rounded down to an interval. */
+bool kda_is_time_step(const struct kda_node *n);
+/* Returns true if ORDER BY requests an order other than the arrival order. */
+bool kda_needs_sort(const struct kda_select *s);
 
-/* kinesis_split.c: a join of streams, and what is done with its rows, become two SELECTs. */
+/* If s joins streams and then groups, sorts or windows the rows, moves the join into a statement of
+ * its own (kinesis_split.c). */
 void kda_split(struct kda *k, struct kda_select *s);
-/* kinesis_outer.c: LEFT JOIN and RIGHT JOIN of two streams become JOIN and, in `into`, the rows without a partner. */
+/* Rewrites a LEFT or RIGHT JOIN of two streams as an inner join, and emits statements that insert
+ * the unmatched rows into `into` (kinesis_outer.c). */
 void kda_outer(struct kda *k, struct kda_select *s, struct kda_stream *into, const size_t *targets);
 
 #endif

@@ -1,12 +1,12 @@
-/* plan.c: see plan.h. What a statement goes through:
+/* plan.c: see plan.h. Each statement goes through these stages:
  *
- *   draft_read()    its tree, and the streams and tables in it      plan_places.c
- *   draft_target()  where it writes to                              plan_streams.c
- *   draft_check()   what is wrong with it                           plan_check.c
- *   draft_spread()  by which keys its rows can be taken apart       plan_spread.c, plan_from.c
- *   draft_feeds()   what is sent                                    plan_feeds.c
- *   draft_reduce()  or counts and sums of it                        plan_reduce.c
- *   draft_build()   its SQL                                         plan_build.c, plan_slide.c */
+ *   stmt_parse()           parse it, find its streams and tables   plan_table_refs.c
+ *   stmt_resolve_target()  resolve its destination                 plan_streams.c
+ *   stmt_check()           validate it                             plan_check.c
+ *   stmt_partition()       choose its partition keys               plan_partition.c, plan_from.c
+ *   stmt_build_feeds()     select the rows and columns to send     plan_feeds.c
+ *   stmt_preaggregate()    or send partial aggregates instead      plan_reduce.c
+ *   stmt_build_sql()       generate its SQL                        plan_build.c, plan_slide.c */
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -20,17 +20,17 @@
 
 enum { TEXT_MAX = 100000 };
 
-struct work {
+struct plan_work {
     struct planner planner;
     struct script_statement script[PLAN_STATEMENTS_MAX * 2];
     size_t n_script;
-    struct draft drafts[PLAN_STATEMENTS_MAX];
+    struct planner_stmt stmts[PLAN_STATEMENTS_MAX];
     size_t n;
 };
 
-/* ---- functions that DuckDB has ---- */
+/* ---- DuckDB's aggregate and non-deterministic functions ---- */
 
-static bool take_function(void *user, const struct row_text *v, size_t n)
+static bool add_function(void *user, const struct row_text *v, size_t n)
 {
     struct planner *p = user;
     char name[SCRIPT_NAME_MAX];
@@ -39,7 +39,7 @@ static bool take_function(void *user, const struct row_text *v, size_t n)
     return true;
 }
 
-static bool learn_functions(struct planner *p)
+static bool load_function_lists(struct planner *p)
 {
     static const char sql[] = "SELECT DISTINCT function_name, CASE WHEN function_type = "
                               "'aggregate' THEN 'aggregate' ELSE 'changing' END FROM "
@@ -47,24 +47,24 @@ static bool learn_functions(struct planner *p)
                               "(function_type = 'scalar' AND stability <> 'CONSISTENT' "
                               "AND function_name <> 'error') OR (function_type = 'macro' AND "
                               "macro_definition ILIKE '%current_%')";
-    const struct rows_sink sink = {.row = take_function, .user = p};
-    char why[ERR_MAX];
+    const struct rows_sink sink = {.row = add_function, .user = p};
+    char err[ERR_MAX];
     p->aggregates = planner_own_tree(p, json_object());
     p->changing = planner_own_tree(p, json_object());
     p->types = planner_own_tree(p, json_object());
     json_object_set_new(p->changing, "reservoir_quantile", json_true());
-    return rows_run(p->duckdb, sql, &sink, why) || planner_fail(p, NULL, "DuckDB: %s", why);
+    return rows_run(p->duckdb, sql, &sink, err) || planner_fail(p, NULL, "DuckDB: %s", err);
 }
 
 /* ---- statements ---- */
 
-static bool read_script(struct work *w)
+static bool read_script(struct plan_work *w)
 {
     struct planner *p = &w->planner;
     const char *at = p->text;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     struct script_statement next;
-    while (script_statement(&at, &next, why)) {
+    while (script_statement(&at, &next, err)) {
         if (w->n_script == ARRAY_LEN(w->script)) {
             return planner_fail(p, next.at, "a query has up to %zu statements and streams",
                                 ARRAY_LEN(w->script));
@@ -78,12 +78,13 @@ static bool read_script(struct work *w)
             return planner_fail(p, s->at, "a query has up to %d statements", PLAN_STATEMENTS_MAX);
         }
         if (s->query.p != NULL) {
-            w->drafts[w->n] = (struct draft){.planner = p, .script = s, .number = (unsigned)w->n};
+            w->stmts[w->n] =
+                (struct planner_stmt){.planner = p, .script = s, .number = (unsigned)w->n};
             w->n++;
         }
     }
-    if (why[0] != '\0') {
-        return planner_fail(p, at, "%s", why);
+    if (err[0] != '\0') {
+        return planner_fail(p, at, "%s", err);
     }
     return w->n > 0 ||
            planner_fail(
@@ -91,29 +92,29 @@ static bool read_script(struct work *w)
                "the query has no statement that writes anything: INSERT INTO stream SELECT ...");
 }
 
-static bool make_statement(struct draft *s)
+static bool plan_one_statement(struct planner_stmt *s)
 {
-    if (!draft_check(s) || !draft_columns(s)) {
+    if (!stmt_check(s) || !stmt_resolve_columns(s)) {
         return false;
     }
     s->out->window = s->window;
     s->out->size_us = s->size_us;
     s->out->slide_us = s->slide_us;
     s->out->relation = s->main != NULL ? s->main->relation : 0;
-    if (s->window != PLAN_EACH && !draft_spread(s)) {
+    if (s->window != PLAN_EACH && !stmt_partition(s)) {
         return false;
     }
-    s->done = draft_build(s);
+    s->done = stmt_build_sql(s);
     return s->done;
 }
 
-/* Is everything known of what its FROM has? */
-static bool is_ready(const struct work *w, const struct draft *s)
+/* Returns true if all statements that write to the streams that s reads are already planned. */
+static bool sources_are_planned(const struct plan_work *w, const struct planner_stmt *s)
 {
     for (size_t i = 0; i < s->n; i++) {
         for (size_t k = 0; k < w->n; k++) {
-            const struct draft *other = &w->drafts[k];
-            if (other->out->inner && other->out->into == s->places[i].relation && !other->done) {
+            const struct planner_stmt *other = &w->stmts[k];
+            if (other->out->inner && other->out->into == s->refs[i].relation && !other->done) {
                 return false;
             }
         }
@@ -121,14 +122,14 @@ static bool is_ready(const struct work *w, const struct draft *s)
     return true;
 }
 
-static bool is_filled(const struct work *w, const struct draft *s)
+static bool check_sources_written(const struct plan_work *w, const struct planner_stmt *s)
 {
     for (size_t i = 0; i < s->n; i++) {
-        const struct plan_relation *r = place_relation(s, &s->places[i]);
+        const struct plan_relation *r = table_ref_relation(s, &s->refs[i]);
         bool filled = r->kind != PLAN_INNER;
         for (size_t k = 0; k < w->n; k++) {
-            filled = filled ||
-                     (w->drafts[k].out->inner && w->drafts[k].out->into == s->places[i].relation);
+            filled =
+                filled || (w->stmts[k].out->inner && w->stmts[k].out->into == s->refs[i].relation);
         }
         if (!filled) {
             return planner_fail(s->planner, s->script->at,
@@ -139,32 +140,32 @@ static bool is_filled(const struct work *w, const struct draft *s)
     return true;
 }
 
-/* Statements are made in the order in which they feed each other. */
-static bool make_statements(struct work *w)
+/* Plans all statements in dependency order. Returns false on error, including a cycle. */
+static bool plan_statements(struct plan_work *w)
 {
     struct plan *plan = w->planner.plan;
     plan->statements = xcalloc(w->n, sizeof *plan->statements);
     plan->n_statements = w->n;
     for (size_t i = 0; i < w->n; i++) {
-        struct draft *s = &w->drafts[i];
+        struct planner_stmt *s = &w->stmts[i];
         unsigned column;
         s->out = &plan->statements[i];
-        script_where(w->planner.text, s->script->at, &s->out->line, &column);
-        if (!draft_target(s)) {
+        script_line_column(w->planner.text, s->script->at, &s->out->line, &column);
+        if (!stmt_resolve_target(s)) {
             return false;
         }
     }
     for (size_t i = 0; i < w->n; i++) {
-        if (!draft_read(&w->drafts[i]) || !is_filled(w, &w->drafts[i])) {
+        if (!stmt_parse(&w->stmts[i]) || !check_sources_written(w, &w->stmts[i])) {
             return false;
         }
     }
     for (size_t left = w->n, before = 0; left > 0 && left != before;) {
         before = left;
         for (size_t i = 0; i < w->n; i++) {
-            struct draft *s = &w->drafts[i];
-            if (!s->done && is_ready(w, s)) {
-                if (!make_statement(s)) {
+            struct planner_stmt *s = &w->stmts[i];
+            if (!s->done && sources_are_planned(w, s)) {
+                if (!plan_one_statement(s)) {
                     return false;
                 }
                 left--;
@@ -172,8 +173,8 @@ static bool make_statements(struct work *w)
         }
     }
     for (size_t i = 0; i < w->n; i++) {
-        if (!w->drafts[i].done) {
-            return planner_fail(&w->planner, w->drafts[i].script->at,
+        if (!w->stmts[i].done) {
+            return planner_fail(&w->planner, w->stmts[i].script->at,
                                 "streams feed each other in a circle here");
         }
     }
@@ -182,7 +183,7 @@ static bool make_statements(struct work *w)
 
 /* ---- the plan ---- */
 
-static uint32_t hash(uint32_t crc, const char *text)
+static uint32_t hash_string(uint32_t crc, const char *text)
 {
     return crc32c(crc, text, strlen(text) + 1);
 }
@@ -190,31 +191,33 @@ static uint32_t hash(uint32_t crc, const char *text)
 static uint32_t hash_columns(uint32_t crc, const struct plan_columns *c)
 {
     for (size_t i = 0; i < c->n; i++) {
-        crc = hash(hash(crc, c->v[i].name), c->v[i].type);
+        crc = hash_string(hash_string(crc, c->v[i].name), c->v[i].type);
     }
-    return hash(crc, ";");
+    return hash_string(crc, ";");
 }
 
-/* Of the text and what it reads, and of how this version keeps it. A query that was told to begin elsewhere begins
- * anew, too: what lies in its hidden stream would count twice. */
-static uint32_t identify(const struct planner *p)
+/* Returns the plan's id: a checksum of the query text, its sources and the layout of its state. The
+ * start position is included, so that changing it discards the state; the rows in the hidden stream
+ * would otherwise be counted twice. */
+static uint32_t compute_plan_id(const struct planner *p)
 {
     const Sluice__Query *q = p->query;
-    uint32_t crc = hash(0, p->text);
+    uint32_t crc = hash_string(0, p->text);
     if (q->start != NULL) {
         const uint64_t start[] = {q->start->kind, q->start->time_ms};
         crc = crc32c(crc, start, sizeof start);
     }
     for (size_t i = 0; i < q->n_inputs; i++) {
         const Sluice__QueryInput *in = q->inputs[i];
-        crc = hash(hash(crc, in->stream),
-                   in->format == SLUICE__QUERY_FORMAT__QUERY_CSV ? in->separator : "");
+        crc = hash_string(hash_string(crc, in->stream),
+                          in->format == SLUICE__QUERY_FORMAT__QUERY_CSV ? in->separator : "");
         for (size_t k = 0; k < in->n_columns; k++) {
-            crc = hash(crc, in->columns[k]->path);
+            crc = hash_string(crc, in->columns[k]->path);
         }
     }
     for (size_t i = 0; i < p->plan->n_relations; i++) {
-        crc = hash_columns(hash(crc, p->plan->relations[i].name), &p->plan->relations[i].columns);
+        crc = hash_columns(hash_string(crc, p->plan->relations[i].name),
+                           &p->plan->relations[i].columns);
     }
     for (size_t i = 0; i < p->plan->n_statements; i++) {
         const struct plan_statement *s = &p->plan->statements[i];
@@ -227,19 +230,20 @@ static uint32_t identify(const struct planner *p)
     return crc;
 }
 
-static void finish(struct planner *p)
+static void finish_plan(struct planner *p)
 {
     struct plan *plan = p->plan;
     for (size_t i = 0; i < plan->n_statements; i++) {
         for (size_t f = 0; f < plan->statements[i].n_feeds; f++) {
             plan->partitioned = true;
-            plan->spreads = plan->spreads || plan->statements[i].feeds[f].spread == PLAN_BY_KEY;
+            plan->partitioned_by_key =
+                plan->partitioned_by_key || plan->statements[i].feeds[f].spread == PLAN_BY_KEY;
         }
     }
-    plan->id = identify(p);
+    plan->id = compute_plan_id(p);
 }
 
-static bool make(struct work *w)
+static bool build_plan(struct plan_work *w)
 {
     struct planner *p = &w->planner;
     const Sluice__Query *q = p->query;
@@ -247,7 +251,7 @@ static bool make(struct work *w)
         return planner_fail(p, NULL, "the statements have more than %d bytes", TEXT_MAX);
     }
     if (q->dialect == SLUICE__QUERY__DIALECT__KINESIS) {
-        char *text = kinesis_translate(q, p->why);
+        char *text = kinesis_translate(q, p->err);
         p->failed = text == NULL;
         if (p->failed) {
             return false;
@@ -255,26 +259,26 @@ static bool make(struct work *w)
         p->translated = true;
         p->text = planner_own(p, text);
     }
-    return learn_functions(p) && planner_relations(p) && read_script(w) && make_statements(w);
+    return load_function_lists(p) && planner_relations(p) && read_script(w) && plan_statements(w);
 }
 
-struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char why[ERR_MAX])
+struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char err[ERR_MAX])
 {
-    struct work *w = xcalloc(1, sizeof *w);
+    struct plan_work *w = xcalloc(1, sizeof *w);
     char ignored[ERR_MAX];
     struct plan *plan = xcalloc(1, sizeof *plan);
     w->planner =
-        (struct planner){.duckdb = d, .query = q, .text = q->text, .plan = plan, .why = why};
-    duckdb_run(d, "SET errors_as_json = true", ignored); /* without it, messages have no place */
+        (struct planner){.duckdb = d, .query = q, .text = q->text, .plan = plan, .err = err};
+    duckdb_run(d, "SET errors_as_json = true", ignored); /* otherwise errors have no position */
     duckdb_run(d, "BEGIN", ignored);
-    bool ok = make(w);
+    bool ok = build_plan(w);
     duckdb_run(d, "ROLLBACK", ignored);
     duckdb_run(d, "RESET errors_as_json", ignored);
     if (ok) {
-        finish(&w->planner);
+        finish_plan(&w->planner);
     }
     for (size_t i = 0; i < w->n; i++) {
-        plan_columns_free(&w->drafts[i].result);
+        plan_columns_free(&w->stmts[i].result);
     }
     planner_free(&w->planner);
     free(w);

@@ -1,24 +1,28 @@
-/* plan.h: what a query's text means: which rows go where, and which SQL makes rows of rows.
+/* plan.h: the plan of a continuous query: how rows flow between its statements, and the SQL that
+ * each statement runs.
  *
- * A *relation* has rows: a stream's records, what statements insert into a stream of the query's own, or a
- * reference table. A *statement* makes rows of rows:
+ * A *relation* is a source stream, an internal stream that statements insert into, or a reference
+ * table. There are two kinds of *statement*:
+ * - PLAN_EACH processes each record independently, where it was read. Its SQL runs over one batch
+ *   of the relation.
+ * - All others combine records. Each table reference in FROM has an input *feed*, which selects the
+ *   needed rows and columns of a relation and sends them to the partition of their key. There the
+ *   SQL runs over the buffered rows.
  *
- *   PLAN_EACH   of each record by itself, where it was read. Its SQL runs over a portion of the relation
- *   the others  of many records: a *feed* for each place in its FROM picks what it needs of a relation, and sends
- *               it to the partition of its key. There the SQL runs over the rows that were kept
+ * All SQL in a plan is DuckDB's, generated from DuckDB's parse tree of the user's query. It refers
+ * to these tables:
+ * - part_<r>: the current batch of relation r. Its columns are `__at` BIGINT (index of the source
+ *   record in the batch), `__time` BIGINT (microseconds since the epoch), then the relation's
+ *   columns.
+ * - kept_<s>_<f>: the buffered rows of feed f that statement s may currently see. Its columns are
+ *   `__time`, `__key`, `__n`, the feed's columns and, for windows, `window_start` and `window_end`
+ *   (TIMESTAMPTZ).
+ * - table_<r>: a whole reference table or, for PLAN_LATEST, the newest row of each partition key.
+ * - now: for PLAN_SLIDE, one row with `new_from` and `new_until` BIGINT, in microseconds since the
+ *   epoch.
  *
- * All SQL here is DuckDB's, put together by the planner from the tree that DuckDB makes of the user's text. Names that
- * it uses:
- *
- *   part_<r>            the present portion of relation r: `__at` BIGINT (which record of the portion it comes of),
- *                       `__time` BIGINT (microseconds since 1970), then the relation's columns
- *   kept_<s>_<f>        the rows of feed f of statement s that the statement may see now: `__time`, `__key`, `__n`, the
- *                       feed's columns, and for windows `window_start` and `window_end` (TIMESTAMPTZ)
- *   table_<r>           a reference table, whole; of a PLAN_LATEST the newest row of each partition key
- *   now                 SLIDE: one row with `new_from` and `new_until` BIGINT, microseconds since 1970
- *
- * A statement has a feed for each table that it reads, too, with all columns of the relation: it waits until that is there. The
- * __key of a PLAN_LATEST is the record's partition key. */
+ * A statement also has a feed, with all columns, for each table that it reads, and waits until that
+ * table is loaded. The __key of a PLAN_LATEST is the record's partition key. */
 #ifndef SLUICE_QUERY_PLAN_H
 #define SLUICE_QUERY_PLAN_H
 
@@ -33,7 +37,7 @@ enum { PLAN_STATEMENTS_MAX = 64, PLAN_FEEDS_MAX = 8 };
 
 struct plan_column {
     char *name;
-    char *type; /* DuckDB's name of it, such as DECIMAL(18,2) */
+    char *type; /* DuckDB type name, such as DECIMAL(18,2) */
 };
 struct plan_columns {
     struct plan_column *v;
@@ -41,73 +45,84 @@ struct plan_columns {
 };
 
 enum plan_relation_kind {
-    PLAN_SOURCE, /* records of a stream: Query.inputs[of] */
-    PLAN_INNER,  /* what statements insert: CREATE STREAM */
-    PLAN_TABLE,  /* a reference table: Query.tables[of] */
-    PLAN_LATEST  /* the newest record of each partition key: Query.inputs[of], as a table */
+    PLAN_SOURCE, /* the records of the stream Query.inputs[of] */
+    PLAN_INNER,  /* an internal stream, from CREATE STREAM, that statements insert into */
+    PLAN_TABLE,  /* the reference table Query.tables[of] */
+    PLAN_LATEST  /* a table of the newest record of each partition key in Query.inputs[of] */
 };
 struct plan_relation {
     enum plan_relation_kind kind;
     char *name;
     unsigned of;
-    struct plan_columns columns; /* SOURCE, LATEST: the declared ones, then stream_columns */
+    /* for PLAN_SOURCE and PLAN_LATEST: the declared columns, then stream_columns */
+    struct plan_columns columns;
 };
 
 enum plan_window {
-    PLAN_EACH,    /* no window: each record by itself */
-    PLAN_ARRIVED, /* the same beside tables: at the partition, as soon as it arrives */
-    PLAN_HOP,     /* [k * slide, k * slide + size); tumbling if both are the same */
-    PLAN_SESSION, /* per key: until nothing came for `size` */
-    PLAN_STAGGER, /* per key: begins with the first row behind the last window, and takes `size` */
-    PLAN_SLIDE    /* each row with those of the `size` before it */
+    PLAN_EACH, /* no window: each record is processed independently */
+    /* no window, but each row runs at its partition on arrival, e.g. to join tables */
+    PLAN_ARRIVED,
+    PLAN_HOP,     /* windows [k * slide, k * slide + size); tumbling if slide equals size */
+    PLAN_SESSION, /* per-key session, which ends after a gap of `size` */
+    PLAN_STAGGER, /* per-key window of `size`, opened by the first row after the previous window */
+    PLAN_SLIDE    /* each row sees the rows of the preceding `size` */
 };
-enum plan_spread {
-    PLAN_BY_KEY, /* a row goes to the partition of its __key */
-    PLAN_ONE,    /* all rows of the statement go to the same partition */
-    PLAN_ALL     /* every partition gets them: reference tables */
+enum plan_partitioning {
+    PLAN_BY_KEY, /* each row goes to the partition of its __key */
+    PLAN_ONE,    /* all rows of the statement go to a single partition */
+    PLAN_ALL     /* rows are broadcast to all partitions; used for tables */
 };
 
 struct plan_feed {
     unsigned relation;
-    enum plan_spread spread;
-    /* SELECT over part_<relation>: `__time` BIGINT; `__key` VARCHAR, never NULL; `__n` BIGINT, the records that the
-     * row stands for; then `columns`. If the statement only counts, sums and the like, this does it already for the
-     * portion, and the statement's SQL adds up. */
+    enum plan_partitioning spread;
+    /* SELECT over part_<relation> that produces the feed's rows: `__time` BIGINT, `__key` VARCHAR
+     * (never NULL), `__n` BIGINT (the number of records that the row represents), then `columns`.
+     * If the statement only counts, sums and the like, this query pre-aggregates the batch, and the
+     * statement's SQL combines the partial results. */
     char *scan;
     struct plan_columns columns;
-    /* SELECT over kept_<s>_<f> of `__time`, `__key`, `__n` and `columns` again: fewer rows that mean the same. So a day's
-     * window does not keep each second's sums. HOP: it runs over the rows of a *pane*, [k * g, (k + 1) * g) with
-     * g = gcd(size, slide), and __time stays in that. NULL: the rows cannot be merged. */
+    /* SELECT over kept_<s>_<f> that compacts partial aggregates into fewer rows with the same
+     * columns, so that a day's window does not keep the sums of every second. For PLAN_HOP it runs
+     * over one *pane*, [k * g, (k + 1) * g) with g = gcd(size, slide), and __time stays within that
+     * pane. NULL if the rows cannot be merged. */
     char *merge;
-    bool event_time;  /* __time is of a user's column; else it is when the record arrived */
-    int64_t delay_us; /* how much later than the newest a row may come */
+    bool event_time;  /* __time comes from a user's column instead of the record's arrival time */
+    int64_t delay_us; /* allowed lateness of a row, relative to the newest row */
 };
 
-struct plan_function; /* functions.h */
+struct plan_function; /* see functions.h */
 
 struct plan_statement {
     enum plan_window window;
     int64_t size_us, slide_us;
-    struct plan_feed *feeds; /* EACH: none */
+    struct plan_feed *feeds; /* one input feed per table reference; none for PLAN_EACH */
     size_t n_feeds;
-    unsigned relation; /* EACH: what it reads */
-    /* EACH: SELECT `__at`, `__time`, `__key`, columns FROM part_<relation>, in the order of __at.
-     * Else: SELECT `__time`, `__key`, columns FROM kept_<s>_<f>..., in an order that is the same each time.
-     * HOP runs for one window after another, so __time may be any constant there. SESSION and STAGGER run for all
-     * windows that close together, SLIDE for all rows that became final together: `new_from` and `new_until` of the
-     * table `now` are their range of times. A result's time is the window's end less a microsecond.
-     * __key: the output's partition key, or NULL: that of the record; without one, any. */
+    unsigned relation; /* for PLAN_EACH: index of the relation that the statement reads */
+    /* The statement's SQL.
+     * - For PLAN_EACH: SELECT `__at`, `__time`, `__key`, columns FROM part_<relation>, ordered by
+     *   __at.
+     * - Otherwise: SELECT `__time`, `__key`, columns FROM kept_<s>_<f>..., in a deterministic
+     *   order.
+     *
+     * PLAN_HOP runs once per window, so its __time may be any constant. PLAN_SESSION and
+     * PLAN_STAGGER run once for all windows that close together. PLAN_SLIDE runs once for all rows
+     * that became final together; `new_from` and `new_until` in the table `now` give their time
+     * range. A window result's time is the window's end minus one microsecond.
+     *
+     * __key is the output's partition key. If it is NULL, the source record's key is used, or any
+     * key if there is no such record. */
     char *sql;
     struct plan_columns columns;
-    struct row_function
-        *function; /* further columns for each row, in their order; NULL: none. See functions.h */
-    bool inner;    /* `into` is a relation; else a target */
+    /* stateful function (functions.h) that appends columns to each row, or NULL */
+    struct row_function *function;
+    bool inner; /* `into` is an index into the plan's relations instead of its targets */
     unsigned into;
-    unsigned line; /* of the text, where it begins: for messages */
+    unsigned line; /* line of the query at which the statement starts, for messages */
 };
 
 struct plan_target {
-    char *stream; /* "": it is a delivery */
+    char *stream; /* destination stream; "" if the target is a delivery */
     char *delivery;
     Sluice__QueryFormat format;
 };
@@ -119,15 +134,17 @@ struct plan {
     size_t n_statements;
     struct plan_target *targets;
     size_t n_targets;
-    bool partitioned; /* some statement has feeds */
-    bool spreads;     /* more than one partition is of use */
-    uint32_t id;      /* of text and inputs: what another plan has kept is of no use to this one */
+    bool partitioned;        /* at least one statement has feeds */
+    bool partitioned_by_key; /* some feed is partitioned by key, so several partitions are useful */
+    /* checksum of the query and its inputs; state saved under another id is not reusable */
+    uint32_t id;
 };
 
 struct duckdb;
-/* NULL: `why` says what is wrong, with its line and column, and what to write instead where there is something.
- * The database is used for checks, and is left as it was. */
-struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char why[ERR_MAX]);
+/* Plans a query. The database is used only for validation and is left unchanged. Returns NULL if
+ * the query is invalid; err then has the line and column, the problem, and an alternative if there
+ * is one. */
+struct plan *plan_make(struct duckdb *d, const Sluice__Query *q, char err[ERR_MAX]);
 void plan_free(struct plan *p);
 
 #endif

@@ -1,4 +1,4 @@
-/* plan_build.c: the SQL that runs over a statement's rows, made of the user's SELECT. */
+/* plan_build.c: generates a statement's SQL from the user's SELECT. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,17 +7,18 @@
 #include "client/query/plan/planner.h"
 #include "proto/base.h"
 
-/* ---- places ---- */
+/* ---- table references ---- */
 
-void build_place(struct draft *s, struct place *p, const char *hidden, const char *source)
+void build_table_ref(struct planner_stmt *s, struct table_ref *p, const char *hidden,
+                     const char *source)
 {
     struct planner *r = s->planner;
     const struct plan_columns *c =
-        s->window == PLAN_EACH || place_relation(s, p)->kind == PLAN_TABLE
-            ? &place_relation(s, p)->columns
+        s->window == PLAN_EACH || table_ref_relation(s, p)->kind == PLAN_TABLE
+            ? &table_ref_relation(s, p)->columns
             : &s->out->feeds[p->feed].columns;
-    bool window = p->kind == PLACE_WINDOW && p->window != PLAN_SLIDE;
-    bool time = s->uses_time && p->kind != PLACE_TABLE && strstr(hidden, "__time, ") == NULL;
+    bool window = p->kind == TABLE_REF_WINDOW && p->window != PLAN_SLIDE;
+    bool time = s->uses_time && p->kind != TABLE_REF_TABLE && strstr(hidden, "__time, ") == NULL;
     struct sql q;
     sql_begin(&q);
     fprintf(q.out, "(SELECT %s%s", hidden, time ? "__time, " : "");
@@ -32,7 +33,7 @@ void build_place(struct draft *s, struct place *p, const char *hidden, const cha
                         : "",
             source);
     if (s->window != PLAN_EACH && s->window != PLAN_ARRIVED && order_matters(s, c)) {
-        fputs(p->kind == PLACE_TABLE ? " ORDER BY " : " ORDER BY __time, ", q.out);
+        fputs(p->kind == TABLE_REF_TABLE ? " ORDER BY " : " ORDER BY __time, ", q.out);
         for (size_t i = 0; i < c->n; i++) {
             fprintf(q.out, "%s%s", i > 0 ? ", " : "", planner_name(r, c->v[i].name));
         }
@@ -43,28 +44,28 @@ void build_place(struct draft *s, struct place *p, const char *hidden, const cha
            *names = json_object_get(p->from, "column_name_alias");
     if (from != NULL) {
         json_object_set(from, "column_name_alias", names != NULL ? names : json_array());
-        tree_become(p->from, from);
+        tree_replace(p->from, from);
     }
 }
 
-static const char *kept(struct draft *s, const struct place *p)
+static const char *state_table_name(struct planner_stmt *s, const struct table_ref *p)
 {
     return planner_text(s->planner, "kept_%u_%u", s->number, p->feed);
 }
 
-static void build_tables(struct draft *s)
+static void build_tables(struct planner_stmt *s)
 {
     for (size_t i = 0; i < s->n; i++) {
-        struct place *p = &s->places[i];
+        struct table_ref *p = &s->refs[i];
         if ((s->streams >> i & 1) == 0) {
-            build_place(s, p, "", planner_text(s->planner, "table_%u", p->relation));
+            build_table_ref(s, p, "", planner_text(s->planner, "table_%u", p->relation));
         }
     }
 }
 
 /* ---- hidden columns ---- */
 
-void build_column(struct draft *s, const char *expression)
+void build_column(struct planner_stmt *s, const char *expression)
 {
     json_t *e = planner_expression(s->planner, expression);
     if (e != NULL) {
@@ -72,59 +73,59 @@ void build_column(struct draft *s, const char *expression)
     }
 }
 
-struct hiding {
-    const struct place *place;
+struct star_exclusion {
+    const struct table_ref *ref;
     const char *name;
 };
 
-static bool hide(json_t *e, void *user)
+static bool exclude_from_star(json_t *e, void *user)
 {
-    const struct hiding *h = user;
+    const struct star_exclusion *h = user;
     const char *of = tree_text(e, "relation_name");
-    if (tree_is(e, "STAR") && (of[0] == '\0' || strcasecmp(of, h->place->alias) == 0)) {
+    if (tree_is(e, "STAR") && (of[0] == '\0' || strcasecmp(of, h->ref->alias) == 0)) {
         json_array_append_new(json_object_get(e, "exclude_list"), json_string(h->name));
     }
     return false;
 }
 
-void build_hide(struct draft *s, const struct place *p, const char *name)
+void build_hide(struct planner_stmt *s, const struct table_ref *p, const char *name)
 {
-    struct hiding h = {.place = p, .name = name};
-    tree_find(json_object_get(s->node, "select_list"), hide, &h);
+    struct star_exclusion h = {.ref = p, .name = name};
+    tree_find(json_object_get(s->node, "select_list"), exclude_from_star, &h);
 }
 
-static bool shows_all(json_t *e, void *user)
+static bool exposes_all_columns(json_t *e, void *user)
 {
-    struct draft *s = user;
+    struct planner_stmt *s = user;
     json_t *names = json_object_get(e, "column_names"), *pattern = json_object_get(e, "expr");
     for (size_t i = 0; i < s->n && json_array_size(names) == 1; i++) {
-        const struct place *p = &s->places[i];
+        const struct table_ref *p = &s->refs[i];
         const char *name = json_string_value(json_array_get(names, 0));
-        if (strcasecmp(p->alias, name) == 0 && place_column(s, p, name) == NULL) {
+        if (strcasecmp(p->alias, name) == 0 && table_ref_column(s, p, name) == NULL) {
             return true;
         }
     }
     return tree_is(e, "STAR") && pattern != NULL && !json_is_null(pattern);
 }
 
-bool build_is_direct(struct draft *s)
+bool build_is_direct(struct planner_stmt *s)
 {
-    struct from f;
+    struct from_clause f;
     unsigned direct = 0;
     if (!tree_is(s->node, "SELECT_NODE")) {
         return false;
     }
     from_read(&f, s, s->node);
     for (size_t i = 0; i < f.n; i++) {
-        bool here = f.items[i].place != NULL && !f.items[i].place->renamed;
+        bool here = f.items[i].ref != NULL && !f.items[i].ref->renamed;
         direct |= here ? f.items[i].streams : 0;
     }
-    return direct == s->streams && tree_find_all(s->node, shows_all, s) == NULL;
+    return direct == s->streams && tree_find_all(s->node, exposes_all_columns, s) == NULL;
 }
 
-/* ---- keys of what is written ---- */
+/* ---- partition keys of the output ---- */
 
-static bool is_of_rows(json_t *e, void *unused)
+static bool is_data_column(json_t *e, void *unused)
 {
     (void)unused;
     json_t *names = json_object_get(e, "column_names");
@@ -133,11 +134,12 @@ static bool is_of_rows(json_t *e, void *unused)
            strcasecmp(last, "window_end") != 0;
 }
 
-/* The values of GROUP BY, or of what joins, as a text; NULL: there are none. */
-static const char *group_key(struct draft *s)
+/* Returns an SQL expression for the output's partition key: the GROUP BY values, or else the first
+ * join key, as a string. Returns NULL if there is none. */
+static const char *group_key(struct planner_stmt *s)
 {
     struct planner *p = s->planner;
-    struct from f;
+    struct from_clause f;
     json_t *list[PLAN_GROUPS_MAX];
     size_t n = 0, used = 0;
     if (!tree_is(s->node, "SELECT_NODE") || tree_modifier(s->node, "DISTINCT_MODIFIER") != NULL) {
@@ -155,7 +157,7 @@ static const char *group_key(struct draft *s)
     struct sql q;
     sql_begin(&q);
     for (size_t i = 0; i < n; i++) {
-        const char *text = tree_find(list[i], is_of_rows, NULL) != NULL
+        const char *text = tree_find(list[i], is_data_column, NULL) != NULL
                                ? planner_expression_text(p, list[i])
                                : NULL;
         if (text != NULL) {
@@ -170,10 +172,11 @@ static const char *group_key(struct draft *s)
 
 /* ---- kinds of statements ---- */
 
-/* GROUP BY with expressions, whatever the user wrote: hidden columns must not become groups. */
-static void name_groups(struct draft *s)
+/* Rewrites GROUP BY as an explicit list of expressions, so that GROUP BY ALL does not pick up the
+ * hidden columns. */
+static void make_groups_explicit(struct planner_stmt *s)
 {
-    struct from f;
+    struct from_clause f;
     json_t *list[PLAN_GROUPS_MAX], *groups = json_array(), *set = json_array();
     size_t n = 0;
     from_read(&f, s, s->node);
@@ -192,11 +195,12 @@ static void name_groups(struct draft *s)
     json_decref(set);
 }
 
-/* One window after another. */
-static bool build_hop(struct draft *s, struct wrapping *f)
+/* Builds a hopping or tumbling statement, whose SQL runs once per window. Returns false on
+ * error. */
+static bool build_hop(struct planner_stmt *s, struct sql_wrapper *f)
 {
     const char *key = group_key(s);
-    name_groups(s);
+    make_groups_explicit(s);
     f->order = order_total(s, s->result.n) ? "" : f->order;
     f->time = "CAST(0 AS BIGINT)";
     if (key != NULL) {
@@ -204,19 +208,20 @@ static bool build_hop(struct draft *s, struct wrapping *f)
         f->hidden = ", __k";
         f->key = "__k";
     }
-    if (!draft_reduce(s) && !draft_feeds(s)) {
+    if (!stmt_preaggregate(s) && !stmt_build_feeds(s)) {
         return false;
     }
     for (size_t i = 0; i < s->n; i++) {
         if ((s->streams >> i & 1) != 0) {
-            build_place(s, &s->places[i], "", kept(s, &s->places[i]));
+            build_table_ref(s, &s->refs[i], "", state_table_name(s, &s->refs[i]));
         }
     }
     return true;
 }
 
-/* Many windows together: the SELECT runs for each of them, and sees its rows only. */
-static void build_own_windows(struct draft *s, struct wrapping *f)
+/* Builds a session or stagger statement, whose SQL runs for many windows at once. A lateral join
+ * runs the user's SELECT over the rows of each window. */
+static void build_keyed_windows(struct planner_stmt *s, struct sql_wrapper *f)
 {
     struct planner *p = s->planner;
     struct sql q;
@@ -226,12 +231,12 @@ static void build_own_windows(struct draft *s, struct wrapping *f)
     fputs("(", q.out);
     for (size_t i = 0; i < s->n; i++) {
         if ((s->streams >> i & 1) != 0) {
-            const char *rows = kept(s, &s->places[i]);
+            const char *rows = state_table_name(s, &s->refs[i]);
             fprintf(q.out, "%sSELECT %s__key, window_start, window_end FROM %s",
                     first ? "" : " UNION ", first ? "DISTINCT " : "", rows);
             first = false;
-            build_place(
-                s, &s->places[i], "",
+            build_table_ref(
+                s, &s->refs[i], "",
                 planner_text(
                     p,
                     "%s AS __r WHERE __r.__key = __w.__key AND __r.window_start = __w.window_start",
@@ -250,29 +255,30 @@ static bool is_unnest(json_t *e, void *unused)
     return strcasecmp(tree_text(e, "function_name"), "unnest") == 0;
 }
 
-/* Each record by itself, and what it was made of. */
-static void build_each(struct draft *s, struct wrapping *f)
+/* Builds a statement without a window. Its SQL processes each record independently, and tags each
+ * result row with its source record. */
+static void build_each(struct planner_stmt *s, struct sql_wrapper *f)
 {
     struct planner *p = s->planner;
-    struct place *m = s->main;
+    struct table_ref *m = s->main;
     bool arrived = s->window == PLAN_ARRIVED;
-    const char *source = arrived ? kept(s, m) : planner_text(p, "part_%u", m->relation);
+    const char *source = arrived ? state_table_name(s, m) : planner_text(p, "part_%u", m->relation);
     const char *mark = arrived ? "__key" : "__at", *alias = planner_name(p, m->alias);
     f->at = arrived ? "" : "__at, ";
     f->time = "__time";
     f->key = arrived ? "__key" : NULL;
     if (build_is_direct(s)) {
-        build_place(s, m, planner_text(p, "%s, __time, ", mark), source);
+        build_table_ref(s, m, planner_text(p, "%s, __time, ", mark), source);
         build_hide(s, m, mark);
         build_hide(s, m, "__time");
         build_column(s, planner_text(p, "%s.%s", alias, mark));
         build_column(s, planner_text(p, "%s.__time", alias));
         f->hidden = planner_text(p, ", %s, __time", mark);
         bool alone = json_object_get(s->node, "from_table") == m->from &&
-                     place_relation(s, m)->kind == PLAN_SOURCE &&
+                     table_ref_relation(s, m)->kind == PLAN_SOURCE &&
                      tree_find(json_object_get(s->node, "select_list"), is_unnest, NULL) == NULL;
-        f->order =
-            alone && !arrived ? " ORDER BY __at" : f->order; /* there is one row of each record */
+        /* each record yields at most one row */
+        f->order = alone && !arrived ? " ORDER BY __at" : f->order;
         return;
     }
     f->at = arrived ? "" : "__w.__at AS __at, ";
@@ -280,24 +286,25 @@ static void build_each(struct draft *s, struct wrapping *f)
     f->key = arrived ? "__w.__key" : NULL;
     f->rows =
         planner_text(p, "(SELECT DISTINCT %s, __time FROM %s) AS __w, LATERAL ", mark, source);
-    build_place(s, m, "",
-                planner_text(p, "%s AS __r WHERE __r.%s = __w.%s AND __r.__time = __w.__time",
-                             source, mark, mark));
+    build_table_ref(s, m, "",
+                    planner_text(p, "%s AS __r WHERE __r.%s = __w.%s AND __r.__time = __w.__time",
+                                 source, mark, mark));
 }
 
-/* ---- all ---- */
+/* ---- assembly ---- */
 
-static bool reads(const struct draft *s, size_t relation)
+static bool reads_relation(const struct planner_stmt *s, size_t relation)
 {
     bool found = false;
     for (size_t i = 0; i < s->n; i++) {
-        found = found || s->places[i].relation == relation;
+        found = found || s->refs[i].relation == relation;
     }
     return found;
 }
 
-/* The relations without rows, so that DuckDB can judge the SQL. */
-static const char *tables(struct draft *s)
+/* Returns a WITH clause that defines dummy versions of the plan's tables, so that DuckDB can
+ * validate the generated SQL. */
+static const char *empty_tables_cte(struct planner_stmt *s)
 {
     struct sql q;
     sql_begin(&q);
@@ -305,7 +312,7 @@ static const char *tables(struct draft *s)
           q.out);
     for (size_t i = 0; i < s->planner->plan->n_relations; i++) {
         const struct plan_columns *c = &s->planner->plan->relations[i].columns;
-        if (!reads(s, i)) {
+        if (!reads_relation(s, i)) {
             continue;
         }
         fprintf(q.out,
@@ -326,21 +333,23 @@ static const char *tables(struct draft *s)
     return planner_end(s->planner, &q);
 }
 
-/* The column that becomes the partition key; SIZE_MAX: none does. */
-static size_t partition_key(const struct draft *s)
+/* Returns the index of the result column that becomes the output's partition key, or SIZE_MAX if
+ * there is none. */
+static size_t partition_key_column(const struct planner_stmt *s)
 {
     size_t found = SIZE_MAX;
-    for (size_t i = 0; i < s->result.n && !s->out->inner && !s->whole; i++) {
+    for (size_t i = 0; i < s->result.n && !s->out->inner && !s->keep_partition_key; i++) {
         found = strcasecmp(s->result.v[i].name, "partition_key") == 0 ? i : found;
     }
     return found;
 }
 
-/* casts: columns whose type DuckDB would choose otherwise. */
-static const char *assemble(struct draft *s, const struct wrapping *f, const char *select,
-                            const bool *casts)
+/* Returns the statement's final SQL: the user's `select` wrapped as f describes. Output column i is
+ * cast to its declared type if casts[i] is set. */
+static const char *assemble_sql(struct planner_stmt *s, const struct sql_wrapper *f,
+                                const char *select, const bool *casts)
 {
-    size_t key = partition_key(s);
+    size_t key = partition_key_column(s);
     const struct plan_columns *c = &s->out->columns;
     struct sql q;
     sql_begin(&q);
@@ -373,17 +382,18 @@ static const char *assemble(struct draft *s, const struct wrapping *f, const cha
     return planner_end(s->planner, &q);
 }
 
-/* The types must be those that the user's own text has. */
-static bool finish(struct draft *s, const struct wrapping *f)
+/* Assembles and validates the statement's SQL, adding casts where the rewritten query's types
+ * differ from those of the user's query. Returns false on error. */
+static bool finish_sql(struct planner_stmt *s, const struct sql_wrapper *f)
 {
     struct planner *p = s->planner;
     const struct plan_columns *wanted = &s->out->columns;
-    const char *select = planner_query_text(p, s->node), *given = tables(s), *sql = NULL;
+    const char *select = planner_query_text(p, s->node), *given = empty_tables_cte(s), *sql = NULL;
     bool *casts = planner_own(p, xcalloc(wanted->n + 1, sizeof *casts)), right = false;
     struct plan_columns c = {.v = NULL};
     size_t before = f->at[0] != '\0' ? 3 : 2;
-    for (unsigned turn = 0; turn < 2 && !right && select != NULL; turn++) {
-        sql = assemble(s, f, select, casts);
+    for (unsigned attempt = 0; attempt < 2 && !right && select != NULL; attempt++) {
+        sql = assemble_sql(s, f, select, casts);
         if (!planner_describe(p, planner_text(p, "%s %s", given, sql), s->script->query.p, false,
                               &c) ||
             c.n != before + wanted->n) {
@@ -402,10 +412,10 @@ static bool finish(struct draft *s, const struct wrapping *f)
                                  "CREATE STREAM name AS SELECT ...");
 }
 
-bool draft_build(struct draft *s)
+bool stmt_build_sql(struct planner_stmt *s)
 {
-    struct wrapping f = {.at = "", .rows = "", .hidden = "", .order = " ORDER BY ALL"};
-    bool ok = s->window == PLAN_EACH || s->window == PLAN_HOP || draft_feeds(s);
+    struct sql_wrapper f = {.at = "", .rows = "", .hidden = "", .order = " ORDER BY ALL"};
+    bool ok = s->window == PLAN_EACH || s->window == PLAN_HOP || stmt_build_feeds(s);
     if (!ok) {
         return false;
     }
@@ -415,7 +425,7 @@ bool draft_build(struct draft *s)
         break;
     case PLAN_SESSION:
     case PLAN_STAGGER:
-        build_own_windows(s, &f);
+        build_keyed_windows(s, &f);
         break;
     case PLAN_SLIDE:
         ok = slide_build(s, &f);
@@ -424,5 +434,5 @@ bool draft_build(struct draft *s)
         build_each(s, &f);
     }
     build_tables(s);
-    return ok && !s->planner->failed && finish(s, &f);
+    return ok && !s->planner->failed && finish_sql(s, &f);
 }

@@ -1,7 +1,7 @@
-/* plan_check.c: what is wrong with a statement, in the user's own words.
+/* plan_check.c: validates a statement, with errors that refer to the user's own text.
  *
- * DuckDB judges the user's text over tables without rows. Where a window stands in it, a table of its own is written into
- * the same place, so that DuckDB's places are the user's. */
+ * DuckDB binds the user's text against empty tables. Each window function call is overwritten in
+ * place with the name of such a table, so that DuckDB's error positions match the original. */
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -9,60 +9,60 @@
 #include "client/query/plan/planner.h"
 #include "proto/base.h"
 
-/* ---- which kind it is ---- */
+/* ---- kind of statement ---- */
 
-static bool same_window(const struct place *a, const struct place *b)
+static bool same_window(const struct table_ref *a, const struct table_ref *b)
 {
     return a->window == b->window && a->size_us == b->size_us && a->slide_us == b->slide_us;
 }
 
-/* As it is to be written in SQL. */
-static const char *name_of(const struct draft *s, const struct place *p)
+/* Returns the name of the referenced relation, quoted if SQL requires it. */
+static const char *relation_sql_name(const struct planner_stmt *s, const struct table_ref *p)
 {
-    const char *name = place_relation(s, p)->name, *end = name;
+    const char *name = table_ref_relation(s, p)->name, *end = name;
     struct script_token t;
     bool plain = script_next(&end, &t) && t.kind == SCRIPT_WORD && *end == '\0';
     return plain ? name : planner_name(s->planner, name);
 }
 
-static bool one_plain(struct draft *s, struct place *p, bool tables)
+static bool set_main_stream(struct planner_stmt *s, struct table_ref *p, bool tables)
 {
     if (s->main != NULL) {
         return planner_fail(
-            s->planner, draft_at(s, tree_offset(p->from)),
+            s->planner, stmt_position(s, tree_offset(p->from)),
             "records of two streams meet in windows: tumble(%s, INTERVAL 1 MINUTE) and "
             "tumble(%s, INTERVAL 1 MINUTE); or newest records by latest(%s)",
-            name_of(s, s->main), name_of(s, p), name_of(s, p));
+            relation_sql_name(s, s->main), relation_sql_name(s, p), relation_sql_name(s, p));
     }
     s->main = p;
     s->window = tables || s->function != NULL ? PLAN_ARRIVED : PLAN_EACH;
     return true;
 }
 
-static bool shape(struct draft *s)
+static bool classify_statement(struct planner_stmt *s)
 {
-    const struct place *window = NULL;
+    const struct table_ref *window = NULL;
     bool tables = false;
     for (size_t i = 0; i < s->n; i++) {
-        window = window == NULL && s->places[i].kind == PLACE_WINDOW ? &s->places[i] : window;
-        tables = tables || s->places[i].kind == PLACE_TABLE;
+        window = window == NULL && s->refs[i].kind == TABLE_REF_WINDOW ? &s->refs[i] : window;
+        tables = tables || s->refs[i].kind == TABLE_REF_TABLE;
     }
     for (size_t i = 0; i < s->n; i++) {
-        struct place *p = &s->places[i];
-        const char *at = draft_at(s, tree_offset(p->from));
-        if (p->kind == PLACE_TABLE) {
+        struct table_ref *p = &s->refs[i];
+        const char *at = stmt_position(s, tree_offset(p->from));
+        if (p->kind == TABLE_REF_TABLE) {
             continue;
         }
         s->streams |= 1U << i;
-        if (window == NULL && !one_plain(s, p, tables)) {
+        if (window == NULL && !set_main_stream(s, p, tables)) {
             return false;
         }
-        if (window != NULL && p->kind == PLACE_PLAIN) {
+        if (window != NULL && p->kind == TABLE_REF_STREAM) {
             return planner_fail(
                 s->planner, at,
                 "'%s' stands beside windows, so it needs one, too: tumble(%s, INTERVAL 1 MINUTE); "
                 "or its newest records by latest(%s)",
-                p->alias, name_of(s, p), name_of(s, p));
+                p->alias, relation_sql_name(s, p), relation_sql_name(s, p));
         }
         if (window != NULL && !same_window(window, p)) {
             return planner_fail(
@@ -81,18 +81,18 @@ static bool shape(struct draft *s)
                         "nothing would make this statement run: its FROM has no stream");
 }
 
-/* ---- DuckDB's judgement ---- */
+/* ---- validation by DuckDB ---- */
 
-static bool make_table(struct draft *s, const struct place *p, const char *name)
+static bool make_table(struct planner_stmt *s, const struct table_ref *p, const char *name)
 {
-    const struct plan_columns *c = &place_relation(s, p)->columns;
-    bool window = p->kind == PLACE_WINDOW && p->window != PLAN_SLIDE;
+    const struct plan_columns *c = &table_ref_relation(s, p)->columns;
+    bool window = p->kind == TABLE_REF_WINDOW && p->window != PLAN_SLIDE;
     struct sql q;
     sql_begin(&q);
     fputs("CREATE OR REPLACE TEMP TABLE ", q.out);
     sql_name(q.out, name);
     for (size_t i = 0, n = 0; i < c->n; i++) {
-        if (place_column(s, p, c->v[i].name) != NULL) {
+        if (table_ref_column(s, p, c->v[i].name) != NULL) {
             fputs(n++ == 0 ? " (" : ", ", q.out);
             sql_name(q.out, c->v[i].name);
             fprintf(q.out, " %s", c->v[i].type);
@@ -103,20 +103,21 @@ static bool make_table(struct draft *s, const struct place *p, const char *name)
     return planner_run(s->planner, planner_end(s->planner, &q));
 }
 
-/* tumble(orders, ...) o becomes __0 o, and without the o: __0 orders. */
-static void write_name(char *text, const struct place *p, unsigned number)
+/* Overwrites a window function call in `text` with a table name, keeping the length.
+ * "tumble(orders, ...) o" becomes "__0 o", or "__0 orders" if it has no alias. */
+static void substitute_table_name(char *text, const struct table_ref *p, unsigned number)
 {
     char name[16];
-    size_t n = (size_t)snprintf(name, sizeof name, "__%u ", number), room = p->end - p->begin;
+    size_t n = (size_t)snprintf(name, sizeof name, "__%u ", number), span = p->end - p->begin;
     bool named = tree_text(p->from, "alias")[0] != '\0';
     size_t own = named ? 0 : strlen(p->name);
-    sluice_assert(n + own <= room); /* the brackets are longer */
-    memset(text + p->begin, ' ', room);
+    sluice_assert(n + own <= span); /* the call with its arguments is always longer */
+    memset(text + p->begin, ' ', span);
     memcpy(text + p->begin, name, n);
     memcpy(text + p->begin + n, p->name, own);
 }
 
-static bool is_time(json_t *e, void *unused)
+static bool is_time_column(json_t *e, void *unused)
 {
     (void)unused;
     json_t *names = json_object_get(e, "column_names");
@@ -124,26 +125,26 @@ static bool is_time(json_t *e, void *unused)
     return last != NULL && strcasecmp(last, "__time") == 0;
 }
 
-static bool judge(struct draft *s)
+static bool bind_with_duckdb(struct planner_stmt *s)
 {
-    s->uses_time = tree_find_all(s->node, is_time, NULL) != NULL;
+    s->uses_time = tree_find_all(s->node, is_time_column, NULL) != NULL;
     char *text = planner_text(s->planner, "%s", s->text);
     for (size_t i = 0; i < s->n; i++) {
-        struct place *p = &s->places[i];
+        struct table_ref *p = &s->refs[i];
         bool function = p->end > 0;
         char name[24];
         snprintf(name, sizeof name, "__%zu", i);
-        if (!make_table(s, p, function ? name : place_relation(s, p)->name)) {
+        if (!make_table(s, p, function ? name : table_ref_relation(s, p)->name)) {
             return false;
         }
         if (function) {
-            write_name(text, p, (unsigned)i);
+            substitute_table_name(text, p, (unsigned)i);
         }
     }
     bool ok = planner_describe(s->planner, text, s->script->query.p, true, &s->result);
     for (size_t i = 0; i < s->n && ok; i++) {
-        if (s->places[i].end == 0) {
-            const char *name = planner_name(s->planner, place_relation(s, &s->places[i])->name);
+        if (s->refs[i].end == 0) {
+            const char *name = planner_name(s->planner, table_ref_relation(s, &s->refs[i])->name);
             ok = planner_run(s->planner,
                              planner_text(s->planner, "DROP TABLE IF EXISTS temp.%s", name));
         }
@@ -151,21 +152,21 @@ static bool judge(struct draft *s)
     return ok;
 }
 
-/* ---- answers that change ---- */
+/* ---- non-deterministic expressions ---- */
 
-static bool is_column_somewhere(const struct draft *s, const char *name)
+static bool is_column_somewhere(const struct planner_stmt *s, const char *name)
 {
     for (size_t i = 0; i < s->n; i++) {
-        if (place_column(s, &s->places[i], name) != NULL) {
+        if (table_ref_column(s, &s->refs[i], name) != NULL) {
             return true;
         }
     }
     return false;
 }
 
-static bool changes(json_t *e, void *user)
+static bool is_nondeterministic(json_t *e, void *user)
 {
-    const struct draft *s = user;
+    const struct planner_stmt *s = user;
     static const char *const words[] = {"current_timestamp", "current_date",  "current_time",
                                         "localtimestamp",    "localtime",     "current_user",
                                         "session_user",      "user",          "current_role",
@@ -184,9 +185,9 @@ static bool changes(json_t *e, void *user)
            (strcmp(function, "age") == 0 && json_array_size(json_object_get(e, "children")) == 1);
 }
 
-static bool steady(struct draft *s)
+static bool check_deterministic(struct planner_stmt *s)
 {
-    json_t *e = tree_find_all(s->node, changes, s);
+    json_t *e = tree_find_all(s->node, is_nondeterministic, s);
     if (e == NULL) {
         return true;
     }
@@ -197,26 +198,26 @@ static bool steady(struct draft *s)
             : json_string_value(json_array_get(json_object_get(e, "column_names"), 0));
     bool random = name == NULL || strstr(name, "rand") != NULL || strstr(name, "uuid") != NULL;
     return planner_fail(
-        s->planner, draft_at(s, tree_offset(e)),
+        s->planner, stmt_position(s, tree_offset(e)),
         "%s is another each time, and results must be the same if records are read again: take %s",
         name != NULL ? name : "a sample",
         random ? "hash() of a column such as sequence_number"
                : "approximate_arrival_time, or window_end");
 }
 
-/* ---- statements that look at each record by itself ---- */
+/* ---- statements without a window ---- */
 
-static bool refuse_each(struct draft *s, json_t *at, const char *what)
+static bool fail_needs_window(struct planner_stmt *s, json_t *at, const char *what)
 {
     size_t offset = tree_offset(at);
-    return planner_fail(s->planner, draft_at(s, offset != SIZE_MAX ? offset : 0),
+    return planner_fail(s->planner, stmt_position(s, offset != SIZE_MAX ? offset : 0),
                         "%s needs rows that belong together, and '%s' is each record by itself: "
                         "write FROM tumble(%s, "
                         "INTERVAL 1 MINUTE)",
-                        what, s->main->alias, name_of(s, s->main));
+                        what, s->main->alias, relation_sql_name(s, s->main));
 }
 
-static bool has_sets(struct draft *s, json_t *select)
+static bool reject_set_operations(struct planner_stmt *s, json_t *select)
 {
     static const char *const modifiers[][2] = {{"DISTINCT_MODIFIER", "DISTINCT"},
                                                {"ORDER_MODIFIER", "ORDER BY"},
@@ -228,7 +229,7 @@ static bool has_sets(struct draft *s, json_t *select)
                *e = tree_find(part, tree_is_aggregate, s->planner);
         e = e != NULL ? e : tree_find(part, tree_is_window, NULL);
         if (e != NULL) {
-            return !refuse_each(
+            return !fail_needs_window(
                 s, e,
                 planner_text(s->planner, "%s()",
                              strcmp(tree_text(e, "function_name"), "count_star") == 0
@@ -237,19 +238,20 @@ static bool has_sets(struct draft *s, json_t *select)
         }
     }
     if (json_array_size(json_object_get(select, "group_expressions")) > 0) {
-        return !refuse_each(s, json_array_get(json_object_get(select, "group_expressions"), 0),
-                            "GROUP BY");
+        return !fail_needs_window(
+            s, json_array_get(json_object_get(select, "group_expressions"), 0), "GROUP BY");
     }
     for (size_t i = 0; i < ARRAY_LEN(modifiers); i++) {
         if (tree_modifier(select, modifiers[i][0]) != NULL) {
-            return !refuse_each(s, select, modifiers[i][1]);
+            return !fail_needs_window(s, select, modifiers[i][1]);
         }
     }
     return false;
 }
 
-/* The stream must be in the FROM, or in that of a SELECT there. */
-static bool one_by_one(struct draft *s, json_t *select)
+/* Checks that a SELECT without a window handles each record independently. The stream must be in
+ * its FROM, directly or through subqueries. Returns false on error. */
+static bool check_row_by_row(struct planner_stmt *s, json_t *select)
 {
     const char *name = s->main->alias;
     if (!tree_is(select, "SELECT_NODE")) {
@@ -257,49 +259,50 @@ static bool one_by_one(struct draft *s, json_t *select)
             s->planner, s->script->query.p,
             "UNION and the like need windows; or write an INSERT INTO for each SELECT");
     }
-    struct from f;
+    struct from_clause f;
     from_read(&f, s, select);
     struct from_item *item = NULL;
     for (size_t i = 0; i < f.n; i++) {
         item = f.items[i].streams != 0 ? &f.items[i] : item;
     }
     if (item == NULL) {
-        return refuse_each(s, s->main->from, "a SELECT within an expression");
+        return fail_needs_window(s, s->main->from, "a SELECT within an expression");
     }
-    if (item->nullable || f.outside) {
-        return planner_fail(s->planner, draft_at(s, tree_offset(s->main->from)),
+    if (item->nullable || f.keeps_table_rows) {
+        return planner_fail(s->planner, stmt_position(s, tree_offset(s->main->from)),
                             "rows that join no record would be there again with each record: begin "
                             "with the stream, "
                             "FROM %s LEFT JOIN ...",
                             name);
     }
-    return !has_sets(s, select) && (item->query == NULL || one_by_one(s, item->query));
+    return !reject_set_operations(s, select) &&
+           (item->query == NULL || check_row_by_row(s, item->query));
 }
 
-/* ---- functions that look at one row after another ---- */
+/* ---- stateful row functions ---- */
 
-static bool is_all_of_it(struct draft *s)
+static bool check_row_function_usage(struct planner_stmt *s)
 {
     json_t *list = json_object_get(s->node, "select_list"), *star = json_array_get(list, 0);
     bool plain = tree_is(s->node, "SELECT_NODE") && json_array_size(list) == 1 &&
                  tree_is(star, "STAR") && json_is_null(json_object_get(star, "expr")) &&
-                 json_object_get(s->node, "from_table") == s->places[0].from &&
+                 json_object_get(s->node, "from_table") == s->refs[0].from &&
                  json_is_null(json_object_get(s->node, "where_clause")) &&
                  json_is_null(json_object_get(s->node, "qualify"));
     return plain ||
            planner_fail(
-               s->planner, draft_at(s, s->places[0].begin),
+               s->planner, stmt_position(s, s->refs[0].begin),
                "this function makes a stream of its own: CREATE STREAM scored AS SELECT * FROM "
                "function(...), which other statements read");
 }
 
-/* ---- all ---- */
+/* ---- entry point ---- */
 
-static bool names_differ(struct draft *s)
+static bool check_column_names(struct planner_stmt *s)
 {
     const struct plan_columns *c = &s->result;
     for (size_t i = 0; i < c->n; i++) {
-        if (strncmp(c->v[i].name, "__", 2) == 0) { /* the plan's own */
+        if (strncmp(c->v[i].name, "__", 2) == 0) { /* reserved for the planner's hidden columns */
             return planner_fail(s->planner, s->script->query.p,
                                 "a column cannot be called %s: names do not begin with __",
                                 c->v[i].name);
@@ -317,20 +320,23 @@ static bool names_differ(struct draft *s)
                         PLAN_RESULT_MAX);
 }
 
-/* What stands in the brackets of windows was read, and is no expression of the SELECT. */
-static void forget_arguments(struct draft *s)
+/* Removes the arguments of window functions from the parse tree. They are already parsed, and must
+ * not be treated as expressions of the SELECT. */
+static void clear_window_arguments(struct planner_stmt *s)
 {
     for (size_t i = 0; i < s->n; i++) {
-        json_t *function = json_object_get(s->places[i].from, "function");
+        json_t *function = json_object_get(s->refs[i].from, "function");
         json_object_set_new(function, "children", json_array());
     }
 }
 
-bool draft_check(struct draft *s)
+bool stmt_check(struct planner_stmt *s)
 {
-    if (!shape(s) || !judge(s) || !steady(s) || !names_differ(s)) {
+    if (!classify_statement(s) || !bind_with_duckdb(s) || !check_deterministic(s) ||
+        !check_column_names(s)) {
         return false;
     }
-    forget_arguments(s);
-    return (s->function == NULL || is_all_of_it(s)) && (s->main == NULL || one_by_one(s, s->node));
+    clear_window_arguments(s);
+    return (s->function == NULL || check_row_function_usage(s)) &&
+           (s->main == NULL || check_row_by_row(s, s->node));
 }

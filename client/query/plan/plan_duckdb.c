@@ -1,4 +1,5 @@
-/* plan_duckdb.c: see planner.h. DuckDB takes texts apart, puts them together and knows types. */
+/* plan_duckdb.c: the planner's use of DuckDB to parse SQL, print parse trees and resolve types. See
+ * planner.h. */
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +19,7 @@ struct planner_memory {
     json_t *tree;
 };
 
-static void own(struct planner *p, void *memory, json_t *tree)
+static void track_allocation(struct planner *p, void *memory, json_t *tree)
 {
     struct planner_memory *m = xmalloc(sizeof *m);
     *m = (struct planner_memory){.next = p->memory, .memory = memory, .tree = tree};
@@ -27,13 +28,13 @@ static void own(struct planner *p, void *memory, json_t *tree)
 
 void *planner_own(struct planner *p, void *memory)
 {
-    own(p, memory, NULL);
+    track_allocation(p, memory, NULL);
     return memory;
 }
 
 json_t *planner_own_tree(struct planner *p, json_t *tree)
 {
-    own(p, NULL, tree);
+    track_allocation(p, NULL, tree);
     return tree;
 }
 
@@ -48,7 +49,7 @@ void planner_free(struct planner *p)
     p->memory = NULL;
 }
 
-/* ---- texts ---- */
+/* ---- strings ---- */
 
 char *planner_end(struct planner *p, struct sql *s)
 {
@@ -84,21 +85,22 @@ bool planner_fail(struct planner *p, const char *at, const char *format, ...)
     int n = 0;
     if (at != NULL) {
         unsigned line, column;
-        script_where(p->text, at, &line, &column);
-        n = p->translated ? snprintf(p->why, ERR_MAX, "line %u: ", line)
-                          : snprintf(p->why, ERR_MAX, "%u:%u: ", line, column);
+        script_line_column(p->text, at, &line, &column);
+        n = p->translated ? snprintf(p->err, ERR_MAX, "line %u: ", line)
+                          : snprintf(p->err, ERR_MAX, "%u:%u: ", line, column);
     }
     va_list args;
     va_start(args, format);
-    vsnprintf(p->why + n, (size_t)(ERR_MAX - n), format, args);
+    vsnprintf(p->err + n, (size_t)(ERR_MAX - n), format, args);
     va_end(args);
     return false;
 }
 
-/* ---- DuckDB's messages ---- */
+/* ---- DuckDB's errors ---- */
 
-/* One line, without the list of all functions of that name. */
-static void shorten(char *text)
+/* Reduces a DuckDB error message to one line, without the list of candidate functions and the
+ * quoted SQL. */
+static void shorten_error(char *text)
 {
     char *list = strstr(text, "\n\tCandidate functions");
     char *quote = strstr(text, "\n\nLINE ");
@@ -110,24 +112,27 @@ static void shorten(char *text)
     }
     char *to = text;
     for (char *c = text; *c != '\0'; c++) {
-        bool blank = strchr("\n\t ", *c) != NULL;
-        if (!blank || (to > text && to[-1] != ' ')) {
-            *to++ = (char)(blank ? ' ' : *c);
+        bool space = strchr("\n\t ", *c) != NULL;
+        if (!space || (to > text && to[-1] != ' ')) {
+            *to++ = (char)(space ? ' ' : *c);
         }
     }
     *to = '\0';
 }
 
-/* What DuckDB said of a text that stands at `at`. With errors_as_json it tells the place, too. */
-static bool tell(struct planner *p, const char *error, const char *at, bool users)
+/* Records DuckDB's error for SQL that starts at `at` in the query. If that SQL is the user's text,
+ * adds the error's own position, which errors_as_json provides. Returns false. */
+static bool report_duckdb_error(struct planner *p, const char *error, const char *at,
+                                bool is_user_text)
 {
     const char *object = strchr(error, '{');
     json_t *m = object != NULL ? json_loads(object, 0, NULL) : NULL;
     const char *message = json_string_value(json_object_get(m, "exception_message"));
     const char *position = json_string_value(json_object_get(m, "position"));
     char *text = xstrdup(message != NULL ? message : error);
-    shorten(text);
-    planner_fail(p, at + (position != NULL && users ? strtoul(position, NULL, 10) : 0), "%s", text);
+    shorten_error(text);
+    planner_fail(p, at + (position != NULL && is_user_text ? strtoul(position, NULL, 10) : 0), "%s",
+                 text);
     free(text);
     json_decref(m);
     return false;
@@ -137,8 +142,8 @@ static bool tell(struct planner *p, const char *error, const char *at, bool user
 
 bool planner_run(struct planner *p, const char *sql)
 {
-    char why[ERR_MAX];
-    return duckdb_run(p->duckdb, sql, why) || planner_fail(p, NULL, "DuckDB: %s", why);
+    char err[ERR_MAX];
+    return duckdb_run(p->duckdb, sql, err) || planner_fail(p, NULL, "DuckDB: %s", err);
 }
 
 static bool add_column(void *user, const struct row_text *v, size_t n)
@@ -168,63 +173,66 @@ void plan_columns_free(struct plan_columns *c)
     *c = (struct plan_columns){.v = NULL};
 }
 
-bool planner_describe(struct planner *p, const char *query, const char *at, bool users,
+bool planner_describe(struct planner *p, const char *query, const char *at, bool is_user_text,
                       struct plan_columns *out)
 {
     const struct rows_sink sink = {.row = add_column, .user = out};
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     plan_columns_free(out);
-    if (rows_run(p->duckdb, planner_text(p, "DESCRIBE %s", query), &sink, why)) {
+    if (rows_run(p->duckdb, planner_text(p, "DESCRIBE %s", query), &sink, err)) {
         return true;
     }
-    if (at !=
-        NULL) { /* prepared again, as its message is whole, and counts from the query's start */
+    if (at != NULL) {
+        /* prepare the bare query, to get an untruncated error with a position relative to it */
         struct duckdb *d = p->duckdb;
         void *prepared = NULL;
         if (d->prepare(d->connection, query, &prepared) != 0) {
-            tell(p, d->prepare_error(prepared), at, users);
+            report_duckdb_error(p, d->prepare_error(prepared), at, is_user_text);
         }
         d->destroy_prepare(&prepared);
-        planner_fail(p, at, "%s", why);
+        planner_fail(p, at, "%s", err);
     }
     return false;
 }
 
-/* ---- trees ---- */
+/* ---- parse trees ---- */
 
-/* The one value of SELECT before 'text' behind. */
-static char *convert(struct planner *p, const char *before, const char *text, const char *behind)
+/* Runs SELECT <prefix>'<text>'<suffix>. Returns its value, which the planner owns, or NULL on
+ * failure. */
+static char *eval_with_string(struct planner *p, const char *prefix, const char *text,
+                              const char *suffix)
 {
     struct sql s;
     sql_begin(&s);
-    fprintf(s.out, "SELECT %s", before);
+    fprintf(s.out, "SELECT %s", prefix);
     sql_text(s.out, text);
-    fputs(behind, s.out);
-    char *value = rows_value(p->duckdb, planner_end(p, &s), p->said);
+    fputs(suffix, s.out);
+    char *value = rows_value(p->duckdb, planner_end(p, &s), p->duckdb_error);
     return value != NULL ? planner_own(p, value) : NULL;
 }
 
-static json_t *serialize(struct planner *p, const char *query)
+static json_t *parse_to_json(struct planner *p, const char *query)
 {
     struct sql s;
     sql_begin(&s);
     fputs("SELECT ", s.out);
     sql_serialized(s.out, query);
-    char *packed = rows_value(p->duckdb, planner_end(p, &s), p->said);
+    char *packed = rows_value(p->duckdb, planner_end(p, &s), p->duckdb_error);
     json_t *tree = packed != NULL ? json_loads(packed, 0, NULL) : NULL;
     free(packed);
     return tree;
 }
 
-/* A column that is called like a word of SQL, such as `at`, where DuckDB stumbled; NULL: that is not why. */
-static const char *word_of_sql(struct planner *p, const char *query, size_t position)
+/* Returns the word before the syntax error at `position` if it is both a column name and an SQL
+ * keyword, such as `at`. Returns NULL otherwise. */
+static const char *find_keyword_column(struct planner *p, const char *query, size_t position)
 {
     struct script_token t, last = {.p = query};
     const char *c = query;
     while (script_next(&c, &t) && t.kind != SCRIPT_END && t.p < query + position) {
         last = t;
     }
-    char name[SCRIPT_NAME_MAX], why[ERR_MAX];
+    char name[SCRIPT_NAME_MAX], err[ERR_MAX];
     bool column = false;
     bool bare = last.kind == SCRIPT_WORD && script_name(&last, name);
     for (size_t i = 0; bare && i < p->plan->n_relations; i++) {
@@ -240,17 +248,17 @@ static const char *word_of_sql(struct planner *p, const char *query, size_t posi
                                   "SELECT keyword_name FROM duckdb_keywords() WHERE keyword_name = "
                                   "lower('%s') AND keyword_category <> 'unreserved'",
                                   name),
-                     why)
+                     err)
                : NULL;
     return word != NULL ? planner_own(p, word) : NULL;
 }
 
 json_t *planner_parse(struct planner *p, const char *query, const char *at)
 {
-    json_t *tree = serialize(p, query);
+    json_t *tree = parse_to_json(p, query);
     if (tree == NULL) {
         planner_fail(p, at, "DuckDB cannot take this statement apart: %s",
-                     p->said[0] != '\0' ? p->said : "it is too complicated");
+                     p->duckdb_error[0] != '\0' ? p->duckdb_error : "it is too complicated");
         return NULL;
     }
     planner_own_tree(p, tree);
@@ -259,7 +267,7 @@ json_t *planner_parse(struct planner *p, const char *query, const char *at)
     if (node == NULL || json_array_size(statements) != 1) {
         const char *message = tree_text(tree, "error_message");
         size_t position = strtoul(tree_text(tree, "position"), NULL, 10);
-        const char *word = at != NULL ? word_of_sql(p, query, position) : NULL;
+        const char *word = at != NULL ? find_keyword_column(p, query, position) : NULL;
         planner_fail(p, at != NULL ? at + position : NULL,
                      word != NULL ? "%s; column '%s' needs quotes: \"%s\"" : "%s",
                      message[0] != '\0' ? message : "one SELECT is wanted here", word, word);
@@ -285,7 +293,7 @@ char *planner_query_text(struct planner *p, json_t *node)
     json_t *tree = json_pack("{s:b, s:[{s:O, s:[]}]}", "error", 0, "statements", "node", node,
                              "named_param_map");
     char *packed = json_dumps(tree, JSON_COMPACT);
-    char *text = convert(p, "json_deserialize_sql(", packed, "::JSON)");
+    char *text = eval_with_string(p, "json_deserialize_sql(", packed, "::JSON)");
     free(packed);
     json_decref(tree);
     return text;
@@ -307,13 +315,14 @@ char *planner_expression_text(struct planner *p, json_t *e)
 
 /* ---- types ---- */
 
-/* Nothing but a type stands there: it is the user's text. */
+/* Returns true if the user-supplied string is a type and nothing else, so that it is safe to embed
+ * in SQL. */
 static bool is_type(struct planner *p, const char *type)
 {
     if (json_object_get(p->types, type) != NULL) {
         return true;
     }
-    json_t *tree = serialize(p, planner_text(p, "SELECT CAST(NULL AS %s)", type));
+    json_t *tree = parse_to_json(p, planner_text(p, "SELECT CAST(NULL AS %s)", type));
     json_t *statements = json_object_get(tree, "statements");
     json_t *node = json_object_get(json_array_get(statements, 0), "node");
     json_t *list = json_object_get(node, "select_list"), *cast = json_array_get(list, 0);

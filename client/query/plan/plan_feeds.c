@@ -1,4 +1,5 @@
-/* plan_feeds.c: which rows and columns of its streams a statement needs at all. */
+/* plan_feeds.c: builds a statement's input feeds, which send only the rows and columns that it
+ * needs. */
 #include <string.h>
 #include <strings.h>
 
@@ -7,7 +8,7 @@
 
 /* ---- rows ---- */
 
-static bool makes_one_row(json_t *e, void *planner)
+static bool is_ungrouped_aggregate(json_t *e, void *planner)
 {
     static const char *const parts[] = {"select_list", "having", "qualify"};
     bool aggregates = false;
@@ -19,38 +20,39 @@ static bool makes_one_row(json_t *e, void *planner)
            strcmp(tree_text(e, "aggregate_handling"), "FORCE_AGGREGATES") != 0;
 }
 
-/* Moves a condition that one stream alone decides to where the stream is read. True: moved. */
-static bool move_condition(struct from *f, json_t *e)
+/* Pushes a WHERE condition that involves only one stream down into that stream's feed. Returns true
+ * if it did. */
+static bool push_down_condition(struct from_clause *f, json_t *e)
 {
-    struct planner *p = f->draft->planner;
+    struct planner *p = f->stmt->planner;
     const struct from_item *item = from_owner(f, e);
-    if (item == NULL || item->place == NULL || item->nullable || item->place->renamed ||
-        item->place->kind == PLACE_TABLE) {
+    if (item == NULL || item->ref == NULL || item->nullable || item->ref->renamed ||
+        item->ref->kind == TABLE_REF_TABLE) {
         return false;
     }
-    const char *text = planner_expression_text(p, e), *before = item->place->where;
+    const char *text = planner_expression_text(p, e), *before = item->ref->where;
     if (text == NULL) {
         return false;
     }
-    item->place->where = before != NULL ? planner_text(p, "%s AND (%s)", before, text)
-                                        : planner_text(p, "(%s)", text);
+    item->ref->where = before != NULL ? planner_text(p, "%s AND (%s)", before, text)
+                                      : planner_text(p, "(%s)", text);
     return true;
 }
 
-static void move_conditions(struct draft *s, json_t *select)
+static void push_down_conditions(struct planner_stmt *s, json_t *select)
 {
-    struct from f;
+    struct from_clause f;
     from_read(&f, s, select);
     json_t *where = json_object_get(select, "where_clause");
     if (!tree_is(where, "CONJUNCTION_AND")) {
-        if (json_is_object(where) && move_condition(&f, where)) {
+        if (json_is_object(where) && push_down_condition(&f, where)) {
             json_object_set_new(select, "where_clause", json_null());
         }
         return;
     }
     json_t *list = json_object_get(where, "children");
     for (size_t i = json_array_size(list); i-- > 0;) {
-        if (move_condition(&f, json_array_get(list, i))) {
+        if (push_down_condition(&f, json_array_get(list, i))) {
             json_array_remove(list, i);
         }
     }
@@ -64,20 +66,20 @@ static void move_conditions(struct draft *s, json_t *select)
 static bool visit_select(json_t *e, void *user)
 {
     if (tree_is(e, "SELECT_NODE")) {
-        move_conditions(user, e);
+        push_down_conditions(user, e);
     }
     return false;
 }
 
 /* ---- columns ---- */
 
-struct wanted {
-    struct draft *draft;
-    json_t *names; /* in lower case */
+struct used_columns {
+    struct planner_stmt *stmt;
+    json_t *names; /* set of the names that the statement uses, in lower case */
     bool all;
 };
 
-static void want(struct wanted *w, json_t *list)
+static void add_used_names(struct used_columns *w, json_t *list)
 {
     size_t i;
     json_t *name;
@@ -92,24 +94,26 @@ static void want(struct wanted *w, json_t *list)
     }
 }
 
-static bool look_for_names(json_t *e, void *user)
+static bool collect_used_names(json_t *e, void *user)
 {
-    struct wanted *w = user;
+    struct used_columns *w = user;
     json_t *names = json_object_get(e, "column_names");
-    want(w, names);
-    want(w, json_object_get(e, "using_columns"));
+    add_used_names(w, names);
+    add_used_names(w, json_object_get(e, "using_columns"));
     w->all = w->all || tree_is(e, "STAR") || tree_is(e, "POSITIONAL_REFERENCE") ||
              strcmp(tree_text(e, "ref_type"), "NATURAL") == 0;
-    for (size_t i = 0; i < w->draft->n && json_array_size(names) == 1; i++) { /* the whole row */
-        const struct place *p = &w->draft->places[i];
+    for (size_t i = 0; i < w->stmt->n && json_array_size(names) == 1; i++) {
+        /* a table alias used as a value means the whole row */
+        const struct table_ref *p = &w->stmt->refs[i];
         const char *name = json_string_value(json_array_get(names, 0));
-        w->all =
-            w->all || (strcasecmp(p->alias, name) == 0 && place_column(w->draft, p, name) == NULL);
+        w->all = w->all ||
+                 (strcasecmp(p->alias, name) == 0 && table_ref_column(w->stmt, p, name) == NULL);
     }
     return false;
 }
 
-static bool is_wanted(const struct wanted *w, const struct place *p, const char *name)
+static bool is_column_used(const struct used_columns *w, const struct table_ref *p,
+                           const char *name)
 {
     char text[SCRIPT_NAME_MAX * 4];
     snprintf(text, sizeof text, "%s", name);
@@ -121,8 +125,8 @@ static bool is_wanted(const struct wanted *w, const struct place *p, const char 
 
 /* ---- feeds ---- */
 
-void draft_feed_add(struct draft *s, struct place *p, enum plan_spread spread, const char *scan,
-                    struct plan_columns *columns)
+void stmt_add_feed(struct planner_stmt *s, struct table_ref *p, enum plan_partitioning spread,
+                   const char *scan, struct plan_columns *columns)
 {
     struct plan_statement *out = s->out;
     p->feed = (unsigned)out->n_feeds;
@@ -136,15 +140,15 @@ void draft_feed_add(struct draft *s, struct place *p, enum plan_spread spread, c
     *columns = (struct plan_columns){.v = NULL};
 }
 
-const char *draft_time(struct draft *s, const struct place *p)
+const char *stmt_time_sql(struct planner_stmt *s, const struct table_ref *p)
 {
     struct planner *r = s->planner;
     if (p->time == NULL) {
         return planner_text(r, "%s.__time", planner_name(r, p->alias));
     }
-    const char *type = draft_type(s, p, p->time);
+    const char *type = stmt_expr_type(s, p, p->time);
     if (type != NULL && strncmp(type, "TIMESTAMP", 9) != 0 && strcmp(type, "DATE") != 0) {
-        planner_fail(r, draft_at(s, p->begin),
+        planner_fail(r, stmt_position(s, p->begin),
                      "time := takes a TIMESTAMP, and '%s' is %s: to_timestamp() makes one of "
                      "seconds since 1970, CAST(... AS TIMESTAMPTZ) of a text",
                      p->time, type);
@@ -154,19 +158,20 @@ const char *draft_time(struct draft *s, const struct place *p)
                : planner_text(r, "epoch_us(CAST((%s) AS TIMESTAMPTZ))", p->time);
 }
 
-static bool stream_feed(struct draft *s, struct place *p, const struct wanted *w)
+static bool add_stream_feed(struct planner_stmt *s, struct table_ref *p,
+                            const struct used_columns *w)
 {
     struct planner *r = s->planner;
-    const struct plan_relation *of = place_relation(s, p);
-    const char *time = draft_time(s, p), *alias = planner_name(r, p->alias);
+    const struct plan_relation *of = table_ref_relation(s, p);
+    const char *time = stmt_time_sql(s, p), *alias = planner_name(r, p->alias);
     struct plan_columns columns = {.v = NULL};
     struct sql q;
     sql_begin(&q);
     fprintf(q.out, "SELECT %s AS __time, %s AS __key, CAST(1 AS BIGINT) AS __n", time,
-            draft_key(s, p));
+            stmt_key_sql(s, p));
     for (size_t i = 0; i < of->columns.n; i++) {
         const struct plan_column *c = &of->columns.v[i];
-        if (place_column(s, p, c->name) != NULL && is_wanted(w, p, c->name)) {
+        if (table_ref_column(s, p, c->name) != NULL && is_column_used(w, p, c->name)) {
             const char *name = planner_name(r, c->name);
             fprintf(q.out, ", %s.%s AS %s", alias, name, name);
             plan_columns_add(&columns, c->name, c->type);
@@ -180,15 +185,16 @@ static bool stream_feed(struct draft *s, struct place *p, const struct wanted *w
     if (p->time != NULL) {
         fprintf(q.out, "(%s) IS NOT NULL", p->time);
     }
-    draft_feed_add(s, p, s->n_keys > 0 ? PLAN_BY_KEY : PLAN_ONE, planner_end(r, &q), &columns);
+    stmt_add_feed(s, p, s->n_keys > 0 ? PLAN_BY_KEY : PLAN_ONE, planner_end(r, &q), &columns);
     return time != NULL;
 }
 
-/* Each partition gets the whole table, once for all of the statement's places. */
-static void table_feed(struct draft *s, struct place *p)
+/* Adds a feed that broadcasts a whole table to every partition. References to the same table within
+ * a statement share one feed. */
+static void add_table_feed(struct planner_stmt *s, struct table_ref *p)
 {
     struct planner *r = s->planner;
-    const struct plan_relation *of = place_relation(s, p);
+    const struct plan_relation *of = table_ref_relation(s, p);
     struct plan_columns columns = {.v = NULL};
     for (size_t i = 0; i < s->out->n_feeds; i++) {
         if (s->out->feeds[i].relation == p->relation) {
@@ -205,26 +211,26 @@ static void table_feed(struct draft *s, struct place *p)
         plan_columns_add(&columns, of->columns.v[i].name, of->columns.v[i].type);
     }
     fprintf(q.out, " FROM part_%u", p->relation);
-    draft_feed_add(s, p, PLAN_ALL, planner_end(r, &q), &columns);
+    stmt_add_feed(s, p, PLAN_ALL, planner_end(r, &q), &columns);
 }
 
-bool draft_feeds(struct draft *s)
+bool stmt_build_feeds(struct planner_stmt *s)
 {
-    bool own_windows =
-        s->window == PLAN_SESSION || s->window == PLAN_STAGGER; /* all rows make them */
-    if (!own_windows && tree_find_all(s->node, makes_one_row, s->planner) == NULL) {
+    /* no pushdown: filtered rows also define these windows */
+    bool keyed_windows = s->window == PLAN_SESSION || s->window == PLAN_STAGGER;
+    if (!keyed_windows && tree_find_all(s->node, is_ungrouped_aggregate, s->planner) == NULL) {
         tree_find_all(s->node, visit_select, s);
     }
-    struct wanted w = {.draft = s, .names = planner_own_tree(s->planner, json_object())};
-    tree_find_all(s->node, look_for_names, &w);
+    struct used_columns w = {.stmt = s, .names = planner_own_tree(s->planner, json_object())};
+    tree_find_all(s->node, collect_used_names, &w);
     for (size_t i = 0; i < s->n; i++) {
-        if ((s->streams >> i & 1) != 0 && !stream_feed(s, &s->places[i], &w)) {
+        if ((s->streams >> i & 1) != 0 && !add_stream_feed(s, &s->refs[i], &w)) {
             return false;
         }
     }
     for (size_t i = 0; i < s->n; i++) {
         if ((s->streams >> i & 1) == 0) {
-            table_feed(s, &s->places[i]);
+            add_table_feed(s, &s->refs[i]);
         }
     }
     return !s->planner->failed;

@@ -1,5 +1,6 @@
-/* plan_from.c: what a SELECT's FROM joins, and by which columns. What is not understood here makes a query slower: all of
- * its rows then meet at one place. */
+/* plan_from.c: analyzes a SELECT's FROM: which items it joins, and on which columns. A construct
+ * that is not understood here only makes the query slower, because all rows then go to one
+ * partition. */
 #include <string.h>
 #include <strings.h>
 
@@ -18,8 +19,8 @@ bool from_output(json_t *query, const char *name, json_t **what)
         json_t *names = json_object_get(e, "column_names");
         const char *alias = tree_text(e, "alias");
         const char *last = json_string_value(json_array_get(names, json_array_size(names) - 1));
-        const char *called = alias[0] != '\0' ? alias : tree_is(e, "COLUMN_REF") ? last : "";
-        if (strcasecmp(called, name) == 0) {
+        const char *output_name = alias[0] != '\0' ? alias : tree_is(e, "COLUMN_REF") ? last : "";
+        if (strcasecmp(output_name, name) == 0) {
             *what = e;
             return true;
         }
@@ -29,15 +30,15 @@ bool from_output(json_t *query, const char *name, json_t **what)
     return star;
 }
 
-static bool has_column(struct from *f, const struct from_item *item, const char *name)
+static bool has_column(struct from_clause *f, const struct from_item *item, const char *name)
 {
     json_t *what;
-    return item->place != NULL   ? place_column(f->draft, item->place, name) != NULL
+    return item->ref != NULL     ? table_ref_column(f->stmt, item->ref, name) != NULL
            : item->query != NULL ? from_output(item->query, name, &what)
                                  : false;
 }
 
-static struct from_item *owner_of_column(struct from *f, json_t *names)
+static struct from_item *owner_of_column(struct from_clause *f, json_t *names)
 {
     const char *first = json_string_value(json_array_get(names, 0));
     const char *second = json_string_value(json_array_get(names, 1));
@@ -54,37 +55,39 @@ static struct from_item *owner_of_column(struct from *f, json_t *names)
     return NULL;
 }
 
-struct owners {
-    struct from *from;
-    struct from_item *one;
+struct owner_search {
+    struct from_clause *from;
+    struct from_item *found_owner;
 };
 
-/* Is it what several items own, or nobody that is known? */
-static bool disowned(json_t *e, void *user)
+/* tree_find() predicate. Returns true at a node which shows that the expression does not belong to
+ * one FROM item: a column of a second or unknown item, a subquery, an aggregate, a window function
+ * or a star. */
+static bool breaks_single_owner(json_t *e, void *user)
 {
-    struct owners *o = user;
+    struct owner_search *o = user;
     if (tree_is_subquery(e, NULL) || tree_is_window(e, NULL) || tree_is(e, "STAR") ||
-        tree_is_aggregate(e, o->from->draft->planner)) {
+        tree_is_aggregate(e, o->from->stmt->planner)) {
         return true;
     }
     if (!tree_is(e, "COLUMN_REF")) {
         return false;
     }
     struct from_item *item = owner_of_column(o->from, json_object_get(e, "column_names"));
-    bool other = item == NULL || (o->one != NULL && o->one != item);
-    o->one = item;
+    bool other = item == NULL || (o->found_owner != NULL && o->found_owner != item);
+    o->found_owner = item;
     return other;
 }
 
-struct from_item *from_owner(struct from *f, json_t *e)
+struct from_item *from_owner(struct from_clause *f, json_t *e)
 {
-    struct owners o = {.from = f};
-    return tree_find(e, disowned, &o) == NULL ? o.one : NULL;
+    struct owner_search o = {.from = f};
+    return tree_find(e, breaks_single_owner, &o) == NULL ? o.found_owner : NULL;
 }
 
 /* ---- joins ---- */
 
-static void add_equal(struct from *f, json_t *a, json_t *b)
+static void add_equal(struct from_clause *f, json_t *a, json_t *b)
 {
     if (f->n_equals < ARRAY_LEN(f->equals)) {
         f->equals[f->n_equals].a = a;
@@ -92,8 +95,10 @@ static void add_equal(struct from *f, json_t *a, json_t *b)
     }
 }
 
-/* Conditions that AND joins. Only those between an item before `middle` and one behind it: others say nothing of a join's rows. */
-static void add_conditions(struct from *f, json_t *e, size_t first, size_t middle)
+/* Records the equalities among the AND-ed conditions in e. For a join, only those between an item
+ * before `middle` and an item from `middle` on count, because others do not constrain the join's
+ * rows. `middle` is 0 for WHERE. */
+static void add_conditions(struct from_clause *f, json_t *e, size_t first, size_t middle)
 {
     size_t i;
     json_t *child;
@@ -117,14 +122,15 @@ static void add_conditions(struct from *f, json_t *e, size_t first, size_t middl
     }
 }
 
-static json_t *column(struct from *f, const struct from_item *item, const char *name)
+static json_t *make_column_expr(struct from_clause *f, const struct from_item *item,
+                                const char *name)
 {
-    struct planner *p = f->draft->planner;
+    struct planner *p = f->stmt->planner;
     return planner_expression(
         p, planner_text(p, "%s.%s", planner_name(p, item->alias), planner_name(p, name)));
 }
 
-static void add_using(struct from *f, json_t *names, size_t first, size_t middle)
+static void add_using(struct from_clause *f, json_t *names, size_t first, size_t middle)
 {
     size_t i;
     json_t *name;
@@ -139,12 +145,12 @@ static void add_using(struct from *f, json_t *names, size_t first, size_t middle
             b++;
         }
         if (a < f->items + middle && b < end) {
-            add_equal(f, column(f, a, text), column(f, b, text));
+            add_equal(f, make_column_expr(f, a, text), make_column_expr(f, b, text));
         }
     }
 }
 
-static unsigned streams(const struct from *f, size_t first, size_t end)
+static unsigned streams_in_range(const struct from_clause *f, size_t first, size_t end)
 {
     unsigned found = 0;
     for (size_t i = first; i < end; i++) {
@@ -153,47 +159,51 @@ static unsigned streams(const struct from *f, size_t first, size_t end)
     return found;
 }
 
-static void nullable(struct from *f, size_t first, size_t end)
+static void mark_nullable(struct from_clause *f, size_t first, size_t end)
 {
     for (size_t i = first; i < end; i++) {
         f->items[i].nullable = true;
     }
 }
 
-static void read_item(struct from *f, json_t *from);
+static void read_item(struct from_clause *f, json_t *from);
 
-static void read_join(struct from *f, json_t *from)
+static void read_join(struct from_clause *f, json_t *from)
 {
     size_t first = f->n;
     read_item(f, json_object_get(from, "left"));
     size_t middle = f->n;
     read_item(f, json_object_get(from, "right"));
     const char *type = tree_text(from, "join_type"), *how = tree_text(from, "ref_type");
-    bool left = streams(f, first, middle) != 0, right = streams(f, middle, f->n) != 0;
+    bool left = streams_in_range(f, first, middle) != 0,
+         right = streams_in_range(f, middle, f->n) != 0;
     bool inner = strcmp(type, "INNER") == 0, keeps_left = !inner && strcmp(type, "RIGHT") != 0;
     bool keeps_right = !inner && strcmp(type, "LEFT") != 0 && strcmp(type, "SEMI") != 0 &&
                        strcmp(type, "ANTI") != 0;
     bool known =
         strcmp(how, "REGULAR") == 0 || strcmp(how, "CROSS") == 0 || strcmp(how, "DEPENDENT") == 0;
-    /* A table's rows without a partner would come from everywhere. */
-    f->outside = f->outside || (keeps_left && right && !left) || (keeps_right && left && !right) ||
-                 strcmp(how, "POSITIONAL") == 0;
-    f->unsure = f->unsure || (!known && left && right && strcmp(how, "ASOF") != 0) || f->outside;
+    /* Every partition would emit the unmatched rows of a table. */
+    f->keeps_table_rows = f->keeps_table_rows || (keeps_left && right && !left) ||
+                          (keeps_right && left && !right) || strcmp(how, "POSITIONAL") == 0;
+    f->unpartitionable = f->unpartitionable ||
+                         (!known && left && right && strcmp(how, "ASOF") != 0) ||
+                         f->keeps_table_rows;
     if (keeps_left || !known) {
-        nullable(f, middle, f->n);
+        mark_nullable(f, middle, f->n);
     }
     if (keeps_right) {
-        nullable(f, first, middle);
+        mark_nullable(f, first, middle);
     }
-    f->unsure = f->unsure || (draft_places(f->draft, json_object_get(from, "condition")) &
-                              f->draft->streams) != 0;
+    f->unpartitionable =
+        f->unpartitionable ||
+        (stmt_refs_in(f->stmt, json_object_get(from, "condition")) & f->stmt->streams) != 0;
     if (middle > first && f->n > middle) {
         add_conditions(f, json_object_get(from, "condition"), first, middle);
         add_using(f, json_object_get(from, "using_columns"), first, middle);
     }
 }
 
-static json_t *query_of(struct draft *s, json_t *from, bool *renamed)
+static json_t *find_subquery(struct planner_stmt *s, json_t *from, bool *renamed)
 {
     *renamed = json_array_size(json_object_get(from, "column_name_alias")) > 0;
     for (size_t i = 0; i < s->n_ctes; i++) {
@@ -205,52 +215,52 @@ static json_t *query_of(struct draft *s, json_t *from, bool *renamed)
     return json_object_get(json_object_get(from, "subquery"), "node");
 }
 
-static void read_item(struct from *f, json_t *from)
+static void read_item(struct from_clause *f, json_t *from)
 {
-    struct draft *s = f->draft;
+    struct planner_stmt *s = f->stmt;
     if (tree_is(from, "JOIN")) {
         read_join(f, from);
         return;
     }
     if (f->n == ARRAY_LEN(f->items)) {
-        f->unsure = true;
+        f->unpartitionable = true;
         return;
     }
     struct from_item *item = &f->items[f->n++];
     const char *alias = tree_text(from, "alias");
     bool renamed;
-    *item = (struct from_item){.query = query_of(s, from, &renamed),
-                               .streams = draft_places(s, from) & s->streams};
+    *item = (struct from_item){.query = find_subquery(s, from, &renamed),
+                               .streams = stmt_refs_in(s, from) & s->streams};
     item->alias = alias[0] != '\0' ? alias : tree_text(from, "table_name");
     for (size_t i = 0; i < s->n; i++) {
-        if (s->places[i].from == from) {
-            item->place = &s->places[i];
-            item->alias = s->places[i].alias;
+        if (s->refs[i].from == from) {
+            item->ref = &s->refs[i];
+            item->alias = s->refs[i].alias;
         }
     }
-    bool known =
-        item->place != NULL || (item->query != NULL && tree_is(item->query, "SELECT_NODE"));
-    f->unsure = f->unsure || (item->streams != 0 && (renamed || !known)) ||
-                !json_is_null(json_object_get(from, "sample"));
+    bool known = item->ref != NULL || (item->query != NULL && tree_is(item->query, "SELECT_NODE"));
+    f->unpartitionable = f->unpartitionable || (item->streams != 0 && (renamed || !known)) ||
+                         !json_is_null(json_object_get(from, "sample"));
 }
 
-void from_read(struct from *f, struct draft *s, json_t *select)
+void from_read(struct from_clause *f, struct planner_stmt *s, json_t *select)
 {
-    *f = (struct from){.draft = s};
+    *f = (struct from_clause){.stmt = s};
     read_item(f, json_object_get(select, "from_table"));
     add_conditions(f, json_object_get(select, "where_clause"), 0, 0);
 }
 
 /* ---- GROUP BY ---- */
 
-/* All that is selected and makes no one value of many. */
-static bool group_all(struct from *f, json_t *list, json_t **out, size_t *n)
+/* Collects the keys of GROUP BY ALL: the select items without an aggregate. Returns false if there
+ * are too many or one has a window function. */
+static bool group_all(struct from_clause *f, json_t *list, json_t **out, size_t *n)
 {
     size_t i;
     json_t *e;
     json_array_foreach(list, i, e)
     {
-        if (tree_find(e, tree_is_aggregate, f->draft->planner) == NULL) {
+        if (tree_find(e, tree_is_aggregate, f->stmt->planner) == NULL) {
             if (*n == PLAN_GROUPS_MAX || tree_find(e, tree_is_window, NULL) != NULL) {
                 return false;
             }
@@ -260,8 +270,9 @@ static bool group_all(struct from *f, json_t *list, json_t **out, size_t *n)
     return true;
 }
 
-/* A number is a column of the result; a name that FROM does not have is one, too. */
-static json_t *meant(struct from *f, json_t *list, json_t *e)
+/* Returns the expression that a GROUP BY item refers to. A number, or a name that FROM does not
+ * have, refers to a select item. Returns NULL for an invalid number. */
+static json_t *resolve_group_expr(struct from_clause *f, json_t *list, json_t *e)
 {
     json_t *names = json_object_get(e, "column_names"), *what;
     if (tree_is(e, "VALUE_CONSTANT")) {
@@ -277,7 +288,7 @@ static json_t *meant(struct from *f, json_t *list, json_t *e)
     return found && what != NULL ? what : e;
 }
 
-bool from_groups(struct from *f, json_t *select, json_t *out[PLAN_GROUPS_MAX], size_t *n)
+bool from_groups(struct from_clause *f, json_t *select, json_t *out[PLAN_GROUPS_MAX], size_t *n)
 {
     json_t *list = json_object_get(select, "select_list"), *e;
     size_t i;
@@ -291,7 +302,7 @@ bool from_groups(struct from *f, json_t *select, json_t *out[PLAN_GROUPS_MAX], s
     }
     json_array_foreach(json_object_get(select, "group_expressions"), i, e)
     {
-        out[*n] = meant(f, list, e);
+        out[*n] = resolve_group_expr(f, list, e);
         if (out[*n] == NULL || ++*n == PLAN_GROUPS_MAX) {
             return false;
         }

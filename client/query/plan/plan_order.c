@@ -1,14 +1,15 @@
-/* plan_order.c: the same rows give the same results in the same order, however they were kept. */
+/* plan_order.c: makes results and their order deterministic, regardless of the order in which rows
+ * were buffered. */
 #include <string.h>
 
 #include "client/query/plan/planner.h"
 #include "proto/base.h"
 
-/* ---- the rows ---- */
+/* ---- order of input rows ---- */
 
-static bool is_sensitive(json_t *e, void *planner)
+static bool is_order_sensitive(json_t *e, void *planner)
 {
-    static const char *const calm[] = {
+    static const char *const order_independent[] = {
         "count", "count_star", "sum",     "min",     "max",
         "avg",   "bool_and",   "bool_or", "bit_and", "bit_or",
         "mean",  "count_if",   "countif", "bit_xor", "approx_count_distinct"};
@@ -18,8 +19,9 @@ static bool is_sensitive(json_t *e, void *planner)
         json_array_size(json_object_get(e, "distinct_on_targets")) > 0) {
         return true;
     }
-    for (size_t i = 0; i < ARRAY_LEN(calm); i++) {
-        if (strcmp(calm[i], name) == 0 && json_array_size(json_object_get(e, "children")) <= 1) {
+    for (size_t i = 0; i < ARRAY_LEN(order_independent); i++) {
+        if (strcmp(order_independent[i], name) == 0 &&
+            json_array_size(json_object_get(e, "children")) <= 1) {
             return false;
         }
     }
@@ -31,22 +33,23 @@ static bool is_any_aggregate(json_t *e, void *planner)
     return tree_is_aggregate(e, planner);
 }
 
-/* Sums of floating numbers depend on it in their last digits. */
-bool order_matters(struct draft *s, const struct plan_columns *c)
+/* Any aggregate counts as order-sensitive if there are floating-point columns, because the order
+ * affects the last digits of a sum. */
+bool order_matters(struct planner_stmt *s, const struct plan_columns *c)
 {
     bool floating = false;
     for (size_t i = 0; i < c->n; i++) {
         floating =
             floating || strcmp(c->v[i].type, "DOUBLE") == 0 || strcmp(c->v[i].type, "FLOAT") == 0;
     }
-    return tree_find_all(s->node, is_sensitive, s->planner) != NULL ||
+    return tree_find_all(s->node, is_order_sensitive, s->planner) != NULL ||
            (floating && tree_find_all(s->node, is_any_aggregate, s->planner) != NULL);
 }
 
-/* ---- the results ---- */
+/* ---- order of results ---- */
 
-/* Rows that are equal in what the user orders by are ordered by all columns. */
-static void make_total(struct planner *p, json_t *node, size_t columns)
+/* Appends all result columns to the SELECT's ORDER BY, to break ties. */
+static void make_order_total(struct planner *p, json_t *node, size_t columns)
 {
     json_t *order = tree_modifier(node, "ORDER_MODIFIER"),
            *modifiers = json_object_get(node, "modifiers");
@@ -67,7 +70,7 @@ static void make_total(struct planner *p, json_t *node, size_t columns)
     }
 }
 
-static bool chooses(json_t *node)
+static bool selects_by_order(json_t *node)
 {
     json_t *distinct = tree_modifier(node, "DISTINCT_MODIFIER");
     return tree_modifier(node, "LIMIT_MODIFIER") != NULL ||
@@ -75,29 +78,29 @@ static bool chooses(json_t *node)
            json_array_size(json_object_get(distinct, "distinct_on_targets")) > 0;
 }
 
-struct ordering {
+struct order_walk {
     struct planner *planner;
     json_t *top;
 };
 
-static bool order_inner(json_t *e, void *user)
+static bool order_subquery(json_t *e, void *user)
 {
-    const struct ordering *o = user;
+    const struct order_walk *o = user;
     json_t *list = json_object_get(e, "select_list");
-    if (e != o->top && tree_is(e, "SELECT_NODE") && chooses(e) &&
+    if (e != o->top && tree_is(e, "SELECT_NODE") && selects_by_order(e) &&
         tree_find(list, tree_is_star, NULL) == NULL) {
-        make_total(o->planner, e, json_array_size(list));
+        make_order_total(o->planner, e, json_array_size(list));
     }
     return false;
 }
 
-bool order_total(struct draft *s, size_t columns)
+bool order_total(struct planner_stmt *s, size_t columns)
 {
-    struct ordering o = {.planner = s->planner, .top = s->node};
-    tree_find_all(s->node, order_inner, &o);
-    bool own = chooses(s->node) || tree_modifier(s->node, "ORDER_MODIFIER") != NULL;
+    struct order_walk o = {.planner = s->planner, .top = s->node};
+    tree_find_all(s->node, order_subquery, &o);
+    bool own = selects_by_order(s->node) || tree_modifier(s->node, "ORDER_MODIFIER") != NULL;
     if (own) {
-        make_total(s->planner, s->node, columns);
+        make_order_total(s->planner, s->node, columns);
     }
     return own;
 }

@@ -1,9 +1,10 @@
-/* plan_reduce.c: what is counted and summed where records are read, so that a few rows are sent instead of all.
+/* plan_reduce.c: pre-aggregates records where they are read, so that only a few rows are sent to
+ * the partitions.
  *
- * An aggregate becomes one or two *parts*: columns that are made of the records of a pane, can be merged, and have the
- * aggregate's value in the end:
+ * Each aggregate becomes one or two *partial columns*, which are computed per pane, can be merged,
+ * and finally yield the aggregate's value:
  *
- *   scan    SELECT region AS __p0, sum(amount) AS __p1 ... FROM part_0 GROUP BY the pane, region
+ *   scan    SELECT region AS __p0, sum(amount) AS __p1 ... FROM part_0 GROUP BY <pane>, region
  *   merge   SELECT __p0, sum(__p1) AS __p1 ... FROM kept_0_0 GROUP BY __p0
  *   SQL     SELECT __p0 AS region, sum(__p1) AS total FROM kept_0_0 GROUP BY __p0 */
 #include <inttypes.h>
@@ -16,50 +17,56 @@
 
 enum { PARTS_MAX = 64 };
 
-struct part {
-    const char *sql;   /* of the records */
-    const char *merge; /* with its name for %s; NULL: it is a key */
+struct partial_column {
+    const char *sql; /* expression that computes the column from the records */
+    /* aggregate that merges the column, with %s for its name; NULL for a group key */
+    const char *merge;
 };
 struct reduction {
-    struct draft *draft;
-    struct place *place;
-    struct from from;
+    struct planner_stmt *stmt;
+    struct table_ref *ref;
+    struct from_clause from;
     json_t *groups[PLAN_GROUPS_MAX];
     size_t n_groups;
-    const char
-        *where; /* of a statement without GROUP BY: it has a row though no record fulfils that */
-    json_t *select; /* what is rewritten */
-    struct part parts[PARTS_MAX];
+    /* WHERE condition if there is no GROUP BY. It becomes a FILTER, because such a statement
+     * returns a row even if no record matches. */
+    const char *where;
+    json_t *select; /* the copy of the SELECT that is being rewritten */
+    struct partial_column parts[PARTS_MAX];
     size_t n;
     bool failed;
 };
 
 static const char count_merge[] = "CAST(sum(%s) AS BIGINT)";
 
-/* ---- expressions of records ---- */
+/* ---- per-record expressions ---- */
 
-static bool is_foreign(json_t *e, void *user)
+static bool needs_more_than_record(json_t *e, void *user)
 {
     const struct reduction *r = user;
     return tree_is_subquery(e, NULL) || tree_is_window(e, NULL) || tree_is(e, "STAR") ||
-           tree_is_aggregate(e, r->draft->planner) ||
-           (tree_is(e, "COLUMN_REF") && from_owner((struct from *)(uintptr_t)&r->from, e) == NULL);
+           tree_is_aggregate(e, r->stmt->planner) ||
+           (tree_is(e, "COLUMN_REF") &&
+            from_owner((struct from_clause *)(uintptr_t)&r->from, e) == NULL);
 }
 
-/* The text of an expression that a record alone decides; NULL: it is another. */
-static const char *local(struct reduction *r, json_t *e)
+/* Returns the SQL of an expression that depends on a single record. For any other expression, sets
+ * r->failed and returns NULL. */
+static const char *record_expr_text(struct reduction *r, json_t *e)
 {
-    const char *text =
-        tree_find(e, is_foreign, r) == NULL ? planner_expression_text(r->draft->planner, e) : NULL;
+    const char *text = tree_find(e, needs_more_than_record, r) == NULL
+                           ? planner_expression_text(r->stmt->planner, e)
+                           : NULL;
     r->failed = r->failed || text == NULL;
     return text;
 }
 
-/* The name of the part, which may be there already. */
-static const char *part(struct reduction *r, const char *sql, const char *merge)
+/* Adds a partial column unless an identical one exists. Returns its name. */
+static const char *add_partial(struct reduction *r, const char *sql, const char *build_merge_sql)
 {
     size_t i = 0;
-    while (i < r->n && (strcmp(r->parts[i].sql, sql) != 0 || r->parts[i].merge != merge)) {
+    while (i < r->n &&
+           (strcmp(r->parts[i].sql, sql) != 0 || r->parts[i].merge != build_merge_sql)) {
         i++;
     }
     if (i == PARTS_MAX) {
@@ -67,23 +74,26 @@ static const char *part(struct reduction *r, const char *sql, const char *merge)
         return "";
     }
     if (i == r->n) {
-        r->parts[r->n++] = (struct part){.sql = sql, .merge = merge};
+        r->parts[r->n++] = (struct partial_column){.sql = sql, .merge = build_merge_sql};
     }
-    return planner_text(r->draft->planner, "__p%zu", i);
+    return planner_text(r->stmt->planner, "__p%zu", i);
 }
 
 /* ---- aggregates ---- */
 
-/* As it would be without parts: DuckDB divides whole numbers, which decimals are inside. */
-static const char *average(struct reduction *r, const char *x, const char *sum, const char *count)
+/* Returns SQL that computes avg(x) from a partial sum and count, with the same result as DuckDB's
+ * avg(), which divides decimals as scaled integers. Returns NULL for an unsupported type. */
+static const char *combine_average(struct reduction *r, const char *x, const char *sum,
+                                   const char *count)
 {
-    struct planner *p = r->draft->planner;
-    const char *type = draft_type(r->draft, r->place, x);
+    struct planner *p = r->stmt->planner;
+    const char *type = stmt_expr_type(r->stmt, r->ref, x);
     bool decimal = type != NULL && strncmp(type, "DECIMAL(", 8) == 0;
     char *comma = NULL;
     unsigned long width = decimal ? strtoul(type + 8, &comma, 10) : 0;
     unsigned long scale = decimal && *comma == ',' ? strtoul(comma + 1, NULL, 10) : 0;
-    if (decimal && width <= 18 && width + scale <= 27) { /* so that the product has room */
+    if (decimal && width <= 18 && width + scale <= 27) {
+        /* so that the scaled sum cannot overflow */
         char factor[24] = "1";
         memset(factor + 1, '0', scale);
         return planner_text(
@@ -102,10 +112,11 @@ static const char *average(struct reduction *r, const char *x, const char *sum, 
     return NULL;
 }
 
-/* The aggregate's value, made of its parts; NULL: it cannot be. */
-static const char *combined(struct reduction *r, json_t *e)
+/* Adds the partial columns of the aggregate e. Returns the SQL that computes its value from them,
+ * or NULL if it cannot be pre-aggregated. */
+static const char *combine_aggregate(struct reduction *r, json_t *e)
 {
-    struct planner *p = r->draft->planner;
+    struct planner *p = r->stmt->planner;
     static const struct {
         const char *name, *merge;
     } simple[] = {{"sum", "sum(%s)"},
@@ -119,8 +130,8 @@ static const char *combined(struct reduction *r, json_t *e)
     bool plain = !json_is_true(json_object_get(e, "distinct")) &&
                  json_array_size(list) == (all ? 0 : 1) &&
                  json_array_size(json_object_get(json_object_get(e, "order_bys"), "orders")) == 0;
-    const char *x = all ? "*" : plain ? local(r, json_array_get(list, 0)) : NULL;
-    const char *only = json_is_object(filter) ? local(r, filter) : NULL;
+    const char *x = all ? "*" : plain ? record_expr_text(r, json_array_get(list, 0)) : NULL;
+    const char *only = json_is_object(filter) ? record_expr_text(r, filter) : NULL;
     if (x == NULL || r->failed) {
         return NULL;
     }
@@ -130,44 +141,46 @@ static const char *combined(struct reduction *r, json_t *e)
                            : planner_text(p, " FILTER (WHERE (%s%s%s))", only != NULL ? only : "",
                                           if_and, r->where != NULL ? r->where : "");
     if (all || strcmp(name, "count") == 0) {
-        const char *count = part(r, planner_text(p, "count(%s)%s", x, rows), count_merge);
+        const char *count = add_partial(r, planner_text(p, "count(%s)%s", x, rows), count_merge);
         return planner_text(p, "CAST(coalesce(sum(%s), 0) AS BIGINT)", count);
     }
     for (size_t i = 0; i < ARRAY_LEN(simple); i++) {
         if (strcmp(name, simple[i].name) == 0) {
             return planner_text(
                 p, "%s(%s)", name,
-                part(r, planner_text(p, "%s(%s)%s", name, x, rows), simple[i].merge));
+                add_partial(r, planner_text(p, "%s(%s)%s", name, x, rows), simple[i].merge));
         }
     }
     if (strcmp(name, "avg") != 0 && strcmp(name, "mean") != 0) {
         return NULL;
     }
-    const char *sum = part(r, planner_text(p, "sum(%s)%s", x, rows), simple[0].merge);
-    return average(r, x, sum, part(r, planner_text(p, "count(%s)%s", x, rows), count_merge));
+    const char *sum = add_partial(r, planner_text(p, "sum(%s)%s", x, rows), simple[0].merge);
+    return combine_average(r, x, sum,
+                           add_partial(r, planner_text(p, "count(%s)%s", x, rows), count_merge));
 }
 
 /* ---- the SELECT ---- */
 
-static void replace(struct reduction *r, json_t *e, const char *text)
+static void replace_node(struct reduction *r, json_t *e, const char *text)
 {
-    json_t *new = text != NULL ? planner_expression(r->draft->planner, text) : NULL;
+    json_t *new = text != NULL ? planner_expression(r->stmt->planner, text) : NULL;
     json_t *alias = json_incref(json_object_get(e, "alias"));
     r->failed = r->failed || new == NULL;
     if (new != NULL) {
-        tree_become(e, new);
+        tree_replace(e, new);
         json_object_set(e, "alias", alias);
     }
     json_decref(alias);
 }
 
-/* Is it a value of GROUP BY that the records have? Those of the window are there anyway. */
+/* If e is a GROUP BY key computed from the record, replaces it with a partial column and returns
+ * true. window_start and window_end need none. */
 static bool replace_group(struct reduction *r, json_t *e)
 {
     for (size_t i = 0; i < r->n_groups; i++) {
         if (tree_same(e, r->groups[i]) && from_owner(&r->from, e) != NULL) {
-            const char *text = local(r, e);
-            replace(r, e, text != NULL ? part(r, text, NULL) : NULL);
+            const char *text = record_expr_text(r, e);
+            replace_node(r, e, text != NULL ? add_partial(r, text, NULL) : NULL);
             return true;
         }
     }
@@ -187,8 +200,8 @@ static void rewrite(struct reduction *r, json_t *e)
         (json_object_get(e, "class") != NULL && replace_group(r, e))) {
         return;
     }
-    if (tree_is_aggregate(e, r->draft->planner)) {
-        replace(r, e, combined(r, e));
+    if (tree_is_aggregate(e, r->stmt->planner)) {
+        replace_node(r, e, combine_aggregate(r, e));
         return;
     }
     r->failed = r->failed || tree_is_subquery(e, NULL) ||
@@ -199,8 +212,8 @@ static void rewrite(struct reduction *r, json_t *e)
     }
 }
 
-/* ORDER BY with a name of the result. */
-static bool is_result(const struct reduction *r, json_t *e)
+/* Returns true if the ORDER BY expression is the alias of a select item. */
+static bool is_result_alias(const struct reduction *r, json_t *e)
 {
     json_t *names = json_object_get(e, "column_names"), *item;
     size_t i;
@@ -222,30 +235,30 @@ static void rewrite_order(struct reduction *r)
     json_array_foreach(json_object_get(order, "orders"), i, e)
     {
         json_t *by = json_object_get(e, "expression");
-        if (!is_result(r, by)) {
+        if (!is_result_alias(r, by)) {
             rewrite(r, by);
         }
     }
 }
 
-static bool begin(struct reduction *r, struct draft *s)
+static bool init_reduction(struct reduction *r, struct planner_stmt *s)
 {
-    *r = (struct reduction){.draft = s, .place = &s->places[0]};
+    *r = (struct reduction){.stmt = s, .ref = &s->refs[0]};
     json_t *distinct = tree_modifier(s->node, "DISTINCT_MODIFIER");
-    if (s->window != PLAN_HOP || s->n != 1 || s->uses_time || r->place->renamed ||
+    if (s->window != PLAN_HOP || s->n != 1 || s->uses_time || r->ref->renamed ||
         !tree_is(s->node, "SELECT_NODE") ||
-        json_object_get(s->node, "from_table") != r->place->from ||
+        json_object_get(s->node, "from_table") != r->ref->from ||
         json_array_size(json_object_get(distinct, "distinct_on_targets")) > 0 ||
         tree_find(s->node, tree_is_aggregate, s->planner) == NULL) {
         return false;
     }
     from_read(&r->from, s, s->node);
-    return !r->from.unsure && from_groups(&r->from, s->node, r->groups, &r->n_groups);
+    return !r->from.unpartitionable && from_groups(&r->from, s->node, r->groups, &r->n_groups);
 }
 
 /* ---- the feed ---- */
 
-static int64_t greatest_common(int64_t a, int64_t b)
+static int64_t gcd(int64_t a, int64_t b)
 {
     while (b != 0) {
         int64_t rest = a % b;
@@ -255,25 +268,25 @@ static int64_t greatest_common(int64_t a, int64_t b)
     return a;
 }
 
-static const char *scan(struct reduction *r, const char *time, const char *where)
+static const char *build_scan_sql(struct reduction *r, const char *time, const char *where)
 {
-    struct draft *s = r->draft;
-    int64_t pane = greatest_common(s->size_us, s->slide_us);
-    const char *key = draft_key(s, r->place);
+    struct planner_stmt *s = r->stmt;
+    int64_t pane = gcd(s->size_us, s->slide_us);
+    const char *key = stmt_key_sql(s, r->ref);
     struct sql q;
     sql_begin(&q);
     fprintf(q.out, "SELECT max(%s) AS __time, %s AS __key, count(*) AS __n", time, key);
     for (size_t i = 0; i < r->n; i++) {
         fprintf(q.out, ", %s AS __p%zu", r->parts[i].sql, i);
     }
-    fprintf(q.out, " FROM part_%u AS %s", r->place->relation,
-            planner_name(s->planner, r->place->alias));
-    if (where != NULL || r->place->time != NULL) {
+    fprintf(q.out, " FROM part_%u AS %s", r->ref->relation,
+            planner_name(s->planner, r->ref->alias));
+    if (where != NULL || r->ref->time != NULL) {
         fprintf(q.out, " WHERE %s%s", where != NULL ? planner_text(s->planner, "(%s)", where) : "",
-                where != NULL && r->place->time != NULL ? " AND " : "");
+                where != NULL && r->ref->time != NULL ? " AND " : "");
     }
-    if (r->place->time != NULL) {
-        fprintf(q.out, "(%s) IS NOT NULL", r->place->time);
+    if (r->ref->time != NULL) {
+        fprintf(q.out, "(%s) IS NOT NULL", r->ref->time);
     }
     fprintf(q.out, " GROUP BY %s - ((%s %% %" PRId64 ") + %" PRId64 ") %% %" PRId64, time, time,
             pane, pane, pane);
@@ -288,14 +301,14 @@ static const char *scan(struct reduction *r, const char *time, const char *where
     return planner_end(s->planner, &q);
 }
 
-static char *merge(const struct reduction *r)
+static char *build_merge_sql(const struct reduction *r)
 {
     struct sql q, keys;
     sql_begin(&q);
     sql_begin(&keys);
     fputs("SELECT max(__time) AS __time, __key, CAST(sum(__n) AS BIGINT) AS __n", q.out);
     for (size_t i = 0; i < r->n; i++) {
-        const char *name = planner_text(r->draft->planner, "__p%zu", i), *how = r->parts[i].merge;
+        const char *name = planner_text(r->stmt->planner, "__p%zu", i), *how = r->parts[i].merge;
         const char *mark = how != NULL ? strstr(how, "%s") : NULL;
         if (mark == NULL) {
             fprintf(keys.out, ", %s", name);
@@ -304,22 +317,23 @@ static char *merge(const struct reduction *r)
             fprintf(q.out, ", %.*s%s%s AS %s", (int)(mark - how), how, name, mark + 2, name);
         }
     }
-    fprintf(q.out, " FROM kept_%u_%u GROUP BY __key%s", r->draft->number, r->place->feed,
-            planner_end(r->draft->planner, &keys));
+    fprintf(q.out, " FROM kept_%u_%u GROUP BY __key%s", r->stmt->number, r->ref->feed,
+            planner_end(r->stmt->planner, &keys));
     fclose(q.out);
     return q.text;
 }
 
-/* What DuckDB makes of the parts. */
-static bool describe(struct reduction *r, const char *sql, struct plan_columns *out)
+/* Asks DuckDB for the names and types of the partial columns that `sql` produces. Returns false on
+ * failure. */
+static bool describe_partials(struct reduction *r, const char *sql, struct plan_columns *out)
 {
-    struct draft *s = r->draft;
-    const struct plan_columns *c = &place_relation(s, r->place)->columns;
+    struct planner_stmt *s = r->stmt;
+    const struct plan_columns *c = &table_ref_relation(s, r->ref)->columns;
     struct plan_columns all = {.v = NULL};
     struct sql q;
     sql_begin(&q);
     fprintf(q.out, "WITH part_%u AS (SELECT CAST(0 AS BIGINT) AS __at, CAST(0 AS BIGINT) AS __time",
-            r->place->relation);
+            r->ref->relation);
     for (size_t i = 0; i < c->n; i++) {
         fprintf(q.out, ", CAST(NULL AS %s) AS %s", c->v[i].type,
                 planner_name(s->planner, c->v[i].name));
@@ -334,15 +348,15 @@ static bool describe(struct reduction *r, const char *sql, struct plan_columns *
     return ok;
 }
 
-bool draft_reduce(struct draft *s)
+bool stmt_preaggregate(struct planner_stmt *s)
 {
     struct reduction r;
-    if (!begin(&r, s)) {
+    if (!init_reduction(&r, s)) {
         return false;
     }
     json_t *where = json_object_get(s->node, "where_clause");
-    const char *rows = json_is_object(where) ? local(&r, where) : NULL,
-               *time = draft_time(s, r.place);
+    const char *rows = json_is_object(where) ? record_expr_text(&r, where) : NULL,
+               *time = stmt_time_sql(s, r.ref);
     r.where = r.n_groups == 0 ? rows : NULL;
     r.select = planner_own_tree(s->planner, json_deep_copy(s->node));
     static const char *const parts[] = {"group_expressions", "having", "qualify"};
@@ -353,15 +367,15 @@ bool draft_reduce(struct draft *s)
     rewrite(&r, json_object_get(r.select, "select_list"));
     struct plan_columns columns = {.v = NULL};
     const char *sql =
-        r.failed || time == NULL ? NULL : scan(&r, time, r.n_groups > 0 ? rows : NULL);
-    if (sql == NULL || !describe(&r, sql, &columns)) {
+        r.failed || time == NULL ? NULL : build_scan_sql(&r, time, r.n_groups > 0 ? rows : NULL);
+    if (sql == NULL || !describe_partials(&r, sql, &columns)) {
         plan_columns_free(&columns);
         return false;
     }
     json_object_set_new(r.select, "where_clause", json_null());
     s->node = r.select;
-    r.place->from = json_object_get(r.select, "from_table");
-    draft_feed_add(s, r.place, s->n_keys > 0 ? PLAN_BY_KEY : PLAN_ONE, sql, &columns);
-    s->out->feeds[r.place->feed].merge = merge(&r);
+    r.ref->from = json_object_get(r.select, "from_table");
+    stmt_add_feed(s, r.ref, s->n_keys > 0 ? PLAN_BY_KEY : PLAN_ONE, sql, &columns);
+    s->out->feeds[r.ref->feed].merge = build_merge_sql(&r);
     return true;
 }

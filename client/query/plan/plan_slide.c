@@ -1,7 +1,8 @@
-/* plan_slide.c: statements over slide(): results of each new row, which see the rows of the `size` before it.
+/* plan_slide.c: builds statements over slide(), which emit a result for each new row, computed over
+ * the rows of the preceding `size`.
  *
- * An aggregate becomes a window function over those rows, so that one run over all rows that are kept has the results of
- * all new ones. What counts rows instead of time runs once more for each new row. */
+ * Aggregates become window functions, so one run over all buffered rows yields the results of all
+ * new rows. A statement with row-based frames instead runs once per new row. */
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
@@ -13,41 +14,43 @@
 static const char is_new[] =
     "__t >= (SELECT new_from FROM now) AND __t < (SELECT new_until FROM now)";
 
-static bool refuse(struct draft *s, const char *why)
+static bool fail_unsupported(struct planner_stmt *s, const char *err)
 {
     return planner_fail(s->planner, s->script->query.p,
-                        "%s: make steps of it, by CREATE STREAM name AS SELECT ...", why);
+                        "%s: make steps of it, by CREATE STREAM name AS SELECT ...", err);
 }
 
-static const char *kept(struct draft *s, const struct place *p)
+static const char *state_table_name(struct planner_stmt *s, const struct table_ref *p)
 {
     return planner_text(s->planner, "kept_%u_%u", s->number, p->feed);
 }
 
 /* ---- joins ---- */
 
-static bool joins_simply(struct draft *s, const struct from *f)
+static bool check_join_types(struct planner_stmt *s, const struct from_clause *f)
 {
-    bool simple = !f->outside;
+    bool simple = !f->keeps_table_rows;
     for (size_t i = 0; i < f->n; i++) {
         simple = simple && (f->items[i].streams == 0 || !f->items[i].nullable);
     }
-    return simple || refuse(s, "slide() can have inner joins only, and LEFT JOIN with tables");
+    return simple ||
+           fail_unsupported(s, "slide() can have inner joins only, and LEFT JOIN with tables");
 }
 
-/* Rows that lie no farther apart; each result comes with the last of them. */
-static void build_join(struct draft *s, struct wrapping *f)
+/* Builds a join of sliding windows. Joined rows are at most `size` apart, and each result is
+ * emitted when its latest row arrives. */
+static void build_join(struct planner_stmt *s, struct sql_wrapper *f)
 {
     struct planner *p = s->planner;
     struct sql q;
     size_t n = 0;
     sql_begin(&q);
     for (size_t i = 0; i < s->n; i++) {
-        struct place *m = &s->places[i];
+        struct table_ref *m = &s->refs[i];
         if ((s->streams >> i & 1) != 0) {
             const char *time = planner_text(p, "__t%zu", i), *key = planner_text(p, "__k%zu", i);
-            build_place(s, m, planner_text(p, "__time AS %s, __key AS %s, ", time, key),
-                        kept(s, m));
+            build_table_ref(s, m, planner_text(p, "__time AS %s, __key AS %s, ", time, key),
+                            state_table_name(s, m));
             build_hide(s, m, time);
             build_hide(s, m, key);
             fprintf(q.out, "%s%s.%s", n++ > 0 ? ", " : "", planner_name(p, m->alias), time);
@@ -65,7 +68,7 @@ static void build_join(struct draft *s, struct wrapping *f)
 
 /* ---- aggregates ---- */
 
-static void to_windows(struct draft *s, json_t *e, const char *over)
+static void aggregates_to_windows(struct planner_stmt *s, json_t *e, const char *over)
 {
     struct planner *p = s->planner;
     const char *key;
@@ -77,32 +80,32 @@ static void to_windows(struct draft *s, json_t *e, const char *over)
                              ? planner_expression(p, planner_text(p, "%s OVER (%s)", text, over))
                              : NULL;
         if (window != NULL) {
-            tree_become(e, window);
+            tree_replace(e, window);
         }
         return;
     }
     json_array_foreach(e, i, v)
     {
-        to_windows(s, v, over);
+        aggregates_to_windows(s, v, over);
     }
     if (json_is_object(e)) {
         json_object_foreach(e, key, v)
         {
             if (strcmp(key, "subquery") != 0) {
-                to_windows(s, v, over);
+                aggregates_to_windows(s, v, over);
             }
         }
     }
 }
 
-static const char *frame_text(struct draft *s, int64_t us)
+static const char *frame_text(struct planner_stmt *s, int64_t us)
 {
     return planner_text(s->planner,
                         "ORDER BY %s.__t RANGE BETWEEN %" PRId64 " PRECEDING AND CURRENT ROW",
                         planner_name(s->planner, s->main->alias), us);
 }
 
-static bool build_groups(struct draft *s, struct wrapping *f, struct from *from)
+static bool build_groups(struct planner_stmt *s, struct sql_wrapper *f, struct from_clause *from)
 {
     struct planner *p = s->planner;
     json_t *list[PLAN_GROUPS_MAX], *having = json_object_get(s->node, "having");
@@ -110,7 +113,7 @@ static bool build_groups(struct draft *s, struct wrapping *f, struct from *from)
     size_t n;
     if (!from_groups(from, s->node, list, &n) || tree_find(select, tree_is_window, NULL) != NULL ||
         !json_is_null(json_object_get(s->node, "qualify"))) {
-        return refuse(s, "slide() can have a simple GROUP BY only");
+        return fail_unsupported(s, "slide() can have a simple GROUP BY only");
     }
     struct sql q;
     sql_begin(&q);
@@ -120,9 +123,9 @@ static bool build_groups(struct draft *s, struct wrapping *f, struct from *from)
     }
     fprintf(q.out, " %s", frame_text(s, s->size_us));
     const char *over = planner_end(p, &q);
-    to_windows(s, select, over);
+    aggregates_to_windows(s, select, over);
     if (!json_is_null(having)) {
-        to_windows(s, having, over);
+        aggregates_to_windows(s, having, over);
         json_array_append(select, having);
         f->hidden = ", __having";
         f->where = planner_text(p, "__having AND %s", is_new);
@@ -136,11 +139,11 @@ static bool build_groups(struct draft *s, struct wrapping *f, struct from *from)
 
 /* ---- window functions ---- */
 
-/* Is it what rows have their time from? */
-static bool is_time(struct draft *s, json_t *e)
+/* Returns true if e is the expression that gives the stream's rows their time. */
+static bool is_event_time(struct planner_stmt *s, json_t *e)
 {
-    const struct place *m = s->main;
-    const struct plan_relation *r = place_relation(s, m);
+    const struct table_ref *m = s->main;
+    const struct plan_relation *r = table_ref_relation(s, m);
     json_t *names = json_object_get(e, "column_names");
     const char *last = json_string_value(json_array_get(names, json_array_size(names) - 1));
     if (last != NULL && strcmp(last, "__time") == 0) {
@@ -155,16 +158,18 @@ static bool is_time(struct draft *s, json_t *e)
     return ours != NULL && tree_same(e, ours);
 }
 
-struct frames {
-    struct draft *draft;
-    bool by_rows; /* some count rows, or have another order */
+struct frame_analysis {
+    struct planner_stmt *stmt;
+    /* some window function has a frame that is not a time range ending at the current row */
+    bool by_rows;
 };
 
-/* A frame by time gets no longer than the window. */
+/* tree_find() visitor that limits a time-based window frame to the size of the sliding window, and
+ * sets by_rows for any other frame. Returns false. */
 static bool limit_frame(json_t *e, void *user)
 {
-    struct frames *w = user;
-    struct draft *s = w->draft;
+    struct frame_analysis *w = user;
+    struct planner_stmt *s = w->stmt;
     static const char *const fields[] = {"orders", "start", "end", "start_expr", "end_expr"};
     if (!tree_is_window(e, NULL)) {
         return false;
@@ -176,11 +181,11 @@ static bool limit_frame(json_t *e, void *user)
     bool by_time =
         json_array_size(orders) == 0 ||
         (json_array_size(orders) == 1 && strcmp(tree_text(first, "type"), "DESCENDING") != 0 &&
-         is_time(s, json_object_get(first, "expression")));
+         is_event_time(s, json_object_get(first, "expression")));
     int64_t us = s->size_us;
     if (!framed || !by_time || (!bounded && strcmp(start, "UNBOUNDED_PRECEDING") != 0) ||
         strcmp(tree_text(e, "end"), "CURRENT_ROW_RANGE") != 0 ||
-        (bounded && !draft_interval(s, json_object_get(e, "start_expr"), &us))) {
+        (bounded && !stmt_eval_interval(s, json_object_get(e, "start_expr"), &us))) {
         w->by_rows = true;
         return false;
     }
@@ -194,11 +199,12 @@ static bool limit_frame(json_t *e, void *user)
     return false;
 }
 
-/* The SELECT runs for each new row, over the rows before it, and only the new row's result is taken. */
-static void build_by_rows(struct draft *s, struct wrapping *f)
+/* Builds a statement that runs the SELECT once per new row, over the rows that precede it, and
+ * keeps only the new row's result. */
+static void build_by_rows(struct planner_stmt *s, struct sql_wrapper *f)
 {
     struct planner *p = s->planner;
-    struct place *m = s->main;
+    struct table_ref *m = s->main;
     const struct plan_columns *c = &s->out->feeds[m->feed].columns;
     struct sql q;
     sql_begin(&q);
@@ -206,13 +212,14 @@ static void build_by_rows(struct draft *s, struct wrapping *f)
     for (size_t i = 0; i < c->n; i++) {
         fprintf(q.out, ", %s", planner_name(p, c->v[i].name));
     }
-    fprintf(q.out, ") AS __row FROM %s)", kept(s, m));
+    fprintf(q.out, ") AS __row FROM %s)", state_table_name(s, m));
     const char *rows = planner_end(p, &q);
-    build_place(s, m, "__row, ",
-                planner_text(p,
-                             "%s AS __r WHERE __r.__key = __w.__key AND __r.__time <= __w.__t AND "
-                             "__r.__time >= __w.__t - %" PRId64,
-                             rows, s->size_us));
+    build_table_ref(
+        s, m, "__row, ",
+        planner_text(p,
+                     "%s AS __r WHERE __r.__key = __w.__key AND __r.__time <= __w.__t AND "
+                     "__r.__time >= __w.__t - %" PRId64,
+                     rows, s->size_us));
     build_hide(s, m, "__row");
     build_column(s, planner_text(p, "%s.__row = __w.__row", planner_name(p, m->alias)));
     f->rows = planner_text(p, "(SELECT __t, __key, __row FROM %s AS __r WHERE %s) AS __w, LATERAL ",
@@ -225,15 +232,16 @@ static void build_by_rows(struct draft *s, struct wrapping *f)
 
 /* ---- the statement ---- */
 
-static bool build_one(struct draft *s, struct wrapping *f, struct from *from)
+static bool build_single_stream(struct planner_stmt *s, struct sql_wrapper *f,
+                                struct from_clause *from)
 {
     struct planner *p = s->planner;
-    struct place *m = s->main;
+    struct table_ref *m = s->main;
     json_t *list = json_object_get(s->node, "select_list");
     bool groups = json_array_size(json_object_get(s->node, "group_expressions")) > 0 ||
                   tree_find(list, tree_is_aggregate, p) != NULL ||
                   tree_find(json_object_get(s->node, "having"), tree_is_aggregate, p) != NULL;
-    struct frames w = {.draft = s};
+    struct frame_analysis w = {.stmt = s};
     f->where = is_new;
     if (!groups) {
         tree_find(list, limit_frame, &w);
@@ -245,7 +253,7 @@ static bool build_one(struct draft *s, struct wrapping *f, struct from *from)
     } else if (!build_groups(s, f, from)) {
         return false;
     }
-    build_place(s, m, "__time AS __t, __key AS __k, ", kept(s, m));
+    build_table_ref(s, m, "__time AS __t, __key AS __k, ", state_table_name(s, m));
     build_hide(s, m, "__t");
     build_hide(s, m, "__k");
     build_column(s, planner_text(p, "%s.__t", planner_name(p, m->alias)));
@@ -254,33 +262,33 @@ static bool build_one(struct draft *s, struct wrapping *f, struct from *from)
     return !p->failed;
 }
 
-bool slide_build(struct draft *s, struct wrapping *f)
+bool slide_build(struct planner_stmt *s, struct sql_wrapper *f)
 {
-    struct from from;
+    struct from_clause from;
     size_t n = 0;
     if (!build_is_direct(s) || json_array_size(json_object_get(s->node, "modifiers")) > 0) {
-        return refuse(
+        return fail_unsupported(
             s, "slide() stands in the statement's own FROM, without DISTINCT, ORDER BY and LIMIT");
     }
     from_read(&from, s, s->node);
     for (size_t i = 0; i < s->n; i++) {
         if ((s->streams >> i & 1) != 0) {
-            s->main = &s->places[i];
+            s->main = &s->refs[i];
             n++;
         }
     }
     f->time = "__t";
     f->key = "__k";
-    if (!joins_simply(s, &from)) {
+    if (!check_join_types(s, &from)) {
         return false;
     }
     if (n == 1) {
-        return build_one(s, f, &from);
+        return build_single_stream(s, f, &from);
     }
     if (tree_find(s->node, tree_is_aggregate, s->planner) != NULL ||
         tree_find(s->node, tree_is_window, NULL) != NULL ||
         json_array_size(json_object_get(s->node, "group_expressions")) > 0) {
-        return refuse(s, "a join of slide() cannot be counted or summed at once");
+        return fail_unsupported(s, "a join of slide() cannot be counted or summed at once");
     }
     build_join(s, f);
     return !s->planner->failed;

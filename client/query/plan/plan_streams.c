@@ -1,4 +1,5 @@
-/* plan_streams.c: what a query reads and writes: its inputs and tables, the streams that it makes, and their columns. */
+/* plan_streams.c: resolves what a query reads and writes: source streams, tables, internal streams
+ * and targets, and their columns. */
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -30,7 +31,7 @@ static struct plan_relation *add_relation(struct planner *p, enum plan_relation_
     return &plan->relations[plan->n_relations++];
 }
 
-static bool has(const struct plan_columns *c, const char *name)
+static bool has_column(const struct plan_columns *c, const char *name)
 {
     for (size_t i = 0; i < c->n; i++) {
         if (strcasecmp(c->v[i].name, name) == 0) {
@@ -45,9 +46,9 @@ static bool add_declared(struct planner *p, struct plan_relation *r,
 {
     for (size_t i = 0; i < n; i++) {
         const char *name = columns[i]->name;
-        if (name[0] == '\0' || strncmp(name, "__", 2) == 0 || has(&r->columns, name)) {
+        if (name[0] == '\0' || strncmp(name, "__", 2) == 0 || has_column(&r->columns, name)) {
             return planner_fail(p, NULL, "%s: a column is called '%s'%s", r->name, name,
-                                has(&r->columns, name)
+                                has_column(&r->columns, name)
                                     ? " twice; in SQL, upper and lower case are the same"
                                     : ", which cannot be a name here");
         }
@@ -57,13 +58,14 @@ static bool add_declared(struct planner *p, struct plan_relation *r,
            planner_fail(p, NULL, "%s has more than %d columns", r->name, PLAN_COLUMNS_MAX);
 }
 
-/* What the stream knows of each record. A declared column of the same name comes first; the other gets a number. */
-static void add_known(struct plan_relation *r)
+/* Appends the built-in stream columns to a relation. If a declared column has the same name, the
+ * built-in one gets a numeric suffix. */
+static void add_stream_columns(struct plan_relation *r)
 {
     for (size_t i = 0; i < STREAM_COLUMNS; i++) {
         char name[64];
         snprintf(name, sizeof name, "%s", stream_columns[i]);
-        for (unsigned n = 2; has(&r->columns, name); n++) {
+        for (unsigned n = 2; has_column(&r->columns, name); n++) {
             snprintf(name, sizeof name, "%s_%u", stream_columns[i], n);
         }
         plan_columns_add(&r->columns, name,
@@ -82,7 +84,7 @@ bool planner_relations(struct planner *p)
             !planner_types(p, r->name, &r->columns, NULL)) {
             return false;
         }
-        add_known(r);
+        add_stream_columns(r);
     }
     for (size_t i = 0; i < q->n_tables; i++) {
         const Sluice__QueryTable *t = q->tables[i];
@@ -98,16 +100,17 @@ bool planner_relations(struct planner *p)
     return true;
 }
 
-/* (column type, ...) */
-static bool declared_columns(struct planner *p, const struct script_statement *s,
-                             struct plan_columns *out)
+/* Parses the column list of CREATE STREAM name (column type, ...) into out. Returns false on
+ * error. */
+static bool parse_declared_columns(struct planner *p, const struct script_statement *s,
+                                   struct plan_columns *out)
 {
     const char *at = s->columns.p, *end = at + s->columns.n;
     while (at < end) {
         struct script_token name, t;
         char text[SCRIPT_NAME_MAX];
         if (!script_next(&at, &name) || !script_name(&name, text) || strncmp(text, "__", 2) == 0 ||
-            has(out, text)) {
+            has_column(out, text)) {
             return planner_fail(p, name.p, "a name of a column is wanted here that no other has");
         }
         const char *type = at + strspn(at, " \t\r\n"), *type_end = type;
@@ -129,13 +132,13 @@ static bool declared_columns(struct planner *p, const struct script_statement *s
 bool planner_stream(struct planner *p, const struct script_statement *s)
 {
     struct plan_relation *r = add_relation(p, PLAN_INNER, s->name, 0);
-    return r != NULL && (s->columns.p == NULL || declared_columns(p, s, &r->columns));
+    return r != NULL && (s->columns.p == NULL || parse_declared_columns(p, s, &r->columns));
 }
 
-/* ---- where a statement writes to ---- */
+/* ---- destinations ---- */
 
-/* output."NAME": what Query.outputs says. */
-static const Sluice__QueryOutput *output_of(const Sluice__Query *q, const char *name)
+/* Returns the entry of Query.outputs that output."NAME" refers to, or NULL. */
+static const Sluice__QueryOutput *find_output(const Sluice__Query *q, const char *name)
 {
     for (size_t i = 0; i < q->n_outputs; i++) {
         if (strcmp(q->outputs[i]->name, name) == 0) {
@@ -161,16 +164,17 @@ static unsigned add_target(struct plan *plan, const char *stream, const char *de
     return (unsigned)plan->n_targets++;
 }
 
-/* A stream of the query's own, else one of the cluster, or a delivery. */
-bool draft_target(struct draft *s)
+/* An unqualified name means an internal stream if there is one, and otherwise a stream of the
+ * cluster. */
+bool stmt_resolve_target(struct planner_stmt *s)
 {
     struct planner *p = s->planner;
     const struct script_statement *t = s->script;
     bool delivery = strcasecmp(t->schema, "delivery") == 0;
     const Sluice__QueryOutput *o =
-        strcasecmp(t->schema, "output") == 0 ? output_of(p->query, t->name) : NULL;
+        strcasecmp(t->schema, "output") == 0 ? find_output(p->query, t->name) : NULL;
     if (o != NULL) {
-        s->whole = true;
+        s->keep_partition_key = true;
         s->out->into = add_target(p->plan, o->stream, o->delivery, o->format);
         return true;
     }
@@ -193,8 +197,9 @@ bool draft_target(struct draft *s)
     return true;
 }
 
-/* What is written has the names and types of the stream, if that has some; else it gives them. */
-static bool fill_inner(struct draft *s, struct plan_relation *into)
+/* Gives the statement's output the column names and types of the internal stream `into` or, if that
+ * has none yet, defines them from the output. Returns false if the column counts differ. */
+static bool match_inner_columns(struct planner_stmt *s, struct plan_relation *into)
 {
     const char *const *names = NULL, *const *types = NULL;
     struct plan_columns *out = &s->out->columns;
@@ -220,13 +225,14 @@ static bool fill_inner(struct draft *s, struct plan_relation *into)
     return true;
 }
 
-/* The function looks at all numbers. */
-static bool set_inputs(struct draft *s)
+/* Attaches the row function to the statement, with all numeric columns as its inputs. Returns false
+ * on error. */
+static bool set_function_inputs(struct planner_stmt *s)
 {
     struct row_function *f = s->out->function = xcalloc(1, sizeof *f);
     const struct plan_columns *c = &s->out->columns;
     const char **names = xcalloc(c->n + 1, sizeof *names);
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     *f = *s->function;
     f->inputs = xcalloc(c->n + 1, sizeof *f->inputs);
     f->names = names;
@@ -236,11 +242,13 @@ static bool set_inputs(struct draft *s)
             f->inputs[f->n_inputs++] = i;
         }
     }
-    return row_function_fits(f, why) || planner_fail(s->planner, s->script->query.p, "%s", why);
+    return row_function_check_inputs(f, err) ||
+           planner_fail(s->planner, s->script->query.p, "%s", err);
 }
 
-/* INSERT INTO stream (names). */
-static bool rename_columns(struct draft *s)
+/* Applies the column list of INSERT INTO stream (names) to the result. Returns false if it does not
+ * match. */
+static bool rename_columns(struct planner_stmt *s)
 {
     struct plan_columns *c = &s->result;
     const struct plan_relation *into =
@@ -268,19 +276,21 @@ static bool rename_columns(struct draft *s)
                         "a name for each of the SELECT's %zu columns is wanted here", c->n);
 }
 
-/* The columns of what is written. */
-bool draft_columns(struct draft *s)
+/* A result column named partition_key becomes the record's key and is not written, unless the
+ * destination is an internal stream or a declared output. */
+bool stmt_resolve_columns(struct planner_stmt *s)
 {
     const struct plan_columns *c = &s->result;
     if (!s->script->create && s->script->columns.p != NULL && !rename_columns(s)) {
         return false;
     }
     for (size_t i = 0; i < c->n; i++) {
-        if (s->out->inner || s->whole || strcasecmp(c->v[i].name, "partition_key") != 0) {
+        if (s->out->inner || s->keep_partition_key ||
+            strcasecmp(c->v[i].name, "partition_key") != 0) {
             plan_columns_add(&s->out->columns, c->v[i].name,
                              strcmp(c->v[i].type, "\"NULL\"") == 0 ? "VARCHAR" : c->v[i].type);
         }
     }
-    return (!s->out->inner || fill_inner(s, &s->planner->plan->relations[s->out->into])) &&
-           (s->function == NULL || set_inputs(s));
+    return (!s->out->inner || match_inner_columns(s, &s->planner->plan->relations[s->out->into])) &&
+           (s->function == NULL || set_function_inputs(s));
 }

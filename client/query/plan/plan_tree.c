@@ -1,4 +1,5 @@
-/* plan_tree.c: see planner.h. The trees are DuckDB's, of json_serialize_sql(). */
+/* plan_tree.c: helpers for DuckDB's parse trees, as json_serialize_sql() returns them. See
+ * planner.h. */
 #include <string.h>
 #include <strings.h>
 
@@ -15,7 +16,8 @@ bool tree_is(const json_t *o, const char *type)
     return strcmp(tree_text(o, "type"), type) == 0 || strcmp(tree_text(o, "class"), type) == 0;
 }
 
-/* a.b.c and b.c */
+/* Returns true if two column references match, ignoring case and one extra qualifier: a.b.c matches
+ * b.c. */
 static bool same_names(json_t *a, json_t *b)
 {
     size_t na = json_array_size(a), nb = json_array_size(b), n = na < nb ? na : nb;
@@ -28,7 +30,7 @@ static bool same_names(json_t *a, json_t *b)
     return na - n + nb - n <= 1;
 }
 
-static bool matters(const char *key)
+static bool is_significant_key(const char *key)
 {
     return strcmp(key, "query_location") != 0 && strcmp(key, "alias") != 0;
 }
@@ -59,14 +61,14 @@ bool tree_same(json_t *a, json_t *b)
     json_object_foreach(a, key, v)
     {
         json_t *other = json_object_get(b, key);
-        if (matters(key) && (other == NULL || !tree_same(v, other))) {
+        if (is_significant_key(key) && (other == NULL || !tree_same(v, other))) {
             return false;
         }
     }
     return json_object_size(a) == json_object_size(b);
 }
 
-static json_t *find(json_t *e, bool (*is)(json_t *e, void *user), void *user, bool deep)
+static json_t *find_node(json_t *e, bool (*is)(json_t *e, void *user), void *user, bool deep)
 {
     const char *key;
     json_t *v, *found = NULL;
@@ -74,14 +76,14 @@ static json_t *find(json_t *e, bool (*is)(json_t *e, void *user), void *user, bo
     if (json_is_array(e)) {
         json_array_foreach(e, i, v)
         {
-            found = found != NULL ? found : find(v, is, user, deep);
+            found = found != NULL ? found : find_node(v, is, user, deep);
         }
     } else if (json_is_object(e)) {
         found = is(e, user) ? e : NULL;
         json_object_foreach(e, key, v)
         {
             bool inside = !deep && strcmp(key, "subquery") == 0;
-            found = found != NULL || inside ? found : find(v, is, user, deep);
+            found = found != NULL || inside ? found : find_node(v, is, user, deep);
         }
     }
     return found;
@@ -89,12 +91,12 @@ static json_t *find(json_t *e, bool (*is)(json_t *e, void *user), void *user, bo
 
 json_t *tree_find(json_t *e, bool (*is)(json_t *e, void *user), void *user)
 {
-    return find(e, is, user, false);
+    return find_node(e, is, user, false);
 }
 
 json_t *tree_find_all(json_t *e, bool (*is)(json_t *e, void *user), void *user)
 {
-    return find(e, is, user, true);
+    return find_node(e, is, user, true);
 }
 
 bool tree_is_star(json_t *e, void *unused)
@@ -142,7 +144,7 @@ size_t tree_offset(const json_t *e)
     return n >= 0 && n < INT32_MAX ? (size_t)n : SIZE_MAX;
 }
 
-void tree_become(json_t *e, json_t *other)
+void tree_replace(json_t *e, json_t *other)
 {
     json_t *copy = json_deep_copy(other);
     json_object_clear(e);

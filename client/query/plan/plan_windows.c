@@ -1,4 +1,4 @@
-/* plan_windows.c: functions in a FROM: the windows, and what looks at one row after another. */
+/* plan_windows.c: parses the table functions in FROM: windows and stateful row functions. */
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -34,15 +34,15 @@ static bool is_column(json_t *e, void *unused)
     return tree_is(e, "COLUMN_REF") || tree_is(e, "STAR") || tree_is(e, "SUBQUERY");
 }
 
-bool draft_interval(struct draft *s, json_t *e, int64_t *us)
+bool stmt_eval_interval(struct planner_stmt *s, json_t *e, int64_t *us)
 {
     struct planner *p = s->planner;
-    const char *at = draft_at(s, tree_offset(e));
+    const char *at = stmt_position(s, tree_offset(e));
     char *text = tree_find(e, is_column, NULL) == NULL ? planner_expression_text(p, e) : NULL;
     if (text == NULL) {
         return planner_fail(p, at, "an interval is wanted here, such as INTERVAL 1 MINUTE");
     }
-    char why[ERR_MAX],
+    char err[ERR_MAX],
         *value = rows_value(
             p->duckdb,
             planner_text(
@@ -51,7 +51,7 @@ bool draft_interval(struct draft *s, json_t *e, int64_t *us)
                 "'months' ELSE epoch_us(TIMESTAMP '1970-01-01' + i)::VARCHAR END FROM (SELECT "
                 "CAST((%s) AS INTERVAL) AS i)",
                 text),
-            why);
+            err);
     if (value == NULL) {
         return planner_fail(p, at, "an interval is wanted here, such as INTERVAL 1 MINUTE");
     }
@@ -63,20 +63,20 @@ bool draft_interval(struct draft *s, json_t *e, int64_t *us)
                         SIZE_MAX_DAYS);
 }
 
-static bool size(struct draft *s, json_t *e, int64_t *us)
+static bool parse_window_size(struct planner_stmt *s, json_t *e, int64_t *us)
 {
-    return draft_interval(s, e, us) &&
+    return stmt_eval_interval(s, e, us) &&
            ((*us >= SIZE_MIN_US && *us <= SIZE_MAX_DAYS * 86400 * SECOND_US) ||
-            planner_fail(s->planner, draft_at(s, tree_offset(e)),
+            planner_fail(s->planner, stmt_position(s, tree_offset(e)),
                          "a window takes 1 millisecond to %d days", SIZE_MAX_DAYS));
 }
 
-/* time := and delay := */
-static bool option(struct draft *s, struct place *p, json_t *e)
+/* Parses the named window argument time := or delay := into p. Returns false on error. */
+static bool parse_window_option(struct planner_stmt *s, struct table_ref *p, json_t *e)
 {
-    const char *name = tree_text(e, "alias"), *at = draft_at(s, tree_offset(e));
+    const char *name = tree_text(e, "alias"), *at = stmt_position(s, tree_offset(e));
     if (strcasecmp(name, "delay") == 0) {
-        return draft_interval(s, e, &p->delay_us) &&
+        return stmt_eval_interval(s, e, &p->delay_us) &&
                ((p->delay_us >= 0 && p->delay_us <= 86400 * SECOND_US) ||
                 planner_fail(s->planner, at, "rows are waited for up to a day"));
     }
@@ -89,9 +89,10 @@ static bool option(struct draft *s, struct place *p, json_t *e)
            planner_fail(s->planner, at, "time := takes a column or an expression");
 }
 
-static bool key(struct draft *s, struct place *p, const struct window_function *f, json_t *e)
+static bool parse_window_key(struct planner_stmt *s, struct table_ref *p,
+                             const struct window_function *f, json_t *e)
 {
-    const char *at = draft_at(s, tree_offset(e));
+    const char *at = stmt_position(s, tree_offset(e));
     if (!f->keys) {
         return planner_fail(s->planner, at, "%s() wants less: %s", f->name, f->usage);
     }
@@ -102,8 +103,8 @@ static bool key(struct draft *s, struct place *p, const struct window_function *
     return p->keys[p->n_keys++] != NULL || planner_fail(s->planner, at, "a column is wanted here");
 }
 
-static bool arguments(struct draft *s, struct place *p, const struct window_function *f,
-                      json_t *list)
+static bool parse_window_arguments(struct planner_stmt *s, struct table_ref *p,
+                                   const struct window_function *f, json_t *list)
 {
     size_t i, position = 0;
     json_t *e;
@@ -112,15 +113,16 @@ static bool arguments(struct draft *s, struct place *p, const struct window_func
     {
         bool named = tree_text(e, "alias")[0] != '\0';
         position += named ? 0 : 1;
-        bool ok = position == 1 && !named                ? true
-                  : named                                ? option(s, p, e)
-                  : position <= 1 + (size_t)f->intervals ? size(s, e, &sizes[position - 2])
-                                                         : key(s, p, f, e);
+        bool ok = position == 1 && !named ? true
+                  : named                 ? parse_window_option(s, p, e)
+                  : position <= 1 + (size_t)f->intervals
+                      ? parse_window_size(s, e, &sizes[position - 2])
+                      : parse_window_key(s, p, f, e);
         if (!ok) {
             return false;
         }
     }
-    const char *at = draft_at(s, tree_offset(p->from));
+    const char *at = stmt_position(s, tree_offset(p->from));
     if (position < 1 + (size_t)f->intervals) {
         return planner_fail(s->planner, at, "%s() wants more: %s", f->name, f->usage);
     }
@@ -136,15 +138,17 @@ static bool arguments(struct draft *s, struct place *p, const struct window_func
            planner_fail(s->planner, at, "each row would be in more than %d windows", HOPS_MAX);
 }
 
-/* The stream that is the function's first argument. */
-static bool read_stream(struct draft *s, struct place *p, const char *function, const char *usage)
+/* Resolves the stream that is the table function's first argument, and records the call's position
+ * in the text. Returns false on error. */
+static bool read_stream(struct planner_stmt *s, struct table_ref *p, const char *function,
+                        const char *usage)
 {
     json_t *list = json_object_get(json_object_get(p->from, "function"), "children");
     json_t *stream = json_array_get(list, 0), *names = json_object_get(stream, "column_names");
     if (!tree_is(stream, "COLUMN_REF") || json_array_size(names) != 1 ||
         tree_offset(stream) == SIZE_MAX) {
         return planner_fail(
-            s->planner, draft_at(s, tree_offset(p->from)),
+            s->planner, stmt_position(s, tree_offset(p->from)),
             "%s() takes a stream's name: %s. For what a SELECT makes of it, CREATE STREAM name AS "
             "SELECT ... comes first",
             function, usage);
@@ -156,39 +160,40 @@ static bool read_stream(struct draft *s, struct place *p, const char *function, 
     p->name = planner_text(s->planner, "%.*s", (int)t.n, t.p);
     p->begin = tree_offset(p->from);
     const char *bracket = strchr(s->text + p->begin, '(');
-    const char *end = bracket != NULL ? script_closed(bracket) : NULL;
+    const char *end = bracket != NULL ? script_skip_parens(bracket) : NULL;
     p->end = end != NULL ? (size_t)(end - s->text) : p->begin;
     p->alias = p->alias[0] != '\0' ? p->alias : planner_text(s->planner, "%s", name);
-    return place_find(s, name, draft_at(s, tree_offset(stream)), &p->relation);
+    return stmt_find_relation(s, name, stmt_position(s, tree_offset(stream)), &p->relation);
 }
 
-static bool read_window(struct draft *s, struct place *p, const struct window_function *f)
+static bool read_window(struct planner_stmt *s, struct table_ref *p,
+                        const struct window_function *f)
 {
     json_t *list = json_object_get(json_object_get(p->from, "function"), "children");
-    const char *at = draft_at(s, tree_offset(p->from));
-    p->kind = f->intervals > 0 ? PLACE_WINDOW : PLACE_TABLE;
+    const char *at = stmt_position(s, tree_offset(p->from));
+    p->kind = f->intervals > 0 ? TABLE_REF_WINDOW : TABLE_REF_TABLE;
     p->window = f->window;
-    if (!read_stream(s, p, f->name, f->usage) || !arguments(s, p, f, list)) {
+    if (!read_stream(s, p, f->name, f->usage) || !parse_window_arguments(s, p, f, list)) {
         return false;
     }
-    if (p->kind == PLACE_TABLE) {
-        return place_find_latest(s, p, at);
+    if (p->kind == TABLE_REF_TABLE) {
+        return table_ref_use_latest(s, p, at);
     }
-    return place_relation(s, p)->kind != PLAN_TABLE ||
+    return table_ref_relation(s, p)->kind != PLAN_TABLE ||
            planner_fail(s->planner, at,
                         "'%s' is a reference table: it has no windows, and can be joined as it is",
                         p->alias);
 }
 
-/* ---- functions that look at one row after another ---- */
+/* ---- stateful row functions ---- */
 
-static bool read_row_function(struct draft *s, struct place *p, const char *name)
+static bool read_row_function(struct planner_stmt *s, struct table_ref *p, const char *name)
 {
     json_t *list = json_object_get(json_object_get(p->from, "function"), "children");
     double numbers[ARRAY_LEN(s->function->options)];
     size_t n = json_array_size(list) > 0 ? json_array_size(list) - 1 : 0;
-    const char *at = draft_at(s, tree_offset(p->from));
-    char why[ERR_MAX];
+    const char *at = stmt_position(s, tree_offset(p->from));
+    char err[ERR_MAX];
     if (!read_stream(s, p, name, "SELECT * FROM random_cut_forest(stream)")) {
         return false;
     }
@@ -201,20 +206,21 @@ static bool read_row_function(struct draft *s, struct place *p, const char *name
                 ? rows_value(s->planner->duckdb,
                              planner_text(s->planner,
                                           "SELECT CAST(CAST((%s) AS DOUBLE) AS VARCHAR)", text),
-                             why)
+                             err)
                 : NULL;
         if (value == NULL) {
-            return planner_fail(s->planner, draft_at(s, tree_offset(e)), "a number is wanted here");
+            return planner_fail(s->planner, stmt_position(s, tree_offset(e)),
+                                "a number is wanted here");
         }
         numbers[i] = strtod(value, NULL);
         free(value);
     }
     s->function = planner_own(s->planner, xcalloc(1, sizeof *s->function));
-    return (n <= ARRAY_LEN(numbers) && row_function_named(s->function, name, numbers, n, why)) ||
-           planner_fail(s->planner, at, "%s", n <= ARRAY_LEN(numbers) ? why : "too many numbers");
+    return (n <= ARRAY_LEN(numbers) && row_function_init(s->function, name, numbers, n, err)) ||
+           planner_fail(s->planner, at, "%s", n <= ARRAY_LEN(numbers) ? err : "too many numbers");
 }
 
-bool place_read_function(struct draft *s, struct place *p, const char *name)
+bool table_ref_parse_function(struct planner_stmt *s, struct table_ref *p, const char *name)
 {
     static const char *const rows[] = {"random_cut_forest", "random_cut_forest_with_explanation",
                                        "hotspots"};
@@ -228,7 +234,7 @@ bool place_read_function(struct draft *s, struct place *p, const char *name)
             return read_row_function(s, p, rows[i]);
         }
     }
-    return planner_fail(s->planner, draft_at(s, tree_offset(p->from)),
+    return planner_fail(s->planner, stmt_position(s, tree_offset(p->from)),
                         "there is no function %s() for a FROM: the windows are tumble, hop, "
                         "session, stagger, slide "
                         "and latest",

@@ -1,7 +1,8 @@
-/* planner.h: what the planner's files share.
+/* planner.h: declarations shared by the planner's source files.
  *
- * A *draft* is a statement on its way to a plan: its tree, as DuckDB makes it of the user's text, and the *places*
- * in it where a stream or table stands in a FROM. The first error stays. Texts and trees live until the plan is made. */
+ * A planner_stmt is a statement in planning: DuckDB's parse tree of the user's SELECT, and the
+ * *table references* in it, which are the uses of a stream or table in a FROM. Only the first error
+ * is kept. The planner owns all strings and trees until planning ends. */
 #ifndef SLUICE_QUERY_PLANNER_H
 #define SLUICE_QUERY_PLANNER_H
 
@@ -17,246 +18,292 @@ enum {
     PLAN_KEYS_MAX = 8,
     PLAN_CTES_MAX = 64,
     PLAN_GROUPS_MAX = 32,
-    PLAN_COLUMNS_MAX = 1000, /* that are declared */
+    PLAN_COLUMNS_MAX = 1000, /* maximum number of declared columns of a stream or table */
     PLAN_RESULT_MAX = PLAN_COLUMNS_MAX + 24,
-    PLAN_DEPTH_MAX = 200 /* expressions in expressions */
+    PLAN_DEPTH_MAX = 200 /* maximum nesting depth of expressions */
 };
 
 struct planner {
     struct duckdb *duckdb;
     const Sluice__Query *query;
-    const char *text; /* of all statements */
-    bool translated;  /* it is not the user's own */
+    const char *text; /* SQL of all the query's statements */
+    bool translated;  /* `text` was translated from the Kinesis dialect */
     struct plan *plan;
-    char *why;
-    char said[ERR_MAX]; /* by DuckDB, the last time that it could not convert something */
+    char *err;
+    /* DuckDB's error from the last conversion between SQL and a parse tree */
+    char duckdb_error[ERR_MAX];
     bool failed;
-    json_t *types; /* names of types that were declared, and are some */
-    json_t *aggregates,
-        *changing; /* names of functions: that make one value of many; whose answers change */
+    json_t *types; /* set of the declared type names that have been validated */
+    /* sets of the names of aggregate and of non-deterministic functions */
+    json_t *aggregates, *changing;
     struct planner_memory *memory;
 };
 
-/* ---- plan_duckdb.c: texts, trees and types, by DuckDB ---- */
+/* ---- plan_duckdb.c: strings, parse trees and types ---- */
 
-void *planner_own(struct planner *p, void *memory);        /* free() it in the end */
-json_t *planner_own_tree(struct planner *p, json_t *tree); /* the same for a reference */
+/* frees `memory` when planning ends; returns it */
+void *planner_own(struct planner *p, void *memory);
+/* releases the reference when planning ends; returns the tree */
+json_t *planner_own_tree(struct planner *p, json_t *tree);
 void planner_free(struct planner *p);
 char *planner_text(struct planner *p, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-char *planner_end(struct planner *p, struct sql *s);     /* ends it: its text */
-char *planner_name(struct planner *p, const char *name); /* quoted */
+/* closes s and returns its text, which the planner owns */
+char *planner_end(struct planner *p, struct sql *s);
+/* returns the name as a quoted identifier */
+char *planner_name(struct planner *p, const char *name);
 
-/* at: where in the text; NULL: no place. Returns false. */
+/* Records an error unless there already is one. `at` is its position in p->text, or NULL. Returns
+ * false. */
 bool planner_fail(struct planner *p, const char *at, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* The tree of a query that stands at `at` in the text; NULL: failed. */
+/* Parses a SELECT that starts at position `at` of p->text. Returns its parse tree, or records an
+ * error and returns NULL. */
 json_t *planner_parse(struct planner *p, const char *query, const char *at);
-/* The tree of an expression, or of what may stand in a FROM, that the planner wrote itself. */
+/* Parse an expression, or a FROM item, that the planner generated. Both return its tree, or NULL on
+ * error. */
 json_t *planner_expression(struct planner *p, const char *text);
 json_t *planner_from(struct planner *p, const char *text);
-/* And back; NULL: DuckDB cannot. An expression's alias is left out. */
+/* Convert the parse tree of a query, or of an expression without its alias, back to SQL. Both
+ * return NULL if DuckDB cannot. */
 char *planner_query_text(struct planner *p, json_t *node);
 char *planner_expression_text(struct planner *p, json_t *e);
 
-/* The columns of a query's result. at: where it stands in the text, for messages; NULL: what is wrong is not told.
- * users: it is the user's own text, so that DuckDB's places in it count from there. */
-bool planner_describe(struct planner *p, const char *query, const char *at, bool users,
+/* Gets the result columns of `query`. Returns false on failure, and records an error at position
+ * `at` of p->text unless that is NULL. is_user_text means that `query` is the user's text, so that
+ * DuckDB's error offset can be added to `at`. */
+bool planner_describe(struct planner *p, const char *query, const char *at, bool is_user_text,
                       struct plan_columns *out);
-bool planner_run(struct planner *p, const char *sql); /* a statement of the planner's own */
+/* runs a generated statement; returns false on error */
+bool planner_run(struct planner *p, const char *sql);
 void plan_columns_add(struct plan_columns *c, const char *name, const char *type);
 void plan_columns_free(struct plan_columns *c);
-/* DuckDB's names of declared types. False: one is none. */
+/* Replaces the declared type names in c with DuckDB's canonical ones. Returns false, and records an
+ * error about `whose`, if one is not a type. */
 bool planner_types(struct planner *p, const char *whose, struct plan_columns *c, const char *at);
 
-/* ---- plan_tree.c: looking at trees ---- */
+/* ---- plan_tree.c: parse tree helpers ---- */
 
-const char *tree_text(const json_t *o, const char *name); /* "": there is none */
-bool tree_is(const json_t *o, const char *type);          /* its class or type */
-/* The same expression, wherever it stands. Columns may be called with and without the table's name. */
+/* returns the string member `name`, or "" */
+const char *tree_text(const json_t *o, const char *name);
+bool tree_is(const json_t *o, const char *type); /* true if the node has this class or type */
+/* Returns true if both are the same expression, ignoring positions and aliases. A qualified column
+ * matches an unqualified one. */
 bool tree_same(json_t *a, json_t *b);
-/* The first part for which `is` holds. What SELECTs in expressions have inside is left out. */
+/* Returns the first node under e for which is() returns true, or NULL. Does not search inside
+ * subqueries. */
 json_t *tree_find(json_t *e, bool (*is)(json_t *e, void *user), void *user);
-json_t *tree_find_all(json_t *e, bool (*is)(json_t *e, void *user),
-                      void *user); /* with what they have inside */
+/* like tree_find(), but also searches subqueries */
+json_t *tree_find_all(json_t *e, bool (*is)(json_t *e, void *user), void *user);
 bool tree_is_aggregate(json_t *e, void *planner);
 bool tree_is_star(json_t *e, void *unused);
 bool tree_is_window(json_t *e, void *unused);
 bool tree_is_subquery(json_t *e, void *unused);
-json_t *tree_modifier(json_t *node,
-                      const char *type);    /* LIMIT_MODIFIER and the like; NULL: there is none */
-size_t tree_offset(const json_t *e);        /* in the statement's text; SIZE_MAX: not known */
-void tree_become(json_t *e, json_t *other); /* takes its members */
+/* returns the SELECT's modifier of this type, e.g. LIMIT_MODIFIER, or NULL */
+json_t *tree_modifier(json_t *node, const char *type);
+/* returns the node's offset in the statement's text, or SIZE_MAX if unknown */
+size_t tree_offset(const json_t *e);
+void tree_replace(json_t *e, json_t *other); /* overwrites e in place with a deep copy of `other` */
 
-/* ---- drafts: plan_places.c ---- */
+/* ---- plan_table_refs.c: statements and their table references ---- */
 
-enum place_kind {
-    PLACE_PLAIN,  /* a stream, each record by itself */
-    PLACE_WINDOW, /* the rows of a window */
-    PLACE_TABLE   /* a reference table, or the newest records of a stream */
+enum table_ref_kind {
+    TABLE_REF_STREAM, /* a stream without a window */
+    TABLE_REF_WINDOW, /* a stream inside a window function */
+    TABLE_REF_TABLE   /* a reference table, or latest() of a stream */
 };
-struct place {
-    enum place_kind kind;
-    json_t *from; /* in the tree */
+struct table_ref {
+    enum table_ref_kind kind;
+    json_t *from; /* the reference's node in the parse tree */
     unsigned relation;
-    const char *alias; /* by which columns are called */
-    bool renamed;      /* the columns have names of the statement's own */
+    const char *alias; /* name that qualifies the reference's columns */
+    bool renamed;      /* the alias has a column list that renames the columns */
     enum plan_window window;
     int64_t size_us, slide_us, delay_us;
-    const char *time; /* an expression over the relation; NULL: when records arrived */
+    const char *time; /* SQL expression for the event time; NULL to use the arrival time */
     const char *keys[PLAN_KEYS_MAX];
     size_t n_keys;
-    size_t begin,
-        end; /* the text of a function, and that of the relation's name; end 0: it is none */
+    /* offsets of the table function call in the statement's text; end is 0 if none */
+    size_t begin, end;
     const char *name;
-    const char *where; /* what its rows must fulfil in any case; NULL: nothing */
+    const char *where; /* pushed-down filter on the reference's rows, as SQL; NULL if none */
     unsigned feed;
 };
-struct draft {
+struct planner_stmt {
     struct planner *planner;
     const struct script_statement *script;
     struct plan_statement *out;
-    unsigned number; /* of the statement */
-    char *text;      /* the SELECT; each sign stands where it stands in the user's */
+    unsigned number; /* index of the statement in the plan */
+    char *text;      /* copy of the SELECT, with the same character offsets as the user's text */
     json_t *node;
-    struct place places[PLAN_FEEDS_MAX];
+    struct table_ref refs[PLAN_FEEDS_MAX];
     size_t n;
     struct {
-        json_t *from, *query; /* a name in FROM, and the SELECT of WITH that it means */
-        unsigned places;
-        bool renamed; /* its columns have other names than its SELECT gives them */
+        /* a FROM item that names a common table expression, and that expression's SELECT */
+        json_t *from, *query;
+        unsigned refs;
+        bool renamed; /* the common table expression renames its SELECT's columns */
     } ctes[PLAN_CTES_MAX];
     size_t n_ctes;
     enum plan_window window;
     int64_t size_us, slide_us;
-    unsigned streams;   /* bits of the places that are no tables */
-    bool uses_time;     /* it has columns called __time: the rows' times */
-    struct place *main; /* EACH, ARRIVED: the stream that is read */
+    unsigned streams;       /* bitmask of the entries of `refs` that are streams, not tables */
+    bool uses_time;         /* the SELECT refers to the hidden column __time */
+    struct table_ref *main; /* for PLAN_EACH and PLAN_ARRIVED: the one stream that is read */
     struct {
-        json_t *of[PLAN_FEEDS_MAX];       /* of each place */
-        const char *text[PLAN_FEEDS_MAX]; /* VARCHAR, the same for equal values */
-    } keys[PLAN_KEYS_MAX];                /* by which rows are spread */
+        json_t *of[PLAN_FEEDS_MAX]; /* the key's expression for each table reference */
+        /* SQL of the key as a VARCHAR; equal values give equal strings */
+        const char *text[PLAN_FEEDS_MAX];
+    } keys[PLAN_KEYS_MAX]; /* the keys by which rows are partitioned */
     size_t n_keys;
     unsigned work;
-    struct row_function *function; /* its FROM is one; NULL: it is not */
-    struct plan_columns result;    /* of the user's SELECT */
-    bool whole;                    /* a column called partition_key is one like others */
+    struct row_function *function; /* the stateful row function in FROM, or NULL */
+    struct plan_columns result;    /* result columns of the user's SELECT */
+    bool keep_partition_key;       /* treat a result column named partition_key as ordinary data */
     bool done;
 };
-bool draft_read(struct draft *s); /* text and places */
-const struct plan_relation *place_relation(const struct draft *s, const struct place *p);
-/* The relation's column that the place shows by this name; NULL: it has none. */
-const struct plan_column *place_column(const struct draft *s, const struct place *p,
-                                       const char *name);
-/* Bits of the places that stand in a part of the tree, also through names of WITH. */
-unsigned draft_places(struct draft *s, json_t *part);
-/* The stream or table of that name. False: failed, at `at`. */
-bool place_find(struct draft *s, const char *name, const char *at, unsigned *relation);
-bool place_find_latest(struct draft *s, struct place *p, const char *at); /* of its stream */
+bool stmt_parse(struct planner_stmt *s); /* parses the SELECT and finds its table references */
+const struct plan_relation *table_ref_relation(const struct planner_stmt *s,
+                                               const struct table_ref *p);
+/* Returns the column `name` of the referenced relation, or NULL if it has none or a window column
+ * hides it. */
+const struct plan_column *table_ref_column(const struct planner_stmt *s, const struct table_ref *p,
+                                           const char *name);
+/* Returns a bitmask of the table references within a subtree, including those reached through
+ * common table expressions. */
+unsigned stmt_refs_in(struct planner_stmt *s, json_t *part);
+/* Sets *relation to the index of the stream or table `name`. Returns false, and records an error at
+ * `at`, if there is none. */
+bool stmt_find_relation(struct planner_stmt *s, const char *name, const char *at,
+                        unsigned *relation);
+/* points p at the latest() table of its stream */
+bool table_ref_use_latest(struct planner_stmt *s, struct table_ref *p, const char *at);
 
-/* ---- plan_windows.c: functions in a FROM ---- */
+/* ---- plan_windows.c: table functions in FROM ---- */
 
-bool place_read_function(struct draft *s, struct place *p, const char *name);
-bool draft_interval(struct draft *s, json_t *e, int64_t *us); /* microseconds of a constant */
-static inline const char *draft_at(const struct draft *s, size_t offset)
+bool table_ref_parse_function(struct planner_stmt *s, struct table_ref *p, const char *name);
+/* evaluates a constant interval, in microseconds */
+bool stmt_eval_interval(struct planner_stmt *s, json_t *e, int64_t *us);
+static inline const char *stmt_position(const struct planner_stmt *s, size_t offset)
 {
     return s->script->query.p + (offset <= s->script->query.n ? offset : 0);
 }
-/* ---- plan_streams.c: what is read and written ---- */
+/* ---- plan_streams.c: sources and destinations ---- */
 
-bool planner_relations(struct planner *p); /* of the query's inputs and tables */
-bool planner_stream(struct planner *p, const struct script_statement *s); /* of a CREATE STREAM */
-bool draft_target(struct draft *s);
-bool draft_columns(struct draft *s); /* of what it writes, once `result` is known */
+/* adds relations for the query's source streams and tables */
+bool planner_relations(struct planner *p);
+/* adds the relation for a CREATE STREAM */
+bool planner_stream(struct planner *p, const struct script_statement *s);
+bool stmt_resolve_target(struct planner_stmt *s);
+bool stmt_resolve_columns(struct planner_stmt *s); /* sets the output columns; requires s->result */
 
-/* ---- plan_check.c: what is wrong in the user's own words ---- */
+/* ---- plan_check.c: validation ---- */
 
-bool draft_check(struct draft *s); /* sets `result` */
+bool stmt_check(struct planner_stmt *s); /* validates the statement and sets s->result */
 
-/* ---- plan_from.c: the FROM of a SELECT ---- */
+/* ---- plan_from.c: analysis of FROM ---- */
 
 struct from_item {
-    struct place *place; /* NULL: a SELECT, or a function */
-    json_t *query;       /* a SELECT; NULL: none */
-    unsigned streams;    /* places in it that are no tables */
+    struct table_ref *ref; /* NULL if the item is a subquery or a function such as unnest() */
+    json_t *query;         /* the item's SELECT if it is a subquery, otherwise NULL */
+    unsigned streams;      /* bitmask of the stream references within the item */
     const char *alias;
-    bool nullable; /* a join makes rows without it, or only looks at it */
+    bool nullable; /* the item is on the nullable side of an outer join, or only probed by a join */
 };
-struct from {
-    struct draft *draft;
+struct from_clause {
+    struct planner_stmt *stmt;
     struct from_item items[PLAN_FEEDS_MAX * 2];
     size_t n;
     struct {
-        json_t *a, *b; /* are equal in all rows where neither is NULL */
+        json_t *a, *b; /* expressions that are equal in every row where neither is NULL */
     } equals[PLAN_KEYS_MAX * 2];
     size_t n_equals;
-    bool outside; /* rows of tables stay in it that meet no row of a stream */
-    bool unsure;  /* that, or something in it is not understood */
+    bool keeps_table_rows; /* an outer join preserves table rows that match no stream row */
+    /* keeps_table_rows is set, or FROM has a construct that is not analyzed */
+    bool unpartitionable;
 };
-void from_read(struct from *f, struct draft *s, json_t *select);
-/* Does a SELECT have a column of that name? Sets what it is, in its own words; NULL: the same as in its FROM. */
+void from_read(struct from_clause *f, struct planner_stmt *s, json_t *select);
+/* Returns true if the SELECT may have an output column `name`. Sets *what to its expression, or to
+ * NULL if it is passed through by a star. */
 bool from_output(json_t *query, const char *name, json_t **what);
-/* The one item whose columns alone the expression needs; NULL: several, none, or it is not known. */
-struct from_item *from_owner(struct from *f, json_t *e);
-/* What GROUP BY means, as expressions of the tree. False: it is not known. */
-bool from_groups(struct from *f, json_t *select, json_t *out[PLAN_GROUPS_MAX], size_t *n);
+/* Returns the single FROM item whose columns the expression uses. Returns NULL if it uses several,
+ * none or unknown ones. */
+struct from_item *from_owner(struct from_clause *f, json_t *e);
+/* Resolves the SELECT's GROUP BY, including ALL, positions and aliases, to *n expressions. Returns
+ * false if that is not possible. */
+bool from_groups(struct from_clause *f, json_t *select, json_t *out[PLAN_GROUPS_MAX], size_t *n);
 
-/* ---- plan_spread.c: which rows must meet ---- */
+/* ---- plan_partition.c: partitioning ---- */
 
-/* Sets `keys`; none: all rows must meet. False: failed. */
-bool draft_spread(struct draft *s);
-/* SQL of the key of a place's row: a VARCHAR, never NULL. */
-const char *draft_key(const struct draft *s, const struct place *p);
-/* A FROM with a relation's columns and no rows: for DuckDB's judgement of expressions. */
-const char *draft_empty(struct draft *s, const struct place *p);
-/* The type of an expression over the place's columns; NULL: it has none. */
-const char *draft_type(struct draft *s, const struct place *p, const char *expression);
+/* Sets s->keys to the statement's partition keys. Without keys, all rows go to one partition.
+ * Returns false on error. */
+bool stmt_partition(struct planner_stmt *s);
+/* Returns SQL for the partition key of a row of p: a VARCHAR that is never NULL. */
+const char *stmt_key_sql(const struct planner_stmt *s, const struct table_ref *p);
+/* Returns a FROM item with the columns of p, all NULL, against which DuckDB can type-check
+ * expressions. */
+const char *stmt_dummy_from(struct planner_stmt *s, const struct table_ref *p);
+/* Returns the type of an SQL expression over the columns of p, or NULL if it is invalid. */
+const char *stmt_expr_type(struct planner_stmt *s, const struct table_ref *p,
+                           const char *expression);
 bool planner_is_number(const char *type);
-/* What a stream's relation calls the partition key. */
+/* Returns the name of the built-in partition key column of a stream's relation. */
 const char *relation_partition_key(const struct plan_relation *r);
 
-/* ---- plan_feeds.c: what is sent ---- */
+/* ---- plan_feeds.c: the rows and columns that are sent to partitions ---- */
 
-bool draft_feeds(struct draft *s);
-void draft_feed_add(struct draft *s, struct place *p, enum plan_spread spread, const char *scan,
-                    struct plan_columns *columns);              /* takes the columns */
-const char *draft_time(struct draft *s, const struct place *p); /* SQL of __time; NULL: failed */
+bool stmt_build_feeds(struct planner_stmt *s);
+/* takes ownership of *columns */
+void stmt_add_feed(struct planner_stmt *s, struct table_ref *p, enum plan_partitioning partitioning,
+                   const char *scan, struct plan_columns *columns);
+/* returns SQL for a row's __time, or NULL on error */
+const char *stmt_time_sql(struct planner_stmt *s, const struct table_ref *p);
 
-/* ---- plan_reduce.c: what is counted and summed before it is sent ---- */
+/* ---- plan_reduce.c: pre-aggregation ---- */
 
-/* Makes the feed, and the SELECT one over that. False: it cannot be done, and nothing has changed. */
-bool draft_reduce(struct draft *s);
+/* Adds a pre-aggregating feed, and rewrites the SELECT to combine its partial results. Returns
+ * false, leaving the statement unchanged, if that is not possible. */
+bool stmt_preaggregate(struct planner_stmt *s);
 
-/* ---- plan_order.c: what makes results the same each time ---- */
+/* ---- plan_order.c: deterministic results ---- */
 
-/* Do they depend on the order in which rows with these columns are read? */
-bool order_matters(struct draft *s, const struct plan_columns *c);
-/* Makes ORDER BY and LIMIT total. False: the statement has no order of its own. */
-bool order_total(struct draft *s, size_t columns);
+/* Returns true if the statement's results depend on the order in which rows with the columns c are
+ * read. */
+bool order_matters(struct planner_stmt *s, const struct plan_columns *c);
+/* Adds tie-breakers to the SELECTs that use ORDER BY, LIMIT or DISTINCT ON. Returns false if the
+ * outermost SELECT has none of these. */
+bool order_total(struct planner_stmt *s, size_t columns);
 
 /* ---- plan_build.c: the statement's SQL ---- */
 
-/* How the user's SELECT, with the plan's tables in its places, becomes the statement's SQL:
- *   SELECT at, time, key, its columns FROM rows (its text) AS __s(c0, c1, ..., hidden columns) WHERE where */
-struct wrapping {
-    const char *at, *time, *key; /* at: "" but for EACH */
-    const char *rows;   /* what the SELECT is joined with for each of them, and a comma; or "" */
-    const char *where;  /* NULL: all */
-    const char *hidden; /* names of the columns behind the user's, each with a comma before it */
-    const char *order;  /* ""; the SELECT's own is total */
+/* The SQL fragments that wrap the user's SELECT, once its table references point to the plan's
+ * tables:
+ *   SELECT <at><time>, <key>, c0, c1, ...
+ *   FROM <rows>(<user's SELECT>) AS __s(c0, c1, ...<hidden>) WHERE <where><order> */
+struct sql_wrapper {
+    /* SQL for __at, __time and __key; `at` is "" except for PLAN_EACH */
+    const char *at, *time, *key;
+    const char *rows;   /* "<table>, LATERAL " to run the SELECT once per row of a table, or "" */
+    const char *where;  /* filter on the results; NULL for none */
+    const char *hidden; /* names of the hidden columns after the user's, each preceded by a comma */
+    const char *order;  /* ORDER BY clause; "" if the SELECT's own order is total */
 };
-bool draft_build(struct draft *s);
-/* Writes a table into the place: hidden (columns, each with a comma behind it), then the relation's columns, of `source`. */
-void build_place(struct draft *s, struct place *p, const char *hidden, const char *source);
-/* Adds a column to the user's SELECT, which its own stars leave out. */
-void build_column(struct draft *s, const char *expression);
-void build_hide(struct draft *s, const struct place *p, const char *name);
-/* Do all streams stand in the FROM of the SELECT itself, with nothing that would show hidden columns? */
-bool build_is_direct(struct draft *s);
+bool stmt_build_sql(struct planner_stmt *s);
+/* Replaces the table reference p with a subquery over `source` that selects `hidden` (columns, each
+ * followed by a comma) and then the relation's columns. */
+void build_table_ref(struct planner_stmt *s, struct table_ref *p, const char *hidden,
+                     const char *source);
+/* build_column() appends an expression to the select list. build_hide() excludes a hidden column of
+ * p from the SELECT's stars. */
+void build_column(struct planner_stmt *s, const char *expression);
+void build_hide(struct planner_stmt *s, const struct table_ref *p, const char *name);
+/* Returns true if all streams are directly in the outermost FROM, and nothing in the SELECT would
+ * expose hidden columns. */
+bool build_is_direct(struct planner_stmt *s);
 
 /* ---- plan_slide.c ---- */
 
-bool slide_build(struct draft *s, struct wrapping *f);
+bool slide_build(struct planner_stmt *s, struct sql_wrapper *f);
 
 #endif

@@ -9,18 +9,19 @@
 
 /* ---- tokens ---- */
 
-static bool digit(char c)
+static bool is_digit(char c)
 {
     return c >= '0' && c <= '9';
 }
 
-static bool letter(char c)
+static bool is_letter(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' || (unsigned char)c >= 0x80;
 }
 
-/* Behind the remark at p, which may hold others. NULL: it has no end. */
-static const char *remark_end(const char *p)
+/* Returns the position after the SQL comment at p, or NULL if it is unterminated. Block comments
+ * nest. */
+static const char *comment_end(const char *p)
 {
     if (p[1] == '-') {
         return p + strcspn(p, "\n");
@@ -38,7 +39,8 @@ static const char *remark_end(const char *p)
     return p;
 }
 
-/* Behind the text whose first quote is at p; two quotes stand for one. NULL: it has no end. */
+/* Returns the position after the quoted token that starts at p, or NULL if it is unterminated. A
+ * doubled quote is a literal quote. */
 static const char *quote_end(const char *p, bool backslashes)
 {
     char quote = *p++;
@@ -56,11 +58,12 @@ static const char *quote_end(const char *p, bool backslashes)
     return NULL;
 }
 
-/* $tag$ ... $tag$; p itself: this is another sign. NULL: it has no end. */
+/* Returns the position after the string $tag$ ... $tag$ at p, NULL if it is unterminated, or p
+ * itself if no such string starts there. */
 static const char *dollar_end(const char *p)
 {
     size_t n = 1;
-    while (letter(p[n]) || (n > 1 && digit(p[n]))) {
+    while (is_letter(p[n]) || (n > 1 && is_digit(p[n]))) {
         n++;
     }
     if (p[n] != '$') {
@@ -73,7 +76,7 @@ static const char *dollar_end(const char *p)
 
 static const char *word_end(const char *p)
 {
-    while (letter(*p) || digit(*p) || *p == '$') {
+    while (is_letter(*p) || is_digit(*p) || *p == '$') {
         p++;
     }
     return p;
@@ -81,7 +84,7 @@ static const char *word_end(const char *p)
 
 static const char *number_end(const char *p)
 {
-    while (letter(*p) || digit(*p) || *p == '.' ||
+    while (is_letter(*p) || is_digit(*p) || *p == '.' ||
            ((*p == '+' || *p == '-') && (p[-1] | 32) == 'e')) {
         p++;
     }
@@ -103,15 +106,15 @@ static const char *token_end(const char *p, enum script_token_kind *kind)
         *kind = SCRIPT_QUOTED;
         return quote_end(p, false);
     }
-    if (letter(*p)) {
+    if (is_letter(*p)) {
         *kind = SCRIPT_WORD;
         return word_end(p);
     }
-    if (digit(*p) || (*p == '.' && digit(p[1]))) {
+    if (is_digit(*p) || (*p == '.' && is_digit(p[1]))) {
         *kind = SCRIPT_NUMBER;
         return number_end(p);
     }
-    *kind = *p != '\0' ? SCRIPT_SIGN : SCRIPT_END;
+    *kind = *p != '\0' ? SCRIPT_PUNCT : SCRIPT_END;
     return p + (*p != '\0');
 }
 
@@ -120,11 +123,11 @@ bool script_next(const char **p, struct script_token *t)
     *t = (struct script_token){.p = *p};
     for (;;) {
         *p += strspn(*p, " \t\r\n\f\v");
-        bool remark = (*p)[0] == '-' && (*p)[1] == '-';
-        if (!remark && !((*p)[0] == '/' && (*p)[1] == '*')) {
+        bool line_comment = (*p)[0] == '-' && (*p)[1] == '-';
+        if (!line_comment && !((*p)[0] == '/' && (*p)[1] == '*')) {
             break;
         }
-        const char *end = remark_end(*p);
+        const char *end = comment_end(*p);
         if (end == NULL) {
             return false;
         }
@@ -142,7 +145,7 @@ bool script_next(const char **p, struct script_token *t)
 
 bool script_is(const struct script_token *t, const char *word)
 {
-    return (t->kind == SCRIPT_WORD || t->kind == SCRIPT_SIGN) && strlen(word) == t->n &&
+    return (t->kind == SCRIPT_WORD || t->kind == SCRIPT_PUNCT) && strlen(word) == t->n &&
            strncasecmp(t->p, word, t->n) == 0;
 }
 
@@ -155,13 +158,13 @@ bool script_name(const struct script_token *t, char out[SCRIPT_NAME_MAX])
     }
     for (size_t i = quoted; i < t->n - quoted; i++) {
         out[n++] = t->p[i];
-        i += quoted && t->p[i] == '"'; /* two for one */
+        i += quoted && t->p[i] == '"'; /* skip the second of a doubled quote */
     }
     out[n] = '\0';
     return n > 0;
 }
 
-const char *script_closed(const char *p)
+const char *script_skip_parens(const char *p)
 {
     struct script_token t;
     unsigned depth = 0;
@@ -175,7 +178,7 @@ const char *script_closed(const char *p)
     return p;
 }
 
-void script_where(const char *text, const char *p, unsigned *line, unsigned *column)
+void script_line_column(const char *text, const char *p, unsigned *line, unsigned *column)
 {
     *line = *column = 1;
     for (const char *c = text; c < p && *c != '\0'; c++) {
@@ -183,20 +186,21 @@ void script_where(const char *text, const char *p, unsigned *line, unsigned *col
             ++*line;
             *column = 1;
         } else {
-            *column += ((unsigned char)c[1] & 0xc0) != 0x80; /* not within a letter */
+            *column += ((unsigned char)c[1] & 0xc0) != 0x80; /* count each UTF-8 character once */
         }
     }
 }
 
 /* ---- statements ---- */
 
-static bool wrong(const char **p, const char *at, char why[ERR_MAX], const char *text)
+static bool syntax_error(const char **p, const char *at, char err[ERR_MAX], const char *text)
 {
     *p = at;
-    return err_fail(why, "%s", text);
+    return err_fail(err, "%s", text);
 }
 
-static const char *advice(const struct script_token *first, const struct script_token *second)
+static const char *suggest_statement(const struct script_token *first,
+                                     const struct script_token *second)
 {
     if (script_is(first, "select") || script_is(first, "with") || script_is(first, "from")) {
         return "its rows have no place to go: write INSERT INTO stream SELECT ..., or CREATE "
@@ -212,57 +216,58 @@ static const char *advice(const struct script_token *first, const struct script_
            "SELECT ...";
 }
 
-/* name, or schema.name */
-static bool read_name(const char **p, struct script_statement *out, char why[ERR_MAX])
+/* Parses `name` or `schema.name` into out. Returns false on error. */
+static bool read_name(const char **p, struct script_statement *out, char err[ERR_MAX])
 {
     struct script_token t;
     if (!script_next(p, &t) || !script_name(&t, out->name)) {
-        return wrong(p, t.p, why,
-                     "a name is missing here; put it in \"\" if it has other signs than letters, "
-                     "digits and _");
+        return syntax_error(
+            p, t.p, err,
+            "a name is missing here; put it in \"\" if it has other signs than letters, "
+            "digits and _");
     }
-    const char *behind = *p;
-    if (!script_next(&behind, &t) || !script_is(&t, ".")) {
+    const char *next = *p;
+    if (!script_next(&next, &t) || !script_is(&t, ".")) {
         return true;
     }
     snprintf(out->schema, sizeof out->schema, "%s", out->name);
-    if (!script_next(&behind, &t) || !script_name(&t, out->name)) {
-        return wrong(p, t.p, why, "a name is missing behind the dot");
+    if (!script_next(&next, &t) || !script_name(&t, out->name)) {
+        return syntax_error(p, t.p, err, "a name is missing behind the dot");
     }
-    *p = behind;
+    *p = next;
     return true;
 }
 
-static bool read_columns(const char **p, struct script_statement *out, char why[ERR_MAX])
+static bool read_columns(const char **p, struct script_statement *out, char err[ERR_MAX])
 {
     struct script_token t;
-    const char *behind = *p;
-    if (!script_next(&behind, &t) || !script_is(&t, "(")) {
+    const char *next = *p;
+    if (!script_next(&next, &t) || !script_is(&t, "(")) {
         return true;
     }
     struct script_token first;
-    const char *inside = behind;
+    const char *inside = next;
     if (script_next(&inside, &first) &&
         (script_is(&first, "select") || script_is(&first, "with"))) {
-        return true; /* a query in brackets */
+        return true; /* a parenthesized query, not a column list */
     }
-    const char *end = script_closed(t.p);
+    const char *end = script_skip_parens(t.p);
     if (end == NULL) {
-        return wrong(p, t.p, why, "this bracket is not closed");
+        return syntax_error(p, t.p, err, "this bracket is not closed");
     }
-    out->columns = (struct script_piece){behind, (size_t)(end - 1 - behind)};
+    out->columns = (struct script_piece){next, (size_t)(end - 1 - next)};
     *p = end;
     return true;
 }
 
-/* Everything up to the semicolon. */
-static bool read_query(const char **p, struct script_statement *out, char why[ERR_MAX])
+/* Sets out->query to the text up to the next semicolon or the end. Returns false on error. */
+static bool read_query(const char **p, struct script_statement *out, char err[ERR_MAX])
 {
     struct script_token t;
     const char *end = *p;
     for (;;) {
         if (!script_next(p, &t)) {
-            return wrong(p, *p, why, "this quoted text or remark has no end");
+            return syntax_error(p, *p, err, "this quoted text or remark has no end");
         }
         if (t.kind == SCRIPT_END || script_is(&t, ";")) {
             break;
@@ -274,37 +279,38 @@ static bool read_query(const char **p, struct script_statement *out, char why[ER
     return true;
 }
 
-/* What may stand behind the name. */
-static bool read_rest(const char **p, struct script_statement *out, char why[ERR_MAX])
+/* Parses the rest of a statement after its name: the optional column list and the query. Returns
+ * false on error. */
+static bool read_rest(const char **p, struct script_statement *out, char err[ERR_MAX])
 {
-    if (!read_columns(p, out, why)) {
+    if (!read_columns(p, out, err)) {
         return false;
     }
     struct script_token t;
-    const char *behind = *p;
-    if (out->create && script_next(&behind, &t) && script_is(&t, "as")) {
-        *p = behind;
+    const char *next = *p;
+    if (out->create && script_next(&next, &t) && script_is(&t, "as")) {
+        *p = next;
     } else if (out->create) {
         if (script_next(p, &t) && (t.kind == SCRIPT_END || script_is(&t, ";"))) {
             return true;
         }
-        return wrong(p, t.p, why,
-                     "behind the stream's name comes (column type, ...), AS SELECT ... or a ;");
+        return syntax_error(
+            p, t.p, err, "behind the stream's name comes (column type, ...), AS SELECT ... or a ;");
     }
-    if (!read_query(p, out, why)) {
+    if (!read_query(p, out, err)) {
         return false;
     }
-    return out->query.p != NULL || wrong(p, out->at, why, "it has no SELECT");
+    return out->query.p != NULL || syntax_error(p, out->at, err, "it has no SELECT");
 }
 
-bool script_statement(const char **p, struct script_statement *out, char why[ERR_MAX])
+bool script_statement(const char **p, struct script_statement *out, char err[ERR_MAX])
 {
     struct script_token first, second;
     *out = (struct script_statement){.at = *p};
-    why[0] = '\0';
+    err[0] = '\0';
     do {
         if (!script_next(p, &first)) {
-            return wrong(p, *p, why, "this quoted text or remark has no end");
+            return syntax_error(p, *p, err, "this quoted text or remark has no end");
         }
     } while (script_is(&first, ";"));
     if (first.kind == SCRIPT_END) {
@@ -312,23 +318,23 @@ bool script_statement(const char **p, struct script_statement *out, char why[ERR
     }
     out->at = first.p;
     if (!script_next(p, &second)) {
-        return wrong(p, *p, why, "this quoted text or remark has no end");
+        return syntax_error(p, *p, err, "this quoted text or remark has no end");
     }
     out->create = script_is(&first, "create") && script_is(&second, "stream");
     if (!out->create && !(script_is(&first, "insert") && script_is(&second, "into"))) {
-        return wrong(p, first.p, why, advice(&first, &second));
+        return syntax_error(p, first.p, err, suggest_statement(&first, &second));
     }
-    return read_name(p, out, why) && read_rest(p, out, why);
+    return read_name(p, out, err) && read_rest(p, out, err);
 }
 
 void script_rename_time(char *text)
 {
-    struct script_token t, sign, equals;
+    struct script_token t, punct, equals;
     for (const char *p = text; script_next(&p, &t) && t.kind != SCRIPT_END;) {
-        const char *behind = p;
-        if (script_is(&t, "time") && script_next(&behind, &sign) && script_next(&behind, &equals) &&
-            ((script_is(&sign, ":") && script_is(&equals, "=")) ||
-             (script_is(&sign, "=") && script_is(&equals, ">")))) {
+        const char *next = p;
+        if (script_is(&t, "time") && script_next(&next, &punct) && script_next(&next, &equals) &&
+            ((script_is(&punct, ":") && script_is(&equals, "=")) ||
+             (script_is(&punct, "=") && script_is(&equals, ">")))) {
             memcpy(text + (t.p - text), "__at", 4);
         }
     }

@@ -1,6 +1,8 @@
-/* script.h: a query's text taken apart: tokens as DuckDB's parser has them, and the statements that DuckDB does not know.
+/* script.h: splits a query into tokens, as DuckDB's parser does, and into the statements that
+ * DuckDB does not support (CREATE STREAM, INSERT INTO a stream).
  *
- * Pure. All pointers are into the text, which ends with a zero. */
+ * The module does no I/O. All pointers point into the query's text, which must be
+ * NUL-terminated. */
 #ifndef SLUICE_QUERY_SCRIPT_H
 #define SLUICE_QUERY_SCRIPT_H
 
@@ -13,44 +15,49 @@ enum { SCRIPT_NAME_MAX = 256 };
 
 enum script_token_kind {
     SCRIPT_END,
-    SCRIPT_WORD,   /* a name or a keyword */
-    SCRIPT_QUOTED, /* a name in "" */
-    SCRIPT_STRING, /* a text in '' or $$ */
+    SCRIPT_WORD,   /* an unquoted identifier or a keyword */
+    SCRIPT_QUOTED, /* an identifier in double quotes */
+    SCRIPT_STRING, /* a string literal, in single or dollar quotes */
     SCRIPT_NUMBER,
-    SCRIPT_SIGN /* one character */
+    SCRIPT_PUNCT /* any other single character */
 };
 struct script_token {
     enum script_token_kind kind;
     const char *p;
     size_t n;
 };
-/* The token at *p or behind it; *p moves behind the token. False: a quoted text or a remark at *p has no end. */
+/* Reads the next token into t and advances *p past it. Returns false if a quoted token or a comment
+ * is unterminated. */
 bool script_next(const char **p, struct script_token *t);
-/* A word in any case, or a sign. */
+/* Returns true if the token is this keyword (in any case) or punctuation character. */
 bool script_is(const struct script_token *t, const char *word);
-/* What a name means; false: it is none, or too long. */
+/* Copies an identifier token to out, without its quotes. Returns false if the token is not an
+ * identifier or is too long. */
 bool script_name(const struct script_token *t, char out[SCRIPT_NAME_MAX]);
-/* Behind the bracket that closes the one at p; NULL: none does. */
-const char *script_closed(const char *p);
+/* Returns the position after the parenthesis that closes the one at p, or NULL if there is none. */
+const char *script_skip_parens(const char *p);
 
-/* DuckDB takes `time := ...` for the keyword. Gives the option another name of that length, so that all places stay. */
+/* Renames the named argument `time :=` to `__at :=`, because DuckDB parses `time` as a keyword. The
+ * equal length preserves all offsets. */
 void script_rename_time(char *text);
 
-/* Where p is in the text; columns are characters. Both begin with 1. */
-void script_where(const char *text, const char *p, unsigned *line, unsigned *column);
+/* Computes the 1-based line and column of position p in `text`. Columns count characters, not
+ * bytes. */
+void script_line_column(const char *text, const char *p, unsigned *line, unsigned *column);
 
 struct script_piece {
-    const char *p; /* NULL: there is none */
+    const char *p; /* start of the substring; NULL if it is absent */
     size_t n;
 };
 struct script_statement {
-    bool create; /* CREATE STREAM; else INSERT INTO */
+    bool create; /* true for CREATE STREAM, false for INSERT INTO */
     char schema[SCRIPT_NAME_MAX], name[SCRIPT_NAME_MAX];
-    struct script_piece columns; /* what stands in brackets behind the name */
-    struct script_piece query;   /* SELECT ... */
+    struct script_piece columns; /* the column list after the name, without its parentheses */
+    struct script_piece query;   /* the statement's SELECT */
     const char *at;
 };
-/* The statement at *p, which moves behind it. False with an empty `why`: there is no more; else what is wrong at *p. */
-bool script_statement(const char **p, struct script_statement *out, char why[ERR_MAX]);
+/* Parses the statement at *p and advances *p past it. Returns false with an empty err at the end of
+ * the text. On a syntax error, returns false, fills err and points *p at the error. */
+bool script_statement(const char **p, struct script_statement *out, char err[ERR_MAX]);
 
 #endif

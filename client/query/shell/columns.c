@@ -11,44 +11,46 @@
 #include "proto/job.h"
 #include "proto/util/err.h"
 
-/* ---- declared ones ---- */
+/* ---- declared columns ---- */
 
-static bool init(struct declared *c, struct duckdb *d, char why[ERR_MAX])
+static bool declared_init(struct declared_columns *c, struct duckdb *d, char err[ERR_MAX])
 {
-    const size_t n = c->told->n_columns;
+    const size_t n = c->columns->n_columns;
     struct plan_column *v = xcalloc(n + 1, sizeof *v);
     char reason[ERR_MAX];
-    bool ok = query_columns_ok(c->told->columns, n, reason); /* types become SQL */
+    /* validate first, because the types are embedded in SQL */
+    bool ok = query_columns_ok(c->columns->columns, n, reason);
     for (size_t i = 0; i < n && ok; i++) {
-        v[i] = (struct plan_column){c->told->columns[i]->name, c->told->columns[i]->type};
+        v[i] = (struct plan_column){c->columns->columns[i]->name, c->columns->columns[i]->type};
     }
     ok = ok && types_of(d, &(struct plan_columns){v, n}, &c->types, reason) &&
-         record_format_init(&c->format, SLUICE__QUERY_FORMAT__QUERY_JSON, "", c->told->columns, n,
-                            c->types, reason);
+         record_format_init(&c->format, SLUICE__QUERY_FORMAT__QUERY_JSON, "", c->columns->columns,
+                            n, c->types, reason);
     if (!ok) {
-        err_set(why, "%.500s", reason);
+        err_set(err, "%.500s", reason);
     }
     free(v);
     return ok;
 }
 
-struct declared *declared_open(struct duckdb *d, Sluice__StreamColumns *told, char why[ERR_MAX])
+struct declared_columns *declared_open(struct duckdb *d, Sluice__StreamColumns *columns,
+                                       char err[ERR_MAX])
 {
-    struct declared *c = xcalloc(1, sizeof *c);
-    c->told = told;
-    if (!init(c, d, why)) {
+    struct declared_columns *c = xcalloc(1, sizeof *c);
+    c->columns = columns;
+    if (!declared_init(c, d, err)) {
         declared_close(d, c);
         c = NULL;
     }
     return c;
 }
 
-void declared_close(struct duckdb *d, struct declared *c)
+void declared_close(struct duckdb *d, struct declared_columns *c)
 {
     if (c != NULL) {
         record_format_deinit(&c->format);
-        types_free(d, c->types, c->types != NULL ? c->told->n_columns : 0);
-        sluice__stream_columns__free_unpacked(c->told, NULL);
+        types_free(d, c->types, c->types != NULL ? c->columns->n_columns : 0);
+        sluice__stream_columns__free_unpacked(c->columns, NULL);
         free(c);
     }
 }
@@ -97,19 +99,20 @@ Sluice__QueryColumn *columns_add(Sluice__StreamColumns *to, const char *name, si
     return c;
 }
 
-/* ---- those of a stream ---- */
+/* ---- a stream's columns ---- */
 
-struct found {
+struct inferred_columns {
     const struct fields *fields;
     Sluice__StreamColumns *columns;
     size_t at;
 };
 
-/* The view's columns are in the order of the fields. One that had to get another name has the member's as its path; names
- * that begin with __ are the engine's own. */
-static bool take(void *user, const struct row_text *v, size_t n)
+/* Adds a column for one row of DESCRIBE on the stream's view, whose columns are in the order of the
+ * fields. A renamed column gets its member's name as its path. Skips names that start with __,
+ * which the engine reserves. */
+static bool add_inferred_column(void *user, const struct row_text *v, size_t n)
 {
-    struct found *x = user;
+    struct inferred_columns *x = user;
     (void)n;
     if (x->at == x->fields->n) {
         return false;
@@ -128,18 +131,18 @@ static bool take(void *user, const struct row_text *v, size_t n)
     return true;
 }
 
-static Sluice__StreamColumns *found_columns(struct streams *s, const struct stream_table *t,
-                                            char why[ERR_MAX])
+static Sluice__StreamColumns *infer_columns(struct streams *s, const struct stream_table *t,
+                                            char err[ERR_MAX])
 {
-    struct found x = {.fields = &t->fields, .columns = columns_new()};
-    const struct rows_sink sink = {.row = take, .user = &x};
+    struct inferred_columns x = {.fields = &t->fields, .columns = columns_new()};
+    const struct rows_sink sink = {.row = add_inferred_column, .user = &x};
     struct sql sql;
     sql_begin(&sql);
     fputs("SELECT column_name, column_type FROM (DESCRIBE SELECT * FROM ", sql.out);
     sql_name(sql.out, t->name);
     fputs(")", sql.out);
     fclose(sql.out);
-    bool ok = rows_run(s->duckdb, sql.text, &sink, why);
+    bool ok = rows_run(s->duckdb, sql.text, &sink, err);
     free(sql.text);
     if (!ok) {
         sluice__stream_columns__free_unpacked(x.columns, NULL);
@@ -148,13 +151,13 @@ static Sluice__StreamColumns *found_columns(struct streams *s, const struct stre
     return x.columns;
 }
 
-Sluice__StreamColumns *columns_of(struct streams *s, const char *stream, bool *empty,
-                                  char why[ERR_MAX])
+Sluice__StreamColumns *columns_for_stream(struct streams *s, const char *stream, bool *empty,
+                                          char err[ERR_MAX])
 {
-    struct stream_table *t = streams_table(s, stream, why);
+    struct stream_table *t = streams_table(s, stream, err);
     if (t == NULL) {
         return NULL;
     }
     *empty = t->declared == NULL && !t->has_records;
-    return t->declared != NULL ? columns_copy(t->declared->told) : found_columns(s, t, why);
+    return t->declared != NULL ? columns_copy(t->declared->columns) : infer_columns(s, t, err);
 }

@@ -1,5 +1,5 @@
-/* columns.h: the columns of a stream's records: declared once for all (`sluice stream columns`), or found by the newest
- * of them. */
+/* columns.h: the columns of a stream's records, either declared (`sluice stream columns`) or
+ * inferred from its newest records. */
 #ifndef SLUICE_QUERY_COLUMNS_H
 #define SLUICE_QUERY_COLUMNS_H
 
@@ -8,27 +8,31 @@
 #include "client/query/shell/streams.h"
 #include "proto/util/err.h"
 
-/* As a stream has them: records are read by them as in continuous queries. */
-struct declared {
-    Sluice__StreamColumns *told;
+/* A stream's declared columns, with the record parser that continuous queries also use. */
+struct declared_columns {
+    Sluice__StreamColumns *columns;
     struct cell_type *types;
     struct record_format format;
 };
-/* `told` is taken, also if it fails. NULL: `why` names the column that is wrong. */
-struct declared *declared_open(struct duckdb *d, Sluice__StreamColumns *told, char why[ERR_MAX]);
-void declared_close(struct duckdb *d, struct declared *c); /* c may be NULL */
-/* NULL stands for none. */
+/* Prepares declared columns for parsing records. Takes ownership of `columns`, even on failure.
+ * Returns NULL if a column is invalid, and names it in err. */
+struct declared_columns *declared_open(struct duckdb *d, Sluice__StreamColumns *columns,
+                                       char err[ERR_MAX]);
+void declared_close(struct duckdb *d, struct declared_columns *c); /* c may be NULL */
+/* Returns true if both lists have the same names, types and paths. Either may be NULL, for no
+ * declaration. */
 bool columns_same(const Sluice__StreamColumns *a, const Sluice__StreamColumns *b);
 
-/* Messages, to be freed. */
+/* Create, copy and extend a StreamColumns message. The caller frees it. */
 Sluice__StreamColumns *columns_new(void);
 Sluice__StreamColumns *columns_copy(const Sluice__StreamColumns *c);
 Sluice__QueryColumn *columns_add(Sluice__StreamColumns *to, const char *name, size_t name_len,
                                  const char *type, size_t type_len);
 
-/* Those of the stream: the declared ones, else as its newest records have them. To be freed. NULL: `why`; "": there is no such
- * stream. *empty: it has neither. */
-Sluice__StreamColumns *columns_of(struct streams *s, const char *stream, bool *empty,
-                                  char why[ERR_MAX]);
+/* Returns the stream's declared columns, or else those inferred from its newest records. The caller
+ * frees them. Sets *empty if the stream has neither a declaration nor records. Returns NULL on
+ * failure; err is then "" if the stream does not exist. */
+Sluice__StreamColumns *columns_for_stream(struct streams *s, const char *stream, bool *empty,
+                                          char err[ERR_MAX]);
 
 #endif

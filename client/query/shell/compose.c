@@ -18,16 +18,16 @@
 
 enum { PARTITIONS = 4, PLANNER_MEMORY = 512 << 20 };
 
-struct composing {
+struct compose_context {
     struct streams *streams;
     Sluice__Query *q;
-    char *why; /* ERR_MAX */
+    char *err; /* ERR_MAX */
 };
 
 /* ---- columns ---- */
 
-/* Takes the list. */
-static void take_columns(Sluice__StreamColumns *from, Sluice__QueryColumn ***to, size_t *n)
+/* Moves the columns of `from` to *to and *n, and frees `from`. */
+static void move_columns(Sluice__StreamColumns *from, Sluice__QueryColumn ***to, size_t *n)
 {
     *to = from->columns;
     *n = from->n_columns;
@@ -36,64 +36,66 @@ static void take_columns(Sluice__StreamColumns *from, Sluice__QueryColumn ***to,
     sluice__stream_columns__free_unpacked(from, NULL);
 }
 
-static bool find_columns(const struct composing *x, Sluice__QueryInput *in)
+static bool find_columns(const struct compose_context *x, Sluice__QueryInput *in)
 {
     bool empty;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     if (in->n_columns > 0) {
         return true;
     }
-    Sluice__StreamColumns *found = columns_of(x->streams, in->stream, &empty, why);
+    Sluice__StreamColumns *found = columns_for_stream(x->streams, in->stream, &empty, err);
     if (found == NULL) {
-        return err_fail(x->why, "%s", why[0] != '\0' ? why : "one of its streams does not exist");
+        return err_fail(x->err, "%s", err[0] != '\0' ? err : "one of its streams does not exist");
     }
-    take_columns(found, &in->columns, &in->n_columns);
+    move_columns(found, &in->columns, &in->n_columns);
     return !empty ||
            err_fail(
-               x->why,
+               x->err,
                "stream %s has no records yet that would tell its columns. Declare them: sluice "
                "stream columns %s 'id BIGINT, ...'",
                in->stream, in->stream);
 }
 
-static bool take_type(void *user, const struct row_text *v, size_t n)
+static bool add_table_column(void *user, const struct row_text *v, size_t n)
 {
     Sluice__StreamColumns *to = user;
     (void)n;
     Sluice__QueryColumn *c = columns_add(to, v[0].p, v[0].n, v[1].p, v[1].n);
     Sluice__QueryColumn *alone[] = {c};
-    char why[ERR_MAX];
-    if (!query_columns_ok(alone, 1, why)) { /* a STRUCT with members that need quotes */
+    char err[ERR_MAX];
+    if (!query_columns_ok(alone, 1, err)) {
+        /* an unsupported type, such as a STRUCT whose members need quoting */
         free(c->type);
         c->type = xstrdup("JSON");
     }
     return true;
 }
 
-/* Lines end with LF alone, but for those inside a value: older programs write CR. */
-static void end_lines(ProtobufCBinaryData *data)
+/* Converts CRLF and bare CR, which older programs write, to LF, except inside quoted values. */
+static void normalize_newlines(ProtobufCBinaryData *data)
 {
     bool quoted = false;
-    size_t kept = 0;
+    size_t written = 0;
     for (size_t i = 0; i < data->len; i++) {
         uint8_t c = data->data[i];
         quoted ^= c == '"';
         if (c != '\r' || quoted) {
-            data->data[kept++] = c;
+            data->data[written++] = c;
         } else if (i + 1 == data->len || data->data[i + 1] != '\n') {
-            data->data[kept++] = '\n';
+            data->data[written++] = '\n';
         }
     }
-    data->len = kept;
+    data->len = written;
 }
 
-/* Takes out what is no row: lines of spaces alone, and a first line "sep=;", which tells Excel the separator. The engine
- * takes the first line that is left as the columns' names. Returns the separator that was told, or 0. */
-static char tidy(ProtobufCBinaryData *data)
+/* Removes the CSV lines that are not rows: blank lines, and a leading "sep=;", which gives Excel
+ * the separator. The engine treats the first remaining line as the header. Returns the separator
+ * from "sep=", or 0. */
+static char clean_csv(ProtobufCBinaryData *data)
 {
-    size_t kept = 0;
-    char told = '\0';
-    end_lines(data);
+    size_t written = 0;
+    char declared_separator = '\0';
+    normalize_newlines(data);
     for (size_t from = 0, to; from < data->len; from = to) {
         uint8_t *line = data->data + from;
         bool quoted = false, empty = true, ended = false;
@@ -104,19 +106,20 @@ static char tidy(ProtobufCBinaryData *data)
             empty = empty && (c == ' ' || ended);
         }
         size_t n = to - from;
-        if (told == '\0' && kept == 0 && n == 6 && memcmp(line, "sep=", 4) == 0) {
-            told = (char)line[4];
+        if (declared_separator == '\0' && written == 0 && n == 6 && memcmp(line, "sep=", 4) == 0) {
+            declared_separator = (char)line[4];
         } else if (!empty) {
-            memmove(data->data + kept, line, n);
-            kept += n;
+            memmove(data->data + written, line, n);
+            written += n;
         }
     }
-    data->len = kept;
-    return told;
+    data->len = written;
+    return declared_separator;
 }
 
-/* Spreadsheets write semicolons where a comma stands in numbers: the commonest one of the first line. */
-static char separator_of(const ProtobufCBinaryData *data)
+/* Returns the most frequent of the usual separators in the first line. Spreadsheets use semicolons
+ * in locales with a decimal comma. */
+static char guess_separator(const ProtobufCBinaryData *data)
 {
     static const char all[] = ",;\t|";
     size_t found[sizeof all] = {0}, best = 0;
@@ -134,27 +137,28 @@ static char separator_of(const ProtobufCBinaryData *data)
     return all[best];
 }
 
-/* Of a small file, as DuckDB understands it. Dates that are not written as 2026-01-31 are texts: nobody can tell 01/02 from
- * 02/01. */
-static bool find_table(const struct composing *x, Sluice__QueryTable *t)
+/* Infers the columns of an inline reference table with DuckDB, unless they are declared. Dates not
+ * written as 2026-01-31 stay strings, because 01/02 is ambiguous. Returns false on error. */
+static bool infer_table_columns(const struct compose_context *x, Sluice__QueryTable *t)
 {
     if (t->n_columns > 0 || t->data.len == 0) {
         return true;
     }
     bool csv = t->format == SLUICE__QUERY_FORMAT__QUERY_CSV;
-    char told = csv ? tidy(&t->data) : '\0';
+    char declared_separator = csv ? clean_csv(&t->data) : '\0';
     int fd = memfd_create("table", MFD_CLOEXEC);
     if (fd < 0 || write(fd, t->data.data, t->data.len) != (ssize_t)t->data.len) {
         if (fd >= 0) {
             close(fd);
         }
-        return err_fail(x->why, "there is no memory for table %s", t->name);
+        return err_fail(x->err, "there is no memory for table %s", t->name);
     }
     struct sql sql;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     Sluice__StreamColumns *found = columns_new();
     if (csv && t->separator[0] == '\0') {
-        const char separator[] = {told != '\0' ? told : separator_of(&t->data), '\0'};
+        const char separator[] = {
+            declared_separator != '\0' ? declared_separator : guess_separator(&t->data), '\0'};
         if (t->separator != protobuf_c_empty_string) {
             free(t->separator);
         }
@@ -172,19 +176,19 @@ static bool find_table(const struct composing *x, Sluice__QueryTable *t)
     fputs("))", sql.out);
     fclose(sql.out);
     bool ok = rows_run(x->streams->duckdb, sql.text,
-                       &(struct rows_sink){.row = take_type, .user = found}, why);
+                       &(struct rows_sink){.row = add_table_column, .user = found}, err);
     free(sql.text);
     close(fd);
-    take_columns(found, &t->columns, &t->n_columns);
-    return ok || err_fail(x->why, "table %s cannot be read as %s: %.300s", t->name,
+    move_columns(found, &t->columns, &t->n_columns);
+    return ok || err_fail(x->err, "table %s cannot be read as %s: %.300s", t->name,
                           csv ? "CSV whose first line has the columns' names"
                               : "JSON with an object on each line",
-                          why);
+                          err);
 }
 
-/* ---- which streams a text reads ---- */
+/* ---- source streams ---- */
 
-static bool known(const struct composing *x, const char *name)
+static bool is_known_source(const struct compose_context *x, const char *name)
 {
     for (size_t i = 0; i < x->q->n_inputs; i++) {
         if (strcmp(x->q->inputs[i]->stream, name) == 0) {
@@ -199,12 +203,13 @@ static bool known(const struct composing *x, const char *name)
     return false;
 }
 
-/* Streams of the query's own come first. */
-static bool is_own(const char *text, const char *name)
+/* Returns true if the query creates an internal stream of this name, which hides a stream of the
+ * cluster. */
+static bool is_internal_stream(const char *text, const char *name)
 {
     struct script_statement one;
-    char why[ERR_MAX];
-    while (script_statement(&text, &one, why)) {
+    char err[ERR_MAX];
+    while (script_statement(&text, &one, err)) {
         if (one.create && strcasecmp(one.name, name) == 0) {
             return true;
         }
@@ -212,12 +217,13 @@ static bool is_own(const char *text, const char *name)
     return false;
 }
 
-/* Names that are nothing here belong to the statement itself, or the planner tells them. */
-static bool take_name(const struct composing *x, const char *name)
+/* Adds `name` to the query's inputs if it is a stream of the cluster. Any other name is local to
+ * the statement, or the planner reports it. Returns false on error. */
+static bool add_input_if_stream(const struct compose_context *x, const char *name)
 {
-    char why[ERR_MAX];
-    if (name[0] == '\0' || known(x, name) || is_own(x->q->text, name) ||
-        streams_table(x->streams, name, why) == NULL) {
+    char err[ERR_MAX];
+    if (name[0] == '\0' || is_known_source(x, name) || is_internal_stream(x->q->text, name) ||
+        streams_table(x->streams, name, err) == NULL) {
         return true;
     }
     Sluice__QueryInput *in = xmalloc(sizeof *in);
@@ -234,7 +240,8 @@ static const char *text_of(const json_t *o, const char *name)
     return text != NULL ? text : "";
 }
 
-/* tumble(orders, ...): the stream stands there as a column would. */
+/* Returns the stream name in a call like tumble(orders, ...), which parses as a column reference,
+ * or "". */
 static const char *first_argument(const json_t *from)
 {
     const json_t *first =
@@ -244,24 +251,24 @@ static const char *first_argument(const json_t *from)
     return json_array_size(names) == 1 && name != NULL ? name : "";
 }
 
-static bool look(const struct composing *x, json_t *part)
+static bool find_stream_names(const struct compose_context *x, json_t *part)
 {
     const char *type = text_of(part, "type"), *member;
     json_t *value;
     size_t i;
     bool ok = true;
     if (strcmp(type, "BASE_TABLE") == 0) {
-        ok = take_name(x, text_of(part, "table_name"));
+        ok = add_input_if_stream(x, text_of(part, "table_name"));
     } else if (strcmp(type, "TABLE_FUNCTION") == 0) {
-        ok = take_name(x, first_argument(part));
+        ok = add_input_if_stream(x, first_argument(part));
     }
     json_object_foreach(part, member, value)
     {
-        ok = ok && look(x, value);
+        ok = ok && find_stream_names(x, value);
     }
     json_array_foreach(part, i, value)
     {
-        ok = ok && look(x, value);
+        ok = ok && find_stream_names(x, value);
     }
     return ok;
 }
@@ -272,20 +279,20 @@ static void drop_input(Sluice__Query *q, size_t i)
     memmove(&q->inputs[i], &q->inputs[i + 1], (--q->n_inputs - i) * sizeof *q->inputs);
 }
 
-static bool find_inputs(const struct composing *x)
+static bool find_inputs(const struct compose_context *x)
 {
     const char *at = x->q->text;
     struct script_statement one;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     bool ok = true;
-    while (ok && script_statement(&at, &one, why)) {
+    while (ok && script_statement(&at, &one, err)) {
         char *query = strndup(one.query.p != NULL ? one.query.p : "", one.query.n);
         sluice_assert(query != NULL);
         script_rename_time(query);
-        char *tree =
-            sql_tree(x->streams->duckdb, query); /* NULL: the planner tells what is wrong */
+        /* NULL on a syntax error, which the planner reports */
+        char *tree = sql_tree(x->streams->duckdb, query);
         json_t *parsed = tree != NULL ? json_loads(tree, 0, NULL) : NULL;
-        ok = look(x, parsed);
+        ok = find_stream_names(x, parsed);
         json_decref(parsed);
         free(tree);
         free(query);
@@ -293,25 +300,26 @@ static bool find_inputs(const struct composing *x)
     return ok;
 }
 
-/* ---- where it writes to ---- */
+/* ---- destinations ---- */
 
-/* What the caller may not look at its owner may perhaps write to. */
+/* Returns true only if the request fails with "not found". Other errors are ignored, because the
+ * query's owner may be allowed to write to something that the caller cannot describe. */
 static bool is_missing(struct streams *s, enum frame_kind kind, const ProtobufCMessage *m)
 {
     struct sluice *handle;
     ProtobufCMessage *reply;
-    int code = streams_take(s, &handle);
+    int code = streams_acquire_connection(s, &handle);
     if (code == 0) {
         code = sluice_request(handle, kind, m, NULL, &reply);
         if (code == 0) {
             protobuf_c_message_free_unpacked(reply, NULL);
         }
-        streams_give(s, handle);
+        streams_release_connection(s, handle);
     }
     return code == SLUICE_E_NOT_FOUND;
 }
 
-static bool target_ok(const struct composing *x, const struct plan_target *t)
+static bool check_target(const struct compose_context *x, const struct plan_target *t)
 {
     Sluice__StreamDescribe stream = SLUICE__STREAM_DESCRIBE__INIT;
     Sluice__JobList delivery = SLUICE__JOB_LIST__INIT;
@@ -320,21 +328,21 @@ static bool target_ok(const struct composing *x, const struct plan_target *t)
     delivery.name = t->delivery;
     if (t->stream[0] == '\0') {
         return !is_missing(x->streams, FRAME_JOB_LIST, &delivery.base) ||
-               err_fail(x->why, "there is no delivery %s to write to", t->delivery);
+               err_fail(x->err, "there is no delivery %s to write to", t->delivery);
     }
     for (size_t i = 0; i < x->q->n_inputs; i++) {
         if (strcmp(x->q->inputs[i]->stream, t->stream) == 0) {
             return err_fail(
-                x->why, "the query reads %s and writes to it: its results would come back to it",
+                x->err, "the query reads %s and writes to it: its results would come back to it",
                 t->stream);
         }
     }
     return !is_missing(x->streams, FRAME_STREAM_DESCRIBE, &stream.base) ||
-           err_fail(x->why, "there is no stream %s to write to: sluice stream create %s", t->stream,
+           err_fail(x->err, "there is no stream %s to write to: sluice stream create %s", t->stream,
                     t->stream);
 }
 
-/* ---- all ---- */
+/* ---- planning ---- */
 
 static bool is_used(const struct plan *p, size_t input)
 {
@@ -352,21 +360,21 @@ static bool is_used(const struct plan *p, size_t input)
     return false;
 }
 
-static bool plan(const struct composing *x, bool found)
+static bool plan_and_check(const struct compose_context *x, bool found)
 {
-    struct duckdb *d = duckdb_start(PLANNER_MEMORY, 1, x->why);
-    struct plan *p = d != NULL ? plan_make(d, x->q, x->why) : NULL;
+    struct duckdb *d = duckdb_start(PLANNER_MEMORY, 1, x->err);
+    struct plan *p = d != NULL ? plan_make(d, x->q, x->err) : NULL;
     bool ok = p != NULL;
     for (size_t i = 0; ok && i < p->n_targets; i++) {
-        ok = target_ok(x, &p->targets[i]);
+        ok = check_target(x, &p->targets[i]);
     }
     for (size_t i = x->q->n_inputs; ok && found && i-- > 0;) {
-        if (!is_used(p, i)) { /* a name of WITH was that of a stream */
+        if (!is_used(p, i)) { /* a common table expression had the name of a stream */
             drop_input(x->q, i);
         }
     }
     if (ok && x->q->partitions == 0 && p->partitioned) {
-        x->q->partitions = p->spreads ? PARTITIONS : 1;
+        x->q->partitions = p->partitioned_by_key ? PARTITIONS : 1;
     }
     plan_free(p);
     if (d != NULL) {
@@ -375,17 +383,17 @@ static bool plan(const struct composing *x, bool found)
     return ok;
 }
 
-bool compose_query(struct streams *s, Sluice__Query *q, char why[ERR_MAX])
+bool compose_query(struct streams *s, Sluice__Query *q, char err[ERR_MAX])
 {
-    const struct composing x = {s, q, why};
+    const struct compose_context x = {s, q, err};
     bool find = q->n_inputs == 0, ok = true;
-    why[0] = '\0';
+    err[0] = '\0';
     for (size_t i = 0; i < q->n_tables && ok; i++) {
-        ok = find_table(&x, q->tables[i]);
+        ok = infer_table_columns(&x, q->tables[i]);
     }
     ok = ok && (!find || find_inputs(&x));
     for (size_t i = 0; i < q->n_inputs && ok; i++) {
         ok = find_columns(&x, q->inputs[i]);
     }
-    return ok && plan(&x, find);
+    return ok && plan_and_check(&x, find);
 }

@@ -1,4 +1,4 @@
-/* compose.h: from what a user writes to a continuous query that workers can run. */
+/* compose.h: completes a continuous query as the user wrote it, so that workers can run it. */
 #ifndef SLUICE_QUERY_COMPOSE_H
 #define SLUICE_QUERY_COMPOSE_H
 
@@ -6,9 +6,9 @@
 #include "client/query/shell/streams.h"
 #include "proto/util/err.h"
 
-/* Finds the streams that the text reads, unless q has inputs, and columns where none are declared; plans it; looks whether the
- * places that it writes to are there; and sets the number of partitions, if it has none and needs some. q is a message that owns
- * what it has. False: `why`. */
-bool compose_query(struct streams *s, Sluice__Query *q, char why[ERR_MAX]);
+/* Completes and validates q, which must own all its fields. Finds the source streams unless q lists
+ * them, infers undeclared columns, plans the query, checks that its destinations exist, and sets a
+ * default number of partitions if it needs any. Returns false and fills err on failure. */
+bool compose_query(struct streams *s, Sluice__Query *q, char err[ERR_MAX]);
 
 #endif

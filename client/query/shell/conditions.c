@@ -1,7 +1,7 @@
-/* conditions.c: see conditions.h. DuckDB tells how it understands a statement as a tree in JSON.
+/* conditions.c: see conditions.h. It works on DuckDB's JSON parse tree.
  *
- * Each place where a stream stands in a FROM gets the range that its SELECT's conditions leave; the stream is
- * then read as far as one of these places needs it. */
+ * Each reference to a stream in a FROM gets the range that the conditions of its SELECT allow. The
+ * stream is then read over a range that covers all its references. */
 #include "client/query/shell/conditions.h"
 
 #include <jansson.h>
@@ -13,24 +13,26 @@
 #include "client/query/db/sql.h"
 #include "proto/base.h"
 
-enum { SLACK_MS = 60000 }; /* now() is a little later when the statement runs */
+/* added to upper time limits, because now() is later when the statement runs */
+enum { SLACK_MS = 60000 };
 
-struct place {
+struct from_table {
     const char *table, *alias;
 };
-struct places {
-    struct place v[64];
+struct from_tables {
+    struct from_table v[64];
     size_t n;
-    bool many; /* more than these */
+    bool overflow; /* FROM has more items than fit into v */
 };
-struct look {
+struct range_analysis {
     struct streams *streams;
     struct stream_table *const *tables;
     size_t n;
-    struct stream_range *needed; /* of each table; from_ms above until_ms: no place so far */
+    /* range to read for each table; from_ms > until_ms until a reference is found */
+    struct stream_range *needed;
 };
 
-static const char *text(const json_t *o, const char *name)
+static const char *json_member_string(const json_t *o, const char *name)
 {
     const char *s = json_string_value(json_object_get(o, name));
     return s != NULL ? s : "";
@@ -38,26 +40,27 @@ static const char *text(const json_t *o, const char *name)
 
 /* ---- the tables of a FROM ---- */
 
-static void find_places(const json_t *from, struct places *out)
+static void collect_from_tables(const json_t *from, struct from_tables *out)
 {
-    const char *type = text(from, "type");
+    const char *type = json_member_string(from, "type");
     if (strcmp(type, "JOIN") == 0) {
-        find_places(json_object_get(from, "left"), out);
-        find_places(json_object_get(from, "right"), out);
-    } else if (from != NULL) { /* subqueries and functions have no table's name */
-        const char *alias = text(from, "alias"), *table = text(from, "table_name");
-        out->many |= out->n == ARRAY_LEN(out->v);
-        if (!out->many) {
-            out->v[out->n++] = (struct place){table, alias[0] != '\0' ? alias : table};
+        collect_from_tables(json_object_get(from, "left"), out);
+        collect_from_tables(json_object_get(from, "right"), out);
+    } else if (from != NULL) { /* subqueries and functions get an empty table name */
+        const char *alias = json_member_string(from, "alias"),
+                   *table = json_member_string(from, "table_name");
+        out->overflow |= out->n == ARRAY_LEN(out->v);
+        if (!out->overflow) {
+            out->v[out->n++] = (struct from_table){table, alias[0] != '\0' ? alias : table};
         }
     }
 }
 
 /* ---- values ---- */
 
-static bool constant(const json_t *e)
+static bool is_constant(const json_t *e)
 {
-    const char *class = text(e, "class"), *key;
+    const char *class = json_member_string(e, "class"), *key;
     json_t *value;
     size_t i;
     if (strcmp(class, "COLUMN_REF") == 0 || strcmp(class, "SUBQUERY") == 0 ||
@@ -68,21 +71,23 @@ static bool constant(const json_t *e)
     if (json_is_array(e)) {
         json_array_foreach(e, i, value)
         {
-            ok = ok && constant(value);
+            ok = ok && is_constant(value);
         }
     } else if (json_is_object(e)) {
         json_object_foreach((json_t *)(uintptr_t)e, key, value)
         {
-            ok = ok && constant(value);
+            ok = ok && is_constant(value);
         }
     }
     return ok;
 }
 
-/* What DuckDB makes of a constant expression, by `format` with a %s for it; to be freed, or NULL. */
-static char *evaluate(struct look *l, const json_t *e, const char *before, const char *behind)
+/* Evaluates a constant expression as SELECT <prefix>(e)<suffix>. Returns the value, which the
+ * caller frees, or NULL if e is not constant or fails. */
+static char *evaluate(struct range_analysis *l, const json_t *e, const char *prefix,
+                      const char *suffix)
 {
-    if (!constant(e)) {
+    if (!is_constant(e)) {
         return NULL;
     }
     char *shape = sql_tree(l->streams->duckdb, "SELECT 1");
@@ -103,7 +108,7 @@ static char *evaluate(struct look *l, const json_t *e, const char *before, const
     if (select != NULL) {
         struct sql whole;
         sql_begin(&whole);
-        fprintf(whole.out, "SELECT %s(%s)%s", before, select, behind);
+        fprintf(whole.out, "SELECT %s(%s)%s", prefix, select, suffix);
         value = sql_value(&whole, l->streams->duckdb);
     }
     free(select);
@@ -114,20 +119,21 @@ static char *evaluate(struct look *l, const json_t *e, const char *before, const
 
 /* ---- conditions ---- */
 
-/* Does the expression name this column of this place? Without a table's name it must be the only one. */
-static bool names(const json_t *e, const struct places *all, const struct place *p,
-                  enum stream_column column)
+/* Returns true if e is the given built-in column of the table p. An unqualified name counts only if
+ * p is the only table in FROM. */
+static bool is_stream_column(const json_t *e, const struct from_tables *all,
+                             const struct from_table *p, enum stream_column column)
 {
     const json_t *parts = json_object_get(e, "column_names");
     size_t n = json_array_size(parts);
     const char *last = json_string_value(json_array_get(parts, n - 1));
     const char *table = n == 2 ? json_string_value(json_array_get(parts, 0)) : NULL;
-    return strcmp(text(e, "class"), "COLUMN_REF") == 0 && last != NULL &&
+    return strcmp(json_member_string(e, "class"), "COLUMN_REF") == 0 && last != NULL &&
            strcasecmp(last, stream_columns[column]) == 0 &&
            (n == 1 ? all->n == 1 : table != NULL && strcasecmp(table, p->alias) == 0);
 }
 
-static void after(struct look *l, const json_t *e, struct stream_range *r)
+static void apply_lower_time(struct range_analysis *l, const json_t *e, struct stream_range *r)
 {
     char *ms = evaluate(l, e, "epoch_ms((", ")::TIMESTAMPTZ)");
     long long v = ms != NULL ? strtoll(ms, NULL, 10) : 0;
@@ -135,7 +141,7 @@ static void after(struct look *l, const json_t *e, struct stream_range *r)
     free(ms);
 }
 
-static void before(struct look *l, const json_t *e, struct stream_range *r)
+static void apply_upper_time(struct range_analysis *l, const json_t *e, struct stream_range *r)
 {
     char *ms = evaluate(l, e, "epoch_ms((", ")::TIMESTAMPTZ)");
     long long v = ms != NULL ? strtoll(ms, NULL, 10) : -1;
@@ -143,8 +149,8 @@ static void before(struct look *l, const json_t *e, struct stream_range *r)
     free(ms);
 }
 
-static void equal(struct look *l, const json_t *e, enum stream_column column,
-                  struct stream_range *r)
+static void apply_equality(struct range_analysis *l, const json_t *e, enum stream_column column,
+                           struct stream_range *r)
 {
     char *value = evaluate(l, e, "(", ")::VARCHAR");
     static const char prefix[] = "shardId-";
@@ -157,21 +163,22 @@ static void equal(struct look *l, const json_t *e, enum stream_column column,
     free(value);
 }
 
-static void compare(struct look *l, const char *type, const json_t *column, const json_t *value,
-                    const struct places *all, const struct place *p, struct stream_range *r)
+static void apply_comparison(struct range_analysis *l, const char *type, const json_t *column,
+                             const json_t *value, const struct from_tables *all,
+                             const struct from_table *p, struct stream_range *r)
 {
     bool equals = strcmp(type, "COMPARE_EQUAL") == 0;
-    if (names(column, all, p, STREAM_ARRIVAL_TIME)) {
+    if (is_stream_column(column, all, p, STREAM_ARRIVAL_TIME)) {
         if (equals || strncmp(type, "COMPARE_GREATERTHAN", 19) == 0) {
-            after(l, value, r);
+            apply_lower_time(l, value, r);
         }
         if (equals || strncmp(type, "COMPARE_LESSTHAN", 16) == 0) {
-            before(l, value, r);
+            apply_upper_time(l, value, r);
         }
     }
     for (enum stream_column c = STREAM_PARTITION_KEY; equals && c <= STREAM_SHARD_ID; c++) {
-        if (names(column, all, p, c)) {
-            equal(l, value, c, r);
+        if (is_stream_column(column, all, p, c)) {
+            apply_equality(l, value, c, r);
         }
     }
 }
@@ -183,33 +190,33 @@ static const char *mirrored(const char *type)
                                                          : type;
 }
 
-/* Only what all rows must fulfil: conditions that AND joins. */
-static void where(struct look *l, const json_t *e, const struct places *all, const struct place *p,
-                  struct stream_range *r)
+/* Narrows r by the conditions in e that every row must satisfy, which are those joined by AND. */
+static void apply_where(struct range_analysis *l, const json_t *e, const struct from_tables *all,
+                        const struct from_table *p, struct stream_range *r)
 {
-    const char *class = text(e, "class"), *type = text(e, "type");
+    const char *class = json_member_string(e, "class"), *type = json_member_string(e, "type");
     const json_t *child;
     size_t i;
     if (strcmp(type, "CONJUNCTION_AND") == 0) {
         json_array_foreach(json_object_get(e, "children"), i, child)
         {
-            where(l, child, all, p, r);
+            apply_where(l, child, all, p, r);
         }
     } else if (strcmp(class, "COMPARISON") == 0) {
         const json_t *left = json_object_get(e, "left"), *right = json_object_get(e, "right");
-        compare(l, type, left, right, all, p, r);
-        compare(l, mirrored(type), right, left, all, p, r);
+        apply_comparison(l, type, left, right, all, p, r);
+        apply_comparison(l, mirrored(type), right, left, all, p, r);
     } else if (strcmp(type, "COMPARE_BETWEEN") == 0 &&
-               names(json_object_get(e, "input"), all, p, STREAM_ARRIVAL_TIME)) {
-        after(l, json_object_get(e, "lower"), r);
-        before(l, json_object_get(e, "upper"), r);
+               is_stream_column(json_object_get(e, "input"), all, p, STREAM_ARRIVAL_TIME)) {
+        apply_lower_time(l, json_object_get(e, "lower"), r);
+        apply_upper_time(l, json_object_get(e, "upper"), r);
     }
 }
 
-/* ---- the whole ---- */
+/* ---- statements ---- */
 
-/* As much as both together. */
-static void widen(struct stream_range *r, const struct stream_range *by)
+/* Widens r so that it also covers the range `by`. */
+static void widen_range(struct stream_range *r, const struct stream_range *by)
 {
     if (r->from_ms > r->until_ms) {
         *r = *by;
@@ -221,29 +228,29 @@ static void widen(struct stream_range *r, const struct stream_range *by)
     r->shard = r->shard == by->shard ? r->shard : UINT32_MAX;
 }
 
-static void look_at_select(struct look *l, const json_t *node)
+static void analyze_select(struct range_analysis *l, const json_t *node)
 {
-    struct places all = {.n = 0};
+    struct from_tables all = {.n = 0};
     const json_t *from = json_object_get(node, "from_table");
-    find_places(from, &all);
+    collect_from_tables(from, &all);
     for (size_t i = 0; i < all.n; i++) {
         for (size_t t = 0; t < l->n; t++) {
             struct stream_range r = {.until_ms = UINT64_MAX, .shard = UINT32_MAX};
             if (strcasecmp(all.v[i].table, l->tables[t]->name) != 0) {
                 continue;
             }
-            if (!all.many) {
-                where(l, json_object_get(node, "where_clause"), &all, &all.v[i], &r);
+            if (!all.overflow) {
+                apply_where(l, json_object_get(node, "where_clause"), &all, &all.v[i], &r);
             }
-            if (r.from_ms > r.until_ms) { /* nothing fulfils it */
+            if (r.from_ms > r.until_ms) { /* no record can match */
                 r.from_ms = r.until_ms;
             }
-            widen(&l->needed[t], &r);
+            widen_range(&l->needed[t], &r);
         }
     }
 }
 
-static void walk(struct look *l, const json_t *e)
+static void analyze_tree(struct range_analysis *l, const json_t *e)
 {
     const char *key;
     json_t *value;
@@ -251,15 +258,15 @@ static void walk(struct look *l, const json_t *e)
     if (json_is_array(e)) {
         json_array_foreach(e, i, value)
         {
-            walk(l, value);
+            analyze_tree(l, value);
         }
     } else if (json_is_object(e)) {
-        if (strcmp(text(e, "type"), "SELECT_NODE") == 0) {
-            look_at_select(l, e);
+        if (strcmp(json_member_string(e, "type"), "SELECT_NODE") == 0) {
+            analyze_select(l, e);
         }
         json_object_foreach((json_t *)(uintptr_t)e, key, value)
         {
-            walk(l, value);
+            analyze_tree(l, value);
         }
     }
 }
@@ -273,12 +280,12 @@ void conditions_apply(struct streams *s, struct stream_table *const *tables, siz
     if (tree == NULL) {
         return;
     }
-    struct look l = {
+    struct range_analysis l = {
         .streams = s, .tables = tables, .n = n, .needed = xcalloc(n + 1, sizeof *l.needed)};
     for (size_t i = 0; i < n; i++) {
         l.needed[i].from_ms = 1;
     }
-    walk(&l, json_object_get(tree, "statements"));
+    analyze_tree(&l, json_object_get(tree, "statements"));
     for (size_t i = 0; i < n; i++) {
         if (l.needed[i].from_ms <= l.needed[i].until_ms) {
             tables[i]->range = l.needed[i];

@@ -1,13 +1,14 @@
-/* conditions.h: what a statement's conditions say of the records that it needs.
+/* conditions.h: derives from a statement's WHERE clauses which records of its streams must be read.
  *
- * DuckDB applies all conditions itself. This only spares reading what none of them could let through: so what
- * is not understood here makes a statement slower, and never wrong. */
+ * DuckDB still applies every condition. This module only avoids reading records that cannot match,
+ * so a condition that it does not understand makes a statement slower but never wrong. */
 #ifndef SLUICE_QUERY_CONDITIONS_H
 #define SLUICE_QUERY_CONDITIONS_H
 
 #include "client/query/shell/streams.h"
 
-/* Narrows the ranges of the tables that are named in the SELECT. They cover everything before. */
+/* Narrows the scan ranges of the n tables to what the query's conditions allow. Each range must
+ * initially cover the whole stream. */
 void conditions_apply(struct streams *s, struct stream_table *const *tables, size_t n,
                       const char *query);
 

@@ -13,8 +13,8 @@
 
 enum { PAUSE_MS = 1000 };
 
-/* Until Ctrl+C, or until whoever reads the result has gone. */
-static bool is_wanted(FILE *to, const volatile int *stop)
+/* Returns false after Ctrl+C, a write error, or when the reader of the output has closed it. */
+static bool should_continue(FILE *to, const volatile int *stop)
 {
     struct pollfd reader = {.fd = fileno(to)};
     return !*stop && !ferror(to) && (poll(&reader, 1, 0) != 1 || (reader.revents & POLLERR) == 0);
@@ -27,56 +27,56 @@ static void wait_a_second(const volatile int *stop)
     }
 }
 
-/* ---- which of the two ---- */
+/* ---- choosing the mode ---- */
 
-/* Operators that make of each row some rows of its own. */
-static bool by_rows(const json_t *plan)
+/* Returns true if the EXPLAIN plan has only operators that process each row independently. */
+static bool plan_is_row_by_row(const json_t *plan)
 {
-    static const char *const fine[] = {"PROJECTION", "FILTER", "SLUICE_STREAM", "UNNEST"};
+    static const char *const row_operators[] = {"PROJECTION", "FILTER", "SLUICE_STREAM", "UNNEST"};
     const json_t *each;
     size_t i;
     if (json_is_object(plan)) {
         const char *name = json_string_value(json_object_get(plan, "name"));
         bool ok = false;
-        for (size_t k = 0; name != NULL && k < ARRAY_LEN(fine); k++) {
-            ok |= strncmp(name, fine[k], strlen(fine[k])) == 0;
+        for (size_t k = 0; name != NULL && k < ARRAY_LEN(row_operators); k++) {
+            ok |= strncmp(name, row_operators[k], strlen(row_operators[k])) == 0;
         }
-        return ok && by_rows(json_object_get(plan, "children"));
+        return ok && plan_is_row_by_row(json_object_get(plan, "children"));
     }
     bool ok = true;
     json_array_foreach(plan, i, each)
     {
-        ok = ok && by_rows(each);
+        ok = ok && plan_is_row_by_row(each);
     }
     return ok;
 }
 
-static bool plan_taken(void *user, const struct row_text *values, size_t n)
+static bool on_explain_row(void *user, const struct row_text *values, size_t n)
 {
     json_t *plan =
         n > 1 && values[1].p != NULL ? json_loadb(values[1].p, values[1].n, 0, NULL) : NULL;
-    *(bool *)user = plan != NULL && by_rows(plan);
+    *(bool *)user = plan != NULL && plan_is_row_by_row(plan);
     json_decref(plan);
     return false;
 }
 
-static bool is_by_rows(struct session *s, const char *statement)
+static bool is_row_by_row(struct sql_session *s, const char *statement)
 {
     bool yes = false;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     struct sql sql;
-    const struct rows_sink sink = {.row = plan_taken, .user = &yes};
+    const struct rows_sink sink = {.row = on_explain_row, .user = &yes};
     sql_begin(&sql);
     fprintf(sql.out, "EXPLAIN (FORMAT json) %s", statement);
     fclose(sql.out);
-    rows_run(s->duckdb, sql.text, &sink, why);
+    rows_run(s->duckdb, sql.text, &sink, err);
     free(sql.text);
     return yes;
 }
 
-/* ---- rows as they come ---- */
+/* ---- printing new rows ---- */
 
-static void resume(struct session *s, bool on)
+static void set_resume(struct sql_session *s, bool on)
 {
     for (size_t i = 0; i < s->streams.n_tables; i++) {
         s->streams.tables[i]->resumes = on;
@@ -88,29 +88,31 @@ static void resume(struct session *s, bool on)
     }
 }
 
-static bool run_rows(struct session *s, const char *statement, FILE *to, const volatile int *stop,
-                     char why[ERR_MAX])
+static bool follow_rows(struct sql_session *s, const char *statement, FILE *to,
+                        const volatile int *stop, char err[ERR_MAX])
 {
     bool ok = true;
-    resume(s, false);
-    for (bool first = true; ok && is_wanted(to, stop); first = false) {
+    set_resume(s, false);
+    for (bool first = true; ok && should_continue(to, stop); first = false) {
         s->rows_alone = !first;
-        ok = session_run(s, statement, to, why);
+        ok = session_run(s, statement, to, err);
         if (ok) {
             streams_commit(&s->streams);
         }
-        resume(s, true);
+        set_resume(s, true);
         wait_a_second(stop);
     }
     s->rows_alone = false;
-    resume(s, false);
+    set_resume(s, false);
     return ok;
 }
 
-/* ---- results that change ---- */
+/* ---- reprinting the result ---- */
 
-/* The records of a stream that were read so far, under the stream's name. */
-static bool keep(struct session *s, struct stream_table *t, bool begin, char why[ERR_MAX])
+/* Appends the stream's new records to its temporary cache table, which `begin` creates first.
+ * Returns false and fills err on failure. */
+static bool cache_records(struct sql_session *s, struct stream_table *t, bool begin,
+                          char err[ERR_MAX])
 {
     struct sql sql;
     sql_begin(&sql);
@@ -119,19 +121,19 @@ static bool keep(struct session *s, struct stream_table *t, bool begin, char why
     fputs(begin ? " AS SELECT * FROM sluice_stream(" : " SELECT * FROM sluice_stream(", sql.out);
     sql_text(sql.out, t->name);
     fputs(")", sql.out);
-    if (!sql_run(&sql, s->duckdb, why)) {
+    if (!sql_run(&sql, s->duckdb, err)) {
         return false;
     }
     sql_begin(&sql);
-    fputs("DELETE FROM ", sql.out); /* what the conditions have left behind */
+    fputs("DELETE FROM ", sql.out); /* drop the records that have left the statement's time range */
     sql_name(sql.out, t->kept);
     fprintf(sql.out, " WHERE approximate_arrival_time < make_timestamptz(%llu::BIGINT * 1000)",
             (unsigned long long)t->range.from_ms);
     return t->range.from_ms == 0 ? (fclose(sql.out), free(sql.text), true)
-                                 : sql_run(&sql, s->duckdb, why);
+                                 : sql_run(&sql, s->duckdb, err);
 }
 
-static bool show_kept(struct session *s, struct stream_table *t, char why[ERR_MAX])
+static bool create_cache_view(struct sql_session *s, struct stream_table *t, char err[ERR_MAX])
 {
     struct sql sql;
     sql_begin(&sql);
@@ -139,13 +141,14 @@ static bool show_kept(struct session *s, struct stream_table *t, char why[ERR_MA
     sql_name(sql.out, t->name);
     fputs(" AS SELECT * FROM ", sql.out);
     sql_name(sql.out, t->kept);
-    return sql_run(&sql, s->duckdb, why);
+    return sql_run(&sql, s->duckdb, err);
 }
 
-/* Reads on. A column that became wider begins all anew. */
-static bool read_on(struct session *s, const char *statement, char why[ERR_MAX])
+/* Reads the new records of the statement's streams into their cache tables. Reloads a stream from
+ * its start if a column's type was widened. Returns false and fills err on failure. */
+static bool read_new_records(struct sql_session *s, const char *statement, char err[ERR_MAX])
 {
-    if (!session_prepare(s, statement, why)) {
+    if (!session_prepare(s, statement, err)) {
         return false;
     }
     for (size_t i = 0; i < s->streams.n_tables; i++) {
@@ -154,9 +157,9 @@ static bool read_on(struct session *s, const char *statement, char why[ERR_MAX])
             bool begin = t->kept[0] == '\0';
             snprintf(t->kept, sizeof t->kept, "sluice kept %zu", i);
             t->resumes = !begin;
-            if (keep(s, t, begin, why)) {
+            if (cache_records(s, t, begin, err)) {
                 streams_commit(&s->streams);
-                if (begin && !show_kept(s, t, why)) {
+                if (begin && !create_cache_view(s, t, err)) {
                     return false;
                 }
                 break;
@@ -174,34 +177,34 @@ static bool read_on(struct session *s, const char *statement, char why[ERR_MAX])
     return true;
 }
 
-static void forget_kept(struct session *s)
+static void drop_caches(struct sql_session *s)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     for (size_t i = 0; i < s->streams.n_tables; i++) {
         struct stream_table *t = s->streams.tables[i];
         if (t->kept[0] != '\0') {
             struct sql sql;
             t->kept[0] = '\0';
-            t->viewed = false;
+            t->view_is_current = false;
             sql_begin(&sql);
             fprintf(sql.out, "DROP TABLE IF EXISTS \"sluice kept %zu\"", i);
-            sql_run(&sql, s->duckdb, why);
+            sql_run(&sql, s->duckdb, err);
         }
     }
-    resume(s, false);
+    set_resume(s, false);
 }
 
-static bool run_results(struct session *s, const char *statement, FILE *to, bool redraw,
-                        const volatile int *stop, char why[ERR_MAX])
+static bool follow_results(struct sql_session *s, const char *statement, FILE *to, bool redraw,
+                           const volatile int *stop, char err[ERR_MAX])
 {
     char *before = NULL;
     bool ok = true;
-    while (ok && is_wanted(to, stop)) {
+    while (ok && should_continue(to, stop)) {
         char *text;
         size_t len;
         FILE *out = open_memstream(&text, &len);
         sluice_assert(out != NULL);
-        ok = read_on(s, statement, why) && session_run_prepared(s, statement, out, why);
+        ok = read_new_records(s, statement, err) && session_run_prepared(s, statement, out, err);
         fclose(out);
         if (ok && (before == NULL || strcmp(before, text) != 0)) {
             fputs(redraw ? "\x1b[H\x1b[2J" : before != NULL ? "\n" : "", to);
@@ -213,20 +216,20 @@ static bool run_results(struct session *s, const char *statement, FILE *to, bool
         wait_a_second(stop);
     }
     free(before);
-    forget_kept(s);
-    if (!ok && strstr(why, "Out of Memory") != NULL) {
-        err_set(why, "the records that this needs do not fit into --memory: a condition on "
+    drop_caches(s);
+    if (!ok && strstr(err, "Out of Memory") != NULL) {
+        err_set(err, "the records that this needs do not fit into --memory: a condition on "
                      "approximate_arrival_time makes them fewer");
     }
     return ok;
 }
 
-bool follow_run(struct session *s, const char *statement, FILE *to, bool redraw,
-                const volatile int *stop, char why[ERR_MAX])
+bool follow_run(struct sql_session *s, const char *statement, FILE *to, bool redraw,
+                const volatile int *stop, char err[ERR_MAX])
 {
-    if (!session_prepare(s, statement, why)) {
+    if (!session_prepare(s, statement, err)) {
         return false;
     }
-    return is_by_rows(s, statement) ? run_rows(s, statement, to, stop, why)
-                                    : run_results(s, statement, to, redraw, stop, why);
+    return is_row_by_row(s, statement) ? follow_rows(s, statement, to, stop, err)
+                                       : follow_results(s, statement, to, redraw, stop, err);
 }

@@ -1,16 +1,17 @@
-/* follow.h: a SELECT whose result goes on while records arrive.
+/* follow.h: keeps a SELECT's result up to date as records arrive.
  *
- * If each record makes its own rows, they are written as they come. Else the records that the statement needs are
- * kept in memory, and the result is written anew whenever it has changed. */
+ * If the statement maps each record to rows independently, new rows are printed as they arrive.
+ * Otherwise the needed records are kept in memory, and the whole result is printed again whenever
+ * it changes. */
 #ifndef SLUICE_QUERY_FOLLOW_H
 #define SLUICE_QUERY_FOLLOW_H
 
 #include "client/query/shell/session.h"
 #include "proto/util/err.h"
 
-/* Until *stop, or a failure: false with `why`. redraw: a changed result takes the place of the one before on the
- * terminal. */
-bool follow_run(struct session *s, const char *statement, FILE *to, bool redraw,
-                const volatile int *stop, char why[ERR_MAX]);
+/* Follows the statement until *stop is set or the output is closed. With `redraw`, each changed
+ * result replaces the previous one on the terminal. Returns false and fills err on failure. */
+bool follow_run(struct sql_session *s, const char *statement, FILE *to, bool redraw,
+                const volatile int *stop, char err[ERR_MAX]);
 
 #endif

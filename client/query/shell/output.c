@@ -1,4 +1,5 @@
-/* output.c: see output.h. A table's widths come from its first rows; later ones are written as they come. */
+/* output.c: see output.h. A table's column widths are computed from its first rows; later rows are
+ * written as they arrive. */
 #include "client/query/shell/output.h"
 
 #include <stdlib.h>
@@ -10,32 +11,33 @@
 
 enum { FIRST_ROWS = 1000, CELL_MAX = 60, HELD_BYTES = 1 << 20 };
 
-struct cell {
-    char *text; /* NULL: no value */
+struct output_cell {
+    char *text; /* NULL for SQL NULL */
     size_t width;
 };
-struct output {
+struct result_writer {
     enum output_format format;
     bool cut, alone, begun;
-    FILE *to;   /* `last`, or what is held back */
-    FILE *last; /* where the rows belong */
+    FILE *to;          /* current stream: a memory buffer at first, then `destination` */
+    FILE *destination; /* the caller's output stream */
     char *held;
     size_t held_len;
     size_t n;
-    struct cell *names;
+    struct output_cell *names;
     size_t *widths;
-    bool *numbers; /* columns in which all first rows have numbers */
-    struct cell *waiting;
-    size_t n_waiting; /* rows */
+    bool *numbers; /* for each column, whether the first rows are all numbers, to align it right */
+    struct output_cell *waiting;
+    size_t n_waiting; /* number of rows buffered in `waiting` */
     uint64_t rows;
 };
 
 /* ---- cells ---- */
 
-/* Control characters are shown, not sent: a record's text must not steer the terminal. */
-static struct cell cell_of(const struct output *o, const char *p, size_t n)
+/* Formats a value for display. Control characters are escaped, so that a record's contents cannot
+ * control the terminal. */
+static struct output_cell format_cell(const struct result_writer *o, const char *p, size_t n)
 {
-    struct cell c = {NULL, 0};
+    struct output_cell c = {NULL, 0};
     if (p == NULL) {
         return c;
     }
@@ -53,8 +55,8 @@ static struct cell cell_of(const struct output *o, const char *p, size_t n)
         if (b == '\n' || b == '\t' || b == '\r') {
             fprintf(out, "\\%c", b == '\n' ? 'n' : b == '\t' ? 't' : 'r');
             c.width += 2;
-        } else if (b < 0x20 || b == 0x7f ||
-                   (b == 0xc2 && i + 1 < n && (uint8_t)p[i + 1] < 0xa0)) { /* C1 */
+        } else if (b < 0x20 || b == 0x7f || (b == 0xc2 && i + 1 < n && (uint8_t)p[i + 1] < 0xa0)) {
+            /* ASCII and C1 control characters */
             i += b == 0xc2;
             fprintf(out, "\\x%02x", (uint8_t)p[i]);
             c.width += 4;
@@ -78,20 +80,21 @@ static void pad(FILE *to, size_t n)
     fprintf(to, "%*s", (int)n, "");
 }
 
-static void write_cell(const struct output *o, size_t column, const struct cell *c, bool right)
+static void write_cell(const struct result_writer *o, size_t column, const struct output_cell *c,
+                       bool right)
 {
-    size_t blank = c->width < o->widths[column] ? o->widths[column] - c->width : 0;
+    size_t padding = c->width < o->widths[column] ? o->widths[column] - c->width : 0;
     fputs(column > 0 ? " | " : " ", o->to);
     if (right) {
-        pad(o->to, blank);
+        pad(o->to, padding);
     }
     fputs(c->text != NULL ? c->text : "", o->to);
     if (!right && column + 1 < o->n) {
-        pad(o->to, blank);
+        pad(o->to, padding);
     }
 }
 
-static void write_row(const struct output *o, const struct cell *cells, bool head)
+static void write_row(const struct result_writer *o, const struct output_cell *cells, bool head)
 {
     for (size_t i = 0; i < o->n; i++) {
         write_cell(o, i, &cells[i], !head && o->numbers[i]);
@@ -101,7 +104,7 @@ static void write_row(const struct output *o, const struct cell *cells, bool hea
 
 /* ---- tables ---- */
 
-static void write_head(const struct output *o)
+static void write_head(const struct result_writer *o)
 {
     write_row(o, o->names, true);
     for (size_t i = 0; i < o->n; i++) {
@@ -113,7 +116,7 @@ static void write_head(const struct output *o)
     fputc('\n', o->to);
 }
 
-static void begin_table(struct output *o)
+static void begin_table(struct result_writer *o)
 {
     if (o->begun) {
         return;
@@ -123,7 +126,7 @@ static void begin_table(struct output *o)
         o->widths[i] = o->names[i].width;
         o->numbers[i] = o->n_waiting > 0;
         for (size_t r = 0; r < o->n_waiting; r++) {
-            const struct cell *c = &o->waiting[r * o->n + i];
+            const struct output_cell *c = &o->waiting[r * o->n + i];
             o->widths[i] = max_u64(o->widths[i], c->width);
             o->numbers[i] = o->numbers[i] && (c->text == NULL || is_number(c->text));
         }
@@ -136,21 +139,21 @@ static void begin_table(struct output *o)
     }
 }
 
-static void free_cells(struct cell *cells, size_t n)
+static void free_cells(struct output_cell *cells, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         free(cells[i].text);
     }
 }
 
-static void table_row(struct output *o, const struct row_text *values)
+static void table_row(struct result_writer *o, const struct row_text *values)
 {
-    struct cell *cells = &o->waiting[o->begun ? 0 : o->n_waiting * o->n];
+    struct output_cell *cells = &o->waiting[o->begun ? 0 : o->n_waiting * o->n];
     if (o->begun) {
         free_cells(cells, o->n);
     }
     for (size_t i = 0; i < o->n; i++) {
-        cells[i] = cell_of(o, values[i].p, values[i].n);
+        cells[i] = format_cell(o, values[i].p, values[i].n);
     }
     if (o->begun) {
         write_row(o, cells, false);
@@ -159,7 +162,7 @@ static void table_row(struct output *o, const struct row_text *values)
     }
 }
 
-static void list_row(struct output *o, const struct row_text *values)
+static void list_row(struct result_writer *o, const struct row_text *values)
 {
     size_t width = 0;
     for (size_t i = 0; i < o->n; i++) {
@@ -167,7 +170,7 @@ static void list_row(struct output *o, const struct row_text *values)
     }
     fprintf(o->to, "-[ %llu ]\n", (unsigned long long)o->rows);
     for (size_t i = 0; i < o->n; i++) {
-        struct cell c = cell_of(o, values[i].p, values[i].n);
+        struct output_cell c = format_cell(o, values[i].p, values[i].n);
         fputs(o->names[i].text, o->to);
         pad(o->to, width - o->names[i].width);
         fprintf(o->to, " | %s\n", c.text != NULL ? c.text : "");
@@ -177,7 +180,7 @@ static void list_row(struct output *o, const struct row_text *values)
 
 /* ---- CSV and JSON ---- */
 
-/* A value that is missing is nothing, and an empty text is "". */
+/* Writes one CSV field. SQL NULL becomes an empty field; an empty string becomes "". */
 static void write_csv(FILE *to, const char *p, size_t n)
 {
     if (p == NULL) {
@@ -190,7 +193,7 @@ static void write_csv(FILE *to, const char *p, size_t n)
     }
 }
 
-static void csv_row(const struct output *o, const struct row_text *values)
+static void csv_row(const struct result_writer *o, const struct row_text *values)
 {
     for (size_t i = 0; i < o->n; i++) {
         if (i > 0) {
@@ -203,26 +206,26 @@ static void csv_row(const struct output *o, const struct row_text *values)
 
 /* ---- the sink ---- */
 
-static void release(struct output *o)
+static void flush_held(struct result_writer *o)
 {
-    if (o->to != o->last) {
+    if (o->to != o->destination) {
         fclose(o->to);
-        fwrite(o->held, 1, o->held_len, o->last);
+        fwrite(o->held, 1, o->held_len, o->destination);
         free(o->held);
-        o->to = o->last;
+        o->to = o->destination;
     }
 }
 
-static bool begin(void *user, const char *const *names, size_t n)
+static bool output_begin(void *user, const char *const *names, size_t n)
 {
-    struct output *o = user;
+    struct result_writer *o = user;
     o->n = n;
     o->names = xcalloc(n + 1, sizeof *o->names);
     o->widths = xcalloc(n + 1, sizeof *o->widths);
     o->numbers = xcalloc(n + 1, sizeof *o->numbers);
     o->waiting = xcalloc((size_t)FIRST_ROWS * (n + 1), sizeof *o->waiting);
     for (size_t i = 0; i < n; i++) {
-        o->names[i] = cell_of(o, names[i], strlen(names[i]));
+        o->names[i] = format_cell(o, names[i], strlen(names[i]));
         if (o->format == OUTPUT_CSV && !o->alone) {
             fputs(i > 0 ? "," : "", o->to);
             write_csv(o->to, names[i], strlen(names[i]));
@@ -234,9 +237,9 @@ static bool begin(void *user, const char *const *names, size_t n)
     return true;
 }
 
-static bool row(void *user, const struct row_text *values, size_t n)
+static bool output_row(void *user, const struct row_text *values, size_t n)
 {
-    struct output *o = user;
+    struct result_writer *o = user;
     o->rows++;
     switch (o->format) {
     case OUTPUT_TABLE:
@@ -255,25 +258,25 @@ static bool row(void *user, const struct row_text *values, size_t n)
         fputc('\n', o->to);
         break;
     }
-    if (o->to != o->last && ftell(o->to) >= HELD_BYTES) {
-        release(o);
+    if (o->to != o->destination && ftell(o->to) >= HELD_BYTES) {
+        flush_held(o);
     }
-    return !ferror(o->last);
+    return !ferror(o->destination);
 }
 
-struct output *output_open(enum output_format format, bool cut, bool alone, FILE *to)
+struct result_writer *output_open(enum output_format format, bool cut, bool alone, FILE *to)
 {
-    struct output *o = xcalloc(1, sizeof *o);
+    struct result_writer *o = xcalloc(1, sizeof *o);
     o->format = format;
     o->cut = cut && format == OUTPUT_TABLE;
     o->alone = alone;
-    o->last = to;
+    o->destination = to;
     o->to = open_memstream(&o->held, &o->held_len);
     sluice_assert(o->to != NULL);
     return o;
 }
 
-void output_close(struct output *o)
+void output_close(struct result_writer *o)
 {
     if (o->n > 0 && o->format == OUTPUT_TABLE) {
         begin_table(o);
@@ -281,14 +284,14 @@ void output_close(struct output *o)
     if (o->n > 0 && o->format == OUTPUT_TABLE && !o->alone) {
         fprintf(o->to, "(%llu row%s)\n", (unsigned long long)o->rows, o->rows == 1 ? "" : "s");
     }
-    release(o);
-    fflush(o->last);
+    flush_held(o);
+    fflush(o->destination);
     output_discard(o);
 }
 
-void output_discard(struct output *o)
+void output_discard(struct result_writer *o)
 {
-    if (o->to != o->last) {
+    if (o->to != o->destination) {
         fclose(o->to);
         free(o->held);
     }
@@ -303,17 +306,17 @@ void output_discard(struct output *o)
     free(o);
 }
 
-struct rows_sink output_sink(struct output *o)
+struct rows_sink output_sink(struct result_writer *o)
 {
-    return (struct rows_sink){.begin = begin, .row = row, .user = o};
+    return (struct rows_sink){.begin = output_begin, .row = output_row, .user = o};
 }
 
-bool output_written(const struct output *o)
+bool output_written(const struct result_writer *o)
 {
-    return o->to == o->last;
+    return o->to == o->destination;
 }
 
-uint64_t output_size(const struct output *o)
+uint64_t output_size(const struct result_writer *o)
 {
     return (uint64_t)ftello(o->to);
 }

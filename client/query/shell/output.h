@@ -1,4 +1,4 @@
-/* output.h: rows for people and programs. */
+/* output.h: formats result rows as a table, a list, CSV or JSON. */
 #ifndef SLUICE_QUERY_OUTPUT_H
 #define SLUICE_QUERY_OUTPUT_H
 
@@ -8,23 +8,28 @@
 #include "client/query/db/rows.h"
 
 enum output_format {
+    /* OUTPUT_LIST prints one line per value */
     OUTPUT_TABLE,
     OUTPUT_LIST,
     OUTPUT_CSV,
     OUTPUT_JSON
-}; /* LIST: a line for each value */
+};
 
-struct output;
-/* cut: on a terminal long values are cut off, and marked. alone: without the columns' names and the number of rows. */
-struct output *output_open(enum output_format format, bool cut, bool alone, FILE *to);
-/* Writes what still waits, and how many rows there were. The sink is not used after it. */
-void output_close(struct output *o);
-/* The same without writing anything more. */
-void output_discard(struct output *o);
-struct rows_sink output_sink(struct output *o);
-/* Has anything been written? The first MiB is held back, so that a statement that fails early leaves nothing. */
-bool output_written(const struct output *o);
-/* Bytes so far, also those that are held back. A table's first 1,000 rows are written when there are more, or at the end. */
-uint64_t output_size(const struct output *o);
+struct result_writer;
+/* Creates a formatter that writes to `to`. `truncate` shortens long table cells with an ellipsis,
+ * for terminals. `rows_only` omits the header and the row count. */
+struct result_writer *output_open(enum output_format format, bool truncate, bool rows_only,
+                                  FILE *to);
+/* Writes the buffered rows and the row count, and frees o. Its sink becomes invalid. */
+void output_close(struct result_writer *o);
+/* Frees o without writing the buffered output. */
+void output_discard(struct result_writer *o);
+struct rows_sink output_sink(struct result_writer *o);
+/* Returns true if anything has reached the destination. The first MiB is buffered, so that a
+ * statement that fails early prints nothing. */
+bool output_written(const struct result_writer *o);
+/* Returns the number of bytes formatted so far, including buffered ones. A table's first 1,000 rows
+ * count only once all of them have arrived. */
+uint64_t output_size(const struct result_writer *o);
 
 #endif

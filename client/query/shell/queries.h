@@ -1,17 +1,19 @@
-/* queries.h: continuous queries in the shell: CREATE QUERY, DROP QUERY, and a list of them. */
+/* queries.h: the shell's commands for continuous queries: CREATE QUERY, DROP QUERY and listing. */
 #ifndef SLUICE_QUERY_QUERIES_H
 #define SLUICE_QUERY_QUERIES_H
 
 #include "client/query/shell/session.h"
 #include "proto/util/err.h"
 
-/* statement_end() of session.h, but that CREATE QUERY name AS BEGIN ...; ...; END; is one statement. */
+/* Like statement_end() of session.h, but treats CREATE QUERY name AS BEGIN ...; ...; END; as one
+ * statement. */
 const char *queries_end(const char *text);
-/* Is it one about queries? */
-bool queries_know(const char *statement);
-/* Runs it. False: `why`. */
-bool queries_run(struct session *s, const char *statement, FILE *to, char why[ERR_MAX]);
-/* Their names, and which streams they read. False: `why`. */
-bool queries_list(struct session *s, FILE *to, char why[ERR_MAX]);
+/* Returns true if the statement is CREATE QUERY or DROP QUERY. */
+bool queries_is_command(const char *statement);
+/* Runs a CREATE QUERY or DROP QUERY statement. Returns false and fills err on failure. */
+bool queries_run(struct sql_session *s, const char *statement, FILE *to, char err[ERR_MAX]);
+/* Prints the name of each continuous query and the streams that it reads. Returns false and fills
+ * err on failure. */
+bool queries_list(struct sql_session *s, FILE *to, char err[ERR_MAX]);
 
 #endif

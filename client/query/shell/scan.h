@@ -1,11 +1,11 @@
-/* scan.h: the records of one shard, one portion after another, for a thread that waits for them.
- * Aggregated records are taken apart. */
+/* scan.h: blocking reads of one shard's records, a batch at a time. Aggregated records are
+ * unpacked. */
 #ifndef SLUICE_QUERY_SCAN_H
 #define SLUICE_QUERY_SCAN_H
 
 #include "client/sluice.h"
 
-struct scan;
+struct shard_scan;
 
 struct scan_row {
     uint64_t offset, time_ms;
@@ -17,20 +17,21 @@ struct scan_options {
     const char *stream;
     uint32_t shard;
     struct sluice_position from;
-    uint64_t until_ms; /* records that arrived later are not wanted */
-    bool
-        open; /* the shard takes records still: ends at its present end. A closed one is read to its last record */
+    uint64_t until_ms; /* stop at the first record that arrived after this time */
+    /* the shard is open: stop at its current end. A closed one is read to its last record */
+    bool open;
 };
 
-/* `s` belongs to the scan until scan_close(); its thread may change between two calls. 0 or SLUICE_E_... */
-int scan_open(struct sluice *s, const struct scan_options *o, struct scan **out);
-/* Waits for the next rows, which are valid until the next call. 0 rows: that was all. Negative: it failed,
- * and *why says it, as long as the scan is there. */
-int64_t scan_next(struct scan *x, const struct scan_row **rows, const char **why);
-uint64_t
-scan_shard_created_s(const struct scan *x); /* for sequence numbers; after the first rows */
-/* The first offset that no row had. After the end. */
-uint64_t scan_next_offset(const struct scan *x);
-void scan_close(struct scan *x);
+/* Starts a scan, which has exclusive use of `s` until scan_close(). Successive calls may come from
+ * different threads. Returns 0 or a SLUICE_E_ code. */
+int scan_open(struct sluice *s, const struct scan_options *o, struct shard_scan **out);
+/* Waits for the next batch of rows, which are valid until the next call. Returns their number, 0 at
+ * the end, or -1 on failure; *err is then valid until scan_close(). */
+int64_t scan_next(struct shard_scan *x, const struct scan_row **rows, const char **err);
+/* for sequence numbers; valid after the first batch */
+uint64_t scan_shard_created_s(const struct shard_scan *x);
+/* Returns the offset after the last record read. Call it after the scan has ended. */
+uint64_t scan_next_offset(const struct shard_scan *x);
+void scan_close(struct shard_scan *x);
 
 #endif

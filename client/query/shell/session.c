@@ -13,37 +13,38 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-enum { TABLES_MAX = 64, TURNS_MAX = 100 };
+enum { TABLES_MAX = 64, ATTEMPTS_MAX = 100 };
 
-bool session_open(struct session *s, const struct session_options *o, char why[ERR_MAX])
+bool session_open(struct sql_session *s, const struct session_options *o, char err[ERR_MAX])
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
     unsigned threads = o->threads != 0 ? o->threads : cores > 0 ? (unsigned)cores : 1;
-    *s = (struct session){.duckdb = duckdb_start(o->memory_max, threads, why)};
+    *s = (struct sql_session){.duckdb = duckdb_start(o->memory_max, threads, err)};
     if (s->duckdb == NULL) {
         return false;
     }
     struct duckdb *d = s->duckdb;
-    bool ok = d->connect(d->database, &s->bare) == 0;
-    ok = ok && streams_open(&s->streams, d, o->client, why);
+    bool ok = d->connect(d->database, &s->parse_connection) == 0;
+    ok = ok && streams_open(&s->streams, d, o->client, err);
     if (!ok) {
-        d->disconnect(&s->bare);
+        d->disconnect(&s->parse_connection);
         duckdb_end(d);
     }
     return ok;
 }
 
-void session_close(struct session *s)
+void session_close(struct sql_session *s)
 {
-    s->duckdb->disconnect(&s->bare);
-    duckdb_end(s->duckdb); /* first, as it may still hold readers */
+    s->duckdb->disconnect(&s->parse_connection);
+    duckdb_end(s->duckdb); /* before streams_close(), because DuckDB may still hold scans */
     streams_close(&s->streams);
 }
 
 /* ---- the streams of a statement ---- */
 
-/* Users' own tables go first, but for the views that were made for streams. */
-static bool own_table(struct session *s, const char *name)
+/* Returns true if the user has created a table or view with this name, which then hides a stream.
+ * The streams' temporary views do not count. */
+static bool is_user_table(struct sql_session *s, const char *name)
 {
     struct sql sql;
     sql_begin(&sql);
@@ -57,13 +58,14 @@ static bool own_table(struct session *s, const char *name)
     return yes != NULL;
 }
 
-/* DuckDB could not tell them apart. */
+/* Fills err if `name` differs only in case from one of the n tables, because DuckDB could not
+ * distinguish them. */
 static void check_case(struct stream_table *const *tables, size_t n, const char *name,
-                       char why[ERR_MAX])
+                       char err[ERR_MAX])
 {
     for (size_t i = 0; i < n; i++) {
         if (strcasecmp(tables[i]->name, name) == 0 && strcmp(tables[i]->name, name) != 0) {
-            err_set(why,
+            err_set(err,
                     "streams %s and %s differ in their case alone, which SQL does not see: one "
                     "statement can ask for one of them",
                     tables[i]->name, name);
@@ -71,32 +73,32 @@ static void check_case(struct stream_table *const *tables, size_t n, const char 
     }
 }
 
-struct preparing {
-    struct session *session;
+struct table_collector {
+    struct sql_session *session;
     struct stream_table *tables[TABLES_MAX];
     size_t n;
-    char *why;
+    char *err;
 };
 
-static void take_name(struct preparing *p, const char *name)
+static void add_stream_table(struct table_collector *p, const char *name)
 {
-    if (p->n == TABLES_MAX || p->why[0] != '\0' || own_table(p->session, name)) {
+    if (p->n == TABLES_MAX || p->err[0] != '\0' || is_user_table(p->session, name)) {
         return;
     }
-    struct stream_table *t = streams_table(&p->session->streams, name, p->why);
+    struct stream_table *t = streams_table(&p->session->streams, name, p->err);
     for (size_t i = 0; i < p->n; i++) {
         if (p->tables[i] == t) {
             return;
         }
     }
     if (t != NULL) {
-        check_case(p->tables, p->n, name, p->why);
+        check_case(p->tables, p->n, name, p->err);
         p->tables[p->n++] = t;
     }
 }
 
-/* The names in a part of a statement's tree. */
-static void take_names(struct preparing *p, json_t *part)
+/* Adds the streams that a subtree of the statement's parse tree refers to. */
+static void collect_table_names(struct table_collector *p, json_t *part)
 {
     const char *type = json_string_value(json_object_get(part, "type")), *member;
     const char *table = json_string_value(json_object_get(part, "table_name"));
@@ -105,160 +107,164 @@ static void take_names(struct preparing *p, json_t *part)
     size_t i;
     if (type != NULL && strcmp(type, "BASE_TABLE") == 0 && table != NULL &&
         (schema == NULL || schema[0] == '\0')) {
-        take_name(p, table);
+        add_stream_table(p, table);
     }
     json_object_foreach(part, member, value)
     {
-        take_names(p, value);
+        collect_table_names(p, value);
     }
     json_array_foreach(part, i, value)
     {
-        take_names(p, value);
+        collect_table_names(p, value);
     }
 }
 
-/* DuckDB tells no names if the statement needs the columns of tables that it does not know, as USING does. */
-static void take_names_of_tree(struct preparing *p, const char *statement)
+/* Finds the statement's streams in its parse tree. This is the fallback when
+ * duckdb_get_table_names() fails because it needs the columns of unknown tables, as with USING. */
+static void collect_names_from_tree(struct table_collector *p, const char *statement)
 {
     char *bare = statement_bare(statement), *text = sql_tree(p->session->duckdb, bare);
     json_t *tree = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    take_names(p, tree);
+    collect_table_names(p, tree);
     json_decref(tree);
     free(text);
     free(bare);
 }
 
-bool session_prepare(struct session *s, const char *statement, char why[ERR_MAX])
+bool session_prepare(struct sql_session *s, const char *statement, char err[ERR_MAX])
 {
     struct duckdb *d = s->duckdb;
-    struct preparing p = {.session = s, .why = why};
-    void *names = d->get_table_names(s->bare, statement, false);
+    struct table_collector p = {.session = s, .err = err};
+    void *names = d->get_table_names(s->parse_connection, statement, false);
     uint64_t count = names != NULL ? d->get_list_size(names) : 0;
-    why[0] = '\0';
+    err[0] = '\0';
     for (size_t i = 0; i < s->streams.n_tables; i++) {
         s->streams.tables[i]->used = false;
     }
     for (uint64_t i = 0; i < count; i++) {
         void *value = d->get_list_child(names, i);
         char *name = d->get_varchar(value);
-        take_name(&p, name);
+        add_stream_table(&p, name);
         d->free(name);
         d->destroy_value(&value);
     }
     if (names != NULL) {
         d->destroy_value(&names);
     } else {
-        take_names_of_tree(&p, statement);
+        collect_names_from_tree(&p, statement);
     }
-    if (why[0] == '\0' && p.n > 0) {
+    if (err[0] == '\0' && p.n > 0) {
         conditions_apply(&s->streams, p.tables, p.n, statement);
     }
-    return why[0] == '\0';
+    return err[0] == '\0';
 }
 
 /* ---- running ---- */
 
-static bool is_query(struct session *s, const char *statement)
+static bool is_query(struct sql_session *s, const char *statement)
 {
     char *tree = sql_tree(s->duckdb, statement);
     free(tree);
     return tree != NULL;
 }
 
-static bool run_query(struct session *s, const char *statement, const struct rows_sink *sink,
-                      char why[ERR_MAX])
+static bool run_query(struct sql_session *s, const char *statement, const struct rows_sink *sink,
+                      char err[ERR_MAX])
 {
     if (s->format != OUTPUT_JSON) {
-        return rows_query(s->duckdb, statement, sink, why);
+        return rows_query(s->duckdb, statement, sink, err);
     }
     struct sql sql;
     sql_begin(&sql);
     fprintf(sql.out, "SELECT to_json(r)::VARCHAR FROM (%s\n) r", statement);
     fclose(sql.out);
-    bool ok = rows_run(s->duckdb, sql.text, sink, why);
+    bool ok = rows_run(s->duckdb, sql.text, sink, err);
     free(sql.text);
     if (!ok) {
-        rows_explain(s->duckdb, statement, why);
+        rows_explain(s->duckdb, statement, err);
     }
     return ok;
 }
 
-bool session_run(struct session *s, const char *statement, FILE *to, char why[ERR_MAX])
+bool session_run(struct sql_session *s, const char *statement, FILE *to, char err[ERR_MAX])
 {
-    return session_prepare(s, statement, why) && session_run_prepared(s, statement, to, why);
+    return session_prepare(s, statement, err) && session_run_prepared(s, statement, to, err);
 }
 
-/* Behind "Table with name X does not exist!". It is a stream if it stands where DuckDB's own tables are changed. */
-static void tell_streams(struct session *s, char why[ERR_MAX])
+/* Appends a hint to DuckDB's error "Table with name X does not exist!". X can be an existing stream
+ * if the statement tried to modify it like a table. */
+static void append_stream_hint(struct sql_session *s, char err[ERR_MAX])
 {
-    char name[132] = "", unseen[ERR_MAX];
-    sscanf(strstr(why, "Table with name"), "Table with name %131s does not exist", name);
-    bool stream = name[0] != '\0' && streams_table(&s->streams, name, unseen) != NULL;
+    char name[132] = "", ignored[ERR_MAX];
+    sscanf(strstr(err, "Table with name"), "Table with name %131s does not exist", name);
+    bool stream = name[0] != '\0' && streams_table(&s->streams, name, ignored) != NULL;
     if (stream) {
-        err_append(why, "\n%s is a stream: SELECT reads it, and sluice put writes to it.", name);
+        err_append(err, "\n%s is a stream: SELECT reads it, and sluice put writes to it.", name);
     } else {
-        err_append(why, "\nThere is no stream of that name either%s",
-                   s->bounds != NULL ? "." : ": \\d lists them.");
+        err_append(err, "\nThere is no stream of that name either%s",
+                   s->limit != NULL ? "." : ": \\d lists them.");
     }
 }
 
-/* Where the columns of a stream come from, if one is missing. */
-static void explain(struct session *session, char why[ERR_MAX])
+/* Adds hints about streams to DuckDB's error for an unknown column or table. */
+static void add_error_hints(struct sql_session *session, char err[ERR_MAX])
 {
     const struct streams *s = &session->streams;
     bool used = false;
     for (size_t i = 0; i < s->n_tables; i++) {
         used |= s->tables[i]->used;
     }
-    if (used && strstr(why, "Referenced column") != NULL) {
-        err_append(why,
+    if (used && strstr(err, "Referenced column") != NULL) {
+        err_append(err,
                    "\nThe columns of a stream are the members of its newest records. Others are "
                    "there as data->>'NAME'.");
     }
-    if (strstr(why, "Table with name") != NULL) { /* what DuckDB means instead is one of its own */
-        char *guess = strstr(why, "\nDid you mean");
+    if (strstr(err, "Table with name") != NULL) {
+        /* drop DuckDB's suggestion, which would be one of its own tables */
+        char *guess = strstr(err, "\nDid you mean");
         if (guess != NULL) {
             char *rest = strchr(guess + 1, '\n');
             memmove(guess, rest != NULL ? rest : "", rest != NULL ? strlen(rest) + 1 : 1);
         }
-        tell_streams(session, why);
+        append_stream_hint(session, err);
     }
 }
 
-bool session_run_prepared(struct session *s, const char *statement, FILE *to, char why[ERR_MAX])
+bool session_run_prepared(struct sql_session *s, const char *statement, FILE *to, char err[ERR_MAX])
 {
     char *text = statement_bare(statement);
     bool ok = true, query = is_query(s, text);
-    for (unsigned turn = 0; ok; turn++) {
-        struct output *o = output_open(s->format, s->cut, s->rows_alone, to);
-        struct rows_sink sink = s->bounds != NULL ? bounds_sink(s->bounds, o) : output_sink(o);
-        ok = query ? run_query(s, text, &sink, why) : rows_run(s->duckdb, text, &sink, why);
+    for (unsigned attempt = 0; ok; attempt++) {
+        struct result_writer *o = output_open(s->format, s->cut, s->rows_alone, to);
+        struct rows_sink sink = s->limit != NULL ? result_limit_sink(s->limit, o) : output_sink(o);
+        ok = query ? run_query(s, text, &sink, err) : rows_run(s->duckdb, text, &sink, err);
         if (ok) {
             output_close(o);
             break;
         }
-        bool written = output_written(o) && s->bounds == NULL;
-        char renew_why[ERR_MAX];
+        bool written = output_written(o) && s->limit == NULL;
+        char renew_err[ERR_MAX];
         output_discard(o);
-        if (s->bounds != NULL) {
+        if (s->limit != NULL) {
             rewind(to);
         }
-        if (strstr(why, "Referenced column") != NULL) { /* it may have come since */
-            streams_relearn(&s->streams);
+        if (strstr(err, "Referenced column") != NULL) { /* newer records may have the column */
+            streams_resample(&s->streams);
         }
-        if (!streams_renew(&s->streams, renew_why)) {
+        if (!streams_refresh_views(&s->streams, renew_err)) {
             break;
         }
-        ok = !written && turn < TURNS_MAX; /* else the reason says to run it again */
+        /* otherwise the error asks the user to run the statement again */
+        ok = !written && attempt < ATTEMPTS_MAX;
     }
-    explain(s, why);
+    add_error_hints(s, err);
     free(text);
     return ok;
 }
 
-/* ---- texts ---- */
+/* ---- splitting statements ---- */
 
-/* Behind the quoted text that begins at p; NULL: it has no end. */
+/* Returns the position after the quoted token that starts at p, or NULL if it is unterminated. */
 static const char *quoted_end(const char *p)
 {
     char quote = *p;
@@ -271,11 +277,12 @@ static const char *quoted_end(const char *p)
         return end != NULL ? end + n : NULL;
     }
     const char *end = strchr(p + 1, quote);
-    return end != NULL ? end + 1 : NULL; /* two quotes in it: the next one begins at once */
+    return end != NULL ? end + 1 : NULL; /* a doubled quote simply starts the next quoted token */
 }
 
-/* Behind a remark at p, or p. NULL: it has no end. */
-static const char *remark_end(const char *p)
+/* Returns the position after the SQL comment at p, p itself if none starts there, or NULL if it is
+ * unterminated. */
+static const char *comment_end(const char *p)
 {
     if (strncmp(p, "--", 2) == 0) {
         return p + strcspn(p, "\n");
@@ -291,9 +298,9 @@ const char *statement_end(const char *text)
 {
     const char *p = text;
     do {
-        const char *behind = remark_end(p);
-        if (behind != p) {
-            p = behind;
+        const char *after_comment = comment_end(p);
+        if (after_comment != p) {
+            p = after_comment;
         } else if (*p == ';') {
             return p + 1;
         } else if (*p == '\0') {
@@ -319,9 +326,9 @@ bool statement_empty(const char *text)
 {
     const char *p = text;
     do {
-        const char *behind = remark_end(p);
-        if (behind != p) {
-            p = behind;
+        const char *after_comment = comment_end(p);
+        if (after_comment != p) {
+            p = after_comment;
         } else if (*p == '\0') {
             return true;
         } else if (strchr(" \t\r\n;", *p) == NULL) {

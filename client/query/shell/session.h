@@ -1,44 +1,48 @@
-/* session.h: statements of SQL over streams, one after another. */
+/* session.h: runs SQL statements over streams, one at a time. */
 #ifndef SLUICE_QUERY_SESSION_H
 #define SLUICE_QUERY_SESSION_H
 
-#include "client/query/shell/bounds.h"
+#include "client/query/shell/result_limit.h"
 #include "client/query/shell/output.h"
 #include "client/query/shell/streams.h"
 #include "proto/util/err.h"
 
-struct session {
+struct sql_session {
     struct duckdb *duckdb;
-    void *bare; /* a connection that does not see the streams' views, and so tells their names */
+    /* second connection without the streams' views, which resolves a statement's table names */
+    void *parse_connection;
     struct streams streams;
     enum output_format format;
-    bool cut;        /* long values, on a terminal */
-    bool rows_alone; /* without names and numbers of rows, as more of the same */
-    struct bounds *
-        bounds; /* `to` is memory that nobody has seen before the end, and keeps so much. NULL: no bounds */
+    bool cut;        /* truncate long values, for a terminal */
+    bool rows_alone; /* omit the header and row count, when continuing an earlier result */
+    /* limits on the result, or NULL. If set, the output must be a memory stream. */
+    struct result_limit *limit;
 };
 
 struct session_options {
-    const struct sluice_client_options *client; /* its texts must stay */
-    uint64_t memory_max;                        /* bytes that statements may use */
-    unsigned threads;                           /* 0: one for each processor */
+    const struct sluice_client_options *client; /* the strings in it must outlive the session */
+    uint64_t memory_max;                        /* memory limit for statements, in bytes */
+    unsigned threads;                           /* number of DuckDB threads; 0 for one per CPU */
 };
-/* False: `why`. */
-bool session_open(struct session *s, const struct session_options *o, char why[ERR_MAX]);
-void session_close(struct session *s);
-/* Runs one statement and writes its rows. False: `why`; rows that were written before are not all. */
-bool session_run(struct session *s, const char *statement, FILE *to, char why[ERR_MAX]);
-/* The same for one whose streams were found. */
-bool session_run_prepared(struct session *s, const char *statement, FILE *to, char why[ERR_MAX]);
-/* Finds the streams that a statement names. False: `why`. */
-bool session_prepare(struct session *s, const char *statement, char why[ERR_MAX]);
+/* Starts DuckDB and initializes the session. Returns false and fills err on failure. */
+bool session_open(struct sql_session *s, const struct session_options *o, char err[ERR_MAX]);
+void session_close(struct sql_session *s);
+/* Runs one statement and writes its rows to `to`. Returns false and fills err on failure; any rows
+ * already written are then an incomplete result. */
+bool session_run(struct sql_session *s, const char *statement, FILE *to, char err[ERR_MAX]);
+/* Like session_run(), for a statement that session_prepare() has already handled. */
+bool session_run_prepared(struct sql_session *s, const char *statement, FILE *to,
+                          char err[ERR_MAX]);
+/* Resolves the streams that a statement names. Returns false and fills err on failure. */
+bool session_prepare(struct sql_session *s, const char *statement, char err[ERR_MAX]);
 
-/* The end of the first statement in `text`, behind its semicolon; NULL: it has no end yet. Quotes and remarks
- * are respected. */
+/* Returns the position after the semicolon that ends the first statement in `text`, or NULL if
+ * there is none yet. Semicolons in quotes and comments are skipped. */
 const char *statement_end(const char *text);
-/* The first statement without its semicolon, to be freed: a text that goes into another one. */
+/* Returns a copy of the first statement without its semicolon, for embedding in other SQL. The
+ * caller frees it. */
 char *statement_bare(const char *text);
-/* Is there anything but blanks and remarks? */
+/* Returns true if the text has nothing but whitespace and comments. */
 bool statement_empty(const char *text);
 
 #endif

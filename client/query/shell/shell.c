@@ -23,40 +23,44 @@
 
 enum { HISTORY = 1000 };
 
-/* ^C ends a statement, or what is typed of one, and not the shell. */
+/* Set by Ctrl+C, which cancels the running statement or the current input, but does not end the
+ * shell. */
 static volatile int interrupted;
 static struct duckdb *running;
-static volatile sig_atomic_t typing;
-static pthread_t typist;
-static sigjmp_buf abandoned; /* while `typing`: libedit does not return when it is interrupted */
+static volatile sig_atomic_t in_readline;
+static pthread_t readline_thread;
+/* valid while in_readline is set; libedit does not return when interrupted */
+static sigjmp_buf readline_jump;
 
-static void interrupt(int signal)
+static void on_sigint(int signal)
 {
     interrupted = 1;
-    if (typing && pthread_self() != typist) { /* one of DuckDB's threads */
-        pthread_kill(typist, signal);
-    } else if (typing) {
-        typing = 0;
-        siglongjmp(abandoned, 1);
+    if (in_readline && pthread_self() != readline_thread) {
+        /* the signal reached one of DuckDB's threads: forward it */
+        pthread_kill(readline_thread, signal);
+    } else if (in_readline) {
+        in_readline = 0;
+        siglongjmp(readline_jump, 1);
     }
     if (running != NULL) {
-        running->interrupt(running->connection); /* sets a flag */
+        /* only sets a flag, so it is safe in a signal handler */
+        running->interrupt(running->connection);
     }
 }
 
-/* The reason may have a record's text. */
-static int failed(const char *reason)
+/* Prints an error with control characters replaced, because it may quote a record. Returns 1. */
+static int print_error(const char *reason)
 {
-    char why[ERR_MAX];
-    err_set(why, "%s", reason);
-    utf8_tame(why, strlen(why), "\t\n");
-    fprintf(stderr, "sluice sql: %s\n", why);
+    char err[ERR_MAX];
+    err_set(err, "%s", reason);
+    utf8_tame(err, strlen(err), "\t\n");
+    fprintf(stderr, "sluice sql: %s\n", err);
     return 1;
 }
 
 /* ---- statements ---- */
 
-static bool to_parquet(struct shell *s, const char *statement, char why[ERR_MAX])
+static bool to_parquet(struct shell *s, const char *statement, char err[ERR_MAX])
 {
     struct sql sql;
     char *bare = statement_bare(statement);
@@ -65,8 +69,8 @@ static bool to_parquet(struct shell *s, const char *statement, char why[ERR_MAX]
     sql_text(sql.out, s->parquet);
     fputs(" (FORMAT parquet)", sql.out);
     fclose(sql.out);
-    bool ok = session_prepare(&s->session, bare, why) &&
-              session_run_prepared(&s->session, sql.text, s->out, why);
+    bool ok = session_prepare(&s->session, bare, err) &&
+              session_run_prepared(&s->session, sql.text, s->out, err);
     free(sql.text);
     free(bare);
     return ok;
@@ -74,16 +78,16 @@ static bool to_parquet(struct shell *s, const char *statement, char why[ERR_MAX]
 
 static int run_one(struct shell *s, const char *statement)
 {
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     struct timespec from, to;
     clock_gettime(CLOCK_MONOTONIC, &from);
     interrupted = 0;
     running = s->session.duckdb;
-    bool ok = queries_know(statement) ? queries_run(&s->session, statement, s->out, why)
-              : s->parquet != NULL    ? to_parquet(s, statement, why)
+    bool ok = queries_is_command(statement) ? queries_run(&s->session, statement, s->out, err)
+              : s->parquet != NULL          ? to_parquet(s, statement, err)
               : s->follow
-                  ? follow_run(&s->session, statement, s->out, s->session.cut, &interrupted, why)
-                  : session_run(&s->session, statement, s->out, why);
+                  ? follow_run(&s->session, statement, s->out, s->session.cut, &interrupted, err)
+                  : session_run(&s->session, statement, s->out, err);
     running = NULL;
     clock_gettime(CLOCK_MONOTONIC, &to);
     if (s->timing) {
@@ -92,11 +96,11 @@ static int run_one(struct shell *s, const char *statement)
                     (double)(to.tv_nsec - from.tv_nsec) / 1e6);
     }
     if (!ok && !(s->follow && interrupted)) {
-        return failed(why);
+        return print_error(err);
     }
-    streams_misfits(&s->session.streams, why);
-    if (why[0] != '\0') {
-        failed(why);
+    streams_get_mismatch(&s->session.streams, err);
+    if (err[0] != '\0') {
+        print_error(err);
     }
     return 0;
 }
@@ -106,16 +110,16 @@ static int run_one(struct shell *s, const char *statement)
 static int list_streams(struct shell *s)
 {
     struct sluice *handle;
-    int code = streams_take(&s->session.streams, &handle);
+    int code = streams_acquire_connection(&s->session.streams, &handle);
     if (code != 0) {
-        return failed(sluice_error_text(code));
+        return print_error(sluice_error_text(code));
     }
     Sluice__StreamList m = SLUICE__STREAM_LIST__INIT;
     ProtobufCMessage *reply;
     for (bool more = true; more && code == 0;) {
         code = sluice_request(handle, FRAME_STREAM_LIST, &m.base, NULL, &reply);
         if (code != 0) {
-            failed(sluice_error_text(code));
+            print_error(sluice_error_text(code));
             break;
         }
         const Sluice__StreamListReply *r = (const Sluice__StreamListReply *)reply;
@@ -128,11 +132,11 @@ static int list_streams(struct shell *s)
         more = r->more && r->n_streams > 0;
         protobuf_c_message_free_unpacked(reply, NULL);
     }
-    streams_give(&s->session.streams, handle);
+    streams_release_connection(&s->session.streams, handle);
     return code == 0 ? 0 : 1;
 }
 
-static int describe(struct shell *s, const char *name)
+static int describe_table(struct shell *s, const char *name)
 {
     struct sql sql;
     sql_begin(&sql);
@@ -140,15 +144,15 @@ static int describe(struct shell *s, const char *name)
     sql_name(sql.out, name);
     fputs(")", sql.out);
     fclose(sql.out);
-    char why[ERR_MAX] = "";
-    struct stream_table *t = streams_table(&s->session.streams, name, why);
-    bool ok = t != NULL || why[0] == '\0';
-    ok = ok && session_run_prepared(&s->session, sql.text, s->out, why);
+    char err[ERR_MAX] = "";
+    struct stream_table *t = streams_table(&s->session.streams, name, err);
+    bool ok = t != NULL || err[0] == '\0';
+    ok = ok && session_run_prepared(&s->session, sql.text, s->out, err);
     free(sql.text);
-    return ok ? 0 : failed(why);
+    return ok ? 0 : print_error(err);
 }
 
-static int help(struct shell *s)
+static int print_help(struct shell *s)
 {
     fputs("  SELECT ... ;      asks a question; the streams are tables\n"
           "  \\d                lists the streams\n"
@@ -166,7 +170,8 @@ static int help(struct shell *s)
     return 0;
 }
 
-/* To be freed. NULL: said on stderr. */
+/* Reads all of `in` and converts it to UTF-8. Returns the text, which the caller frees, or prints
+ * an error and returns NULL. */
 static char *read_text(FILE *in, const char *name)
 {
     char *raw, block[1 << 14];
@@ -176,15 +181,15 @@ static char *read_text(FILE *in, const char *name)
     while ((got = fread(block, 1, sizeof block, in)) > 0) {
         fwrite(block, 1, got, all);
     }
-    const char *wrong = ferror(in) ? strerror(errno) : NULL;
+    const char *problem = ferror(in) ? strerror(errno) : NULL;
     fclose(all);
-    char *text = encoding_text(raw, n, &n);
+    char *text = encoding_to_utf8(raw, n, &n);
     free(raw);
-    if (wrong == NULL && (text == NULL || memchr(text, 0, n) != NULL)) {
-        wrong = "it is no text, or has NUL bytes; save it as UTF-8";
+    if (problem == NULL && (text == NULL || memchr(text, 0, n) != NULL)) {
+        problem = "it is no text, or has NUL bytes; save it as UTF-8";
     }
-    if (wrong != NULL) {
-        fprintf(stderr, "sluice sql: %s: %s\n", name, wrong);
+    if (problem != NULL) {
+        fprintf(stderr, "sluice sql: %s: %s\n", name, problem);
         free(text);
         return NULL;
     }
@@ -211,8 +216,8 @@ int shell_run_file(struct shell *s, const char *path)
     return status;
 }
 
-/* A line that begins with a backslash. */
-static int command(struct shell *s, char *line)
+/* Runs a backslash command. Returns an exit status. */
+static int run_command(struct shell *s, char *line)
 {
     size_t n = strcspn(line, " \t");
     char *word = line + n + strspn(line + n, " \t");
@@ -221,15 +226,15 @@ static int command(struct shell *s, char *line)
     }
     line[n] = '\0';
     if (strcmp(line, "\\q") == 0) {
-        s->leave = true;
+        s->quit = true;
         return 0;
     }
     if (strcmp(line, "\\d") == 0 || strcmp(line, "\\dt") == 0) {
-        return *word != '\0' ? describe(s, word) : list_streams(s);
+        return *word != '\0' ? describe_table(s, word) : list_streams(s);
     }
     if (strcmp(line, "\\dq") == 0) {
-        char why[ERR_MAX];
-        return queries_list(&s->session, s->out, why) ? 0 : failed(why);
+        char err[ERR_MAX];
+        return queries_list(&s->session, s->out, err) ? 0 : print_error(err);
     }
     if (strcmp(line, "\\x") == 0) {
         s->session.format = s->session.format == OUTPUT_LIST ? OUTPUT_TABLE : OUTPUT_LIST;
@@ -249,38 +254,38 @@ static int command(struct shell *s, char *line)
         return status;
     }
     return strcmp(line, "\\?") == 0 || strcmp(line, "\\h") == 0
-               ? help(s)
-               : failed("there is no such command; \\? lists them");
+               ? print_help(s)
+               : print_error("there is no such command; \\? lists them");
 }
 
 int shell_run(struct shell *s, const char *text)
 {
     int status = 0;
-    while (status == 0 && !s->leave && !statement_empty(text)) {
+    while (status == 0 && !s->quit && !statement_empty(text)) {
         text += strspn(text, " \t\r\n;");
         const char *end = *text == '\\' ? text + strcspn(text, "\n") : queries_end(text);
         char *one = end != NULL ? strndup(text, (size_t)(end - text)) : strdup(text);
         sluice_assert(one != NULL);
-        status = *one == '\\' ? command(s, one) : run_one(s, one);
+        status = *one == '\\' ? run_command(s, one) : run_one(s, one);
         free(one);
         text = end != NULL ? end : "";
     }
     return status;
 }
 
-/* ---- typing ---- */
+/* ---- interactive input ---- */
 
-static char *home_file(void)
+static char *history_path(void)
 {
     const char *home = getenv("HOME");
     char *path = NULL;
     return home != NULL && asprintf(&path, "%s/.sluice_history", home) > 0 ? path : NULL;
 }
 
-/* The streams and columns that are known so far, and SQL's words. */
-static struct streams *completed;
+/* The streams whose names and columns tab completion offers, in addition to SQL keywords. */
+static struct streams *completion_streams;
 
-static char *complete(const char *begin, int again)
+static char *next_completion(const char *begin, int again)
 {
     static const char *const words[] = {
         "SELECT", "FROM",     "WHERE",    "GROUP BY",     "ORDER BY",   "LIMIT",       "COUNT",
@@ -302,14 +307,14 @@ static char *complete(const char *begin, int again)
     for (size_t k = 0; k < STREAM_COLUMNS; k++) {
         TRY(stream_columns[k]);
     }
-    for (size_t t = 0; t < completed->n_tables; t++) {
-        TRY(completed->tables[t]->name);
-        const struct declared *declared = completed->tables[t]->declared;
-        for (size_t f = 0; declared != NULL && f < declared->told->n_columns; f++) {
-            TRY(declared->told->columns[f]->name);
+    for (size_t t = 0; t < completion_streams->n_tables; t++) {
+        TRY(completion_streams->tables[t]->name);
+        const struct declared_columns *declared = completion_streams->tables[t]->declared;
+        for (size_t f = 0; declared != NULL && f < declared->columns->n_columns; f++) {
+            TRY(declared->columns->columns[f]->name);
         }
-        for (size_t f = 0; declared == NULL && f < completed->tables[t]->fields.n; f++) {
-            TRY(completed->tables[t]->fields.v[f].name);
+        for (size_t f = 0; declared == NULL && f < completion_streams->tables[t]->fields.n; f++) {
+            TRY(completion_streams->tables[t]->fields.v[f].name);
         }
     }
 #undef TRY
@@ -320,12 +325,12 @@ static char **complete_word(const char *word, int from, int to)
 {
     (void)from;
     (void)to;
-    return rl_completion_matches(word, complete);
+    return rl_completion_matches(word, next_completion);
 }
 
-static void begin_typing(struct shell *s, const char *history)
+static void init_line_editor(struct shell *s, const char *history)
 {
-    completed = &s->session.streams;
+    completion_streams = &s->session.streams;
     rl_attempted_completion_function = complete_word;
     using_history();
     stifle_history(HISTORY);
@@ -333,27 +338,29 @@ static void begin_typing(struct shell *s, const char *history)
         read_history(history);
     }
     rl_catch_signals = 0;
-    typist = pthread_self();
-    signal(SIGINT, interrupt);
+    readline_thread = pthread_self();
+    signal(SIGINT, on_sigint);
     fputs("Streams are tables: SELECT * FROM orders LIMIT 10;   \\? tells more.\n", s->out);
 }
 
-/* NULL: there are no more, or it was `interrupted`. */
-static char *type_line(const char *prompt)
+/* Reads a line from the terminal. Returns NULL at the end of the input, or after Ctrl+C, which sets
+ * `interrupted`. */
+static char *read_input_line(const char *prompt)
 {
     interrupted = 0;
-    if (sigsetjmp(abandoned, 1) != 0) {
+    if (sigsetjmp(readline_jump, 1) != 0) {
         putchar('\n');
         return NULL;
     }
-    typing = 1;
+    in_readline = 1;
     char *line = readline(prompt);
-    typing = 0;
+    in_readline = 0;
     return line;
 }
 
-/* A statement may take several lines. */
-static char *append(char *text, const char *line)
+/* Appends a line and a newline to the statement being typed, which may be NULL. Returns the
+ * reallocated string. */
+static char *append_line(char *text, const char *line)
 {
     size_t n = text != NULL ? strlen(text) : 0, more = strlen(line);
     text = xrealloc(text, n + more + 2);
@@ -363,8 +370,9 @@ static char *append(char *text, const char *line)
     return text;
 }
 
-/* Words that other shells know, as this one's commands. Takes `text`, and returns what to run. */
-static char *familiar(char *text)
+/* Translates commands of other shells, such as "exit", to backslash commands. Takes ownership of
+ * `text`, and returns the string to run. */
+static char *expand_alias(char *text)
 {
     static const char *const words[][2] = {
         {"exit", "\\q\n"}, {"quit", "\\q\n"}, {"help", "\\?\n"}, {"show tables", "\\d\n"}};
@@ -379,18 +387,19 @@ static char *familiar(char *text)
     return text;
 }
 
-static int type(struct shell *s)
+static int run_repl(struct shell *s)
 {
-    char *history = home_file(), *text = NULL, *line;
-    begin_typing(s, history);
-    while (!s->leave &&
-           ((line = type_line(text == NULL ? "sluice=> " : "sluice-> ")) != NULL || interrupted)) {
+    char *history = history_path(), *text = NULL, *line;
+    init_line_editor(s, history);
+    while (!s->quit &&
+           ((line = read_input_line(text == NULL ? "sluice=> " : "sluice-> ")) != NULL ||
+            interrupted)) {
         if (line == NULL) {
             free(text);
             text = NULL;
             continue;
         }
-        text = familiar(append(text, line));
+        text = expand_alias(append_line(text, line));
         free(line);
         bool whole = *text == '\\' || statement_empty(text) || queries_end(text) != NULL;
         if (whole) {
@@ -414,7 +423,7 @@ static int type(struct shell *s)
 int shell_interactive(struct shell *s)
 {
     if (isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1) {
-        return type(s);
+        return run_repl(s);
     }
     return run_text(s, stdin, "the standard input");
 }

@@ -1,21 +1,25 @@
-/* shell.h: texts with statements and the shell's own commands, typed or from a file. */
+/* shell.h: the SQL shell. Runs statements and backslash commands from a string, a file or the
+ * terminal. */
 #ifndef SLUICE_QUERY_SHELL_H
 #define SLUICE_QUERY_SHELL_H
 
 #include "client/query/shell/session.h"
 
 struct shell {
-    struct session session;
+    struct sql_session session;
     FILE *out;
-    const char *parquet; /* the file for the one SELECT; NULL: rows go to `out` */
-    bool follow, timing, leave;
+    /* Parquet file for the result of a single SELECT; NULL to print to `out` */
+    const char *parquet;
+    bool follow, timing, quit;
 };
 
-/* Runs all statements of a text. Returns an exit status; the reason is on the standard error. */
+/* Runs the statements and commands in `text`, up to the first failure. Returns an exit status.
+ * Errors are printed to standard error. */
 int shell_run(struct shell *s, const char *text);
-/* The same for a file. */
+/* Runs the statements and commands in a file. Returns an exit status. */
 int shell_run_file(struct shell *s, const char *path);
-/* From the standard input, with editing and history on a terminal. */
+/* Runs statements from standard input, with line editing and history on a terminal. Returns an exit
+ * status. */
 int shell_interactive(struct shell *s);
 
 #endif

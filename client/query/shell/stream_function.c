@@ -1,8 +1,9 @@
-/* stream_function.c: sluice_stream('orders'), the function of DuckDB that reads a stream.
+/* stream_function.c: sluice_stream('orders'), the DuckDB table function that reads a stream.
  *
- * Its threads take the shards one after another. Only columns that the statement needs are made. Where a
- * value does not fit its column the column is widened, and the statement ends: whoever runs it runs it anew. If
- * the column was declared so, the record has no values. */
+ * Each thread claims one shard after another. Only the columns that the statement needs are filled.
+ * If a value does not fit an inferred column, the column is widened and the statement fails, so
+ * that the caller can run it again. If it does not fit a declared column, the record's fields are
+ * all NULL. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,41 +19,43 @@
 
 enum { THREADS_MAX = 16 };
 
-/* The table as it is while a statement runs. */
-struct bound {
+/* Bind data: a snapshot of the table's columns for the duration of one statement. */
+struct stream_bind_data {
     struct streams *streams;
     struct stream_table *table;
-    struct field *fields; /* names belong to the table */
+    struct field *fields; /* copy of the table's fields; the table owns their names */
     size_t n_fields;
 };
 
-struct all_shards {
-    const struct bound *bound;
+struct stream_scan_global {
+    const struct stream_bind_data *bind_data;
     atomic_size_t next;
-    const struct field **wanted; /* fields that are needed */
-    uint64_t *declared;          /* or columns of the table's `declared` */
-    size_t *wanted_at;           /* their columns of the chunk */
+    const struct field **wanted; /* the inferred fields that the statement needs */
+    uint64_t *declared; /* with declared columns: the indexes of those that the statement needs */
+    size_t *wanted_at;  /* index in the output chunk of each needed field or column */
     size_t n_wanted;
-    int64_t column[STREAM_COLUMNS]; /* of the chunk; -1: not needed */
+    /* index in the output chunk of each built-in column; -1 if it is not needed */
+    int64_t column[STREAM_COLUMNS];
 };
 
-struct one_thread {
-    const struct bound *bound;
+struct stream_scan_local {
+    const struct stream_bind_data *bind_data;
     struct sluice *handle;
-    struct scan *scan;
+    struct shard_scan *scan;
     struct stream_shard *shard;
     const struct scan_row *rows;
     int64_t n, at;
     struct field_value *values;
-    struct record_reader reader; /* with declared columns, from the first chunk on */
+    struct record_reader reader; /* parser for declared columns; initialized with the first chunk */
     bool reads;
 };
 
-static struct duckdb *api; /* DuckDB calls back without a word of where it is */
+/* global, because DuckDB's callbacks get no pointer to the function table */
+static struct duckdb *api;
 
 /* ---- columns ---- */
 
-static bool taken(char *const *names, size_t n, const char *name)
+static bool is_name_taken(char *const *names, size_t n, const char *name)
 {
     bool is = false;
     for (size_t i = 0; i < STREAM_COLUMNS; i++) {
@@ -71,12 +74,13 @@ static void add_column(void *info, const char *name, int type)
     api->destroy_logical_type(&t);
 }
 
-/* SQL does not tell Id from id: the second one becomes Id_2. names: of the i columns before it. To be freed. */
-static char *name_of(const char *own, size_t n, char *const *names, size_t i)
+/* Returns a column name that differs from the i earlier `names` and the built-in columns. SQL
+ * ignores case, so Id after id becomes Id_2. The caller frees the result. */
+static char *unique_column_name(const char *own, size_t n, char *const *names, size_t i)
 {
     char *name = xmalloc(n + 16);
     memcpy(name, own, n + 1);
-    for (unsigned k = 2; taken(names, i, name); k++) {
+    for (unsigned k = 2; is_name_taken(names, i, name); k++) {
         snprintf(name + n, 16, "_%u", k);
     }
     return name;
@@ -89,27 +93,28 @@ static char *add_field(void *info, const struct field *f, char *const *names, si
         [FIELD_BIGINT] = DUCKDB_BIGINT,   [FIELD_HUGEINT] = DUCKDB_HUGEINT,
         [FIELD_DOUBLE] = DUCKDB_DOUBLE,   [FIELD_TIME] = DUCKDB_TIMESTAMP_TZ,
         [FIELD_JSON] = DUCKDB_VARCHAR,    [FIELD_TEXT] = DUCKDB_VARCHAR};
-    char *name = name_of(f->name, f->n, names, i);
+    char *name = unique_column_name(f->name, f->n, names, i);
     add_column(info, name, types[f->type]);
     return name;
 }
 
-static char *add_declared(void *info, const struct declared *c, char *const *names, size_t i)
+static char *add_declared(void *info, const struct declared_columns *c, char *const *names,
+                          size_t i)
 {
-    const char *own = c->told->columns[i]->name;
-    char *name = name_of(own, strlen(own), names, i);
+    const char *own = c->columns->columns[i]->name;
+    char *name = unique_column_name(own, strlen(own), names, i);
     api->bind_add_result_column(info, name, c->types[i].logical);
     return name;
 }
 
-static void free_bound(void *p)
+static void free_bind_data(void *p)
 {
-    struct bound *b = p;
+    struct stream_bind_data *b = p;
     free(b->fields);
     free(b);
 }
 
-static void bind(void *info)
+static void stream_bind(void *info)
 {
     struct streams *s = api->bind_get_extra_info(info);
     void *value = api->bind_get_parameter(info, 0);
@@ -124,10 +129,10 @@ static void bind(void *info)
         api->bind_set_error(info, "there is no such stream");
         return;
     }
-    struct bound *b = xcalloc(1, sizeof *b);
-    const struct declared *declared = t->declared;
-    *b = (struct bound){.streams = s, .table = t};
-    b->n_fields = declared != NULL ? declared->told->n_columns : t->fields.n;
+    struct stream_bind_data *b = xcalloc(1, sizeof *b);
+    const struct declared_columns *declared = t->declared;
+    *b = (struct stream_bind_data){.streams = s, .table = t};
+    b->n_fields = declared != NULL ? declared->columns->n_columns : t->fields.n;
     b->fields = xcalloc(b->n_fields + 1, sizeof *b->fields);
     if (declared == NULL && b->n_fields > 0) {
         memcpy(b->fields, t->fields.v, b->n_fields * sizeof *b->fields);
@@ -145,26 +150,26 @@ static void bind(void *info)
         add_column(info, stream_columns[i],
                    i == STREAM_ARRIVAL_TIME ? DUCKDB_TIMESTAMP_TZ : DUCKDB_VARCHAR);
     }
-    api->bind_set_bind_data(info, b, free_bound);
+    api->bind_set_bind_data(info, b, free_bind_data);
 }
 
-/* ---- beginning and end ---- */
+/* ---- scan state ---- */
 
-static void free_all(void *p)
+static void free_global_state(void *p)
 {
-    struct all_shards *a = p;
+    struct stream_scan_global *a = p;
     free(a->wanted);
     free(a->declared);
     free(a->wanted_at);
     free(a);
 }
 
-static void init(void *info)
+static void init_global(void *info)
 {
-    const struct bound *b = api->init_get_bind_data(info);
-    struct all_shards *a = xcalloc(1, sizeof *a);
+    const struct stream_bind_data *b = api->init_get_bind_data(info);
+    struct stream_scan_global *a = xcalloc(1, sizeof *a);
     size_t n = api->init_get_column_count(info);
-    a->bound = b;
+    a->bind_data = b;
     a->wanted = xcalloc(n + 1, sizeof *a->wanted);
     a->wanted_at = xcalloc(n + 1, sizeof *a->wanted_at);
     a->declared = xcalloc(n + 1, sizeof *a->declared);
@@ -175,22 +180,23 @@ static void init(void *info)
             a->wanted[a->n_wanted] = &b->fields[column];
             a->declared[a->n_wanted] = column;
             a->wanted_at[a->n_wanted++] = i;
-        } else if (column - b->n_fields < STREAM_COLUMNS) { /* else only the number of rows */
+        } else if (column - b->n_fields < STREAM_COLUMNS) {
+            /* otherwise DuckDB needs only the row count */
             a->column[column - b->n_fields] = (int64_t)i;
         }
     }
     api->init_set_max_threads(info, min_u64(max_u64(b->table->n_shards, 1), THREADS_MAX));
-    api->init_set_init_data(info, a, free_all);
+    api->init_set_init_data(info, a, free_global_state);
 }
 
-static void free_one(void *p)
+static void free_local_state(void *p)
 {
-    struct one_thread *o = p;
+    struct stream_scan_local *o = p;
     if (o->scan != NULL) {
         scan_close(o->scan);
     }
     if (o->handle != NULL) {
-        streams_give(o->bound->streams, o->handle);
+        streams_release_connection(o->bind_data->streams, o->handle);
     }
     if (o->reads) {
         record_reader_deinit(&o->reader);
@@ -201,22 +207,24 @@ static void free_one(void *p)
 
 static void init_local(void *info)
 {
-    const struct bound *b = api->init_get_bind_data(info);
-    struct one_thread *o = xcalloc(1, sizeof *o);
-    o->bound = b;
+    const struct stream_bind_data *b = api->init_get_bind_data(info);
+    struct stream_scan_local *o = xcalloc(1, sizeof *o);
+    o->bind_data = b;
     o->values = xcalloc(b->n_fields + 1, sizeof *o->values);
-    if (streams_take(b->streams, &o->handle) != 0) {
+    if (streams_acquire_connection(b->streams, &o->handle) != 0) {
         api->init_set_error(info, "no connection to the cluster");
     }
-    api->init_set_init_data(info, o, free_one);
+    api->init_set_init_data(info, o, free_local_state);
 }
 
 /* ---- rows ---- */
 
-/* False: there is none left, or `why` says what failed. */
-static bool next_shard(struct one_thread *o, struct all_shards *all, char why[ERR_MAX])
+/* Claims the next shard in range and opens a scan on it. Returns false if none is left, or on
+ * failure, which fills err. */
+static bool next_shard(struct stream_scan_local *o, struct stream_scan_global *all,
+                       char err[ERR_MAX])
 {
-    const struct stream_table *t = o->bound->table;
+    const struct stream_table *t = o->bind_data->table;
     size_t i = atomic_fetch_add(&all->next, 1);
     while (i < t->n_shards && t->range.shard != UINT32_MAX &&
            t->range.shard != t->shards[i].shard) {
@@ -239,23 +247,26 @@ static bool next_shard(struct one_thread *o, struct all_shards *all, char why[ER
                  .offset = o->shard->next}};
     int code = scan_open(o->handle, &options, &o->scan);
     if (code != 0) {
-        err_set(why, "stream %s, shard %u: %s", t->name, o->shard->shard, sluice_error_text(code));
+        err_set(err, "stream %s, shard %u: %s", t->name, o->shard->shard, sluice_error_text(code));
     }
     return code == 0;
 }
 
-/* False: there are none left, or `why` says what failed. */
-static bool more_rows(struct one_thread *o, struct all_shards *all, char why[ERR_MAX])
+/* Makes at least one unread row available, moving on to the next batch or shard as needed. Returns
+ * false at the end, or on failure, which fills err. */
+static bool more_rows(struct stream_scan_local *o, struct stream_scan_global *all,
+                      char err[ERR_MAX])
 {
-    const char *wrong;
+    const char *scan_err;
     while (o->at == o->n) {
-        if (o->scan == NULL && !next_shard(o, all, why)) {
+        if (o->scan == NULL && !next_shard(o, all, err)) {
             return false;
         }
         o->at = 0;
-        o->n = scan_next(o->scan, &o->rows, &wrong);
+        o->n = scan_next(o->scan, &o->rows, &scan_err);
         if (o->n < 0) {
-            err_set(why, "stream %s, shard %u: %s", o->bound->table->name, o->shard->shard, wrong);
+            err_set(err, "stream %s, shard %u: %s", o->bind_data->table->name, o->shard->shard,
+                    scan_err);
             o->n = 0;
             return false;
         }
@@ -268,8 +279,9 @@ static bool more_rows(struct one_thread *o, struct all_shards *all, char why[ERR
     return true;
 }
 
-static void put_known(const struct one_thread *o, const struct all_shards *all, void *chunk,
-                      uint64_t row, const struct scan_row *r)
+static void put_stream_columns(const struct stream_scan_local *o,
+                               const struct stream_scan_global *all, void *chunk, uint64_t row,
+                               const struct scan_row *r)
 {
     const struct vector_record record = {.key = r->key,
                                          .data = r->data,
@@ -281,51 +293,54 @@ static void put_known(const struct one_thread *o, const struct all_shards *all, 
                                          .shard_created_s = scan_shard_created_s(o->scan)};
     for (size_t i = 0; i < STREAM_COLUMNS; i++) {
         if (all->column[i] >= 0) {
-            vector_known(api, api->data_chunk_get_vector(chunk, (uint64_t)all->column[i]), row,
-                         (enum stream_column)i, &record);
+            vector_stream_column(api, api->data_chunk_get_vector(chunk, (uint64_t)all->column[i]),
+                                 row, (enum stream_column)i, &record);
         }
     }
 }
 
-static void begin_declared(struct one_thread *o, const struct all_shards *all, void *chunk)
+static void begin_declared(struct stream_scan_local *o, const struct stream_scan_global *all,
+                           void *chunk)
 {
     if (!o->reads) {
-        record_reader_init(&o->reader, api, &o->bound->table->declared->format, all->declared,
+        record_reader_init(&o->reader, api, &o->bind_data->table->declared->format, all->declared,
                            all->wanted_at, all->n_wanted);
         o->reads = true;
     }
     record_reader_chunk(&o->reader, chunk);
 }
 
-/* A record that is no JSON object has no values, nor has one with a value that does not fit: but that is told. */
-static void put_declared(struct one_thread *o, const struct all_shards *all, void *chunk,
-                         uint64_t row, const struct scan_row *r)
+/* Stores a record's declared columns in the chunk. All are NULL if the record is not a JSON object
+ * or a value does not fit its type. The first type mismatch is saved for a warning. */
+static void put_declared(struct stream_scan_local *o, const struct stream_scan_global *all,
+                         void *chunk, uint64_t row, const struct scan_row *r)
 {
-    char why[ERR_MAX];
-    size_t misfit;
+    char err[ERR_MAX];
+    size_t mismatch;
     enum field_type type;
-    if (record_reader_row(&o->reader, row, r->data, r->data_len, why)) {
+    if (record_reader_row(&o->reader, row, r->data, r->data_len, err)) {
         return;
     }
     for (size_t i = 0; i < all->n_wanted; i++) {
         vector_null(api, api->data_chunk_get_vector(chunk, all->wanted_at[i]), row);
     }
-    if (fields_read(NULL, 0, (char *)(uintptr_t)r->data, r->data_len, o->values, &misfit, &type) ==
-        FIELDS_READ) {
-        struct stream_table *t = o->bound->table;
-        pthread_mutex_lock(&o->bound->streams->lock);
+    if (fields_read(NULL, 0, (char *)(uintptr_t)r->data, r->data_len, o->values, &mismatch,
+                    &type) == FIELDS_READ) {
+        struct stream_table *t = o->bind_data->table;
+        pthread_mutex_lock(&o->bind_data->streams->lock);
         if (t->misfit[0] == '\0') {
-            snprintf(t->misfit, sizeof t->misfit, "%.299s", why);
+            snprintf(t->misfit, sizeof t->misfit, "%.299s", err);
         }
-        pthread_mutex_unlock(&o->bound->streams->lock);
+        pthread_mutex_unlock(&o->bind_data->streams->lock);
     }
 }
 
-/* The data are written over, so they come after everything else. False: `why`; a column was widened. */
-static bool put_fields(struct one_thread *o, const struct all_shards *all, void *chunk,
-                       uint64_t row, const struct scan_row *r, char why[ERR_MAX])
+/* Stores a record's fields in the chunk. Parsing overwrites the record's data, so this must come
+ * after the built-in columns. Returns false and fills err if a column had to be widened. */
+static bool put_fields(struct stream_scan_local *o, const struct stream_scan_global *all,
+                       void *chunk, uint64_t row, const struct scan_row *r, char err[ERR_MAX])
 {
-    size_t misfit;
+    size_t mismatch;
     enum field_type type;
     if (all->n_wanted == 0) {
         return true;
@@ -335,18 +350,19 @@ static bool put_fields(struct one_thread *o, const struct all_shards *all, void 
         return true;
     }
     if (fields_read(all->wanted, all->n_wanted, (char *)(uintptr_t)r->data, r->data_len, o->values,
-                    &misfit, &type) == FIELDS_MISFIT) {
-        struct streams *s = o->bound->streams;
-        struct field *f = &o->bound->table->fields.v[all->wanted[misfit] - o->bound->fields];
+                    &mismatch, &type) == FIELDS_MISMATCH) {
+        struct streams *s = o->bind_data->streams;
+        struct field *f =
+            &o->bind_data->table->fields.v[all->wanted[mismatch] - o->bind_data->fields];
         pthread_mutex_lock(&s->lock);
-        f->type = field_type_both(f->type, type);
-        o->bound->table->widened = true;
+        f->type = field_type_widen(f->type, type);
+        o->bind_data->table->widened = true;
         pthread_mutex_unlock(&s->lock);
         return err_fail(
-            why,
+            err,
             "stream %s: a value does not fit the type that its column had so far. The column "
             "has a wider one now: run the statement again",
-            o->bound->table->name);
+            o->bind_data->table->name);
     }
     for (size_t i = 0; i < all->n_wanted; i++) {
         vector_field(api, api->data_chunk_get_vector(chunk, all->wanted_at[i]), row, all->wanted[i],
@@ -361,32 +377,32 @@ static bool in_range(const struct stream_range *range, const struct scan_row *r)
     return n == 0 || (r->key_len == n && memcmp(r->key, range->key, n) == 0);
 }
 
-static void fill(void *info, void *chunk)
+static void fill_chunk(void *info, void *chunk)
 {
-    struct all_shards *all = api->function_get_init_data(info);
-    struct one_thread *o = api->function_get_local_init_data(info);
-    char why[ERR_MAX] = "";
+    struct stream_scan_global *all = api->function_get_init_data(info);
+    struct stream_scan_local *o = api->function_get_local_init_data(info);
+    char err[ERR_MAX] = "";
     uint64_t row = 0, read = 0, bytes = 0;
-    if (o->bound->table->declared != NULL) {
+    if (o->bind_data->table->declared != NULL) {
         begin_declared(o, all, chunk);
     }
-    while (row < DUCKDB_VECTOR && more_rows(o, all, why)) {
+    while (row < DUCKDB_VECTOR && more_rows(o, all, err)) {
         const struct scan_row *r = &o->rows[o->at++];
         read++;
         bytes += r->key_len + r->data_len;
-        if (!in_range(&o->bound->table->range, r)) {
+        if (!in_range(&o->bind_data->table->range, r)) {
             continue;
         }
-        put_known(o, all, chunk, row, r);
-        if (!put_fields(o, all, chunk, row, r, why)) {
+        put_stream_columns(o, all, chunk, row, r);
+        if (!put_fields(o, all, chunk, row, r, err)) {
             break;
         }
         row++;
     }
-    atomic_fetch_add(&o->bound->streams->read_records, read);
-    atomic_fetch_add(&o->bound->streams->read_bytes, bytes);
-    if (why[0] != '\0') {
-        api->function_set_error(info, why);
+    atomic_fetch_add(&o->bind_data->streams->read_records, read);
+    atomic_fetch_add(&o->bind_data->streams->read_bytes, bytes);
+    if (err[0] != '\0') {
+        api->function_set_error(info, err);
     }
     api->data_chunk_set_size(chunk, row);
 }
@@ -398,10 +414,10 @@ bool stream_function_register(struct streams *s)
     api->table_function_set_name(f, "sluice_stream");
     api->table_function_add_parameter(f, text);
     api->table_function_set_extra_info(f, s, NULL);
-    api->table_function_set_bind(f, bind);
-    api->table_function_set_init(f, init);
+    api->table_function_set_bind(f, stream_bind);
+    api->table_function_set_init(f, init_global);
     api->table_function_set_local_init(f, init_local);
-    api->table_function_set_function(f, fill);
+    api->table_function_set_function(f, fill_chunk);
     api->table_function_supports_projection_pushdown(f, true);
     bool ok = api->register_table_function(api->connection, f) == 0;
     api->destroy_logical_type(&text);

@@ -12,17 +12,18 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-enum { SAMPLE = 1000 }; /* records by which the columns are found, of all shards together */
+/* number of records, over all shards, from which columns are inferred */
+enum { SAMPLE_RECORDS = 1000 };
 
 static const struct stream_range everything = {.until_ms = UINT64_MAX, .shard = UINT32_MAX};
 
 bool streams_open(struct streams *s, struct duckdb *d, const struct sluice_client_options *client,
-                  char why[ERR_MAX])
+                  char err[ERR_MAX])
 {
     *s = (struct streams){.duckdb = d, .client = *client};
     pthread_mutex_init(&s->lock, NULL);
     if (!stream_function_register(s)) {
-        return err_fail(why, "DuckDB does not take the function that reads streams");
+        return err_fail(err, "DuckDB does not take the function that reads streams");
     }
     return true;
 }
@@ -47,7 +48,7 @@ void streams_close(struct streams *s)
     pthread_mutex_destroy(&s->lock);
 }
 
-int streams_take(struct streams *s, struct sluice **out)
+int streams_acquire_connection(struct streams *s, struct sluice **out)
 {
     pthread_mutex_lock(&s->lock);
     *out = s->n_idle > 0 ? s->idle[--s->n_idle] : NULL;
@@ -55,48 +56,52 @@ int streams_take(struct streams *s, struct sluice **out)
     return *out != NULL ? 0 : sluice_connect_with(&s->client, out);
 }
 
-void streams_give(struct streams *s, struct sluice *handle)
+void streams_release_connection(struct streams *s, struct sluice *handle)
 {
     pthread_mutex_lock(&s->lock);
-    bool room = s->n_idle < ARRAY_LEN(s->idle);
-    if (room) {
+    bool has_space = s->n_idle < ARRAY_LEN(s->idle);
+    if (has_space) {
         s->idle[s->n_idle++] = handle;
     }
     pthread_mutex_unlock(&s->lock);
-    if (!room) {
+    if (!has_space) {
         sluice_disconnect(handle);
     }
 }
 
-/* ---- what a stream is like ---- */
+/* ---- stream metadata ---- */
 
-static void tell(struct sluice *handle, const char *name, int code, char why[ERR_MAX])
+static void format_stream_error(struct sluice *handle, const char *name, int code,
+                                char err[ERR_MAX])
 {
     const char *message = sluice_message(handle);
-    err_set(why, "stream %s: %s", name, message[0] != '\0' ? message : sluice_error_text(code));
+    err_set(err, "stream %s: %s", name, message[0] != '\0' ? message : sluice_error_text(code));
 }
 
-/* They may have changed since the last statement. False: they cannot be used, and `why` says so. */
-static bool take_declared(struct streams *s, struct stream_table *t, Sluice__StreamInfo *info,
-                          char why[ERR_MAX])
+/* Updates the table's declared columns from `info`, since they may have changed after the last
+ * statement. Returns false and fills err if they are invalid. */
+static bool update_declared(struct streams *s, struct stream_table *t, Sluice__StreamInfo *info,
+                            char err[ERR_MAX])
 {
-    Sluice__StreamColumns *told = s->undeclared ? NULL : info->columns;
-    if (columns_same(told, t->declared != NULL ? t->declared->told : NULL)) {
+    Sluice__StreamColumns *declaration = s->ignore_declared ? NULL : info->columns;
+    if (columns_same(declaration, t->declared != NULL ? t->declared->columns : NULL)) {
         return true;
     }
     char reason[ERR_MAX];
     info->columns = NULL;
     declared_close(s->duckdb, t->declared);
-    t->declared = told != NULL ? declared_open(s->duckdb, told, reason) : NULL;
-    t->viewed = false;
-    if (told != NULL && t->declared == NULL) {
-        return err_fail(why, "stream %s: %.300s", t->name, reason);
+    t->declared = declaration != NULL ? declared_open(s->duckdb, declaration, reason) : NULL;
+    t->view_is_current = false;
+    if (declaration != NULL && t->declared == NULL) {
+        return err_fail(err, "stream %s: %.300s", t->name, reason);
     }
     return true;
 }
 
-/* Its shards as they are now. 0, or NOT_FOUND, or another code with `why`. */
-static int look(struct streams *s, struct sluice *handle, struct stream_table *t, char why[ERR_MAX])
+/* Refreshes the table's shards and declared columns from the cluster. Returns 0, or a SLUICE_E_
+ * code with the reason in err. */
+static int refresh_stream_info(struct streams *s, struct sluice *handle, struct stream_table *t,
+                               char err[ERR_MAX])
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = t->name;
@@ -104,7 +109,7 @@ static int look(struct streams *s, struct sluice *handle, struct stream_table *t
     ProtobufCMessage *reply;
     int code = sluice_request(handle, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
     if (code != 0) {
-        tell(handle, t->name, code, why);
+        format_stream_error(handle, t->name, code, err);
         return code;
     }
     Sluice__StreamInfo *info = ((Sluice__StreamReply *)reply)->stream;
@@ -119,14 +124,14 @@ static int look(struct streams *s, struct sluice *handle, struct stream_table *t
     free(t->shards);
     t->shards = now;
     t->n_shards = info->n_shards;
-    bool ok = take_declared(s, t, info, why);
+    bool ok = update_declared(s, t, info, err);
     protobuf_c_message_free_unpacked(reply, NULL);
     return ok ? 0 : SLUICE_E_INTERNAL;
 }
 
-/* Where the shard's newest n records begin. */
-static int newest(struct sluice *handle, const char *stream, uint32_t shard, uint64_t n,
-                  uint64_t *offset)
+/* Sets *offset to the start of the shard's newest n records. Returns 0 or a SLUICE_E_ code. */
+static int find_sample_offset(struct sluice *handle, const char *stream, uint32_t shard, uint64_t n,
+                              uint64_t *offset)
 {
     const struct sluice_call_options o = {.stream = stream, .shard = shard};
     Sluice__Position m = SLUICE__POSITION__INIT;
@@ -142,44 +147,44 @@ static int newest(struct sluice *handle, const char *stream, uint32_t shard, uin
     return code;
 }
 
-static int sample(struct sluice *handle, struct stream_table *t, char why[ERR_MAX])
+static int sample_records(struct sluice *handle, struct stream_table *t, char err[ERR_MAX])
 {
-    uint64_t each = SAMPLE / max_u64(t->n_shards, 1) + 1;
+    uint64_t each = SAMPLE_RECORDS / max_u64(t->n_shards, 1) + 1;
     for (size_t i = 0; i < t->n_shards; i++) {
         struct scan_options o = {.stream = t->name,
                                  .shard = t->shards[i].shard,
                                  .open = t->shards[i].open,
                                  .until_ms = UINT64_MAX,
                                  .from = {.kind = SLUICE_AT_OFFSET}};
-        struct scan *x;
+        struct shard_scan *x;
         const struct scan_row *rows;
-        const char *wrong;
-        int code = newest(handle, t->name, o.shard, each, &o.from.offset);
+        const char *scan_err;
+        int code = find_sample_offset(handle, t->name, o.shard, each, &o.from.offset);
         code = code == 0 ? scan_open(handle, &o, &x) : code;
         if (code != 0) {
-            tell(handle, t->name, code, why);
+            format_stream_error(handle, t->name, code, err);
             return code;
         }
-        int64_t n = scan_next(x, &rows, &wrong);
+        int64_t n = scan_next(x, &rows, &scan_err);
         t->has_records |= n > 0;
         for (int64_t k = 0; k < n; k++) {
-            fields_learn(&t->fields, (char *)(uintptr_t)rows[k].data, rows[k].data_len);
+            fields_infer(&t->fields, (char *)(uintptr_t)rows[k].data, rows[k].data_len);
         }
         if (n < 0) {
-            err_set(why, "stream %s: %s", t->name, wrong);
+            err_set(err, "stream %s: %s", t->name, scan_err);
         }
         scan_close(x);
         if (n < 0) {
             return SLUICE_E_INTERNAL;
         }
     }
-    t->learnt = true;
+    t->sampled = true;
     return 0;
 }
 
-/* ---- its table ---- */
+/* ---- views ---- */
 
-static bool view(struct streams *s, struct stream_table *t, char why[ERR_MAX])
+static bool create_view(struct streams *s, struct stream_table *t, char err[ERR_MAX])
 {
     struct sql sql;
     sql_begin(&sql);
@@ -188,35 +193,36 @@ static bool view(struct streams *s, struct stream_table *t, char why[ERR_MAX])
     fputs(" AS SELECT * FROM sluice_stream(", sql.out);
     sql_text(sql.out, t->name);
     fputs(")", sql.out);
-    t->viewed = sql_run(&sql, s->duckdb, why);
+    t->view_is_current = sql_run(&sql, s->duckdb, err);
     t->widened = false;
-    return t->viewed;
+    return t->view_is_current;
 }
 
-/* Names of streams may differ in their case alone, and those of views may not: the view of another stream must
- * not answer for this one. */
-static bool drop_others(struct streams *s, const char *name, char why[ERR_MAX])
+/* Drops the views of streams whose names differ from `name` only in case. View names are
+ * case-insensitive, so such a view would be read instead of this stream. Returns false and fills
+ * err on failure. */
+static bool drop_conflicting_views(struct streams *s, const char *name, char err[ERR_MAX])
 {
     bool ok = true;
     for (size_t i = 0; i < s->n_tables && ok; i++) {
         struct stream_table *t = s->tables[i];
-        if (t->viewed && strcasecmp(t->name, name) == 0 && strcmp(t->name, name) != 0) {
+        if (t->view_is_current && strcasecmp(t->name, name) == 0 && strcmp(t->name, name) != 0) {
             struct sql sql;
             sql_begin(&sql);
             fputs("DROP VIEW IF EXISTS temp.", sql.out);
             sql_name(sql.out, t->name);
-            ok = sql_run(&sql, s->duckdb, why);
-            t->viewed = false;
+            ok = sql_run(&sql, s->duckdb, err);
+            t->view_is_current = false;
         }
     }
     return ok;
 }
 
-struct stream_table *streams_table(struct streams *s, const char *name, char why[ERR_MAX])
+struct stream_table *streams_table(struct streams *s, const char *name, char err[ERR_MAX])
 {
     struct stream_table *t = NULL;
-    why[0] = '\0';
-    if (!drop_others(s, name, why)) {
+    err[0] = '\0';
+    if (!drop_conflicting_views(s, name, err)) {
         return NULL;
     }
     for (size_t i = 0; i < s->n_tables; i++) {
@@ -231,13 +237,14 @@ struct stream_table *streams_table(struct streams *s, const char *name, char why
         snprintf(t->name, sizeof t->name, "%s", name);
     }
     struct sluice *handle;
-    int code = streams_take(s, &handle);
+    int code = streams_acquire_connection(s, &handle);
     if (code != 0) {
-        err_set(why, "%s", sluice_error_text(code));
+        err_set(err, "%s", sluice_error_text(code));
     } else {
-        code = look(s, handle, t, why);
-        code = code == 0 && t->declared == NULL && !t->learnt ? sample(handle, t, why) : code;
-        streams_give(s, handle);
+        code = refresh_stream_info(s, handle, t, err);
+        code =
+            code == 0 && t->declared == NULL && !t->sampled ? sample_records(handle, t, err) : code;
+        streams_release_connection(s, handle);
     }
     if (!known && code != 0) {
         free_table(s, t);
@@ -247,7 +254,7 @@ struct stream_table *streams_table(struct streams *s, const char *name, char why
         s->tables[s->n_tables++] = t;
     }
     if (code == SLUICE_E_NOT_FOUND || code == SLUICE_E_INVALID) {
-        why[0] = '\0';
+        err[0] = '\0';
     }
     if (code != 0) {
         return NULL;
@@ -255,15 +262,15 @@ struct stream_table *streams_table(struct streams *s, const char *name, char why
     t->range = everything;
     t->used = true;
     t->misfit[0] = '\0';
-    return t->viewed || view(s, t, why) ? t : NULL;
+    return t->view_is_current || create_view(s, t, err) ? t : NULL;
 }
 
-bool streams_renew(struct streams *s, char why[ERR_MAX])
+bool streams_refresh_views(struct streams *s, char err[ERR_MAX])
 {
     bool renewed = false;
     for (size_t i = 0; i < s->n_tables; i++) {
         if (s->tables[i]->widened) {
-            if (!view(s, s->tables[i], why)) {
+            if (!create_view(s, s->tables[i], err)) {
                 return false;
             }
             renewed = true;
@@ -272,33 +279,33 @@ bool streams_renew(struct streams *s, char why[ERR_MAX])
     return renewed;
 }
 
-bool streams_relearn(struct streams *s)
+bool streams_resample(struct streams *s)
 {
     struct sluice *handle;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     bool more = false;
-    if (streams_take(s, &handle) != 0) {
+    if (streams_acquire_connection(s, &handle) != 0) {
         return false;
     }
     for (size_t i = 0; i < s->n_tables; i++) {
         struct stream_table *t = s->tables[i];
         size_t before = t->fields.n;
-        if (t->used && t->declared == NULL && t->kept[0] == '\0' && sample(handle, t, why) == 0 &&
-            t->fields.n > before) {
+        if (t->used && t->declared == NULL && t->kept[0] == '\0' &&
+            sample_records(handle, t, err) == 0 && t->fields.n > before) {
             t->widened = more = true;
         }
     }
-    streams_give(s, handle);
+    streams_release_connection(s, handle);
     return more;
 }
 
-void streams_misfits(const struct streams *s, char why[ERR_MAX])
+void streams_get_mismatch(const struct streams *s, char err[ERR_MAX])
 {
-    why[0] = '\0';
+    err[0] = '\0';
     for (size_t i = 0; i < s->n_tables; i++) {
         const struct stream_table *t = s->tables[i];
         if (t->used && t->misfit[0] != '\0') {
-            err_set(why,
+            err_set(err,
                     "stream %s has records that do not fit its declared columns, and count "
                     "as empty: %.300s",
                     t->name, t->misfit);

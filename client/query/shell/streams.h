@@ -1,7 +1,8 @@
-/* streams.h: the streams of a cluster as tables of DuckDB.
+/* streams.h: exposes a cluster's streams as DuckDB tables.
  *
- * streams_table() makes a view for a stream: the members of its records' JSON as columns, then what the
- * stream knows of each record. stream_function.c reads the rows when a statement runs. */
+ * streams_table() creates a view for a stream. Its columns are the members of the JSON records,
+ * followed by the built-in stream columns. stream_function.c reads the rows when a statement
+ * runs. */
 #ifndef SLUICE_QUERY_STREAMS_H
 #define SLUICE_QUERY_STREAMS_H
 
@@ -14,76 +15,89 @@
 #include "client/sluice.h"
 #include "proto/util/err.h"
 
-/* What of a stream a statement can need. All of it, unless a condition says otherwise. */
+/* The part of a stream that a statement must read. It is the whole stream unless a condition
+ * narrows it. */
 struct stream_range {
-    uint64_t from_ms, until_ms; /* arrival times */
-    char key[1025];             /* only this partition key; "": all */
-    uint32_t shard;             /* only this one; UINT32_MAX: all */
+    uint64_t from_ms, until_ms; /* range of arrival times, in ms since the epoch */
+    char key[1025];             /* read only this partition key; "" for all */
+    uint32_t shard;             /* read only this shard; UINT32_MAX for all */
 };
 
-struct declared; /* columns.h */
+struct declared_columns; /* see columns.h */
 
 struct stream_table {
     char name[132];
-    struct declared *declared; /* its columns; NULL: its newest records tell them */
-    char misfit[300]; /* what the last statement met first that does not fit them; "": nothing */
+    /* declared columns; NULL if they are inferred from the newest records */
+    struct declared_columns *declared;
+    /* the last statement's first type mismatch with the declared columns; "" if none */
+    char misfit[300];
     struct fields fields;
-    bool learnt, has_records; /* its newest records were looked at; there were some */
+    bool sampled, has_records; /* the newest records have been sampled; the sample was not empty */
     struct stream_shard {
         uint32_t shard;
         bool open;
-        uint64_t
-            next; /* behind the last record that a statement has read to its end; 0: none has */
-        uint64_t reached; /* the same of the one that runs */
+        /* offset after the last record of a completed statement; 0 if there was none */
+        uint64_t next;
+        /* offset that the running statement reached; streams_commit() moves it to `next` */
+        uint64_t reached;
     } * shards;
     size_t n_shards;
     struct stream_range range;
-    bool used;     /* by the last statement that was prepared */
-    bool resumes;  /* only records from `next` on are read */
-    char kept[40]; /* the table with its records, while a result is followed; "": there is none */
-    bool viewed;   /* its view fits its fields */
-    bool
-        widened; /* a value did not fit its column, which has a wider type now: the statement is to run anew */
+    bool used;    /* the most recently prepared statement reads this stream */
+    bool resumes; /* read each shard from its `next` offset */
+    /* name of the temporary table that caches the records for follow.c; "" if none */
+    char kept[40];
+    bool view_is_current; /* the view exists and matches the current columns */
+    bool widened;         /* a column's type was widened, so the statement must be run again */
 };
 
 struct streams {
     struct duckdb *duckdb;
     struct sluice_client_options client;
-    bool undeclared;                               /* the newest records alone tell the columns */
-    atomic_uint_fast64_t read_records, read_bytes; /* so far */
-    pthread_mutex_t lock;                          /* of what follows */
+    /* always infer columns from the newest records, even if some are declared */
+    bool ignore_declared;
+    atomic_uint_fast64_t read_records, read_bytes; /* totals over all statements */
+    pthread_mutex_t lock;                          /* protects the fields below */
     struct stream_table **tables;
     size_t n_tables;
-    struct sluice *idle[16]; /* connections that wait for the next statement */
+    struct sluice *idle[16]; /* pool of idle connections */
     size_t n_idle;
 };
 
-/* The options' texts must stay. False: `why`. One thread, but for what says otherwise. */
+/* Initializes s and registers sluice_stream() with DuckDB. The strings in `client` must outlive s.
+ * Unless noted otherwise, the functions below are not thread-safe. Returns false and fills err on
+ * failure. */
 bool streams_open(struct streams *s, struct duckdb *d, const struct sluice_client_options *client,
-                  char why[ERR_MAX]);
+                  char err[ERR_MAX]);
 void streams_close(struct streams *s);
 
-/* The stream's table, with all of its records in range; NULL with an empty `why`: there is no such stream. Reads
- * some of its newest records when it is asked for the first time. */
-struct stream_table *streams_table(struct streams *s, const char *name, char why[ERR_MAX]);
-/* Makes the view anew where a column was widened. False: none was, or `why` says what failed. */
-bool streams_renew(struct streams *s, char why[ERR_MAX]);
+/* Returns the table for a stream, with its range reset to the whole stream. The first call samples
+ * the newest records to infer the columns. Returns NULL on failure; err is then "" if the stream
+ * does not exist. */
+struct stream_table *streams_table(struct streams *s, const char *name, char err[ERR_MAX]);
+/* Recreates the views of tables whose columns were widened. Returns false if there are none, or on
+ * failure, which fills err. */
+bool streams_refresh_views(struct streams *s, char err[ERR_MAX]);
 
-/* Looks at the newest records of the last statement's streams again. True: they have members that were not known;
- * streams_renew() makes columns of them. */
-bool streams_relearn(struct streams *s);
+/* Samples the newest records of the last statement's streams again. Returns true if they have new
+ * members, which streams_refresh_views() then turns into columns. */
+bool streams_resample(struct streams *s);
 
-/* What in the last statement's streams did not fit their declared columns, and so had no value; "": nothing did. */
-void streams_misfits(const struct streams *s, char why[ERR_MAX]);
+/* Writes a warning to err if records in the last statement did not fit their declared columns and
+ * were read as NULL. Otherwise sets err to "". */
+void streams_get_mismatch(const struct streams *s, char err[ERR_MAX]);
 
-/* The records that were read since the last call count as read, so that `resumes` goes on behind them. */
+/* Commits the offsets that the last statement reached, so that a table with `resumes` set continues
+ * after them. */
 void streams_commit(struct streams *s);
 
-/* A connection, to be given back. Any thread. 0 or SLUICE_E_... */
-int streams_take(struct streams *s, struct sluice **out);
-void streams_give(struct streams *s, struct sluice *handle);
+/* Takes a connection from the pool, or opens one. Return it with streams_release_connection(). Both
+ * are thread-safe. Returns 0 or a SLUICE_E_ code. */
+int streams_acquire_connection(struct streams *s, struct sluice **out);
+void streams_release_connection(struct streams *s, struct sluice *handle);
 
-/* stream_function.c */
+/* Registers the table function sluice_stream() with DuckDB (stream_function.c). Returns false on
+ * failure. */
 bool stream_function_register(struct streams *s);
 
 #endif

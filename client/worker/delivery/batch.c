@@ -10,21 +10,21 @@
 
 enum { BLOCK_MIN = 4 << 10, BLOCK_MAX = 1 << 20, LINES_MIN = 1 << 20 };
 
-struct block {
-    struct block *next;
+struct batch_block {
+    struct batch_block *next;
     size_t used, size;
     _Alignas(16) uint8_t data[];
 };
 
-static void *allot(struct batch *b, size_t bytes)
+static void *arena_alloc(struct batch *b, size_t bytes)
 {
     bytes = ALIGN_UP(max_u64(bytes, 1), 16);
-    struct block *top = b->blocks;
+    struct batch_block *top = b->blocks;
     if (top == NULL || top->size - top->used < bytes) {
         size_t size = top == NULL ? BLOCK_MIN : min_u64(top->size * 2, BLOCK_MAX);
         size = max_u64(size, bytes);
         top = xmalloc(sizeof *top + size);
-        *top = (struct block){.next = b->blocks, .size = size};
+        *top = (struct batch_block){.next = b->blocks, .size = size};
         b->blocks = top;
     }
     void *p = top->data + top->used;
@@ -32,16 +32,16 @@ static void *allot(struct batch *b, size_t bytes)
     return p;
 }
 
-void *batch_keep(struct batch *b, size_t bytes)
+void *batch_alloc(struct batch *b, size_t bytes)
 {
     b->more += bytes;
-    return allot(b, bytes);
+    return arena_alloc(b, bytes);
 }
 
-char *batch_keep_text(struct batch *b, const char *text)
+char *batch_strdup(struct batch *b, const char *json_safe_string)
 {
-    size_t n = strlen(text) + 1;
-    return memcpy(batch_keep(b, n), text, n);
+    size_t n = strlen(json_safe_string) + 1;
+    return memcpy(batch_alloc(b, n), json_safe_string, n);
 }
 
 struct batch_mark batch_mark(const struct batch *b)
@@ -52,7 +52,7 @@ struct batch_mark batch_mark(const struct batch *b)
 void batch_release(struct batch *b, struct batch_mark m)
 {
     while (b->blocks != m.top) {
-        struct block *next = b->blocks->next;
+        struct batch_block *next = b->blocks->next;
         free(b->blocks);
         b->blocks = next;
     }
@@ -68,7 +68,7 @@ void batch_add(struct batch *b, const struct sluice_consumer_record *r)
         b->cap = max_u64(64, b->cap * 2);
         b->v = xrealloc(b->v, b->cap * sizeof *b->v);
     }
-    uint8_t *data = allot(b, r->data_len + r->key_len);
+    uint8_t *data = arena_alloc(b, r->data_len + r->key_len);
     if (r->data_len > 0) {
         memcpy(data, r->data, r->data_len);
     }
@@ -84,11 +84,12 @@ void batch_add(struct batch *b, const struct sluice_consumer_record *r)
                                         .time_ms = r->time_ms};
     b->first = b->taken++ == 0 ? *r : b->first;
     b->last = *r;
-    b->last.data = b->last.key = b->first.data = b->first.key = NULL; /* places alone count */
+    /* only the positions of `first` and `last` are used */
+    b->last.data = b->last.key = b->first.data = b->first.key = NULL;
     b->bytes += r->data_len;
 }
 
-void batch_fail(struct batch *b, const struct failed *f)
+void batch_fail(struct batch *b, const struct failed_record *f)
 {
     if (b->n_failed == b->failed_cap) {
         b->failed_cap = max_u64(16, b->failed_cap * 2);
@@ -99,7 +100,7 @@ void batch_fail(struct batch *b, const struct failed *f)
 
 void batch_clear(struct batch *b)
 {
-    for (struct block *k = b->blocks, *next; k != NULL; k = next) {
+    for (struct batch_block *k = b->blocks, *next; k != NULL; k = next) {
         next = k->next;
         free(k);
     }
@@ -108,10 +109,11 @@ void batch_clear(struct batch *b)
     *b = (struct batch){0};
 }
 
-/* ---- failures -------------------------------------------------------------------------------------- */
+/* ---- failed records ---- */
 
-/* What a store says may be in any encoding. */
-static json_t *text(const char *s)
+/* Converts a destination's message, which may be in any encoding, to a JSON string. If it is not
+ * UTF-8, non-ASCII bytes become '?'. */
+static json_t *json_safe_string(const char *s)
 {
     if (s == NULL) {
         return json_string("");
@@ -129,50 +131,52 @@ static json_t *text(const char *s)
     return j;
 }
 
-static struct sink_record failure_line(struct batch *b, const struct failed *f,
-                                       const struct sink_batch *of)
+static struct sink_record failure_line(struct batch *b, const struct failed_record *f,
+                                       const struct sink_batch *batch)
 {
     const struct sink_record *r = &f->record;
     char sequence[SEQNO_TEXT_MAX];
-    seqno_format(&(struct seqno){.shard_created_s = of->created_s,
-                                 .shard = of->shard,
+    seqno_format(&(struct seqno){.shard_created_s = batch->created_s,
+                                 .shard = batch->shard,
                                  .offset = r->offset,
                                  .time_s = r->time_ms / 1000},
                  sequence);
     size_t raw_len = base64_encoded_size(r->len);
     char *raw = xmalloc(raw_len + 1);
     base64_encode(raw, r->data, r->len);
-    json_t *o = json_pack(
-        "{s:I, s:I, s:o, s:o, s:I, s:s#, s:s, s:I}", "attemptsMade", (json_int_t)f->attempts,
-        "arrivalTimestamp", (json_int_t)r->time_ms, "errorCode", text(r->code), "errorMessage",
-        text(r->message), "attemptEndingTimestamp", (json_int_t)f->ended_ms, "rawData", raw,
-        (int)raw_len, "sequenceNumber", sequence, "subSequenceNumber", (json_int_t)r->sub);
+    json_t *o =
+        json_pack("{s:I, s:I, s:o, s:o, s:I, s:s#, s:s, s:I}", "attemptsMade",
+                  (json_int_t)f->attempts, "arrivalTimestamp", (json_int_t)r->time_ms, "errorCode",
+                  json_safe_string(r->code), "errorMessage", json_safe_string(r->message),
+                  "attemptEndingTimestamp", (json_int_t)f->ended_ms, "rawData", raw, (int)raw_len,
+                  "sequenceNumber", sequence, "subSequenceNumber", (json_int_t)r->sub);
     free(raw);
     if (f->function != NULL) {
-        json_object_set_new(o, "lambdaArn", text(f->function));
+        json_object_set_new(o, "lambdaArn", json_safe_string(f->function));
     }
     char *line = json_dumps(o, JSON_COMPACT);
     json_decref(o);
     line = line != NULL ? line : memory_exhausted(NULL, raw_len);
-    size_t n = strlen(line), more = r->detail != NULL ? strlen(r->detail) + 1 : 0;
-    char *kept = batch_keep(b, n + more + 1);
-    memcpy(kept, line, n - 1);
+    size_t n = strlen(line), detail_len = r->detail != NULL ? strlen(r->detail) + 1 : 0;
+    char *copy = batch_alloc(b, n + detail_len + 1);
+    memcpy(copy, line, n - 1);
     free(line);
-    if (more > 0) {
-        kept[n - 1] = ',';
-        memcpy(kept + n, r->detail, more - 1);
+    if (detail_len > 0) {
+        copy[n - 1] = ',';
+        memcpy(copy + n, r->detail, detail_len - 1);
     }
-    kept[n - 1 + more] = '}';
-    kept[n + more] = '\n';
+    copy[n - 1 + detail_len] = '}';
+    copy[n + detail_len] = '\n';
     struct sink_record out = *r;
-    out.data = kept;
-    out.len = n + more + 1;
-    out.fate = SINK_WRITTEN;
+    out.data = copy;
+    out.len = n + detail_len + 1;
+    out.outcome = SINK_WRITTEN;
     return out;
 }
 
-/* Lines are larger than their records. So an object gets as many as fit, with their copies in it, where the
- * records' own object was. That depends on the batch alone: after a crash the same lines make the same
+/* Error lines are larger than their records. Each call therefore formats only as many as fit,
+ * together with their copy in the object, into the memory that was reserved for the batch's own
+ * object. The split depends only on the batch, so a retry after a crash creates the same
  * objects. */
 size_t batch_failure_lines(struct batch *b, struct sink_batch *out)
 {

@@ -1,5 +1,5 @@
-/* database.c: see database.h. libpq's calls that do not block, with waiting of our own, so that a use can be
- * ended at any time. */
+/* database.c: see database.h. Uses libpq's nonblocking calls and its own poll() loop, so that a
+ * session can be cancelled at any time. */
 #include "client/worker/delivery/database.h"
 
 #include <limits.h>
@@ -20,9 +20,9 @@
 enum {
     CONNECT_MS = 10000,
     STATEMENT_MS = 300000,
-    LOOK_MS = 100, /* between looks at `cancel` */
+    CANCEL_CHECK_MS = 100, /* interval between checks of the `cancel` flag */
     IDLE_MAX = 16,
-    COPY_PIECE = 1 << 20
+    COPY_CHUNK = 1 << 20
 };
 
 /* A path that cannot exist. libpq replaces an empty path with its default. */
@@ -39,14 +39,15 @@ struct database {
     char *host, *port, *name, *user, *password;
     const char *mode; /* libpq's sslmode */
     enum connection_security security;
-    bool legacy; /* see proto/connection.h */
-    int ca;      /* a file in memory with the authorities, as libpq wants a file; -1: none */
+    bool legacy; /* the connection has no `tls` setting; see proto/connection.h */
+    int ca;      /* in-memory file with the CA certificates, since libpq needs a file; -1: none */
     pthread_mutex_t lock;
     PGconn *idle[IDLE_MAX];
     unsigned n_idle;
 };
 
-/* ---- opening ------------------------------------------------------------------------------------ */
+/* ---- opening
+ * ------------------------------------------------------------------------------------ */
 
 void database_close(struct database *d)
 {
@@ -59,21 +60,22 @@ void database_close(struct database *d)
     if (d->password != NULL) {
         explicit_bzero(d->password, strlen(d->password));
     }
-    char *const texts[] = {d->host, d->port, d->name, d->user, d->password};
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        free(texts[i]);
+    char *const strings[] = {d->host, d->port, d->name, d->user, d->password};
+    for (size_t i = 0; i < ARRAY_LEN(strings); i++) {
+        free(strings[i]);
     }
     pthread_mutex_destroy(&d->lock);
     free(d);
 }
 
-static char *cut(const char *from, const char *to)
+static char *copy_range(const char *from, const char *to)
 {
     return strndup(from, (size_t)(to - from));
 }
 
-/* "host:port/database?sslmode=MODE", the host perhaps in brackets. False: something else. */
-static bool take_address(struct database *d, const char *address)
+/* Parses "host:port/database?sslmode=MODE", where the host may be in brackets. Returns false if the
+ * address has another form. */
+static bool parse_address(struct database *d, const char *address)
 {
     static const char option[] = "?sslmode=";
     const char *slash = strchr(address, '/');
@@ -87,16 +89,16 @@ static bool take_address(struct database *d, const char *address)
     }
     const char *host_end = colon != NULL ? colon : slash, *end = address + strlen(address);
     const char *question = strchr(slash, '?');
-    d->port = colon != NULL ? cut(colon + 1, slash) : xstrdup("5432");
-    d->host =
-        address[0] == '[' && bracket != NULL ? cut(address + 1, bracket) : cut(address, host_end);
-    d->name = cut(slash + 1, question != NULL ? question : end);
+    d->port = colon != NULL ? copy_range(colon + 1, slash) : xstrdup("5432");
+    d->host = address[0] == '[' && bracket != NULL ? copy_range(address + 1, bracket)
+                                                   : copy_range(address, host_end);
+    d->name = copy_range(slash + 1, question != NULL ? question : end);
     return d->host[0] != '\0' && d->name[0] != '\0' && d->port[0] != '\0' &&
            strspn(d->port, "0123456789") == strlen(d->port) && strchr(d->host, ',') == NULL &&
            (question == NULL || strncmp(question, option, strlen(option)) == 0);
 }
 
-struct database *database_open(const Sluice__Connection *c, char why[ERR_MAX])
+struct database *database_open(const Sluice__Connection *c, char reason[ERR_MAX])
 {
     struct database *d = xcalloc(1, sizeof *d);
     pthread_mutex_init(&d->lock, NULL);
@@ -107,8 +109,8 @@ struct database *database_open(const Sluice__Connection *c, char why[ERR_MAX])
     d->security = connection_get_security(c);
     d->legacy = c->tls == SLUICE__CONNECTION__TLS__UNSET;
     char err[ERR_MAX] = "the address must be host:port/database";
-    if (!connection_check_security(c, err) || !take_address(d, c->address)) {
-        err_set(why, "connection '%.60s': %.180s", c->name, err);
+    if (!connection_check_security(c, err) || !parse_address(d, c->address)) {
+        err_set(reason, "connection '%.60s': %.180s", c->name, err);
         database_close(d);
         return NULL;
     }
@@ -116,7 +118,7 @@ struct database *database_open(const Sluice__Connection *c, char why[ERR_MAX])
     if (len > 0) {
         d->ca = memfd_create("authorities", MFD_CLOEXEC);
         if (d->ca < 0 || write(d->ca, c->ca, len) != (ssize_t)len) {
-            err_set(why, "connection '%.60s': no memory for its authorities", c->name);
+            err_set(reason, "connection '%.60s': no memory for its authorities", c->name);
             database_close(d);
             return NULL;
         }
@@ -124,44 +126,47 @@ struct database *database_open(const Sluice__Connection *c, char why[ERR_MAX])
     return d;
 }
 
-/* ---- waiting ------------------------------------------------------------------------------------ */
+/* ---- waiting
+ * ------------------------------------------------------------------------------------ */
 
-static void trouble(struct database_use *u, const char *what)
+static void set_error(struct database_session *u, const char *what)
 {
-    size_t n = strcspn(what, "\n"); /* libpq adds hints on further lines */
-    snprintf(u->trouble, sizeof u->trouble, "%s:%s/%s: %.*s", u->database->host, u->database->port,
+    /* keep the first line only; libpq adds hints on further lines */
+    size_t n = strcspn(what, "\n");
+    snprintf(u->error, sizeof u->error, "%s:%s/%s: %.*s", u->database->host, u->database->port,
              u->database->name, (int)min_u64(n, 200), what);
 }
 
-static void lose(struct database_use *u, const char *what)
+static void mark_connection_lost(struct database_session *u, const char *what)
 {
-    trouble(u, what);
+    set_error(u, what);
     u->state[0] = '\0';
     u->lost = true;
 }
 
-/* Until the connection can be read or written, as `events` say. False: lost. */
-static bool wait_for(struct database_use *u, short events, unsigned *left_ms)
+/* Waits for `events` on the connection's socket, and deducts the time from *left_ms. Returns false,
+ * with the connection marked as lost, on timeout or cancellation. */
+static bool wait_for_socket(struct database_session *u, short events, unsigned *left_ms)
 {
     for (;;) {
         struct pollfd p = {.fd = PQsocket(u->c), .events = events};
         if (u->cancel != NULL && atomic_load(u->cancel)) {
-            lose(u, "the request was ended");
+            mark_connection_lost(u, "the request was ended");
             return false;
         }
-        int n = poll(&p, 1, LOOK_MS);
+        int n = poll(&p, 1, CANCEL_CHECK_MS);
         if (n != 0) {
-            return true; /* errors show at the next call of libpq */
+            return true; /* the next libpq call reports any error */
         }
-        if (*left_ms <= LOOK_MS) {
-            lose(u, "no answer in time");
+        if (*left_ms <= CANCEL_CHECK_MS) {
+            mark_connection_lost(u, "no answer in time");
             return false;
         }
-        *left_ms -= LOOK_MS;
+        *left_ms -= CANCEL_CHECK_MS;
     }
 }
 
-static void be_quiet(void *arg, const char *message)
+static void ignore_notice(void *arg, const char *message)
 {
     (void)arg, (void)message;
 }
@@ -197,7 +202,7 @@ static const char *choose_ca_file(const struct database *d, char buffer[64])
     return d->security == CONNECTION_UNVERIFIED && !d->legacy ? NO_FILE : "";
 }
 
-static bool connect_anew(struct database_use *u)
+static bool open_connection(struct database_session *u)
 {
     struct database *d = u->database;
     char buffer[64];
@@ -225,28 +230,28 @@ static bool connect_anew(struct database_use *u)
     PostgresPollingStatusType next = PGRES_POLLING_WRITING;
     while (u->c != NULL && PQstatus(u->c) != CONNECTION_BAD && next != PGRES_POLLING_OK &&
            next != PGRES_POLLING_FAILED) {
-        if (!wait_for(u, next == PGRES_POLLING_READING ? POLLIN : POLLOUT, &left_ms)) {
+        if (!wait_for_socket(u, next == PGRES_POLLING_READING ? POLLIN : POLLOUT, &left_ms)) {
             return false;
         }
         next = PQconnectPoll(u->c);
     }
     if (next != PGRES_POLLING_OK || PQsetnonblocking(u->c, 1) != 0) {
-        lose(u, u->c != NULL ? PQerrorMessage(u->c) : "no memory");
+        mark_connection_lost(u, u->c != NULL ? PQerrorMessage(u->c) : "no memory");
         return false;
     }
-    PQsetNoticeProcessor(u->c, be_quiet, NULL);
+    PQsetNoticeProcessor(u->c, ignore_notice, NULL);
     return true;
 }
 
-bool database_begin(struct database *d, const atomic_bool *cancel, struct database_use *u)
+bool database_begin(struct database *d, const atomic_bool *cancel, struct database_session *u)
 {
-    *u = (struct database_use){.database = d, .cancel = cancel};
+    *u = (struct database_session){.database = d, .cancel = cancel};
     for (;;) {
         pthread_mutex_lock(&d->lock);
         u->c = d->n_idle > 0 ? d->idle[--d->n_idle] : NULL;
         pthread_mutex_unlock(&d->lock);
         if (u->c == NULL) {
-            if (connect_anew(u)) {
+            if (open_connection(u)) {
                 return true;
             }
             PQfinish(u->c);
@@ -255,11 +260,11 @@ bool database_begin(struct database *d, const atomic_bool *cancel, struct databa
         if (poll(&(struct pollfd){.fd = PQsocket(u->c), .events = POLLIN}, 1, 0) == 0) {
             return true;
         }
-        PQfinish(u->c); /* the server said something while nobody asked: it ended it */
+        PQfinish(u->c); /* an idle connection that is readable has been closed by the server */
     }
 }
 
-void database_end(struct database_use *u)
+void database_end(struct database_session *u)
 {
     struct database *d = u->database;
     bool keep = !u->lost && PQtransactionStatus(u->c) == PQTRANS_IDLE;
@@ -272,13 +277,14 @@ void database_end(struct database_use *u)
     PQfinish(u->c);
 }
 
-/* ---- statements --------------------------------------------------------------------------------- */
+/* ---- statements
+ * --------------------------------------------------------------------------------- */
 
-static bool flush(struct database_use *u, unsigned *left_ms)
+static bool flush_output(struct database_session *u, unsigned *left_ms)
 {
     int more;
     while ((more = PQflush(u->c)) == 1) {
-        if (!wait_for(u, POLLIN | POLLOUT, left_ms)) {
+        if (!wait_for_socket(u, POLLIN | POLLOUT, left_ms)) {
             return false;
         }
         if (PQconsumeInput(u->c) == 0) {
@@ -286,45 +292,46 @@ static bool flush(struct database_use *u, unsigned *left_ms)
         }
     }
     if (more != 0) {
-        lose(u, PQerrorMessage(u->c));
+        mark_connection_lost(u, PQerrorMessage(u->c));
     }
     return more == 0;
 }
 
-/* The next result; NULL: there is none, or the connection is lost. */
-static PGresult *next_result(struct database_use *u, unsigned *left_ms)
+/* Waits for the next result. Returns NULL if there is none or the connection is lost. */
+static PGresult *next_result(struct database_session *u, unsigned *left_ms)
 {
     while (PQisBusy(u->c)) {
-        if (!wait_for(u, POLLIN, left_ms)) {
+        if (!wait_for_socket(u, POLLIN, left_ms)) {
             return NULL;
         }
         if (PQconsumeInput(u->c) == 0) {
-            lose(u, PQerrorMessage(u->c));
+            mark_connection_lost(u, PQerrorMessage(u->c));
             return NULL;
         }
     }
     return PQgetResult(u->c);
 }
 
-static void explain(struct database_use *u, const PGresult *r)
+static void set_server_error(struct database_session *u, const PGresult *r)
 {
     const char *state = PQresultErrorField(r, PG_DIAG_SQLSTATE);
     const char *message = PQresultErrorField(r, PG_DIAG_MESSAGE_PRIMARY);
     const char *detail = PQresultErrorField(r, PG_DIAG_MESSAGE_DETAIL);
     snprintf(u->state, sizeof u->state, "%s", state != NULL ? state : "");
-    snprintf(u->trouble, sizeof u->trouble, "%s%s%s",
+    snprintf(u->error, sizeof u->error, "%s%s%s",
              message != NULL ? message : PQresultErrorMessage(r), detail != NULL ? ": " : "",
              detail != NULL ? detail : "");
     u->lost = u->lost || state == NULL;
 }
 
-/* The result of a statement that was sent; what comes behind it is read as well. */
-static PGresult *take_result(struct database_use *u, unsigned *left_ms)
+/* Reads the result of the statement that was sent, and discards any further results. Returns NULL,
+ * with the session's error set, on failure. */
+static PGresult *read_result(struct database_session *u, unsigned *left_ms)
 {
     PGresult *r = next_result(u, left_ms), *rest;
     if (r == NULL) {
         if (!u->lost) {
-            lose(u, PQerrorMessage(u->c));
+            mark_connection_lost(u, PQerrorMessage(u->c));
         }
         return NULL;
     }
@@ -336,7 +343,7 @@ static PGresult *take_result(struct database_use *u, unsigned *left_ms)
         PQclear(rest);
     }
     if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK && !u->lost) {
-        explain(u, r);
+        set_server_error(u, r);
     }
     if (u->lost || (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK)) {
         PQclear(r);
@@ -345,58 +352,60 @@ static PGresult *take_result(struct database_use *u, unsigned *left_ms)
     return r;
 }
 
-PGresult *database_do(struct database_use *u, const char *sql, int n, const char *const *parameters)
+PGresult *database_query(struct database_session *u, const char *sql, int n,
+                         const char *const *parameters)
 {
     unsigned left_ms = STATEMENT_MS;
     if (u->lost) {
         return NULL;
     }
     if (PQsendQueryParams(u->c, sql, n, NULL, parameters, NULL, NULL, 0) != 1) {
-        lose(u, PQerrorMessage(u->c));
+        mark_connection_lost(u, PQerrorMessage(u->c));
         return NULL;
     }
-    return flush(u, &left_ms) ? take_result(u, &left_ms) : NULL;
+    return flush_output(u, &left_ms) ? read_result(u, &left_ms) : NULL;
 }
 
-bool database_run(struct database_use *u, const char *sql)
+bool database_execute(struct database_session *u, const char *sql)
 {
-    PGresult *r = database_do(u, sql, 0, NULL);
+    PGresult *r = database_query(u, sql, 0, NULL);
     PQclear(r);
     return r != NULL;
 }
 
-bool database_copy(struct database_use *u, const char *sql, const char *data, size_t len)
+bool database_copy(struct database_session *u, const char *sql, const char *data, size_t len)
 {
     unsigned left_ms = STATEMENT_MS;
-    PGresult *r = database_do(u, sql, 0, NULL);
+    PGresult *r = database_query(u, sql, 0, NULL);
     if (r == NULL || PQresultStatus(r) != PGRES_COPY_IN) {
         PQclear(r);
         return false;
     }
     PQclear(r);
     while (len > 0) {
-        size_t n = min_u64(len, COPY_PIECE);
+        size_t n = min_u64(len, COPY_CHUNK);
         int put = PQputCopyData(u->c, data, (int)n);
         if (put < 0) {
-            break; /* the result says why */
+            break; /* the statement's result will carry the error */
         }
         data += put * n;
         len -= (size_t)put * n;
-        if (!flush(u, &left_ms)) { /* else libpq's buffer would take it all */
+        if (!flush_output(u, &left_ms)) {
+            /* flush each chunk, or libpq would buffer all of the data */
             return false;
         }
     }
     int ended;
     while ((ended = PQputCopyEnd(u->c, NULL)) == 0) {
-        if (!flush(u, &left_ms)) {
+        if (!flush_output(u, &left_ms)) {
             return false;
         }
     }
     if (ended < 0) {
-        lose(u, PQerrorMessage(u->c));
+        mark_connection_lost(u, PQerrorMessage(u->c));
         return false;
     }
-    r = flush(u, &left_ms) ? take_result(u, &left_ms) : NULL;
+    r = flush_output(u, &left_ms) ? read_result(u, &left_ms) : NULL;
     PQclear(r);
     return r != NULL;
 }

@@ -1,5 +1,5 @@
-/* Deliveries as a kind of job: the sinks of a task, and a consumer whose functions hand each shard's records
- * to shard.c. */
+/* delivery.c: the job kind for deliveries. Opens the job's sinks, and runs a consumer whose
+ * callbacks pass each shard's records to shard.c. */
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,19 +12,20 @@
 #include "proto/util/err.h"
 
 enum {
-    THREADS = 8, /* shards that are written at the same time */
+    THREADS = 8, /* number of shards that can be written concurrently */
     IDLE_MS = 1000,
     PREFETCH_BYTES = 16 << 20
 };
 
-/* The delivery before somebody changed it, for batches that were planned then. */
-struct earlier {
-    struct earlier *next;
+/* An earlier version of the delivery's settings, opened for batches that were planned under that
+ * version. */
+struct earlier_delivery {
+    struct earlier_delivery *next;
     struct delivery delivery;
     bool usable;
 };
 
-struct running {
+struct delivery_job {
     struct job *job;
     struct delivery delivery;
     const Sluice__JobTaskReply *task;
@@ -34,36 +35,36 @@ struct running {
     /* The sinks are closed while no shard has records, which frees connections and processes. */
     unsigned sink_users;
     bool sinks_open, sinks_used;
-    struct earlier *earlier;
+    struct earlier_delivery *earlier;
 };
 
-static const struct delivery *earlier_open(struct running *r, uint64_t version);
-static bool sinks_acquire(struct running *r, char why[ERR_MAX]);
-static void sinks_release(struct running *r);
+static const struct delivery *earlier_open(struct delivery_job *r, uint64_t version);
+static bool sinks_acquire(struct delivery_job *r, char err[ERR_MAX]);
+static void sinks_release(struct delivery_job *r);
 
-/* ---- the world of a shard ----------------------------------------------------------------------------- */
+/* ---- callbacks for shard.c ---- */
 
-struct held {
-    struct running *running;
+struct delivery_lease {
+    struct delivery_job *running;
     struct sluice_consumer_shard *consumer;
     struct delivery_shard *shard;
     bool reported;   /* the shard's state has been passed to the job */
     bool uses_sinks; /* counted in sink_users */
 };
 
-static int world_note(void *user, const void *note, size_t len)
+static int ops_note(void *user, const void *note, size_t len)
 {
-    return sluice_consumer_note(((struct held *)user)->consumer, note, len);
+    return sluice_consumer_note(((struct delivery_lease *)user)->consumer, note, len);
 }
 
-static int world_checkpoint(void *user, const struct sluice_consumer_record *last)
+static int ops_checkpoint(void *user, const struct sluice_consumer_record *last)
 {
-    return sluice_consumer_checkpoint(((struct held *)user)->consumer, last);
+    return sluice_consumer_checkpoint(((struct delivery_lease *)user)->consumer, last);
 }
 
-static bool world_holds(void *user)
+static bool ops_holds(void *user)
 {
-    return sluice_consumer_holds(((struct held *)user)->consumer);
+    return sluice_consumer_holds(((struct delivery_lease *)user)->consumer);
 }
 
 static uint64_t clock_ms(clockid_t clock)
@@ -73,42 +74,42 @@ static uint64_t clock_ms(clockid_t clock)
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-static uint64_t world_now_ms(void *user)
+static uint64_t ops_now_ms(void *user)
 {
     (void)user;
     return clock_ms(CLOCK_BOOTTIME) + 1;
 }
 
-static uint64_t world_wall_ms(void *user)
+static uint64_t ops_wall_ms(void *user)
 {
     (void)user;
     return clock_ms(CLOCK_REALTIME);
 }
 
-static uint64_t world_retention_ms(void *user)
+static uint64_t ops_retention_ms(void *user)
 {
-    return job_retention_ms(((struct held *)user)->running->job);
+    return job_retention_ms(((struct delivery_lease *)user)->running->job);
 }
 
-static const struct delivery *world_earlier(void *user, uint64_t version)
+static const struct delivery *ops_earlier(void *user, uint64_t version)
 {
-    return earlier_open(((struct held *)user)->running, version);
+    return earlier_open(((struct delivery_lease *)user)->running, version);
 }
 
-static void world_log(void *user, const char *line)
+static void ops_log(void *user, const char *line)
 {
-    job_log(((struct held *)user)->running->job, "%s", line);
+    job_log(((struct delivery_lease *)user)->running->job, "%s", line);
 }
 
-/* ---- the consumer's functions ---------------------------------------------------------------------------- */
+/* ---- callbacks for the consumer ---- */
 
-static void leave(struct sluice_consumer_shard *s)
+static void release_shard(struct sluice_consumer_shard *s)
 {
-    struct held *h = s->state;
+    struct delivery_lease *h = s->state;
     if (h != NULL) {
         Sluice__JobState last;
         delivery_shard_close(h->shard, &last);
-        job_leave(h->running->job, s->stream_id, s->shard, &last);
+        job_report_shard_released(h->running->job, s->stream_id, s->shard, &last);
         if (h->uses_sinks) {
             sinks_release(h->running);
         }
@@ -121,52 +122,52 @@ static int initialize(struct sluice_consumer_shard *s,
                       const struct sluice_consumer_position *checkpoint)
 {
     (void)checkpoint;
-    leave(s); /* it begins anew */
-    struct running *r = s->user;
-    struct held *h = xcalloc(1, sizeof *h);
+    release_shard(s); /* on a restart, discard the shard's previous state */
+    struct delivery_job *r = s->user;
+    struct delivery_lease *h = xcalloc(1, sizeof *h);
     h->running = r;
     h->consumer = s;
-    const struct shard_world world = {.note = world_note,
-                                      .checkpoint = world_checkpoint,
-                                      .holds = world_holds,
-                                      .now_ms = world_now_ms,
-                                      .wall_ms = world_wall_ms,
-                                      .retention_ms = world_retention_ms,
-                                      .earlier = world_earlier,
-                                      .log = world_log,
-                                      .user = h};
-    h->shard = delivery_shard_open(&r->delivery, &world, s->shard, s->note, s->note_len);
+    const struct delivery_shard_ops ops = {.note = ops_note,
+                                           .checkpoint = ops_checkpoint,
+                                           .holds = ops_holds,
+                                           .now_ms = ops_now_ms,
+                                           .wall_ms = ops_wall_ms,
+                                           .retention_ms = ops_retention_ms,
+                                           .earlier = ops_earlier,
+                                           .log = ops_log,
+                                           .user = h};
+    h->shard = delivery_shard_open(&r->delivery, &ops, s->shard, s->note, s->note_len);
     s->state = h;
     return 0;
 }
 
-static int answered(struct sluice_consumer_shard *s, enum shard_answer a)
+static int report_shard_result(struct sluice_consumer_shard *s, enum shard_result a)
 {
-    struct held *h = s->state;
+    struct delivery_lease *h = s->state;
     Sluice__JobState state;
-    delivery_shard_tell(h->shard, &state);
-    job_tell(h->running->job, s->stream_id, s->shard, &state);
+    delivery_shard_get_state(h->shard, &state);
+    job_report_shard_state(h->running->job, s->stream_id, s->shard, &state);
     h->reported = true;
     if (h->uses_sinks && delivery_shard_is_idle(h->shard)) {
         h->uses_sinks = false;
         sinks_release(h->running);
     }
-    return a == SHARD_DONE ? 0 : a == SHARD_AGAIN ? SLUICE_CONSUMER_AGAIN : SLUICE_CONSUMER_RESTART;
+    return a == SHARD_DONE ? 0 : a == SHARD_RETRY ? SLUICE_CONSUMER_AGAIN : SLUICE_CONSUMER_RESTART;
 }
 
 static bool shard_is_idle(const struct sluice_consumer_shard *s)
 {
-    const struct held *h = s->state;
+    const struct delivery_lease *h = s->state;
     return h->reported && delivery_shard_is_idle(h->shard);
 }
 
 /* Keeps the sinks open until the shard is idle again. Fails the job if they cannot be opened. */
-static bool shard_acquire_sinks(struct held *h)
+static bool shard_acquire_sinks(struct delivery_lease *h)
 {
-    char why[ERR_MAX];
-    h->uses_sinks = h->uses_sinks || sinks_acquire(h->running, why);
+    char err[ERR_MAX];
+    h->uses_sinks = h->uses_sinks || sinks_acquire(h->running, err);
     if (!h->uses_sinks) {
-        job_fail(h->running->job, why);
+        job_fail(h->running->job, err);
     }
     return h->uses_sinks;
 }
@@ -174,43 +175,45 @@ static bool shard_acquire_sinks(struct held *h)
 static int process_records(struct sluice_consumer_shard *s,
                            const struct sluice_consumer_records *records)
 {
-    struct delivery_shard *shard = ((struct held *)s->state)->shard;
+    struct delivery_shard *shard = ((struct delivery_lease *)s->state)->shard;
     if (records->n > 0 && !shard_acquire_sinks(s->state)) {
         return SLUICE_CONSUMER_AGAIN;
     }
-    delivery_shard_created(shard, s->created_s); /* which is known since there are records */
-    return answered(s, delivery_shard_take(shard, records));
+    /* the shard's creation time is known once records have arrived */
+    delivery_shard_set_created(shard, s->created_s);
+    return report_shard_result(s, delivery_shard_process(shard, records));
 }
 
 static int shard_ended(struct sluice_consumer_shard *s)
 {
-    int code = answered(s, delivery_shard_finish(((struct held *)s->state)->shard));
+    int code =
+        report_shard_result(s, delivery_shard_finish(((struct delivery_lease *)s->state)->shard));
     if (code == 0) {
-        leave(s);
+        release_shard(s);
     }
     return code;
 }
 
 static int lease_lost(struct sluice_consumer_shard *s)
 {
-    leave(s);
+    release_shard(s);
     return 0;
 }
 
-static void trouble(const char *text, void *user)
+static void log_consumer_error(const char *text, void *user)
 {
-    job_log(((struct running *)user)->job, "%s", text);
+    job_log(((struct delivery_job *)user)->job, "%s", text);
 }
 
-/* ---- the sinks of a task ------------------------------------------------------------------------------------ */
+/* ---- opening the job's sinks ---- */
 
-static int place_open(struct place *p, const Sluice__Delivery *d, const Sluice__JobTaskReply *task,
-                      char why[ERR_MAX])
+static int target_open(struct delivery_target *p, const Sluice__Delivery *d,
+                       const Sluice__JobTaskReply *task, char err[ERR_MAX])
 {
     const struct sink *sink = sink_find(d->to);
     if (sink == NULL) {
         return err_code(
-            -1, why, "this worker cannot write to such a destination: is it older than the nodes?");
+            -1, err, "this worker cannot write to such a destination: is it older than the nodes?");
     }
     const ProtobufCBinaryData *id = &task->job->id;
     const struct sink_options o = {.job_id = id->len == 16 ? id->data : NULL,
@@ -219,22 +222,22 @@ static int place_open(struct place *p, const Sluice__Delivery *d, const Sluice__
                                    .connections =
                                        (const Sluice__Connection *const *)task->connections,
                                    .n_connections = task->n_connections};
-    void *open = sink->open(&o, why);
-    *p = (struct place){.sink = open != NULL ? sink : NULL, .open = open};
+    void *open = sink->open(&o, err);
+    *p = (struct delivery_target){.sink = open != NULL ? sink : NULL, .open = open};
     return open != NULL ? 0 : -1;
 }
 
-static void place_close(const struct place *p)
+static void target_close(const struct delivery_target *p)
 {
     if (p->sink != NULL) {
         p->sink->close(p->open);
     }
 }
 
-static int places_open(struct delivery *d, const Sluice__Delivery *m,
-                       const Sluice__JobTaskReply *task, char why[ERR_MAX])
+static int targets_open(struct delivery *d, const Sluice__Delivery *m,
+                        const Sluice__JobTaskReply *task, char err[ERR_MAX])
 {
-    if (place_open(&d->to, m, task, why) != 0) {
+    if (target_open(&d->to, m, task, err) != 0) {
         return -1;
     }
     if (m->backup != NULL && m->backup->bucket[0] != '\0') {
@@ -242,14 +245,14 @@ static int places_open(struct delivery *d, const Sluice__Delivery *m,
         backup.to = SLUICE__CONNECTION__KIND__S3;
         backup.connection = m->backup_connection;
         backup.objects = m->backup;
-        char wrong[ERR_MAX] = "";
-        if (place_open(&d->failures, &backup, task, wrong) != 0) {
-            return err_code(-1, why, "the backup: %.240s", wrong);
+        char backup_err[ERR_MAX] = "";
+        if (target_open(&d->failures, &backup, task, backup_err) != 0) {
+            return err_code(-1, err, "the backup: %.240s", backup_err);
         }
-        d->failures_apart = true;
-        d->everything = m->backup_all ? d->failures : d->everything;
+        d->failures_separate = true;
+        d->backup_all = m->backup_all ? d->failures : d->backup_all;
     } else if (destination_find(m->to)->stores_failures) {
-        d->failures = d->to; /* under another prefix */
+        d->failures = d->to; /* failed records go to the same bucket, under another prefix */
     }
     if (m->transform == NULL ||
         (m->transform->connection[0] == '\0' && m->transform->function[0] == '\0')) {
@@ -265,35 +268,35 @@ static int places_open(struct delivery *d, const Sluice__Delivery *m,
                                         .region = task->region,
                                         .source = task->job->stream[0] != '\0'};
     if (f.connection == NULL && m->transform->connection[0] != '\0') {
-        return err_code(-1, why, "the transformation's connection '%.100s' is missing",
+        return err_code(-1, err, "the transformation's connection '%.100s' is missing",
                         m->transform->connection);
     }
-    return delivery_transform_open(&f, &d->transform, why);
+    return delivery_transform_open(&f, &d->transform, err);
 }
 
-static void places_close(struct delivery *d)
+static void targets_close(struct delivery *d)
 {
     delivery_transform_close(&d->transform);
     if (d->failures.open != d->to.open) {
-        place_close(&d->failures);
+        target_close(&d->failures);
     }
-    place_close(&d->to);
+    target_close(&d->to);
 }
 
-static void sinks_close(struct running *r)
+static void sinks_close(struct delivery_job *r)
 {
     struct delivery *d = &r->delivery;
-    places_close(d);
-    d->to = d->failures = d->everything = (struct place){0};
+    targets_close(d);
+    d->to = d->failures = d->backup_all = (struct delivery_target){0};
     d->transform = (struct transform){0};
     r->sinks_open = false;
 }
 
-static bool sinks_acquire(struct running *r, char why[ERR_MAX])
+static bool sinks_acquire(struct delivery_job *r, char err[ERR_MAX])
 {
     pthread_mutex_lock(&r->lock);
     bool open =
-        r->sinks_open || places_open(&r->delivery, r->task->job->delivery, r->task, why) == 0;
+        r->sinks_open || targets_open(&r->delivery, r->task->job->delivery, r->task, err) == 0;
     if (open) {
         r->sinks_open = true;
         r->sink_users++;
@@ -304,7 +307,7 @@ static bool sinks_acquire(struct running *r, char why[ERR_MAX])
     return open;
 }
 
-static void sinks_release(struct running *r)
+static void sinks_release(struct delivery_job *r)
 {
     pthread_mutex_lock(&r->lock);
     r->sink_users--;
@@ -314,7 +317,7 @@ static void sinks_release(struct running *r)
 
 static void delivery_release_idle(void *running)
 {
-    struct running *r = running;
+    struct delivery_job *r = running;
     pthread_mutex_lock(&r->lock);
     if (r->sinks_open && r->sink_users == 0 && !r->sinks_used) {
         sinks_close(r);
@@ -323,16 +326,16 @@ static void delivery_release_idle(void *running)
     pthread_mutex_unlock(&r->lock);
 }
 
-static const struct delivery *earlier_open(struct running *r, uint64_t version)
+static const struct delivery *earlier_open(struct delivery_job *r, uint64_t version)
 {
     pthread_mutex_lock(&r->lock);
-    struct earlier *e = r->earlier;
+    struct earlier_delivery *e = r->earlier;
     while (e != NULL && e->delivery.version != version) {
         e = e->next;
     }
     if (e == NULL) {
         const Sluice__JobInfo *info = job_version(r->job, version);
-        char why[ERR_MAX] = "they are not known any more";
+        char err[ERR_MAX] = "they are not known any more";
         const struct delivery *now = &r->delivery;
         e = xcalloc(1, sizeof *e);
         e->next = r->earlier;
@@ -344,12 +347,12 @@ static const struct delivery *earlier_open(struct running *r, uint64_t version)
                                         .memory = now->memory,
                                         .cancel = now->cancel};
         e->usable = info != NULL && info->delivery != NULL &&
-                    places_open(&e->delivery, info->delivery, r->task, why) == 0;
+                    targets_open(&e->delivery, info->delivery, r->task, err) == 0;
         if (!e->usable) {
             job_log(r->job,
                     "batches were begun with the settings of version %llu, which cannot be used: "
                     "%s. They are written with today's, and may be there twice",
-                    (unsigned long long)version, why);
+                    (unsigned long long)version, err);
         }
     }
     pthread_mutex_unlock(&r->lock);
@@ -358,26 +361,27 @@ static const struct delivery *earlier_open(struct running *r, uint64_t version)
 
 static void delivery_close(void *running)
 {
-    struct running *r = running;
-    for (struct earlier *e = r->earlier, *next; e != NULL; e = next) {
+    struct delivery_job *r = running;
+    for (struct earlier_delivery *e = r->earlier, *next; e != NULL; e = next) {
         next = e->next;
-        places_close(&e->delivery);
+        targets_close(&e->delivery);
         free(e);
     }
-    places_close(&r->delivery);
+    targets_close(&r->delivery);
     pthread_mutex_destroy(&r->lock);
     free(r->source);
     free(r);
 }
 
-/* ---- start and stop -------------------------------------------------------------------------------------------- */
+/* ---- start and stop
+ * -------------------------------------------------------------------------------------------- */
 
 static uint64_t or_default(uint64_t value, uint64_t def)
 {
     return value != 0 ? value : def;
 }
 
-static char *source_of(const Sluice__JobInfo *job)
+static char *source_stream_name(const Sluice__JobInfo *job)
 {
     size_t n = strlen(job->stream) + strlen(job->name) + 2;
     char *source = xmalloc(n);
@@ -388,7 +392,7 @@ static char *source_of(const Sluice__JobInfo *job)
 
 static int delivery_open_consumer(void *arg)
 {
-    struct running *r = arg;
+    struct delivery_job *r = arg;
     const Sluice__Delivery *m = r->task->job->delivery;
     struct sluice_consumer_options o = {.application = job_application(r->job),
                                         .streams = r->source,
@@ -401,7 +405,7 @@ static int delivery_open_consumer(void *arg)
                                         .prefetch_bytes = PREFETCH_BYTES,
                                         .idle_ms = IDLE_MS,
                                         .keep_aggregates = m->keep_aggregates,
-                                        .trouble = trouble,
+                                        .trouble = log_consumer_error,
                                         .ended = job_on_consumer_ended};
     if (m->start != NULL) {
         o.start = (struct sluice_position){.kind = (enum sluice_position_kind)m->start->kind,
@@ -416,17 +420,17 @@ static int delivery_open_consumer(void *arg)
     return code;
 }
 
-static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX])
+static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, char err[ERR_MAX])
 {
     const Sluice__Delivery *m = task->job->delivery;
     if (m == NULL) {
-        err_set(why, "the delivery has no settings");
+        err_set(err, "the delivery has no settings");
         return NULL;
     }
-    struct running *r = xcalloc(1, sizeof *r);
+    struct delivery_job *r = xcalloc(1, sizeof *r);
     r->job = j;
     r->task = task;
-    r->source = source_of(task->job);
+    r->source = source_stream_name(task->job);
     pthread_mutex_init(&r->lock, NULL);
     r->delivery = (struct delivery){
         .job = task->job->name,
@@ -437,7 +441,7 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
         .retry_ms = or_default(m->retry_ms, DELIVERY_DEFAULT_RETRY_MS),
         .memory = job_memory(j),
         .cancel = &r->cancel};
-    if (!sinks_acquire(r, why)) { /* reports wrong settings before the first record arrives */
+    if (!sinks_acquire(r, err)) { /* reports wrong settings before the first record arrives */
         delivery_close(r);
         return NULL;
     }
@@ -445,7 +449,7 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
     sinks_close(r);
     int code = job_run_on_loop(j, delivery_open_consumer, r);
     if (code != 0) {
-        err_set(why, "%s", sluice_error_text(code));
+        err_set(err, "%s", sluice_error_text(code));
         delivery_close(r);
         return NULL;
     }
@@ -454,7 +458,7 @@ static void *delivery_start(struct job *j, const Sluice__JobTaskReply *task, cha
 
 static void delivery_cancel(void *running)
 {
-    atomic_store(&((struct running *)running)->cancel, true);
+    atomic_store(&((struct delivery_job *)running)->cancel, true);
 }
 
 const struct job_kind job_delivery = {.kind = SLUICE__JOB_KIND__DELIVERY,

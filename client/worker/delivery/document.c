@@ -13,8 +13,9 @@ json_t *document_read(const struct sink_record *r, const char **text, size_t *le
         n -= 3;
     }
     json_t *root = n > 0 ? json_loadb(p, n, JSON_ALLOW_NUL, NULL) : NULL;
-    if (root == NULL &&
-        n > 0) { /* perhaps for an integer that is too large here. Stores get the text itself */
+    if (root == NULL && n > 0) {
+        /* an integer may be too large for jansson; losing precision is harmless, since the
+         * destination gets the original text */
         root = json_loadb(p, n, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
     }
     if (root != NULL && !json_is_object(root)) {

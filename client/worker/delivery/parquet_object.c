@@ -1,5 +1,5 @@
-/* parquet_object.c: see parquet_object.h. client/query/commands/convert_command.c describes what goes
- * through the pipes. */
+/* parquet_object.c: see parquet_object.h. client/query/commands/convert_command.c describes the
+ * protocol on the pipes. */
 #include "client/worker/delivery/parquet_object.h"
 
 #include <errno.h>
@@ -13,17 +13,18 @@
 #include <unistd.h>
 
 #include "client/worker/delivery/document.h"
-#include "client/worker/delivery/fate.h"
+#include "client/worker/delivery/sink_outcome.h"
 #include "client/worker/sql_process.h"
 #include "client/worker/worker.h"
 #include "proto/base.h"
 
-enum { OBJECT_MS = 120000, LOOK_MS = 100, END_MS = 10000, CHUNK_BYTES = 64 << 10 };
+enum { OBJECT_MS = 120000, CANCEL_CHECK_MS = 100, END_MS = 10000, CHUNK_BYTES = 64 << 10 };
 
 static const char not_json[] = "DataFormatConversion.ParseError";
 
 struct parquet {
-    uint8_t *head; /* what the process reads before the rows */
+    /* header with the columns and compression, which the process reads before the rows */
+    uint8_t *head;
     size_t head_len;
 };
 
@@ -61,9 +62,9 @@ struct parquet_row {
 
 static void record_refuse(struct sink_batch *b, struct sink_record *r, const char *message)
 {
-    r->fate = SINK_REFUSED;
+    r->outcome = SINK_REFUSED;
     r->code = not_json;
-    r->message = fate_text(b, "%s", message);
+    r->message = sink_format_message(b, "%s", message);
 }
 
 /* Refuses the records that are not JSON objects. Returns the number of rows that remain. */
@@ -86,17 +87,17 @@ static size_t rows_select(struct sink_batch *b, struct sink_record *const *recor
 
 /* ---- the process ---- */
 
-static void take_turn(void)
+static void acquire_process_slot(void)
 {
     pthread_mutex_lock(&lock);
-    while (running == PARQUET_AT_ONCE) {
+    while (running == PARQUET_PROCESSES_MAX) {
         pthread_cond_wait(&ended, &lock);
     }
     running++;
     pthread_mutex_unlock(&lock);
 }
 
-static void give_turn(void)
+static void release_process_slot(void)
 {
     pthread_mutex_lock(&lock);
     running--;
@@ -104,7 +105,7 @@ static void give_turn(void)
     pthread_mutex_unlock(&lock);
 }
 
-struct conversion {
+struct parquet_conversion {
     struct sql_process process;
     const atomic_bool *cancel;
     uint64_t deadline_ms;
@@ -113,17 +114,18 @@ struct conversion {
     size_t output_len;
 };
 
-/* Waits until a pipe is ready. Returns false if the conversion is late. */
-static bool conversion_wait(struct conversion *c, int fd, short events)
+/* Waits until a pipe is ready. Returns false if the deadline passes or the batch is cancelled. */
+static bool conversion_wait(struct parquet_conversion *c, int fd, short events)
 {
     do {
         c->late =
             worker_now_ms() >= c->deadline_ms || (c->cancel != NULL && atomic_load(c->cancel));
-    } while (!c->late && poll(&(struct pollfd){.fd = fd, .events = events}, 1, LOOK_MS) <= 0);
+    } while (!c->late &&
+             poll(&(struct pollfd){.fd = fd, .events = events}, 1, CANCEL_CHECK_MS) <= 0);
     return !c->late;
 }
 
-static bool conversion_write(struct conversion *c, const void *data, size_t len)
+static bool conversion_write(struct parquet_conversion *c, const void *data, size_t len)
 {
     for (size_t at = 0; at < len;) {
         if (!conversion_wait(c, c->process.in, POLLOUT)) {
@@ -139,7 +141,8 @@ static bool conversion_write(struct conversion *c, const void *data, size_t len)
 }
 
 /* Writes each row on a line. Stops early if the process exits; its status then gives the reason. */
-static void conversion_write_rows(struct conversion *c, const struct parquet_row *rows, size_t n)
+static void conversion_write_rows(struct parquet_conversion *c, const struct parquet_row *rows,
+                                  size_t n)
 {
     size_t longest = 0, len = 0;
     for (size_t i = 0; i < n; i++) {
@@ -158,8 +161,9 @@ static void conversion_write_rows(struct conversion *c, const struct parquet_row
     free(chunk);
 }
 
-/* Reads the output to its end. Returns false if it is late or longer than `len_max`. */
-static bool conversion_read(struct conversion *c, size_t len_max)
+/* Reads the process's output to its end. Returns false on timeout, cancellation or error, or if it
+ * is longer than `len_max`. */
+static bool conversion_read(struct parquet_conversion *c, size_t len_max)
 {
     size_t capacity = 0;
     while (c->output_len <= len_max && conversion_wait(c, c->process.out, POLLIN)) {
@@ -176,8 +180,9 @@ static bool conversion_read(struct conversion *c, size_t len_max)
     return false;
 }
 
-/* Runs the process. Returns false and fills `err` if it fails. */
-static bool conversion_run(struct conversion *c, const struct parquet *p,
+/* Starts sluice-query, sends it the rows and collects its output. Returns false and fills `err` if
+ * it fails. */
+static bool conversion_run(struct parquet_conversion *c, const struct parquet *p,
                            const struct parquet_row *rows, size_t n, char err[256])
 {
     const struct sql_program *program = &sql_programs[SQL_CONVERT];
@@ -211,11 +216,11 @@ static bool conversion_run(struct conversion *c, const struct parquet *p,
     return false;
 }
 
-/* ---- an object ---- */
+/* ---- building an object ---- */
 
 /* Refuses the rows that the process left out, and moves the object from its output to `data`.
  * Returns false if the output is malformed. */
-static bool conversion_finish(struct conversion *c, struct sink_batch *b,
+static bool conversion_finish(struct parquet_conversion *c, struct sink_batch *b,
                               const struct parquet_row *rows, size_t n, uint8_t **data, size_t *len)
 {
     size_t refused = c->output_len >= 4 ? get_u32(c->output) : 0, head_len = 4 * (refused + 1);
@@ -225,7 +230,7 @@ static bool conversion_finish(struct conversion *c, struct sink_batch *b,
         ok = row < n && (i == 1 || row > get_u32(c->output + 4 * (i - 1)));
     }
     if (!ok) {
-        snprintf(b->trouble, sizeof b->trouble, "the output of sluice-query is malformed");
+        snprintf(b->error, sizeof b->error, "the output of sluice-query is malformed");
         return false;
     }
     for (size_t i = 1; i <= refused; i++) {
@@ -240,8 +245,8 @@ static bool conversion_finish(struct conversion *c, struct sink_batch *b,
     return true;
 }
 
-bool parquet_make(struct parquet *p, struct sink_batch *b, struct sink_record *const *records,
-                  size_t n, uint8_t **data, size_t *len)
+bool parquet_convert(struct parquet *p, struct sink_batch *b, struct sink_record *const *records,
+                     size_t n, uint8_t **data, size_t *len)
 {
     *data = NULL;
     *len = 0;
@@ -249,10 +254,10 @@ bool parquet_make(struct parquet *p, struct sink_batch *b, struct sink_record *c
     size_t n_rows = rows_select(b, records, n, rows);
     bool ok = true;
     if (n_rows > 0) {
-        struct conversion c = {.cancel = b->cancel};
-        take_turn();
-        ok = conversion_run(&c, p, rows, n_rows, b->trouble);
-        give_turn();
+        struct parquet_conversion c = {.cancel = b->cancel};
+        acquire_process_slot();
+        ok = conversion_run(&c, p, rows, n_rows, b->error);
+        release_process_slot();
         ok = ok && conversion_finish(&c, b, rows, n_rows, data, len);
         free(c.output);
     }

@@ -1,10 +1,11 @@
-/* The worker's side: starts the process when it is needed, and again when a record's query ended it.
+/* partition.c: the worker's side of the evaluator. Starts the process on demand, and again after a
+ * query has killed it.
  *
- *   in    queries: number, then length and text of each. Records: length and text
- *   out   records: for each query a code (0: a value), length and text
+ *   in    the number of queries, then length and text of each; then length and data of each record
+ *   out   for each record and query: a code (0: a value), length and text
  *
- * Numbers have 4 bytes. So much is written at once as a pipe holds, then all answers are read: neither side
- * can wait for the other. */
+ * Numbers have 4 bytes. The worker writes at most what fits in a pipe and then reads all results,
+ * so the two sides cannot deadlock. */
 #include "client/worker/delivery/partition.h"
 
 #include <errno.h>
@@ -16,20 +17,22 @@
 #include "proto/util/err.h"
 
 enum {
-    PORTION_BYTES = 48 << 10, /* of a pipe's 64 KiB */
-    ENDS_MAX = 20             /* processes that one call uses up before it gives up */
+    /* bytes written before reading results; must fit in a pipe's 64 KiB */
+    CHUNK_BYTES = 48 << 10,
+    RESTARTS_MAX = 20 /* evaluator deaths after which one call fails its remaining records */
 };
 
-struct partition {
+struct partition_evaluator {
     char *program;
     char **queries;
     size_t n;
-    struct process process; /* pid 0: there is none */
+    struct process process; /* the evaluator process; pid 0: not running */
 };
 
-struct partition *partition_open(const char *const *queries, size_t n, const char *program)
+struct partition_evaluator *partition_open(const char *const *queries, size_t n,
+                                           const char *program)
 {
-    struct partition *p = xcalloc(1, sizeof *p);
+    struct partition_evaluator *p = xcalloc(1, sizeof *p);
     p->program = xstrdup(program != NULL ? program : "/proc/self/exe");
     p->queries = xcalloc(n, sizeof *p->queries);
     for (p->n = 0; p->n < n; p->n++) {
@@ -38,14 +41,14 @@ struct partition *partition_open(const char *const *queries, size_t n, const cha
     return p;
 }
 
-static void evaluator_end(struct partition *p)
+static void evaluator_end(struct partition_evaluator *p)
 {
     if (p->process.pid != 0) {
         process_end(&p->process, 0, 0);
     }
 }
 
-void partition_close(struct partition *p)
+void partition_close(struct partition_evaluator *p)
 {
     evaluator_end(p);
     for (size_t i = 0; i < p->n; i++) {
@@ -56,7 +59,7 @@ void partition_close(struct partition *p)
     free(p);
 }
 
-static bool put(int fd, const void *data, size_t len)
+static bool write_all(int fd, const void *data, size_t len)
 {
     for (const char *at = data; len > 0;) {
         ssize_t n = write(fd, at, len);
@@ -69,7 +72,7 @@ static bool put(int fd, const void *data, size_t len)
     return true;
 }
 
-static bool get(int fd, void *data, size_t len)
+static bool read_all(int fd, void *data, size_t len)
 {
     for (char *at = data; len > 0;) {
         ssize_t n = read(fd, at, len);
@@ -82,15 +85,16 @@ static bool get(int fd, void *data, size_t len)
     return true;
 }
 
-static bool put_text(int fd, const void *text, size_t len)
+static bool write_string(int fd, const void *text, size_t len)
 {
     uint8_t head[4];
     put_u32(head, (uint32_t)len);
-    return put(fd, head, 4) && put(fd, text, len);
+    return write_all(fd, head, 4) && write_all(fd, text, len);
 }
 
-/* Nothing of the worker goes along but standard error. */
-static int evaluator_start(struct partition *p)
+/* Starts the evaluator, which inherits only standard error, and sends it the queries. Returns 0 or
+ * a negative errno. */
+static int evaluator_start(struct partition_evaluator *p)
 {
     char *const argv[] = {(char *)"sluice-worker", (char *)"--evaluate-queries", NULL};
     char *const env[] = {(char *)"TZ=UTC0", NULL};
@@ -99,89 +103,90 @@ static int evaluator_start(struct partition *p)
                                       .env = env,
                                       .in = PROCESS_PIPE,
                                       .out = PROCESS_PIPE,
-                                      .err = PROCESS_OURS};
+                                      .err = PROCESS_INHERIT};
     int code = process_start(&p->process, &o);
     if (code != 0) {
         return code;
     }
     uint8_t n[4];
     put_u32(n, (uint32_t)p->n);
-    bool written = put(p->process.in, n, 4);
+    bool written = write_all(p->process.in, n, 4);
     for (size_t i = 0; i < p->n; i++) {
-        written = written && put_text(p->process.in, p->queries[i], strlen(p->queries[i]));
+        written = written && write_string(p->process.in, p->queries[i], strlen(p->queries[i]));
     }
-    return 0; /* if it has ended already, the answer will be missing */
+    return 0; /* if the process has already exited, reading the first result fails */
 }
 
-/* False: the process has ended. */
-static bool answer_read(struct partition *p, struct partition_values *out)
+/* Reads the values of one record from the evaluator. Returns false if the process has exited. */
+static bool read_result(struct partition_evaluator *p, struct partition_values *out)
 {
-    char **v = xcalloc(p->n, sizeof *v), *why = NULL;
-    bool there = true, broken = false;
-    for (size_t i = 0; i < p->n && there; i++) {
+    char **v = xcalloc(p->n, sizeof *v), *err = NULL;
+    bool alive = true, broken = false;
+    for (size_t i = 0; i < p->n && alive; i++) {
         uint8_t head[8];
-        there = get(p->process.out, head, 8) && get_u32(head + 4) <= PARTITION_VALUE_MAX;
-        char *text = there ? xcalloc(1, get_u32(head + 4) + 1u) : NULL;
-        there = there && get(p->process.out, text, get_u32(head + 4));
-        if (!there || get_u32(head) == 0) {
+        alive = read_all(p->process.out, head, 8) && get_u32(head + 4) <= PARTITION_VALUE_MAX;
+        char *text = alive ? xcalloc(1, get_u32(head + 4) + 1u) : NULL;
+        alive = alive && read_all(p->process.out, text, get_u32(head + 4));
+        if (!alive || get_u32(head) == 0) {
             v[i] = text;
-        } else if (why == NULL) {
-            why = text;
+        } else if (err == NULL) {
+            err = text;
             broken = get_u32(head) == 2;
         } else {
             free(text);
         }
     }
-    if (!there || why != NULL) {
+    if (!alive || err != NULL) {
         for (size_t i = 0; i < p->n; i++) {
             free(v[i]);
         }
         free(v);
         v = NULL;
     }
-    if (!there) {
-        free(why);
+    if (!alive) {
+        free(err);
         return false;
     }
-    *out = (struct partition_values){.v = v, .why = why, .broken = broken};
+    *out = (struct partition_values){.v = v, .err = err, .evaluator_failed = broken};
     return true;
 }
 
-static void refuse(struct partition_values *out, const char *why, bool broken)
+static void set_record_error(struct partition_values *out, const char *err, bool broken)
 {
-    *out = (struct partition_values){.why = xstrdup(why), .broken = broken};
+    *out = (struct partition_values){.err = xstrdup(err), .evaluator_failed = broken};
 }
 
-void partition_ask(struct partition *p, const struct partition_text *records, size_t n,
-                   struct partition_values *out)
+void partition_evaluate(struct partition_evaluator *p, const struct partition_input *records,
+                        size_t n, struct partition_values *out)
 {
-    unsigned ends = 0;
+    unsigned restarts = 0;
     for (size_t i = 0; i < n;) {
         int code = p->process.pid == 0 ? evaluator_start(p) : 0;
         if (code != 0) {
-            char why[ERR_MAX];
-            err_set(why, "cannot start the process for queries: %s", strerror(-code));
-            refuse(&out[i++], why, true);
+            char err[ERR_MAX];
+            err_set(err, "cannot start the process for queries: %s", strerror(-code));
+            set_record_error(&out[i++], err, true);
             continue;
         }
         size_t end = i, bytes = 0;
-        bool there = true;
-        while (there && end < n && (end == i || bytes + records[end].len + 4 <= PORTION_BYTES)) {
+        bool alive = true;
+        while (alive && end < n && (end == i || bytes + records[end].len + 4 <= CHUNK_BYTES)) {
             bytes += records[end].len + 4;
-            there = put_text(p->process.in, records[end].data, records[end].len);
+            alive = write_string(p->process.in, records[end].data, records[end].len);
             end += 1;
         }
-        while (i < end && answer_read(p, &out[i])) {
+        while (i < end && read_result(p, &out[i])) {
             i++;
         }
         if (i == end) {
             continue;
         }
         evaluator_end(p);
-        refuse(&out[i++], "the queries took more than a second of processor time, or 512 MiB",
-               false);
-        for (ends++; ends == ENDS_MAX && i < n; i++) {
-            refuse(&out[i], "the queries took too long for many records before this one", false);
+        set_record_error(
+            &out[i++], "the queries took more than a second of processor time, or 512 MiB", false);
+        for (restarts++; restarts == RESTARTS_MAX && i < n; i++) {
+            set_record_error(&out[i], "the queries took too long for many records before this one",
+                             false);
         }
     }
 }
@@ -193,6 +198,6 @@ void partition_values_free(struct partition_values *v, size_t n, size_t queries)
             free(v[i].v[k]);
         }
         free(v[i].v);
-        free(v[i].why);
+        free(v[i].err);
     }
 }

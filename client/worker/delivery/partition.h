@@ -1,40 +1,49 @@
-/* partition.h: values of records by users' queries in jq's language, which sort them into objects.
+/* partition.h: evaluates users' jq queries on records, for dynamic partitioning. The resulting
+ * values decide which object a record goes to.
  *
- * A query is a program that may never end, and libjq is not made for hostile ones. So they run in a process
- * of their own: without files, network or anything of the worker's memory and environment, and with bounds
- * for processor time and memory. It is this program itself (partition_run()). */
+ * A query may never terminate, and libjq is not hardened against hostile ones. Queries therefore
+ * run in a separate process with CPU and memory limits, and without access to files, the network,
+ * or the worker's memory and environment. That process is this same executable; see
+ * partition_run(). */
 #ifndef SLUICE_DELIVERY_PARTITION_H
 #define SLUICE_DELIVERY_PARTITION_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-struct partition;
+struct partition_evaluator;
 
 enum { PARTITION_QUERIES_MAX = 50, PARTITION_CPU_S = 1, PARTITION_MEMORY_MAX = 512 << 20 };
-enum { PARTITION_VALUE_MAX = 1 << 20 }; /* bytes of a value that the process may return */
+/* maximum size in bytes of a value that the evaluator may return */
+enum { PARTITION_VALUE_MAX = 1 << 20 };
 
-/* program: whose main() calls partition_run(); NULL: this one. Copies all texts. */
-struct partition *partition_open(const char *const *queries, size_t n, const char *program);
-void partition_close(struct partition *p);
+/* Creates an evaluator for `n` queries, and copies all strings. `program` is an executable whose
+ * main() calls partition_run(); NULL selects this one. */
+struct partition_evaluator *partition_open(const char *const *queries, size_t n,
+                                           const char *program);
+void partition_close(struct partition_evaluator *p);
 
-/* Of one record. */
+/* The result of evaluating the queries on one record. */
 struct partition_values {
-    char **v;  /* one for each query; NULL: there are none, and `why` says so */
-    char *why; /* why it has none; NULL otherwise */
-    bool
-        broken; /* `why` is no fault of the record: the process cannot be started, or a query cannot be read */
+    /* one value for each query; NULL: evaluation failed, and the next field has the message */
+    char **v;
+    char *err; /* error message if `v` is NULL; otherwise NULL */
+    /* the error is not the record's fault: the process cannot start, or a query does not compile */
+    bool evaluator_failed;
 };
-/* Evaluates records in their order. One thread at a time. Free them by partition_values_free(). */
-struct partition_text {
+/* A record's data as input to partition_evaluate(), which evaluates `n` records in order and fills
+ * `out`. Free the results with partition_values_free(). Only one thread may use an evaluator at a
+ * time. */
+struct partition_input {
     const void *data;
     size_t len;
 };
-void partition_ask(struct partition *p, const struct partition_text *records, size_t n,
-                   struct partition_values *out);
+void partition_evaluate(struct partition_evaluator *p, const struct partition_input *records,
+                        size_t n, struct partition_values *out);
 void partition_values_free(struct partition_values *v, size_t n, size_t queries);
 
-/* The process's main(): reads queries and records from its standard input. Returns its exit status. */
+/* The evaluator process's main(): reads queries and records from standard input, and writes their
+ * values to standard output. Returns the exit status. */
 int partition_run(void);
 
 #endif

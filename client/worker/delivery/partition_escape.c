@@ -41,7 +41,8 @@ size_t partition_escape(char *out, const char *key, size_t start, size_t end)
     static const char digits[] = "0123456789ABCDEF";
     const char *value = key + start;
     size_t len = end - start, n = 0;
-    /* Escaping its separators makes a value harmless, unless it has none. */
+    /* Escaping the value's separators makes it harmless. A value of only dots and spaces has none,
+     * so those characters are escaped instead. */
     const char *unsafe = !has_unsafe_segment(key, start, end) ? ""
                          : strspn(value, ". ") >= len         ? ". "
                                                               : "/\\";

@@ -8,7 +8,7 @@
 
 #include <stddef.h>
 
-enum { PARTITION_ESCAPE_GROWTH = 3 }; /* bytes of output per byte of input, at most */
+enum { PARTITION_ESCAPE_GROWTH = 3 }; /* maximum bytes of output per byte of input */
 
 /* Escapes the value in bytes `start` to `end` of the unescaped `key`. The rest of the key matters:
  * whether a slash or dot is safe depends on its neighbors. Returns the number of bytes written to

@@ -1,5 +1,5 @@
-/* The process that evaluates queries. After its start it can read its standard input, write its standard
- * output and take memory, and nothing else. */
+/* partition_run.c: the process that evaluates partition queries. Once started, it can only read
+ * standard input, write standard output and allocate memory. */
 #include <errno.h>
 #include <jq.h>
 #include <seccomp.h>
@@ -15,7 +15,7 @@
 
 enum { TEXT_MAX = 64 << 20 };
 
-static bool confine(void)
+static bool confine_process(void)
 {
     const struct rlimit memory = {PARTITION_MEMORY_MAX, PARTITION_MEMORY_MAX}, none = {0, 0};
     setrlimit(RLIMIT_CORE, &none);
@@ -34,7 +34,7 @@ static bool confine(void)
         SCMP_SYS(futex),          SCMP_SYS(getpid),        SCMP_SYS(gettid),
         SCMP_SYS(tgkill),         SCMP_SYS(exit_group),    SCMP_SYS(mprotect),
         SCMP_SYS(getrandom)};
-    tzset(); /* reads a file */
+    tzset(); /* reads the time zone file, which the filter would forbid later */
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(EPERM));
     bool done = filter != NULL;
     for (size_t i = 0; done && i < ARRAY_LEN(calls); i++) {
@@ -45,8 +45,9 @@ static bool confine(void)
     return done;
 }
 
-/* A text that the caller frees; NULL: the input has ended. */
-static char *text_read(size_t *len)
+/* Reads a length-prefixed string from standard input. Returns it for the caller to free, or NULL at
+ * the end of the input. */
+static char *read_string(size_t *len)
 {
     uint8_t head[4];
     if (fread(head, 1, 4, stdin) != 4 || get_u32(head) > TEXT_MAX) {
@@ -61,7 +62,7 @@ static char *text_read(size_t *len)
     return text;
 }
 
-static void answer(uint32_t code, const char *text, size_t len)
+static void write_result(uint32_t code, const char *text, size_t len)
 {
     uint8_t head[8];
     put_u32(head, code);
@@ -70,13 +71,14 @@ static void answer(uint32_t code, const char *text, size_t len)
     fwrite(text, 1, len, stdout);
 }
 
-static void say(uint32_t code, const char *text)
+static void write_error(uint32_t code, const char *text)
 {
-    answer(code, text, strlen(text));
+    write_result(code, text, strlen(text));
 }
 
-/* [[first], [second]]: so it is known which of them gives none or several values. */
-static char *program_of(char *const *queries, size_t n)
+/* Combines the queries into one jq program, [[first], [second], ...]. The inner arrays reveal which
+ * query yields no value or several. The caller frees the result. */
+static char *combine_queries(char *const *queries, size_t n)
 {
     char *program = NULL;
     size_t size = 0;
@@ -86,7 +88,8 @@ static char *program_of(char *const *queries, size_t n)
     }
     fputc('[', out);
     for (size_t i = 0; i < n; i++) {
-        fprintf(out, "%s[%s\n]", i > 0 ? "," : "", queries[i]); /* the line ends a remark */
+        /* the newline ends any comment in the query */
+        fprintf(out, "%s[%s\n]", i > 0 ? "," : "", queries[i]);
     }
     fputc(']', out);
     fclose(out);
@@ -97,14 +100,14 @@ static char **queries_read(size_t n)
 {
     char **queries = calloc(n + 1, sizeof *queries);
     for (size_t i = 0, len; i < n; i++) {
-        if (queries == NULL || (queries[i] = text_read(&len)) == NULL) {
+        if (queries == NULL || (queries[i] = read_string(&len)) == NULL) {
             exit(0);
         }
     }
     return queries;
 }
 
-static void keep_message(void *user, jv message)
+static void save_first_error(void *user, jv message)
 {
     char *to = user;
     jv text = jq_format_error(message);
@@ -115,11 +118,12 @@ static void keep_message(void *user, jv message)
     jv_free(text);
 }
 
-/* A value as it stands in a name. */
-static void tell(jv values)
+/* Writes one query's result as the string for an object's key. Writes an error instead unless
+ * `values` holds exactly one usable string, number or boolean. */
+static void write_value(jv values)
 {
     if (jv_get_kind(values) != JV_KIND_ARRAY || jv_array_length(jv_copy(values)) != 1) {
-        say(1, "a partition's query does not give exactly one value");
+        write_error(1, "a partition's query does not give exactly one value");
         jv_free(values);
         return;
     }
@@ -136,20 +140,20 @@ static void tell(jv values)
         control = control || (unsigned char)text[i] < ' ';
     }
     if (len == 0 || control) {
-        say(1, len == 0 ? "a partition's value is empty, or neither text nor number"
-                        : "a partition's value has control characters");
+        write_error(1, len == 0 ? "a partition's value is empty, or neither text nor number"
+                                : "a partition's value has control characters");
     } else if (len > PARTITION_VALUE_MAX) {
-        say(1, "a partition's value is too long for an object's key");
+        write_error(1, "a partition's value is too long for an object's key");
     } else {
-        answer(0, text, len);
+        write_result(0, text, len);
     }
     jv_free(v);
 }
 
-static void evaluate(jq_state *jq, size_t n, const char *text, size_t len, char message[256])
+static void evaluate_record(jq_state *jq, size_t n, const char *text, size_t len, char message[256])
 {
     const struct itimerval limit = {.it_value.tv_sec = PARTITION_CPU_S}, off = {0};
-    setitimer(ITIMER_PROF, &limit, NULL); /* SIGPROF ends the process */
+    setitimer(ITIMER_PROF, &limit, NULL); /* SIGPROF kills the process at the CPU limit */
     jv record = jv_parse_sized(text, (int)len);
     jv result = jv_invalid();
     message[0] = '\0';
@@ -158,7 +162,7 @@ static void evaluate(jq_state *jq, size_t n, const char *text, size_t len, char 
         jv_free(result);
         result = jq_next(jq);
         if (!jv_is_valid(result) && jv_invalid_has_msg(jv_copy(result))) {
-            keep_message(message, jv_invalid_get_msg(jv_copy(result)));
+            save_first_error(message, jv_invalid_get_msg(jv_copy(result)));
         }
     } else {
         jv_free(record);
@@ -166,24 +170,24 @@ static void evaluate(jq_state *jq, size_t n, const char *text, size_t len, char 
     }
     for (size_t i = 0; i < n; i++) {
         if (jv_get_kind(result) == JV_KIND_ARRAY) {
-            tell(jv_array_get(jv_copy(result), (int)i));
+            write_value(jv_array_get(jv_copy(result), (int)i));
         } else {
-            say(1, message[0] != '\0' ? message : "a partition's query gives no value");
+            write_error(1, message[0] != '\0' ? message : "a partition's query gives no value");
         }
     }
     jv_free(result);
     setitimer(ITIMER_PROF, &off, NULL);
 }
 
-/* Each alone, so that the message names the one that is wrong. */
-static void find_mistake(jq_state *jq, char *const *queries, size_t n, char message[256],
-                         char wrong[400])
+/* Compiles each query separately, so that the message in `compile_err` can name the invalid one. */
+static void find_invalid_query(jq_state *jq, char *const *queries, size_t n, char message[256],
+                               char compile_err[400])
 {
-    snprintf(wrong, 400, "a partition's query cannot be read: %s", message);
+    snprintf(compile_err, 400, "a partition's query cannot be read: %s", message);
     for (size_t i = 0; i < n; i++) {
         message[0] = '\0';
         if (jq_compile(jq, queries[i]) == 0) {
-            snprintf(wrong, 400, "a partition's query cannot be read: %.100s: %s", queries[i],
+            snprintf(compile_err, 400, "a partition's query cannot be read: %.100s: %s", queries[i],
                      message);
             return;
         }
@@ -193,25 +197,25 @@ static void find_mistake(jq_state *jq, char *const *queries, size_t n, char mess
 int partition_run(void)
 {
     uint8_t head[4];
-    if (!confine() || fread(head, 1, 4, stdin) != 4) {
+    if (!confine_process() || fread(head, 1, 4, stdin) != 4) {
         return 1;
     }
     size_t n = get_u32(head), len;
-    char **queries = queries_read(n), *program = program_of(queries, n), message[256] = "";
+    char **queries = queries_read(n), *program = combine_queries(queries, n), message[256] = "";
     jq_state *jq = jq_init();
-    jq_set_error_cb(jq, keep_message, message);
+    jq_set_error_cb(jq, save_first_error, message);
     jq_set_attr(jq, jv_string("JQ_LIBRARY_PATH"), jv_array());
-    bool read = jq_compile(jq, program) != 0;
-    char wrong[400] = "";
-    if (!read) {
-        find_mistake(jq, queries, n, message, wrong);
+    bool compiled = jq_compile(jq, program) != 0;
+    char compile_err[400] = "";
+    if (!compiled) {
+        find_invalid_query(jq, queries, n, message, compile_err);
     }
-    for (char *text; (text = text_read(&len)) != NULL; free(text)) {
-        for (size_t i = 0; !read && i < n; i++) {
-            say(2, wrong);
+    for (char *text; (text = read_string(&len)) != NULL; free(text)) {
+        for (size_t i = 0; !compiled && i < n; i++) {
+            write_error(2, compile_err);
         }
-        if (read) {
-            evaluate(jq, n, text, len, message);
+        if (compiled) {
+            evaluate_record(jq, n, text, len, message);
         }
         fflush(stdout);
     }

@@ -1,11 +1,12 @@
-/* shard.h: the way of one shard's records to their store.
+/* shard.h: the state machine that delivers one shard's records to their destination.
  *
- *   gather -> plan -> back up -> transform -> write -> failures -> checkpoint -> gather
+ *   gather -> save intent -> back up -> transform -> write -> write failures -> checkpoint
  *
- * Whatever fails is done again at the next call, from the step that failed. After a crash the plan beside
- * the checkpoint tells the successor which records made the batch, and it begins with that one.
+ * A failed step is retried at the next call. After a crash, the write intent in the checkpoint's
+ * note identifies the records of the unfinished batch, and the next worker begins with that batch.
  *
- * No threads, clocks or connections of its own: struct shard_world has them, and tests play them. */
+ * The module has no threads, clocks or connections. It reaches them through struct
+ * delivery_shard_ops, which tests replace. */
 #ifndef SLUICE_DELIVERY_SHARD_H
 #define SLUICE_DELIVERY_SHARD_H
 
@@ -13,61 +14,73 @@
 #include "client/consumer/consumer.h"
 #include "client/worker/memory.h"
 
-struct place {
-    const struct sink *sink; /* NULL: there is none */
+struct delivery_target {
+    const struct sink *sink; /* NULL: this target is not configured */
     void *open;
 };
 
-/* What all shards of a delivery share. */
+/* Settings and sinks that all shards of a delivery share. */
 struct delivery {
     const char *job, *stream;
-    uint64_t version; /* of the job */
+    uint64_t version; /* version of the job's settings */
     uint64_t buffer_bytes, buffer_ms, retry_ms;
-    struct place to;
-    struct place failures; /* without: what fails is tried for ever */
-    bool failures_apart; /* that place is another one than `to`: after retry_ms records go there */
-    struct place everything;    /* for every record as it came */
-    struct transform transform; /* write NULL: there is none */
+    struct delivery_target to;
+    /* target for failed records; without one, they are retried forever */
+    struct delivery_target failures;
+    /* `failures` is a different destination than `to`, so records go there after retry_ms */
+    bool failures_separate;
+    /* optional target that gets a copy of every record before transformation */
+    struct delivery_target backup_all;
+    struct transform transform; /* the transformation; its `write` is NULL if there is none */
     struct memory *memory;
-    const atomic_bool *cancel; /* true: what runs ends soon */
+    const atomic_bool *cancel; /* set to true to make calls in flight return soon */
 };
 
-struct shard_world {
-    /* As sluice_consumer_note() and sluice_consumer_checkpoint(). */
+struct delivery_shard_ops {
+    /* Save a note or a checkpoint, as sluice_consumer_note() and sluice_consumer_checkpoint()
+     * do. */
     int (*note)(void *user, const void *note, size_t len);
     int (*checkpoint)(void *user, const struct sluice_consumer_record *last);
-    bool (*holds)(void *user);            /* false: another worker may have the shard */
-    uint64_t (*now_ms)(void *user);       /* never goes back; above 0 */
-    uint64_t (*wall_ms)(void *user);      /* since 1970 */
-    uint64_t (*retention_ms)(void *user); /* of the stream; 0: not known */
-    /* The delivery as it was at that version, valid as long as this one; NULL: nobody knows it any more. */
+    bool (*holds)(void *user);      /* returns false if another worker may hold the shard's lease */
+    uint64_t (*now_ms)(void *user); /* monotonic clock; never returns 0 */
+    uint64_t (*wall_ms)(void *user);      /* ms since the Unix epoch */
+    uint64_t (*retention_ms)(void *user); /* returns the source stream's retention; 0: unknown */
+    /* Returns the delivery with the settings of an earlier version, or NULL if they are
+     * unavailable. The result lives as long as the current delivery. */
     const struct delivery *(*earlier)(void *user, uint64_t version);
     void (*log)(void *user, const char *line);
     void *user;
 };
 
-enum shard_answer {
+enum shard_result {
     SHARD_DONE = 0,
-    SHARD_AGAIN, /* the same call again, after a pause */
-    SHARD_ANEW   /* memory is short: forget the shard, and begin at its checkpoint after a pause */
+    SHARD_RETRY, /* repeat the same call after a pause */
+    /* discard the shard's state, for example under memory pressure, and resume at its checkpoint
+     * after a pause */
+    SHARD_RESTART
 };
 
 struct delivery_shard;
-/* note: beside the checkpoint. */
-struct delivery_shard *delivery_shard_open(const struct delivery *d, const struct shard_world *w,
-                                           uint32_t shard, const void *note, size_t len);
-/* When the stream's shard was made: a part of its sequence numbers. Before the first records. */
-void delivery_shard_created(struct delivery_shard *s, uint64_t created_s);
-/* Takes records, or none, and does what is due. A call that comes again may bring the same records. */
-enum shard_answer delivery_shard_take(struct delivery_shard *s,
-                                      const struct sluice_consumer_records *r);
-/* The shard has ended: writes what is left. */
-enum shard_answer delivery_shard_finish(struct delivery_shard *s);
+/* Creates the delivery state for one shard. `note` is the checkpoint's note, which may hold the
+ * write intent of an unfinished batch. */
+struct delivery_shard *delivery_shard_open(const struct delivery *d,
+                                           const struct delivery_shard_ops *w, uint32_t shard,
+                                           const void *note, size_t len);
+/* Sets the shard's creation time, which is part of its sequence numbers. Call it before passing the
+ * first records. */
+void delivery_shard_set_created(struct delivery_shard *s, uint64_t created_s);
+/* Adds the records, which may be none, to the batch and delivers whatever is due. A retried call
+ * may pass the same records again. */
+enum shard_result delivery_shard_process(struct delivery_shard *s,
+                                         const struct sluice_consumer_records *r);
+/* Delivers the remaining records of a shard that has ended, and saves its final checkpoint. */
+enum shard_result delivery_shard_finish(struct delivery_shard *s);
 /* Returns true if the shard has no records to write, and so does not use the sinks. */
 bool delivery_shard_is_idle(const struct delivery_shard *s);
-/* Counts are since delivery_shard_open(), of batches that are done. Texts are valid until the next call. */
-void delivery_shard_tell(struct delivery_shard *s, Sluice__JobState *out);
-/* last (may be NULL): how it was told last. */
+/* Fills `out` with the shard's state and its counters since delivery_shard_open(). The strings are
+ * valid until the next call. */
+void delivery_shard_get_state(struct delivery_shard *s, Sluice__JobState *out);
+/* Frees the shard's state. If `last` is not NULL, it receives the final state and counters. */
 void delivery_shard_close(struct delivery_shard *s, Sluice__JobState *last);
 
 #endif

@@ -1,4 +1,4 @@
-/* Which sinks there are. */
+/* sink.c: the table of sinks. */
 #include "client/worker/delivery/sink.h"
 
 #include <string.h>

@@ -1,10 +1,11 @@
-/* sink.h: where a delivery writes. Each kind of destination is a `struct sink`.
+/* sink.h: the interface to a delivery's destinations. Each kind of destination is a `struct sink`.
  *
- * A delivery gathers records of one shard, transforms them, and hands them over in a batch. The sink
- * writes the batch and says what became of each record. After a crash the same batch may come again, with
- * the same records, `planned_ms` and `version`: a sink makes that harmless where its store lets it.
+ * A delivery gathers one shard's records, transforms them, and passes them to the sink as a batch.
+ * The sink writes the batch and sets each record's outcome. After a crash the same batch may be
+ * passed again, with the same records, `planned_ms` and `version`. A sink makes that idempotent
+ * where its destination allows.
  *
- * Functions block; several threads may call write() at the same time. */
+ * All functions block. Several threads may call write() at the same time. */
 #ifndef SLUICE_DELIVERY_SINK_H
 #define SLUICE_DELIVERY_SINK_H
 
@@ -15,14 +16,15 @@
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
-enum sink_fate {
+enum sink_outcome {
     SINK_WRITTEN,
-    SINK_AGAIN,   /* not now: the whole record comes again */
-    SINK_REFUSED, /* never: it goes to the place for failures */
-    SINK_DROPPED  /* by transformations alone: it is to be left out */
+    SINK_RETRY,   /* temporary failure: the whole record is passed again later */
+    SINK_REFUSED, /* permanent failure: the record goes to the failure target */
+    SINK_DROPPED  /* set only by transformations: the record is filtered out */
 };
 
-/* What a transformation says of a record, for the names of objects: !{partitionKeyFromLambda:NAME}. */
+/* A partition key that a transformation returned for a record, for !{partitionKeyFromLambda:NAME}
+ * in object prefixes. */
 struct sink_key {
     const char *name, *value;
 };
@@ -31,16 +33,18 @@ struct sink_record {
     const void *data;
     const void *key;
     size_t len, key_len;
-    uint64_t offset; /* in the shard; `sub`: of its aggregate */
+    /* the record's offset in its shard; `sub` is its index within an aggregated record */
+    uint64_t offset;
     uint32_t sub;
-    uint64_t time_ms; /* of its arrival */
-    /* out; WRITTEN at first */
-    enum sink_fate fate;
-    const char *
-        code; /* of AGAIN and REFUSED, as the store or Firehose calls it. Static, or in the batch's arena */
+    uint64_t time_ms; /* arrival time, in ms since the Unix epoch */
+    /* Output of the sink; initially SINK_WRITTEN. */
+    enum sink_outcome outcome;
+    /* the destination's or Firehose's error code, for SINK_RETRY and SINK_REFUSED; static or in the
+     * batch's arena */
+    const char *code;
     const char *message;
-    /* More members of the line that a refused record gets among the failures, as JSON:
-     * "\"esIndexName\":\"logs\"". In the batch's arena; NULL: none */
+    /* Extra JSON members for a refused record's error line, such as "\"esIndexName\":\"logs\"".
+     * Allocated in the batch's arena; NULL: none. */
     const char *detail;
     const struct sink_key *keys;
     size_t n_keys;
@@ -48,45 +52,55 @@ struct sink_record {
 
 struct sink_batch {
     const char *job, *stream;
-    /* Not NULL: these are lines about records that failed, and this is Firehose's word for the
-     * failure, "processing-failed". Only stores of objects get such batches. */
+    /* NULL for ordinary records. Otherwise the batch holds error lines for failed records, and this
+     * is Firehose's error output type, such as "processing-failed". Only object stores get such
+     * batches. */
     const char *failure;
     uint32_t shard;
-    uint64_t created_s; /* of the shard: with it offsets are sequence numbers (proto/seqno.h) */
+    /* the shard's creation time, needed to turn offsets into sequence numbers (proto/seqno.h) */
+    uint64_t created_s;
     uint64_t planned_ms, version;
-    bool verbatim_values; /* its objects may already exist, with unescaped partition values */
+    /* the batch's objects may already exist with unescaped partition values, so do not escape
+     * them */
+    bool verbatim_values;
     size_t n;
     struct sink_record *v;
-    const atomic_bool *cancel; /* true: end soon, with AGAIN */
-    /* out: for the whole batch, while any record is to come again */
+    /* when it becomes true, write() must return soon, with SINK_RETRY for unwritten records */
+    const atomic_bool *cancel;
+    /* Output of the sink: the minimum delay before records with SINK_RETRY are passed again. */
     uint64_t retry_after_ms;
-    char trouble[256]; /* why, in words for people: "https://…: connection refused" */
-    /* Memory until the batch is done. */
-    void *(*keep)(struct sink_batch *b, size_t bytes);
+    /* output of the sink: readable reason for a retry, such as "https://…: connection refused" */
+    char error[256];
+    /* Allocates memory in the batch's arena, valid until the batch is done. */
+    void *(*alloc_memory)(struct sink_batch *b, size_t bytes);
 };
 
 struct sink_options {
-    const uint8_t *job_id; /* 16 bytes, never the same again: JobInfo.id. NULL: zeros */
-    const char *region;    /* the cluster's, for ARNs */
+    /* JobInfo.id: 16 bytes that are unique to this job; NULL means all zeros */
+    const uint8_t *job_id;
+    const char *region; /* the cluster's region, for ARNs */
     const Sluice__Delivery *delivery;
-    const Sluice__Connection *const *connections; /* with their secrets */
+    /* the job's connections, including their secrets */
+    const Sluice__Connection *const *connections;
     size_t n_connections;
 };
 
 struct sink {
     Sluice__Connection__Kind kind;
-    /* No I/O. NULL: `why` says what is wrong with the settings. */
-    void *(*open)(const struct sink_options *o, char why[ERR_MAX]);
-    /* Says of each record what became of it. */
+    /* Creates a sink from its settings, without any I/O. Returns NULL and fills `err` if they are
+     * invalid. */
+    void *(*open)(const struct sink_options *o, char err[ERR_MAX]);
+    /* Writes a batch and sets the outcome of each record. */
     void (*write)(void *sink, struct sink_batch *b);
     void (*close)(void *sink);
-    /* "http-endpoint-failed": Firehose's word for records that such a destination refused. */
+    /* Firehose's error output type for records that this kind of destination refuses, such as
+     * "http-endpoint-failed". */
     const char *failure;
 };
 
-/* The connection of that name; NULL: the job's task has none. */
+/* Returns the job's connection with this name, or NULL if there is none. */
 const Sluice__Connection *sink_connection(const struct sink_options *o, const char *name);
-/* NULL: this program has no sink of that kind. */
+/* Returns the sink for a kind of connection, or NULL if this program has none. */
 const struct sink *sink_find(Sluice__Connection__Kind kind);
 
 #define SINK_DECLARE(name) extern const struct sink sink_##name;

@@ -1,18 +1,18 @@
-/* sink_http.c: POST requests as Amazon Data Firehose sends them to HTTP endpoints, so whoever takes those
- * takes these.
+/* sink_http.c: sends POST requests in the format of Amazon Data Firehose's HTTP endpoint delivery,
+ * so that existing Firehose endpoints work unchanged.
  *
  *   {"requestId":"UUID","timestamp":1700000000000,"records":[{"data":"aGVsbG8="}]}
  *
- * The answer must have the status 200 and the same requestId. That id is made of what is in the request, so
- * it is the same whenever the same records are sent again, also by another worker: endpoints can leave out
- * what they have. 413 makes smaller requests of it; a single record that is still too large is refused. */
+ * The response must have status 200 and the same requestId. The id is derived from the request's
+ * records, so a retry has the same id even from another worker, and endpoints can deduplicate.
+ * Status 413 splits the request; a single record that is still too large is refused. */
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/worker/delivery/fate.h"
-#include "client/worker/delivery/pack.h"
+#include "client/worker/delivery/sink_outcome.h"
+#include "client/worker/delivery/compress.h"
 #include "proto/aws_partition.h"
 #include "proto/base.h"
 #include "proto/base64.h"
@@ -21,28 +21,29 @@
 #include "proto/util/err.h"
 
 enum {
-    BODY_MAX = 64 << 20,   /* Firehose's own */
-    ANSWER_MS = 180000,    /* an endpoint has 3 minutes */
-    ATTRIBUTES_MAX = 8192, /* servers take headers of this size */
-    ID = 37,               /* a UUID and its end */
-    SHOWN = 200            /* of an answer that is no good, in messages */
+    BODY_MAX = 64 << 20,          /* Firehose's limit on a request body */
+    RESPONSE_TIMEOUT_MS = 180000, /* an endpoint has 3 minutes to respond */
+    ATTRIBUTES_MAX = 8192,        /* largest header that common servers accept */
+    REQUEST_ID_SIZE = 37,         /* a UUID with its terminating NUL */
+    QUOTED_BYTES_MAX = 200        /* bytes of an error response that are quoted in messages */
 };
 
-#define PIECE "{\"data\":\"\"},"
+#define RECORD_WRAPPER "{\"data\":\"\"},"
 
-struct http {
+struct http_sink {
     struct remote *remote;
-    char *key;        /* "": none */
-    char *attributes; /* "": none */
+    char *key;        /* the endpoint's access key; "": none */
+    char *attributes; /* value of the header X-Amz-Firehose-Common-Attributes; "": none */
     char *account, *region;
     bool gzip;
 };
 
-/* ---- opening ------------------------------------------------------------------------------------ */
+/* ---- opening
+ * ------------------------------------------------------------------------------------ */
 
 static void http_close(void *sink)
 {
-    struct http *h = sink;
+    struct http_sink *h = sink;
     remote_close(h->remote);
     explicit_bzero(h->key, strlen(h->key));
     free(h->key);
@@ -52,7 +53,8 @@ static void http_close(void *sink)
     free(h);
 }
 
-/* {"commonAttributes":{"name":"value"}}, in ASCII. */
+/* Returns the common attributes as ASCII JSON, {"commonAttributes":{"name":"value"}}. The caller
+ * frees the string. */
 static char *write_attributes(const Sluice__DeliveryHttp *o)
 {
     json_t *all = json_object();
@@ -65,20 +67,20 @@ static char *write_attributes(const Sluice__DeliveryHttp *o)
     return text;
 }
 
-static void *http_open(const struct sink_options *o, char why[ERR_MAX])
+static void *http_open(const struct sink_options *o, char err[ERR_MAX])
 {
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
     const Sluice__DeliveryHttp *settings = o->delivery->http;
     if (c == NULL) {
-        err_set(why, "there is no connection '%s'", o->delivery->connection);
+        err_set(err, "there is no connection '%s'", o->delivery->connection);
         return NULL;
     }
-    struct remote_options options = fate_remote(c);
-    const char *wrong = NULL;
-    options.user = NULL; /* the access key has a header of its own */
+    struct remote_options options = sink_remote_options(c);
+    const char *problem = NULL;
+    options.user = NULL; /* the access key is sent in its own header */
     options.secret = NULL;
-    options.timeout_ms = ANSWER_MS;
-    struct http *h = xcalloc(1, sizeof *h);
+    options.timeout_ms = RESPONSE_TIMEOUT_MS;
+    struct http_sink *h = xcalloc(1, sizeof *h);
     h->key = xstrdup(c->secret);
     h->account = xstrdup(c->account);
     h->region = xstrdup(o->region);
@@ -86,22 +88,24 @@ static void *http_open(const struct sink_options *o, char why[ERR_MAX])
     h->attributes =
         settings != NULL && settings->n_attributes > 0 ? write_attributes(settings) : xstrdup("");
     if (h->attributes == NULL || strlen(h->attributes) > ATTRIBUTES_MAX) {
-        wrong = "the common attributes are no UTF-8, or have more than 8,192 bytes";
+        problem = "the common attributes are no UTF-8, or have more than 8,192 bytes";
         h->attributes = h->attributes != NULL ? h->attributes : xstrdup("");
     } else if (strpbrk(h->key, "\r\n") != NULL) {
-        wrong = "the access key has a line feed in it";
-    } else if (remote_open(&options, &h->remote, &wrong) == 0) {
+        problem = "the access key has a line feed in it";
+    } else if (remote_open(&options, &h->remote, &problem) == 0) {
         return h;
     }
-    err_set(why, "connection '%s': %s", c->name, wrong);
+    err_set(err, "connection '%s': %s", c->name, problem);
     http_close(h);
     return NULL;
 }
 
-/* ---- a request ---------------------------------------------------------------------------------- */
+/* ---- a request
+ * ---------------------------------------------------------------------------------- */
 
-/* From all that tells these records from others: a version 8 UUID (RFC 9562). */
-static void make_id(const struct sink_batch *b, size_t from, size_t n, char id[ID])
+/* Derives the request id, a version 8 UUID (RFC 9562), from everything that identifies these
+ * records. */
+static void make_id(const struct sink_batch *b, size_t from, size_t n, char id[REQUEST_ID_SIZE])
 {
     const struct sink_record *first = &b->v[from], *last = &b->v[from + n - 1];
     const uint64_t numbers[] = {b->shard,   b->created_s, b->planned_ms, b->version, first->offset,
@@ -116,7 +120,8 @@ static void make_id(const struct sink_batch *b, size_t from, size_t n, char id[I
     hash[8] = (uint8_t)(0x80 | (hash[8] & 63));
     end = hex_write(hex, hash, 16);
     *end = '\0';
-    snprintf(id, ID, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16, hex + 20);
+    snprintf(id, REQUEST_ID_SIZE, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16,
+             hex + 20);
 }
 
 static char *make_body(const struct sink_batch *b, size_t from, size_t n, const char *id,
@@ -124,29 +129,29 @@ static char *make_body(const struct sink_batch *b, size_t from, size_t n, const 
 {
     size_t size = 128;
     for (size_t i = from; i < from + n; i++) {
-        size += base64_encoded_size(b->v[i].len) + strlen(PIECE);
+        size += base64_encoded_size(b->v[i].len) + strlen(RECORD_WRAPPER);
     }
     char *body = xmalloc(size);
     size_t at =
         (size_t)snprintf(body, size, "{\"requestId\":\"%s\",\"timestamp\":%llu,\"records\":[", id,
                          (unsigned long long)b->planned_ms);
     for (size_t i = from; i < from + n; i++) {
-        static const char before[] = "{\"data\":\"", behind[] = "\"},";
+        static const char before[] = "{\"data\":\"", after[] = "\"},";
         memcpy(body + at, before, sizeof before - 1);
         at += sizeof before - 1;
         base64_encode(body + at, b->v[i].data, b->v[i].len);
         at += base64_encoded_size(b->v[i].len);
-        memcpy(body + at, behind, sizeof behind - 1);
-        at += sizeof behind - 1;
+        memcpy(body + at, after, sizeof after - 1);
+        at += sizeof after - 1;
     }
-    body[at - 1] = ']'; /* over the last comma */
+    body[at - 1] = ']'; /* overwrites the last comma */
     body[at] = '}';
     *len = at + 1;
     return body;
 }
 
-/* Is it the answer that this request should have? */
-static bool acknowledged(const struct remote_answer *a, const char *id)
+/* Returns true if the response carries the request's id. */
+static bool acknowledged(const struct remote_response *a, const char *id)
 {
     json_t *root = json_loadb((const char *)a->body, a->body_len, 0, NULL);
     const char *text = json_string_value(json_object_get(root, "requestId"));
@@ -155,17 +160,19 @@ static bool acknowledged(const struct remote_answer *a, const char *id)
     return same;
 }
 
-/* What the endpoint says of a failure. */
-static const char *its_words(struct sink_batch *b, const struct remote_answer *a)
+/* Returns the response's errorMessage, or else the start of its body, allocated in the batch's
+ * memory. */
+static const char *endpoint_error_message(struct sink_batch *b, const struct remote_response *a)
 {
     json_t *root = json_loadb((const char *)a->body, a->body_len, 0, NULL);
     const char *text = json_string_value(json_object_get(root, "errorMessage"));
-    const char *kept = fate_text(b, "%.*s", SHOWN, text != NULL ? text : (const char *)a->body);
+    const char *message = sink_format_message(b, "%.*s", QUOTED_BYTES_MAX,
+                                              text != NULL ? text : (const char *)a->body);
     json_decref(root);
-    return kept;
+    return message;
 }
 
-static const char *code_of(int e)
+static const char *firehose_error_code(int e)
 {
     return e == SLUICE_E_TIMEOUT           ? "HttpEndpoint.RequestTimeout"
            : e == SLUICE_E_TOO_LARGE       ? "HttpEndpoint.ResponseTooLarge"
@@ -173,22 +180,23 @@ static const char *code_of(int e)
                                            : "HttpEndpoint.ConnectionFailed";
 }
 
-/* Sends them in one request. */
-static enum fate_sent send_records(void *sink, struct sink_batch *b, size_t from, size_t n)
+/* Sends `n` records, starting at index `from`, in one request, and sets their outcomes. */
+static enum sink_send_result send_records(void *sink, struct sink_batch *b, size_t from, size_t n)
 {
-    struct http *h = sink;
-    char id[ID], source[512];
+    struct http_sink *h = sink;
+    char id[REQUEST_ID_SIZE], source[512];
     size_t len;
     make_id(b, from, n, id);
     snprintf(source, sizeof source, "arn:%s:firehose:%s:%s:deliverystream/%s",
              aws_partition(h->region), h->region, h->account, b->job);
     void *body = make_body(b, from, n, id, &len);
     if (h->gzip) {
-        struct pack *p = pack_open(SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP, len, "");
+        struct compressor *p =
+            compressor_open(SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP, len, "");
         uint8_t *packed;
-        pack_add(p, body, len);
+        compressor_add(p, body, len);
         free(body);
-        pack_close(p, &packed, &len);
+        compressor_close(p, &packed, &len);
         body = packed;
     }
     struct remote_header headers[8] = {{"Content-Type", "application/json"},
@@ -212,44 +220,46 @@ static enum fate_sent send_records(void *sink, struct sink_batch *b, size_t from
                                      .body = body,
                                      .body_len = len,
                                      .cancel = b->cancel};
-    struct remote_answer a;
+    struct remote_response a;
     int e = remote_call(h->remote, &q, &a);
     free(body);
-    enum fate_sent sent = FATE_SENT;
+    enum sink_send_result sent = SINK_SEND_DONE;
     if (e != 0) {
-        fate_tell(b, from, n, SINK_AGAIN, code_of(e), fate_text(b, "%s", a.error));
-        sent = FATE_STOP;
+        sink_set_outcome(b, from, n, SINK_RETRY, firehose_error_code(e),
+                         sink_format_message(b, "%s", a.error));
+        sent = SINK_SEND_STOP;
     } else if (a.status == 200 && acknowledged(&a, id)) {
-        ; /* written */
+        ; /* success: the outcomes stay SINK_WRITTEN */
     } else if (a.status == 200) {
-        fate_tell(b, from, n, SINK_AGAIN, "HttpEndpoint.InvalidResponseFromDestination",
-                  fate_text(b,
-                            "the endpoint answers 200 without the requestId, as if it were none "
-                            "for Firehose: %s",
-                            its_words(b, &a)));
-        sent = FATE_STOP;
+        sink_set_outcome(b, from, n, SINK_RETRY, "HttpEndpoint.InvalidResponseFromDestination",
+                         sink_format_message(
+                             b,
+                             "the endpoint answers 200 without the requestId, as if it were none "
+                             "for Firehose: %s",
+                             endpoint_error_message(b, &a)));
+        sent = SINK_SEND_STOP;
     } else if (a.status == 413 && n > 1) {
-        sent = FATE_TOO_LARGE;
+        sent = SINK_SEND_TOO_LARGE;
     } else {
-        bool never = a.status == 413;
-        fate_tell(
-            b, from, n, never ? SINK_REFUSED : SINK_AGAIN, "HttpEndpoint.DestinationException",
-            fate_text(b, "the endpoint answers %d%s: %s", a.status,
-                      a.status >= 300 && a.status < 400 ? ", a redirect, which is not followed"
-                                                        : "",
-                      its_words(b, &a)));
+        bool permanent = a.status == 413;
+        sink_set_outcome(
+            b, from, n, permanent ? SINK_REFUSED : SINK_RETRY, "HttpEndpoint.DestinationException",
+            sink_format_message(
+                b, "the endpoint answers %d%s: %s", a.status,
+                a.status >= 300 && a.status < 400 ? ", a redirect, which is not followed" : "",
+                endpoint_error_message(b, &a)));
         b->retry_after_ms = a.retry_after_ms;
-        sent = never ? FATE_SENT : FATE_STOP;
+        sent = permanent ? SINK_SEND_DONE : SINK_SEND_STOP;
     }
-    remote_answer_free(&a);
+    remote_response_free(&a);
     return sent;
 }
 
 static void http_write(void *sink, struct sink_batch *b)
 {
-    static const struct fate_pieces pieces = {
-        .max = BODY_MAX - 128, .more = sizeof PIECE, .thirds = 4, .send = send_records};
-    fate_in_pieces(&pieces, sink, b);
+    static const struct sink_chunking chunking = {
+        .max = BODY_MAX - 128, .more = sizeof RECORD_WRAPPER, .thirds = 4, .send = send_records};
+    sink_send_in_chunks(&chunking, sink, b);
 }
 
 const struct sink sink_http = {.kind = SLUICE__CONNECTION__KIND__HTTP,

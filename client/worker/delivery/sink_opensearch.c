@@ -1,41 +1,47 @@
-/* sink_opensearch.c: documents in OpenSearch, Elasticsearch, and what else knows _bulk.
+/* sink_opensearch.c: indexes records as documents in OpenSearch, Elasticsearch or any other server
+ * with the _bulk API.
  *
- * A record must be a JSON object. Its document is created with the id "STREAM:SEQUENCE NUMBER", so a
- * record that comes again finds its own document (409), which is fine. With id_path the record's own field
- * is the id, and the last record with an id is the one that stays.
+ * A record must be a JSON object. Its document is created with the id "STREAM:SEQUENCE NUMBER", so
+ * a retried record conflicts with its own document (409), which counts as success. With id_path, a
+ * field of the record is the id, and the last record with a given id wins.
  *
- * Indexes are named as Firehose names them, by the arrival of each record in UTC: logs-2026-12-23-02. */
+ * Indexes are named as in Firehose, by each record's arrival time in UTC: logs-2026-12-23-02. */
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#include "client/worker/delivery/bulk_answer.h"
+#include "client/worker/delivery/bulk_response.h"
 #include "client/worker/delivery/document.h"
-#include "client/worker/delivery/fate.h"
+#include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/seqno.h"
 #include "proto/util/err.h"
 
 enum {
-    BODY_MAX = 8 << 20, /* small clusters take 10 MB */
-    ANSWER_MAX = 64 << 20,
-    INDEX_MAX = 240, /* 255 bytes with the date */
-    INDEX = INDEX_MAX + 16,
-    ID = 256,         /* of a name of ours */
-    OWN_ID_MAX = 512, /* bytes; a longer id makes the store reject the whole request */
-    ACTION_MAX = 4096 /* {"create":{...}} with names of ours; those of users are measured */
+    BODY_MAX = 8 << 20, /* request size limit; small clusters accept only 10 MB */
+    RESPONSE_MAX = 64 << 20,
+    INDEX_MAX = 240, /* an index name may have 255 bytes, including the date suffix */
+    INDEX_SIZE = INDEX_MAX + 16,
+    ID_SIZE = 256, /* buffer size for a generated document id */
+    /* maximum bytes of a user's document id; a longer one makes the server reject the whole
+     * request */
+    USER_ID_MAX = 512,
+    /* space for an action line, {"create":{...}}; the length of a user's id is added to it */
+    ACTION_MAX = 4096
 };
 
 struct opensearch {
     struct remote *remote;
-    char *index, *id_path; /* id_path "": ids are ours */
+    /* index name without the date; path of the id field, or "" to generate ids */
+    char *index, *id_path;
     Sluice__DeliveryIndex__Rotation rotation;
 };
 
-/* ---- opening ------------------------------------------------------------------------------------ */
+/* ---- opening
+ * ------------------------------------------------------------------------------------ */
 
 static void opensearch_close(void *sink)
 {
@@ -46,8 +52,9 @@ static void opensearch_close(void *sink)
     free(s);
 }
 
-/* By the rules of OpenSearch. */
-static const char *what_is_wrong(const char *index)
+/* Checks an index name against the rules of OpenSearch. Returns an error message, or NULL if it is
+ * valid. */
+static const char *validate_index_name(const char *index)
 {
     if (index[0] == '\0') {
         return "an index is missing";
@@ -65,32 +72,34 @@ static const char *what_is_wrong(const char *index)
                : NULL;
 }
 
-static void *opensearch_open(const struct sink_options *o, char why[ERR_MAX])
+static void *opensearch_open(const struct sink_options *o, char err[ERR_MAX])
 {
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
     const Sluice__DeliveryIndex *settings = o->delivery->index;
-    const char *wrong = what_is_wrong(settings != NULL ? settings->name : "");
-    if (c == NULL || wrong != NULL) {
-        err_set(why, "%s%s", c == NULL ? "there is no connection " : "",
-                c == NULL ? o->delivery->connection : wrong);
+    const char *problem = validate_index_name(settings != NULL ? settings->name : "");
+    if (c == NULL || problem != NULL) {
+        err_set(err, "%s%s", c == NULL ? "there is no connection " : "",
+                c == NULL ? o->delivery->connection : problem);
         return NULL;
     }
-    const struct remote_options options = fate_remote(c);
+    const struct remote_options options = sink_remote_options(c);
     struct opensearch *s = xcalloc(1, sizeof *s);
     s->index = xstrdup(settings->name);
     s->id_path = xstrdup(settings->id_path);
     s->rotation = settings->rotation;
-    if (remote_open(&options, &s->remote, &wrong) != 0) {
-        err_set(why, "connection '%s': %s", c->name, wrong);
+    if (remote_open(&options, &s->remote, &problem) != 0) {
+        err_set(err, "connection '%s': %s", c->name, problem);
         opensearch_close(s);
         return NULL;
     }
     return s;
 }
 
-/* ---- names -------------------------------------------------------------------------------------- */
+/* ---- names
+ * -------------------------------------------------------------------------------------- */
 
-static void name_index(const struct opensearch *s, const struct sink_record *r, char out[INDEX])
+static void format_index_name(const struct opensearch *s, const struct sink_record *r,
+                              char out[INDEX_SIZE])
 {
     static const char *const formats[] = {[SLUICE__DELIVERY_INDEX__ROTATION__NEVER] = "",
                                           [SLUICE__DELIVERY_INDEX__ROTATION__HOUR] = "-%Y-%m-%d-%H",
@@ -102,32 +111,33 @@ static void name_index(const struct opensearch *s, const struct sink_record *r, 
     char date[16];
     gmtime_r(&t, &tm);
     bool week = s->rotation == SLUICE__DELIVERY_INDEX__ROTATION__WEEK;
-    if (week) { /* from Sunday on; it belongs to the year of its Saturday */
+    if (week) { /* a week starts on Sunday and belongs to the year of its Saturday */
         t += (6 - tm.tm_wday) * 86400;
         gmtime_r(&t, &tm);
     }
     date[strftime(date, sizeof date,
                   (unsigned)s->rotation < ARRAY_LEN(formats) ? formats[s->rotation] : "", &tm)] =
         '\0';
-    int n = snprintf(out, INDEX, "%s%s", s->index, date);
+    int n = snprintf(out, INDEX_SIZE, "%s%s", s->index, date);
     if (week) {
-        snprintf(out + n, INDEX - (size_t)n, "%02d", tm.tm_yday / 7 + 1);
+        snprintf(out + n, INDEX_SIZE - (size_t)n, "%02d", tm.tm_yday / 7 + 1);
     }
 }
 
-/* The same for the same record at any time. */
-static void name_document(const struct sink_batch *b, const struct sink_record *r, char out[ID])
+/* Formats a record's generated document id, which is the same on every retry. */
+static void format_document_id(const struct sink_batch *b, const struct sink_record *r,
+                               char out[ID_SIZE])
 {
     char number[SEQNO_TEXT_MAX];
     seqno_format(&(struct seqno){b->created_s, b->shard, r->offset, r->time_ms / 1000}, number);
-    int n = snprintf(out, ID, "%.*s:%s", 128, b->stream, number);
+    int n = snprintf(out, ID_SIZE, "%.*s:%s", 128, b->stream, number);
     if (r->sub > 0) {
-        snprintf(out + n, ID - (size_t)n, ".%u", r->sub);
+        snprintf(out + n, ID_SIZE - (size_t)n, ".%u", r->sub);
     }
 }
 
 /* Returns a user's id, a string or a number, as JSON. Returns NULL if `field` is neither. */
-static char *own_id(const json_t *field)
+static char *format_user_id(const json_t *field)
 {
     char number[32];
     if (json_is_integer(field)) {
@@ -139,138 +149,148 @@ static char *own_id(const json_t *field)
                : NULL;
 }
 
-/* ---- a request ---------------------------------------------------------------------------------- */
+/* ---- a request
+ * ---------------------------------------------------------------------------------- */
 
-struct bulk {
+struct bulk_request {
     struct opensearch *s;
     struct sink_batch *b;
     char *body;
-    size_t len, room;
-    size_t *sent; /* which records are in it */
+    size_t len, capacity;
+    size_t *sent; /* indexes in the batch of the records in this request */
     size_t n;
-    bool busy; /* it does not take some of them now */
+    bool busy; /* the server rejected some documents temporarily */
     int status;
-    const char *message; /* of a refusal of all */
+    const char *message; /* error message if the whole request was rejected */
 };
 
-/* What a record that fails gets beside its data, as Firehose has it. */
-static void describe(struct bulk *k, struct sink_record *r)
+/* Sets the extra members of a failed record's error line, as Firehose does: document id and index
+ * name. */
+static void set_failure_detail(struct bulk_request *k, struct sink_record *r)
 {
-    char index[INDEX], id[ID];
-    name_index(k->s, r, index);
-    name_document(k->b, r, id);
-    r->detail =
-        fate_text(k->b, "\"esDocumentId\":\"%s\",\"esIndexName\":\"%s\",\"esTypeName\":\"\"",
-                  k->s->id_path[0] == '\0' ? id : "", index);
+    char index[INDEX_SIZE], id[ID_SIZE];
+    format_index_name(k->s, r, index);
+    format_document_id(k->b, r, id);
+    r->detail = sink_format_message(
+        k->b, "\"esDocumentId\":\"%s\",\"esIndexName\":\"%s\",\"esTypeName\":\"\"",
+        k->s->id_path[0] == '\0' ? id : "", index);
 }
 
-static void add_record(struct bulk *k, size_t at)
+static void add_record(struct bulk_request *k, size_t at)
 {
     struct sink_record *r = &k->b->v[at];
     const char *text;
     size_t len;
     json_t *document = document_read(r, &text, &len);
     if (document == NULL) {
-        fate_tell(k->b, at, 1, SINK_REFUSED, "NoDocument", "the record is no JSON object");
-        describe(k, r);
+        sink_set_outcome(k->b, at, 1, SINK_REFUSED, "NoDocument", "the record is no JSON object");
+        set_failure_detail(k, r);
         return;
     }
     json_t *field = k->s->id_path[0] != '\0' ? document_field(document, k->s->id_path) : NULL;
-    if (json_string_length(field) > OWN_ID_MAX) {
-        fate_tell(k->b, at, 1, SINK_REFUSED, "IdTooLong", "the record's id exceeds 512 bytes");
-        describe(k, r);
+    if (json_string_length(field) > USER_ID_MAX) {
+        sink_set_outcome(k->b, at, 1, SINK_REFUSED, "IdTooLong",
+                         "the record's id exceeds 512 bytes");
+        set_failure_detail(k, r);
         json_decref(document);
         return;
     }
-    char index[INDEX], id[ID], *own = own_id(field);
-    name_index(k->s, r, index);
-    name_document(k->b, r, id);
-    size_t needed = k->len + len + (own != NULL ? strlen(own) : 0) + ACTION_MAX;
-    if (k->body == NULL || needed > k->room) {
-        k->room = 2 * needed;
-        k->body = xrealloc(k->body, k->room);
+    char index[INDEX_SIZE], id[ID_SIZE], *user_id = format_user_id(field);
+    format_index_name(k->s, r, index);
+    format_document_id(k->b, r, id);
+    size_t needed = k->len + len + (user_id != NULL ? strlen(user_id) : 0) + ACTION_MAX;
+    if (k->body == NULL || needed > k->capacity) {
+        k->capacity = 2 * needed;
+        k->body = xrealloc(k->body, k->capacity);
     }
-    k->len += (size_t)snprintf(k->body + k->len, k->room - k->len,
-                               own != NULL ? "{\"index\":{\"_index\":\"%s\",\"_id\":%s}}\n"
-                                           : "{\"create\":{\"_index\":\"%s\",\"_id\":\"%s\"}}\n",
-                               index, own != NULL ? own : id);
+    k->len +=
+        (size_t)snprintf(k->body + k->len, k->capacity - k->len,
+                         user_id != NULL ? "{\"index\":{\"_index\":\"%s\",\"_id\":%s}}\n"
+                                         : "{\"create\":{\"_index\":\"%s\",\"_id\":\"%s\"}}\n",
+                         index, user_id != NULL ? user_id : id);
     k->len += document_copy(k->body + k->len, text, len);
     k->body[k->len++] = '\n';
     k->sent[k->n++] = at;
-    free(own);
+    free(user_id);
     json_decref(document);
 }
 
-static const char *words(struct sink_batch *b, const struct bulk_item *item)
+static const char *format_item_error(struct sink_batch *b, const struct bulk_item *item)
 {
-    return fate_text(b, "%s%s%s", item->reason, item->cause[0] != '\0' ? ": " : "", item->cause);
+    return sink_format_message(b, "%s%s%s", item->reason, item->cause[0] != '\0' ? ": " : "",
+                               item->cause);
 }
 
-/* 409: it is there already. Of the others, only those that no repetition can change are refused. */
-static void take_item(void *user, size_t i, const struct bulk_item *item)
+/* Sets a record's outcome from its item in the response. 409 means that the document already
+ * exists, which is success. Only errors that a retry cannot fix (400, 413) refuse the record. */
+static void on_item_result(void *user, size_t i, const struct bulk_item *item)
 {
-    struct bulk *k = user;
+    struct bulk_request *k = user;
     size_t at = k->sent[i];
     if ((item->status >= 200 && item->status < 300) || item->status == 409) {
         return;
     }
-    bool never = item->status == 400 || item->status == 413;
+    bool permanent = item->status == 400 || item->status == 413;
     char type[64];
     snprintf(type, sizeof type, "%s", item->type[0] != '\0' ? item->type : "HTTP");
-    fate_tell(k->b, at, 1, never ? SINK_REFUSED : SINK_AGAIN,
-              fate_text(k->b, "%d %s", item->status, type), words(k->b, item));
-    describe(k, &k->b->v[at]);
-    k->busy = k->busy || !never;
+    sink_set_outcome(k->b, at, 1, permanent ? SINK_REFUSED : SINK_RETRY,
+                     sink_format_message(k->b, "%d %s", item->status, type),
+                     format_item_error(k->b, item));
+    set_failure_detail(k, &k->b->v[at]);
+    k->busy = k->busy || !permanent;
 }
 
-static void take_refusal(void *user, size_t i, const struct bulk_item *item)
+static void on_request_error(void *user, size_t i, const struct bulk_item *item)
 {
-    struct bulk *k = user;
+    struct bulk_request *k = user;
     (void)i;
-    k->message = words(k->b, item);
+    k->message = format_item_error(k->b, item);
 }
 
-static enum fate_sent judge(struct bulk *k, int e, const struct remote_answer *a, size_t from,
-                            size_t n)
+static enum sink_send_result evaluate_response(struct bulk_request *k, int e,
+                                               const struct remote_response *a, size_t from,
+                                               size_t n)
 {
     struct sink_batch *b = k->b;
-    if (e == 0 && a->status == 200 && bulk_answer_read(a->body, a->body_len, k->n, take_item, k)) {
+    if (e == 0 && a->status == 200 &&
+        bulk_response_parse(a->body, a->body_len, k->n, on_item_result, k)) {
         b->retry_after_ms = k->busy ? a->retry_after_ms : 0;
-        return k->busy ? FATE_STOP : FATE_SENT;
+        return k->busy ? SINK_SEND_STOP : SINK_SEND_DONE;
     }
     if (e == 0 && a->status == 413 && n > 1) {
         for (size_t i = from; i < from + n; i++) {
-            b->v[i].fate = SINK_WRITTEN; /* they are looked at anew */
+            /* reset the outcome; the smaller requests set it again */
+            b->v[i].outcome = SINK_WRITTEN;
         }
-        return FATE_TOO_LARGE;
+        return SINK_SEND_TOO_LARGE;
     }
     const char *code, *message;
     if (e != 0) {
         code = sluice_error_name(e);
-        message = fate_text(b, "%s", a->error);
+        message = sink_format_message(b, "%s", a->error);
     } else {
-        code = fate_text(b, "%d", a->status);
+        code = sink_format_message(b, "%d", a->status);
         k->message = "";
-        bulk_refusal_read(a->body, a->body_len, take_refusal, k);
+        bulk_error_parse(a->body, a->body_len, on_request_error, k);
         message = a->status == 200
                       ? "the store's answer is none to _bulk: is this the address of OpenSearch?"
-                      : fate_text(b, "the store answers %d%s%s", a->status,
-                                  k->message[0] != '\0' ? ": " : "", k->message);
+                      : sink_format_message(b, "the store answers %d%s%s", a->status,
+                                            k->message[0] != '\0' ? ": " : "", k->message);
     }
-    bool never = a->status == 413;
+    bool permanent = a->status == 413;
     for (size_t i = 0; i < k->n; i++) {
-        fate_tell(b, k->sent[i], 1, never ? SINK_REFUSED : SINK_AGAIN, code, message);
-        describe(k, &b->v[k->sent[i]]);
+        sink_set_outcome(b, k->sent[i], 1, permanent ? SINK_REFUSED : SINK_RETRY, code, message);
+        set_failure_detail(k, &b->v[k->sent[i]]);
     }
     b->retry_after_ms = a->retry_after_ms;
-    return never ? FATE_SENT : FATE_STOP;
+    return permanent ? SINK_SEND_DONE : SINK_SEND_STOP;
 }
 
-static enum fate_sent send_records(void *sink, struct sink_batch *b, size_t from, size_t n)
+static enum sink_send_result send_records(void *sink, struct sink_batch *b, size_t from, size_t n)
 {
     struct opensearch *s = sink;
-    struct bulk k = {.s = s, .b = b, .sent = xcalloc(n, sizeof(size_t))};
-    enum fate_sent sent = FATE_SENT;
+    struct bulk_request k = {.s = s, .b = b, .sent = xcalloc(n, sizeof(size_t))};
+    enum sink_send_result sent = SINK_SEND_DONE;
     for (size_t i = from; i < from + n; i++) {
         add_record(&k, i);
     }
@@ -285,12 +305,12 @@ static enum fate_sent send_records(void *sink, struct sink_batch *b, size_t from
                                          .n_headers = 1,
                                          .body = k.body,
                                          .body_len = k.len,
-                                         .answer_max = ANSWER_MAX,
+                                         .response_max = RESPONSE_MAX,
                                          .cancel = b->cancel};
-        struct remote_answer a;
+        struct remote_response a;
         int e = remote_call(s->remote, &q, &a);
-        sent = judge(&k, e, &a, from, n);
-        remote_answer_free(&a);
+        sent = evaluate_response(&k, e, &a, from, n);
+        remote_response_free(&a);
     }
     free(k.body);
     free(k.sent);
@@ -299,9 +319,9 @@ static enum fate_sent send_records(void *sink, struct sink_batch *b, size_t from
 
 static void opensearch_write(void *sink, struct sink_batch *b)
 {
-    static const struct fate_pieces pieces = {
-        .max = BODY_MAX, .more = ID + INDEX, .thirds = 3, .send = send_records};
-    fate_in_pieces(&pieces, sink, b);
+    static const struct sink_chunking chunking = {
+        .max = BODY_MAX, .more = ID_SIZE + INDEX_SIZE, .thirds = 3, .send = send_records};
+    sink_send_in_chunks(&chunking, sink, b);
 }
 
 const struct sink sink_opensearch = {.kind = SLUICE__CONNECTION__KIND__OPENSEARCH,

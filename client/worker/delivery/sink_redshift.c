@@ -1,11 +1,12 @@
-/* sink_redshift.c: rows in a table of Amazon Redshift, which loads them from S3 by itself.
+/* sink_redshift.c: delivers records to a table of Amazon Redshift, which loads them from S3.
  *
- * A batch becomes an object of lines in the staging bucket. Then, in one transaction, Redshift COPYs it into
- * the table and notes that in sluice_loads, a small table beside it. So a batch that comes again is not
- * loaded again. Objects stay in the bucket, as Firehose leaves them; their names are those of sink_s3.c.
+ * A batch is written to the staging bucket as an object with one record per line. One transaction
+ * then COPYs the object into the table and stores a progress marker in the table sluice_loads in
+ * the same schema, so a retried batch is not loaded twice. As with Firehose, objects stay in the
+ * bucket. They are named as in sink_s3.c.
  *
- * A batch with a bad row is refused by Redshift as a whole (unless the options say MAXERROR): it is tried
- * again, and goes to the place for failures in the end. */
+ * Redshift rejects a whole batch for one bad row, unless the options specify MAXERROR. Such a batch
+ * is retried, and finally goes to the failure target. */
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,35 +14,39 @@
 
 #include "client/remote/s3.h"
 #include "client/worker/delivery/database.h"
-#include "client/worker/delivery/fate.h"
-#include "client/worker/delivery/names.h"
-#include "client/worker/delivery/pack.h"
+#include "client/worker/delivery/sink_outcome.h"
+#include "client/worker/delivery/object_names.h"
+#include "client/worker/delivery/compress.h"
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/job.h"
 #include "proto/util/err.h"
 
-#define OPTIONS "FORMAT AS JSON 'auto ignorecase'"
+#define DEFAULT_COPY_OPTIONS "FORMAT AS JSON 'auto ignorecase'"
 
-enum { NAME_MAX_BYTES = 512, KEY = 256 };
+enum { NAME_MAX_BYTES = 512, MARKER_KEY_SIZE = 256 };
 
-struct redshift {
+struct redshift_sink {
     struct database *database;
     struct s3 *s3;
-    struct names *names;
-    char *table, *marks; /* in quotes as SQL needs them */
-    char *columns;       /* ' ("a", "b")', or "" */
-    char *options;       /* what stands behind the object in COPY, without its credentials */
+    struct object_names *names;
+    /* quoted SQL names of the destination table and of the table of progress markers */
+    char *table, *marker_table;
+    char *columns; /* column list for COPY, such as ' ("a", "b")', or "" */
+    char *options; /* the options at the end of the COPY statement, without credentials */
     char *bucket, *region;
-    char *key_id, *secret; /* NULL if COPY uses an IAM role */
+    /* access key that COPY uses to read the staging bucket; NULL if it uses an IAM role */
+    char *key_id, *secret;
     Sluice__DeliveryObjects__Compression compression;
     char job_id[33];
 };
 
-/* ---- settings ----------------------------------------------------------------------------------- */
+/* ---- settings
+ * ----------------------------------------------------------------------------------- */
 
-/* Adds a part of a name in quotes. As in SQL, one without quotes is in lower case. NULL: it is none. */
-static const char *add_part(const char *p, char *out, size_t *n)
+/* Parses the SQL identifier at `p` and appends it to `out` in quotes. As in SQL, an unquoted
+ * identifier is folded to lower case. Returns the position after it, or NULL if it is invalid. */
+static const char *quote_identifier(const char *p, char *out, size_t *n)
 {
     const char *from = p;
     out[(*n)++] = '"';
@@ -65,18 +70,19 @@ static const char *add_part(const char *p, char *out, size_t *n)
     return p > from ? p : NULL;
 }
 
-/* table, schema.table or database.schema.table. False: something else. */
-static bool take_table(struct redshift *r, const char *name)
+/* Parses table, schema.table or database.schema.table, and sets the quoted names of the table and
+ * of its marker table. Returns false if the name is invalid. */
+static bool parse_table_name(struct redshift_sink *r, const char *name)
 {
     size_t len = strlen(name), n = 0, last = 0;
     if (len == 0 || len > NAME_MAX_BYTES) {
         return false;
     }
     r->table = xcalloc(2 * len + 16, 1);
-    r->marks = xcalloc(2 * len + 32, 1);
-    for (const char *p = name; (p = add_part(p, r->table, &n)) != NULL; p++) {
+    r->marker_table = xcalloc(2 * len + 32, 1);
+    for (const char *p = name; (p = quote_identifier(p, r->table, &n)) != NULL; p++) {
         if (*p == '\0') {
-            snprintf(r->marks, 2 * len + 32, "%.*s\"sluice_loads\"", (int)last, r->table);
+            snprintf(r->marker_table, 2 * len + 32, "%.*s\"sluice_loads\"", (int)last, r->table);
             return true;
         }
         if (*p != '.') {
@@ -88,15 +94,15 @@ static bool take_table(struct redshift *r, const char *name)
     return false;
 }
 
-static char *name_columns(const Sluice__DeliveryTable *t)
+static char *format_column_list(const Sluice__DeliveryTable *t)
 {
-    size_t room = 8, n = 0;
+    size_t capacity = 8, n = 0;
     for (size_t i = 0; i < t->n_columns; i++) {
-        room += 2 * strlen(t->columns[i]->name) + 4;
+        capacity += 2 * strlen(t->columns[i]->name) + 4;
     }
-    char *out = xcalloc(room, 1);
+    char *out = xcalloc(capacity, 1);
     for (size_t i = 0; i < t->n_columns; i++) {
-        n += (size_t)snprintf(out + n, room - n, i == 0 ? " (\"" : ", \"");
+        n += (size_t)snprintf(out + n, capacity - n, i == 0 ? " (\"" : ", \"");
         for (const char *p = t->columns[i]->name; *p != '\0'; p++) {
             if (*p == '"') {
                 out[n++] = '"';
@@ -111,40 +117,41 @@ static char *name_columns(const Sluice__DeliveryTable *t)
     return out;
 }
 
-/* The compression is told once: settings that come from AWS have it among the options. */
-static char *write_options(const char *own, Sluice__DeliveryObjects__Compression compression)
+/* Returns the options for COPY, which the caller frees. Adds the compression keyword unless they
+ * already contain it, as settings from AWS do. */
+static char *format_copy_options(const char *own, Sluice__DeliveryObjects__Compression compression)
 {
     const char *word = compression == SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP   ? "GZIP"
                        : compression == SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZSTD ? "ZSTD"
                                                                                     : "";
     char *out = NULL;
-    own = own[0] != '\0' ? own : OPTIONS;
+    own = own[0] != '\0' ? own : DEFAULT_COPY_OPTIONS;
     sluice_assert(asprintf(&out, "%s %s", strcasestr(own, word) == NULL ? word : "", own) > 0);
     return out;
 }
 
 static void redshift_close(void *sink)
 {
-    struct redshift *r = sink;
+    struct redshift_sink *r = sink;
     if (r->database != NULL) {
         database_close(r->database);
     }
     if (r->names != NULL) {
-        names_close(r->names);
+        object_names_close(r->names);
     }
     s3_close(r->s3);
     if (r->secret != NULL) {
         explicit_bzero(r->secret, strlen(r->secret));
     }
-    char *const texts[] = {r->table,  r->marks,  r->columns, r->options,
-                           r->bucket, r->key_id, r->secret,  r->region};
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        free(texts[i]);
+    char *const strings[] = {r->table,  r->marker_table, r->columns, r->options,
+                             r->bucket, r->key_id,       r->secret,  r->region};
+    for (size_t i = 0; i < ARRAY_LEN(strings); i++) {
+        free(strings[i]);
     }
     free(r);
 }
 
-static const char *what_is_wrong(const struct sink_options *o)
+static const char *validate_settings(const struct sink_options *o)
 {
     const Sluice__Delivery *d = o->delivery;
     if (sink_connection(o, d->connection) == NULL) {
@@ -164,21 +171,21 @@ static const char *what_is_wrong(const struct sink_options *o)
     }
 }
 
-static void *redshift_open(const struct sink_options *o, char why[ERR_MAX])
+static void *redshift_open(const struct sink_options *o, char err[ERR_MAX])
 {
     static const uint8_t none[16];
-    const char *wrong = what_is_wrong(o);
-    if (wrong != NULL) {
-        err_set(why, "%s", wrong);
+    const char *problem = validate_settings(o);
+    if (problem != NULL) {
+        err_set(err, "%s", problem);
         return NULL;
     }
     const Sluice__Delivery *d = o->delivery;
     const Sluice__Connection *staging = sink_connection(o, d->staging_connection);
-    const struct remote_options remote = fate_remote(staging);
-    const struct names_part *parts;
-    struct redshift *r = xcalloc(1, sizeof *r);
-    r->columns = name_columns(d->table);
-    r->options = write_options(d->table->copy_options, d->objects->compression);
+    const struct remote_options remote = sink_remote_options(staging);
+    const struct object_partition_key *parts;
+    struct redshift_sink *r = xcalloc(1, sizeof *r);
+    r->columns = format_column_list(d->table);
+    r->options = format_copy_options(d->table->copy_options, d->objects->compression);
     r->bucket = xstrdup(d->objects->bucket);
     if (delivery_sends_staging_key(d)) {
         r->key_id = xstrdup(staging->user);
@@ -187,28 +194,29 @@ static void *redshift_open(const struct sink_options *o, char why[ERR_MAX])
     r->region = xstrdup(staging->region);
     r->compression = d->objects->compression;
     *hex_write(r->job_id, o->job_id != NULL ? o->job_id : none, 16) = '\0';
-    if (!take_table(r, d->table->name)) {
-        err_set(why, "'%.100s' is no name of a table: schema.table, with quotes as in SQL",
+    if (!parse_table_name(r, d->table->name)) {
+        err_set(err, "'%.100s' is no name of a table: schema.table, with quotes as in SQL",
                 d->table->name);
-    } else if ((r->names = names_open(d->objects, why)) == NULL) {
-        ; /* it said why */
-    } else if (names_parts(r->names, &parts) > 0) {
-        err_set(why, "the prefix of staged objects cannot depend on records");
-    } else if (s3_open(&remote, &r->s3, &wrong) != 0) {
-        err_set(why, "connection '%.60s': %.150s", staging->name, wrong);
-    } else if ((r->database = database_open(sink_connection(o, d->connection), why)) != NULL) {
+    } else if ((r->names = object_names_open(d->objects, err)) == NULL) {
+        ; /* object_names_open() has filled `err` */
+    } else if (object_names_partition_keys(r->names, &parts) > 0) {
+        err_set(err, "the prefix of staged objects cannot depend on records");
+    } else if (s3_open(&remote, &r->s3, &problem) != 0) {
+        err_set(err, "connection '%.60s': %.150s", staging->name, problem);
+    } else if ((r->database = database_open(sink_connection(o, d->connection), err)) != NULL) {
         return r;
     }
     redshift_close(r);
     return NULL;
 }
 
-/* ---- the object --------------------------------------------------------------------------------- */
+/* ---- staging ---- */
 
-/* Its key, to be freed; NULL: the records have been told why not. */
-static char *stage(struct redshift *r, struct sink_batch *b)
+/* Uploads the batch to the staging bucket. Returns the object's key, which the caller frees, or
+ * NULL after setting every record's outcome to SINK_RETRY. */
+static char *stage_object(struct redshift_sink *r, struct sink_batch *b)
 {
-    struct names_object name = {.batch = b, .first = &b->v[0], .oldest_ms = b->v[0].time_ms};
+    struct object_name_input name = {.batch = b, .first = &b->v[0], .oldest_ms = b->v[0].time_ms};
     size_t total = 0;
     for (size_t i = 0; i < b->n; i++) {
         const struct sink_record *record = &b->v[i];
@@ -216,53 +224,55 @@ static char *stage(struct redshift *r, struct sink_batch *b)
         total += record->len +
                  (record->len == 0 || ((const char *)record->data)[record->len - 1] != '\n');
     }
-    char why[ERR_MAX] = "", *key = names_make(r->names, &name, why);
+    char err[ERR_MAX] = "", *key = object_names_make_key(r->names, &name, err);
     if (key == NULL) {
-        fate_tell(b, 0, b->n, SINK_AGAIN, "Staging", fate_text(b, "%s", why));
+        sink_set_outcome(b, 0, b->n, SINK_RETRY, "Staging", sink_format_message(b, "%s", err));
         return NULL;
     }
-    struct pack *p = pack_open(r->compression, total, "");
+    struct compressor *p = compressor_open(r->compression, total, "");
     for (size_t i = 0; i < b->n; i++) {
         const struct sink_record *record = &b->v[i];
-        pack_add(p, record->data, record->len);
+        compressor_add(p, record->data, record->len);
         if (record->len == 0 || ((const char *)record->data)[record->len - 1] != '\n') {
-            pack_add(p, "\n", 1);
+            compressor_add(p, "\n", 1);
         }
     }
     uint8_t *data;
     struct s3_object object = {.bucket = r->bucket, .key = key, .cancel = b->cancel};
-    struct s3_why refusal = {.code = ""};
-    pack_close(p, &data, &object.len);
+    struct s3_error refusal = {.code = ""};
+    compressor_close(p, &data, &object.len);
     object.data = data;
     int e = s3_put(r->s3, &object, &refusal);
     free(data);
     if (e != 0) {
-        fate_tell(b, 0, b->n, SINK_AGAIN, fate_text(b, "%s", refusal.code),
-                  fate_text(b, "staging in bucket '%s': %s: %s", r->bucket, refusal.code,
-                            refusal.message));
+        sink_set_outcome(b, 0, b->n, SINK_RETRY, sink_format_message(b, "%s", refusal.code),
+                         sink_format_message(b, "staging in bucket '%s': %s: %s", r->bucket,
+                                             refusal.code, refusal.message));
         free(key);
         return NULL;
     }
     return key;
 }
 
-/* ---- loading ------------------------------------------------------------------------------------ */
+/* ---- loading
+ * ------------------------------------------------------------------------------------ */
 
-/* format: with %s for the table of marks */
-static PGresult *marks_do(struct database_use *u, const struct redshift *r, const char *format,
-                          int n, const char *const *values)
+/* Runs a statement on the table of progress markers, whose name replaces the %s in `format`.
+ * Returns the result, or NULL on failure. */
+static PGresult *marker_query(struct database_session *u, const struct redshift_sink *r,
+                              const char *format, int n, const char *const *values)
 {
     char *sql = NULL;
-    sluice_assert(asprintf(&sql, format, r->marks) > 0);
-    PGresult *result = database_do(u, sql, n, values);
+    sluice_assert(asprintf(&sql, format, r->marker_table) > 0);
+    PGresult *result = database_query(u, sql, n, values);
     free(sql);
     return result;
 }
 
-static bool marks_run(struct database_use *u, const struct redshift *r, const char *format, int n,
-                      const char *const *values)
+static bool marker_execute(struct database_session *u, const struct redshift_sink *r,
+                           const char *format, int n, const char *const *values)
 {
-    PGresult *result = marks_do(u, r, format, n, values);
+    PGresult *result = marker_query(u, r, format, n, values);
     PQclear(result);
     return result != NULL;
 }
@@ -292,8 +302,9 @@ static void redact_secret(char *message, const char *secret)
     }
 }
 
-/* One statement by the extended protocol: options of users cannot begin another one. */
-static bool copy(struct redshift *r, struct database_use *u, const char *key)
+/* Runs COPY for the staged object. The extended protocol allows only one statement, so the user's
+ * options cannot inject another. Returns false on failure. */
+static bool run_copy(struct redshift_sink *r, struct database_session *u, const char *key)
 {
     char *path = NULL;
     sluice_assert(asprintf(&path, "s3://%s/%s", r->bucket, key) > 0);
@@ -312,9 +323,9 @@ static bool copy(struct redshift *r, struct database_use *u, const char *key)
               (r->region[0] == '\0' || write_clause(out, u->c, "REGION", r->region));
     fprintf(out, " %s", r->options);
     fclose(out);
-    ok = ok && database_run(u, sql);
+    ok = ok && database_execute(u, sql);
     if (!ok && r->secret != NULL) {
-        redact_secret(u->trouble, r->secret);
+        redact_secret(u->error, r->secret);
     }
     explicit_bzero(sql, size);
     free(sql);
@@ -322,79 +333,85 @@ static bool copy(struct redshift *r, struct database_use *u, const char *key)
     return ok;
 }
 
-static bool load(struct redshift *r, struct database_use *u, const struct sink_batch *b,
-                 const char *key)
+static bool load_object(struct redshift_sink *r, struct database_session *u,
+                        const struct sink_batch *b, const char *key)
 {
-    char delivery[KEY], shard[KEY], planned[24], upto[24];
+    char delivery[MARKER_KEY_SIZE], shard[MARKER_KEY_SIZE], planned[24], upto[24];
     const char *const row[] = {delivery, shard, planned, upto, key};
-    snprintf(delivery, KEY, "%.128s %s", b->job, r->job_id);
-    snprintf(shard, KEY, "%.128s %llu %u", b->stream, (unsigned long long)b->created_s, b->shard);
+    snprintf(delivery, MARKER_KEY_SIZE, "%.128s %s", b->job, r->job_id);
+    snprintf(shard, MARKER_KEY_SIZE, "%.128s %llu %u", b->stream, (unsigned long long)b->created_s,
+             b->shard);
     snprintf(planned, sizeof planned, "%llu", (unsigned long long)b->planned_ms);
     snprintf(upto, sizeof upto, "%llu", (unsigned long long)b->v[b->n - 1].offset);
-    if (!marks_run(u, r,
-                   "CREATE TABLE IF NOT EXISTS %s (delivery varchar(256), shard varchar(256), "
-                   "planned_ms bigint, upto bigint, object varchar(1024))",
-                   0, NULL) ||
-        !database_run(u, "BEGIN") || !marks_run(u, r, "LOCK %s", 0, NULL)) {
+    if (!marker_execute(u, r,
+                        "CREATE TABLE IF NOT EXISTS %s (delivery varchar(256), shard varchar(256), "
+                        "planned_ms bigint, upto bigint, object varchar(1024))",
+                        0, NULL) ||
+        !database_execute(u, "BEGIN") || !marker_execute(u, r, "LOCK %s", 0, NULL)) {
         return false;
     }
-    /* This very object, or a later one with later records: then this worker has lost the shard. */
-    PGresult *before = marks_do(u, r,
-                                "SELECT 1 FROM %s WHERE delivery = $1 AND shard = $2 AND "
-                                "(object = $5 OR (planned_ms > $3 AND upto >= $4))",
-                                5, row);
+    /* Skip the load if this object is already loaded, or if a later batch with later records is,
+     * which means that this worker has lost the shard. */
+    PGresult *before = marker_query(u, r,
+                                    "SELECT 1 FROM %s WHERE delivery = $1 AND shard = $2 AND "
+                                    "(object = $5 OR (planned_ms > $3 AND upto >= $4))",
+                                    5, row);
     bool known = before != NULL && PQntuples(before) > 0;
     PQclear(before);
     if (before == NULL) {
         return false;
     }
-    if (!known && (!copy(r, u, key) ||
-                   !marks_run(u, r, "DELETE FROM %s WHERE delivery = $1 AND shard = $2", 2, row) ||
-                   !marks_run(u, r, "INSERT INTO %s VALUES ($1, $2, $3, $4, $5)", 5, row))) {
+    if (!known &&
+        (!run_copy(r, u, key) ||
+         !marker_execute(u, r, "DELETE FROM %s WHERE delivery = $1 AND shard = $2", 2, row) ||
+         !marker_execute(u, r, "INSERT INTO %s VALUES ($1, $2, $3, $4, $5)", 5, row))) {
         return false;
     }
-    return database_run(u, "COMMIT");
+    return database_execute(u, "COMMIT");
 }
 
-/* Redshift keeps the reason of a failed COPY in a table of its own. */
-static const char *reason(struct redshift *r, struct database_use *u, struct sink_batch *b,
-                          const char *key)
+/* Returns the message for a failed load. Looks it up in stl_load_errors, where Redshift keeps the
+ * details of a failed COPY, and falls back to the session's error. */
+static const char *describe_load_error(struct redshift_sink *r, struct database_session *u,
+                                       struct sink_batch *b, const char *key)
 {
-    const char *first = fate_text(b, "%s", u->trouble);
+    const char *first = sink_format_message(b, "%s", u->error);
     char *path = NULL;
-    if (u->lost || !database_run(u, "ROLLBACK")) {
+    if (u->lost || !database_execute(u, "ROLLBACK")) {
         return first;
     }
     sluice_assert(asprintf(&path, "s3://%s/%s", r->bucket, key) > 0);
     const char *const object = path;
-    PGresult *why =
-        database_do(u,
-                    "SELECT trim(err_reason), trim(colname), line_number FROM stl_load_errors "
-                    "WHERE trim(filename) = $1 ORDER BY starttime DESC LIMIT 1",
-                    1, &object);
-    if (why != NULL && PQntuples(why) > 0) {
-        first = fate_text(b, "line %s, column '%s': %s", PQgetvalue(why, 0, 2),
-                          PQgetvalue(why, 0, 1), PQgetvalue(why, 0, 0));
+    PGresult *errors =
+        database_query(u,
+                       "SELECT trim(err_reason), trim(colname), line_number FROM stl_load_errors "
+                       "WHERE trim(filename) = $1 ORDER BY starttime DESC LIMIT 1",
+                       1, &object);
+    if (errors != NULL && PQntuples(errors) > 0) {
+        first = sink_format_message(b, "line %s, column '%s': %s", PQgetvalue(errors, 0, 2),
+                                    PQgetvalue(errors, 0, 1), PQgetvalue(errors, 0, 0));
     }
-    PQclear(why);
+    PQclear(errors);
     free(path);
     return first;
 }
 
 static void redshift_write(void *sink, struct sink_batch *b)
 {
-    struct redshift *r = sink;
-    struct database_use u;
-    char *key = stage(r, b);
+    struct redshift_sink *r = sink;
+    struct database_session u;
+    char *key = stage_object(r, b);
     if (key == NULL) {
         return;
     }
     if (!database_begin(r->database, b->cancel, &u)) {
-        fate_tell(b, 0, b->n, SINK_AGAIN, "connection", fate_text(b, "%s", u.trouble));
+        sink_set_outcome(b, 0, b->n, SINK_RETRY, "connection",
+                         sink_format_message(b, "%s", u.error));
     } else {
-        if (!load(r, &u, b, key)) {
-            const char *code = u.state[0] != '\0' ? fate_text(b, "%s", u.state) : "connection";
-            fate_tell(b, 0, b->n, SINK_AGAIN, code, reason(r, &u, b, key));
+        if (!load_object(r, &u, b, key)) {
+            const char *code =
+                u.state[0] != '\0' ? sink_format_message(b, "%s", u.state) : "connection";
+            sink_set_outcome(b, 0, b->n, SINK_RETRY, code, describe_load_error(r, &u, b, key));
         }
         database_end(&u);
     }

@@ -1,15 +1,16 @@
-/* Objects in S3: records that belong together, one behind another, compressed.
+/* sink_s3.c: writes a batch to S3, as one compressed object for each combination of partition
+ * values.
  *
- * Each object is made of the same records and has the same name whenever its batch is written, so a
- * repetition replaces it by itself. */
+ * A retried batch produces objects with the same records and the same keys, so they overwrite those
+ * of the earlier attempt. */
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "client/remote/s3.h"
-#include "client/worker/delivery/fate.h"
-#include "client/worker/delivery/names.h"
-#include "client/worker/delivery/pack.h"
+#include "client/worker/delivery/sink_outcome.h"
+#include "client/worker/delivery/object_names.h"
+#include "client/worker/delivery/compress.h"
 #include "client/worker/delivery/parquet_object.h"
 #include "client/worker/delivery/partition.h"
 #include "client/worker/delivery/sink.h"
@@ -17,30 +18,32 @@
 #include "proto/error.h"
 #include "proto/util/err.h"
 
-struct idle {
-    struct idle *next;
-    struct partition *process;
+struct idle_evaluator {
+    struct idle_evaluator *next;
+    struct partition_evaluator *process;
 };
 
-struct place_s3 {
+struct s3_sink {
     struct s3 *s3;
-    struct names *names;
+    struct object_names *names;
     char *bucket;
     Sluice__DeliveryObjects__Compression compression;
     bool lines;
-    struct parquet *parquet;              /* NULL: objects have records in a row */
-    char *queries[PARTITION_QUERIES_MAX]; /* NULL: that part's value comes from a transformation */
+    struct parquet *parquet; /* Parquet converter; NULL: objects hold the concatenated records */
+    /* jq queries of the prefix's partitionKeyFromQuery expressions, in prefix order */
+    char *queries[PARTITION_QUERIES_MAX];
     size_t n_queries;
     pthread_mutex_t lock;
-    struct idle *idle; /* processes that evaluate queries, one for each thread that writes */
+    struct idle_evaluator *idle; /* idle query evaluators; each writing thread uses its own */
 };
 
-/* ---- settings --------------------------------------------------------------------------------------- */
+/* ---- settings
+ * --------------------------------------------------------------------------------------- */
 
-static int queries_open(struct place_s3 *p, const Sluice__DeliveryObjects *o, char why[ERR_MAX])
+static int queries_open(struct s3_sink *p, const Sluice__DeliveryObjects *o, char err[ERR_MAX])
 {
-    const struct names_part *parts;
-    size_t n = names_parts(p->names, &parts);
+    const struct object_partition_key *parts;
+    size_t n = object_names_partition_keys(p->names, &parts);
     for (size_t i = 0; i < n; i++) {
         const char *query = NULL;
         for (size_t k = 0; k < o->n_partitions; k++) {
@@ -48,7 +51,7 @@ static int queries_open(struct place_s3 *p, const Sluice__DeliveryObjects *o, ch
                                                                        : query;
         }
         if (!parts[i].lambda && (query == NULL || p->n_queries == PARTITION_QUERIES_MAX)) {
-            return err_code(-1, why,
+            return err_code(-1, err,
                             query == NULL
                                 ? "the prefix uses the partition '%.100s', which has no query"
                                 : "'%.100s' is one partition too many",
@@ -63,8 +66,8 @@ static int queries_open(struct place_s3 *p, const Sluice__DeliveryObjects *o, ch
 
 static void s3_sink_close(void *sink)
 {
-    struct place_s3 *p = sink;
-    for (struct idle *i = p->idle, *next; i != NULL; i = next) {
+    struct s3_sink *p = sink;
+    for (struct idle_evaluator *i = p->idle, *next; i != NULL; i = next) {
         next = i->next;
         partition_close(i->process);
         free(i);
@@ -73,7 +76,7 @@ static void s3_sink_close(void *sink)
         free(p->queries[i]);
     }
     if (p->names != NULL) {
-        names_close(p->names);
+        object_names_close(p->names);
     }
     if (p->parquet != NULL) {
         parquet_close(p->parquet);
@@ -86,59 +89,60 @@ static void s3_sink_close(void *sink)
     free(p);
 }
 
-static void *s3_sink_open(const struct sink_options *o, char why[ERR_MAX])
+static void *s3_sink_open(const struct sink_options *o, char err[ERR_MAX])
 {
     const Sluice__DeliveryObjects *objects = o->delivery->objects;
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
     if (objects == NULL || objects->bucket[0] == '\0' || c == NULL) {
-        err_set(why, c == NULL ? "there is no connection to S3: sluice connection create"
+        err_set(err, c == NULL ? "there is no connection to S3: sluice connection create"
                                : "the delivery names no bucket");
         return NULL;
     }
-    struct place_s3 *p = xcalloc(1, sizeof *p);
+    struct s3_sink *p = xcalloc(1, sizeof *p);
     pthread_mutex_init(&p->lock, NULL);
     p->bucket = xstrdup(objects->bucket);
     p->compression = objects->compression;
     p->lines = objects->format == SLUICE__DELIVERY_OBJECTS__FORMAT__LINES;
     p->parquet =
         objects->format == SLUICE__DELIVERY_OBJECTS__FORMAT__PARQUET ? parquet_open(objects) : NULL;
-    p->names = names_open(objects, why);
-    const char *wrong = "";
-    const struct remote_options remote = fate_remote(c);
-    if (p->names != NULL && queries_open(p, objects, why) == 0) {
-        if (s3_open(&remote, &p->s3, &wrong) == 0) {
+    p->names = object_names_open(objects, err);
+    const char *problem = "";
+    const struct remote_options remote = sink_remote_options(c);
+    if (p->names != NULL && queries_open(p, objects, err) == 0) {
+        if (s3_open(&remote, &p->s3, &problem) == 0) {
             return p;
         }
-        err_set(why, "connection '%.60s': %.180s", c->name, wrong);
+        err_set(err, "connection '%.60s': %.180s", c->name, problem);
     }
     s3_sink_close(p);
     return NULL;
 }
 
-/* ---- which records belong together -------------------------------------------------------------------- */
+/* ---- partitioning the records ---- */
 
-struct member {
+struct partitioned_record {
     struct sink_record *record;
-    const char **values; /* of names_parts() */
+    /* the record's partition values, in the order of object_names_partition_keys() */
+    const char **values;
     size_t n_values, order;
 };
 
-static struct partition *process_take(struct place_s3 *p)
+static struct partition_evaluator *evaluator_acquire(struct s3_sink *p)
 {
     pthread_mutex_lock(&p->lock);
-    struct idle *i = p->idle;
+    struct idle_evaluator *i = p->idle;
     p->idle = i != NULL ? i->next : NULL;
     pthread_mutex_unlock(&p->lock);
-    struct partition *process =
+    struct partition_evaluator *process =
         i != NULL ? i->process
                   : partition_open((const char *const *)p->queries, p->n_queries, NULL);
     free(i);
     return process;
 }
 
-static void process_give(struct place_s3 *p, struct partition *process)
+static void evaluator_release(struct s3_sink *p, struct partition_evaluator *process)
 {
-    struct idle *i = xmalloc(sizeof *i);
+    struct idle_evaluator *i = xmalloc(sizeof *i);
     i->process = process;
     pthread_mutex_lock(&p->lock);
     i->next = p->idle;
@@ -146,33 +150,34 @@ static void process_give(struct place_s3 *p, struct partition *process)
     pthread_mutex_unlock(&p->lock);
 }
 
-static char *kept(struct sink_batch *b, const char *text)
+static char *copy_to_batch(struct sink_batch *b, const char *text)
 {
     size_t n = strlen(text) + 1;
-    return memcpy(b->keep(b, n), text, n);
+    return memcpy(b->alloc_memory(b, n), text, n);
 }
 
-static void refuse(struct sink_batch *b, struct sink_record *r, const char *why, bool broken)
+static void fail_partitioning(struct sink_batch *b, struct sink_record *r, const char *err,
+                              bool broken)
 {
-    r->fate = broken ? SINK_AGAIN : SINK_REFUSED;
+    r->outcome = broken ? SINK_RETRY : SINK_REFUSED;
     r->code = "DynamicPartitioning.MetadataExtractionFailed";
-    r->message = kept(b, why);
+    r->message = copy_to_batch(b, err);
 }
 
-/* Values by queries, in the order of the parts that want them. */
-static void ask_queries(struct place_s3 *p, struct sink_batch *b, struct partition_values *out)
+/* Evaluates the partition queries on every record of the batch. The values are in prefix order. */
+static void evaluate_queries(struct s3_sink *p, struct sink_batch *b, struct partition_values *out)
 {
-    struct partition_text *texts = xmalloc(b->n * sizeof *texts);
+    struct partition_input *inputs = xmalloc(b->n * sizeof *inputs);
     for (size_t i = 0; i < b->n; i++) {
-        texts[i] = (struct partition_text){b->v[i].data, b->v[i].len};
+        inputs[i] = (struct partition_input){b->v[i].data, b->v[i].len};
     }
-    struct partition *process = process_take(p);
-    partition_ask(process, texts, b->n, out);
-    process_give(p, process);
-    free(texts);
+    struct partition_evaluator *process = evaluator_acquire(p);
+    partition_evaluate(process, inputs, b->n, out);
+    evaluator_release(p, process);
+    free(inputs);
 }
 
-static const char *key_of(const struct sink_record *r, const char *name)
+static const char *find_partition_key(const struct sink_record *r, const char *name)
 {
     for (size_t i = 0; i < r->n_keys; i++) {
         if (strcmp(r->keys[i].name, name) == 0) {
@@ -182,33 +187,35 @@ static const char *key_of(const struct sink_record *r, const char *name)
     return NULL;
 }
 
-/* Members with the values that sort them. Records without such values are refused. Returns how many. */
-static size_t members(struct place_s3 *p, struct sink_batch *b, struct member *out)
+/* Fills `out` with the batch's records and their partition values. Records whose values cannot be
+ * determined get a failure outcome instead. Returns the number of entries. */
+static size_t partition_records(struct s3_sink *p, struct sink_batch *b,
+                                struct partitioned_record *out)
 {
-    const struct names_part *parts;
-    size_t n_parts = b->failure == NULL ? names_parts(p->names, &parts) : 0, n = 0;
+    const struct object_partition_key *parts;
+    size_t n_parts = b->failure == NULL ? object_names_partition_keys(p->names, &parts) : 0, n = 0;
     struct partition_values *values = NULL;
     if (n_parts > 0 && p->n_queries > 0) {
         values = xcalloc(b->n, sizeof *values);
-        ask_queries(p, b, values);
+        evaluate_queries(p, b, values);
     }
     for (size_t i = 0; i < b->n; i++) {
         struct sink_record *r = &b->v[i];
         if (values != NULL && values[i].v == NULL) {
-            refuse(b, r, values[i].why, values[i].broken);
+            fail_partitioning(b, r, values[i].err, values[i].evaluator_failed);
             continue;
         }
-        struct member m = {.record = r, .n_values = n_parts, .order = i};
-        m.values = n_parts > 0 ? b->keep(b, n_parts * sizeof *m.values) : NULL;
-        for (size_t k = 0, query = 0; k < n_parts && r->fate == SINK_WRITTEN; k++) {
-            m.values[k] = parts[k].lambda  ? key_of(r, parts[k].name)
-                          : values != NULL ? kept(b, values[i].v[query++])
+        struct partitioned_record m = {.record = r, .n_values = n_parts, .order = i};
+        m.values = n_parts > 0 ? b->alloc_memory(b, n_parts * sizeof *m.values) : NULL;
+        for (size_t k = 0, query = 0; k < n_parts && r->outcome == SINK_WRITTEN; k++) {
+            m.values[k] = parts[k].lambda  ? find_partition_key(r, parts[k].name)
+                          : values != NULL ? copy_to_batch(b, values[i].v[query++])
                                            : NULL;
             if (m.values[k] == NULL) {
-                refuse(b, r, "the transformation gave no value for a partition", false);
+                fail_partitioning(b, r, "the transformation gave no value for a partition", false);
             }
         }
-        if (r->fate == SINK_WRITTEN) {
+        if (r->outcome == SINK_WRITTEN) {
             out[n++] = m;
         }
     }
@@ -219,7 +226,7 @@ static size_t members(struct place_s3 *p, struct sink_batch *b, struct member *o
     return n;
 }
 
-static int compare_values(const struct member *a, const struct member *b)
+static int compare_values(const struct partitioned_record *a, const struct partitioned_record *b)
 {
     int d = 0;
     for (size_t i = 0; i < a->n_values && d == 0; i++) {
@@ -228,62 +235,64 @@ static int compare_values(const struct member *a, const struct member *b)
     return d;
 }
 
-static int compare(const void *a, const void *b)
+static int compare_records(const void *a, const void *b)
 {
-    const struct member *x = a, *y = b;
+    const struct partitioned_record *x = a, *y = b;
     int d = compare_values(x, y);
     return d != 0 ? d : (x->order > y->order) - (x->order < y->order);
 }
 
-/* ---- one object ------------------------------------------------------------------------------------------- */
+/* ---- one object
+ * ------------------------------------------------------------------------------------------- */
 
-static bool line_ends(const struct sink_record *r)
+static bool ends_with_newline(const struct sink_record *r)
 {
     return r->len > 0 && ((const char *)r->data)[r->len - 1] == '\n';
 }
 
-/* What stands in an object of records in a row. */
-static void add_content(const struct place_s3 *p, const struct member *v, size_t n,
-                        const char *name, uint8_t **data, size_t *len)
+/* Concatenates and compresses the records into an object's content. The caller frees *data. */
+static void build_content(const struct s3_sink *p, const struct partitioned_record *v, size_t n,
+                          const char *name, uint8_t **data, size_t *len)
 {
     size_t total = 0;
     for (size_t i = 0; i < n; i++) {
-        total += v[i].record->len + (p->lines && !line_ends(v[i].record));
+        total += v[i].record->len + (p->lines && !ends_with_newline(v[i].record));
     }
-    struct pack *pack = pack_open(p->compression, total, name);
+    struct compressor *compressor = compressor_open(p->compression, total, name);
     for (size_t i = 0; i < n; i++) {
-        pack_add(pack, v[i].record->data, v[i].record->len);
-        if (p->lines && !line_ends(v[i].record)) {
-            pack_add(pack, "\n", 1);
+        compressor_add(compressor, v[i].record->data, v[i].record->len);
+        if (p->lines && !ends_with_newline(v[i].record)) {
+            compressor_add(compressor, "\n", 1);
         }
     }
-    pack_close(pack, data, len);
+    compressor_close(compressor, data, len);
 }
 
-static void tell(struct sink_batch *b, const struct member *v, size_t n, enum sink_fate fate,
-                 const char *code, const char *message)
+static void set_outcomes(struct sink_batch *b, const struct partitioned_record *v, size_t n,
+                         enum sink_outcome outcome, const char *code, const char *message)
 {
-    code = kept(b, code);
-    message = kept(b, message);
+    code = copy_to_batch(b, code);
+    message = copy_to_batch(b, message);
     for (size_t i = 0; i < n; i++) {
-        v[i].record->fate = fate;
+        v[i].record->outcome = outcome;
         v[i].record->code = code;
         v[i].record->message = message;
     }
 }
 
-/* False: there is nothing to write, or not now; each record has its fate. */
-static bool make_parquet(struct place_s3 *p, struct sink_batch *b, const struct member *v, size_t n,
-                         uint8_t **data, size_t *len)
+/* Converts the records to a Parquet object. Returns false if no record remains or the conversion
+ * must be retried; each record's outcome is then set. */
+static bool make_parquet(struct s3_sink *p, struct sink_batch *b,
+                         const struct partitioned_record *v, size_t n, uint8_t **data, size_t *len)
 {
     struct sink_record **records = xcalloc(n, sizeof *records);
     for (size_t i = 0; i < n; i++) {
         records[i] = v[i].record;
     }
-    bool ok = parquet_make(p->parquet, b, records, n, data, len);
+    bool ok = parquet_convert(p->parquet, b, records, n, data, len);
     free(records);
     if (!ok) {
-        tell(b, v, n, SINK_AGAIN, "DataFormatConversion.InternalError", b->trouble);
+        set_outcomes(b, v, n, SINK_RETRY, "DataFormatConversion.InternalError", b->error);
     }
     return ok && *data != NULL;
 }
@@ -302,62 +311,64 @@ static bool is_key_error(const char *code)
     return false;
 }
 
-/* Stores the object and sets the outcome of its records if that fails. A key that the store
- * rejects fails its records if their values are part of it; otherwise the settings are wrong.
+/* Uploads the object, and sets its records' outcome if that fails. If the store rejects a key that
+ * contains partition values, the records are refused; for any other key the settings are at fault,
+ * and the batch is retried.
  *
- * An older worker may have written its planned objects under verbatim keys, and only the same keys
- * replace them. If the store rejects such a key, that worker has not written it either, and the
- * object gets its escaped key. */
-static void put_object(struct place_s3 *p, struct sink_batch *b, const struct member *v, size_t n,
-                       struct s3_object o, struct names_object name)
+ * An older worker may have written this batch's objects under unescaped keys, and only the same
+ * keys overwrite them. If the store rejects such a key, that worker cannot have written it either,
+ * so the escaped key is used. */
+static void put_object(struct s3_sink *p, struct sink_batch *b, const struct partitioned_record *v,
+                       size_t n, struct s3_object o, struct object_name_input name)
 {
-    struct s3_why why = {0};
-    int code = s3_put(p->s3, &o, &why);
+    struct s3_error refusal = {0};
+    int code = s3_put(p->s3, &o, &refusal);
     if (name.verbatim &&
         (code == SLUICE_E_INVALID || code == SLUICE_E_DENIED || code == SLUICE_E_NOT_FOUND)) {
         char err[ERR_MAX];
         name.verbatim = false;
-        char *escaped = names_make(p->names, &name, err);
+        char *escaped = object_names_make_key(p->names, &name, err);
         if (escaped == NULL) {
-            tell(b, v, n, SINK_REFUSED, "S3.KeyTooLongError", err);
+            set_outcomes(b, v, n, SINK_REFUSED, "S3.KeyTooLongError", err);
             return;
         }
         if (strcmp(escaped, o.key) != 0) {
             o.key = escaped;
-            code = s3_put(p->s3, &o, &why);
+            code = s3_put(p->s3, &o, &refusal);
         }
         free(escaped);
     }
     if (code == 0) {
         return;
     }
-    const char *message = why.message[0] != '\0' ? why.message : sluice_error_text(code);
+    const char *message = refusal.message[0] != '\0' ? refusal.message : sluice_error_text(code);
     char named[80];
     snprintf(named, sizeof named, "S3.%s",
-             why.code[0] != '\0' ? why.code : sluice_error_name(code));
-    if (v[0].n_values > 0 && is_key_error(why.code)) {
-        tell(b, v, n, SINK_REFUSED, named, message);
+             refusal.code[0] != '\0' ? refusal.code : sluice_error_name(code));
+    if (v[0].n_values > 0 && is_key_error(refusal.code)) {
+        set_outcomes(b, v, n, SINK_REFUSED, named, message);
         return;
     }
-    snprintf(b->trouble, sizeof b->trouble, "bucket '%.60s': %.180s", p->bucket, message);
-    tell(b, v, n, SINK_AGAIN, named, message);
+    snprintf(b->error, sizeof b->error, "bucket '%.60s': %.180s", p->bucket, message);
+    set_outcomes(b, v, n, SINK_RETRY, named, message);
 }
 
-static void write_object(struct place_s3 *p, struct sink_batch *b, const struct member *v, size_t n)
+static void write_object(struct s3_sink *p, struct sink_batch *b,
+                         const struct partitioned_record *v, size_t n)
 {
-    char wrong[ERR_MAX];
+    char problem[ERR_MAX];
     uint64_t oldest = v[0].record->time_ms;
     for (size_t i = 1; i < n; i++) {
         oldest = min_u64(oldest, v[i].record->time_ms);
     }
-    const struct names_object name = {.batch = b,
-                                      .first = v[0].record,
-                                      .oldest_ms = oldest,
-                                      .values = v[0].values,
-                                      .verbatim = b->verbatim_values};
-    char *key = names_make(p->names, &name, wrong);
+    const struct object_name_input name = {.batch = b,
+                                           .first = v[0].record,
+                                           .oldest_ms = oldest,
+                                           .values = v[0].values,
+                                           .verbatim = b->verbatim_values};
+    char *key = object_names_make_key(p->names, &name, problem);
     if (key == NULL) {
-        tell(b, v, n, SINK_REFUSED, "S3.KeyTooLongError", wrong);
+        set_outcomes(b, v, n, SINK_REFUSED, "S3.KeyTooLongError", problem);
         return;
     }
     const char *slash = strrchr(key, '/');
@@ -368,15 +379,14 @@ static void write_object(struct place_s3 *p, struct sink_batch *b, const struct 
     }
     struct s3_object o = {.bucket = p->bucket, .key = key, .cancel = b->cancel};
     uint8_t *data;
-    bool there = true;
-    if (p->parquet != NULL &&
-        b->failure == NULL) { /* failures are lines, whatever the records become */
-        there = make_parquet(p, b, v, n, &data, &o.len);
+    bool has_content = true;
+    if (p->parquet != NULL && b->failure == NULL) { /* error lines are never converted to Parquet */
+        has_content = make_parquet(p, b, v, n, &data, &o.len);
     } else {
-        add_content(p, v, n, file, &data, &o.len);
+        build_content(p, v, n, file, &data, &o.len);
     }
     o.data = data;
-    if (there) {
+    if (has_content) {
         put_object(p, b, v, n, o, name);
     }
     free(data);
@@ -386,11 +396,12 @@ static void write_object(struct place_s3 *p, struct sink_batch *b, const struct 
 
 static void s3_sink_write(void *sink, struct sink_batch *b)
 {
-    struct place_s3 *p = sink;
-    struct member *v = xmalloc((b->n + 1) * sizeof *v);
-    size_t n = members(p, b, v);
-    if (n > 0 && v[0].n_values > 0) { /* else they are in order */
-        qsort(v, n, sizeof *v, compare);
+    struct s3_sink *p = sink;
+    struct partitioned_record *v = xmalloc((b->n + 1) * sizeof *v);
+    size_t n = partition_records(p, b, v);
+    if (n > 0 && v[0].n_values > 0) {
+        /* without partition values the records are already in order */
+        qsort(v, n, sizeof *v, compare_records);
     }
     for (size_t i = 0, end; i < n; i = end) {
         for (end = i + 1; end < n && compare_values(&v[i], &v[end]) == 0; end++) {

@@ -1,4 +1,5 @@
-/* table.c: see table.h. PostgreSQL itself makes rows of JSON: no number or time is rounded on the way. */
+/* table.c: see table.h. PostgreSQL itself converts the JSON to rows, so no number or timestamp is
+ * rounded by the worker. */
 #include "client/worker/delivery/table.h"
 
 #include <stdio.h>
@@ -8,9 +9,10 @@
 #include "proto/base.h"
 #include "proto/util/strbuf.h"
 
-/* ---- the table's columns ------------------------------------------------------------------------ */
+/* ---- the table's columns
+ * ------------------------------------------------------------------------ */
 
-void table_free(struct table *t)
+void table_free(struct pg_table *t)
 {
     for (size_t i = 0; i < t->n; i++) {
         free(t->v[i].name);
@@ -18,11 +20,11 @@ void table_free(struct table *t)
     }
     free(t->v);
     free(t->name);
-    free(t->marks);
-    *t = (struct table){.n = 0};
+    free(t->marker_table);
+    *t = (struct pg_table){.n = 0};
 }
 
-static int find(const PGresult *r, const char *name)
+static int find_column(const PGresult *r, const char *name)
 {
     int row = PQntuples(r) - 1;
     while (row >= 0 && strcmp(PQgetvalue(r, row, 2), name) != 0) {
@@ -31,11 +33,12 @@ static int find(const PGresult *r, const char *name)
     return row;
 }
 
-bool table_look(struct database_use *u, const Sluice__DeliveryTable *settings, struct table *out)
+bool pg_table_describe(struct database_session *u, const Sluice__DeliveryTable *settings,
+                       struct pg_table *out)
 {
-    *out = (struct table){.n = 0};
+    *out = (struct pg_table){.n = 0};
     const char *const name = settings->name;
-    PGresult *r = database_do(
+    PGresult *r = database_query(
         u,
         "SELECT format('%I.%I', n.nspname, c.relname), format('%I.sluice_deliveries', n.nspname),"
         " a.attname, quote_ident(a.attname) FROM pg_class c JOIN pg_namespace n ON n.oid = "
@@ -49,21 +52,21 @@ bool table_look(struct database_use *u, const Sluice__DeliveryTable *settings, s
     }
     size_t known = (size_t)PQntuples(r), n = settings->n_columns > 0 ? settings->n_columns : known;
     if (known == 0 || n > TABLE_COLUMNS_MAX) {
-        snprintf(u->trouble, sizeof u->trouble,
+        snprintf(u->error, sizeof u->error,
                  known == 0 ? "there is no table '%.150s'" : "too many columns for '%.150s'", name);
         snprintf(u->state, sizeof u->state, "42P01"); /* undefined_table */
         PQclear(r);
         return false;
     }
     out->name = xstrdup(PQgetvalue(r, 0, 0));
-    out->marks = xstrdup(PQgetvalue(r, 0, 1));
+    out->marker_table = xstrdup(PQgetvalue(r, 0, 1));
     out->v = xcalloc(n, sizeof *out->v);
     for (size_t i = 0; i < n; i++) {
         const Sluice__DeliveryColumn *wanted =
             settings->n_columns > 0 ? settings->columns[i] : NULL;
-        int row = wanted != NULL ? find(r, wanted->name) : (int)i;
+        int row = wanted != NULL ? find_column(r, wanted->name) : (int)i;
         if (row < 0) {
-            snprintf(u->trouble, sizeof u->trouble,
+            snprintf(u->error, sizeof u->error,
                      "table '%.80s' has no column '%.100s' that can be written", name,
                      wanted->name);
             snprintf(u->state, sizeof u->state, "42703"); /* undefined_column */
@@ -71,7 +74,7 @@ bool table_look(struct database_use *u, const Sluice__DeliveryTable *settings, s
             table_free(out);
             return false;
         }
-        out->v[out->n++] = (struct column){
+        out->v[out->n++] = (struct pg_column){
             xstrdup(PQgetvalue(r, row, 2)), xstrdup(PQgetvalue(r, row, 3)),
             wanted != NULL ? wanted->path[0] != '\0' ? wanted->path : wanted->name : NULL};
     }
@@ -79,21 +82,23 @@ bool table_look(struct database_use *u, const Sluice__DeliveryTable *settings, s
     return true;
 }
 
-/* ---- rows --------------------------------------------------------------------------------------- */
+/* ---- rows
+ * --------------------------------------------------------------------------------------- */
 
-static int compare(const void *a, const void *b, void *arg)
+static int compare_rows(const void *a, const void *b, void *arg)
 {
-    const struct row *x = a, *y = b;
-    int order = memcmp(x->fields, y->fields, (((const struct table *)arg)->n + 7) / 8);
+    const struct pg_row *x = a, *y = b;
+    int order = memcmp(x->fields, y->fields, (((const struct pg_table *)arg)->n + 7) / 8);
     return order != 0 ? order : x->record < y->record ? -1 : x->record > y->record;
 }
 
-void table_sort(const struct table *t, struct row *rows, size_t n)
+void table_sort(const struct pg_table *t, struct pg_row *rows, size_t n)
 {
-    qsort_r(rows, n, sizeof *rows, compare, (void *)(uintptr_t)t);
+    qsort_r(rows, n, sizeof *rows, compare_rows, (void *)(uintptr_t)t);
 }
 
-/* ---- the statement ------------------------------------------------------------------------------ */
+/* ---- the statement
+ * ------------------------------------------------------------------------------ */
 
 static void add_literal(struct strbuf *s, PGconn *c, const char *text, size_t n)
 {
@@ -102,7 +107,8 @@ static void add_literal(struct strbuf *s, PGconn *c, const char *text, size_t n)
     PQfreemem(literal);
 }
 
-/* What document_field() finds there: the field of that very name, else the one inside. */
+/* Appends an SQL expression for the value at `path`. As in document_field(), a field with exactly
+ * that name takes precedence over a nested one. */
 static void add_path(struct strbuf *s, PGconn *c, const char *path)
 {
     if (path[0] == '$') {
@@ -127,7 +133,7 @@ static void add_path(struct strbuf *s, PGconn *c, const char *path)
     strbuf_printf(s, "])");
 }
 
-char *table_insert(const struct table *t, PGconn *c, const uint8_t *fields)
+char *table_insert(const struct pg_table *t, PGconn *c, const uint8_t *fields)
 {
     struct strbuf s = {0};
     for (int select = 0; select < 2; select++) {

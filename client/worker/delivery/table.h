@@ -1,37 +1,42 @@
-/* table.h: how the fields of records fit the columns of a table in PostgreSQL (for sink_postgres.c). */
+/* table.h: maps the fields of records to the columns of a PostgreSQL table, for sink_postgres.c. */
 #ifndef SLUICE_DELIVERY_TABLE_H
 #define SLUICE_DELIVERY_TABLE_H
 
 #include "client/worker/delivery/database.h"
 #include "client/worker/delivery/sink.h"
 
-enum { TABLE_COLUMNS_MAX = 1600 }; /* PostgreSQL's own */
+enum { TABLE_COLUMNS_MAX = 1600 }; /* PostgreSQL's limit on the columns of a table */
 
-struct table {
-    char *name;  /* in quotes as SQL needs them, with its schema */
-    char *marks; /* the table beside it that says what was written */
+struct pg_table {
+    char *name;         /* quoted, schema-qualified name of the table */
+    char *marker_table; /* quoted name of the table of progress markers, in the same schema */
     size_t n;
-    struct column {
+    struct pg_column {
         char *name, *quoted;
-        const char *path; /* of the record's JSON; NULL: the name, as it is */
+        /* path of the column's value in the record's JSON; NULL: the field with the column's
+         * name */
+        const char *path;
     } * v;
 };
 
-/* The table's columns that can be written; with settings only those. False: u->trouble says why. */
-bool table_look(struct database_use *u, const Sluice__DeliveryTable *settings, struct table *out);
-void table_free(struct table *t);
+/* Reads the table's writable columns from the catalog, or only those that `settings` lists. Returns
+ * false, with the session's error set, on failure. */
+bool pg_table_describe(struct database_session *u, const Sluice__DeliveryTable *settings,
+                       struct pg_table *out);
+void table_free(struct pg_table *t);
 
-/* Records with the same fields are rows that are inserted together, so that the other columns get their
- * defaults. */
-struct row {
+/* A record that is to be inserted. Rows that have values for the same columns are inserted
+ * together, so that the other columns get their defaults. */
+struct pg_row {
     size_t record;
     const char *text; /* the record's JSON */
     size_t len;
-    uint8_t *fields; /* a bit for each column */
+    uint8_t *fields; /* bitmap of the columns for which the record has a value */
 };
-/* Sorts the rows so that equal fields stand together, else by record. */
-void table_sort(const struct table *t, struct row *rows, size_t n);
-/* The statement that inserts rows $1 to $2-1 of pg_temp.sluice_rows, which all have these fields. To be freed. */
-char *table_insert(const struct table *t, PGconn *c, const uint8_t *fields);
+/* Sorts rows by their set of columns, and then by record index. */
+void table_sort(const struct pg_table *t, struct pg_row *rows, size_t n);
+/* Returns the statement that inserts rows $1 to $2-1 of pg_temp.sluice_rows, all of which have the
+ * columns in `fields`. The caller frees it. */
+char *table_insert(const struct pg_table *t, PGconn *c, const uint8_t *fields);
 
 #endif

@@ -1,4 +1,4 @@
-/* Calls of a function in the format that Firehose has for Lambda. */
+/* transform.c: see transform.h. */
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,19 +15,22 @@
 #include "proto/util/err.h"
 
 enum {
-    TIMEOUT_MS = 300000, /* over HTTP; a function has its own */
-    WAIT_MS = 60000      /* for a free process */
+    /* timeout of a call over HTTP; an account's function has its own setting */
+    TIMEOUT_MS = 300000,
+    WAIT_MS = 60000 /* maximum wait for a free process of the function */
 };
 
-struct function {
-    struct http_function *http; /* NULL: it is one of the account's */
+struct transform_function {
+    /* function that is called over HTTP; NULL: a function of the account */
+    struct http_function *http;
     char *account, *region, *name;
     bool source;
 };
 
-/* ---- the request ------------------------------------------------------------------------------------ */
+/* ---- the request
+ * ------------------------------------------------------------------------------------ */
 
-static struct seqno number(const struct sink_batch *b, const struct sink_record *r)
+static struct seqno record_seqno(const struct sink_batch *b, const struct sink_record *r)
 {
     return (struct seqno){.shard_created_s = b->created_s,
                           .shard = b->shard,
@@ -35,10 +38,11 @@ static struct seqno number(const struct sink_batch *b, const struct sink_record 
                           .time_s = r->time_ms / 1000};
 }
 
-/* The sequence number and the place in an aggregate: the same whenever the record comes again. */
+/* Formats a record's recordId from its sequence number and its index in an aggregate. It is the
+ * same on every retry. */
 static void record_id(const struct sink_batch *b, const struct sink_record *r, char out[96])
 {
-    struct seqno n = number(b, r);
+    struct seqno n = record_seqno(b, r);
     char sequence[SEQNO_TEXT_MAX];
     seqno_format(&n, sequence);
     snprintf(out, 96, "%s.%u", sequence, r->sub);
@@ -55,7 +59,7 @@ static json_t *record_json(const struct sink_batch *b, const struct sink_record 
                           (json_int_t)r->time_ms, "data", data, (int)len);
     free(data);
     if (source) {
-        struct seqno n = number(b, r);
+        struct seqno n = record_seqno(b, r);
         seqno_format(&n, sequence);
         snprintf(shard, sizeof shard, "shardId-%012u", b->shard);
         bool text = utf8_valid(r->key, r->key_len);
@@ -69,8 +73,8 @@ static json_t *record_json(const struct sink_batch *b, const struct sink_record 
     return o;
 }
 
-char *transform_request(const struct sink_batch *b, const char *account, const char *region,
-                        bool source)
+char *transform_format_event(const struct sink_batch *b, const char *account, const char *region,
+                             bool source)
 {
     char id[96], arn[256];
     record_id(b, &b->v[0], id);
@@ -96,16 +100,17 @@ char *transform_request(const struct sink_batch *b, const char *account, const c
     return text;
 }
 
-/* ---- the answer --------------------------------------------------------------------------------------- */
+/* ---- the response ---- */
 
-static void refuse(struct sink_record *r, const char *code, const char *message)
+static void refuse_record(struct sink_record *r, const char *code, const char *message)
 {
-    r->fate = SINK_REFUSED;
+    r->outcome = SINK_REFUSED;
     r->code = code;
     r->message = message;
 }
 
-/* Records are in order of their offsets. */
+/* Finds a record by its recordId, with a binary search over the offsets. Returns NULL if it is not
+ * in the batch. */
 static struct sink_record *record_find(const struct sink_batch *b, const char *id)
 {
     char sequence[SEQNO_TEXT_MAX];
@@ -133,16 +138,16 @@ static struct sink_record *record_find(const struct sink_batch *b, const char *i
     return NULL;
 }
 
-static const char *kept(struct sink_batch *b, const char *text)
+static const char *copy_to_batch(struct sink_batch *b, const char *text)
 {
     size_t n = strlen(text) + 1;
-    return memcpy(b->keep(b, n), text, n);
+    return memcpy(b->alloc_memory(b, n), text, n);
 }
 
-static void take_keys(struct sink_batch *b, struct sink_record *r, json_t *keys)
+static void apply_partition_keys(struct sink_batch *b, struct sink_record *r, json_t *keys)
 {
     size_t n = json_object_size(keys), i = 0;
-    struct sink_key *v = b->keep(b, n * sizeof *v);
+    struct sink_key *v = b->alloc_memory(b, n * sizeof *v);
     const char *name;
     json_t *value;
     json_object_foreach(keys, name, value)
@@ -153,50 +158,55 @@ static void take_keys(struct sink_batch *b, struct sink_record *r, json_t *keys)
         }
         const char *text = json_is_string(value) ? json_string_value(value) : number_text;
         if (text[0] != '\0') {
-            v[i++] = (struct sink_key){.name = kept(b, name), .value = kept(b, text)};
+            v[i++] =
+                (struct sink_key){.name = copy_to_batch(b, name), .value = copy_to_batch(b, text)};
         }
     }
     r->keys = v;
     r->n_keys = i;
 }
 
-static void take_record(struct sink_batch *b, struct sink_record *r, json_t *o)
+static void apply_record_result(struct sink_batch *b, struct sink_record *r, json_t *o)
 {
     const char *result = json_string_value(json_object_get(o, "result"));
     json_t *data = json_object_get(o, "data");
     result = result != NULL ? result : "";
     if (strcmp(result, "Dropped") == 0) {
-        r->fate = SINK_DROPPED;
+        r->outcome = SINK_DROPPED;
     } else if (strcmp(result, "ProcessingFailed") == 0) {
-        refuse(r, "Lambda.ProcessingFailedStatus",
-               "the function says that it could not process it");
+        refuse_record(r, "Lambda.ProcessingFailedStatus",
+                      "the function says that it could not process it");
     } else if (strcmp(result, "Ok") != 0 || !json_is_string(data)) {
-        refuse(r, "Lambda.JsonProcessingException",
-               "the function gave neither Ok with data, nor Dropped, nor ProcessingFailed");
+        refuse_record(r, "Lambda.JsonProcessingException",
+                      "the function gave neither Ok with data, nor Dropped, nor ProcessingFailed");
     } else {
         size_t len = json_string_length(data), n, bad;
-        uint8_t *out = b->keep(b, len + 1);
+        uint8_t *out = b->alloc_memory(b, len + 1);
         if (base64_decode(out, json_string_value(data), len, &n, &bad) != BASE64_OK) {
-            refuse(r, "Lambda.JsonProcessingException", "the function's data are not base64");
+            refuse_record(r, "Lambda.JsonProcessingException",
+                          "the function's data are not base64");
             return;
         }
-        r->fate = SINK_WRITTEN;
+        r->outcome = SINK_WRITTEN;
         r->data = out;
         r->len = n;
-        take_keys(b, r, json_object_get(json_object_get(o, "metadata"), "partitionKeys"));
+        apply_partition_keys(b, r,
+                             json_object_get(json_object_get(o, "metadata"), "partitionKeys"));
     }
 }
 
-const char *transform_answer(struct sink_batch *b, const char *body, size_t len)
+const char *transform_apply_response(struct sink_batch *b, const char *body, size_t len)
 {
-    json_error_t wrong;
-    json_t *o = json_loadb(body, len, 0, &wrong), *records = json_object_get(o, "records"), *one;
+    json_error_t parse_error;
+    json_t *o = json_loadb(body, len, 0, &parse_error), *records = json_object_get(o, "records"),
+           *one;
     if (!json_is_array(records)) {
         json_decref(o);
         return "the function's answer is not JSON with a list of records";
     }
     for (size_t i = 0; i < b->n; i++) {
-        refuse(&b->v[i], "Lambda.MissingRecordId", "the function's answer lacks this record");
+        refuse_record(&b->v[i], "Lambda.MissingRecordId",
+                      "the function's answer lacks this record");
     }
     bool *seen = xcalloc(b->n, sizeof *seen);
     size_t i;
@@ -205,11 +215,12 @@ const char *transform_answer(struct sink_batch *b, const char *body, size_t len)
         const char *id = json_string_value(json_object_get(one, "recordId"));
         struct sink_record *r = id != NULL ? record_find(b, id) : NULL;
         if (r != NULL && seen[r - b->v]) {
-            refuse(r, "Lambda.DuplicatedRecordId", "the function gave this record several times");
+            refuse_record(r, "Lambda.DuplicatedRecordId",
+                          "the function gave this record several times");
         } else if (r != NULL) {
             seen[r - b->v] = true;
             r->code = r->message = NULL;
-            take_record(b, r, one);
+            apply_record_result(b, r, one);
         }
     }
     free(seen);
@@ -217,26 +228,27 @@ const char *transform_answer(struct sink_batch *b, const char *body, size_t len)
     return NULL;
 }
 
-/* ---- the call -------------------------------------------------------------------------------------------- */
+/* ---- the call
+ * -------------------------------------------------------------------------------------------- */
 
-static void call_failed(struct sink_batch *b, const char *name, const char *code, const char *why)
+static void call_failed(struct sink_batch *b, const char *name, const char *code, const char *err)
 {
-    snprintf(b->trouble, sizeof b->trouble, "%.100s: %.140s", name, why);
-    why = kept(b, b->trouble);
+    snprintf(b->error, sizeof b->error, "%.100s: %.140s", name, err);
+    err = copy_to_batch(b, b->error);
     for (size_t i = 0; i < b->n; i++) {
-        b->v[i].fate = SINK_AGAIN;
+        b->v[i].outcome = SINK_RETRY;
         b->v[i].code = code;
-        b->v[i].message = why;
+        b->v[i].message = err;
     }
 }
 
-static const char *code_of(const struct function_answer *a)
+static const char *firehose_error_code(const struct function_result *a)
 {
-    return a->late                                ? "Lambda.FunctionTimedOut"
+    return a->timed_out                           ? "Lambda.FunctionTimedOut"
            : a->status == 429                     ? "Lambda.InvokeLimitExceeded"
            : a->status == 401 || a->status == 403 ? "Lambda.InvokeAccessDenied"
            : a->status == 404                     ? "Lambda.ResourceNotFound"
-           : a->outcome == FUNCTION_AWAY          ? "Lambda.FunctionUnreachable"
+           : a->outcome == FUNCTION_UNAVAILABLE   ? "Lambda.FunctionUnreachable"
                                                   : "Lambda.FunctionError";
 }
 
@@ -246,10 +258,10 @@ static bool is_cancelled(void *user)
     return cancel != NULL && atomic_load(cancel);
 }
 
-static void call(void *user, struct sink_batch *b)
+static void call_function(void *user, struct sink_batch *b)
 {
-    struct function *f = user;
-    char *event = transform_request(b, f->account, f->region, f->source);
+    struct transform_function *f = user;
+    char *event = transform_format_event(b, f->account, f->region, f->source);
     const struct function_call c = {.account = f->account,
                                     .name = f->name,
                                     .event = event,
@@ -257,42 +269,43 @@ static void call(void *user, struct sink_batch *b)
                                     .wait_ms = WAIT_MS,
                                     .cancelled = is_cancelled,
                                     .user = (void *)(uintptr_t)b->cancel};
-    struct function_answer a;
+    struct function_result a;
     if (f->http != NULL) {
         http_function_call(f->http, &c, TIMEOUT_MS, &a);
     } else {
         function_call(&c, &a);
     }
-    if (a.outcome != FUNCTION_ANSWERED) {
-        call_failed(b, f->name, code_of(&a),
-                    a.outcome == FUNCTION_AWAY || a.payload == NULL ? a.why : (char *)a.payload);
+    if (a.outcome != FUNCTION_RETURNED) {
+        call_failed(b, f->name, firehose_error_code(&a),
+                    a.outcome == FUNCTION_UNAVAILABLE || a.payload == NULL ? a.err
+                                                                           : (char *)a.payload);
         b->retry_after_ms = a.retry_after_ms;
     } else {
-        const char *why = transform_answer(b, (const char *)a.payload, a.len);
-        if (why != NULL) {
-            call_failed(b, f->name, "Lambda.JsonProcessingException", why);
+        const char *err = transform_apply_response(b, (const char *)a.payload, a.len);
+        if (err != NULL) {
+            call_failed(b, f->name, "Lambda.JsonProcessingException", err);
         }
     }
-    function_answer_free(&a);
+    function_result_free(&a);
     free(event);
 }
 
 int delivery_transform_open(const struct transform_options *o, struct transform *out,
-                            char why[ERR_MAX])
+                            char err[ERR_MAX])
 {
     const Sluice__Connection *c = o->connection;
     struct http_function *http = NULL;
-    if (c != NULL && http_function_open(c, &http, why) != 0) {
+    if (c != NULL && http_function_open(c, &http, err) != 0) {
         return -1;
     }
-    struct function *f = xcalloc(1, sizeof *f);
-    *f = (struct function){.http = http,
-                           .account = xstrdup(o->account),
-                           .region = xstrdup(o->region),
-                           .name = xstrdup(c != NULL ? c->name : o->transform->function),
-                           .source = o->source};
+    struct transform_function *f = xcalloc(1, sizeof *f);
+    *f = (struct transform_function){.http = http,
+                                     .account = xstrdup(o->account),
+                                     .region = xstrdup(o->region),
+                                     .name = xstrdup(c != NULL ? c->name : o->transform->function),
+                                     .source = o->source};
     *out = (struct transform){
-        .write = call,
+        .write = call_function,
         .function = f,
         .address = f->name,
         .buffer_bytes = o->transform->buffer_bytes != 0 ? o->transform->buffer_bytes
@@ -304,7 +317,7 @@ int delivery_transform_open(const struct transform_options *o, struct transform 
 
 void delivery_transform_close(struct transform *t)
 {
-    struct function *f = t->function;
+    struct transform_function *f = t->function;
     if (f != NULL) {
         http_function_close(f->http);
         free(f->account);

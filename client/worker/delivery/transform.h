@@ -1,7 +1,9 @@
-/* transform.h: a user's function between stream and store, called as Firehose calls Lambda.
+/* transform.h: passes a delivery's records through a user's function, in the format that Firehose
+ * uses for Lambda.
  *
- * It is asked as a sink is: WRITTEN are records to go on with, their data and keys replaced; DROPPED and
- * REFUSED are its own word; AGAIN: the call failed, for all of them. */
+ * A transformation is called like a sink. SINK_WRITTEN means that the record continues, with new
+ * data and partition keys. SINK_DROPPED and SINK_REFUSED are the function's verdicts. SINK_RETRY,
+ * set on all records, means that the call failed. */
 #ifndef SLUICE_DELIVERY_TRANSFORM_H
 #define SLUICE_DELIVERY_TRANSFORM_H
 
@@ -13,28 +15,29 @@
 struct transform {
     void (*write)(void *function, struct sink_batch *b);
     void *function;
-    const char *address;   /* told with failures */
-    uint64_t buffer_bytes; /* records of one call */
+    const char *address;   /* the function's name, for the error lines of failed records */
+    uint64_t buffer_bytes; /* maximum bytes of records in one call */
     uint32_t retries;
 };
 
 struct transform_options {
     const Sluice__DeliveryTransform *transform;
-    const Sluice__Connection
-        *connection; /* of a function over HTTP; NULL: `transform` names one of the account's */
-    const char *account, *region; /* the job's and the cluster's, for ARNs */
-    bool source; /* the records come from a stream of the user's, not from direct puts */
+    /* connection of a function that is called over HTTP; NULL: `transform` names a function of the
+     * account */
+    const Sluice__Connection *connection;
+    const char *account, *region; /* the job's account and the cluster's region, for ARNs */
+    bool source;                  /* the records come from a user's stream, not from direct puts */
 };
-/* No I/O. 0, or -1 and `why`. */
+/* Sets up a transformation, without any I/O. Returns 0, or -1 with a message in `err`. */
 int delivery_transform_open(const struct transform_options *o, struct transform *out,
-                            char why[ERR_MAX]);
+                            char err[ERR_MAX]);
 void delivery_transform_close(struct transform *t);
 
-/* The body of a call, to be freed. */
-char *transform_request(const struct sink_batch *b, const char *account, const char *region,
-                        bool source);
-/* Takes over what the function says of each record. Returns why the answer as a whole cannot be used, or
- * NULL. */
-const char *transform_answer(struct sink_batch *b, const char *body, size_t len);
+/* Returns the JSON event with which the function is called for a batch. The caller frees it. */
+char *transform_format_event(const struct sink_batch *b, const char *account, const char *region,
+                             bool source);
+/* Applies the function's response to each record of the batch. Returns NULL, or an error message if
+ * the response as a whole is unusable. */
+const char *transform_apply_response(struct sink_batch *b, const char *body, size_t len);
 
 #endif

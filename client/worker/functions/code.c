@@ -19,28 +19,28 @@
 struct code {
     TAILQ_ENTRY(code) others;
     uint8_t sha256[32];
-    char folder[PATH_MAX];
+    char directory[PATH_MAX];
     uint64_t bytes;
     unsigned users;
     bool ready, failed;
 };
 
-struct codes {
-    char folder[PATH_MAX - 80];
-    int lock_fd; /* another worker would empty it */
+struct code_cache {
+    char directory[PATH_MAX - 80];
+    int lock_fd; /* holds a lock on the directory, since a second worker would empty it */
     uint64_t max_bytes, bytes;
     pthread_mutex_t lock;
     pthread_cond_t changed;
-    TAILQ_HEAD(, code) all; /* the longest unused first */
+    TAILQ_HEAD(, code) all; /* all cached code, least recently used first */
 };
 
-static void empty(const char *folder)
+static void empty_cache(const char *directory)
 {
-    DIR *d = opendir(folder);
+    DIR *d = opendir(directory);
     for (struct dirent *e; d != NULL && (e = readdir(d)) != NULL;) {
         char path[PATH_MAX + 256];
-        snprintf(path, sizeof path, "%s/%s", folder, e->d_name);
-        if (strlen(e->d_name) == 64) { /* not what somebody else has put there */
+        snprintf(path, sizeof path, "%s/%s", directory, e->d_name);
+        if (strlen(e->d_name) == 64) { /* remove only entries named by a SHA-256, not other files */
             code_remove(path);
         }
     }
@@ -49,43 +49,43 @@ static void empty(const char *folder)
     }
 }
 
-struct codes *codes_open(const char *folder, uint64_t max_bytes, char why[ERR_MAX])
+struct code_cache *code_cache_open(const char *directory, uint64_t max_bytes, char err[ERR_MAX])
 {
-    mkdir(folder, 0755);
-    int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    mkdir(directory, 0755);
+    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        err_set(why, "the setting function-folder: %.150s: %s", folder,
+        err_set(err, "the setting function-folder: %.150s: %s", directory,
                 fd >= 0 ? "another worker uses it" : strerror(errno));
         if (fd >= 0) {
             close(fd);
         }
         return NULL;
     }
-    struct codes *c = xcalloc(1, sizeof *c);
+    struct code_cache *c = xcalloc(1, sizeof *c);
     c->lock_fd = fd;
     c->max_bytes = max_bytes;
-    snprintf(c->folder, sizeof c->folder, "%s", folder);
+    snprintf(c->directory, sizeof c->directory, "%s", directory);
     pthread_mutex_init(&c->lock, NULL);
     pthread_cond_init(&c->changed, NULL);
     TAILQ_INIT(&c->all);
-    empty(folder);
+    empty_cache(directory);
     return c;
 }
 
-static void forget(struct codes *c, struct code *code)
+static void evict_code(struct code_cache *c, struct code *code)
 {
     TAILQ_REMOVE(&c->all, code, others);
     c->bytes -= code->bytes;
     if (!code->failed) {
-        code_remove(code->folder);
+        code_remove(code->directory);
     }
     free(code);
 }
 
-void codes_close(struct codes *c)
+void code_cache_close(struct code_cache *c)
 {
     while (!TAILQ_EMPTY(&c->all)) {
-        forget(c, TAILQ_FIRST(&c->all));
+        evict_code(c, TAILQ_FIRST(&c->all));
     }
     close(c->lock_fd);
     pthread_cond_destroy(&c->changed);
@@ -93,36 +93,37 @@ void codes_close(struct codes *c)
     free(c);
 }
 
-/* Under the lock. */
-static bool make_room(struct codes *c)
+/* Evicts unused code until an archive of the maximum size fits. Returns false if it still does not
+ * fit. The caller holds the lock. */
+static bool evict_for_space(struct code_cache *c)
 {
     struct code *code, *next;
     for (code = TAILQ_FIRST(&c->all); code != NULL; code = next) {
         next = TAILQ_NEXT(code, others);
         if (c->bytes + FUNCTION_UNPACKED_MAX > c->max_bytes && code->users == 0) {
-            forget(c, code);
+            evict_code(c, code);
         }
     }
     return c->bytes + FUNCTION_UNPACKED_MAX <= c->max_bytes;
 }
 
-static bool load(struct code *code, const struct code_source *s, char why[ERR_MAX])
+static bool load_code(struct code *code, const struct code_source *s, char err[ERR_MAX])
 {
-    uint8_t *archive = s->fetch(s->user, why);
+    uint8_t *archive = s->fetch(s->user, err);
     bool done = archive != NULL;
-    if (done && (mkdir(code->folder, 0755) != 0 || chmod(code->folder, 0755) != 0)) {
-        err_set(why, "%.200s: %s", code->folder, strerror(errno));
+    if (done && (mkdir(code->directory, 0755) != 0 || chmod(code->directory, 0755) != 0)) {
+        err_set(err, "%.200s: %s", code->directory, strerror(errno));
         done = false;
     }
-    done = done && code_unpack(archive, s->code->size, code->folder, &code->bytes, why);
+    done = done && code_unpack(archive, s->code->size, code->directory, &code->bytes, err);
     free(archive);
     if (!done) {
-        code_remove(code->folder);
+        code_remove(code->directory);
     }
     return done;
 }
 
-static struct code *find(struct codes *c, const uint8_t sha256[32])
+static struct code *find_code(struct code_cache *c, const uint8_t sha256[32])
 {
     struct code *code;
     TAILQ_FOREACH(code, &c->all, others)
@@ -134,11 +135,12 @@ static struct code *find(struct codes *c, const uint8_t sha256[32])
     return NULL;
 }
 
-/* Under the lock, which is open while it is loaded. */
-static struct code *add(struct codes *c, const struct code_source *s, char why[ERR_MAX])
+/* Adds an entry and loads its code. The caller holds the lock, which is released during loading.
+ * Returns the entry, which may be marked as failed, or NULL if the cache is full. */
+static struct code *add_code(struct code_cache *c, const struct code_source *s, char err[ERR_MAX])
 {
-    if (!make_room(c)) {
-        err_set(why, "the code of running functions fills %llu MiB already",
+    if (!evict_for_space(c)) {
+        err_set(err, "the code of running functions fills %llu MiB already",
                 (unsigned long long)c->max_bytes >> 20);
         return NULL;
     }
@@ -146,13 +148,13 @@ static struct code *add(struct codes *c, const struct code_source *s, char why[E
     char name[65];
     *hex_write(name, s->code->sha256.data, 32) = '\0';
     memcpy(code->sha256, s->code->sha256.data, 32);
-    snprintf(code->folder, sizeof code->folder, "%s/%s", c->folder, name);
+    snprintf(code->directory, sizeof code->directory, "%s/%s", c->directory, name);
     code->users = 1;
-    code->bytes = FUNCTION_UNPACKED_MAX; /* until it is known */
+    code->bytes = FUNCTION_UNPACKED_MAX; /* reserve the maximum until the real size is known */
     c->bytes += code->bytes;
     TAILQ_INSERT_TAIL(&c->all, code, others);
     pthread_mutex_unlock(&c->lock);
-    bool loaded = load(code, s, why);
+    bool loaded = load_code(code, s, err);
     pthread_mutex_lock(&c->lock);
     c->bytes -= FUNCTION_UNPACKED_MAX;
     code->bytes = loaded ? code->bytes : 0;
@@ -163,12 +165,12 @@ static struct code *add(struct codes *c, const struct code_source *s, char why[E
     return code;
 }
 
-struct code *code_take(struct codes *c, const struct code_source *s, char why[ERR_MAX])
+struct code *code_acquire(struct code_cache *c, const struct code_source *s, char err[ERR_MAX])
 {
     pthread_mutex_lock(&c->lock);
-    struct code *code = find(c, s->code->sha256.data);
+    struct code *code = find_code(c, s->code->sha256.data);
     if (code == NULL) {
-        code = add(c, s, why);
+        code = add_code(c, s, err);
     } else {
         code->users++;
         while (!code->ready && !code->failed) {
@@ -176,11 +178,11 @@ struct code *code_take(struct codes *c, const struct code_source *s, char why[ER
         }
         TAILQ_REMOVE(&c->all, code, others);
         TAILQ_INSERT_TAIL(&c->all, code, others);
-        err_set(why, "its code could not be fetched just now");
+        err_set(err, "its code could not be fetched just now");
     }
     if (code != NULL && code->failed) {
         if (--code->users == 0) {
-            forget(c, code);
+            evict_code(c, code);
         }
         code = NULL;
     }
@@ -188,12 +190,12 @@ struct code *code_take(struct codes *c, const struct code_source *s, char why[ER
     return code;
 }
 
-const char *code_folder(const struct code *c)
+const char *code_directory(const struct code *c)
 {
-    return c->folder;
+    return c->directory;
 }
 
-void code_return(struct codes *c, struct code *code)
+void code_release(struct code_cache *c, struct code *code)
 {
     if (code != NULL) {
         pthread_mutex_lock(&c->lock);

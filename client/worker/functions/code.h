@@ -1,7 +1,9 @@
-/* code.h: functions' code, unpacked in a folder of the worker's: once for all functions that have the same.
+/* code.h: a cache of functions' unpacked code in a directory of the worker. Functions with the same
+ * code share one copy.
  *
- * The folder has a bound. What no process uses goes when there is need, the longest unused first. It is emptied
- * when the worker starts: a crash may have left half of a file. */
+ * The cache has a size limit. Code that no process uses is evicted when space is needed, least
+ * recently used first. The cache is emptied when the worker starts, because a crash may have left
+ * partial files. */
 #ifndef SLUICE_FUNCTION_CODE_H
 #define SLUICE_FUNCTION_CODE_H
 
@@ -12,32 +14,37 @@
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
-struct codes;
+struct code_cache;
 struct code;
 
 enum { CODE_FILES_MAX = 100000 };
 
-/* NULL: why. The folder is made if it is not there. */
-struct codes *codes_open(const char *folder, uint64_t max_bytes, char why[ERR_MAX]);
-void codes_close(struct codes *c);
+/* Opens and empties the cache, creating its directory if necessary. Returns NULL and fills `err` on
+ * failure. */
+struct code_cache *code_cache_open(const char *directory, uint64_t max_bytes, char err[ERR_MAX]);
+void code_cache_close(struct code_cache *c);
 
 struct code_source {
     const Sluice__FunctionCode *code;
-    /* Returns the archive, whose hash is right: `code->size` bytes, to be freed. NULL: why. */
-    uint8_t *(*fetch)(void *user, char why[ERR_MAX]);
+    /* Fetches the archive and verifies its hash. Returns `code->size` bytes, which the caller
+     * frees, or NULL with a message in `err`. */
+    uint8_t *(*fetch)(void *user, char err[ERR_MAX]);
     void *user;
 };
-/* Fetches and unpacks it if it is not there; others that want the same wait. NULL: why. Any thread. */
-struct code *code_take(struct codes *c, const struct code_source *s, char why[ERR_MAX]);
-const char *code_folder(const struct code *c);
-/* May be NULL. */
-void code_return(struct codes *c, struct code *code);
+/* Returns a reference to the unpacked code, after fetching and unpacking it if it is not cached.
+ * Concurrent callers for the same code wait. Returns NULL and fills `err` on failure.
+ * Thread-safe. */
+struct code *code_acquire(struct code_cache *c, const struct code_source *s, char err[ERR_MAX]);
+const char *code_directory(const struct code *c);
+/* Releases a reference from code_acquire(). `code` may be NULL. */
+void code_release(struct code_cache *c, struct code *code);
 
-/* Unpacks a zip archive into an empty folder. Links that lead out of it, and names that do, are refused. Files keep
- * whether they may be executed. False: why, and the folder has a part of it. */
-bool code_unpack(const void *archive, size_t len, const char *folder, uint64_t *bytes,
-                 char why[ERR_MAX]);
-/* Removes a folder with all that is in it. */
-void code_remove(const char *folder);
+/* Unpacks a zip archive into an empty directory, preserving the executable bit. Rejects names and
+ * symbolic links that lead outside it. Returns false and fills `err` on failure, which may leave
+ * some files behind. */
+bool code_unpack(const void *archive, size_t len, const char *directory, uint64_t *bytes,
+                 char err[ERR_MAX]);
+/* Removes a directory recursively. */
+void code_remove(const char *directory);
 
 #endif

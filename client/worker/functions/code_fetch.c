@@ -1,10 +1,10 @@
-/* Code from the cluster: the function's hidden stream has it. */
+/* code_fetch.c: downloads a function's code from its hidden stream in the cluster. */
 
 #include "client/common/function_code.h"
 #include "client/worker/functions/function.h"
 #include "proto/util/err.h"
 
-uint8_t *function_fetch(void *user, char why[ERR_MAX])
+uint8_t *function_fetch(void *user, char err[ERR_MAX])
 {
     const struct function *f = user;
     uint8_t *archive = NULL;
@@ -15,7 +15,7 @@ uint8_t *function_fetch(void *user, char why[ERR_MAX])
         sluice_disconnect(s);
     }
     if (code != 0) {
-        err_set(why, "its code cannot be fetched: %s",
+        err_set(err, "its code cannot be fetched: %s",
                 code == SLUICE_E_NOT_FOUND ? "a part of it is missing" : sluice_error_text(code));
         return NULL;
     }

@@ -1,5 +1,5 @@
-/* Events are written by hand: a batch may have 10,000 records and 6 MiB, and all but key and data is plain
- * text. */
+/* event.c: see event.h. Events are formatted without a JSON library, because a batch may have
+ * 10,000 records and 6 MiB, and only the key and data need encoding. */
 #include "client/worker/functions/event.h"
 
 #include <jansson.h>
@@ -18,8 +18,8 @@
 #define ARN_STREAM "arn:%s:kinesis:%s:%s:stream/%s"
 
 enum {
-    FRAME = 520, /* of a record, beside names, key and data */
-    WINDOW = 400 /* of an event with a window, beside the names and the state */
+    RECORD_OVERHEAD = 520, /* bytes of a record in an event, not counting names, key and data */
+    WINDOW_OVERHEAD = 400  /* bytes that a window adds to an event, not counting names and state */
 };
 
 void event_sequence(const struct event_source *s, const struct sluice_consumer_record *r,
@@ -32,7 +32,8 @@ void event_sequence(const struct event_source *s, const struct sluice_consumer_r
     seqno_format(&q, text);
 }
 
-/* ---- writing ----------------------------------------------------------------------------------- */
+/* ---- writing
+ * ----------------------------------------------------------------------------------- */
 
 static size_t names_size(const struct event_source *s)
 {
@@ -44,11 +45,12 @@ static const struct json_style key_style = {.short_escapes = "", .escape_delete 
 
 size_t event_record_size(const struct event_source *s, const struct sluice_consumer_record *r)
 {
-    return FRAME + names_size(s) + base64_encoded_size(r->data_len) +
+    return RECORD_OVERHEAD + names_size(s) + base64_encoded_size(r->data_len) +
            json_escaped_size(r->key, r->key_len, &key_style);
 }
 
-/* Kinesis's keys are texts. Of others nothing can be said in JSON. */
+/* Appends a partition key with JSON escapes. Kinesis keys are UTF-8; any other key cannot be
+ * represented in JSON and is left empty. */
 static void put_key(struct strbuf *t, const unsigned char *key, size_t len)
 {
     if (utf8_valid((const char *)key, len)) {
@@ -99,7 +101,7 @@ static void put_window(struct strbuf *t, const struct event_source *s, const str
 char *event_write(const struct event_source *s, const struct sluice_consumer_record *const *v,
                   size_t n, const struct event_window *window, size_t *len)
 {
-    size_t size = 32 + (window != NULL ? WINDOW + names_size(s) + window->state_len : 0);
+    size_t size = 32 + (window != NULL ? WINDOW_OVERHEAD + names_size(s) + window->state_len : 0);
     for (size_t i = 0; i < n; i++) {
         size += event_record_size(s, v[i]) + 1;
     }
@@ -120,10 +122,12 @@ char *event_write(const struct event_source *s, const struct sluice_consumer_rec
     return text;
 }
 
-/* ---- reading ------------------------------------------------------------------------------------- */
+/* ---- reading
+ * ------------------------------------------------------------------------------------- */
 
-/* The place of the record of that number; n: it is not in the batch. */
-static size_t record_find(const struct event_question *q, const char *id)
+/* Returns the index of the record with the sequence number `id`, or q->n if it is not in the
+ * batch. */
+static size_t record_find(const struct event_batch *q, const char *id)
 {
     struct seqno number;
     if (strlen(id) >= SEQNO_TEXT_MAX || !seqno_parse(id, &number)) {
@@ -146,18 +150,19 @@ static size_t record_find(const struct event_question *q, const char *id)
     return strcmp(text, id) == 0 ? from : q->n;
 }
 
-static void all_failed(struct event_answer *a, const char *why)
+static void all_failed(struct event_result *a, const char *err)
 {
     a->failed = 0;
     a->named = false;
-    snprintf(a->why, sizeof a->why, "%s", why);
+    snprintf(a->err, sizeof a->err, "%s", err);
 }
 
-/* The first record that failed counts. A name that fits none means that all did. */
-static void read_failures(const struct event_question *q, const json_t *answer,
-                          struct event_answer *out)
+/* Reads batchItemFailures and keeps the earliest failed record. An identifier that matches no
+ * record fails the whole batch. */
+static void read_failures(const struct event_batch *q, const json_t *response,
+                          struct event_result *out)
 {
-    const json_t *list = json_object_get(answer, "batchItemFailures");
+    const json_t *list = json_object_get(response, "batchItemFailures");
     if (list == NULL || json_is_null(list)) {
         return;
     }
@@ -177,12 +182,12 @@ static void read_failures(const struct event_question *q, const json_t *answer,
         if (at < out->failed) {
             out->failed = at;
             out->named = true;
-            snprintf(out->why, sizeof out->why, "it could not process record %s", id);
+            snprintf(out->err, sizeof out->err, "it could not process record %s", id);
         }
     }
 }
 
-/* The end of the value that begins at p. The text is known to be JSON. */
+/* Returns the end of the JSON value that begins at p. The text must be valid JSON. */
 static const char *skip_value(const char *p)
 {
     unsigned depth = 0;
@@ -209,8 +214,8 @@ static const char *skip_space(const char *p)
     return p + strspn(p, " \t\r\n");
 }
 
-/* The state as the function wrote it: numbers stay what they are. */
-static void read_state(const char *object, struct event_answer *out)
+/* Copies the response's "state" member verbatim, so that its numbers are not rounded. */
+static void read_state(const char *object, struct event_result *out)
 {
     static const char name[] = "\"state\"";
     const char *p = skip_space(object);
@@ -231,41 +236,41 @@ static void read_state(const char *object, struct event_answer *out)
     }
 }
 
-void event_answer_read(const struct event_question *q, const char *payload, size_t len,
-                       struct event_answer *out)
+void event_result_parse(const struct event_batch *q, const char *payload, size_t len,
+                        struct event_result *out)
 {
-    *out = (struct event_answer){.failed = q->n};
+    *out = (struct event_result){.failed = q->n};
     if (!q->partial && !q->window) {
         return;
     }
     json_error_t error;
-    json_t *answer =
+    json_t *response =
         len > 0 ? json_loadb(payload, len,
                              JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, &error)
                 : json_null();
-    if (answer == NULL) {
-        char why[sizeof out->why];
-        snprintf(why, sizeof why, "its answer is no JSON: %.100s", error.text);
-        all_failed(out, why);
+    if (response == NULL) {
+        char err[sizeof out->err];
+        snprintf(err, sizeof err, "its answer is no JSON: %.100s", error.text);
+        all_failed(out, err);
         return;
     }
     if (q->partial) {
-        read_failures(q, answer, out);
+        read_failures(q, response, out);
     }
     if (q->window && out->failed > 0) {
-        if (json_is_object(answer)) {
+        if (json_is_object(response)) {
             read_state(payload, out);
         }
         if (out->state == NULL) {
             all_failed(out, "its answer has no state, which a function for windows must return");
         }
     }
-    json_decref(answer);
+    json_decref(response);
 }
 
-/* ---- batches that were given up ------------------------------------------------------------------- */
+/* ---- discarded batches ---- */
 
-/* A UUID of version 8, "custom". */
+/* Derives a request id, a version 8 (custom) UUID, from the job's id and two sequence numbers. */
 static void request_id(const uint8_t job_id[16], const char *first, const char *last, char out[37])
 {
     const struct crypt_bytes parts[] = {{job_id, 16}, crypt_text(first), crypt_text(last)};

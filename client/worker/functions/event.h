@@ -1,5 +1,5 @@
-/* event.h: what a mapping says to a function and hears from it: the JSON of Lambda's event source mappings
- * for Kinesis, field by field. Pure. */
+/* event.h: the events that a mapping sends to a function, and the responses to them. The JSON
+ * matches that of Lambda's event source mappings for Kinesis, field by field. No I/O. */
 #ifndef SLUICE_FUNCTIONS_EVENT_H
 #define SLUICE_FUNCTIONS_EVENT_H
 
@@ -8,66 +8,69 @@
 #include "client/consumer/consumer.h"
 #include "proto/util/err.h"
 
-enum { EVENT_STATE_MAX = 1 << 20 }; /* bytes of a window's state */
+enum { EVENT_STATE_MAX = 1 << 20 }; /* maximum size in bytes of a window's state */
 
-/* A shard, as ARNs and sequence numbers name it. Texts stay the caller's. */
+/* Identifies a shard in ARNs and sequence numbers. The caller owns the strings. */
 struct event_source {
     const char *account, *region, *stream, *function;
     uint32_t shard;
     uint64_t created_s;
 };
 
-/* A tumbling window, while there is one. */
+/* The tumbling window to which an event belongs. */
 struct event_window {
-    uint64_t start_ms, end_ms; /* since 1970 */
-    const char *state;         /* JSON; NULL: nothing was returned yet */
+    uint64_t start_ms, end_ms; /* the window's limits, in ms since the Unix epoch */
+    const char *state; /* the window's state as JSON; NULL: the function has not returned one yet */
     size_t state_len;
-    bool final; /* its last call, without records */
-    bool early; /* because the state grew too large */
+    bool final; /* this is the window's final call, which has no records */
+    bool early; /* the window ends early, because its state grew too large */
 };
 
-/* Bytes that a record takes in an event, or a little more. */
+/* Returns an upper bound on the bytes that a record occupies in an event. */
 size_t event_record_size(const struct event_source *s, const struct sluice_consumer_record *r);
-/* The event, to be freed; a zero byte follows. window NULL: there is none. */
+/* Formats the event for `n` records; `window` may be NULL. Returns a NUL-terminated string of *len
+ * bytes, which the caller frees. */
 char *event_write(const struct event_source *s, const struct sluice_consumer_record *const *v,
                   size_t n, const struct event_window *window, size_t *len);
 void event_sequence(const struct event_source *s, const struct sluice_consumer_record *r,
                     char text[SEQNO_TEXT_MAX]);
 
-/* What a function's answer says of a batch. */
-struct event_answer {
-    size_t failed; /* this record and those behind it are to come again; n: all are done */
-    bool named;    /* the function named it; else all failed */
-    char why[ERR_MAX]; /* if any failed */
-    char *state;   /* of the window, to be freed; NULL: there is none */
+/* The outcome of a batch, according to the function's response. */
+struct event_result {
+    /* index of the first failed record, which is retried with all after it; n: all succeeded */
+    size_t failed;
+    bool named;        /* the function named the failed record; otherwise the whole batch failed */
+    char err[ERR_MAX]; /* error message, if any record failed */
+    char *state;       /* the window state that was returned, which the caller frees; NULL: none */
     size_t state_len;
 };
-struct event_question {
+struct event_batch {
     const struct event_source *source;
-    const struct sluice_consumer_record *const *v; /* in their order */
+    const struct sluice_consumer_record *const *v; /* the batch's records, in shard order */
     size_t n;
-    bool partial; /* the function may name records that failed (ReportBatchItemFailures) */
-    bool window;  /* it must return a state */
+    bool partial; /* the function may name failed records (ReportBatchItemFailures) */
+    bool window;  /* the function must return a window state */
 };
-/* A zero byte follows the payload. */
-void event_answer_read(const struct event_question *q, const char *payload, size_t len,
-                       struct event_answer *out);
+/* Parses a function's response to a batch into `out`. `payload` must be NUL-terminated. */
+void event_result_parse(const struct event_batch *q, const char *payload, size_t len,
+                        struct event_result *out);
 
-/* ---- batches that were given up ---- */
+/* ---- discarded batches ---- */
 
 enum event_condition { EVENT_RETRIES_EXHAUSTED, EVENT_AGE_EXCEEDED };
 
 struct event_failure {
     enum event_condition condition;
-    uint32_t
-        invokes; /* calls that reached the function; 0: there is nothing to tell of an answer */
-    const char *error; /* "Unhandled" or "Handled"; NULL: it answered, and named records */
-    struct sluice_consumer_record first, last; /* without their data */
+    uint32_t invokes; /* number of calls that reached the function; 0: omit responseContext */
+    /* "Unhandled" or "Handled"; NULL: the function responded and named failed records */
+    const char *error;
+    /* first and last record of the batch, without their data */
+    struct sluice_consumer_record first, last;
     uint64_t n;
-    uint64_t now_ms; /* since 1970 */
+    uint64_t now_ms; /* current time, in ms since the Unix epoch */
 };
-/* Lambda's message to a destination for failures, to be freed. Its requestId is made of the mapping's id
- * and the records, so that it is the same when the message comes again. */
+/* Formats Lambda's message for an on-failure destination; the caller frees it. Its requestId is
+ * derived from the mapping's id and the records, so a repeated message has the same one. */
 char *event_failure_write(const struct event_source *s, const uint8_t job_id[16],
                           const struct event_failure *f);
 

@@ -1,4 +1,5 @@
-/* One function that has code: which program runs it, with which variables, and its calls. */
+/* function.c: a function that has code. Selects the program that runs it, builds its environment,
+ * and runs its calls. */
 #include "client/worker/functions/function.h"
 
 #include <errno.h>
@@ -14,12 +15,12 @@
 #include "proto/util/err.h"
 
 enum {
-    TRIES = 3,         /* with processes that end before they have the event */
-    VARIABLES_MAX = 32 /* of ours */
+    ATTEMPTS_MAX = 3,  /* attempts per call, if processes exit before they fetch the event */
+    VARIABLES_MAX = 32 /* maximum number of environment variables that the worker itself sets */
 };
 
 int function_open(struct function *f, struct functions *all, const Sluice__JobTaskReply *task,
-                  char why[ERR_MAX])
+                  char err[ERR_MAX])
 {
     const Sluice__Function *s = task->job->function;
     f->settings = s;
@@ -32,43 +33,44 @@ int function_open(struct function *f, struct functions *all, const Sluice__JobTa
     snprintf(f->arn, sizeof f->arn, "arn:%s:lambda:%s:%s:function:%s", aws_partition(f->region),
              f->region, f->account, f->name);
     uint64_t memory_kib = (uint64_t)function_memory_mib(s) << 10;
-    share_open(&f->share, memory_kib + all->o->files_kib, s->processes);
+    pool_share_open(&f->share, memory_kib + all->o->files_kib, s->processes);
     if (s->connection[0] == '\0') {
         return 0;
     }
     if (task->n_connections == 0) {
-        return err_code(-1, why, "there is no connection '%.100s'", s->connection);
+        return err_code(-1, err, "there is no connection '%.100s'", s->connection);
     }
-    return http_function_open(task->connections[0], &f->http, why);
+    return http_function_open(task->connections[0], &f->http, err);
 }
 
 void function_close(struct function *f, struct functions *all)
 {
-    share_close(&all->pool, &f->share);
+    pool_share_close(&all->pool, &f->share);
     http_function_close(f->http);
 }
 
-/* ---- its program ---------------------------------------------------------------------------------------------- */
+/* ---- runtime ---- */
 
-static bool brings_its_own(const char *runtime)
+static bool has_own_bootstrap(const char *runtime)
 {
     return strncmp(runtime, "provided", 8) == 0 || strncmp(runtime, "go", 2) == 0;
 }
 
-/* The folder of "python3.12", or else that of "python": another version. NULL: why. To be freed. */
-static char *find_runtime(const struct functions *all, const char *runtime, char why[ERR_MAX])
+/* Finds the directory of a runtime such as "python3.12", and falls back to its family, "python".
+ * Returns a path that the caller frees, or NULL with a message in `err`. */
+static char *find_runtime(const struct functions *all, const char *runtime, char err[ERR_MAX])
 {
-    const char *folder = all->o->runtimes;
+    const char *directory = all->o->runtimes;
     int family = (int)strcspn(runtime, "0123456789.");
     char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/%.64s/bootstrap", folder, runtime);
+    snprintf(path, sizeof path, "%s/%.64s/bootstrap", directory, runtime);
     if (access(path, X_OK) != 0) {
-        snprintf(path, sizeof path, "%s/%.*s/bootstrap", folder, family, runtime);
+        snprintf(path, sizeof path, "%s/%.*s/bootstrap", directory, family, runtime);
     }
     if (access(path, X_OK) != 0) {
-        err_set(why,
+        err_set(err,
                 "this worker has no runtime for %.30s: 'sluice-runtime %.*s %.100s' installs it",
-                runtime, family, runtime, folder);
+                runtime, family, runtime, directory);
         return NULL;
     }
     *strrchr(path, '/') = '\0';
@@ -76,15 +78,15 @@ static char *find_runtime(const struct functions *all, const char *runtime, char
     return all->o->open ? realpath(path, NULL) : xstrdup(path);
 }
 
-/* ---- its variables ---------------------------------------------------------------------------------------------- */
+/* ---- environment ---- */
 
-struct variables {
+struct variable_list {
     char *v[VARIABLES_MAX];
     size_t n;
 };
 
-__attribute__((format(printf, 3, 4))) static void add(struct variables *w, const char *name,
-                                                      const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void
+add_variable(struct variable_list *w, const char *name, const char *format, ...)
 {
     char value[PATH_MAX];
     va_list args;
@@ -98,34 +100,35 @@ __attribute__((format(printf, 3, 4))) static void add(struct variables *w, const
     w->v[w->n++] = text;
 }
 
-/* What Lambda sets, too. */
-static void add_ours(struct variables *w, const struct function *f, const struct sandbox_options *o)
+/* Adds the reserved variables that Lambda sets, which the function's settings cannot override. */
+static void add_reserved_variables(struct variable_list *w, const struct function *f,
+                                   const struct sandbox_options *o)
 {
     uint32_t memory = function_memory_mib(f->settings);
-    add(w, "_HANDLER", "%s", f->settings->handler);
-    add(w, "LAMBDA_TASK_ROOT", "%s", sandbox_code(o));
-    add(w, "LAMBDA_RUNTIME_DIR", "%s", o->runtime != NULL ? sandbox_runtime(o) : "");
-    add(w, "AWS_LAMBDA_FUNCTION_NAME", "%s", f->name);
-    add(w, "AWS_LAMBDA_FUNCTION_VERSION", "$LATEST");
-    add(w, "AWS_LAMBDA_FUNCTION_MEMORY_SIZE", "%u", memory);
-    add(w, "AWS_LAMBDA_INITIALIZATION_TYPE", "on-demand");
-    add(w, "AWS_LAMBDA_LOG_GROUP_NAME", "/aws/lambda/%s", f->name);
-    add(w, "AWS_LAMBDA_LOG_STREAM_NAME", "%llu", (unsigned long long)f->version);
-    add(w, "AWS_EXECUTION_ENV", "AWS_Lambda_%s", f->settings->runtime);
+    add_variable(w, "_HANDLER", "%s", f->settings->handler);
+    add_variable(w, "LAMBDA_TASK_ROOT", "%s", sandbox_code(o));
+    add_variable(w, "LAMBDA_RUNTIME_DIR", "%s", o->runtime != NULL ? sandbox_runtime(o) : "");
+    add_variable(w, "AWS_LAMBDA_FUNCTION_NAME", "%s", f->name);
+    add_variable(w, "AWS_LAMBDA_FUNCTION_VERSION", "$LATEST");
+    add_variable(w, "AWS_LAMBDA_FUNCTION_MEMORY_SIZE", "%u", memory);
+    add_variable(w, "AWS_LAMBDA_INITIALIZATION_TYPE", "on-demand");
+    add_variable(w, "AWS_LAMBDA_LOG_GROUP_NAME", "/aws/lambda/%s", f->name);
+    add_variable(w, "AWS_LAMBDA_LOG_STREAM_NAME", "%llu", (unsigned long long)f->version);
+    add_variable(w, "AWS_EXECUTION_ENV", "AWS_Lambda_%s", f->settings->runtime);
 }
 
-/* What the function's own settings may replace. */
-static void add_defaults(struct variables *w, const struct function *f)
+/* Adds the default variables, which the function's settings may override. */
+static void add_default_variables(struct variable_list *w, const struct function *f)
 {
-    add(w, "PATH", "/usr/local/bin:/usr/bin:/bin");
-    add(w, "HOME", "/tmp");
-    add(w, "LANG", "C.UTF-8");
-    add(w, "TZ", ":UTC");
-    add(w, "AWS_REGION", "%s", f->region);
-    add(w, "AWS_DEFAULT_REGION", "%s", f->region);
+    add_variable(w, "PATH", "/usr/local/bin:/usr/bin:/bin");
+    add_variable(w, "HOME", "/tmp");
+    add_variable(w, "LANG", "C.UTF-8");
+    add_variable(w, "TZ", ":UTC");
+    add_variable(w, "AWS_REGION", "%s", f->region);
+    add_variable(w, "AWS_DEFAULT_REGION", "%s", f->region);
 }
 
-static bool has(char *const *v, size_t n, const char *name)
+static bool has_variable(char *const *v, size_t n, const char *name)
 {
     size_t len = strcspn(name, "=");
     for (size_t i = 0; i < n; i++) {
@@ -136,30 +139,30 @@ static bool has(char *const *v, size_t n, const char *name)
     return false;
 }
 
-/* Each name once. All of it is to be freed by variables_free(). */
-static char **variables(const struct function *f, const struct sandbox_options *o)
+/* Builds a process's environment, with each name once. Free the result with environment_free(). */
+static char **build_environment(const struct function *f, const struct sandbox_options *o)
 {
-    struct variables ours = {.n = 0}, defaults = {.n = 0};
-    add_ours(&ours, f, o);
-    add_defaults(&defaults, f);
+    struct variable_list reserved = {.n = 0}, defaults = {.n = 0};
+    add_reserved_variables(&reserved, f, o);
+    add_default_variables(&defaults, f);
     size_t n = 0;
-    char **v = xcalloc(ours.n + defaults.n + f->settings->n_environment + 1, sizeof *v);
-    for (size_t i = 0; i < ours.n; i++) {
-        v[n++] = ours.v[i];
+    char **v = xcalloc(reserved.n + defaults.n + f->settings->n_environment + 1, sizeof *v);
+    for (size_t i = 0; i < reserved.n; i++) {
+        v[n++] = reserved.v[i];
     }
     for (size_t i = 0; i < f->settings->n_environment; i++) {
         const Sluice__Tag *t = f->settings->environment[i];
         size_t len = strlen(t->key) + strlen(t->value) + 2;
         char *text = xmalloc(len);
         snprintf(text, len, "%s=%s", t->key, t->value);
-        if (has(v, n, text)) {
+        if (has_variable(v, n, text)) {
             free(text);
         } else {
             v[n++] = text;
         }
     }
     for (size_t i = 0; i < defaults.n; i++) {
-        if (has(v, n, defaults.v[i])) {
+        if (has_variable(v, n, defaults.v[i])) {
             free(defaults.v[i]);
         } else {
             v[n++] = defaults.v[i];
@@ -168,7 +171,7 @@ static char **variables(const struct function *f, const struct sandbox_options *
     return v;
 }
 
-static void variables_free(char **v)
+static void environment_free(char **v)
 {
     for (char **p = v; *p != NULL; p++) {
         explicit_bzero(*p, strlen(*p));
@@ -177,27 +180,28 @@ static void variables_free(char **v)
     free(v);
 }
 
-/* ---- its processes -------------------------------------------------------------------------------------------------- */
+/* ---- processes ---- */
 
-static void print(void *user, const char *line)
+static void log_output_line(void *user, const char *line)
 {
     job_log(((struct function *)user)->job, "%s", line);
 }
 
-/* NULL: `out` says why. */
-static struct runner *start(struct function *f, struct functions *all,
-                            const struct function_call *c, struct function_answer *out)
+/* Starts a process for the function, after fetching its code if necessary. Returns NULL, with the
+ * error in `out`, on failure. */
+static struct runner *start_runner(struct function *f, struct functions *all,
+                                   const struct function_call *c, struct function_result *out)
 {
     const struct code_source source = {f->settings->code, function_fetch, f};
-    bool own = brings_its_own(f->settings->runtime);
-    char *runtime = own ? NULL : find_runtime(all, f->settings->runtime, out->why);
+    bool own = has_own_bootstrap(f->settings->runtime);
+    char *runtime = own ? NULL : find_runtime(all, f->settings->runtime, out->err);
     struct code *code = NULL;
     if (f->settings->code == NULL) {
-        err_set(out->why, "its code was not uploaded yet");
+        err_set(out->err, "its code was not uploaded yet");
     } else if (all->codes == NULL) {
-        memcpy(out->why, all->why, sizeof out->why);
+        memcpy(out->err, all->err, sizeof out->err);
     } else if (own || runtime != NULL) {
-        code = code_take(all->codes, &source, out->why);
+        code = code_acquire(all->codes, &source, out->err);
     }
     if (code == NULL) {
         free(runtime);
@@ -205,43 +209,43 @@ static struct runner *start(struct function *f, struct functions *all,
     }
     struct runner_options o = {.box = {.open = all->o->open,
                                        .service = all->o->service,
-                                       .code = code_folder(code),
+                                       .code = code_directory(code),
                                        .runtime = runtime,
                                        .own = own,
                                        .memory_kib = f->share.need_kib - all->o->files_kib,
                                        .files_kib = all->o->files_kib},
-                               .print = print,
+                               .print = log_output_line,
                                .user = f,
                                .codes = all->codes,
                                .code = code};
-    char **env = variables(f, &o.box);
+    char **env = build_environment(f, &o.box);
     o.box.env = env;
     struct runner *r = runner_open(&o, c, out);
-    variables_free(env);
+    environment_free(env);
     free(runtime);
     return r;
 }
 
 void function_run(struct function *f, struct functions *all, const struct function_call *c,
-                  const char id[37], struct function_answer *out)
+                  const char id[37], struct function_result *out)
 {
     const struct runner_event e = {.id = id, .arn = f->arn, .timeout_ms = f->timeout_ms};
-    for (int i = 0; i < TRIES; i++) {
+    for (int i = 0; i < ATTEMPTS_MAX; i++) {
         struct runner *r = NULL;
-        enum pool_grant grant = runners_take(&all->pool, &f->share, c, &r, out->why);
+        enum pool_grant grant = runner_pool_acquire(&all->pool, &f->share, c, &r, out->err);
         if (grant == POOL_NONE) {
             return;
         }
-        if (grant == POOL_START && (r = start(f, all, c, out)) == NULL) {
-            runners_lost(&all->pool, &f->share);
+        if (grant == POOL_START && (r = start_runner(f, all, c, out)) == NULL) {
+            runner_pool_cancel_start(&all->pool, &f->share);
             return;
         }
         enum runner_outcome outcome = runner_call(r, &e, c, out);
         out->memory_kib = r->box.memory_kib;
-        runners_return(&all->pool, &f->share, r);
+        runner_pool_release(&all->pool, &f->share, r);
         if (outcome == RUNNER_DONE) {
             return;
         }
-        err_set(out->why, "its processes end before they take an event");
+        err_set(out->err, "its processes end before they take an event");
     }
 }

@@ -1,8 +1,8 @@
-/* function.h: one function, as this worker has it ready. What the files of functions share.
+/* function.h: a function that is loaded on this worker. Declarations shared by these files:
  *
- *   functions.c     all of them, and function_call()
- *   function.c      one: its processes, their start and variables
- *   code_fetch.c    its code from the cluster */
+ *   functions.c     the table of all functions, and function_call()
+ *   function.c      one function: starts its processes and sets their environment
+ *   code_fetch.c    downloads its code from the cluster */
 #ifndef SLUICE_FUNCTION_FUNCTION_H
 #define SLUICE_FUNCTION_FUNCTION_H
 
@@ -19,37 +19,40 @@
 struct function {
     LIST_ENTRY(function) others;
     struct job *job;
-    const Sluice__Function *settings; /* the task's */
-    const char *region;               /* the task's, too */
+    const Sluice__Function *settings; /* the function's settings; points into the job's task */
+    const char *region;               /* the cluster's region; points into the job's task */
     char account[16], name[72], arn[256];
     uint64_t version, updated_ms;
     uint32_t timeout_ms;
-    unsigned callers;  /* who stay in it; under the lock of all functions */
-    atomic_bool ended; /* calls are cut off */
+    /* number of calls in progress; protected by the lock of the table of functions */
+    unsigned callers;
+    atomic_bool ended; /* the function is stopping, so calls in progress must abort */
     uint64_t calls, failed, since_ms;
     bool used; /* called since the last check for idleness; under the same lock */
 
-    struct http_function *http; /* NULL: it has code */
+    /* the endpoint of a function that is called over HTTP; NULL: the function has code */
+    struct http_function *http;
     struct pool_share share;
 };
 
-/* What all functions share. */
+/* State that all functions of a worker share. */
 struct functions {
     const struct functions_options *o;
-    struct pool pool;
-    struct codes *codes; /* NULL: `why` */
-    char why[ERR_MAX];
+    struct runner_pool pool;
+    /* the code cache; NULL: it could not be opened, and the next field has the reason */
+    struct code_cache *codes;
+    char err[ERR_MAX];
 };
 
-/* 0, or -1 and why. */
+/* Prepares a function from its job's task. Returns 0, or -1 with a message in `err`. */
 int function_open(struct function *f, struct functions *all, const Sluice__JobTaskReply *task,
-                  char why[ERR_MAX]);
+                  char err[ERR_MAX]);
 void function_close(struct function *f, struct functions *all);
-/* A call in one of its processes, with all but the log. */
+/* Runs one call in a process of the function and fills `out`. The caller logs the outcome. */
 void function_run(struct function *f, struct functions *all, const struct function_call *c,
-                  const char id[37], struct function_answer *out);
+                  const char id[37], struct function_result *out);
 
-/* For code_source. user: the function. */
-uint8_t *function_fetch(void *user, char why[ERR_MAX]);
+/* Implements code_source.fetch; `user` is the struct function. */
+uint8_t *function_fetch(void *user, char err[ERR_MAX]);
 
 #endif

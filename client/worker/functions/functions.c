@@ -1,4 +1,4 @@
-/* All functions of this worker, and their calls. */
+/* functions.c: the registry of this worker's functions, and function_call(). */
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -10,18 +10,19 @@
 #include "proto/util/err.h"
 
 enum {
-    LOOK_MS = 200,
-    SHOWN = 300 /* of an error, in the log */
+    POLL_MS = 200,
+    LOGGED_ERROR_MAX = 300 /* bytes of an error that are written to the log */
 };
-#define CODES_BYTES (4ull << 30)
+#define CODE_CACHE_BYTES (4ull << 30)
 
-/* A worker has one set of functions, which whoever calls one finds here. */
+/* The worker's single registry of running functions, in which callers find them by account and
+ * name. */
 static struct {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     LIST_HEAD(, function) list;
     struct functions all;
-} the = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+} registry = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
 
 static uint64_t now_ms(void)
 {
@@ -30,43 +31,43 @@ static uint64_t now_ms(void)
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-/* Under the lock: until something changes, or for a moment. */
-static void wait_a_moment(void)
+/* Waits until the registry changes, for at most POLL_MS. The caller holds the lock. */
+static void wait_for_change(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_REALTIME, &t);
-    t.tv_nsec += LOOK_MS * 1000000;
+    t.tv_nsec += POLL_MS * 1000000;
     t.tv_sec += t.tv_nsec / 1000000000;
     t.tv_nsec %= 1000000000;
-    pthread_cond_timedwait(&the.changed, &the.lock, &t);
+    pthread_cond_timedwait(&registry.changed, &registry.lock, &t);
 }
 
 void functions_open(const struct functions_options *o)
 {
-    the.all.o = o;
-    runners_open(&the.all.pool, o->memory_kib, o->idle_ms);
+    registry.all.o = o;
+    runner_pool_open(&registry.all.pool, o->memory_kib, o->idle_ms);
 }
 
 bool functions_are_enabled(void)
 {
-    return !the.all.o->off;
+    return !registry.all.o->off;
 }
 
 void functions_close(void)
 {
-    runners_close(&the.all.pool);
-    if (the.all.codes != NULL) {
-        codes_close(the.all.codes);
-        the.all.codes = NULL;
+    runner_pool_close(&registry.all.pool);
+    if (registry.all.codes != NULL) {
+        code_cache_close(registry.all.codes);
+        registry.all.codes = NULL;
     }
 }
 
-/* ---- calls --------------------------------------------------------------------------------------------------- */
+/* ---- calls ---- */
 
-static struct function *find(const struct function_call *c)
+static struct function *find_function(const struct function_call *c)
 {
     struct function *f;
-    LIST_FOREACH(f, &the.list, others)
+    LIST_FOREACH(f, &registry.list, others)
     {
         if (strcmp(f->name, c->name) == 0 && strcmp(f->account, c->account) == 0) {
             return f->updated_ms >= c->updated_ms ? f : NULL;
@@ -75,33 +76,35 @@ static struct function *find(const struct function_call *c)
     return NULL;
 }
 
-/* One that changes is away for a moment, and this worker may not know yet that it has changed. */
-static struct function *enter(const struct function_call *c)
+/* Finds the function and registers a caller. Waits up to wait_ms, because a changed function is
+ * briefly absent and this worker may not have seen the change yet. Returns NULL if it does not
+ * appear. */
+static struct function *acquire_function(const struct function_call *c)
 {
     uint64_t until = now_ms() + c->wait_ms;
-    pthread_mutex_lock(&the.lock);
+    pthread_mutex_lock(&registry.lock);
     struct function *f;
-    while ((f = find(c)) == NULL && now_ms() < until &&
+    while ((f = find_function(c)) == NULL && now_ms() < until &&
            (c->cancelled == NULL || !c->cancelled(c->user))) {
-        wait_a_moment();
+        wait_for_change();
     }
     if (f != NULL) {
         f->callers++;
     }
-    pthread_mutex_unlock(&the.lock);
+    pthread_mutex_unlock(&registry.lock);
     return f;
 }
 
-static void leave(struct function *f)
+static void release_function(struct function *f)
 {
-    pthread_mutex_lock(&the.lock);
+    pthread_mutex_lock(&registry.lock);
     f->callers--;
     f->used = true;
-    pthread_cond_broadcast(&the.changed);
-    pthread_mutex_unlock(&the.lock);
+    pthread_cond_broadcast(&registry.changed);
+    pthread_mutex_unlock(&registry.lock);
 }
 
-static void make_id(char id[37])
+static void make_request_id(char id[37])
 {
     uint8_t b[16];
     if (getrandom(b, sizeof b, 0) != sizeof b) {
@@ -119,59 +122,62 @@ static void make_id(char id[37])
     *p = '\0';
 }
 
-struct caller {
+struct active_call {
     const struct function_call *c;
     struct function *f;
 };
 
 static bool is_cancelled(void *user)
 {
-    const struct caller *w = user;
+    const struct active_call *w = user;
     return atomic_load(&w->f->ended) || (w->c->cancelled != NULL && w->c->cancelled(w->c->user));
 }
 
-/* Each worker has a row of its own in the function's state, as if it were a stream. */
-static void count(struct function *f, bool failed)
+/* Counts a call in the function's job status. Each worker reports under its own pseudo stream id,
+ * the MD5 of its name. */
+static void count_call(struct function *f, bool failed)
 {
     uint8_t row[16];
     Sluice__JobState state = SLUICE__JOB_STATE__INIT;
     const char *worker = job_worker(f->job);
     md5(worker, strlen(worker), row);
-    pthread_mutex_lock(&the.lock);
+    pthread_mutex_lock(&registry.lock);
     state.records_in = ++f->calls;
     state.records_failed = f->failed += failed;
     state.state = SLUICE__JOB_STATE__STATE__RUNNING;
     state.since_ms = f->since_ms;
-    job_tell(f->job, row, 0, &state);
-    pthread_mutex_unlock(&the.lock);
+    job_report_shard_state(f->job, row, 0, &state);
+    pthread_mutex_unlock(&registry.lock);
 }
 
-/* Lambda has a line for each call. Here those that went well are not told: there are many. */
-static void report(struct function *f, const char *id, uint64_t ms, const struct function_answer *a)
+/* Counts a call and logs it if it failed. Unlike Lambda, does not log successful calls, since there
+ * are too many. */
+static void report_call(struct function *f, const char *id, uint64_t ms,
+                        const struct function_result *a)
 {
-    if (a->outcome == FUNCTION_AWAY) {
-        job_log(f->job, "not called: %s", a->why);
+    if (a->outcome == FUNCTION_UNAVAILABLE) {
+        job_log(f->job, "not called: %s", a->err);
         return;
     }
     if (a->outcome == FUNCTION_FAILED) {
         job_log(f->job, "call %s failed after %llu ms, %llu MiB at most: %.*s", id,
-                (unsigned long long)ms, (unsigned long long)(a->memory_kib + 1023) >> 10, SHOWN,
-                a->payload != NULL ? (const char *)a->payload : "");
+                (unsigned long long)ms, (unsigned long long)(a->memory_kib + 1023) >> 10,
+                LOGGED_ERROR_MAX, a->payload != NULL ? (const char *)a->payload : "");
     }
-    count(f, a->outcome == FUNCTION_FAILED);
+    count_call(f, a->outcome == FUNCTION_FAILED);
 }
 
-void function_call(const struct function_call *c, struct function_answer *out)
+void function_call(const struct function_call *c, struct function_result *out)
 {
-    *out = (struct function_answer){.outcome = FUNCTION_AWAY};
-    struct function *f = enter(c);
+    *out = (struct function_result){.outcome = FUNCTION_UNAVAILABLE};
+    struct function *f = acquire_function(c);
     if (f == NULL) {
-        err_set(out->why, "no function '%.64s' runs on this worker", c->name);
+        err_set(out->err, "no function '%.64s' runs on this worker", c->name);
         return;
     }
     char id[37];
-    make_id(id);
-    struct caller caller = {c, f};
+    make_request_id(id);
+    struct active_call caller = {c, f};
     struct function_call own = *c;
     own.cancelled = is_cancelled;
     own.user = &caller;
@@ -179,57 +185,59 @@ void function_call(const struct function_call *c, struct function_answer *out)
     if (f->http != NULL) {
         http_function_call(f->http, &own, f->timeout_ms, out);
     } else {
-        function_run(f, &the.all, &own, id, out);
+        function_run(f, &registry.all, &own, id, out);
     }
     out->version = f->version;
-    report(f, id, now_ms() - began, out);
-    leave(f);
+    report_call(f, id, now_ms() - began, out);
+    release_function(f);
 }
 
-void function_answer_free(struct function_answer *a)
+void function_result_free(struct function_result *a)
 {
     free(a->payload);
     a->payload = NULL;
 }
 
-/* ---- the kind of job -------------------------------------------------------------------------------------------- */
+/* ---- the job kind ---- */
 
-/* With the first function, so that a worker without any needs no folder. */
-static void open_codes(void)
+/* Opens the code cache when the first function starts, so that a worker without functions needs no
+ * directory. */
+static void open_code_cache(void)
 {
-    if (the.all.codes == NULL) {
-        the.all.codes = codes_open(the.all.o->folder, CODES_BYTES, the.all.why);
+    if (registry.all.codes == NULL) {
+        registry.all.codes =
+            code_cache_open(registry.all.o->folder, CODE_CACHE_BYTES, registry.all.err);
     }
 }
 
-static void *start(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX])
+static void *function_job_start(struct job *j, const Sluice__JobTaskReply *task, char err[ERR_MAX])
 {
-    if (the.all.o->off) {
-        err_set(why, "this worker runs no functions: its setting 'functions' is off");
+    if (registry.all.o->off) {
+        err_set(err, "this worker runs no functions: its setting 'functions' is off");
         return NULL;
     }
     struct function *f = xcalloc(1, sizeof *f);
     f->job = j;
     f->since_ms = (uint64_t)time(NULL) * 1000;
-    if (function_open(f, &the.all, task, why) != 0) {
+    if (function_open(f, &registry.all, task, err) != 0) {
         free(f);
         return NULL;
     }
-    pthread_mutex_lock(&the.lock);
-    open_codes();
-    LIST_INSERT_HEAD(&the.list, f, others);
-    pthread_cond_broadcast(&the.changed);
-    pthread_mutex_unlock(&the.lock);
+    pthread_mutex_lock(&registry.lock);
+    open_code_cache();
+    LIST_INSERT_HEAD(&registry.list, f, others);
+    pthread_cond_broadcast(&registry.changed);
+    pthread_mutex_unlock(&registry.lock);
     return f;
 }
 
 static void function_job_release_idle(void *running)
 {
     struct function *f = running;
-    pthread_mutex_lock(&the.lock);
+    pthread_mutex_lock(&registry.lock);
     bool idle = !f->used;
     f->used = false;
-    pthread_mutex_unlock(&the.lock);
+    pthread_mutex_unlock(&registry.lock);
     if (idle) {
         http_function_close_idle(f->http);
     }
@@ -238,9 +246,9 @@ static void function_job_release_idle(void *running)
 static void function_job_stop(void *running)
 {
     struct function *f = running;
-    pthread_mutex_lock(&the.lock);
+    pthread_mutex_lock(&registry.lock);
     LIST_REMOVE(f, others);
-    pthread_mutex_unlock(&the.lock);
+    pthread_mutex_unlock(&registry.lock);
 }
 
 static void function_job_cancel(void *running)
@@ -251,21 +259,21 @@ static void function_job_cancel(void *running)
 static bool function_job_drain(void *running)
 {
     const struct function *f = running;
-    pthread_mutex_lock(&the.lock);
+    pthread_mutex_lock(&registry.lock);
     bool drained = f->callers == 0;
-    pthread_mutex_unlock(&the.lock);
+    pthread_mutex_unlock(&registry.lock);
     return drained;
 }
 
 static void function_job_close(void *running)
 {
-    function_close(running, &the.all);
+    function_close(running, &registry.all);
     free(running);
 }
 
 const struct job_kind job_functions = {.kind = SLUICE__JOB_KIND__FUNCTION,
                                        .noun = "function",
-                                       .start = start,
+                                       .start = function_job_start,
                                        .release_idle = function_job_release_idle,
                                        .stop = function_job_stop,
                                        .cancel = function_job_cancel,

@@ -1,8 +1,8 @@
-/* functions.h: calls of users' functions, whoever wants them: mappings, deliveries, and nodes (INVOKE).
+/* functions.h: calls users' functions for mappings, deliveries and nodes (INVOKE).
  *
- * A function is a job (`job_functions`). While it runs, this worker can call it: over HTTP, or in a process
- * of its own that speaks Lambda's runtime API (runtime.h). Processes are kept warm and shared by all
- * callers. */
+ * A function is a job (`job_functions`). While that job runs, this worker can call the function,
+ * either over HTTP or in a process that uses Lambda's runtime API (runtime.h). Processes are kept
+ * warm and shared by all callers. */
 #ifndef SLUICE_WORKER_FUNCTIONS_H
 #define SLUICE_WORKER_FUNCTIONS_H
 
@@ -15,57 +15,66 @@
 enum { FUNCTION_PAYLOAD_MAX = 6 << 20, FUNCTION_TAIL_MAX = 4096 };
 
 enum function_outcome {
-    FUNCTION_ANSWERED, /* payload is what it returned */
-    FUNCTION_FAILED, /* it raised an error, died, or took too long: payload is JSON with errorType and errorMessage */
-    FUNCTION_AWAY /* it was not called: there is none, its code is not there, or no process is free. `why` */
+    FUNCTION_RETURNED, /* the call succeeded; `payload` is the return value */
+    /* the function raised an error, died or timed out; `payload` is JSON with errorType and
+     * errorMessage */
+    FUNCTION_FAILED,
+    /* not called: the function or its code is missing, or no process is free; see the error
+     * message */
+    FUNCTION_UNAVAILABLE
 };
 
 struct function_call {
     const char *account, *name;
-    uint64_t updated_ms; /* the function as it was changed then, or later; 0: as it is here */
-    const void *event;   /* JSON */
+    /* call only a version that was updated at or after this time; 0: any version */
+    uint64_t updated_ms;
+    const void *event; /* the event, as JSON */
     size_t len;
-    const char *client_context;    /* NULL: none */
-    bool tail;                     /* what it prints is wanted, too */
-    uint64_t wait_ms;              /* how long it may wait for a free process */
-    bool (*cancelled)(void *user); /* asked some times a second; NULL: nobody cancels */
+    const char *client_context; /* Lambda's client context; NULL: none */
+    bool tail;                  /* also return the tail of the function's log output */
+    uint64_t wait_ms;           /* maximum wait for a free process */
+    /* polled several times a second; NULL: the call cannot be cancelled */
+    bool (*cancelled)(void *user);
     void *user;
 };
 
-struct function_answer {
+struct function_result {
     enum function_outcome outcome;
-    bool handled;            /* FAILED: the function's own error, not its process's end */
-    bool late;               /* FAILED: it took too long */
-    int status;              /* of a function over HTTP that did not answer with 2xx; else 0 */
-    uint64_t retry_after_ms; /* it asked for this pause; 0: it did not */
-    uint8_t *payload; /* the caller's, to be freed by function_answer_free(); a zero byte follows */
+    /* with FUNCTION_FAILED: the function reported the error, and its process did not die */
+    bool handled;
+    bool timed_out; /* with FUNCTION_FAILED: the call exceeded its timeout */
+    /* HTTP status if a function that is called over HTTP did not respond with 2xx; otherwise 0 */
+    int status;
+    uint64_t retry_after_ms; /* delay that the endpoint requested with Retry-After; 0: none */
+    /* NUL-terminated result, which the caller frees with function_result_free() */
+    uint8_t *payload;
     size_t len;
     char tail[FUNCTION_TAIL_MAX + 1];
     size_t tail_len;
-    uint64_t version;    /* of the function's job */
-    uint64_t memory_kib; /* the most that its process has had; 0: not known */
-    char why[ERR_MAX];
+    uint64_t version;    /* version of the function's job that ran the call */
+    uint64_t memory_kib; /* peak memory of the function's process; 0: unknown */
+    char err[ERR_MAX];
 };
 
-/* Blocks until there is an answer, which takes wait_ms and the function's timeout at
- * most, and up to a minute more if a process has to be started. Any thread, many
- * at the same time. */
-void function_call(const struct function_call *c, struct function_answer *out);
-void function_answer_free(struct function_answer *a);
+/* Calls a function and fills `out`. Blocks for at most wait_ms plus the function's timeout, and up
+ * to a minute more if a process must be started. Thread-safe. */
+void function_call(const struct function_call *c, struct function_result *out);
+void function_result_free(struct function_result *a);
 
-/* ---- for the worker's program ---------------------------------------------------------------------------- */
+/* ---- setup by the worker ---- */
 
 struct functions_options {
-    bool off;             /* this worker runs none */
-    bool open;            /* for development: processes are not locked up */
-    const char *folder;   /* for unpacked code */
-    const char *runtimes; /* folder with runtime clients */
-    const char *service;  /* socket of systemd's sluice-function.socket */
-    uint64_t memory_kib;  /* of all processes, each with all that it may have */
-    uint64_t files_kib;   /* of each process's /tmp */
-    uint64_t idle_ms;     /* until a process without work is ended */
+    bool off;             /* this worker runs no functions */
+    bool open;            /* run processes without a sandbox, for development */
+    const char *folder;   /* directory of the cache of unpacked code */
+    const char *runtimes; /* directory with the runtime clients */
+    const char *service;  /* path of the launcher's socket, systemd's sluice-function.socket */
+    uint64_t memory_kib;  /* memory budget of all function processes; each counts with its limit */
+    uint64_t files_kib;   /* size of each process's /tmp */
+    uint64_t idle_ms;     /* time after which an idle process is stopped */
 };
-/* Before the first job. Options stay until functions_close(), which comes after the last job. */
+/* Initializes the module; call it before the first job starts. The options must stay valid until
+ * functions_close(), which must follow the last job. */
 void functions_open(const struct functions_options *o);
 void functions_close(void);
 /* Returns false if this worker's setting `functions` is off. */

@@ -1,4 +1,5 @@
-/* http.h: a function that is an address: Lambda's Invoke as a POST to it, whose body is the event. */
+/* http.h: calls a function that is an HTTP endpoint, with a POST whose body is the event, as in
+ * Lambda's Invoke. */
 #ifndef SLUICE_FUNCTION_HTTP_H
 #define SLUICE_FUNCTION_HTTP_H
 
@@ -8,13 +9,15 @@
 
 struct http_function;
 
-/* c: of kind HTTP. 0, or -1 and why. */
-int http_function_open(const Sluice__Connection *c, struct http_function **out, char why[ERR_MAX]);
-void http_function_close(struct http_function *h); /* may be NULL; no call is under way */
+/* Creates a client for `c`, which must be an HTTP connection. Returns 0, or -1 with a message in
+ * `err`. */
+int http_function_open(const Sluice__Connection *c, struct http_function **out, char err[ERR_MAX]);
+void http_function_close(struct http_function *h); /* `h` may be NULL; no call may be in flight */
 /* Closes the connections that no call is using. `h` may be NULL. Any thread. */
 void http_function_close_idle(struct http_function *h);
-/* Of the call, account, name and wait_ms do not matter. Any thread. */
+/* Posts the call's event to the endpoint and fills `out`. Ignores the call's account, name and
+ * wait_ms. Thread-safe. */
 void http_function_call(struct http_function *h, const struct function_call *c, uint32_t timeout_ms,
-                        struct function_answer *out);
+                        struct function_result *out);
 
 #endif

@@ -6,16 +6,17 @@
 #include "proto/base.h"
 
 enum {
-    PORTION = 16 << 10,
-    PORTIONS_MAX = 16
-}; /* one that prints without end must not keep its caller here */
+    /* limits one lines_read(), so that endless output cannot stall the caller */
+    CHUNK_BYTES = 16 << 10,
+    CHUNKS_MAX = 16
+};
 
-void lines_begin(struct lines *l)
+void lines_reset_tail(struct line_splitter *l)
 {
     l->n_tail = 0;
 }
 
-static void keep(struct lines *l, const char *data, size_t n)
+static void append_to_tail(struct line_splitter *l, const char *data, size_t n)
 {
     size_t from = n > FUNCTION_TAIL_MAX ? n - FUNCTION_TAIL_MAX : 0;
     data += from;
@@ -29,7 +30,7 @@ static void keep(struct lines *l, const char *data, size_t n)
     l->n_tail += n;
 }
 
-void lines_end(struct lines *l)
+void lines_flush(struct line_splitter *l)
 {
     if (l->n > 0) {
         l->line[l->n] = '\0';
@@ -38,36 +39,37 @@ void lines_end(struct lines *l)
     }
 }
 
-/* AWS's clients write '\r' where an error has several lines. */
-static void cut(struct lines *l, const char *data, size_t n)
+/* Splits output into lines and emits them. '\r' also ends a line, because AWS's runtime clients use
+ * it within multi-line errors. */
+static void split_lines(struct line_splitter *l, const char *data, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         if (data[i] == '\n' || data[i] == '\r') {
-            lines_end(l);
+            lines_flush(l);
             continue;
         }
         if (l->n == LINE_MAX_BYTES) {
-            lines_end(l);
+            lines_flush(l);
         }
         l->line[l->n++] = data[i] != '\0' ? data[i] : ' ';
     }
 }
 
-bool lines_read(struct lines *l, int fd)
+bool lines_read(struct line_splitter *l, int fd)
 {
-    char data[PORTION];
-    for (int i = 0; i < PORTIONS_MAX; i++) {
+    char data[CHUNK_BYTES];
+    for (int i = 0; i < CHUNKS_MAX; i++) {
         ssize_t n = read(fd, data, sizeof data);
         if (n <= 0) {
             return n < 0 && (errno == EAGAIN || errno == EINTR);
         }
-        keep(l, data, (size_t)n);
-        cut(l, data, (size_t)n);
+        append_to_tail(l, data, (size_t)n);
+        split_lines(l, data, (size_t)n);
     }
     return true;
 }
 
-size_t lines_tail(const struct lines *l, char out[FUNCTION_TAIL_MAX + 1])
+size_t lines_tail(const struct line_splitter *l, char out[FUNCTION_TAIL_MAX + 1])
 {
     size_t n = min_u64(l->n_tail, FUNCTION_TAIL_MAX);
     memcpy(out, l->tail + l->n_tail - n, n);

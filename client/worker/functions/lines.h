@@ -1,4 +1,4 @@
-/* lines.h: what a process prints, line by line. */
+/* lines.h: splits a process's output into log lines, and keeps its tail. */
 #ifndef SLUICE_FUNCTION_LINES_H
 #define SLUICE_FUNCTION_LINES_H
 
@@ -7,24 +7,25 @@
 
 #include "client/worker/functions/functions.h"
 
-enum { LINE_MAX_BYTES = 480 }; /* longer ones go on in the next */
+enum { LINE_MAX_BYTES = 480 }; /* longer lines are split */
 
-struct lines {
+struct line_splitter {
     void (*print)(void *user, const char *line);
     void *user;
     char line[LINE_MAX_BYTES + 1];
     size_t n;
-    char tail[2 * FUNCTION_TAIL_MAX]; /* the last bytes since lines_begin() */
+    char tail[2 * FUNCTION_TAIL_MAX]; /* the most recent output since lines_reset_tail() */
     size_t n_tail;
 };
 
-/* A call begins: what was printed before belongs to no tail. */
-void lines_begin(struct lines *l);
-/* Reads what is there, without waiting. False: nobody can write there any more. */
-bool lines_read(struct lines *l, int fd);
-/* The last line may lack its end. */
-void lines_end(struct lines *l);
-/* Up to FUNCTION_TAIL_MAX bytes and a zero byte. Returns their number. */
-size_t lines_tail(const struct lines *l, char out[FUNCTION_TAIL_MAX + 1]);
+/* Empties the tail. Called when a function call begins. */
+void lines_reset_tail(struct line_splitter *l);
+/* Reads the available output without blocking. Returns false if the pipe's write end is closed. */
+bool lines_read(struct line_splitter *l, int fd);
+/* Emits the buffered partial line, if there is one. */
+void lines_flush(struct line_splitter *l);
+/* Copies the last FUNCTION_TAIL_MAX bytes of output, or fewer, to `out` and appends a NUL. Returns
+ * their number. */
+size_t lines_tail(const struct line_splitter *l, char out[FUNCTION_TAIL_MAX + 1]);
 
 #endif

@@ -8,38 +8,40 @@
 #include "proto/util/err.h"
 
 enum {
-    CALLS_MAX = 500, /* at the same time, of all shards */
+    CALLS_MAX = 500, /* maximum concurrent calls, over all shards */
     IDLE_MS = 1000,
     PREFETCH_BYTES = 16 << 20
 };
 
 /* ---- on the loop ---- */
 
-static void trouble(const char *text, void *user)
+static void log_consumer_error(const char *text, void *user)
 {
     job_log(((struct mapping_run *)user)->job, "%s", text);
 }
 
-static int consume(void *arg)
+static int open_consumer(void *arg)
 {
     struct mapping_run *r = arg;
     const Sluice__JobInfo *job = r->task->job;
     const Sluice__Mapping *m = job->mapping;
     struct sluice_consumer_options o = {.application = job_application(r->job),
                                         .streams = job->stream,
-                                        .initialize = held_initialize,
-                                        .process_records = held_records,
-                                        .lease_lost = held_lost,
-                                        .shard_ended = held_ended,
-                                        .shutdown_requested = held_shutdown,
+                                        .initialize = mapping_lease_initialize,
+                                        .process_records = mapping_lease_records,
+                                        .lease_lost = mapping_lease_lost,
+                                        .shard_ended = mapping_lease_ended,
+                                        .shutdown_requested = mapping_lease_shutdown,
                                         .user = r,
                                         .checkpoints = SLUICE_CONSUMER_MANUAL,
                                         .push = m->consumer[0] != '\0',
                                         .prefetch_bytes = PREFETCH_BYTES,
                                         .idle_ms = IDLE_MS,
-                                        .patience_ms = UINT32_MAX, /* `describe` tells what waits */
+                                        /* never warn about slow callbacks; `describe` shows what is
+                                         * waiting */
+                                        .patience_ms = UINT32_MAX,
                                         .keep_aggregates = true,
-                                        .trouble = trouble,
+                                        .trouble = log_consumer_error,
                                         .ended = job_on_consumer_ended};
     if (m->start != NULL) {
         o.start = (struct sluice_position){.kind = (enum sluice_position_kind)m->start->kind,
@@ -65,9 +67,10 @@ static int mapping_drain_on_loop(void *arg)
     return r->posting == 0;
 }
 
-/* ---- start and stop ------------------------------------------------------------------------------ */
+/* ---- start and stop
+ * ------------------------------------------------------------------------------ */
 
-static char *hidden_stream(const struct job *j)
+static char *hidden_stream_name(const struct job *j)
 {
     size_t n = strlen(job_application(j)) + 2;
     char *name = xmalloc(n);
@@ -75,28 +78,27 @@ static char *hidden_stream(const struct job *j)
     return name;
 }
 
-static void settings(struct mapping_run *r)
+static void apply_settings(struct mapping_run *r)
 {
     const Sluice__JobInfo *job = r->task->job;
     const Sluice__Mapping *m = job->mapping;
-    r->mapping =
-        (struct mapping){.source = {.account = job->account,
-                                    .region = r->task->region,
-                                    .stream = job->stream,
-                                    .function = m->function},
-                         .batch_records = m->batch_records != 0 ? m->batch_records
-                                                                : MAPPING_DEFAULT_BATCH_RECORDS,
-                         .window_ms = m->window_ms,
-                         .lanes = m->parallel != 0 && m->tumbling_ms == 0 ? m->parallel : 1,
-                         .bisect = m->bisect,
-                         .partial = m->partial,
-                         .age_ms = m->age_ms,
-                         .gives_up = m->gives_up,
-                         .retries = m->retries,
-                         .tumbling_ms = m->tumbling_ms,
-                         .filter = r->filter,
-                         .failures = r->failures != NULL,
-                         .memory = job_memory(r->job)};
+    r->mapping = (struct mapping){
+        .source = {.account = job->account,
+                   .region = r->task->region,
+                   .stream = job->stream,
+                   .function = m->function},
+        .batch_records = m->batch_records != 0 ? m->batch_records : MAPPING_DEFAULT_BATCH_RECORDS,
+        .window_ms = m->window_ms,
+        .lanes = m->parallel != 0 && m->tumbling_ms == 0 ? m->parallel : 1,
+        .bisect = m->bisect,
+        .partial = m->partial,
+        .age_ms = m->age_ms,
+        .gives_up = m->gives_up,
+        .retries = m->retries,
+        .tumbling_ms = m->tumbling_ms,
+        .filter = r->filter,
+        .failures = r->failures != NULL,
+        .memory = job_memory(r->job)};
     memcpy(r->mapping.job_id, job->id.data, min_u64(job->id.len, sizeof r->mapping.job_id));
 }
 
@@ -109,15 +111,15 @@ static void run_free(void *running)
     free(r);
 }
 
-static void *mapping_start(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX])
+static void *mapping_start(struct job *j, const Sluice__JobTaskReply *task, char err[ERR_MAX])
 {
     const Sluice__Mapping *m = task->job->mapping;
     if (m == NULL) {
-        err_set(why, "the mapping has no settings");
+        err_set(err, "the mapping has no settings");
         return NULL;
     }
     if (!functions_are_enabled()) {
-        err_set(why, "this worker runs no functions: its setting 'functions' is off");
+        err_set(err, "this worker runs no functions: its setting 'functions' is off");
         return NULL;
     }
     struct mapping_run *r = xcalloc(1, sizeof *r);
@@ -125,16 +127,16 @@ static void *mapping_start(struct job *j, const Sluice__JobTaskReply *task, char
     r->loop = job_get_loop(j);
     r->client = job_get_client(j);
     r->task = task;
-    r->application = hidden_stream(j);
-    r->filter = m->n_filters > 0 ? filter_open(m->filters, m->n_filters, why) : NULL;
-    if ((m->n_filters > 0 && r->filter == NULL) || !failures_open(r, why)) {
+    r->application = hidden_stream_name(j);
+    r->filter = m->n_filters > 0 ? filter_open(m->filters, m->n_filters, err) : NULL;
+    if ((m->n_filters > 0 && r->filter == NULL) || !failures_open(r, err)) {
         run_free(r);
         return NULL;
     }
-    settings(r);
-    int code = job_run_on_loop(j, consume, r);
+    apply_settings(r);
+    int code = job_run_on_loop(j, open_consumer, r);
     if (code != 0) {
-        err_set(why, "%s", sluice_error_text(code));
+        err_set(err, "%s", sluice_error_text(code));
         run_free(r);
         return NULL;
     }

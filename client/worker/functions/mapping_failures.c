@@ -1,4 +1,5 @@
-/* Where messages about batches that were given up go: into a stream, into a delivery, or to an address. */
+/* mapping_failures.c: sends reports about discarded batches to the mapping's on-failure
+ * destination: a stream, a delivery or an HTTP endpoint. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,99 +11,101 @@
 
 enum { TIMEOUT_MS = 30000 };
 
-/* A message on its way. */
-struct telling {
-    struct job_task work; /* to an address */
-    STAILQ_ENTRY(telling) next;
-    struct failures *to;
-    struct held *held; /* NULL: nobody is told */
+/* A report about a discarded batch that is being sent. */
+struct failure_report {
+    struct job_task work; /* thread pool item, used for an HTTP destination */
+    STAILQ_ENTRY(failure_report) next;
+    struct failure_destination *to;
+    struct mapping_lease *held; /* the shard to notify; NULL: it has been released */
     uint32_t lane;
     char key[32], *message;
-    char why[ERR_MAX]; /* "": it is there */
+    char err[ERR_MAX]; /* error message; "": the report was delivered */
 };
 
-struct failures {
+struct failure_destination {
     struct mapping_run *run;
-    char stream[JOB_FULL_NAME_MAX + 2]; /* "": it is an address, */
+    /* name of the destination stream; "": the destination is `http` */
+    char stream[JOB_FULL_NAME_MAX + 2];
     struct http_function *http;
     struct sluice_producer *producer;
-    STAILQ_HEAD(, telling) waiting; /* for the producer */
-    bool pump;                      /* some are new */
+    STAILQ_HEAD(, failure_report) waiting; /* reports that the producer has not accepted yet */
+    bool pump;                             /* reports were queued since the last failures_pump() */
 };
 
-static void told(struct telling *t)
+static void finish_report(struct failure_report *t)
 {
-    struct held *h = t->held;
+    struct mapping_lease *h = t->held;
     if (h != NULL) {
-        h->telling[t->lane] = NULL;
-        mapping_shard_failed(h->shard, t->lane, t->why[0] != '\0' ? t->why : NULL);
-        held_soon(h);
+        h->reports[t->lane] = NULL;
+        mapping_shard_failed(h->shard, t->lane, t->err[0] != '\0' ? t->err : NULL);
+        mapping_lease_wake(h);
     }
     free(t->message);
     free(t);
 }
 
-/* ---- to an address ----------------------------------------------------------------------------- */
+/* ---- to an HTTP endpoint ---- */
 
 static bool is_cancelled(void *user)
 {
-    return atomic_load(&((struct telling *)user)->to->run->cancel);
+    return atomic_load(&((struct failure_report *)user)->to->run->cancel);
 }
 
-static void post(struct job_task *w)
+static void post_report(struct job_task *w)
 {
-    struct telling *t = container_of(w, struct telling, work);
+    struct failure_report *t = container_of(w, struct failure_report, work);
     const struct function_call call = {
         .event = t->message, .len = strlen(t->message), .cancelled = is_cancelled, .user = t};
-    struct function_answer a;
+    struct function_result a;
     http_function_call(t->to->http, &call, TIMEOUT_MS, &a);
-    if (a.outcome != FUNCTION_ANSWERED) {
-        err_set(t->why, "%s",
-                a.why[0] != '\0' ? a.why
+    if (a.outcome != FUNCTION_RETURNED) {
+        err_set(t->err, "%s",
+                a.err[0] != '\0' ? a.err
                 : a.len > 0      ? (const char *)a.payload
                                  : "it was refused");
     }
-    function_answer_free(&a);
+    function_result_free(&a);
 }
 
-static void posted(struct env_msg *m)
+static void on_report_posted(struct env_msg *m)
 {
-    struct telling *t = container_of(m, struct telling, work.msg);
+    struct failure_report *t = container_of(m, struct failure_report, work.msg);
     struct mapping_run *r = t->to->run;
-    told(t);
+    finish_report(t);
     r->posting--;
 }
 
-/* ---- into a stream --------------------------------------------------------------------------------- */
+/* ---- into a stream
+ * --------------------------------------------------------------------------------- */
 
-static void put_ended(const struct sluice_put_result *r, void *user)
+static void on_put_done(const struct sluice_put_result *r, void *user)
 {
-    struct telling *t = user;
+    struct failure_report *t = user;
     if (r->code != 0) {
-        err_set(t->why, "stream '%s': %s", t->to->stream,
+        err_set(t->err, "stream '%s': %s", t->to->stream,
                 r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
     }
-    told(t);
+    finish_report(t);
 }
 
-static void put_waiting(struct failures *f)
+static void put_waiting(struct failure_destination *f)
 {
-    for (struct telling *t; (t = STAILQ_FIRST(&f->waiting)) != NULL;) {
+    for (struct failure_report *t; (t = STAILQ_FIRST(&f->waiting)) != NULL;) {
         const struct sluice_record r = {.key = t->key,
                                         .key_len = strlen(t->key),
                                         .data = t->message,
                                         .data_len = strlen(t->message)};
-        int code = sluice_producer_put(f->producer, &r, put_ended, t);
+        int code = sluice_producer_put(f->producer, &r, on_put_done, t);
         if (code == SLUICE_E_BUSY) {
-            return; /* until `writable` */
+            return; /* the producer's `writable` callback continues */
         }
         STAILQ_REMOVE_HEAD(&f->waiting, next);
         if (code != 0) {
-            const char *why = "";
-            sluice_producer_error(f->producer, &why);
-            err_set(t->why, "stream '%s': %s", f->stream,
-                    why[0] != '\0' ? why : sluice_error_text(code));
-            told(t);
+            const char *err = "";
+            sluice_producer_error(f->producer, &err);
+            err_set(t->err, "stream '%s': %s", f->stream,
+                    err[0] != '\0' ? err : sluice_error_text(code));
+            finish_report(t);
         }
     }
 }
@@ -113,7 +116,7 @@ static void writable(struct sluice_producer *p, void *user)
     put_waiting(user);
 }
 
-static void producer_close(struct failures *f)
+static void producer_close(struct failure_destination *f)
 {
     if (f->producer != NULL) {
         struct sluice_producer *p = f->producer;
@@ -122,8 +125,9 @@ static void producer_close(struct failures *f)
     }
 }
 
-/* One that cannot work any more, as its stream was gone, makes room for a new one. */
-static int producer_open(struct failures *f)
+/* Opens the producer if there is none. Replaces one that has failed permanently, for example
+ * because its stream was deleted. Returns 0 or an error code. */
+static int producer_open(struct failure_destination *f)
 {
     if (f->producer != NULL && STAILQ_EMPTY(&f->waiting) &&
         sluice_producer_error(f->producer, NULL) != 0) {
@@ -135,20 +139,20 @@ static int producer_open(struct failures *f)
                                : sluice_producer_open(f->run->client, f->stream, &o, &f->producer);
 }
 
-/* ---- both ---------------------------------------------------------------------------------------------- */
+/* ---- common to all destinations ---- */
 
-void failures_tell(void *user, uint32_t lane, const char *message)
+void failures_report(void *user, uint32_t lane, const char *message)
 {
-    struct held *h = user;
-    struct failures *f = h->run->failures;
-    struct telling *t = h->telling[lane] = xcalloc(1, sizeof *t);
+    struct mapping_lease *h = user;
+    struct failure_destination *f = h->run->failures;
+    struct failure_report *t = h->reports[lane] = xcalloc(1, sizeof *t);
     t->to = f;
     t->held = h;
     t->lane = lane;
     t->message = xstrdup(message);
     snprintf(t->key, sizeof t->key, "shardId-%012u", h->consumer->shard);
     if (f->stream[0] == '\0') {
-        t->work = (struct job_task){.run = post, .done = posted};
+        t->work = (struct job_task){.run = post_report, .done = on_report_posted};
         h->run->posting++;
         job_submit_task(h->run->job, &t->work);
         return;
@@ -157,7 +161,7 @@ void failures_tell(void *user, uint32_t lane, const char *message)
     sluice_assert(code == 0);
     STAILQ_INSERT_TAIL(&f->waiting, t, next);
     f->pump = true;
-    held_soon(h);
+    mapping_lease_wake(h);
 }
 
 void failures_pump(struct mapping_run *r)
@@ -168,12 +172,12 @@ void failures_pump(struct mapping_run *r)
     }
 }
 
-void failures_leave(struct held *h)
+void failures_detach(struct mapping_lease *h)
 {
-    for (uint32_t i = 0; i < MAPPING_LANES_MAX; i++) {
-        if (h->telling[i] != NULL) {
-            h->telling[i]->held = NULL;
-            h->telling[i] = NULL;
+    for (uint32_t i = 0; i < MAPPING_GROUPS_MAX; i++) {
+        if (h->reports[i] != NULL) {
+            h->reports[i]->held = NULL;
+            h->reports[i] = NULL;
         }
     }
 }
@@ -188,13 +192,13 @@ static const Sluice__Connection *connection_find(const Sluice__JobTaskReply *tas
     return NULL;
 }
 
-bool failures_open(struct mapping_run *r, char why[ERR_MAX])
+bool failures_open(struct mapping_run *r, char err[ERR_MAX])
 {
     const Sluice__MappingFailures *m = r->task->job->mapping->failures;
     if (m == NULL) {
         return true;
     }
-    struct failures *f = r->failures = xcalloc(1, sizeof *f);
+    struct failure_destination *f = r->failures = xcalloc(1, sizeof *f);
     f->run = r;
     STAILQ_INIT(&f->waiting);
     if (m->stream[0] != '\0') {
@@ -209,18 +213,18 @@ bool failures_open(struct mapping_run *r, char why[ERR_MAX])
     }
     const Sluice__Connection *c = connection_find(r->task, m->connection);
     if (c == NULL) {
-        return err_fail(why, "the connection '%.100s' for failures is missing", m->connection);
+        return err_fail(err, "the connection '%.100s' for failures is missing", m->connection);
     }
-    return http_function_open(c, &f->http, why) == 0;
+    return http_function_open(c, &f->http, err) == 0;
 }
 
 void failures_end(struct mapping_run *r)
 {
     if (r->failures != NULL) {
-        struct failures *f = r->failures;
-        for (struct telling *t; (t = STAILQ_FIRST(&f->waiting)) != NULL;) {
+        struct failure_destination *f = r->failures;
+        for (struct failure_report *t; (t = STAILQ_FIRST(&f->waiting)) != NULL;) {
             STAILQ_REMOVE_HEAD(&f->waiting, next);
-            told(t);
+            finish_report(t);
         }
         producer_close(f);
     }

@@ -1,57 +1,63 @@
-/* mapping_impl.h: what the files of a mapping's shard share.
+/* mapping_impl.h: declarations shared by the files that process one shard of a mapping.
  *
- *   mapping_shard.c   records into lanes, and lanes to calls
- *   mapping_result.c  what becomes of a batch after its call
+ *   mapping_shard.c   assigns records to key groups, and starts calls
+ *   mapping_result.c  handles the outcome of a call
  *   mapping_window.c  tumbling windows
- *   mapping_note.c    what is saved
- *   mapping_lane.c    one lane */
+ *   mapping_note.c    saves and restores the shard's progress
+ *   mapping_group.c   one key group */
 #ifndef SLUICE_FUNCTIONS_MAPPING_IMPL_H
 #define SLUICE_FUNCTIONS_MAPPING_IMPL_H
 
-#include "client/worker/functions/mapping_lane.h"
+#include "client/worker/functions/mapping_group.h"
 #include "client/worker/functions/mapping_shard.h"
 #include "proto/base.h"
 
 enum {
-    MAPPING_UNSAVED_MAX =
-        100,               /* batches that are done since the last save: so many may come again */
-    MAPPING_SAVE_MS = 200, /* between two saves */
-    MAPPING_STATE_INLINE = 200 /* bytes of a window's state that fit into a note */
+    /* maximum batches completed since the last save; a crash repeats at most this many */
+    MAPPING_UNSAVED_MAX = 100,
+    MAPPING_SAVE_MS = 200, /* minimum interval between two saves */
+    /* largest window state, in bytes, that is stored in the note itself */
+    MAPPING_STATE_INLINE = 200
 };
 
-struct window {
+struct mapping_window {
     bool open;
     uint64_t start_ms;
-    char *state; /* NULL: nothing was returned yet */
+    char *state; /* the function's state, as JSON; NULL: it has not returned one yet */
     size_t state_len;
-    bool early;                                /* the state is too large: it ends now */
-    bool final;                                /* its last call is under way, or is tried again */
-    bool changed;                              /* since the state was saved last, as */
-    uint64_t state_id;                         /* if it lies elsewhere */
-    uint64_t n;                                /* records so far, */
-    struct sluice_consumer_record first, last; /* without key and data */
-    struct event_window shown;                 /* to the function */
+    bool early;        /* the state is too large, so the window ends now */
+    bool final;        /* the window's final call is in flight or being retried */
+    bool changed;      /* `state` has changed since it was last saved */
+    uint64_t state_id; /* id of the items that store `state`; 0: it is stored in the note */
+    uint64_t n;        /* number of records processed in this window */
+    /* the window's first and last record, without key and data */
+    struct sluice_consumer_record first, last;
+    struct event_window event_window; /* the window as it is passed to the function */
 };
 
 struct mapping_shard {
     const struct mapping *m;
-    struct mapping_world w;
+    struct mapping_ops w;
     struct event_source source;
-    struct lane lanes[MAPPING_LANES_MAX];
+    struct key_group lanes[MAPPING_GROUPS_MAX];
     uint32_t n_lanes;
-    struct sluice_consumer_position next; /* not taken yet */
-    struct window window;
+    /* position of the next record that has not been accepted yet */
+    struct sluice_consumer_position next;
+    struct mapping_window window;
 
-    struct sluice_consumer_position saved, saving_place; /* the checkpoint */
+    /* the checkpoint that was last saved, and the one being saved */
+    struct sluice_consumer_position saved, saving_position;
     bool dirty, saving, save_failed, had_note;
-    uint64_t saved_ms;                       /* when the last save ended */
-    uint64_t marks, saving_mark, saved_mark; /* lanes wait for a save by them */
+    uint64_t saved_ms; /* time at which the last save finished */
+    /* save requests: last issued, covered by the save in flight, and saved. A key group can wait
+     * for one */
+    uint64_t marks, saving_mark, saved_mark;
     unsigned unsaved, saving_batches;
 
-    bool ended, stopping, anew;
+    bool ended, stopping, needs_restart;
     bool caught_up;
-    uint64_t seen_ms;    /* newest arrival of a record */
-    uint64_t expired_to; /* records before it are told as expired */
+    uint64_t seen_ms;    /* latest arrival time of any record seen */
+    uint64_t expired_to; /* expired records before this offset have already been reported */
     bool memory_waits;
 
     Sluice__JobState state;
@@ -67,34 +73,39 @@ static inline uint64_t mapping_wall(const struct mapping_shard *s)
 {
     return s->w.wall_ms(s->w.user);
 }
-void mapping_say(const struct mapping_shard *s, const char *format, ...)
+void mapping_log(const struct mapping_shard *s, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* mapping_result.c */
-/* The lane's first n records, or the window that is open, cannot be processed. */
-void mapping_give_up(struct mapping_shard *s, struct lane *l, size_t n, enum event_condition c);
-/* After a failure that counts: may it be tried again? */
-bool mapping_exhausted(const struct mapping_shard *s, const struct lane *l);
-void mapping_pause(struct mapping_shard *s, struct lane *l);
+/* Discards the key group's first n records, or the open window if n is 0, and reports that to the
+ * on-failure destination. */
+void mapping_discard_batch(struct mapping_shard *s, struct key_group *l, size_t n,
+                           enum event_condition c);
+/* Returns true if the key group's batch has used up its retries. */
+bool mapping_retries_exhausted(const struct mapping_shard *s, const struct key_group *l);
+void mapping_back_off(struct mapping_shard *s, struct key_group *l);
 
 /* mapping_window.c */
 uint64_t mapping_window_of(const struct mapping_shard *s, const struct sluice_consumer_record *r);
-/* The window that is open is to have its last call. */
-bool mapping_window_over(const struct mapping_shard *s);
-/* After how many ms to look again, if nothing comes; UINT64_MAX: no matter when. */
+/* Returns true if the open window is due for its final call. */
+bool mapping_window_is_over(const struct mapping_shard *s);
+/* Returns the ms after which the open window must be checked again if no record arrives, or
+ * UINT64_MAX for never. */
 uint64_t mapping_window_wait(const struct mapping_shard *s);
-/* What a call of the lane's batch is told; opens a window if there is none. */
-const struct event_window *mapping_window_show(struct mapping_shard *s, const struct lane *l,
-                                               bool final);
-/* The batch's first n records are in this state, which is taken. */
-void mapping_window_take(struct mapping_shard *s, const struct lane *l, size_t n,
-                         struct event_answer *a);
+/* Returns the window to put in the event for the key group's batch. Opens a window if none is
+ * open. */
+const struct event_window *mapping_window_for_event(struct mapping_shard *s,
+                                                    const struct key_group *l, bool final);
+/* Stores the window state that the function returned for the batch's first n records. Takes
+ * ownership of a->state. */
+void mapping_window_store_state(struct mapping_shard *s, const struct key_group *l, size_t n,
+                                struct event_result *a);
 void mapping_window_close(struct mapping_shard *s);
 
 /* mapping_note.c */
-/* Begins to save where the shard stands. */
+/* Starts saving the shard's checkpoint and note. */
 void mapping_save(struct mapping_shard *s);
-void mapping_restore(struct mapping_shard *s, const struct mapping_past *past);
+void mapping_restore(struct mapping_shard *s, const struct mapping_saved_state *past);
 struct sluice_consumer_position mapping_checkpoint(const struct mapping_shard *s);
 
 #endif

@@ -1,20 +1,21 @@
-/* What is saved of a shard: a checkpoint, and Sluice__MappingNote beside it if that does not tell all. */
+/* mapping_note.c: saves and restores a shard's progress: a checkpoint and, if that alone is not
+ * enough, a Sluice__MappingNote as its note. */
 #include <stdlib.h>
 
 #include "client/worker/functions/mapping_impl.h"
 
 typedef Sluice__MappingNote__Place Place;
 
-struct parts {
+struct note_storage {
     Sluice__MappingNote note;
-    Sluice__MappingNote__Lane lanes[MAPPING_LANES_MAX], *lane_list[MAPPING_LANES_MAX];
-    Place next[MAPPING_LANES_MAX], ends[MAPPING_LANES_MAX][LANE_ENDS_MAX],
-        *end_list[MAPPING_LANES_MAX][LANE_ENDS_MAX];
+    Sluice__MappingNote__Lane lanes[MAPPING_GROUPS_MAX], *lane_list[MAPPING_GROUPS_MAX];
+    Place next[MAPPING_GROUPS_MAX], ends[MAPPING_GROUPS_MAX][GROUP_ENDS_MAX],
+        *end_list[MAPPING_GROUPS_MAX][GROUP_ENDS_MAX];
     Sluice__MappingNote__Window window;
     Place first, last;
 };
 
-static Place *place(Place *m, struct sluice_consumer_position p)
+static Place *encode_position(Place *m, struct sluice_consumer_position p)
 {
     sluice__mapping_note__place__init(m);
     m->offset = p.offset;
@@ -22,7 +23,7 @@ static Place *place(Place *m, struct sluice_consumer_position p)
     return m;
 }
 
-static struct sluice_consumer_position position(const Place *m)
+static struct sluice_consumer_position decode_position(const Place *m)
 {
     return m != NULL ? (struct sluice_consumer_position){m->offset, m->sub}
                      : (struct sluice_consumer_position){0};
@@ -30,42 +31,44 @@ static struct sluice_consumer_position position(const Place *m)
 
 struct sluice_consumer_position mapping_checkpoint(const struct mapping_shard *s)
 {
-    struct sluice_consumer_position first = mapping_lane_place(&s->lanes[0], s->next);
+    struct sluice_consumer_position first = key_group_position(&s->lanes[0], s->next);
     for (uint32_t i = 1; i < s->n_lanes; i++) {
-        struct sluice_consumer_position p = mapping_lane_place(&s->lanes[i], s->next);
+        struct sluice_consumer_position p = key_group_position(&s->lanes[i], s->next);
         first = position_compare(p, first) < 0 ? p : first;
     }
     return first;
 }
 
-/* ---- writing ----------------------------------------------------------------------------------- */
+/* ---- writing
+ * ----------------------------------------------------------------------------------- */
 
-/* True: the checkpoint does not tell it. */
-static bool write_lane(const struct mapping_shard *s, uint32_t i, struct parts *p,
-                       struct sluice_consumer_position checkpoint)
+/* Adds key group `i` to the note. Returns true if the checkpoint alone does not describe the
+ * group's state. */
+static bool write_group(const struct mapping_shard *s, uint32_t i, struct note_storage *p,
+                        struct sluice_consumer_position checkpoint)
 {
-    const struct lane *l = &s->lanes[i];
+    const struct key_group *l = &s->lanes[i];
     Sluice__MappingNote__Lane *m = p->lane_list[i] = &p->lanes[i];
     sluice__mapping_note__lane__init(m);
-    struct sluice_consumer_position at = mapping_lane_place(l, s->next);
-    m->next = place(&p->next[i], at);
+    struct sluice_consumer_position at = key_group_position(l, s->next);
+    m->next = encode_position(&p->next[i], at);
     for (m->ends = p->end_list[i]; m->n_ends < l->n_ends; m->n_ends++) {
-        m->ends[m->n_ends] = place(&p->ends[i][m->n_ends], l->ends[m->n_ends]);
+        m->ends[m->n_ends] = encode_position(&p->ends[i][m->n_ends], l->ends[m->n_ends]);
     }
     m->attempts = l->attempts;
     m->invokes = l->invokes;
     return position_compare(at, checkpoint) != 0 || l->n_ends > 0 || l->attempts > 0;
 }
 
-static void write_window(const struct mapping_shard *s, struct parts *p)
+static void write_window(const struct mapping_shard *s, struct note_storage *p)
 {
-    const struct window *w = &s->window;
+    const struct mapping_window *w = &s->window;
     Sluice__MappingNote__Window *m = p->note.window = &p->window;
     sluice__mapping_note__window__init(m);
     m->start_ms = w->start_ms;
     m->records = w->n;
-    m->first = place(&p->first, position_of(&w->first));
-    m->last = place(&p->last, position_of(&w->last));
+    m->first = encode_position(&p->first, position_of(&w->first));
+    m->last = encode_position(&p->last, position_of(&w->last));
     m->first_ms = w->first.time_ms;
     m->last_ms = w->last.time_ms;
     m->state_len = w->state_len;
@@ -77,18 +80,18 @@ static void write_window(const struct mapping_shard *s, struct parts *p)
 
 void mapping_save(struct mapping_shard *s)
 {
-    struct window *w = &s->window;
+    struct mapping_window *w = &s->window;
     const char *state = NULL;
     if (w->open && w->changed) {
         w->state_id = w->state_len > MAPPING_STATE_INLINE ? s->w.random(s->w.user) | 1 : 0;
         state = w->state_id != 0 ? w->state : NULL;
     }
-    struct parts *p = xcalloc(1, sizeof *p);
+    struct note_storage *p = xcalloc(1, sizeof *p);
     sluice__mapping_note__init(&p->note);
-    s->saving_place = mapping_checkpoint(s);
+    s->saving_position = mapping_checkpoint(s);
     bool needed = w->open;
     for (uint32_t i = 0; i < s->n_lanes; i++) {
-        needed = write_lane(s, i, p, s->saving_place) || needed;
+        needed = write_group(s, i, p, s->saving_position) || needed;
     }
     p->note.lanes = p->lane_list;
     p->note.n_lanes = s->n_lanes;
@@ -101,19 +104,19 @@ void mapping_save(struct mapping_shard *s)
         protobuf_c_message_pack(&p->note.base, note);
     }
     free(p);
-    bool moves = position_compare(s->saving_place, s->saved) > 0;
+    bool moves = position_compare(s->saving_position, s->saved) > 0;
     w->changed = s->dirty = false;
     s->saving_mark = s->marks;
     s->saving_batches = s->unsaved;
     if (!moves && !needed && !s->had_note) {
-        s->saved_mark = s->saving_mark; /* nothing is new */
+        s->saved_mark = s->saving_mark; /* nothing has changed since the last save */
         s->unsaved = 0;
         free(note);
         return;
     }
     s->saving = true;
     s->had_note = needed;
-    s->w.save(s->w.user, &(struct mapping_save){.checkpoint = moves ? &s->saving_place : NULL,
+    s->w.save(s->w.user, &(struct mapping_save){.checkpoint = moves ? &s->saving_position : NULL,
                                                 .note = note,
                                                 .note_len = len,
                                                 .state = state,
@@ -128,7 +131,7 @@ void mapping_shard_saved(struct mapping_shard *s, int code)
     s->save_failed = code != 0;
     s->saved_ms = mapping_now(s);
     if (code == 0) {
-        s->saved = s->saving_place;
+        s->saved = s->saving_position;
         s->saved_mark = s->saving_mark;
         s->unsaved -= s->saving_batches;
         return;
@@ -138,28 +141,29 @@ void mapping_shard_saved(struct mapping_shard *s, int code)
     if (s->window.open) {
         s->window.changed = true;
         if (code == SLUICE_E_LIMIT || code == SLUICE_E_TOO_LARGE) {
-            mapping_say(s, "the state of the window has no room beside those of other shards: the "
+            mapping_log(s, "the state of the window has no room beside those of other shards: the "
                            "window ends early");
             s->window.early = true;
         }
     }
 }
 
-/* ---- reading --------------------------------------------------------------------------------------- */
+/* ---- reading
+ * --------------------------------------------------------------------------------------- */
 
-static Sluice__MappingNote *unpack(const void *note, size_t len)
+static Sluice__MappingNote *unpack_note(const void *note, size_t len)
 {
     Sluice__MappingNote *m = len > 0 ? sluice__mapping_note__unpack(NULL, len, note) : NULL;
-    if (m != NULL && (m->n_lanes == 0 || m->n_lanes > MAPPING_LANES_MAX)) {
+    if (m != NULL && (m->n_lanes == 0 || m->n_lanes > MAPPING_GROUPS_MAX)) {
         sluice__mapping_note__free_unpacked(m, NULL);
         m = NULL;
     }
     return m;
 }
 
-uint64_t mapping_note_state(const void *note, size_t len)
+uint64_t mapping_note_state_id(const void *note, size_t len)
 {
-    Sluice__MappingNote *m = unpack(note, len);
+    Sluice__MappingNote *m = unpack_note(note, len);
     uint64_t id = m != NULL && m->window != NULL ? m->window->state_id : 0;
     if (m != NULL) {
         sluice__mapping_note__free_unpacked(m, NULL);
@@ -167,35 +171,37 @@ uint64_t mapping_note_state(const void *note, size_t len)
     return id;
 }
 
-static void read_lane(struct lane *l, const Sluice__MappingNote__Lane *m,
-                      struct sluice_consumer_position checkpoint)
+static void read_group(struct key_group *l, const Sluice__MappingNote__Lane *m,
+                       struct sluice_consumer_position checkpoint)
 {
-    struct sluice_consumer_position from = position(m->next);
-    if (position_compare(from, checkpoint) < 0) { /* the checkpoint went on without the note */
+    struct sluice_consumer_position from = decode_position(m->next);
+    if (position_compare(from, checkpoint) < 0) {
+        /* the checkpoint advanced without this note, so the entry is stale */
         return;
     }
     l->from = from;
     l->attempts = m->attempts;
     l->invokes = m->invokes;
-    for (size_t i = 0; i < m->n_ends && i < LANE_ENDS_MAX; i++) {
-        l->ends[l->n_ends++] = position(m->ends[i]);
+    for (size_t i = 0; i < m->n_ends && i < GROUP_ENDS_MAX; i++) {
+        l->ends[l->n_ends++] = decode_position(m->ends[i]);
     }
 }
 
 static void read_window(struct mapping_shard *s, const Sluice__MappingNote__Window *m,
-                        const struct mapping_past *past)
+                        const struct mapping_saved_state *past)
 {
-    struct window *w = &s->window;
+    struct mapping_window *w = &s->window;
     const char *state = m->state_id != 0 ? past->state : (const char *)m->state.data;
     size_t len = m->state_id != 0 ? past->state_len : m->state.len;
-    struct sluice_consumer_position first = position(m->first), last = position(m->last);
-    *w =
-        (struct window){.open = true,
-                        .start_ms = m->start_ms,
-                        .state_id = m->state_id,
-                        .n = m->records,
-                        .first = {.offset = first.offset, .sub = first.sub, .time_ms = m->first_ms},
-                        .last = {.offset = last.offset, .sub = last.sub, .time_ms = m->last_ms}};
+    struct sluice_consumer_position first = decode_position(m->first),
+                                    last = decode_position(m->last);
+    *w = (struct mapping_window){
+        .open = true,
+        .start_ms = m->start_ms,
+        .state_id = m->state_id,
+        .n = m->records,
+        .first = {.offset = first.offset, .sub = first.sub, .time_ms = m->first_ms},
+        .last = {.offset = last.offset, .sub = last.sub, .time_ms = m->last_ms}};
     if (len > 0) {
         w->state = xmalloc(len + 1);
         w->state_len = len;
@@ -204,33 +210,33 @@ static void read_window(struct mapping_shard *s, const Sluice__MappingNote__Wind
     }
 }
 
-void mapping_restore(struct mapping_shard *s, const struct mapping_past *past)
+void mapping_restore(struct mapping_shard *s, const struct mapping_saved_state *past)
 {
     s->saved = s->next = past->checkpoint;
     s->had_note = past->note_len > 0;
     s->n_lanes = s->m->lanes;
-    for (uint32_t i = 0; i < MAPPING_LANES_MAX; i++) {
-        mapping_lane_init(&s->lanes[i], past->checkpoint);
+    for (uint32_t i = 0; i < MAPPING_GROUPS_MAX; i++) {
+        key_group_init(&s->lanes[i], past->checkpoint);
     }
-    Sluice__MappingNote *m = unpack(past->note, past->note_len);
+    Sluice__MappingNote *m = unpack_note(past->note, past->note_len);
     if (m == NULL) {
         return;
     }
     if (s->m->tumbling_ms != 0 && m->n_lanes > 1) {
-        mapping_say(
+        mapping_log(
             s, "windows are new: records that were processed beyond the checkpoint come again");
         sluice__mapping_note__free_unpacked(m, NULL);
         return;
     }
     s->n_lanes = (uint32_t)m->n_lanes;
     for (uint32_t i = 0; i < s->n_lanes; i++) {
-        read_lane(&s->lanes[i], m->lanes[i], past->checkpoint);
+        read_group(&s->lanes[i], m->lanes[i], past->checkpoint);
     }
     if (m->window != NULL && s->m->tumbling_ms != 0) {
-        if (position_compare(position(m->lanes[0]->next), past->checkpoint) == 0) {
+        if (position_compare(decode_position(m->lanes[0]->next), past->checkpoint) == 0) {
             read_window(s, m->window, past);
         } else {
-            mapping_say(
+            mapping_log(
                 s, "the state of the window was not saved with the checkpoint: it begins anew");
         }
     }

@@ -1,5 +1,5 @@
-/* What becomes of a batch after its call: done, done in part, tried again after a pause, in halves, or given
- * up. */
+/* mapping_result.c: handles the outcome of a call. The batch is done, partly done, retried after a
+ * backoff, bisected or discarded. */
 #include <stdlib.h>
 
 #include "client/worker/functions/mapping_impl.h"
@@ -8,52 +8,55 @@
 
 enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 60000 };
 
-/* Twice as long as the last time, more or less. */
-void mapping_pause(struct mapping_shard *s, struct lane *l)
+/* Delays the key group's next call, with exponential backoff and jitter. */
+void mapping_back_off(struct mapping_shard *s, struct key_group *l)
 {
     uint64_t top = backoff_delay(PAUSE_MIN_MS, PAUSE_MAX_MS, l->tries);
     l->tries++;
     l->not_before_ms = mapping_now(s) + top / 2 + s->w.random(s->w.user) % (top / 2 + 1);
 }
 
-bool mapping_exhausted(const struct mapping_shard *s, const struct lane *l)
+bool mapping_retries_exhausted(const struct mapping_shard *s, const struct key_group *l)
 {
     return s->m->gives_up && l->attempts > s->m->retries;
 }
 
-/* Told when it begins; `describe` shows the rest. */
-static void trouble(struct mapping_shard *s, struct lane *l, const char *what, const char *why)
+/* Stores the key group's error and counts a retry. Logs only the first error of a series;
+ * `describe` shows the latest. */
+static void record_failure(struct mapping_shard *s, struct key_group *l, const char *what,
+                           const char *err)
 {
     char text[ERR_MAX];
     err_set(text, "function '%s' %s: %s", s->m->source.function, what,
-            why[0] != '\0' ? why : "no reason was given");
-    if (l->why[0] == '\0') {
-        mapping_say(s, "%s", text);
+            err[0] != '\0' ? err : "no reason was given");
+    if (l->err[0] == '\0') {
+        mapping_log(s, "%s", text);
     }
-    memcpy(l->why, text, sizeof l->why);
+    memcpy(l->err, text, sizeof l->err);
     s->state.retries++;
 }
 
-/* ---- giving up --------------------------------------------------------------------------------- */
+/* ---- discarding ---- */
 
-static void left_behind(struct mapping_shard *s, struct lane *l, size_t n)
+static void finish_discard(struct mapping_shard *s, struct key_group *l, size_t n)
 {
     s->state.records_failed += n;
     s->state.records_in += n;
-    memory_give(s->m->memory, mapping_lane_drop(l, n, s->next));
+    memory_release(s->m->memory, key_group_drop(l, n, s->next));
     s->unsaved++;
     s->dirty = true;
-    if (n == 0) { /* a window's last call */
+    if (n == 0) { /* the window's final call was discarded */
         l->attempts = l->invokes = 0;
-        mapping_lane_calm(l);
+        key_group_clear_error(l);
         mapping_window_close(s);
     }
 }
 
-void mapping_give_up(struct mapping_shard *s, struct lane *l, size_t n, enum event_condition c)
+void mapping_discard_batch(struct mapping_shard *s, struct key_group *l, size_t n,
+                           enum event_condition c)
 {
-    mapping_lane_batch(l, n);
-    const struct window *w = &s->window;
+    key_group_make_batch(l, n);
+    const struct mapping_window *w = &s->window;
     struct event_failure f = {.condition = c,
                               .invokes = l->invokes,
                               .error = l->error,
@@ -63,39 +66,39 @@ void mapping_give_up(struct mapping_shard *s, struct lane *l, size_t n, enum eve
                               .now_ms = mapping_wall(s)};
     char first[SEQNO_TEXT_MAX];
     event_sequence(&s->source, &f.first, first);
-    mapping_say(s, "%llu records from %s on are given up%s: %s", (unsigned long long)f.n, first,
+    mapping_log(s, "%llu records from %s on are given up%s: %s", (unsigned long long)f.n, first,
                 n > 0 ? "" : " with the state of their window",
                 c == EVENT_AGE_EXCEEDED ? "they are too old"
-                : l->why[0] != '\0'     ? l->why
+                : l->err[0] != '\0'     ? l->err
                                         : "their retries are used up");
     if (!s->m->failures) {
-        left_behind(s, l, n);
+        finish_discard(s, l, n);
         return;
     }
     l->message = event_failure_write(&s->source, s->m->job_id, &f);
-    l->work = LANE_FAILING;
+    l->work = GROUP_REPORTING_FAILURE;
     l->tries = 0;
     s->w.fail(s->w.user, (uint32_t)(l - s->lanes), l->message);
 }
 
-void mapping_shard_failed(struct mapping_shard *s, uint32_t lane, const char *why)
+void mapping_shard_failed(struct mapping_shard *s, uint32_t group, const char *err)
 {
-    struct lane *l = &s->lanes[lane];
-    l->work = LANE_IDLE;
-    if (why != NULL) {
-        l->why[0] = '\0';
-        trouble(s, l, "failed, and the message about that cannot be left", why);
-        mapping_pause(s, l);
+    struct key_group *l = &s->lanes[group];
+    l->work = GROUP_IDLE;
+    if (err != NULL) {
+        l->err[0] = '\0';
+        record_failure(s, l, "failed, and the message about that cannot be left", err);
+        mapping_back_off(s, l);
         return;
     }
     free(l->message);
     l->message = NULL;
-    left_behind(s, l, l->n_batch);
+    finish_discard(s, l, l->n_batch);
 }
 
-/* ---- a call has ended ---------------------------------------------------------------------------- */
+/* ---- handling a call's result ---- */
 
-static void delivered(struct mapping_shard *s, struct lane *l, size_t n)
+static void count_delivered(struct mapping_shard *s, struct key_group *l, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         s->state.bytes_out += l->batch[i]->data_len;
@@ -108,26 +111,27 @@ static void delivered(struct mapping_shard *s, struct lane *l, size_t n)
     s->dirty = true;
 }
 
-/* The next call waits until this attempt is saved: else a batch that ends workers would never be given up. */
-static void attempt_failed(struct mapping_shard *s, struct lane *l)
+/* Counts a failed attempt and backs off. The next call waits until the count is saved; otherwise a
+ * batch that crashes workers would never be discarded. */
+static void attempt_failed(struct mapping_shard *s, struct key_group *l)
 {
     l->attempts++;
-    if (!s->window.early) { /* whose state cannot be saved */
+    if (!s->window.early) { /* a window that ends early has a state that cannot be saved */
         l->mark = ++s->marks;
     }
     s->dirty = true;
-    mapping_pause(s, l);
+    mapping_back_off(s, l);
 }
 
-static void batch_failed(struct mapping_shard *s, struct lane *l, const struct event_answer *a,
-                         const char *error, const char *why)
+static void batch_failed(struct mapping_shard *s, struct key_group *l, const struct event_result *a,
+                         const char *error, const char *err)
 {
     uint32_t invokes = l->invokes;
-    bool smaller = mapping_lane_split(l, a->failed, a->named, s->m->bisect);
-    memory_give(s->m->memory, mapping_lane_drop(l, a->failed, s->next));
+    bool smaller = key_group_split(l, a->failed, a->named, s->m->bisect);
+    memory_release(s->m->memory, key_group_drop(l, a->failed, s->next));
     l->invokes = invokes;
     l->error = error;
-    trouble(s, l, "failed", why);
+    record_failure(s, l, "failed", err);
     if (smaller) {
         s->dirty = true;
     } else {
@@ -135,39 +139,43 @@ static void batch_failed(struct mapping_shard *s, struct lane *l, const struct e
     }
 }
 
-/* It may ask for a longer pause. */
-static void heed(struct mapping_shard *s, struct lane *l, const struct mapping_answer *a)
+/* Extends the backoff if the function's endpoint requested a longer delay. */
+static void apply_retry_after(struct mapping_shard *s, struct key_group *l,
+                              const struct mapping_call_result *a)
 {
     if (a->retry_after_ms != 0) {
         l->not_before_ms = max_u64(l->not_before_ms, mapping_now(s) + a->retry_after_ms);
     }
 }
 
-static void last_call_ended(struct mapping_shard *s, struct lane *l, const struct mapping_answer *a)
+static void last_call_ended(struct mapping_shard *s, struct key_group *l,
+                            const struct mapping_call_result *a)
 {
-    mapping_lane_drop(l, 0, s->next);
-    if (a->outcome == FUNCTION_ANSWERED) {
+    key_group_drop(l, 0, s->next);
+    if (a->outcome == FUNCTION_RETURNED) {
         l->attempts = l->invokes = 0;
-        mapping_lane_calm(l);
+        key_group_clear_error(l);
         mapping_window_close(s);
         return;
     }
     l->error = a->handled ? "Handled" : "Unhandled";
-    trouble(s, l, "failed in the last call of a window", a->why);
+    record_failure(s, l, "failed in the last call of a window", a->err);
     attempt_failed(s, l);
 }
 
-void mapping_shard_called(struct mapping_shard *s, uint32_t lane, const struct mapping_answer *a)
+void mapping_shard_called(struct mapping_shard *s, uint32_t group,
+                          const struct mapping_call_result *a)
 {
-    struct lane *l = &s->lanes[lane];
-    bool final = l->n_batch == 0, answered = a->outcome == FUNCTION_ANSWERED;
-    l->work = LANE_IDLE;
+    struct key_group *l = &s->lanes[group];
+    bool final = l->n_batch == 0, returned = a->outcome == FUNCTION_RETURNED;
+    l->work = GROUP_IDLE;
     l->gather_ms = mapping_now(s);
-    if (a->outcome == FUNCTION_AWAY) { /* which is no attempt */
-        mapping_lane_drop(l, 0, s->next);
-        trouble(s, l, "cannot be called", a->why);
-        mapping_pause(s, l);
-        heed(s, l, a);
+    if (a->outcome == FUNCTION_UNAVAILABLE) {
+        /* a function that was not called does not use up an attempt */
+        key_group_drop(l, 0, s->next);
+        record_failure(s, l, "cannot be called", a->err);
+        mapping_back_off(s, l);
+        apply_retry_after(s, l, a);
         return;
     }
     l->invokes++;
@@ -175,30 +183,30 @@ void mapping_shard_called(struct mapping_shard *s, uint32_t lane, const struct m
         last_call_ended(s, l, a);
         return;
     }
-    struct event_answer told = {0};
-    if (answered) {
-        event_answer_read(&(struct event_question){.source = &s->source,
-                                                   .v = l->batch,
-                                                   .n = l->n_batch,
-                                                   .partial = s->m->partial,
-                                                   .window = s->m->tumbling_ms != 0},
-                          a->payload, a->len, &told);
+    struct event_result result = {0};
+    if (returned) {
+        event_result_parse(&(struct event_batch){.source = &s->source,
+                                                 .v = l->batch,
+                                                 .n = l->n_batch,
+                                                 .partial = s->m->partial,
+                                                 .window = s->m->tumbling_ms != 0},
+                           a->payload, a->len, &result);
     }
-    if (told.failed > 0) {
-        delivered(s, l, told.failed);
-        if (told.state != NULL) {
-            mapping_window_take(s, l, told.failed, &told);
+    if (result.failed > 0) {
+        count_delivered(s, l, result.failed);
+        if (result.state != NULL) {
+            mapping_window_store_state(s, l, result.failed, &result);
         }
     }
-    if (told.failed == l->n_batch) {
-        memory_give(s->m->memory, mapping_lane_drop(l, told.failed, s->next));
+    if (result.failed == l->n_batch) {
+        memory_release(s->m->memory, key_group_drop(l, result.failed, s->next));
     } else {
-        batch_failed(s, l, &told,
-                     answered     ? NULL
+        batch_failed(s, l, &result,
+                     returned     ? NULL
                      : a->handled ? "Handled"
                                   : "Unhandled",
-                     answered ? told.why : a->why);
-        heed(s, l, a);
+                     returned ? result.err : a->err);
+        apply_retry_after(s, l, a);
     }
-    free(told.state);
+    free(result.state);
 }

@@ -8,11 +8,12 @@
 #include "proto/crc32c.h"
 
 enum {
-    EVENT_MAX = FUNCTION_PAYLOAD_MAX - 1024, /* records of a batch; the rest is the event's own */
-    MEMORY_AGAIN_MS = 200
+    /* maximum bytes of records in one event; the rest is for its envelope */
+    EVENT_MAX = FUNCTION_PAYLOAD_MAX - 1024,
+    MEMORY_RETRY_MS = 200
 };
 
-void mapping_say(const struct mapping_shard *s, const char *format, ...)
+void mapping_log(const struct mapping_shard *s, const char *format, ...)
 {
     char line[640];
     int n =
@@ -24,14 +25,14 @@ void mapping_say(const struct mapping_shard *s, const char *format, ...)
     s->w.log(s->w.user, line);
 }
 
-/* ---- taking records ---------------------------------------------------------------------------- */
+/* ---- accepting records ---- */
 
-static void tell_expired(struct mapping_shard *s, const struct sluice_consumer_records *r)
+static void report_expired(struct mapping_shard *s, const struct sluice_consumer_records *r)
 {
     if (r->expired > 0 && r->v[0].offset > s->expired_to) {
         s->expired_to = r->v[0].offset;
         s->state.records_expired += r->expired;
-        mapping_say(s,
+        mapping_log(s,
                     "%llu records expired before the function got them, offsets %llu to %llu: the "
                     "stream keeps records for too short a time",
                     (unsigned long long)r->expired,
@@ -40,98 +41,101 @@ static void tell_expired(struct mapping_shard *s, const struct sluice_consumer_r
     }
 }
 
-static bool fits_filter(const struct mapping_shard *s, const struct sluice_consumer_record *r)
+static bool matches_filter(const struct mapping_shard *s, const struct sluice_consumer_record *r)
 {
     if (s->m->filter == NULL) {
         return true;
     }
     char sequence[SEQNO_TEXT_MAX];
     event_sequence(&s->source, r, sequence);
-    return filter_fits(s->m->filter, &(struct filter_record){.key = r->key,
-                                                             .key_len = r->key_len,
-                                                             .data = r->data,
-                                                             .data_len = r->data_len,
-                                                             .sequence = sequence,
-                                                             .time_ms = r->time_ms});
+    return filter_matches(s->m->filter, &(struct filter_record){.key = r->key,
+                                                                .key_len = r->key_len,
+                                                                .data = r->data,
+                                                                .data_len = r->data_len,
+                                                                .sequence = sequence,
+                                                                .time_ms = r->time_ms});
 }
 
-/* The settings have another number of lanes than the predecessor had. It changes when all records that
- * were taken are done. False: no record is taken before. */
-static bool fit_lanes(struct mapping_shard *s)
+/* Switches to the configured number of key groups if the previous worker used another. That is
+ * possible only when all accepted records are done. Returns false if no record may be accepted
+ * until then. */
+static bool adjust_group_count(struct mapping_shard *s)
 {
     if (s->n_lanes == s->m->lanes) {
         return true;
     }
-    bool empty = true, trouble = false;
+    bool empty = true, failing = false;
     for (uint32_t i = 0; i < s->n_lanes; i++) {
-        const struct lane *l = &s->lanes[i];
+        const struct key_group *l = &s->lanes[i];
         if (position_compare(l->from, s->next) > 0 || l->left) {
             return true;
         }
         empty = empty && l->n == 0;
-        trouble = trouble || l->tries > 0;
+        failing = failing || l->tries > 0;
     }
     if (empty) {
-        for (uint32_t i = 0; i < MAPPING_LANES_MAX; i++) {
-            mapping_lane_init(&s->lanes[i], s->next);
+        for (uint32_t i = 0; i < MAPPING_GROUPS_MAX; i++) {
+            key_group_init(&s->lanes[i], s->next);
         }
         s->n_lanes = s->m->lanes;
         s->dirty = true;
     }
-    return empty || trouble;
+    return empty || failing;
 }
 
-/* There is room for the next batch beside the one that is under way; and for one that failed, whatever the
- * settings are now. */
-static bool lane_full(const struct mapping_shard *s, const struct lane *l,
-                      struct sluice_consumer_position at, size_t size)
+/* Returns true if the key group cannot take another record. It holds two batches, the one in flight
+ * and the next. A failed batch always fits, even if the settings have changed. */
+static bool group_is_full(const struct mapping_shard *s, const struct key_group *l,
+                          struct sluice_consumer_position at, size_t size)
 {
     bool failed = l->n_ends > 0 && position_compare(at, l->ends[0]) < 0;
     return l->n > 0 && !failed &&
            (l->n >= 2 * (size_t)s->m->batch_records || l->size + size > 2 * EVENT_MAX);
 }
 
-/* False: it has to wait. */
-static bool take_one(struct mapping_shard *s, const struct sluice_consumer_record *r)
+/* Adds a record to its key group, unless it is already done, filtered out or skipped. Returns false
+ * if it must wait for capacity or memory. */
+static bool accept_record(struct mapping_shard *s, const struct sluice_consumer_record *r)
 {
-    struct lane *l = &s->lanes[crc32c(0, r->key, r->key_len) % s->n_lanes];
+    struct key_group *l = &s->lanes[crc32c(0, r->key, r->key_len) % s->n_lanes];
     struct sluice_consumer_position at = position_of(r);
     if (position_compare(at, s->next) < 0 || position_compare(at, l->from) < 0 || l->left) {
         return true;
     }
-    if (!fits_filter(s, r)) {
+    if (!matches_filter(s, r)) {
         s->state.records_in++;
         s->state.records_dropped++;
         return true;
     }
     size_t size = event_record_size(&s->source, r);
-    if (lane_full(s, l, at, size)) {
-        l->left = s->n_lanes > 1 && l->tries > 0; /* it does not hold up the others */
-        l->left_at = at;
+    if (group_is_full(s, l, at, size)) {
+        /* a failing group skips its records, so that it does not block the others */
+        l->left = s->n_lanes > 1 && l->tries > 0;
+        l->skipped_at = at;
         return l->left;
     }
-    size_t memory = mapping_lane_memory(r, size);
-    if (!memory_take(s->m->memory, memory)) {
-        memory_wait(s->m->memory, mapping_now(s));
+    size_t memory = key_group_record_memory(r, size);
+    if (!memory_try_reserve(s->m->memory, memory)) {
+        memory_signal_pressure(s->m->memory, mapping_now(s));
         s->memory_waits = true;
         return false;
     }
     l->gather_ms = l->n == 0 ? max_u64(l->gather_ms, mapping_now(s)) : l->gather_ms;
-    mapping_lane_add(l, r, size);
+    key_group_add(l, r, size);
     return true;
 }
 
-size_t mapping_shard_take(struct mapping_shard *s, const struct sluice_consumer_records *r,
-                          size_t from)
+size_t mapping_shard_accept(struct mapping_shard *s, const struct sluice_consumer_records *r,
+                            size_t from)
 {
     s->behind_ms = r->millis_behind;
     s->caught_up = false;
     s->memory_waits = false;
     if (from == 0 && r->n > 0) {
-        tell_expired(s, r);
+        report_expired(s, r);
     }
     size_t i = from;
-    while (i < r->n && !s->anew && fit_lanes(s) && take_one(s, &r->v[i])) {
+    while (i < r->n && !s->needs_restart && adjust_group_count(s) && accept_record(s, &r->v[i])) {
         struct sluice_consumer_position after = position_after(&r->v[i]);
         s->next = position_compare(after, s->next) > 0 ? after : s->next;
         s->seen_ms = max_u64(s->seen_ms, r->v[i].time_ms);
@@ -157,18 +161,21 @@ void mapping_shard_stop(struct mapping_shard *s)
     s->stopping = true;
 }
 
-/* ---- batches ------------------------------------------------------------------------------------- */
+/* ---- batches
+ * ------------------------------------------------------------------------------------- */
 
-/* How many of the lane's first records are the next batch. *wait: 0, or it may still grow for so long. */
-static size_t next_batch(const struct mapping_shard *s, const struct lane *l, uint64_t *wait)
+/* Returns how many of the key group's first records form its next batch. Sets *wait to the ms for
+ * which the batch may still grow, or to 0 if it is ready. */
+static size_t next_batch(const struct mapping_shard *s, const struct key_group *l, uint64_t *wait)
 {
     const struct sluice_consumer_position *end = l->n_ends > 0 ? &l->ends[l->n_ends - 1] : NULL;
-    const struct lane_record *one = STAILQ_FIRST(&l->records);
-    size_t n = 0, size = 0, most = end != NULL ? SIZE_MAX : s->m->batch_records;
+    const struct group_record *one = STAILQ_FIRST(&l->records);
+    size_t n = 0, size = 0, max_records = end != NULL ? SIZE_MAX : s->m->batch_records;
     uint64_t window = s->m->tumbling_ms != 0 ? s->window.start_ms : 0;
     window = s->m->tumbling_ms != 0 && !s->window.open ? mapping_window_of(s, &one->r) : window;
-    size_t room = EVENT_MAX - (s->window.open ? min_u64(s->window.state_len, EVENT_MAX / 2) : 0);
-    while (one != NULL && n < most && (n == 0 || size + one->size < room) &&
+    size_t capacity =
+        EVENT_MAX - (s->window.open ? min_u64(s->window.state_len, EVENT_MAX / 2) : 0);
+    while (one != NULL && n < max_records && (n == 0 || size + one->size < capacity) &&
            (end == NULL || position_compare(position_of(&one->r), *end) < 0) &&
            (s->m->tumbling_ms == 0 || mapping_window_of(s, &one->r) <= window)) {
         size += one->size + 1;
@@ -176,19 +183,21 @@ static size_t next_batch(const struct mapping_shard *s, const struct lane *l, ui
         one = STAILQ_NEXT(one, next);
     }
     uint64_t now = mapping_now(s), due = l->gather_ms + s->m->window_ms;
-    bool whole = one != NULL || n == most || s->ended || memory_short(s->m->memory, now) ||
+    bool whole = one != NULL || n == max_records || s->ended ||
+                 memory_under_pressure(s->m->memory, now) ||
                  (end != NULL && position_compare(s->next, *end) >= 0);
     *wait = whole ? 0 : end != NULL ? UINT64_MAX : now < due ? due - now : 0;
     return n;
 }
 
-/* How many of the first n records are too old: by the settings, or because the stream does not keep them
- * any more and they were tried. */
-static size_t too_old(const struct mapping_shard *s, const struct lane *l, size_t n)
+/* Returns how many of the key group's first n records are too old: past the maximum record age or,
+ * if they have already failed, past the stream's retention. */
+static size_t count_too_old(const struct mapping_shard *s, const struct key_group *l, size_t n)
 {
-    uint64_t keeps = l->tries > 0 ? s->w.retention_ms(s->w.user) : 0, now = mapping_wall(s),
-             age = s->m->age_ms != 0 && (keeps == 0 || s->m->age_ms < keeps) ? s->m->age_ms : keeps;
-    const struct lane_record *one = STAILQ_FIRST(&l->records);
+    uint64_t retention = l->tries > 0 ? s->w.retention_ms(s->w.user) : 0, now = mapping_wall(s),
+             age = s->m->age_ms != 0 && (retention == 0 || s->m->age_ms < retention) ? s->m->age_ms
+                                                                                     : retention;
+    const struct group_record *one = STAILQ_FIRST(&l->records);
     size_t old = 0;
     while (age != 0 && old < n && one->r.time_ms + age < now) {
         old++;
@@ -197,67 +206,70 @@ static size_t too_old(const struct mapping_shard *s, const struct lane *l, size_
     return old;
 }
 
-static void call(struct mapping_shard *s, struct lane *l, size_t n)
+static void start_call(struct mapping_shard *s, struct key_group *l, size_t n)
 {
-    mapping_lane_batch(l, n);
-    l->work = LANE_CALLING;
-    s->w.call(s->w.user, &(struct mapping_call){.lane = (uint32_t)(l - s->lanes),
-                                                .v = l->batch,
-                                                .n = n,
-                                                .source = &s->source,
-                                                .window = s->m->tumbling_ms != 0
-                                                              ? mapping_window_show(s, l, n == 0)
-                                                              : NULL});
+    key_group_make_batch(l, n);
+    l->work = GROUP_CALLING;
+    s->w.call(s->w.user,
+              &(struct mapping_call){.lane = (uint32_t)(l - s->lanes),
+                                     .v = l->batch,
+                                     .n = n,
+                                     .source = &s->source,
+                                     .window = s->m->tumbling_ms != 0
+                                                   ? mapping_window_for_event(s, l, n == 0)
+                                                   : NULL});
 }
 
-/* Returns how long to wait; UINT64_MAX: until something happens. */
-static uint64_t lane_step(struct mapping_shard *s, struct lane *l)
+/* Starts the key group's next call or failure report, if one is due. Returns the ms until its next
+ * step, or UINT64_MAX to wait for an event. */
+static uint64_t group_step(struct mapping_shard *s, struct key_group *l)
 {
     uint64_t now = mapping_now(s), wait = 0;
-    if (l->work != LANE_IDLE || s->stopping || s->anew || s->unsaved >= MAPPING_UNSAVED_MAX ||
-        l->mark > s->saved_mark) {
+    if (l->work != GROUP_IDLE || s->stopping || s->needs_restart ||
+        s->unsaved >= MAPPING_UNSAVED_MAX || l->mark > s->saved_mark) {
         return UINT64_MAX;
     }
     if (now < l->not_before_ms) {
         return l->not_before_ms - now;
     }
     if (l->message != NULL) {
-        l->work = LANE_FAILING;
+        l->work = GROUP_REPORTING_FAILURE;
         s->w.fail(s->w.user, (uint32_t)(l - s->lanes), l->message);
         return UINT64_MAX;
     }
-    mapping_lane_end_parts(l, s->next);
-    bool last = s->m->tumbling_ms != 0 && mapping_window_over(s);
+    key_group_prune_ends(l, s->next);
+    bool last = s->m->tumbling_ms != 0 && mapping_window_is_over(s);
     if (!last && l->n == 0) {
         return mapping_window_wait(s);
     }
-    size_t n = last ? 0 : next_batch(s, l, &wait), old = too_old(s, l, n);
+    size_t n = last ? 0 : next_batch(s, l, &wait), old = count_too_old(s, l, n);
     if (wait > 0) {
         return wait;
     }
-    const struct lane_record *first = STAILQ_FIRST(&l->records);
+    const struct group_record *first = STAILQ_FIRST(&l->records);
     if (old > 0) {
-        mapping_give_up(s, l, old, EVENT_AGE_EXCEEDED);
-    } else if (mapping_exhausted(s, l)) {
-        mapping_give_up(s, l, n, EVENT_RETRIES_EXHAUSTED);
+        mapping_discard_batch(s, l, old, EVENT_AGE_EXCEEDED);
+    } else if (mapping_retries_exhausted(s, l)) {
+        mapping_discard_batch(s, l, n, EVENT_RETRIES_EXHAUSTED);
     } else if (n == 1 && first->size > EVENT_MAX) {
-        snprintf(l->why, sizeof l->why, "the record is larger than an event may be");
-        mapping_give_up(s, l, n, EVENT_RETRIES_EXHAUSTED);
+        snprintf(l->err, sizeof l->err, "the record is larger than an event may be");
+        mapping_discard_batch(s, l, n, EVENT_RETRIES_EXHAUSTED);
     } else {
-        call(s, l, n);
+        start_call(s, l, n);
         return UINT64_MAX;
     }
     return 0;
 }
 
-/* A lane that has left records out, and has done all before them. */
+/* Returns true if the shard must restart at its checkpoint: a key group has finished everything
+ * before the records that it skipped, or a failing group holds records under memory pressure. */
 static bool must_read_again(const struct mapping_shard *s)
 {
-    bool short_of_memory = memory_short(s->m->memory, mapping_now(s)), again = false;
+    bool short_of_memory = memory_under_pressure(s->m->memory, mapping_now(s)), again = false;
     for (uint32_t i = 0; i < s->n_lanes; i++) {
-        const struct lane *l = &s->lanes[i];
+        const struct key_group *l = &s->lanes[i];
         again = again || (l->left && l->n == 0) ||
-                (short_of_memory && l->n > 0 && l->tries > 0 && l->work == LANE_IDLE);
+                (short_of_memory && l->n > 0 && l->tries > 0 && l->work == GROUP_IDLE);
     }
     return again;
 }
@@ -265,7 +277,7 @@ static bool must_read_again(const struct mapping_shard *s)
 static uint64_t save_step(struct mapping_shard *s)
 {
     uint64_t now = mapping_now(s), due = s->saved_ms + MAPPING_SAVE_MS;
-    bool urgent = s->stopping || s->anew || s->ended;
+    bool urgent = s->stopping || s->needs_restart || s->ended;
     for (uint32_t i = 0; i < s->n_lanes; i++) {
         urgent = urgent || s->lanes[i].mark > s->saved_mark;
     }
@@ -282,24 +294,24 @@ static uint64_t save_step(struct mapping_shard *s)
 
 uint64_t mapping_shard_step(struct mapping_shard *s)
 {
-    uint64_t wait = s->memory_waits ? MEMORY_AGAIN_MS : UINT64_MAX;
-    s->anew = s->anew || (!s->stopping && must_read_again(s));
+    uint64_t wait = s->memory_waits ? MEMORY_RETRY_MS : UINT64_MAX;
+    s->needs_restart = s->needs_restart || (!s->stopping && must_read_again(s));
     for (uint32_t i = 0; i < s->n_lanes; i++) {
-        uint64_t lane;
-        while ((lane = lane_step(s, &s->lanes[i])) == 0) {
+        uint64_t group_wait;
+        while ((group_wait = group_step(s, &s->lanes[i])) == 0) {
         }
-        wait = min_u64(wait, lane);
+        wait = min_u64(wait, group_wait);
     }
     return min_u64(wait, save_step(s));
 }
 
-/* ---- life ------------------------------------------------------------------------------------------ */
+/* ---- opening, status and closing ---- */
 
 bool mapping_shard_busy(const struct mapping_shard *s)
 {
     bool busy = s->saving;
     for (uint32_t i = 0; i < s->n_lanes; i++) {
-        busy = busy || s->lanes[i].work != LANE_IDLE;
+        busy = busy || s->lanes[i].work != GROUP_IDLE;
     }
     return busy;
 }
@@ -318,13 +330,13 @@ bool mapping_shard_done(const struct mapping_shard *s)
     return done;
 }
 
-bool mapping_shard_wants_anew(const struct mapping_shard *s)
+bool mapping_shard_needs_restart(const struct mapping_shard *s)
 {
-    return s->anew;
+    return s->needs_restart;
 }
 
-struct mapping_shard *mapping_shard_open(const struct mapping *m, const struct mapping_world *w,
-                                         uint32_t shard, const struct mapping_past *past)
+struct mapping_shard *mapping_shard_open(const struct mapping *m, const struct mapping_ops *w,
+                                         uint32_t shard, const struct mapping_saved_state *past)
 {
     struct mapping_shard *s = xcalloc(1, sizeof *s);
     s->m = m;
@@ -337,47 +349,47 @@ struct mapping_shard *mapping_shard_open(const struct mapping *m, const struct m
     return s;
 }
 
-void mapping_shard_created(struct mapping_shard *s, uint64_t created_s)
+void mapping_shard_set_created(struct mapping_shard *s, uint64_t created_s)
 {
     s->source.created_s = created_s;
 }
 
-/* The oldest record that a lane with trouble holds. */
-static const struct lane *stuck_lane(const struct mapping_shard *s)
+/* Returns the failing key group that is furthest behind, or NULL if none is failing. */
+static const struct key_group *find_stuck_group(const struct mapping_shard *s)
 {
-    const struct lane *stuck = NULL;
+    const struct key_group *stuck = NULL;
     for (uint32_t i = 0; i < s->n_lanes; i++) {
-        const struct lane *l = &s->lanes[i];
+        const struct key_group *l = &s->lanes[i];
         if (l->tries > 0 &&
-            (stuck == NULL || position_compare(mapping_lane_place(l, s->next),
-                                               mapping_lane_place(stuck, s->next)) < 0)) {
+            (stuck == NULL || position_compare(key_group_position(l, s->next),
+                                               key_group_position(stuck, s->next)) < 0)) {
             stuck = l;
         }
     }
     return stuck;
 }
 
-static void tell_reason(struct mapping_shard *s, const struct lane *stuck)
+static void format_reason(struct mapping_shard *s, const struct key_group *stuck)
 {
-    const struct lane_record *first = stuck != NULL ? STAILQ_FIRST(&stuck->records) : NULL;
-    uint64_t wall = mapping_wall(s), keeps = s->w.retention_ms(s->w.user),
+    const struct group_record *first = stuck != NULL ? STAILQ_FIRST(&stuck->records) : NULL;
+    uint64_t wall = mapping_wall(s), retention = s->w.retention_ms(s->w.user),
              age =
                  first != NULL && wall > first->r.time_ms ? wall - first->r.time_ms : s->behind_ms;
     int n = 0;
     if (stuck != NULL) {
-        n = snprintf(s->reason, sizeof s->reason, "%s; %u tries, %llu s behind", stuck->why,
+        n = snprintf(s->reason, sizeof s->reason, "%s; %u tries, %llu s behind", stuck->err,
                      stuck->tries, (unsigned long long)age / 1000);
     }
-    if (keeps != 0 && age > keeps / 2) {
+    if (retention != 0 && age > retention / 2) {
         snprintf(s->reason + n, sizeof s->reason - (size_t)n,
                  "%sthe oldest record that waits expires in %llu minutes", n > 0 ? "; " : "",
-                 (unsigned long long)(age < keeps ? (keeps - age) / 60000 : 0));
+                 (unsigned long long)(age < retention ? (retention - age) / 60000 : 0));
     }
 }
 
-void mapping_shard_tell(struct mapping_shard *s, Sluice__JobState *out)
+void mapping_shard_get_state(struct mapping_shard *s, Sluice__JobState *out)
 {
-    const struct lane *stuck = stuck_lane(s);
+    const struct key_group *stuck = find_stuck_group(s);
     Sluice__JobState__State state = stuck != NULL ? SLUICE__JOB_STATE__STATE__STUCK
                                     : s->behind_ms > s->m->window_ms
                                         ? SLUICE__JOB_STATE__STATE__RUNNING
@@ -387,7 +399,7 @@ void mapping_shard_tell(struct mapping_shard *s, Sluice__JobState *out)
         s->state.since_ms = mapping_wall(s);
     }
     s->reason[0] = '\0';
-    tell_reason(s, stuck);
+    format_reason(s, stuck);
     *out = s->state;
     out->reason = s->reason;
     out->told_ms = mapping_wall(s);
@@ -395,8 +407,8 @@ void mapping_shard_tell(struct mapping_shard *s, Sluice__JobState *out)
 
 void mapping_shard_close(struct mapping_shard *s)
 {
-    for (uint32_t i = 0; i < MAPPING_LANES_MAX; i++) {
-        memory_give(s->m->memory, mapping_lane_free(&s->lanes[i]));
+    for (uint32_t i = 0; i < MAPPING_GROUPS_MAX; i++) {
+        memory_release(s->m->memory, key_group_free(&s->lanes[i]));
     }
     free(s->window.state);
     free(s);

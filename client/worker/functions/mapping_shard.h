@@ -1,14 +1,15 @@
-/* mapping_shard.h: the way of one shard's records to a function.
+/* mapping_shard.h: the state machine that passes one shard's records to a function.
  *
- *   take -> lanes, by key -> batch -> call -> done, or tried again, in halves, or given up -> save
+ *   accept -> key groups -> batch -> call -> done, retried, bisected or discarded -> save
  *
- * A lane has one batch under way, so that the records of a key stay in order. What is done is saved as the
- * checkpoint, which covers records that are done without a gap, and as a note beside it: how far each lane
- * is beyond it, what was tried of a batch that fails, and the window that is open. So a successor goes on
- * where this one stood; what comes again is what was done since the last save.
+ * A key group has at most one batch in flight, which preserves per-key order. Progress is saved as
+ * the checkpoint, which covers the records that are done without a gap, and as its note. The note
+ * holds each group's position past the checkpoint, the retry state of failed batches, and the open
+ * window. The next worker resumes from there, and repeats only what was done after the last save.
  *
- * No threads, clocks or connections of its own: struct mapping_world has them, and tests play them. All
- * functions are called on one thread, and none of them inside a function of the world. */
+ * The module has no threads, clocks or connections. It reaches them through struct mapping_ops,
+ * which tests replace. All functions must be called on one thread, and never from inside a
+ * mapping_ops callback. */
 #ifndef SLUICE_FUNCTIONS_MAPPING_SHARD_H
 #define SLUICE_FUNCTIONS_MAPPING_SHARD_H
 
@@ -17,60 +18,67 @@
 #include "client/worker/functions/functions.h"
 #include "client/worker/memory.h"
 
-enum { MAPPING_LANES_MAX = 10 };
+enum { MAPPING_GROUPS_MAX = 10 };
 
-/* What all shards of a mapping share. Ranges are those of Sluice__Mapping, without its zeros. */
+/* Settings that all shards of a mapping share. The values are those of Sluice__Mapping, with
+ * defaults applied. */
 struct mapping {
-    struct event_source source; /* but for the shard */
+    struct event_source source; /* identifies the stream; its shard fields are not set */
     uint8_t job_id[16];
     uint32_t batch_records;
     uint64_t window_ms;
     uint32_t lanes;
     bool bisect, partial;
-    uint64_t age_ms; /* 0: no limit */
-    bool gives_up;   /* after `retries` */
+    uint64_t age_ms; /* maximum age of a record before it is discarded; 0: no limit */
+    bool gives_up;   /* discard a batch after `retries` retries; otherwise retry forever */
     uint32_t retries;
-    uint64_t tumbling_ms;        /* 0: none. Else there is one lane */
-    const struct filter *filter; /* NULL: all records are passed on */
-    bool failures; /* there is a place for messages about batches that were given up */
+    /* length of a tumbling window; 0: no windows. With windows there is only one key group */
+    uint64_t tumbling_ms;
+    const struct filter *filter; /* event filter; NULL: all records are passed on */
+    bool failures; /* the mapping has an on-failure destination for discarded batches */
     struct memory *memory;
 };
 
-/* Everything here stays as it is until the call has ended. */
+/* One call of the function. Everything that it points to stays unchanged until the call has
+ * ended. */
 struct mapping_call {
     uint32_t lane;
     const struct sluice_consumer_record *const *v;
     size_t n;
     const struct event_source *source;
-    const struct event_window *window; /* NULL: there is none */
+    const struct event_window *window; /* the batch's tumbling window; NULL: none */
 };
-struct mapping_answer {
+struct mapping_call_result {
     enum function_outcome outcome;
     bool handled;
-    const char *payload; /* of ANSWERED */
+    const char *payload; /* the function's return value, if the outcome is FUNCTION_RETURNED */
     size_t len;
-    const char *why;         /* of others */
-    uint64_t retry_after_ms; /* the function asked for this pause; 0: it did not */
+    const char *err;         /* error message for the other outcomes */
+    uint64_t retry_after_ms; /* delay that the function's endpoint requested; 0: none */
 };
 
 struct mapping_save {
-    const struct sluice_consumer_position *checkpoint; /* NULL: it stays where it is */
+    const struct sluice_consumer_position *checkpoint; /* the new checkpoint; NULL: unchanged */
     const void *note;
-    size_t note_len; /* 0: none */
-    const char
-        *state; /* of a window, to be saved under the id before the note; NULL: nothing is new */
+    size_t note_len; /* length of `note`; 0: no note */
+    /* window state to store under `state_id` before the note is saved; NULL: unchanged */
+    const char *state;
     size_t state_len;
-    uint64_t state_id; /* that the note names; 0: none, and others are not needed any more */
+    /* id of the stored window state that the note refers to; 0: none. Other states are obsolete */
+    uint64_t state_id;
 };
 
-struct mapping_world {
-    /* These begin something that ends later, by the function that each names. */
-    void (*call)(void *user, const struct mapping_call *c);       /* mapping_shard_called() */
-    void (*fail)(void *user, uint32_t lane, const char *message); /* mapping_shard_failed() */
-    void (*save)(void *user, const struct mapping_save *s);       /* mapping_shard_saved() */
-    uint64_t (*now_ms)(void *user);                               /* never goes back; above 0 */
-    uint64_t (*wall_ms)(void *user);                              /* since 1970 */
-    uint64_t (*retention_ms)(void *user);                         /* of the stream; 0: not known */
+struct mapping_ops {
+    /* The next three callbacks each start an asynchronous operation, and report its end later. */
+    /* calls the function; ends with mapping_shard_called() */
+    void (*call)(void *user, const struct mapping_call *c);
+    /* sends a failure report; ends with mapping_shard_failed() */
+    void (*fail)(void *user, uint32_t lane, const char *message);
+    /* saves progress; ends with mapping_shard_saved() */
+    void (*save)(void *user, const struct mapping_save *s);
+    uint64_t (*now_ms)(void *user);       /* monotonic clock; never returns 0 */
+    uint64_t (*wall_ms)(void *user);      /* ms since the Unix epoch */
+    uint64_t (*retention_ms)(void *user); /* returns the source stream's retention; 0: unknown */
     uint64_t (*random)(void *user);
     void (*log)(void *user, const char *line);
     void *user;
@@ -78,50 +86,59 @@ struct mapping_world {
 
 struct mapping_shard;
 
-/* What was saved of a shard. state: of the window that mapping_note_state() names. */
-struct mapping_past {
+/* A shard's saved progress. `state` is the window state whose id mapping_note_state_id()
+ * returns. */
+struct mapping_saved_state {
     struct sluice_consumer_position checkpoint;
     const void *note;
     size_t note_len;
     const char *state;
     size_t state_len;
 };
-/* The id of a state that lies elsewhere; 0: there is none. */
-uint64_t mapping_note_state(const void *note, size_t len);
+/* Returns the id of the separately stored window state that a note refers to, or 0 if there is
+ * none. */
+uint64_t mapping_note_state_id(const void *note, size_t len);
 
-struct mapping_shard *mapping_shard_open(const struct mapping *m, const struct mapping_world *w,
-                                         uint32_t shard, const struct mapping_past *past);
-/* When the shard was made, in s since 1970: before the first of what follows. */
-void mapping_shard_created(struct mapping_shard *s, uint64_t created_s);
-/* Copies records from the one at `from` on, and returns the first that it had no room for. */
-size_t mapping_shard_take(struct mapping_shard *s, const struct sluice_consumer_records *r,
-                          size_t from);
-/* Nothing has come for a moment, so that whoever waits for the end of a window need not. */
+struct mapping_shard *mapping_shard_open(const struct mapping *m, const struct mapping_ops *w,
+                                         uint32_t shard, const struct mapping_saved_state *past);
+/* Sets the shard's creation time, in seconds since the Unix epoch. Call it before passing any
+ * records. */
+void mapping_shard_set_created(struct mapping_shard *s, uint64_t created_s);
+/* Copies records into their key groups, starting at index `from`. Returns the index of the first
+ * record that did not fit, or r->n. */
+size_t mapping_shard_accept(struct mapping_shard *s, const struct sluice_consumer_records *r,
+                            size_t from);
+/* Reports that a poll returned no records. If the shard is caught up, the open window may then be
+ * closed by the clock. */
 void mapping_shard_idle(struct mapping_shard *s, uint64_t millis_behind);
-/* No record comes any more: the shard has ended. */
+/* Reports that the shard has ended, so that no more records will arrive. */
 void mapping_shard_end(struct mapping_shard *s);
-/* Begins nothing more. */
+/* Stops starting new calls. Progress is still saved. */
 void mapping_shard_stop(struct mapping_shard *s);
-/* Does what is due. Returns after how many ms it is to be called again, if nothing happens before. */
+/* Starts the calls and saves that are due. Returns the ms after which it must be called again if
+ * nothing else happens. */
 uint64_t mapping_shard_step(struct mapping_shard *s);
 
-void mapping_shard_called(struct mapping_shard *s, uint32_t lane, const struct mapping_answer *a);
-/* why NULL: the message is where it belongs. */
-void mapping_shard_failed(struct mapping_shard *s, uint32_t lane, const char *why);
+void mapping_shard_called(struct mapping_shard *s, uint32_t lane,
+                          const struct mapping_call_result *a);
+/* Reports that sending a key group's failure report has ended. `err` is NULL on success. */
+void mapping_shard_failed(struct mapping_shard *s, uint32_t lane, const char *err);
 void mapping_shard_saved(struct mapping_shard *s, int code);
 
-/* Something has begun that has not ended. The shard must not be closed then. */
+/* Returns true if a call, failure report or save is in flight. The shard must not be closed
+ * then. */
 bool mapping_shard_busy(const struct mapping_shard *s);
-/* That, and what is done is saved. */
+/* Returns true if nothing is in flight and all progress is saved. */
 bool mapping_shard_settled(const struct mapping_shard *s);
-/* All that was taken is done and saved. */
+/* Returns true if every accepted record is processed and that is saved. */
 bool mapping_shard_done(const struct mapping_shard *s);
-/* It has left records out that it must read again: it is to be opened anew at its checkpoint, once it has
- * settled. */
-bool mapping_shard_wants_anew(const struct mapping_shard *s);
+/* Returns true if the shard must read records again that it has skipped or has to drop. Once it has
+ * settled, reopen it at its checkpoint. */
+bool mapping_shard_needs_restart(const struct mapping_shard *s);
 
-/* Counts are since mapping_shard_open(). Texts are valid until the next call. */
-void mapping_shard_tell(struct mapping_shard *s, Sluice__JobState *out);
+/* Fills `out` with the shard's state and its counters since mapping_shard_open(). The strings are
+ * valid until the next call. */
+void mapping_shard_get_state(struct mapping_shard *s, Sluice__JobState *out);
 void mapping_shard_close(struct mapping_shard *s);
 
 #endif

@@ -1,11 +1,11 @@
-/* Tumbling windows: records that arrived in the same span of time go with a state from call to call. A last
- * call without records ends the window. */
+/* mapping_window.c: tumbling windows. The calls for records that arrived in the same interval pass
+ * a state from one to the next. A final call without records closes the window. */
 #include <stdlib.h>
 
 #include "client/worker/functions/mapping_impl.h"
 
-/* After its end by the clock, before a window is taken for complete: clocks of nodes differ, and records that a
- * leader had when it failed come late. */
+/* Grace period after a window's end before the clock closes it. The nodes' clocks differ, and
+ * records arrive late after a leader fails. */
 enum { LATE_MS = 3000 };
 
 uint64_t mapping_window_of(const struct mapping_shard *s, const struct sluice_consumer_record *r)
@@ -13,11 +13,11 @@ uint64_t mapping_window_of(const struct mapping_shard *s, const struct sluice_co
     return r->time_ms - r->time_ms % s->m->tumbling_ms;
 }
 
-/* Older records that come late are taken into the window that is open. */
-bool mapping_window_over(const struct mapping_shard *s)
+/* Late records with an earlier arrival time are added to the open window. */
+bool mapping_window_is_over(const struct mapping_shard *s)
 {
-    const struct window *w = &s->window;
-    const struct lane_record *first = STAILQ_FIRST(&s->lanes[0].records);
+    const struct mapping_window *w = &s->window;
+    const struct group_record *first = STAILQ_FIRST(&s->lanes[0].records);
     if (!w->open || w->early || w->final) {
         return w->open;
     }
@@ -33,28 +33,28 @@ uint64_t mapping_window_wait(const struct mapping_shard *s)
     return !s->window.open || !s->caught_up ? UINT64_MAX : now < end ? end - now : 0;
 }
 
-const struct event_window *mapping_window_show(struct mapping_shard *s, const struct lane *l,
-                                               bool final)
+const struct event_window *mapping_window_for_event(struct mapping_shard *s,
+                                                    const struct key_group *l, bool final)
 {
-    struct window *w = &s->window;
+    struct mapping_window *w = &s->window;
     if (!w->open) {
-        *w = (struct window){
+        *w = (struct mapping_window){
             .open = true, .start_ms = mapping_window_of(s, l->batch[0]), .first = *l->batch[0]};
     }
     w->final = final;
-    w->shown = (struct event_window){.start_ms = w->start_ms,
-                                     .end_ms = w->start_ms + s->m->tumbling_ms,
-                                     .state = w->state,
-                                     .state_len = w->state_len,
-                                     .final = final,
-                                     .early = w->early};
-    return &w->shown;
+    w->event_window = (struct event_window){.start_ms = w->start_ms,
+                                            .end_ms = w->start_ms + s->m->tumbling_ms,
+                                            .state = w->state,
+                                            .state_len = w->state_len,
+                                            .final = final,
+                                            .early = w->early};
+    return &w->event_window;
 }
 
-void mapping_window_take(struct mapping_shard *s, const struct lane *l, size_t n,
-                         struct event_answer *a)
+void mapping_window_store_state(struct mapping_shard *s, const struct key_group *l, size_t n,
+                                struct event_result *a)
 {
-    struct window *w = &s->window;
+    struct mapping_window *w = &s->window;
     free(w->state);
     w->state = a->state;
     w->state_len = a->state_len;
@@ -68,6 +68,6 @@ void mapping_window_take(struct mapping_shard *s, const struct lane *l, size_t n
 void mapping_window_close(struct mapping_shard *s)
 {
     free(s->window.state);
-    s->window = (struct window){0};
+    s->window = (struct mapping_window){0};
     s->dirty = true;
 }

@@ -1,4 +1,4 @@
-/* peer.h: whose a connection is. */
+/* peer.h: identifies the user at the other end of a local TCP connection. */
 #ifndef SLUICE_FUNCTION_PEER_H
 #define SLUICE_FUNCTION_PEER_H
 
@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* The connection from this address to `port` of 127.0.0.1 was opened by this user. */
-bool peer_is(const struct sockaddr_in *from, uint16_t port, uid_t user);
+/* Returns true if `user` owns the connection from the address `from` to `port` on 127.0.0.1. */
+bool peer_has_uid(const struct sockaddr_in *from, uint16_t port, uid_t user);
 
 #endif

@@ -5,7 +5,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-enum { LOOK_MS = 200, TURN_MS = 1000 };
+enum { CANCEL_CHECK_MS = 200, IDLE_CHECK_MS = 1000 };
 
 struct pool_wait {
     TAILQ_ENTRY(pool_wait) others;
@@ -38,41 +38,42 @@ static void cond_wait(pthread_cond_t *c, pthread_mutex_t *lock, uint64_t ms)
     pthread_cond_timedwait(c, lock, &t);
 }
 
-/* ---- under the lock ----------------------------------------------------------------------------------------- */
+/* ---- called with the lock held ---- */
 
-static void give_up(struct pool *p, struct pool_share *s)
+static void release_budget(struct runner_pool *p, struct pool_share *s)
 {
     p->used_kib -= s->need_kib;
     p->processes--;
     s->processes--;
 }
 
-/* Out of the idle ones, for good. */
-static void evict(struct pool *p, struct runner *r)
+/* Removes an idle process from the pool and queues it for termination. */
+static void evict_runner(struct runner_pool *p, struct runner *r)
 {
     struct pool_share *s = r->owner;
     TAILQ_REMOVE(&p->idle, r, old);
     TAILQ_REMOVE(&s->idle, r, others);
     TAILQ_INSERT_TAIL(&p->ending, r, old);
     s->ending++;
-    give_up(p, s);
+    release_budget(p, s);
     pthread_cond_signal(&p->work);
 }
 
-static bool make_room(struct pool *p, const struct pool_share *s)
+static bool evict_for_budget(struct runner_pool *p, const struct pool_share *s)
 {
     while (p->used_kib + s->need_kib > p->max_kib && !TAILQ_EMPTY(&p->idle)) {
-        evict(p, TAILQ_FIRST(&p->idle));
+        evict_runner(p, TAILQ_FIRST(&p->idle));
     }
     return p->used_kib + s->need_kib <= p->max_kib;
 }
 
-/* An idle one that lives. */
-static struct runner *take_idle(struct pool *p, struct pool_share *s)
+/* Removes and returns a live idle process of the function, or NULL if there is none. Evicts dead
+ * ones. */
+static struct runner *take_idle(struct runner_pool *p, struct pool_share *s)
 {
     struct runner *r;
-    while ((r = TAILQ_FIRST(&s->idle)) != NULL && !runner_lives(r)) {
-        evict(p, r);
+    while ((r = TAILQ_FIRST(&s->idle)) != NULL && !runner_is_alive(r)) {
+        evict_runner(p, r);
     }
     if (r != NULL) {
         TAILQ_REMOVE(&s->idle, r, others);
@@ -82,11 +83,11 @@ static struct runner *take_idle(struct pool *p, struct pool_share *s)
     return r;
 }
 
-/* Gives what there is to those who wait, in their order. If there is no room for a process, nobody behind
- * gets room for another one; that would put off a large function for ever. */
-static void serve(struct pool *p)
+/* Grants processes to waiting callers in FIFO order. Once one caller lacks the budget for a new
+ * process, no later caller gets a new one; otherwise a large function could starve. */
+static void grant_to_waiters(struct runner_pool *p)
 {
-    bool room = true;
+    bool has_budget = true;
     struct pool_wait *w;
     TAILQ_FOREACH(w, &p->waiting, others)
     {
@@ -97,7 +98,8 @@ static void serve(struct pool *p)
         w->runner = take_idle(p, s);
         if (w->runner != NULL) {
             w->grant = POOL_PROCESS;
-        } else if ((s->max == 0 || s->processes < s->max) && room && (room = make_room(p, s))) {
+        } else if ((s->max == 0 || s->processes < s->max) && has_budget &&
+                   (has_budget = evict_for_budget(p, s))) {
             w->grant = POOL_START;
             p->used_kib += s->need_kib;
             p->processes++;
@@ -109,9 +111,9 @@ static void serve(struct pool *p)
     }
 }
 
-/* ---- callers ---------------------------------------------------------------------------------------------------- */
+/* ---- callers ---- */
 
-static const char *reason(const struct pool *p, const struct pool_share *s)
+static const char *describe_shortage(const struct runner_pool *p, const struct pool_share *s)
 {
     return s->closed                              ? "it changes or was deleted just now"
            : s->max > 0 && s->processes >= s->max ? "all of its processes are in use"
@@ -120,14 +122,15 @@ static const char *reason(const struct pool *p, const struct pool_share *s)
                : "the caller has gone";
 }
 
-enum pool_grant runners_take(struct pool *p, struct pool_share *s, const struct function_call *c,
-                             struct runner **r, char why[ERR_MAX])
+enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
+                                    const struct function_call *c, struct runner **r,
+                                    char err[ERR_MAX])
 {
     struct pool_wait w = {.share = s, .grant = POOL_NONE};
     uint64_t until = now_ms() + c->wait_ms, now;
     if (s->need_kib > p->max_kib) {
         return err_code(
-            POOL_NONE, why,
+            POOL_NONE, err,
             "a process of it may need %llu MiB with its files, and the worker's setting "
             "function-memory allows %llu MiB for all",
             (unsigned long long)s->need_kib >> 10, (unsigned long long)p->max_kib >> 10);
@@ -135,15 +138,15 @@ enum pool_grant runners_take(struct pool *p, struct pool_share *s, const struct 
     cond_init(&w.granted);
     pthread_mutex_lock(&p->lock);
     TAILQ_INSERT_TAIL(&p->waiting, &w, others);
-    serve(p);
+    grant_to_waiters(p);
     while (w.grant == POOL_NONE && !s->closed && (now = now_ms()) < until &&
            (c->cancelled == NULL || !c->cancelled(c->user))) {
-        cond_wait(&w.granted, &p->lock, min_u64(until - now, LOOK_MS));
+        cond_wait(&w.granted, &p->lock, min_u64(until - now, CANCEL_CHECK_MS));
     }
     TAILQ_REMOVE(&p->waiting, &w, others);
     if (w.grant == POOL_NONE) {
-        err_set(why, "no process is free: %s", reason(p, s));
-        serve(p); /* those behind may have room now */
+        err_set(err, "no process is free: %s", describe_shortage(p, s));
+        grant_to_waiters(p); /* this caller may have been blocking later ones */
     }
     pthread_mutex_unlock(&p->lock);
     pthread_cond_destroy(&w.granted);
@@ -151,7 +154,7 @@ enum pool_grant runners_take(struct pool *p, struct pool_share *s, const struct 
     return w.grant;
 }
 
-void runners_return(struct pool *p, struct pool_share *s, struct runner *r)
+void runner_pool_release(struct runner_pool *p, struct pool_share *s, struct runner *r)
 {
     pthread_mutex_lock(&p->lock);
     r->owner = s;
@@ -159,40 +162,40 @@ void runners_return(struct pool *p, struct pool_share *s, struct runner *r)
     TAILQ_INSERT_HEAD(&s->idle, r, others);
     TAILQ_INSERT_TAIL(&p->idle, r, old);
     if (r->broken || s->closed) {
-        evict(p, r);
+        evict_runner(p, r);
     }
-    serve(p);
+    grant_to_waiters(p);
     pthread_mutex_unlock(&p->lock);
 }
 
-void runners_lost(struct pool *p, struct pool_share *s)
+void runner_pool_cancel_start(struct runner_pool *p, struct pool_share *s)
 {
     pthread_mutex_lock(&p->lock);
-    give_up(p, s);
-    serve(p);
+    release_budget(p, s);
+    grant_to_waiters(p);
     pthread_cond_broadcast(&p->ended);
     pthread_mutex_unlock(&p->lock);
 }
 
-/* ---- the thread that ends processes -------------------------------------------------------------------------------- */
+/* ---- the thread that terminates processes ---- */
 
-static void retire(struct pool *p)
+static void evict_expired(struct runner_pool *p)
 {
     struct runner *r;
     while ((r = TAILQ_FIRST(&p->idle)) != NULL && now_ms() - r->idle_ms >= p->idle_ms) {
-        evict(p, r);
+        evict_runner(p, r);
     }
 }
 
 static void *pool_main(void *arg)
 {
-    struct pool *p = arg;
+    struct runner_pool *p = arg;
     pthread_mutex_lock(&p->lock);
     while (!p->stop || !TAILQ_EMPTY(&p->ending)) {
         struct runner *r = TAILQ_FIRST(&p->ending);
         if (r == NULL) {
-            cond_wait(&p->work, &p->lock, TURN_MS);
-            retire(p);
+            cond_wait(&p->work, &p->lock, IDLE_CHECK_MS);
+            evict_expired(p);
             continue;
         }
         struct pool_share *s = r->owner;
@@ -207,9 +210,9 @@ static void *pool_main(void *arg)
     return NULL;
 }
 
-void runners_open(struct pool *p, uint64_t max_kib, uint64_t idle_ms)
+void runner_pool_open(struct runner_pool *p, uint64_t max_kib, uint64_t idle_ms)
 {
-    *p = (struct pool){.max_kib = max_kib, .idle_ms = idle_ms};
+    *p = (struct runner_pool){.max_kib = max_kib, .idle_ms = idle_ms};
     pthread_mutex_init(&p->lock, NULL);
     cond_init(&p->work);
     cond_init(&p->ended);
@@ -221,7 +224,7 @@ void runners_open(struct pool *p, uint64_t max_kib, uint64_t idle_ms)
     }
 }
 
-void runners_close(struct pool *p)
+void runner_pool_close(struct runner_pool *p)
 {
     pthread_mutex_lock(&p->lock);
     p->stop = true;
@@ -233,13 +236,13 @@ void runners_close(struct pool *p)
     pthread_mutex_destroy(&p->lock);
 }
 
-void share_open(struct pool_share *s, uint64_t need_kib, unsigned max)
+void pool_share_open(struct pool_share *s, uint64_t need_kib, unsigned max)
 {
     *s = (struct pool_share){.need_kib = need_kib, .max = max};
     TAILQ_INIT(&s->idle);
 }
 
-void share_close(struct pool *p, struct pool_share *s)
+void pool_share_close(struct runner_pool *p, struct pool_share *s)
 {
     pthread_mutex_lock(&p->lock);
     s->closed = true;
@@ -249,11 +252,11 @@ void share_close(struct pool *p, struct pool_share *s)
         pthread_cond_signal(&w->granted);
     }
     while (!TAILQ_EMPTY(&s->idle)) {
-        evict(p, TAILQ_FIRST(&s->idle));
+        evict_runner(p, TAILQ_FIRST(&s->idle));
     }
-    serve(p);
+    grant_to_waiters(p);
     while (s->processes > 0 || s->ending > 0) {
-        cond_wait(&p->ended, &p->lock, TURN_MS);
+        cond_wait(&p->ended, &p->lock, IDLE_CHECK_MS);
     }
     pthread_mutex_unlock(&p->lock);
 }

@@ -1,8 +1,8 @@
-/* pool.h: the warm processes of all functions, and who waits for one.
+/* pool.h: the warm processes of all functions, and the callers that wait for one.
  *
- * A process counts with its whole limits of memory and files, and all of them together have a bound. Who calls a
- * function gets a process that waits, or starts one, or waits himself; everybody in turn. If the bound is
- * reached, processes of other functions that wait are ended, the oldest first. */
+ * Each process counts with its full memory and /tmp limits against one budget. A caller gets an
+ * idle process, starts a new one, or waits; callers are served in FIFO order. When the budget is
+ * exhausted, idle processes of other functions are evicted, longest idle first. */
 #ifndef SLUICE_FUNCTION_POOL_H
 #define SLUICE_FUNCTION_POOL_H
 
@@ -17,49 +17,55 @@
 
 TAILQ_HEAD(runners, runner);
 
-struct pool {
-    uint64_t max_kib; /* of all processes */
-    uint64_t idle_ms; /* how long one may wait for work */
+struct runner_pool {
+    uint64_t max_kib; /* memory budget of all processes */
+    uint64_t idle_ms; /* time after which an idle process is evicted */
 
     pthread_mutex_t lock;
-    pthread_cond_t work;  /* for the thread that ends processes */
-    pthread_cond_t ended; /* it has ended one */
+    pthread_cond_t work;  /* wakes the thread that terminates processes */
+    pthread_cond_t ended; /* signaled when a process has been terminated */
     TAILQ_HEAD(, pool_wait) waiting;
-    struct runners idle, ending; /* idle: the longest waiting first */
+    /* idle processes, longest idle first; evicted processes that await termination */
+    struct runners idle, ending;
     uint64_t used_kib;
     unsigned processes;
     bool stop;
     pthread_t thread;
 };
 
-/* A function's part of it. */
+/* One function's share of the process pool. */
 struct pool_share {
-    uint64_t need_kib;   /* of each process */
-    unsigned max;        /* processes; 0: as many as there is room for */
-    struct runners idle; /* the last one used first */
+    uint64_t need_kib;   /* memory that each process counts with, including its /tmp */
+    unsigned max;        /* maximum number of processes; 0: limited only by the budget */
+    struct runners idle; /* the function's idle processes, most recently used first */
     unsigned processes;
     unsigned ending;
     bool closed;
 };
 
-void runners_open(struct pool *p, uint64_t max_kib, uint64_t idle_ms);
-void runners_close(struct pool *p); /* all shares are closed */
+void runner_pool_open(struct runner_pool *p, uint64_t max_kib, uint64_t idle_ms);
+void runner_pool_close(struct runner_pool *p); /* all shares must have been closed */
 
-void share_open(struct pool_share *s, uint64_t need_kib, unsigned max);
-/* Nobody gets a process any more. Returns when all are ended, those that are in use after their calls. */
-void share_close(struct pool *p, struct pool_share *s);
+void pool_share_open(struct pool_share *s, uint64_t need_kib, unsigned max);
+/* Stops granting the function's processes, and returns when all have been terminated. Those in use
+ * finish their calls first. */
+void pool_share_close(struct runner_pool *p, struct pool_share *s);
 
 enum pool_grant {
-    POOL_PROCESS, /* `r` is the caller's until runners_return() */
-    POOL_START, /* there is room for one more: the caller starts it, then runners_return(), or runners_lost() */
-    POOL_NONE /* `why` */
+    POOL_PROCESS, /* the caller owns the process `r` until runner_pool_release() */
+    /* the caller may start a process, and then calls runner_pool_release() or
+     * runner_pool_cancel_start() */
+    POOL_START,
+    POOL_NONE /* no process is available; `err` has the reason */
 };
-/* Waits for c->wait_ms at most. */
-enum pool_grant runners_take(struct pool *p, struct pool_share *s, const struct function_call *c,
-                             struct runner **r, char why[ERR_MAX]);
-/* After a call. One that is broken is ended. */
-void runners_return(struct pool *p, struct pool_share *s, struct runner *r);
-/* It did not start. */
-void runners_lost(struct pool *p, struct pool_share *s);
+/* Gets an idle process of the function, or permission to start one. Waits for at most
+ * c->wait_ms. */
+enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
+                                    const struct function_call *c, struct runner **r,
+                                    char err[ERR_MAX]);
+/* Returns a process to the pool after a call. A broken process is terminated. */
+void runner_pool_release(struct runner_pool *p, struct pool_share *s, struct runner *r);
+/* Releases the budget of a POOL_START grant whose process could not be started. */
+void runner_pool_cancel_start(struct runner_pool *p, struct pool_share *s);
 
 #endif

@@ -14,8 +14,9 @@
 #include "proto/base.h"
 
 enum {
-    BEGIN_MS = 60000, /* until it asks for an event: imports may take long on a busy machine */
-    LOOK_MS = 200     /* whether the caller still waits */
+    /* time allowed until the first request for an event; imports can be slow on a busy machine */
+    INIT_TIMEOUT_MS = 60000,
+    CANCEL_CHECK_MS = 200 /* interval between checks for cancellation */
 };
 
 static uint64_t clock_ms(clockid_t clock)
@@ -25,7 +26,7 @@ static uint64_t clock_ms(clockid_t clock)
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-void runner_fail(struct function_answer *out, const char *type, const char *format, ...)
+void runner_fail(struct function_result *out, const char *type, const char *format, ...)
 {
     char text[512];
     va_list args;
@@ -39,20 +40,22 @@ void runner_fail(struct function_answer *out, const char *type, const char *form
     json_decref(o);
 }
 
-/* ---- waiting for it --------------------------------------------------------------------------------------- */
+/* ---- waiting for the process ---- */
 
-enum wait { WAIT_MORE, WAIT_ENDED, WAIT_LATE, WAIT_CANCELLED };
+enum runner_wait { WAIT_MORE, WAIT_ENDED, WAIT_TIMED_OUT, WAIT_CANCELLED };
 
-/* Waits for something to happen, and takes it in. */
-static enum wait wait_once(struct runner *r, const struct function_call *c, uint64_t until,
-                           uint64_t runtime_ms, uint64_t *looked)
+/* Polls the runtime API, the process's output and the launcher once, and processes output and
+ * launcher replies. Returns WAIT_MORE unless the process has exited, `until` has passed or the call
+ * is cancelled. */
+static enum runner_wait wait_once(struct runner *r, const struct function_call *c, uint64_t until,
+                                  uint64_t runtime_ms, uint64_t *checked_ms)
 {
     uint64_t now = clock_ms(CLOCK_MONOTONIC);
     if (now >= until) {
-        return WAIT_LATE;
+        return WAIT_TIMED_OUT;
     }
-    if (now - *looked >= LOOK_MS) {
-        *looked = now;
+    if (now - *checked_ms >= CANCEL_CHECK_MS) {
+        *checked_ms = now;
         if (c->cancelled != NULL && c->cancelled(c->user)) {
             return WAIT_CANCELLED;
         }
@@ -60,27 +63,27 @@ static enum wait wait_once(struct runner *r, const struct function_call *c, uint
     struct pollfd on[] = {{.fd = runtime_fd(r->runtime), .events = POLLIN},
                           {.fd = r->box.output, .events = POLLIN},
                           {.fd = r->box.control, .events = POLLIN}};
-    poll(on, ARRAY_LEN(on), (int)min_u64(min_u64(until - now, LOOK_MS), runtime_ms));
+    poll(on, ARRAY_LEN(on), (int)min_u64(min_u64(until - now, CANCEL_CHECK_MS), runtime_ms));
     if (on[1].revents != 0) {
         lines_read(&r->lines, r->box.output);
     }
     if (on[2].revents != 0) {
-        sandbox_look(&r->box);
+        sandbox_poll(&r->box);
     }
     return r->box.ended ? WAIT_ENDED : WAIT_MORE;
 }
 
-/* How its process ended, in Lambda's words. */
-static void tell_end(const struct runner *r, const char *id, struct function_answer *out)
+/* Fails the call with Lambda's error for the way in which the process exited. */
+static void report_exit(const struct runner *r, const char *id, struct function_result *out)
 {
     int status = r->box.status;
-    if (strcmp(r->box.why, "memory") == 0) {
+    if (strcmp(r->box.err, "memory") == 0) {
         runner_fail(out, "Runtime.OutOfMemory",
                     "RequestId: %s Error: the function and its children used more than their %llu "
                     "MiB of memory",
                     id, (unsigned long long)r->memory_mib);
-    } else if (r->box.why[0] != '\0') {
-        runner_fail(out, "Runtime.Unknown", "RequestId: %s Error: %s", id, r->box.why);
+    } else if (r->box.err[0] != '\0') {
+        runner_fail(out, "Runtime.Unknown", "RequestId: %s Error: %s", id, r->box.err);
     } else if (WIFSIGNALED(status) || WEXITSTATUS(status) > 128) {
         int signal = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - 128;
         const char *name = strsignal(signal);
@@ -93,9 +96,10 @@ static void tell_end(const struct runner *r, const char *id, struct function_ans
     }
 }
 
-/* ---- its life ----------------------------------------------------------------------------------------------- */
+/* ---- starting and closing ---- */
 
-/* Its variables and the address of its runtime API. Only the list is to be freed. */
+/* Returns a copy of the array `env` with the runtime API's variable appended. The caller frees only
+ * the array. */
 static char **add_address(char *const *env, char address[64])
 {
     size_t n = 0;
@@ -108,31 +112,33 @@ static char **add_address(char *const *env, char address[64])
     return all;
 }
 
-/* Until it asks for an event. False: `out` says why it does not. */
-static bool begin(struct runner *r, const struct function_call *c, struct function_answer *out)
+/* Waits until the new process requests its first event. Returns false, with the error in `out`, if
+ * it does not. */
+static bool await_init(struct runner *r, const struct function_call *c, struct function_result *out)
 {
-    uint64_t until = clock_ms(CLOCK_MONOTONIC) + BEGIN_MS, looked = 0;
-    enum wait w = WAIT_MORE;
-    uint64_t ms = runtime_turn(r->runtime);
+    uint64_t until = clock_ms(CLOCK_MONOTONIC) + INIT_TIMEOUT_MS, checked_ms = 0;
+    enum runner_wait w = WAIT_MORE;
+    uint64_t ms = runtime_poll(r->runtime);
     while (!runtime_is_ready(r->runtime) && runtime_state(r->runtime) != RUNTIME_BROKEN &&
-           (w = wait_once(r, c, until, ms, &looked)) == WAIT_MORE) {
-        ms = runtime_turn(r->runtime);
+           (w = wait_once(r, c, until, ms, &checked_ms)) == WAIT_MORE) {
+        ms = runtime_poll(r->runtime);
     }
     lines_read(&r->lines, r->box.output);
-    if (runtime_state(r->runtime) == RUNTIME_BROKEN) { /* it says why itself */
+    if (runtime_state(r->runtime) == RUNTIME_BROKEN) {
+        /* the runtime client has posted its own error */
         out->outcome = FUNCTION_FAILED;
-        out->payload = runtime_take(r->runtime, &out->len);
-    } else if (w == WAIT_LATE) {
+        out->payload = runtime_take_payload(r->runtime, &out->len);
+    } else if (w == WAIT_TIMED_OUT) {
         runner_fail(out, "Sandbox.Timedout", "the function did not begin within %d seconds",
-                    BEGIN_MS / 1000);
+                    INIT_TIMEOUT_MS / 1000);
     } else if (w == WAIT_CANCELLED) {
-        out->outcome = FUNCTION_AWAY;
-        snprintf(out->why, sizeof out->why, "the caller has gone");
+        out->outcome = FUNCTION_UNAVAILABLE;
+        snprintf(out->err, sizeof out->err, "the caller has gone");
     } else if (w == WAIT_ENDED && r->box.refused) {
-        out->outcome = FUNCTION_AWAY;
-        memcpy(out->why, r->box.why, sizeof out->why);
+        out->outcome = FUNCTION_UNAVAILABLE;
+        memcpy(out->err, r->box.err, sizeof out->err);
     } else if (w == WAIT_ENDED) {
-        tell_end(r, "init", out);
+        report_exit(r, "init", out);
     } else {
         return true;
     }
@@ -140,13 +146,15 @@ static bool begin(struct runner *r, const struct function_call *c, struct functi
     return false;
 }
 
-/* False: `out` says why. */
-static bool start(struct runner *r, const struct runner_options *o, struct function_answer *out)
+/* Opens the runtime API server and starts the sandboxed process. Returns false, with the error in
+ * `out`, on failure. */
+static bool start_sandbox(struct runner *r, const struct runner_options *o,
+                          struct function_result *out)
 {
     char address[64];
     r->runtime = runtime_open();
     if (r->runtime == NULL) {
-        snprintf(out->why, sizeof out->why, "there is no port for its runtime API: %s",
+        snprintf(out->err, sizeof out->err, "there is no port for its runtime API: %s",
                  strerror(errno));
         return false;
     }
@@ -154,7 +162,7 @@ static bool start(struct runner *r, const struct runner_options *o, struct funct
     struct sandbox_options box = o->box;
     char **env = add_address(o->box.env, address);
     box.env = env;
-    int code = sandbox_start(&r->box, &box, out->why);
+    int code = sandbox_start(&r->box, &box, out->err);
     free(env);
     if (code != 0) {
         runtime_close(r->runtime);
@@ -165,7 +173,7 @@ static bool start(struct runner *r, const struct runner_options *o, struct funct
 }
 
 struct runner *runner_open(const struct runner_options *o, const struct function_call *c,
-                           struct function_answer *out)
+                           struct function_result *out)
 {
     struct runner *r = xcalloc(1, sizeof *r);
     r->lines.print = o->print;
@@ -173,13 +181,13 @@ struct runner *runner_open(const struct runner_options *o, const struct function
     r->memory_mib = o->box.memory_kib >> 10;
     r->codes = o->codes;
     r->code = o->code;
-    out->outcome = FUNCTION_AWAY;
-    if (!start(r, o, out)) {
-        code_return(r->codes, r->code);
+    out->outcome = FUNCTION_UNAVAILABLE;
+    if (!start_sandbox(r, o, out)) {
+        code_release(r->codes, r->code);
         free(r);
         return NULL;
     }
-    if (!begin(r, c, out)) {
+    if (!await_init(r, c, out)) {
         runner_close(r);
         return NULL;
     }
@@ -188,27 +196,27 @@ struct runner *runner_open(const struct runner_options *o, const struct function
 
 void runner_close(struct runner *r)
 {
-    lines_end(&r->lines);
+    lines_flush(&r->lines);
     runtime_close(r->runtime);
     sandbox_end(&r->box);
-    code_return(r->codes, r->code);
+    code_release(r->codes, r->code);
     free(r);
 }
 
-bool runner_lives(struct runner *r)
+bool runner_is_alive(struct runner *r)
 {
-    sandbox_look(&r->box);
+    sandbox_poll(&r->box);
     return !r->box.ended && !r->broken;
 }
 
-/* ---- a call --------------------------------------------------------------------------------------------------- */
+/* ---- a call ---- */
 
-static void take_answer(struct runner *r, struct function_answer *out)
+static void collect_result(struct runner *r, struct function_result *out)
 {
     enum runtime_state state = runtime_state(r->runtime);
     r->broken = state == RUNTIME_BROKEN;
-    out->payload = runtime_take(r->runtime, &out->len);
-    out->outcome = state == RUNTIME_ANSWERED ? FUNCTION_ANSWERED : FUNCTION_FAILED;
+    out->payload = runtime_take_payload(r->runtime, &out->len);
+    out->outcome = state == RUNTIME_RESPONDED ? FUNCTION_RETURNED : FUNCTION_FAILED;
     out->handled = state == RUNTIME_FAILED;
     if (state == RUNTIME_TOO_LARGE) {
         free(out->payload);
@@ -219,7 +227,7 @@ static void take_answer(struct runner *r, struct function_answer *out)
 }
 
 enum runner_outcome runner_call(struct runner *r, const struct runner_event *e,
-                                const struct function_call *c, struct function_answer *out)
+                                const struct function_call *c, struct function_result *out)
 {
     const struct runtime_event event = {.id = e->id,
                                         .arn = e->arn,
@@ -227,33 +235,33 @@ enum runner_outcome runner_call(struct runner *r, const struct runner_event *e,
                                         .data = c->event,
                                         .len = c->len,
                                         .deadline_ms = clock_ms(CLOCK_REALTIME) + e->timeout_ms};
-    uint64_t began = clock_ms(CLOCK_MONOTONIC), looked = began, ms;
-    enum wait w = WAIT_MORE;
-    lines_begin(&r->lines);
-    runtime_give(r->runtime, &event);
-    while (ms = runtime_turn(r->runtime),
-           runtime_state(r->runtime) == RUNTIME_WORKS && w == WAIT_MORE) {
-        w = wait_once(r, c, began + e->timeout_ms, ms, &looked);
+    uint64_t began = clock_ms(CLOCK_MONOTONIC), checked_ms = began, ms;
+    enum runner_wait w = WAIT_MORE;
+    lines_reset_tail(&r->lines);
+    runtime_submit_event(r->runtime, &event);
+    while (ms = runtime_poll(r->runtime),
+           runtime_state(r->runtime) == RUNTIME_BUSY && w == WAIT_MORE) {
+        w = wait_once(r, c, began + e->timeout_ms, ms, &checked_ms);
     }
     lines_read(&r->lines, r->box.output);
-    bool answered = runtime_state(r->runtime) != RUNTIME_WORKS;
-    if (!answered) {
+    bool responded = runtime_state(r->runtime) != RUNTIME_BUSY;
+    if (!responded) {
         r->broken = true;
         if (w == WAIT_ENDED && !runtime_has_event(r->runtime)) {
             return RUNNER_UNUSED;
         }
     }
-    if (answered) {
-        take_answer(r, out);
-    } else if (w == WAIT_LATE) {
-        out->late = true;
+    if (responded) {
+        collect_result(r, out);
+    } else if (w == WAIT_TIMED_OUT) {
+        out->timed_out = true;
         runner_fail(out, "Sandbox.Timedout",
                     "RequestId: %s Error: Task timed out after %u.%02u seconds", e->id,
                     e->timeout_ms / 1000, e->timeout_ms % 1000 / 10);
     } else if (w == WAIT_CANCELLED) {
         runner_fail(out, "Sandbox.Cancelled", "RequestId: %s Error: the caller has gone", e->id);
     } else {
-        tell_end(r, e->id, out);
+        report_exit(r, e->id, out);
     }
     if (c->tail) {
         out->tail_len = lines_tail(&r->lines, out->tail);

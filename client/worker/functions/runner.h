@@ -1,4 +1,4 @@
-/* runner.h: a warm process of a function: it has begun, and takes one event after the other. */
+/* runner.h: a warm process of a function, which has initialized and handles one event at a time. */
 #ifndef SLUICE_FUNCTION_RUNNER_H
 #define SLUICE_FUNCTION_RUNNER_H
 
@@ -10,48 +10,53 @@
 #include "client/worker/functions/sandbox.h"
 
 struct runner {
-    TAILQ_ENTRY(runner) others, old; /* of the pool */
+    /* links in the function's idle list, and in the pool's idle or ending list */
+    TAILQ_ENTRY(runner) others, old;
     void *owner;
-    uint64_t idle_ms; /* since when; 0: it is in use */
+    uint64_t idle_ms; /* time at which the process became idle; 0: it is in use */
 
     struct sandbox box;
     struct runtime *runtime;
-    struct lines lines;
+    struct line_splitter lines;
     uint64_t memory_mib;
-    bool broken; /* to be ended */
-    struct codes *codes;
-    struct code *code; /* given back at its end; NULL: none */
+    bool broken; /* the process cannot be reused and must be terminated */
+    struct code_cache *codes;
+    struct code *code; /* reference to the cached code, released by runner_close(); NULL: none */
 };
 
 struct runner_options {
-    struct sandbox_options box; /* without the variables of the runtime API */
+    /* sandbox options; runner_open() adds the variable AWS_LAMBDA_RUNTIME_API */
+    struct sandbox_options box;
     void (*print)(void *user, const char *line);
     void *user;
-    struct codes *codes;
-    struct code *code; /* taken over, also if it does not start */
+    struct code_cache *codes;
+    /* reference to the cached code; runner_open() takes ownership, even on failure */
+    struct code *code;
 };
 
 enum runner_outcome {
-    RUNNER_DONE,  /* `out` has the outcome */
-    RUNNER_UNUSED /* its process ended before it had the event: another one may have it */
+    RUNNER_DONE, /* the call has ended, and `out` has its outcome */
+    /* the process exited before it fetched the event, so another process may run it */
+    RUNNER_UNUSED
 };
 
-/* Returns when it has asked for its first event. NULL: `out` says why. */
+/* Starts a process and waits until it requests its first event. Returns NULL, with the error in
+ * `out`, on failure. */
 struct runner *runner_open(const struct runner_options *o, const struct function_call *c,
-                           struct function_answer *out);
+                           struct function_result *out);
 void runner_close(struct runner *r);
-/* Its process is there. */
-bool runner_lives(struct runner *r);
+/* Returns true if the process is still running and can be reused. */
+bool runner_is_alive(struct runner *r);
 
 struct runner_event {
     const char *id, *arn;
     uint32_t timeout_ms;
 };
 enum runner_outcome runner_call(struct runner *r, const struct runner_event *e,
-                                const struct function_call *c, struct function_answer *out);
+                                const struct function_call *c, struct function_result *out);
 
-/* An error in the form of Lambda's, as `out`'s payload. */
-void runner_fail(struct function_answer *out, const char *type, const char *format, ...)
+/* Marks `out` as failed, with an error in Lambda's JSON format as its payload. */
+void runner_fail(struct function_result *out, const char *type, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -1,5 +1,6 @@
-/* The paths below /2018-06-01/runtime/: invocation/next (GET), invocation/ID/response, invocation/ID/error and
- * init/error (POST). libmicrohttpd knows HTTP, with chunks and connections that stay. */
+/* runtime.c: see runtime.h. Serves these paths under /2018-06-01/runtime/: invocation/next (GET),
+ * and invocation/ID/response, invocation/ID/error and init/error (POST). libmicrohttpd handles
+ * HTTP, including chunked encoding and keep-alive. */
 #include "client/worker/functions/runtime.h"
 
 #include <arpa/inet.h>
@@ -13,7 +14,7 @@
 #include "proto/base.h"
 
 enum {
-    ANSWER_MAX = FUNCTION_PAYLOAD_MAX + 100, /* Lambda's own limit */
+    RESPONSE_MAX = FUNCTION_PAYLOAD_MAX + 100, /* Lambda's limit on the size of a response */
     CONNECTIONS_MAX = 16,
     CONNECTION_MEMORY = 64 << 10,
     IDLE_MS = 60000
@@ -26,25 +27,27 @@ struct runtime {
     char address[32];
     uid_t user;
     enum runtime_state state;
-    struct MHD_Connection *asking; /* suspended: there was no event for it */
+    /* the suspended request for the next event; NULL: none */
+    struct MHD_Connection *waiting_for_event;
     struct runtime_event event;
-    bool given; /* it has the event */
+    bool event_fetched; /* the process has fetched the submitted event */
     char id[64];
     uint8_t *payload;
     size_t len;
-    bool told, closing; /* told: it knows that its answer has arrived */
+    /* the POST of the result has been acknowledged; runtime_close() is running */
+    bool acknowledged, closing;
 };
 
-/* A request while it comes in. */
-struct request {
+/* The state of an HTTP request whose body is being received. */
+struct runtime_request {
     uint8_t *body;
     size_t len, cap;
-    bool too_large, answers;
+    bool too_large, carries_result;
 };
 
-/* ---- answers ------------------------------------------------------------------------------------------------ */
+/* ---- responses ---- */
 
-static enum MHD_Result say(struct MHD_Connection *c, unsigned status, const char *json)
+static enum MHD_Result respond_json(struct MHD_Connection *c, unsigned status, const char *json)
 {
     struct MHD_Response *a = MHD_create_response_from_buffer(strlen(json), (void *)(uintptr_t)json,
                                                              MHD_RESPMEM_PERSISTENT);
@@ -54,7 +57,7 @@ static enum MHD_Result say(struct MHD_Connection *c, unsigned status, const char
     return result;
 }
 
-static enum MHD_Result refuse(struct MHD_Connection *c, unsigned status, const char *type)
+static enum MHD_Result respond_error(struct MHD_Connection *c, unsigned status, const char *type)
 {
     char json[160];
     snprintf(json, sizeof json, "{\"errorType\":\"%s\",\"errorMessage\":\"%s\"}", type, type);
@@ -65,7 +68,7 @@ static enum MHD_Result refuse(struct MHD_Connection *c, unsigned status, const c
     return result;
 }
 
-static enum MHD_Result hand_over(struct runtime *r, struct MHD_Connection *c)
+static enum MHD_Result respond_with_event(struct runtime *r, struct MHD_Connection *c)
 {
     const struct runtime_event *e = &r->event;
     char deadline[24], trace[80];
@@ -87,77 +90,81 @@ static enum MHD_Result hand_over(struct runtime *r, struct MHD_Connection *c)
     }
     enum MHD_Result result = MHD_queue_response(c, MHD_HTTP_OK, a);
     MHD_destroy_response(a);
-    r->given = result == MHD_YES;
+    r->event_fetched = result == MHD_YES;
     return result;
 }
 
-/* ---- requests ------------------------------------------------------------------------------------------------- */
+/* ---- requests
+ * -------------------------------------------------------------------------------------------------
+ */
 
-static enum MHD_Result next(struct runtime *r, struct MHD_Connection *c)
+static enum MHD_Result handle_next(struct runtime *r, struct MHD_Connection *c)
 {
-    if (r->state == RUNTIME_WORKS && !r->given) {
-        return hand_over(r, c);
+    if (r->state == RUNTIME_BUSY && !r->event_fetched) {
+        return respond_with_event(r, c);
     }
-    if (r->asking != NULL || r->state == RUNTIME_WORKS) {
-        return refuse(c, MHD_HTTP_FORBIDDEN, "OneEventAtATime");
+    if (r->waiting_for_event != NULL || r->state == RUNTIME_BUSY) {
+        return respond_error(c, MHD_HTTP_FORBIDDEN, "OneEventAtATime");
     }
-    r->asking = c;
+    r->waiting_for_event = c;
     MHD_suspend_connection(c);
     return MHD_YES;
 }
 
-static void take(struct runtime *r, struct request *q, enum runtime_state state)
+static void store_result(struct runtime *r, struct runtime_request *q, enum runtime_state state)
 {
     free(r->payload);
     r->payload = q->body != NULL ? q->body : xcalloc(1, 1);
     r->len = q->len;
     r->payload[r->len] = 0;
     r->state = state;
-    r->told = false;
+    r->acknowledged = false;
     q->body = NULL;
-    q->answers = true;
+    q->carries_result = true;
 }
 
-/* invocation/ID/WHAT */
-static bool is_answer(const struct runtime *r, const char *path, const char *what)
+/* Returns true if `path` is "ID/WHAT", where ID is the request id of the event that the process is
+ * running. */
+static bool is_result_path(const struct runtime *r, const char *path, const char *what)
 {
     size_t n = strlen(r->id);
-    return r->state == RUNTIME_WORKS && r->given && strncmp(path, r->id, n) == 0 &&
+    return r->state == RUNTIME_BUSY && r->event_fetched && strncmp(path, r->id, n) == 0 &&
            path[n] == '/' && strcmp(path + n + 1, what) == 0;
 }
 
-static enum MHD_Result answer(struct runtime *r, struct MHD_Connection *c, const char *method,
-                              const char *path, struct request *q)
+static enum MHD_Result route_request(struct runtime *r, struct MHD_Connection *c,
+                                     const char *method, const char *path,
+                                     struct runtime_request *q)
 {
     static const char invocation[] = "invocation/";
     bool post = strcmp(method, "POST") == 0, known = strncmp(path, PREFIX, sizeof PREFIX - 1) == 0;
     path += known ? sizeof PREFIX - 1 : 0;
     if (known && !post && strcmp(path, "invocation/next") == 0) {
-        return next(r, c);
+        return handle_next(r, c);
     }
     if (known && post && strcmp(path, "init/error") == 0) {
-        take(r, q, RUNTIME_BROKEN);
-        return say(c, MHD_HTTP_ACCEPTED, "{\"status\":\"OK\"}");
+        store_result(r, q, RUNTIME_BROKEN);
+        return respond_json(c, MHD_HTTP_ACCEPTED, "{\"status\":\"OK\"}");
     }
     if (!known || !post || strncmp(path, invocation, sizeof invocation - 1) != 0) {
-        return refuse(c, MHD_HTTP_NOT_FOUND, "NoSuchPath");
+        return respond_error(c, MHD_HTTP_NOT_FOUND, "NoSuchPath");
     }
     path += sizeof invocation - 1;
-    if (is_answer(r, path, "response") && q->too_large) {
-        take(r, q, RUNTIME_TOO_LARGE);
-        return refuse(c, MHD_HTTP_CONTENT_TOO_LARGE, "RequestEntityTooLarge");
+    if (is_result_path(r, path, "response") && q->too_large) {
+        store_result(r, q, RUNTIME_TOO_LARGE);
+        return respond_error(c, MHD_HTTP_CONTENT_TOO_LARGE, "RequestEntityTooLarge");
     }
-    if (is_answer(r, path, "response") || is_answer(r, path, "error")) {
-        take(r, q, is_answer(r, path, "error") ? RUNTIME_FAILED : RUNTIME_ANSWERED);
-        return say(c, MHD_HTTP_ACCEPTED, "{\"status\":\"OK\"}");
+    if (is_result_path(r, path, "response") || is_result_path(r, path, "error")) {
+        store_result(r, q, is_result_path(r, path, "error") ? RUNTIME_FAILED : RUNTIME_RESPONDED);
+        return respond_json(c, MHD_HTTP_ACCEPTED, "{\"status\":\"OK\"}");
     }
-    return refuse(c, MHD_HTTP_BAD_REQUEST, "InvalidRequestID");
+    return respond_error(c, MHD_HTTP_BAD_REQUEST, "InvalidRequestID");
 }
 
-static void append(struct request *q, const char *data, size_t n)
+static void append_body(struct runtime_request *q, const char *data, size_t n)
 {
-    if (q->len + n > ANSWER_MAX) {
-        q->too_large = true; /* the rest is read and forgotten */
+    if (q->len + n > RESPONSE_MAX) {
+        q->too_large = true; /* the rest of the body is read and discarded */
         return;
     }
     if (q->len + n + 1 > q->cap) {
@@ -168,72 +175,73 @@ static void append(struct request *q, const char *data, size_t n)
     q->len += n;
 }
 
-/* Called when the head is there, for each piece of the body, and at its end. */
-static enum MHD_Result serve(void *user, struct MHD_Connection *c, const char *path,
-                             const char *method, const char *version, const char *data, size_t *n,
-                             void **state)
+/* libmicrohttpd's request handler, called after the headers, for each chunk of the body, and at its
+ * end. */
+static enum MHD_Result handle_request(void *user, struct MHD_Connection *c, const char *path,
+                                      const char *method, const char *version, const char *data,
+                                      size_t *n, void **state)
 {
     (void)version;
     struct runtime *r = user;
-    struct request *q = *state;
+    struct runtime_request *q = *state;
     if (r->closing) {
         return MHD_NO;
     }
     if (q == NULL) {
-        /* Without a user of the function's own, admit() lets in every local program. No page may
-         * call this API, not even by a link: its GET consumes an event. */
+        /* If the function has no user of its own, accept_peer() admits every local program. No web
+         * page may call this API, not even through a link, because its GET consumes an event. */
         const struct origin_request request = request_origin_read(c, method);
         if (r->user == 0 && origin_request_is_from_browser(&request)) {
-            return refuse(c, MHD_HTTP_FORBIDDEN, "BrowserNotAllowed");
+            return respond_error(c, MHD_HTTP_FORBIDDEN, "BrowserNotAllowed");
         }
         *state = xcalloc(1, sizeof *q);
         return MHD_YES;
     }
     if (*n > 0) {
-        append(q, data, *n);
+        append_body(q, data, *n);
         *n = 0;
         return MHD_YES;
     }
-    return answer(r, c, method, path, q);
+    return route_request(r, c, method, path, q);
 }
 
-static void finish(void *user, struct MHD_Connection *c, void **state,
-                   enum MHD_RequestTerminationCode code)
+static void on_request_completed(void *user, struct MHD_Connection *c, void **state,
+                                 enum MHD_RequestTerminationCode code)
 {
     (void)code;
     struct runtime *r = user;
-    struct request *q = *state;
-    if (r->asking == c) {
-        r->asking = NULL;
+    struct runtime_request *q = *state;
+    if (r->waiting_for_event == c) {
+        r->waiting_for_event = NULL;
     }
     if (q != NULL) {
-        r->told = r->told || q->answers;
+        r->acknowledged = r->acknowledged || q->carries_result;
         free(q->body);
         free(q);
     }
     *state = NULL;
 }
 
-static enum MHD_Result admit(void *user, const struct sockaddr *from, socklen_t len)
+static enum MHD_Result accept_peer(void *user, const struct sockaddr *from, socklen_t len)
 {
     struct runtime *r = user;
-    const struct sockaddr_in *four = (const struct sockaddr_in *)(const void *)from;
-    return len >= sizeof *four && (r->user == 0 || peer_is(four, r->port, r->user)) ? MHD_YES
-                                                                                    : MHD_NO;
+    const struct sockaddr_in *ipv4 = (const struct sockaddr_in *)(const void *)from;
+    return len >= sizeof *ipv4 && (r->user == 0 || peer_has_uid(ipv4, r->port, r->user)) ? MHD_YES
+                                                                                         : MHD_NO;
 }
 
-/* ---- its life --------------------------------------------------------------------------------------------------- */
+/* ---- public functions ---- */
 
 struct runtime *runtime_open(void)
 {
     const struct sockaddr_in here = {.sin_family = AF_INET,
                                      .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     struct runtime *r = xcalloc(1, sizeof *r);
-    r->server = MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, admit, r, serve, r,
-                                 MHD_OPTION_SOCK_ADDR, &here, MHD_OPTION_NOTIFY_COMPLETED, finish,
-                                 r, MHD_OPTION_CONNECTION_LIMIT, (unsigned)CONNECTIONS_MAX,
-                                 MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY,
-                                 MHD_OPTION_END);
+    r->server = MHD_start_daemon(
+        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, accept_peer, r, handle_request, r,
+        MHD_OPTION_SOCK_ADDR, &here, MHD_OPTION_NOTIFY_COMPLETED, on_request_completed, r,
+        MHD_OPTION_CONNECTION_LIMIT, (unsigned)CONNECTIONS_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        (size_t)CONNECTION_MEMORY, MHD_OPTION_END);
     if (r->server == NULL) {
         free(r);
         return NULL;
@@ -243,18 +251,18 @@ struct runtime *runtime_open(void)
     return r;
 }
 
-static void wake(struct runtime *r)
+static void resume_waiting(struct runtime *r)
 {
-    if (r->asking != NULL) {
-        MHD_resume_connection(r->asking);
-        r->asking = NULL;
+    if (r->waiting_for_event != NULL) {
+        MHD_resume_connection(r->waiting_for_event);
+        r->waiting_for_event = NULL;
     }
 }
 
 void runtime_close(struct runtime *r)
 {
     r->closing = true;
-    wake(r);
+    resume_waiting(r);
     MHD_stop_daemon(r->server);
     free(r->payload);
     free(r);
@@ -275,7 +283,7 @@ int runtime_fd(const struct runtime *r)
     return MHD_get_daemon_info(r->server, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
 }
 
-uint64_t runtime_turn(struct runtime *r)
+uint64_t runtime_poll(struct runtime *r)
 {
     MHD_UNSIGNED_LONG_LONG ms;
     MHD_run(r->server);
@@ -284,34 +292,36 @@ uint64_t runtime_turn(struct runtime *r)
 
 enum runtime_state runtime_state(const struct runtime *r)
 {
-    bool whole = r->told || r->state == RUNTIME_WAITS; /* it goes on at once with the next event */
-    return whole ? r->state : RUNTIME_WORKS;
+    /* a result counts only once its POST is acknowledged, so that the process can fetch the next
+     * event */
+    bool settled = r->acknowledged || r->state == RUNTIME_IDLE;
+    return settled ? r->state : RUNTIME_BUSY;
 }
 
 bool runtime_is_ready(const struct runtime *r)
 {
-    return r->asking != NULL;
+    return r->waiting_for_event != NULL;
 }
 
 bool runtime_has_event(const struct runtime *r)
 {
-    return r->given;
+    return r->event_fetched;
 }
 
-void runtime_give(struct runtime *r, const struct runtime_event *e)
+void runtime_submit_event(struct runtime *r, const struct runtime_event *e)
 {
     r->event = *e;
     snprintf(r->id, sizeof r->id, "%s", e->id);
-    r->given = r->told = false;
-    r->state = RUNTIME_WORKS;
-    wake(r);
+    r->event_fetched = r->acknowledged = false;
+    r->state = RUNTIME_BUSY;
+    resume_waiting(r);
 }
 
-uint8_t *runtime_take(struct runtime *r, size_t *len)
+uint8_t *runtime_take_payload(struct runtime *r, size_t *len)
 {
     uint8_t *payload = r->payload;
     *len = r->len;
     r->payload = NULL;
-    r->state = r->state == RUNTIME_BROKEN ? RUNTIME_BROKEN : RUNTIME_WAITS;
+    r->state = r->state == RUNTIME_BROKEN ? RUNTIME_BROKEN : RUNTIME_IDLE;
     return payload;
 }

@@ -1,10 +1,11 @@
-/* runtime.h: Lambda's runtime API, for one process of a function.
+/* runtime.h: a server of Lambda's runtime API for one process of a function.
  *
- * AWS's runtime clients are programs that ask a server for events and post what the function returned. Each process
- * has a server of its own here, on a port of 127.0.0.1, which talks to no other process.
+ * AWS's runtime clients fetch events from a server and post the function's results to it. Here each
+ * process has its own server on a port of 127.0.0.1, which serves no other process.
  *
- * The server has no thread: who calls the function polls runtime_fd() and has it do its work by runtime_turn().
- * So an event passes from thread to process and back, and waits for nobody else. One thread at a time. */
+ * The server has no thread. The function's caller polls runtime_fd() and calls runtime_poll(), so
+ * an event goes directly from that thread to the process and back. Only one thread may use a server
+ * at a time. */
 #ifndef SLUICE_FUNCTION_RUNTIME_H
 #define SLUICE_FUNCTION_RUNTIME_H
 
@@ -16,43 +17,49 @@
 struct runtime;
 
 enum runtime_state {
-    RUNTIME_WAITS, /* there is nothing for it to do, or it has not asked yet: runtime_is_ready() */
-    RUNTIME_WORKS, /* it has an event, or gets it as soon as it asks */
-    RUNTIME_ANSWERED,  /* what follows has a payload for runtime_take() */
+    /* no event is pending; runtime_is_ready() shows whether the process has requested one */
+    RUNTIME_IDLE,
+    RUNTIME_BUSY, /* the process has an event, or gets it with its next request */
+    /* the function returned a result; this and the next states have a payload for
+     * runtime_take_payload() */
+    RUNTIME_RESPONDED,
     RUNTIME_FAILED,    /* the function raised an error */
-    RUNTIME_TOO_LARGE, /* it returned more than a call may have */
-    RUNTIME_BROKEN     /* it could not begin: there will be no events */
+    RUNTIME_TOO_LARGE, /* the function's result exceeds the payload limit */
+    RUNTIME_BROKEN     /* the process failed to initialize, and will take no events */
 };
 
 struct runtime_event {
-    const char *id;             /* of the request */
-    const char *arn;            /* of the function */
-    const char *client_context; /* NULL: none */
+    const char *id;             /* the invocation's request id */
+    const char *arn;            /* the function's ARN */
+    const char *client_context; /* Lambda's client context; NULL: none */
     const void *data;
     size_t len;
-    uint64_t deadline_ms; /* wall clock */
+    uint64_t deadline_ms; /* the call's deadline, in ms since the Unix epoch */
 };
 
-/* NULL: errno says why. */
+/* Starts a server on a free port of 127.0.0.1. Returns NULL with errno set on failure. */
 struct runtime *runtime_open(void);
 void runtime_close(struct runtime *r);
-/* For AWS_LAMBDA_RUNTIME_API. */
+/* Returns the server's host:port, the value of AWS_LAMBDA_RUNTIME_API. */
 const char *runtime_address(const struct runtime *r);
-/* Only this user's processes may connect; 0: anybody. */
+/* Accepts connections only from processes of `user`; 0 allows any user. */
 void runtime_allow(struct runtime *r, uid_t user);
 
 int runtime_fd(const struct runtime *r);
-/* Does what can be done without waiting. Returns how many ms it may be until there is more to do even if nothing arrives. */
-uint64_t runtime_turn(struct runtime *r);
+/* Serves pending requests without blocking. Returns the ms after which it must be called again even
+ * if runtime_fd() is not readable. */
+uint64_t runtime_poll(struct runtime *r);
 
 enum runtime_state runtime_state(const struct runtime *r);
-/* It has asked for an event and has none. */
+/* Returns true if the process has requested an event and is waiting for it. */
 bool runtime_is_ready(const struct runtime *r);
-/* While it waits. Data are copied when it asks, and must stay until then, or runtime_close(). */
-void runtime_give(struct runtime *r, const struct runtime_event *e);
-/* It has got the event that it was given. */
+/* Submits an event; the state must be RUNTIME_IDLE. The event's data is copied when the process
+ * fetches it, and must stay valid until then or until runtime_close(). */
+void runtime_submit_event(struct runtime *r, const struct runtime_event *e);
+/* Returns true if the process has fetched the submitted event. */
 bool runtime_has_event(const struct runtime *r);
-/* Its payload, to be freed; a zero byte follows. It waits again, unless it is broken. */
-uint8_t *runtime_take(struct runtime *r, size_t *len);
+/* Returns the NUL-terminated result or error that the process posted, which the caller frees. The
+ * state becomes RUNTIME_IDLE, unless it is RUNTIME_BROKEN. */
+uint8_t *runtime_take_payload(struct runtime *r, size_t *len);
 
 #endif

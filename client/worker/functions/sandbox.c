@@ -1,4 +1,4 @@
-/* The worker's side of cell/cell.h. */
+/* sandbox.c: see sandbox.h. This is the worker's side of a launch request for a function. */
 #include "client/worker/functions/sandbox.h"
 
 #include <errno.h>
@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "client/worker/functions/cell/cell.h"
+#include "client/worker/functions/launcher/launcher_impl.h"
 #include "client/worker/launcher.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
@@ -17,17 +17,18 @@
 
 const char *sandbox_code(const struct sandbox_options *o)
 {
-    return o->open ? o->code : CELL_CODE;
+    return o->open ? o->code : SANDBOX_CODE_PATH;
 }
 
 const char *sandbox_runtime(const struct sandbox_options *o)
 {
-    return o->open ? o->runtime : CELL_RUNTIME;
+    return o->open ? o->runtime : SANDBOX_RUNTIME_PATH;
 }
 
-/* ---- the request ------------------------------------------------------------------------------------------ */
+/* ---- the request
+ * ------------------------------------------------------------------------------------------ */
 
-static bool add(struct strbuf *t, const char *name, const char *value)
+static bool add_field(struct strbuf *t, const char *name, const char *value)
 {
     strbuf_printf(t, "%s=%s%c", name, value, '\0');
     return t->dropped == 0;
@@ -37,7 +38,7 @@ static bool add_number(struct strbuf *t, const char *name, uint64_t value)
 {
     char text[24];
     snprintf(text, sizeof text, "%llu", (unsigned long long)value);
-    return add(t, name, text);
+    return add_field(t, name, text);
 }
 
 static bool write_request(struct strbuf *t, const struct sandbox_options *o)
@@ -45,71 +46,72 @@ static bool write_request(struct strbuf *t, const struct sandbox_options *o)
     char program[PROCESS_PATH_MAX];
     snprintf(program, sizeof program, "%s/bootstrap",
              o->own ? sandbox_code(o) : sandbox_runtime(o));
-    bool fits = add_number(t, "open", o->open) && add(t, "code", o->code) &&
-                (o->runtime == NULL || add(t, "runtime", o->runtime)) &&
-                add(t, "program", program) && add_number(t, "memory", o->memory_kib) &&
+    bool fits = add_number(t, "open", o->open) && add_field(t, "code", o->code) &&
+                (o->runtime == NULL || add_field(t, "runtime", o->runtime)) &&
+                add_field(t, "program", program) && add_number(t, "memory", o->memory_kib) &&
                 add_number(t, "files", o->files_kib);
     for (char *const *e = o->env; fits && *e != NULL; e++) {
-        fits = add(t, "env", *e);
+        fits = add_field(t, "env", *e);
     }
     return fits;
 }
 
-/* ---- who starts it -------------------------------------------------------------------------------------------- */
+/* ---- reaching the launcher ---- */
 
-static int start_child(struct sandbox *s, char why[ERR_MAX])
+static int start_child(struct sandbox *s, char err[ERR_MAX])
 {
     char path[PROCESS_PATH_MAX];
     if (!process_find("sluice-function", path)) {
-        return err_code(-1, why, "the program sluice-function is not there");
+        return err_code(-1, err, "the program sluice-function is not there");
     }
-    char *const words[] = {(char *)"sluice-function", (char *)"--child", NULL};
+    char *const argv[] = {(char *)"sluice-function", (char *)"--child", NULL};
     char *const none[] = {NULL};
     const struct process_options p = {
-        .program = path, .argv = words, .env = none, .in = PROCESS_SOCKET, .err = PROCESS_OURS};
+        .program = path, .argv = argv, .env = none, .in = PROCESS_SOCKET, .err = PROCESS_INHERIT};
     int code = process_start(&s->child, &p);
     if (code != 0) {
-        return err_code(-1, why, "%.200s cannot be started: %s", path, strerror(-code));
+        return err_code(-1, err, "%.200s cannot be started: %s", path, strerror(-code));
     }
     s->control = s->child.in;
     return 0;
 }
 
-static int ask_service(struct sandbox *s, const char *service, char why[ERR_MAX])
+static int connect_launcher(struct sandbox *s, const char *service, char err[ERR_MAX])
 {
     s->control = launcher_connect(service);
     if (s->control >= 0) {
         return 0;
     }
     return err_code(
-        -1, why,
+        -1, err,
         "functions cannot be locked up: %.100s: %s. The worker must be root, or systemd must "
         "run sluice-function.socket; for development there is 'functions = unprotected'",
         service, strerror(-s->control));
 }
 
-/* ---- its life -------------------------------------------------------------------------------------------------- */
+/* ---- starting, polling and ending ---- */
 
-int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[ERR_MAX])
+int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char err[ERR_MAX])
 {
-    size_t size = CELL_REQUEST_MAX + 1; /* the builder appends a NUL of its own */
+    size_t size = LAUNCH_REQUEST_MAX + 1; /* the builder appends a NUL of its own */
     struct strbuf request = strbuf_fixed(xmalloc(size), size);
     int ends[2];
     *s = (struct sandbox){.control = -1, .output = -1};
     if (!write_request(&request, o)) {
         free(request.data);
-        return err_code(-1, why, "its environment is too large");
+        return err_code(-1, err, "its environment is too large");
     }
     if (pipe2(ends, O_CLOEXEC) != 0) {
         free(request.data);
-        return err_code(-1, why, "%s", strerror(errno));
+        return err_code(-1, err, "%s", strerror(errno));
     }
     s->output = ends[0];
     fcntl(s->output, F_SETFL, O_NONBLOCK);
-    int code = o->open || geteuid() == 0 ? start_child(s, why) : ask_service(s, o->service, why);
+    int code =
+        o->open || geteuid() == 0 ? start_child(s, err) : connect_launcher(s, o->service, err);
     if (code == 0) {
-        launcher_send(s->control, request.data, request.len, &ends[1],
-                      1); /* a failure shows in the reply */
+        /* a failure to send shows in the launcher's reply */
+        launcher_send(s->control, request.data, request.len, &ends[1], 1);
     }
     explicit_bzero(request.data, size);
     free(request.data);
@@ -120,36 +122,38 @@ int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[E
     }
     struct pollfd on = {.fd = s->control, .events = POLLIN};
     if (poll(&on, 1, LAUNCHER_START_MS) == 1) {
-        sandbox_look(s);
+        sandbox_poll(s);
     } else {
         s->ended = true;
-        err_set(s->why, "sluice-function does not answer");
+        err_set(s->err, "sluice-function does not answer");
     }
     if (s->ended) {
-        err_set(why, "%s", s->why);
+        err_set(err, "%s", s->err);
         sandbox_end(s);
         return -1;
     }
     return 0;
 }
 
-void sandbox_look(struct sandbox *s)
+void sandbox_poll(struct sandbox *s)
 {
-    struct cell_news n;
+    struct launch_reply n;
     ssize_t got;
     while (!s->ended && (got = recv(s->control, &n, sizeof n, MSG_DONTWAIT)) != -1) {
-        if (got != sizeof n) { /* sent at once, so it arrives at once */
+        if (got != sizeof n) {
+            /* each reply is sent in one piece, so a short read means that the launcher has
+             * exited */
             s->ended = true;
-            err_set(s->why, "sluice-function has ended");
-        } else if (n.word == CELL_RUNS) {
+            err_set(s->err, "sluice-function has ended");
+        } else if (n.type == LAUNCH_STARTED) {
             s->user = n.value;
-        } else if (n.word == CELL_MEMORY) {
+        } else if (n.type == LAUNCH_PEAK_MEMORY) {
             s->memory_kib = n.value;
         } else {
             s->ended = true;
-            s->refused = n.word == CELL_REFUSED;
+            s->refused = n.type == LAUNCH_REFUSED;
             s->status = (int)n.value;
-            err_set(s->why, "%.*s", (int)sizeof n.text - 1, n.text);
+            err_set(s->err, "%.*s", (int)sizeof n.text - 1, n.text);
         }
     }
 }
@@ -158,7 +162,8 @@ void sandbox_end(struct sandbox *s)
 {
     close(s->output);
     if (s->child.pid != 0) {
-        process_end(&s->child, 0, LAUNCHER_END_MS); /* closes the socket, by which it knows */
+        /* closes the socket, on which the launcher kills the process */
+        process_end(&s->child, 0, LAUNCHER_END_MS);
         return;
     }
     shutdown(s->control, SHUT_WR);

@@ -1,8 +1,9 @@
-/* sandbox.h: a process of a function, locked up.
+/* sandbox.h: runs a process of a function in a sandbox.
  *
- * It has a user of its own, sees the system's programs, its code and its runtime, and can write in its /tmp alone.
- * Its memory, files and processes have limits, and nothing of it stays when it ends. `sluice-function` does that
- * (cell/cell.h): started by this worker if that is root, else by systemd. */
+ * The process has its own user. It sees the system's programs, its code and its runtime, and can
+ * write only to its /tmp. Its memory, files and processes are limited, and nothing remains when it
+ * exits. The launcher, `sluice-function`, sets this up. The worker starts the launcher if it is
+ * root; otherwise systemd does. */
 #ifndef SLUICE_FUNCTION_SANDBOX_H
 #define SLUICE_FUNCTION_SANDBOX_H
 
@@ -14,35 +15,38 @@
 #include "proto/util/err.h"
 
 struct sandbox_options {
-    bool open;           /* for development: no own user, and every file is open to it */
-    const char *service; /* systemd's socket; not needed by root */
-    const char *code;    /* folder */
-    const char *runtime; /* folder; NULL: the code is all it needs */
-    bool own;            /* its program is the code's "bootstrap", not the runtime's */
+    /* no sandbox, for development: the process has the worker's user and access to files */
+    bool open;
+    const char *service; /* path of the launcher's systemd socket; not used if the worker is root */
+    const char *code;    /* directory with the function's unpacked code */
+    const char *runtime; /* directory with the runtime client; NULL: the code needs none */
+    bool own;            /* run the code's own "bootstrap" instead of the runtime's */
     uint64_t memory_kib, files_kib;
-    char *const *env; /* as of execve(). Folders are in sandbox_folders() */
+    /* environment as for execve(); paths in it come from sandbox_code() and sandbox_runtime() */
+    char *const *env;
 };
 
 struct sandbox {
-    struct process child; /* pid 0: systemd has it */
-    int control;          /* to be polled for reading; then sandbox_look() */
-    int output;           /* what the function prints; reading does not block */
-    uid_t user;           /* 0: it has none of its own */
-    uint64_t memory_kib;  /* the most that was seen */
-    bool ended, refused;  /* refused: it has never begun */
-    int status;           /* of its end, as of waitpid() */
-    char why[ERR_MAX];    /* what ended it, or empty */
+    struct process child; /* the launcher, if it is the worker's child; pid 0: systemd started it */
+    int control;          /* connection to the launcher; call sandbox_poll() when it is readable */
+    int output;           /* nonblocking pipe with the function's stdout and stderr */
+    uid_t user;           /* the process's uid; 0: it runs as the worker's user */
+    uint64_t memory_kib;  /* peak memory that the launcher has reported */
+    bool ended, refused;  /* the process is not running any more; it never started */
+    int status;           /* exit status from waitpid() */
+    char err[ERR_MAX];    /* why the process was killed or refused; empty otherwise */
 };
 
-/* Where the process finds its code and runtime. */
+/* Return the paths at which the process sees its code and its runtime. */
 const char *sandbox_code(const struct sandbox_options *o);
 const char *sandbox_runtime(const struct sandbox_options *o);
 
-/* 0, or -1 and why; then nothing is left. */
-int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char why[ERR_MAX]);
-/* Takes what there is to know of it now. */
-void sandbox_look(struct sandbox *s);
-/* Ends it with all that it started, and waits for that. */
+/* Starts a function's process through the launcher. Returns 0, or -1 with a message in `err` and
+ * nothing to clean up. */
+int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char err[ERR_MAX]);
+/* Reads the launcher's pending replies without blocking, and updates `s`. */
+void sandbox_poll(struct sandbox *s);
+/* Kills the process and all its descendants, and waits for that. */
 void sandbox_end(struct sandbox *s);
 
 #endif

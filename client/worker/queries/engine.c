@@ -12,10 +12,10 @@
 
 enum { PIPE_BYTES = 1 << 20 };
 
-/* ---- its start ---------------------------------------------------------------------------------- */
+/* ---- starting the process ---- */
 
-/* Its answer to WIRE_OPEN: the targets. */
-static char *introduce(struct query_engine *e, char why[ERR_MAX])
+/* Sends WIRE_OPEN with the query. Returns the reply, the list of targets, or NULL on failure. */
+static char *send_open(struct query_engine *e, char err[ERR_MAX])
 {
     size_t len = sluice__query__get_packed_size(e->o.query);
     uint8_t *query = xmalloc(len + 1);
@@ -25,43 +25,44 @@ static char *introduce(struct query_engine *e, char why[ERR_MAX])
                              .b = e->o.memory_max,
                              .c = e->o.record_max,
                              .len = len};
-    bool ok = query_pipe_ask(e, &head) && query_pipe_put(e, query, len) &&
-              query_pipe_answered(e, WIRE_OPEN, &head, why);
+    bool ok = query_pipe_begin_request(e, &head) && query_pipe_put(e, query, len) &&
+              query_pipe_await_reply(e, WIRE_OPEN, &head, err);
     free(query);
     e->plan = (uint32_t)head.a;
     char *targets = ok ? query_pipe_text(e, head.len) : NULL;
-    if (targets == NULL && e->process.running) { /* the text is wrong */
+    if (targets == NULL && e->process.running) { /* the engine rejected the SQL */
         sql_process_end(&e->process, QUERY_END_MS);
     }
     return targets;
 }
 
-/* NULL: it cannot be had now. */
-static char *engine_start(struct query_engine *e, char why[ERR_MAX])
+/* Starts the engine's process and sends it the query. Returns its targets, or NULL with a message
+ * in `err` on failure or during the restart backoff. */
+static char *engine_start(struct query_engine *e, char reason[ERR_MAX])
 {
     if (atomic_load(&e->cancel) || now_ms() < e->not_before_ms) {
-        err_set(why, "%s", e->ended);
+        err_set(reason, "%s", e->ended);
         return NULL;
     }
     const struct sql_process_options o = {
         .kind = SQL_ENGINE, .memory_kib = e->o.memory_max >> 10, .program = e->o.program};
     char err[LAUNCH_ERR_MAX];
     if (!sql_process_start(&e->process, &o, err)) {
-        err_set(why, "sluice-query, which runs the statements, cannot be started: %s", err);
+        err_set(reason, "sluice-query, which runs the statements, cannot be started: %s", err);
         return NULL;
     }
     const int ours[] = {e->process.in, e->process.out, e->process.err};
     for (size_t i = 0; i < ARRAY_LEN(ours); i++) {
         fcntl(ours[i], F_SETFL, O_NONBLOCK);
     }
-    fcntl(e->process.in, F_SETPIPE_SZ, PIPE_BYTES); /* if that is too much, it stays as it is */
+    fcntl(e->process.in, F_SETPIPE_SZ, PIPE_BYTES); /* on failure the pipe keeps its default size */
     fcntl(e->process.out, F_SETPIPE_SZ, PIPE_BYTES);
     e->ended[0] = '\0';
     e->number = 0;
     e->life++;
-    e->born_ms = now_ms();
+    e->started_ms = now_ms();
     e->tasks = 0;
-    return introduce(e, why);
+    return send_open(e, reason);
 }
 
 static void engine_end(struct query_engine *e)
@@ -72,37 +73,39 @@ static void engine_end(struct query_engine *e)
     e->tasks = 0;
 }
 
-char *query_engine_targets(struct query_engine *e, uint32_t *plan, char why[ERR_MAX])
+char *query_engine_targets(struct query_engine *e, uint32_t *plan, char err[ERR_MAX])
 {
     pthread_mutex_lock(&e->lock);
     engine_end(e);
-    char *targets = engine_start(e, why);
+    char *targets = engine_start(e, err);
     *plan = e->plan;
-    engine_end(e); /* this worker may get no shard */
+    engine_end(e); /* this worker may never be assigned a shard */
     pthread_mutex_unlock(&e->lock);
     return targets;
 }
 
-/* ---- tasks -------------------------------------------------------------------------------------- */
+/* ---- tasks
+ * -------------------------------------------------------------------------------------- */
 
-/* Locks the engine if it still has the task. */
-static bool task_begin(struct query_engine *e, const struct query_task *t, char why[ERR_MAX])
+/* Takes the engine's lock and returns true if the task's process is still running. Otherwise fills
+ * `err` and returns false, without the lock. */
+static bool task_begin(struct query_engine *e, const struct query_task *t, char err[ERR_MAX])
 {
     pthread_mutex_lock(&e->lock);
     if (e->process.running && t->life == e->life) {
         return true;
     }
-    err_set(why, "%s", e->ended);
+    err_set(err, "%s", e->ended);
     pthread_mutex_unlock(&e->lock);
     return false;
 }
 
-static bool call_over(struct query_engine *e, bool ok, char why[ERR_MAX])
+static bool finish_call(struct query_engine *e, bool ok, char err[ERR_MAX])
 {
     if (!ok && !e->process.running && e->ended[0] != '\0') {
-        err_set(why, "%s", e->ended);
+        err_set(err, "%s", e->ended);
     } else if (!ok) {
-        query_pipe_say(e, why);
+        query_pipe_log(e, err);
     }
     if (!ok && e->tasks == 0) {
         engine_end(e);
@@ -112,33 +115,34 @@ static bool call_over(struct query_engine *e, bool ok, char why[ERR_MAX])
 }
 
 bool query_task_open(struct query_engine *e, const struct wire_task *t, const char *stream,
-                     struct query_task *out, char why[ERR_MAX])
+                     struct query_task *out, char err[ERR_MAX])
 {
-    why[0] = '\0';
+    err[0] = '\0';
     pthread_mutex_lock(&e->lock);
-    char *targets = !e->process.running ? engine_start(e, why) : NULL;
+    char *targets = !e->process.running ? engine_start(e, err) : NULL;
     free(targets);
     bool ok = e->process.running;
     if (ok) {
         size_t len = strlen(stream);
         struct wire_head head = {.kind = WIRE_TASK, .task = ++e->number, .len = sizeof *t + len};
-        ok = query_pipe_ask(e, &head) && query_pipe_put(e, t, sizeof *t) &&
-             query_pipe_put(e, stream, len) && query_pipe_answered(e, WIRE_TASK, &head, why);
+        ok = query_pipe_begin_request(e, &head) && query_pipe_put(e, t, sizeof *t) &&
+             query_pipe_put(e, stream, len) && query_pipe_await_reply(e, WIRE_TASK, &head, err);
     }
     *out = (struct query_task){0};
     if (ok) {
         *out = (struct query_task){.life = e->life, .number = e->number};
         e->tasks++;
     }
-    return call_over(e, ok, why);
+    return finish_call(e, ok, err);
 }
 
 void query_task_close(struct query_engine *e, struct query_task *t)
 {
-    char why[ERR_MAX];
-    if (t->life != 0 && task_begin(e, t, why)) {
+    char err[ERR_MAX];
+    if (t->life != 0 && task_begin(e, t, err)) {
         struct wire_head head = {.kind = WIRE_CLOSE, .task = t->number};
-        bool ok = query_pipe_ask(e, &head) && query_pipe_answered(e, WIRE_CLOSE, &head, why);
+        bool ok =
+            query_pipe_begin_request(e, &head) && query_pipe_await_reply(e, WIRE_CLOSE, &head, err);
         if (ok && --e->tasks == 0) {
             engine_end(e);
         }
@@ -147,7 +151,7 @@ void query_task_close(struct query_engine *e, struct query_task *t)
     t->life = 0;
 }
 
-bool query_task_lives(struct query_engine *e, const struct query_task *t)
+bool query_task_is_alive(struct query_engine *e, const struct query_task *t)
 {
     pthread_mutex_lock(&e->lock);
     bool lives = e->process.running && t->life == e->life;
@@ -156,18 +160,19 @@ bool query_task_lives(struct query_engine *e, const struct query_task *t)
 }
 
 bool query_task_restore(struct query_engine *e, const struct query_task *t, const void *piece,
-                        size_t len, char why[ERR_MAX])
+                        size_t len, char err[ERR_MAX])
 {
-    if (!task_begin(e, t, why)) {
+    if (!task_begin(e, t, err)) {
         return false;
     }
     struct wire_head head = {.kind = WIRE_RESTORE, .task = t->number, .len = len};
-    bool ok = query_pipe_ask(e, &head) && query_pipe_put(e, piece, len) &&
-              query_pipe_answered(e, WIRE_RESTORE, &head, why);
-    return call_over(e, ok, why);
+    bool ok = query_pipe_begin_request(e, &head) && query_pipe_put(e, piece, len) &&
+              query_pipe_await_reply(e, WIRE_RESTORE, &head, err);
+    return finish_call(e, ok, err);
 }
 
-/* ---- records ------------------------------------------------------------------------------------ */
+/* ---- records
+ * ------------------------------------------------------------------------------------ */
 
 static bool put_input(struct query_engine *e, uint32_t task, const struct query_input *in)
 {
@@ -181,8 +186,8 @@ static bool put_input(struct query_engine *e, uint32_t task, const struct query_
     for (size_t i = 0; i < in->n; i++) {
         head.len += sizeof(struct wire_record) + in->v[i].key_len + in->v[i].data_len;
     }
-    bool ok =
-        query_pipe_ask(e, &head) && query_pipe_put(e, in->cuts, in->n_cuts * sizeof *in->cuts);
+    bool ok = query_pipe_begin_request(e, &head) &&
+              query_pipe_put(e, in->cuts, in->n_cuts * sizeof *in->cuts);
     for (size_t i = 0; i < in->n && ok; i++) {
         const struct sluice_consumer_record *r = &in->v[i];
         const struct wire_record one = {.offset = r->offset,
@@ -196,13 +201,14 @@ static bool put_input(struct query_engine *e, uint32_t task, const struct query_
     return ok;
 }
 
-/* Room for an answer that waits in the pipe. */
-static bool take_memory(struct query_engine *e, size_t bytes)
+/* Waits until the budget has memory for a reply that is pending in the pipe. Returns false if the
+ * engine is cancelled meanwhile. */
+static bool reserve_reply_memory(struct query_engine *e, size_t bytes)
 {
-    e->until_ms = now_ms() + e->o.answer_ms;
-    while (!memory_take(e->o.memory, bytes)) {
-        memory_wait(e->o.memory, now_ms());
-        poll(NULL, 0, QUERY_LOOK_MS / 5);
+    e->until_ms = now_ms() + e->o.reply_timeout_ms;
+    while (!memory_try_reserve(e->o.memory, bytes)) {
+        memory_signal_pressure(e->o.memory, now_ms());
+        poll(NULL, 0, QUERY_CANCEL_CHECK_MS / 5);
         if (atomic_load(&e->cancel)) {
             return query_pipe_broken(e, "the query stops");
         }
@@ -211,28 +217,28 @@ static bool take_memory(struct query_engine *e, size_t bytes)
 }
 
 bool query_task_run(struct query_engine *e, const struct query_task *t,
-                    const struct query_input *in, struct query_answer *out, char why[ERR_MAX])
+                    const struct query_input *in, struct query_reply *out, char err[ERR_MAX])
 {
-    *out = (struct query_answer){.body = NULL};
-    if (!task_begin(e, t, why)) {
+    *out = (struct query_reply){.body = NULL};
+    if (!task_begin(e, t, err)) {
         return false;
     }
-    bool ok = put_input(e, t->number, in) && query_pipe_answered(e, WIRE_RUN, &out->head, why) &&
-              take_memory(e, out->head.len);
+    bool ok = put_input(e, t->number, in) && query_pipe_await_reply(e, WIRE_RUN, &out->head, err) &&
+              reserve_reply_memory(e, out->head.len);
     if (ok) {
         out->body = xmalloc(out->head.len + 1);
         ok = query_pipe_get(e, out->body, out->head.len);
     }
     if (!ok && out->body != NULL) {
-        query_answer_free(e, out);
+        query_reply_free(e, out);
     }
-    return call_over(e, ok, why);
+    return finish_call(e, ok, err);
 }
 
-void query_answer_free(struct query_engine *e, struct query_answer *a)
+void query_reply_free(struct query_engine *e, struct query_reply *a)
 {
     if (a->body != NULL) {
-        memory_give(e->o.memory, a->head.len);
+        memory_release(e->o.memory, a->head.len);
         free(a->body);
         a->body = NULL;
     }
@@ -241,13 +247,14 @@ void query_answer_free(struct query_engine *e, struct query_answer *a)
 bool query_task_save(struct query_engine *e, const struct query_task *t,
                      bool (*piece)(void *user, const void *data, size_t len, uint32_t number,
                                    uint32_t of),
-                     void *user, char why[ERR_MAX])
+                     void *user, char err[ERR_MAX])
 {
     struct wire_head head = {.kind = WIRE_SAVE, .task = t->number};
-    if (!task_begin(e, t, why)) {
+    if (!task_begin(e, t, err)) {
         return false;
     }
-    bool ok = query_pipe_ask(e, &head) && query_pipe_answered(e, WIRE_SAVE, &head, why),
+    bool ok =
+             query_pipe_begin_request(e, &head) && query_pipe_await_reply(e, WIRE_SAVE, &head, err),
          wanted = true;
     uint8_t *data = ok ? xmalloc(QUERY_TEXT_MAX) : NULL;
     for (uint32_t i = 0; i < head.n && ok; i++) {
@@ -258,13 +265,14 @@ bool query_task_save(struct query_engine *e, const struct query_task *t,
         }
         ok = ok && query_pipe_get(e, data, len);
         wanted = wanted && ok && piece(user, data, len, i, head.n);
-        e->until_ms = now_ms() + e->o.answer_ms; /* `piece` may have taken its time */
+        /* time spent in `piece` does not count against the engine */
+        e->until_ms = now_ms() + e->o.reply_timeout_ms;
     }
     free(data);
-    return call_over(e, ok, why) && wanted;
+    return finish_call(e, ok, err) && wanted;
 }
 
-/* ---- life --------------------------------------------------------------------------------------- */
+/* ---- opening and closing ---- */
 
 struct query_engine *query_engine_open(const struct query_engine_options *o)
 {

@@ -1,12 +1,13 @@
-/* engine.h: a query's engine as its worker sees it: `sluice-query engine`, a process of its own, behind pipes
- * (client/query/engine/wire.h).
+/* engine.h: the worker's interface to a query's engine, a `sluice-query engine` process that it
+ * reaches through pipes (client/query/engine/wire.h).
  *
- * It starts when a shard needs it, and ends with the last one. It has users' SQL in it, so it is locked up
- * (client/query/engine/lockdown.h), it gets nothing but records, and what it answers is looked at like a stranger's. If it
- * ends by itself, all tasks are gone with it: their next call fails, and each begins anew at its checkpoint.
+ * The process starts when a shard needs it, and exits when its last task is closed. It runs users'
+ * SQL, so it is locked down (client/query/engine/lockdown.h), receives only records, and its
+ * replies are untrusted input. If it dies, all tasks are lost: their next call fails, and each
+ * restarts at its checkpoint.
  *
- * Any thread. One call at a time goes to the process, others wait. Functions that answer false write to `why`, for the state of
- * the shard; `say` has told it already. */
+ * Thread-safe; calls to the process are serialized. A function that returns false fills `err` for
+ * the shard's status, and has already logged the error through `log_error`. */
 #ifndef SLUICE_WORKER_QUERY_ENGINE_H
 #define SLUICE_WORKER_QUERY_ENGINE_H
 
@@ -18,64 +19,68 @@
 struct query_engine;
 
 struct query_engine_options {
-    const Sluice__Query *query; /* stays until close */
+    /* the query's settings; must stay valid until query_engine_close() */
+    const Sluice__Query *query;
     uint32_t partitions;
-    uint64_t memory_max;   /* bytes, of DuckDB; the process may have somewhat more */
-    uint32_t record_max;   /* of the partitions' stream; 0: not known */
-    uint32_t answer_ms;    /* a call that takes longer ends the process */
-    struct memory *memory; /* for what it answers */
-    const char *program;   /* NULL: sluice-query, beside this program or in PATH */
-    void (*say)(
-        void *user,
-        const char
-            *text); /* what went wrong, again after ten minutes if it stays the same. Any thread */
+    uint64_t memory_max; /* DuckDB's memory limit in bytes; the process may use somewhat more */
+    uint32_t record_max; /* maximum record size of the partitions' hidden stream; 0: unknown */
+    uint32_t reply_timeout_ms; /* time limit of one call; the process is killed if it is exceeded */
+    struct memory *memory;     /* budget to which the engine's replies are charged */
+    /* executable to run; NULL: sluice-query, in this program's directory or in PATH */
+    const char *program;
+    /* logs an error; the same one at most every ten minutes. May be called on any thread */
+    void (*log_error)(void *user, const char *text);
     void *user;
 };
 struct query_engine *query_engine_open(const struct query_engine_options *o);
-/* No call may be under way. */
+/* Stops the engine's process and frees `e`. No call may be in flight. */
 void query_engine_close(struct query_engine *e);
-/* Ends the call that is under way, and refuses later ones. */
+/* Aborts the call in flight, and makes later calls fail. */
 void query_engine_cancel(struct query_engine *e);
 
-/* Where the statements write to: "stream NAME" or "delivery NAME" lines. NULL: the text is wrong, or the process cannot be had.
- * To be freed. plan: its id (struct plan). */
-char *query_engine_targets(struct query_engine *e, uint32_t *plan, char why[ERR_MAX]);
+/* Starts the engine briefly to plan the query. Returns its targets as lines "stream NAME" or
+ * "delivery NAME", which the caller frees, and sets *plan to the plan's id. Returns NULL and fills
+ * `err` if the SQL is invalid or the process cannot be started. */
+char *query_engine_targets(struct query_engine *e, uint32_t *plan, char err[ERR_MAX]);
 
-/* A shard that is read, or a partition. */
+/* The engine's task for one source shard or one partition. */
 struct query_task {
-    uint64_t life; /* of the process; 0: the task is closed */
+    uint64_t life; /* incarnation of the engine process that has the task; 0: the task is closed */
     uint32_t number;
 };
 bool query_task_open(struct query_engine *e, const struct wire_task *t, const char *stream,
-                     struct query_task *out, char why[ERR_MAX]);
+                     struct query_task *out, char err[ERR_MAX]);
 void query_task_close(struct query_engine *e, struct query_task *t);
-/* After an answer that was false: it came from the engine, which still lives. */
-bool query_task_lives(struct query_engine *e, const struct query_task *t);
+/* Returns true if the task's engine process is still running. After a failed call, this
+ * distinguishes an error that the engine reported from its death. */
+bool query_task_is_alive(struct query_engine *e, const struct query_task *t);
 bool query_task_restore(struct query_engine *e, const struct query_task *t, const void *piece,
-                        size_t len, char why[ERR_MAX]);
+                        size_t len, char err[ERR_MAX]);
 
 struct query_input {
     const struct sluice_consumer_record *v;
     size_t n;
-    uint64_t tip_ms; /* these four as in struct engine_input */
+    uint64_t tip_ms; /* this and the next three fields are as in struct engine_input */
     const uint64_t *cuts;
     size_t n_cuts;
     bool ended;
 };
-struct query_answer {
+struct query_reply {
     struct wire_head head;
     uint8_t *body;
 };
-/* The answer is the caller's, until query_answer_free(). Without an answer the task is to be closed. */
+/* Runs the task on a batch of records. The caller frees `out` with query_reply_free(). Returns
+ * false and fills `err` on failure; the caller must then close the task. */
 bool query_task_run(struct query_engine *e, const struct query_task *t,
-                    const struct query_input *in, struct query_answer *out, char why[ERR_MAX]);
-void query_answer_free(struct query_engine *e, struct query_answer *a);
+                    const struct query_input *in, struct query_reply *out, char err[ERR_MAX]);
+void query_reply_free(struct query_engine *e, struct query_reply *a);
 
-/* Calls `piece` for each piece of the task's state, number 0 to of - 1; the process waits meanwhile. False of it: the rest is not
- * wanted, and `why` is empty. */
+/* Saves the task's state by calling `piece` for each of its pieces, numbered 0 to of - 1. The
+ * engine is blocked meanwhile. If `piece` returns false, the rest is discarded and this returns
+ * false with an empty `err`. */
 bool query_task_save(struct query_engine *e, const struct query_task *t,
                      bool (*piece)(void *user, const void *data, size_t len, uint32_t number,
                                    uint32_t of),
-                     void *user, char why[ERR_MAX]);
+                     void *user, char err[ERR_MAX]);
 
 #endif

@@ -1,7 +1,7 @@
-/* engine_impl.h: what the files of a query's engine share.
+/* engine_impl.h: declarations shared by the files that drive a query's engine.
  *
  *   engine.c       starts the process, and has a function for each request
- *   engine_pipe.c  requests and answers on their way, and what ends the process */
+ *   engine_pipe.c  sends requests, receives replies, and handles the death of the process */
 #ifndef SLUICE_WORKER_QUERY_ENGINE_IMPL_H
 #define SLUICE_WORKER_QUERY_ENGINE_IMPL_H
 
@@ -13,27 +13,28 @@
 #include "proto/util/err.h"
 
 enum {
-    QUERY_LOOK_MS = 100, /* between looks at `cancel` */
+    QUERY_CANCEL_CHECK_MS = 100, /* interval between checks of the `cancel` flag */
     QUERY_END_MS = 2000,
     QUERY_STAGE_BYTES = 256 << 10,
-    QUERY_TEXT_MAX = 1 << 20 /* of answers that are words, and of a piece of state */
+    QUERY_TEXT_MAX = 1 << 20 /* maximum size of a text reply, and of one piece of state */
 };
 
 struct query_engine {
     struct query_engine_options o;
     atomic_bool cancel;
-    pthread_mutex_t lock; /* of all that follows */
+    pthread_mutex_t lock; /* protects all following fields */
     struct sql_process process;
-    uint64_t life, born_ms;
+    uint64_t life, started_ms;
     unsigned tasks;
     uint32_t number, plan;
-    uint64_t until_ms; /* the call under way may take so long */
+    uint64_t until_ms; /* deadline of the call in flight */
     uint64_t not_before_ms, pause_ms;
-    char ended[ERR_MAX]; /* why, for calls until it starts again */
+    char ended[ERR_MAX]; /* why the process ended; returned to callers until it restarts */
     struct {
         uint32_t crc;
         uint64_t ms;
-    } told[16]; /* what was said, by its checksum: shards fail in turns */
+        /* checksums and times of recently logged errors; several, since shards fail alternately */
+    } logged[16];
     uint8_t *stage;
     size_t staged;
 };
@@ -41,24 +42,29 @@ struct query_engine {
 static inline uint64_t now_ms(void)
 {
     struct timespec t;
-    clock_gettime(CLOCK_BOOTTIME, &t); /* as all who share the memory */
+    clock_gettime(CLOCK_BOOTTIME, &t); /* the same clock as all other users of the memory budget */
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000 + 1;
 }
 
-/* All of these under the lock. Those that answer false have ended the process, and e->ended says why. */
+/* The caller of the following functions holds the engine's lock. After an I/O failure they return
+ * false, the process has been ended, and e->ended has the reason. */
 
-/* For the log, unless it was said a moment ago. */
-void query_pipe_say(struct query_engine *e, const char *text);
-/* The process ends. why NULL: it did that by itself. False, for callers that answer the same. */
-bool query_pipe_broken(struct query_engine *e, const char *why);
-/* A request: its head, what follows, and then query_pipe_answered(). */
-bool query_pipe_ask(struct query_engine *e, const struct wire_head *head);
+/* Logs an error, unless the same one was logged in the last ten minutes. */
+void query_pipe_log(struct query_engine *e, const char *text);
+/* Ends the engine's process because of `err`, or reaps it if `err` is NULL because it exited by
+ * itself. Always returns false, for the caller to pass on. */
+bool query_pipe_broken(struct query_engine *e, const char *err);
+/* Begins a request by sending its header. Send the body with query_pipe_put(), and then call
+ * query_pipe_await_reply(). */
+bool query_pipe_begin_request(struct query_engine *e, const struct wire_head *head);
 bool query_pipe_put(struct query_engine *e, const void *data, size_t len);
-/* The head of the answer. False: `why` has what the engine said, or why it ended. */
-bool query_pipe_answered(struct query_engine *e, uint32_t kind, struct wire_head *head,
-                         char why[ERR_MAX]);
+/* Flushes the request and reads the header of its reply. Returns false, with the engine's error or
+ * the reason for its exit in `err`, on failure. */
+bool query_pipe_await_reply(struct query_engine *e, uint32_t kind, struct wire_head *head,
+                            char err[ERR_MAX]);
 bool query_pipe_get(struct query_engine *e, void *data, size_t len);
-/* The body of an answer that is words; to be freed. NULL: as false. */
+/* Reads a reply's body of `len` bytes as a string, which the caller frees. Returns NULL if the
+ * process had to be ended. */
 char *query_pipe_text(struct query_engine *e, uint64_t len);
 
 #endif

@@ -1,4 +1,5 @@
-/* engine_pipe.c: see engine_impl.h. The pipes' ends on this side do not block, so that a call can be ended at any time. */
+/* engine_pipe.c: see engine_impl.h. The worker's ends of the pipes are nonblocking, so that a call
+ * can be cancelled at any time. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -14,64 +15,66 @@
 #include "proto/util/err.h"
 
 enum {
-    AGAIN_MIN_MS = 500, /* after it ended by itself */
-    AGAIN_MAX_MS = 30000,
-    TELL_AGAIN_MS = 600000
+    RESTART_MIN_MS = 500, /* initial backoff before a failed engine process is restarted */
+    RESTART_MAX_MS = 30000,
+    LOG_REPEAT_MS = 600000
 };
 
-void query_pipe_say(struct query_engine *e, const char *text)
+void query_pipe_log(struct query_engine *e, const char *text)
 {
     uint64_t now = now_ms();
-    uint32_t crc = crc32c(0, text, strlen(text)), i = crc % ARRAY_LEN(e->told);
+    uint32_t crc = crc32c(0, text, strlen(text)), i = crc % ARRAY_LEN(e->logged);
     if (!atomic_load(&e->cancel) &&
-        (crc != e->told[i].crc || now - e->told[i].ms >= TELL_AGAIN_MS)) {
-        e->told[i].crc = crc;
-        e->told[i].ms = now;
-        e->o.say(e->o.user, text);
+        (crc != e->logged[i].crc || now - e->logged[i].ms >= LOG_REPEAT_MS)) {
+        e->logged[i].crc = crc;
+        e->logged[i].ms = now;
+        e->o.log_error(e->o.user, text);
     }
 }
 
-/* ---- its end ------------------------------------------------------------------------------------ */
+/* ---- death of the process ---- */
 
-static void explain(int status, const char *last, char text[ERR_MAX])
+static void describe_exit(int status, const char *last, char text[ERR_MAX])
 {
     int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-    const char *words = signal == SIGKILL   ? "it was killed: has the machine too little memory?"
+    const char *cause = signal == SIGKILL   ? "it was killed: has the machine too little memory?"
                         : signal == SIGABRT ? "it gave up"
                         : signal != 0       ? "a fault in it"
                                             : "it ended by itself";
-    err_set(text, "the engine has ended: %s%s%.*s%s", words, last[0] != '\0' ? " (" : "",
+    err_set(text, "the engine has ended: %s%s%.*s%s", cause, last[0] != '\0' ? " (" : "",
             (int)min_u64(strcspn(last, "\n"), 300), last, last[0] != '\0' ? ")" : "");
 }
 
-/* why NULL: it did that by itself. Returns false, for callers that do the same. */
-bool query_pipe_broken(struct query_engine *e, const char *why)
+/* Ends or reaps the process, records the reason in e->ended, and starts the restart backoff. Always
+ * returns false. */
+bool query_pipe_broken(struct query_engine *e, const char *err)
 {
     char last[1024] = "";
     uint64_t now = now_ms();
     ssize_t n = read(e->process.err, last, sizeof last - 1);
     last[n > 0 ? n : 0] = '\0';
-    int status = sql_process_end(&e->process, why != NULL ? 0 : QUERY_END_MS);
-    if (why != NULL) {
-        snprintf(e->ended, sizeof e->ended, "%s", why);
+    int status = sql_process_end(&e->process, err != NULL ? 0 : QUERY_END_MS);
+    if (err != NULL) {
+        snprintf(e->ended, sizeof e->ended, "%s", err);
     } else {
-        explain(status, last, e->ended);
+        describe_exit(status, last, e->ended);
     }
     e->tasks = 0;
-    e->pause_ms = now - e->born_ms > AGAIN_MAX_MS
-                      ? AGAIN_MIN_MS
-                      : backoff_next(AGAIN_MIN_MS, AGAIN_MAX_MS, e->pause_ms);
+    e->pause_ms = now - e->started_ms > RESTART_MAX_MS
+                      ? RESTART_MIN_MS
+                      : backoff_next(RESTART_MIN_MS, RESTART_MAX_MS, e->pause_ms);
     e->not_before_ms = now + e->pause_ms;
-    query_pipe_say(e, e->ended);
+    query_pipe_log(e, e->ended);
     return false;
 }
 
-/* ---- pipes -------------------------------------------------------------------------------------- */
+/* ---- pipes
+ * -------------------------------------------------------------------------------------- */
 
-static bool wait_for(struct query_engine *e, int fd, short events)
+static bool wait_for_pipe(struct query_engine *e, int fd, short events)
 {
     struct pollfd on = {.fd = fd, .events = events};
-    while (poll(&on, 1, QUERY_LOOK_MS) <= 0) {
+    while (poll(&on, 1, QUERY_CANCEL_CHECK_MS) <= 0) {
         if (atomic_load(&e->cancel)) {
             return query_pipe_broken(e, "the query stops");
         }
@@ -80,7 +83,7 @@ static bool wait_for(struct query_engine *e, int fd, short events)
             snprintf(text, sizeof text,
                      "a statement took more than %u s at a time, and was ended (setting "
                      "query-seconds)",
-                     e->o.answer_ms / 1000);
+                     e->o.reply_timeout_ms / 1000);
             return query_pipe_broken(e, text);
         }
     }
@@ -94,7 +97,7 @@ static bool send_all(struct query_engine *e, const uint8_t *data, size_t len)
         if (n < 0 && errno != EAGAIN && errno != EINTR) {
             return query_pipe_broken(e, NULL);
         }
-        if (n < 0 && !wait_for(e, e->process.in, POLLOUT)) {
+        if (n < 0 && !wait_for_pipe(e, e->process.in, POLLOUT)) {
             return false;
         }
         data += n > 0 ? n : 0;
@@ -103,7 +106,7 @@ static bool send_all(struct query_engine *e, const uint8_t *data, size_t len)
     return true;
 }
 
-/* Small things travel together. */
+/* Sends the staging buffer, in which small writes are coalesced. */
 static bool send_staged(struct query_engine *e)
 {
     size_t n = e->staged;
@@ -133,7 +136,7 @@ bool query_pipe_get(struct query_engine *e, void *data, size_t len)
         if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) {
             return query_pipe_broken(e, NULL);
         }
-        if (n < 0 && !wait_for(e, e->process.out, POLLIN)) {
+        if (n < 0 && !wait_for_pipe(e, e->process.out, POLLIN)) {
             return false;
         }
         at += n > 0 ? n : 0;
@@ -142,7 +145,8 @@ bool query_pipe_get(struct query_engine *e, void *data, size_t len)
     return true;
 }
 
-/* The body of an answer that is words. NULL: it ended, or talks nonsense. */
+/* Reads a reply's body as a string. Returns NULL if the process has exited or the length is
+ * invalid. */
 char *query_pipe_text(struct query_engine *e, uint64_t len)
 {
     if (len > QUERY_TEXT_MAX) {
@@ -157,27 +161,28 @@ char *query_pipe_text(struct query_engine *e, uint64_t len)
     return text;
 }
 
-/* Sends the end of a request, and takes the head of its answer. False: `why` says what the engine, or its end, said. */
-bool query_pipe_answered(struct query_engine *e, uint32_t kind, struct wire_head *head,
-                         char why[ERR_MAX])
+/* Flushes the request and reads the header of its reply. Returns false, with a message in `err`, if
+ * the engine reported an error or has exited. */
+bool query_pipe_await_reply(struct query_engine *e, uint32_t kind, struct wire_head *head,
+                            char err[ERR_MAX])
 {
-    bool there = send_staged(e) && query_pipe_get(e, head, sizeof *head);
-    if (there && head->kind == WIRE_FAILED) {
+    bool ok = send_staged(e) && query_pipe_get(e, head, sizeof *head);
+    if (ok && head->kind == WIRE_FAILED) {
         char *text = query_pipe_text(e, head->len);
-        err_set(why, "%s", text != NULL ? text : e->ended);
+        err_set(err, "%s", text != NULL ? text : e->ended);
         free(text);
         return false;
     }
-    if (there && (head->kind != kind || head->len > WIRE_BODY_MAX)) {
-        there = query_pipe_broken(e, "the engine's answers make no sense, and it was ended");
+    if (ok && (head->kind != kind || head->len > WIRE_BODY_MAX)) {
+        ok = query_pipe_broken(e, "the engine's answers make no sense, and it was ended");
     }
-    err_set(why, "%s", there ? "" : e->ended);
-    return there;
+    err_set(err, "%s", ok ? "" : e->ended);
+    return ok;
 }
 
-bool query_pipe_ask(struct query_engine *e, const struct wire_head *head)
+bool query_pipe_begin_request(struct query_engine *e, const struct wire_head *head)
 {
-    e->until_ms = now_ms() + e->o.answer_ms;
+    e->until_ms = now_ms() + e->o.reply_timeout_ms;
     e->staged = 0;
     return query_pipe_put(e, head, sizeof *head);
 }

@@ -1,4 +1,4 @@
-/* link.c: see link.h. The blocking layer has a loop that runs while somebody waits. */
+/* link.c: see link.h. The blocking client's event loop runs only while a caller waits. */
 #include "client/worker/queries/link.h"
 
 #include <stdio.h>
@@ -13,27 +13,27 @@ enum { CALL_MS = 10000, PUT_MS = 8000, BUFFERED_BYTES = 8 << 20 };
 struct query_link {
     struct sluice *s;
     const char *hidden;
-    struct sluice_producer *producer; /* NULL: nothing was put yet, or it has failed */
+    struct sluice_producer *producer; /* NULL before the first put, and after a failure */
     struct env_task wake;
     bool waits;
-    size_t under_way;
+    size_t in_flight;
     uint64_t first, last;
-    int code; /* of the first put that failed since the last flush */
+    int code; /* error code of the first put that failed since the last flush */
     char message[SLUICE_MESSAGE_MAX];
 };
 
-static void explain(char why[ERR_MAX], int code, const char *message)
+static void format_error(char err[ERR_MAX], int code, const char *message)
 {
-    err_set(why, "%s", message[0] != '\0' ? message : sluice_error_text(code));
+    err_set(err, "%s", message[0] != '\0' ? message : sluice_error_text(code));
 }
 
 struct query_link *query_link_open(const struct sluice_client_options *o, const char *hidden)
 {
     struct query_link *l = xcalloc(1, sizeof *l);
     l->hidden = hidden;
-    struct sluice_client_options quick = *o;
-    quick.call_timeout_ms = CALL_MS;
-    if (sluice_connect_with(&quick, &l->s) != 0) {
+    struct sluice_client_options options = *o;
+    options.call_timeout_ms = CALL_MS;
+    if (sluice_connect_with(&options, &l->s) != 0) {
         free(l);
         return NULL;
     }
@@ -55,7 +55,8 @@ void query_link_close(struct query_link *l)
     free(l);
 }
 
-/* ---- puts --------------------------------------------------------------------------------------- */
+/* ---- puts
+ * --------------------------------------------------------------------------------------- */
 
 static void stop_task(struct env_task *t)
 {
@@ -83,10 +84,10 @@ static void put_failed(struct query_link *l, int code, const char *message)
     }
 }
 
-static void put_ended(const struct sluice_put_result *r, void *user)
+static void on_put_done(const struct sluice_put_result *r, void *user)
 {
     struct query_link *l = user;
-    l->under_way--;
+    l->in_flight--;
     if (r->code != 0) {
         put_failed(l, r->code, r->message);
     } else {
@@ -96,8 +97,8 @@ static void put_ended(const struct sluice_put_result *r, void *user)
     wake(l);
 }
 
-/* Runs the loop until something has happened. */
-static void wait(struct query_link *l)
+/* Runs the event loop until a put completes or the producer becomes writable. */
+static void wait_for_progress(struct query_link *l)
 {
     l->waits = true;
     env_uv_run(sluice_env(l->s));
@@ -111,7 +112,8 @@ static bool producer_begin(struct query_link *l)
                                               .distribution = SLUICE_BY_KEYS,
                                               .writable = writable,
                                               .user = l};
-    /* The loop's time stood still while nobody waited: an empty turn brings it up to date. */
+    /* The loop's cached time does not advance while nobody waits, so run one empty iteration to
+     * update it. */
     env_defer(sluice_env(l->s), &l->wake, stop_task);
     env_uv_run(sluice_env(l->s));
     return l->producer != NULL ||
@@ -120,7 +122,7 @@ static bool producer_begin(struct query_link *l)
 
 bool query_link_put(struct query_link *l, const struct query_record *r)
 {
-    if (l->under_way == 0) {
+    if (l->in_flight == 0) {
         l->first = UINT64_MAX;
         l->last = 0;
     }
@@ -142,12 +144,12 @@ bool query_link_put(struct query_link *l, const struct query_record *r)
                                       .data_len = r->head_len + r->data_len,
                                       .hash = r->hash};
     int code;
-    while ((code = sluice_producer_put(l->producer, &one, put_ended, l)) == SLUICE_E_BUSY) {
-        wait(l);
+    while ((code = sluice_producer_put(l->producer, &one, on_put_done, l)) == SLUICE_E_BUSY) {
+        wait_for_progress(l);
     }
     free(data);
     if (code == 0) {
-        l->under_way++;
+        l->in_flight++;
     } else {
         const char *message;
         sluice_producer_error(l->producer, &message);
@@ -156,15 +158,15 @@ bool query_link_put(struct query_link *l, const struct query_record *r)
     return l->code == 0;
 }
 
-bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last, char why[ERR_MAX])
+bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last, char err[ERR_MAX])
 {
-    while (l->under_way > 0) {
-        wait(l);
+    while (l->in_flight > 0) {
+        wait_for_progress(l);
     }
     int code = l->code;
     if (code != 0) {
-        explain(why, code, l->message);
-        producer_end(l); /* the next one begins afresh */
+        format_error(err, code, l->message);
+        producer_end(l); /* the next put opens a new producer */
     }
     if (first != NULL) {
         *first = l->first;
@@ -174,28 +176,29 @@ bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last, cha
     return code == 0;
 }
 
-/* ---- reading ------------------------------------------------------------------------------------ */
+/* ---- reading
+ * ------------------------------------------------------------------------------------ */
 
-struct reading {
+struct link_read {
     bool (*each)(void *user, uint64_t offset, const struct batch_record *r);
     void *user;
 };
 
 static bool read_one(const struct sluice_records *batch, size_t i, void *user)
 {
-    const struct reading *r = user;
+    const struct link_read *r = user;
     return r->each(r->user, batch->v[i].offset, &batch->v[i]);
 }
 
 bool query_link_read(struct query_link *l, uint32_t shard, uint64_t offset,
                      bool (*each)(void *user, uint64_t offset, const struct batch_record *r),
-                     void *user, char why[ERR_MAX])
+                     void *user, char err[ERR_MAX])
 {
     const struct sluice_position from = {.kind = SLUICE_AT_OFFSET, .offset = offset};
-    struct reading r = {.each = each, .user = user};
+    struct link_read r = {.each = each, .user = user};
     int code = sluice_get(l->s, l->hidden, shard, &from, read_one, &r);
     if (code != 0) {
-        explain(why, code, sluice_message(l->s));
+        format_error(err, code, sluice_message(l->s));
     }
     return code == 0;
 }

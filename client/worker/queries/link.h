@@ -1,5 +1,6 @@
-/* link.h: a query's own connection to the cluster, for what does not go through its transformation: ordinary puts into
- * the hidden stream, reading them back, and what hash keys a shard has. All of it blocks; one thread at a time. */
+/* link.h: a query's extra connection to the cluster, for requests that bypass its transformation:
+ * plain puts into the hidden stream, reading those back, and describing streams. All calls block.
+ * Only one thread may use a link at a time. */
 #ifndef SLUICE_WORKER_QUERY_LINK_H
 #define SLUICE_WORKER_QUERY_LINK_H
 
@@ -9,12 +10,14 @@
 
 struct query_link;
 
-/* hidden: the stream's name; stays. NULL: there is no memory, or the options cannot be used. */
+/* Opens a link. `hidden` is the name of the query's hidden stream and must stay valid. Returns NULL
+ * if the client cannot be created. */
 struct query_link *query_link_open(const struct sluice_client_options *o, const char *hidden);
 void query_link_close(struct query_link *l);
 
-/* Puts a record of `head` and `data`, which are copied; waits while much is under way. What fails is told by the next
- * query_link_flush(); false: something has failed already. */
+/* A record for query_link_put(), which copies `head` followed by `data`, and blocks while too much
+ * is in flight. It returns false if a put has already failed; the next query_link_flush() reports
+ * the error. */
 struct query_record {
     const struct hash128 *hash;
     const char *key;
@@ -22,13 +25,15 @@ struct query_record {
     size_t head_len, data_len;
 };
 bool query_link_put(struct query_link *l, const struct query_record *r);
-/* Waits until all of it is stored on a majority. first, last: the offsets, if it went to one shard; may be NULL. False: some
- * of it may be missing. */
-bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last, char why[ERR_MAX]);
+/* Waits until all puts are stored on a majority. Sets *first and *last, unless NULL, to their
+ * offsets, which is meaningful if all went to one shard. Returns false and fills `err` if any may
+ * be missing. */
+bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last, char err[ERR_MAX]);
 
-/* Records of a shard of the hidden stream from an offset on, until its present end, or until `each` does not want more. */
+/* Calls `each` for the records of a shard of the hidden stream, from `offset` to its current end or
+ * until `each` returns false. Returns false and fills `err` on failure. */
 bool query_link_read(struct query_link *l, uint32_t shard, uint64_t offset,
                      bool (*each)(void *user, uint64_t offset, const struct batch_record *r),
-                     void *user, char why[ERR_MAX]);
+                     void *user, char err[ERR_MAX]);
 
 #endif

@@ -1,4 +1,5 @@
-/* partition.c: the state of a partition lies in its own shard of the hidden stream (state.h). */
+/* partition.c: saves and restores a partition's state, which is stored in the partition's own shard
+ * of the hidden stream (state.h). */
 #include <stdlib.h>
 #include <sys/random.h>
 
@@ -7,11 +8,15 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-enum { GATHER_BYTES = 8 << 20 /* that wait for the engine while they are read */ };
+enum {
+    GATHER_BYTES =
+        8 << 20 /* bytes of pieces that are buffered before they are passed to the engine */
+};
 
-/* ---- saving ------------------------------------------------------------------------------------- */
+/* ---- saving
+ * ------------------------------------------------------------------------------------- */
 
-struct saving {
+struct partition_save {
     struct query_shard *shard;
     struct query_link *link;
     struct query_piece piece;
@@ -19,10 +24,10 @@ struct saving {
 
 static bool save_piece(void *user, const void *data, size_t len, uint32_t number, uint32_t of)
 {
-    struct saving *s = user;
+    struct partition_save *s = user;
     const struct query_run *q = s->shard->run;
     uint8_t head[QUERY_PIECE_HEAD];
-    if (atomic_load(&q->stopping) && atomic_load(&q->away)) {
+    if (atomic_load(&q->stopping) && atomic_load(&q->checkpoint_failed)) {
         return false;
     }
     s->piece.number = number;
@@ -35,57 +40,57 @@ static bool save_piece(void *user, const void *data, size_t len, uint32_t number
                                    .data = data,
                                    .data_len = len};
     if (!query_link_put(s->link, &r)) {
-        atomic_store(&s->shard->run->away, true);
+        atomic_store(&s->shard->run->checkpoint_failed, true);
         return false;
     }
     return true;
 }
 
-static bool save_pieces(struct query_shard *h, struct query_note *note, char why[ERR_MAX])
+static bool save_pieces(struct query_shard *h, struct query_note *note, char err[ERR_MAX])
 {
-    struct saving s = {.shard = h, .link = query_link_take(h->run)};
+    struct partition_save s = {.shard = h, .link = query_link_acquire(h->run)};
     if (s.link == NULL || getrandom(s.piece.id, QUERY_ID, 0) != QUERY_ID) {
-        return err_fail(why, "there is no memory");
+        return err_fail(err, "there is no memory");
     }
-    bool ok = query_task_save(h->run->engine, &h->task, save_piece, &s, why);
+    bool ok = query_task_save(h->run->engine, &h->task, save_piece, &s, err);
     char text[ERR_MAX] = "";
     ok = query_link_flush(s.link, &note->first, &note->last, text) && ok;
-    if (why[0] == '\0') {
-        memcpy(why, text, sizeof text);
+    if (err[0] == '\0') {
+        memcpy(err, text, sizeof text);
     }
-    query_link_give(h->run, s.link);
+    query_link_release(h->run, s.link);
     memcpy(note->id, s.piece.id, QUERY_ID);
     note->pieces = s.piece.of;
     return ok;
 }
 
-int query_partition_save(struct query_shard *h, char why[ERR_MAX])
+int query_partition_save(struct query_shard *h, char err[ERR_MAX])
 {
     struct query_note note = {.plan = h->run->plan};
     uint8_t bytes[QUERY_NOTE];
-    if (h->kept > 0 && !save_pieces(h, &note, why)) {
+    if (h->kept > 0 && !save_pieces(h, &note, err)) {
         return -1;
     }
     query_note_write(&note, bytes);
     return transform_checkpoint(h->consumer, &h->last, bytes, note.pieces > 0 ? sizeof bytes : 0);
 }
 
-/* ---- bringing it back --------------------------------------------------------------------------- */
+/* ---- restoring ---- */
 
-struct restoring {
+struct partition_restore {
     const struct query_note *note;
-    uint32_t next;   /* piece */
-    uint64_t offset; /* where to go on */
+    uint32_t next;   /* number of the next piece that is expected */
+    uint64_t offset; /* offset at which reading continues */
     struct {
         void *data;
         size_t len;
-    } * v; /* pieces that the engine does not have yet */
+    } * v; /* pieces that have not been passed to the engine yet */
     size_t n, bytes;
 };
 
 static bool gather_piece(void *user, uint64_t offset, const struct batch_record *r)
 {
-    struct restoring *s = user;
+    struct partition_restore *s = user;
     struct query_piece p;
     s->offset = offset + 1;
     if (query_is_piece(r->key, r->key_len) && query_piece_read(r->data, r->data_len, &p) &&
@@ -101,7 +106,7 @@ static bool gather_piece(void *user, uint64_t offset, const struct batch_record 
     return s->next < s->note->pieces && offset < s->note->last && s->bytes < GATHER_BYTES;
 }
 
-static void drop_pieces(struct restoring *s)
+static void drop_pieces(struct partition_restore *s)
 {
     for (size_t i = 0; i < s->n; i++) {
         free(s->v[i].data);
@@ -109,32 +114,33 @@ static void drop_pieces(struct restoring *s)
     s->n = s->bytes = 0;
 }
 
-/* The next pieces go to the engine. False: they cannot be read, or it does not take them. */
-static bool bring_pieces(struct query_shard *h, struct query_link *link, struct restoring *s,
-                         char why[ERR_MAX])
+/* Reads the next pieces of the state and passes them to the engine. Returns false and fills `err`
+ * if they cannot be read or the engine rejects them. */
+static bool restore_pieces(struct query_shard *h, struct query_link *link,
+                           struct partition_restore *s, char err[ERR_MAX])
 {
     uint64_t from = s->offset;
-    bool ok = query_link_read(link, h->consumer->shard, from, gather_piece, s, why);
+    bool ok = query_link_read(link, h->consumer->shard, from, gather_piece, s, err);
     for (size_t i = 0; i < s->n && ok; i++) {
-        ok = query_task_restore(h->run->engine, &h->task, s->v[i].data, s->v[i].len, why);
+        ok = query_task_restore(h->run->engine, &h->task, s->v[i].data, s->v[i].len, err);
     }
     drop_pieces(s);
     if (ok && s->offset == from) {
-        err_set(why, "a part of its state is missing in '%.100s'", h->run->hidden);
+        err_set(err, "a part of its state is missing in '%.100s'", h->run->hidden);
         ok = false;
     }
     return ok;
 }
 
-bool query_partition_restore(struct query_shard *h, char why[ERR_MAX])
+bool query_partition_restore(struct query_shard *h, char err[ERR_MAX])
 {
     const struct sluice_consumer_shard *c = h->consumer;
     struct query_note note;
     if (c->note_len == 0) {
-        return true; /* nothing was kept */
+        return true; /* the engine had no state at this checkpoint */
     }
     if (!query_note_read(c->note, c->note_len, &note)) {
-        return err_fail(why, "its state is of a later version: upgrade this worker");
+        return err_fail(err, "its state is of a later version: upgrade this worker");
     }
     if (note.plan != h->run->plan) {
         job_log(h->run->job,
@@ -143,15 +149,15 @@ bool query_partition_restore(struct query_shard *h, char why[ERR_MAX])
                 c->shard);
         return true;
     }
-    struct restoring s = {.note = &note, .offset = note.first};
-    struct query_link *link = query_link_take(h->run);
+    struct partition_restore s = {.note = &note, .offset = note.first};
+    struct query_link *link = query_link_acquire(h->run);
     bool ok = link != NULL;
     while (ok && s.next < note.pieces) {
-        ok = bring_pieces(h, link, &s, why);
+        ok = restore_pieces(h, link, &s, err);
     }
     free(s.v);
     if (link != NULL) {
-        query_link_give(h->run, link);
+        query_link_release(h->run, link);
     }
     return ok;
 }

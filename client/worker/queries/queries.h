@@ -1,4 +1,4 @@
-/* queries.h: what all continuous queries of this worker share. */
+/* queries.h: settings that all continuous queries of this worker share. */
 #ifndef SLUICE_WORKER_QUERIES_H
 #define SLUICE_WORKER_QUERIES_H
 
@@ -6,11 +6,12 @@
 #include <stdint.h>
 
 struct queries_options {
-    bool off;            /* none run here */
-    uint64_t memory_kib; /* of all engines together */
-    uint32_t answer_ms;  /* of a statement, for a portion of records */
+    bool off;            /* this worker runs no queries */
+    uint64_t memory_kib; /* memory budget of all engines together */
+    /* time limit for running a query's statements on one batch of records */
+    uint32_t reply_timeout_ms;
 };
-/* Before the first query. The options stay. */
+/* Initializes the module; call it before the first query starts. The options must stay valid. */
 void queries_open(const struct queries_options *o);
 
 #endif

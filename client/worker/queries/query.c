@@ -1,5 +1,6 @@
-/* query.c: continuous queries as a kind of job: the engine tells where the statements write to, and a transformation of all
- * streams that the query reads, its own among them, does the rest. */
+/* query.c: the job kind for continuous queries. The engine reports the streams that the statements
+ * write. One transformation then reads all source streams and the query's hidden stream, and writes
+ * to those targets. */
 #include "client/worker/queries/query.h"
 
 #include <stdio.h>
@@ -13,27 +14,31 @@
 #include "proto/util/err.h"
 
 enum {
-    THREADS = 8, /* shards whose outputs are written at the same time */
+    THREADS = 8, /* number of shards whose outputs can be written concurrently */
     GATHER_MS = 250,
-    IDLE_MS = 1000, /* so late it is noticed that time passes */
+    /* interval of callbacks without records, which limits how late the passing of time is
+     * noticed */
+    IDLE_MS = 1000,
     RECORDS_MAX = 50000,
     PREFETCH_BYTES = 32 << 20,
     BUFFERED_BYTES = 16 << 20,
-    OUTPUT_BITS_EACH =
-        22, /* rows that one record can close a window with. Stored with each output: never to be changed */
+    /* bits for numbering the outputs of one record, which may close a large window. Stored with
+     * each output, so it must never change */
+    OUTPUT_BITS_EACH = 22,
     MEMORY_MIB = QUERY_DEFAULT_MEMORY_MIB,
-    TARGETS_MOST = 32,  /* of a transformation; two are the partitions and the errors */
+    /* targets of one transformation, two of which are the hidden stream and the error stream */
+    TRANSFORM_TARGETS_MAX = 32,
     RESERVE_MS = 10000, /* how long an engine waits for memory */
     RESERVE_POLL_MS = 100
 };
 
 static const struct queries_options *options;
-static struct memory engines; /* KiB that they may have together */
+static struct memory engine_budget; /* memory budget of all engines, counted in KiB */
 
 void queries_open(const struct queries_options *o)
 {
     options = o;
-    engines.max = o->memory_kib;
+    engine_budget.max = o->memory_kib;
 }
 
 static uint64_t clock_ms(clockid_t clock)
@@ -53,9 +58,9 @@ uint64_t query_wall_ms(void)
     return clock_ms(CLOCK_REALTIME);
 }
 
-/* ---- connections, and what shards are like ------------------------------------------------------- */
+/* ---- links and shard descriptions ---- */
 
-struct query_link *query_link_take(struct query_run *q)
+struct query_link *query_link_acquire(struct query_run *q)
 {
     pthread_mutex_lock(&q->lock);
     struct query_link *l = q->n_links > 0 ? q->links[--q->n_links] : NULL;
@@ -63,7 +68,7 @@ struct query_link *query_link_take(struct query_run *q)
     return l != NULL ? l : query_link_open(job_client(q->job), q->hidden);
 }
 
-void query_link_give(struct query_run *q, struct query_link *l)
+void query_link_release(struct query_run *q, struct query_link *l)
 {
     pthread_mutex_lock(&q->lock);
     q->links_used = true;
@@ -77,8 +82,8 @@ void query_link_give(struct query_run *q, struct query_link *l)
     }
 }
 
-static bool take_shard(const Sluice__StreamReply *r, const struct sluice_consumer_shard *s,
-                       struct wire_task *t, uint64_t *keeps_ms)
+static bool read_shard_info(const Sluice__StreamReply *r, const struct sluice_consumer_shard *s,
+                            struct wire_task *t, uint64_t *retention_ms)
 {
     const Sluice__StreamInfo *info = r->stream;
     if (info == NULL || info->id.len != 16 || memcmp(info->id.data, s->stream_id, 16) != 0) {
@@ -90,27 +95,28 @@ static bool take_shard(const Sluice__StreamReply *r, const struct sluice_consume
             memcpy(t->first.b, one->hash_first.data, 16);
             memcpy(t->last.b, one->hash_last.data, 16);
             t->created_s = one->created_s;
-            *keeps_ms = (uint64_t)info->retention_hours * 3600000;
+            *retention_ms = (uint64_t)info->retention_hours * 3600000;
             return true;
         }
     }
     return false;
 }
 
-/* A stream has thousands of shards at times, so the last description is kept. */
+/* Looks the shard up in the cached stream descriptions, which avoids describing a stream with
+ * thousands of shards once for each. Returns false if it is not there. */
 static bool find_shard(struct query_run *q, const struct sluice_consumer_shard *s,
-                       struct wire_task *t, uint64_t *keeps_ms)
+                       struct wire_task *t, uint64_t *retention_ms)
 {
     bool found = false;
     pthread_mutex_lock(&q->lock);
     for (size_t i = 0; i < q->n_described && !found; i++) {
-        found = take_shard(q->described[i], s, t, keeps_ms);
+        found = read_shard_info(q->described[i], s, t, retention_ms);
     }
     pthread_mutex_unlock(&q->lock);
     return found;
 }
 
-static void keep_description(struct query_run *q, Sluice__StreamReply *r)
+static void cache_description(struct query_run *q, Sluice__StreamReply *r)
 {
     size_t i = 0;
     pthread_mutex_lock(&q->lock);
@@ -127,14 +133,15 @@ static void keep_description(struct query_run *q, Sluice__StreamReply *r)
     pthread_mutex_unlock(&q->lock);
 }
 
-static Sluice__StreamReply *describe(struct query_run *q, const char *stream, char why[ERR_MAX])
+static Sluice__StreamReply *describe_stream(struct query_run *q, const char *stream,
+                                            char err[ERR_MAX])
 {
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     struct job_reply reply;
     m.name = (char *)(uintptr_t)stream;
     int code = job_request(q->job, FRAME_STREAM_DESCRIBE, &m.base, NULL, &reply);
     if (code != 0) {
-        err_set(why, "stream '%.100s': %.380s", stream,
+        err_set(err, "stream '%.100s': %.380s", stream,
                 reply.reason[0] != '\0' ? reply.reason : sluice_error_text(code));
     }
     Sluice__StreamReply *r = (Sluice__StreamReply *)reply.message;
@@ -146,26 +153,28 @@ static Sluice__StreamReply *describe(struct query_run *q, const char *stream, ch
 }
 
 bool query_describe_shard(struct query_run *q, const struct sluice_consumer_shard *s,
-                          struct wire_task *t, uint64_t *keeps_ms, char why[ERR_MAX])
+                          struct wire_task *t, uint64_t *retention_ms, char err[ERR_MAX])
 {
-    if (find_shard(q, s, t, keeps_ms)) {
+    if (find_shard(q, s, t, retention_ms)) {
         return true;
     }
-    Sluice__StreamReply *r = describe(q, s->stream, why);
+    Sluice__StreamReply *r = describe_stream(q, s->stream, err);
     if (r == NULL) {
         return false;
     }
-    bool found = take_shard(r, s, t, keeps_ms);
+    bool found = read_shard_info(r, s, t, retention_ms);
     if (!found) {
-        err_set(why, "stream '%.100s' has no shard %u yet", s->stream, s->shard);
+        err_set(err, "stream '%.100s' has no shard %u yet", s->stream, s->shard);
     }
-    keep_description(q, r);
+    cache_description(q, r);
     return found;
 }
 
-/* ---- streams that are read and written ------------------------------------------------------------ */
+/* ---- streams that are read and written
+ * ------------------------------------------------------------ */
 
-/* The number of a name in a list; false: it is not there, and the list has so many. */
+/* Searches a comma-separated list and sets *number to the name's index. Returns false, with *number
+ * set to the list's length, if it is absent. */
 static bool names_find(const char *names, const char *one, unsigned *number)
 {
     size_t n = strlen(one);
@@ -179,7 +188,7 @@ static bool names_find(const char *names, const char *one, unsigned *number)
     return false;
 }
 
-/* Adds a name to a list, unless it is there. Returns its number. */
+/* Appends a name to a comma-separated list unless it is already there. Returns its index. */
 static unsigned names_add(char **names, const char *one)
 {
     unsigned number;
@@ -191,8 +200,9 @@ static unsigned names_add(char **names, const char *one)
     return number;
 }
 
-/* The hidden stream is the first target. */
-static bool take_targets(struct query_run *q, char *text, char why[ERR_MAX])
+/* Builds the transformation's list of targets from the engine's lines; the hidden stream comes
+ * first. Returns false and fills `err` if they are not allowed. */
+static bool parse_targets(struct query_run *q, char *text, char err[ERR_MAX])
 {
     unsigned n;
     if (q->partitions > 0) {
@@ -203,39 +213,41 @@ static bool take_targets(struct query_run *q, char *text, char why[ERR_MAX])
         if (strncmp(line, "stream ", 7) == 0) {
             snprintf(name, sizeof name, "%.150s", line + 7);
         } else if (strncmp(line, "delivery ", 9) == 0) {
-            snprintf(name, sizeof name, ">%.150s", line + 9); /* its direct puts */
+            /* the hidden stream for the delivery's direct puts */
+            snprintf(name, sizeof name, ">%.150s", line + 9);
         } else {
             continue;
         }
         if (names_find(q->streams, name, &n)) {
-            return err_fail(why, "the query reads '%.100s' and writes to it: it would never end",
+            return err_fail(err, "the query reads '%.100s' and writes to it: it would never end",
                             name);
         }
         if (q->n_targets == QUERY_TARGETS_MAX) {
-            return err_fail(why, "the statements have more than %d targets", QUERY_TARGETS_MAX);
+            return err_fail(err, "the statements have more than %d targets", QUERY_TARGETS_MAX);
         }
         q->targets[q->n_targets++] = names_add(&q->names, name);
     }
     q->errors = q->query->errors[0] != '\0' ? (int)names_add(&q->names, q->query->errors) : -1;
     names_find(q->names, "", &n);
-    if (n > TARGETS_MOST) {
-        return err_fail(why, "the query writes to more than %d streams and deliveries",
-                        TARGETS_MOST - 2);
+    if (n > TRANSFORM_TARGETS_MAX) {
+        return err_fail(err, "the query writes to more than %d streams and deliveries",
+                        TRANSFORM_TARGETS_MAX - 2);
     }
     return true;
 }
 
-static void take_sources(struct query_run *q)
+static void collect_sources(struct query_run *q)
 {
     for (size_t i = 0; i < q->query->n_inputs; i++) {
         names_add(&q->streams, q->query->inputs[i]->stream);
     }
 }
 
-/* A hash key of each partition, whose number is its shard's; and how large its records may be. */
-static bool take_partitions(struct query_run *q, char why[ERR_MAX])
+/* Describes the hidden stream, to get a hash key for each partition (partition n is shard n) and
+ * the maximum record size. Returns false and fills `err` on failure. */
+static bool load_partitions(struct query_run *q, char err[ERR_MAX])
 {
-    Sluice__StreamReply *r = q->partitions > 0 ? describe(q, q->hidden, why) : NULL;
+    Sluice__StreamReply *r = q->partitions > 0 ? describe_stream(q, q->hidden, err) : NULL;
     if (r == NULL) {
         return q->partitions == 0;
     }
@@ -248,23 +260,24 @@ static bool take_partitions(struct query_run *q, char why[ERR_MAX])
         }
     }
     q->record_max = r->stream->record_max;
-    keep_description(q, r);
+    cache_description(q, r);
     if (found != q->partitions) {
-        err_set(why, "its stream '%.100s' has other shards than the query", q->hidden);
+        err_set(err, "its stream '%.100s' has other shards than the query", q->hidden);
     }
     return found == q->partitions;
 }
 
-/* ---- start and stop ------------------------------------------------------------------------------ */
+/* ---- start and stop
+ * ------------------------------------------------------------------------------ */
 
-static void say(void *user, const char *text)
+static void log_line(void *user, const char *text)
 {
     job_log(((struct query_run *)user)->job, "%s", text);
 }
 
-static void trouble(const char *text, void *user)
+static void log_consumer_error(const char *text, void *user)
 {
-    say(user, text);
+    log_line(user, text);
 }
 
 static uint64_t memory_kib(const Sluice__Query *m)
@@ -275,41 +288,41 @@ static uint64_t memory_kib(const Sluice__Query *m)
 static bool query_try_reserve_engine(struct query_run *q)
 {
     pthread_mutex_lock(&q->lock);
-    bool reserved = q->engine_users > 0 || memory_take(&engines, memory_kib(q->query));
+    bool reserved = q->engine_users > 0 || memory_try_reserve(&engine_budget, memory_kib(q->query));
     q->engine_users += reserved;
     pthread_mutex_unlock(&q->lock);
     return reserved;
 }
 
-bool query_reserve_engine(struct query_run *q, char why[ERR_MAX])
+bool query_reserve_engine(struct query_run *q, char err[ERR_MAX])
 {
     uint64_t kib = memory_kib(q->query), until_ms = query_now_ms() + RESERVE_MS;
-    while (kib <= engines.max && query_now_ms() < until_ms) {
+    while (kib <= engine_budget.max && query_now_ms() < until_ms) {
         if (query_try_reserve_engine(q)) {
             return true;
         }
-        memory_wait(&engines, query_now_ms());
+        memory_signal_pressure(&engine_budget, query_now_ms());
         nanosleep(&(struct timespec){.tv_nsec = RESERVE_POLL_MS * 1000000L}, NULL);
     }
     return err_fail(
-        why,
+        err,
         "its engine needs %llu MiB, and other queries use the rest of %llu MiB that this "
         "worker has for engines (setting query-memory)",
-        (unsigned long long)kib >> 10, (unsigned long long)engines.max >> 10);
+        (unsigned long long)kib >> 10, (unsigned long long)engine_budget.max >> 10);
 }
 
 void query_release_engine(struct query_run *q)
 {
     pthread_mutex_lock(&q->lock);
     if (--q->engine_users == 0) {
-        memory_give(&engines, memory_kib(q->query));
+        memory_release(&engine_budget, memory_kib(q->query));
     }
     pthread_mutex_unlock(&q->lock);
 }
 
 bool query_engine_is_wanted(void)
 {
-    return memory_short(&engines, query_now_ms());
+    return memory_under_pressure(&engine_budget, query_now_ms());
 }
 
 static void run_free(void *running)
@@ -325,7 +338,7 @@ static void run_free(void *running)
         query_engine_close(q->engine);
     }
     if (q->engine_users > 0) {
-        memory_give(&engines, memory_kib(q->query));
+        memory_release(&engine_budget, memory_kib(q->query));
     }
     for (unsigned i = 0; i < q->n_links; i++) {
         query_link_close(q->links[i]);
@@ -340,28 +353,28 @@ static void run_free(void *running)
     free(q);
 }
 
-static bool engine_begin(struct query_run *q, char why[ERR_MAX])
+static bool engine_begin(struct query_run *q, char err[ERR_MAX])
 {
     uint64_t kib = memory_kib(q->query);
     char text[ERR_MAX] = "";
-    if (!take_partitions(q, text)) {
-        return err_fail(why, "%.255s", text);
+    if (!load_partitions(q, text)) {
+        return err_fail(err, "%.255s", text);
     }
-    if (!query_reserve_engine(q, why)) {
+    if (!query_reserve_engine(q, err)) {
         return false;
     }
     const struct query_engine_options o = {.query = q->query,
                                            .partitions = q->partitions,
                                            .memory_max = kib << 10,
                                            .record_max = q->record_max,
-                                           .answer_ms = options->answer_ms,
+                                           .reply_timeout_ms = options->reply_timeout_ms,
                                            .memory = job_memory(q->job),
-                                           .say = say,
+                                           .log_error = log_line,
                                            .user = q};
     q->engine = query_engine_open(&o);
     char *targets = query_engine_targets(q->engine, &q->plan, text);
-    err_set(why, "%.255s", text);
-    bool ok = targets != NULL && take_targets(q, targets, why);
+    err_set(err, "%.255s", text);
+    bool ok = targets != NULL && parse_targets(q, targets, err);
     free(targets);
     if (q->partitions == 0) { /* its shards reserve the engine when they have records */
         query_release_engine(q);
@@ -369,8 +382,9 @@ static bool engine_begin(struct query_run *q, char why[ERR_MAX])
     return ok;
 }
 
-/* "Latest" is when the query was made, not when a worker came. */
-static struct sluice_position start_of(uint64_t created_ms, const Sluice__Position *start)
+/* Converts the query's start position. LATEST means the time at which the query was created, not
+ * when a worker started it. */
+static struct sluice_position start_position(uint64_t created_ms, const Sluice__Position *start)
 {
     if (start == NULL) {
         return (struct sluice_position){.kind = SLUICE_TRIM_HORIZON};
@@ -397,13 +411,14 @@ static int transform_begin(void *arg)
                      .records_max = RECORDS_MAX,
                      .gather_ms = GATHER_MS,
                      .idle_ms = IDLE_MS,
-                     .patience_ms = UINT32_MAX, /* `describe` tells what waits */
-                     .trouble = trouble,
+                     /* never warn about slow callbacks; `describe` shows what is waiting */
+                     .patience_ms = UINT32_MAX,
+                     .trouble = log_consumer_error,
                      .ended = job_on_consumer_ended},
         .target = q->names,
         .process_all = query_shard_process,
         .buffered_bytes = BUFFERED_BYTES};
-    o.consumer.start = start_of(q->created_ms, q->query->start);
+    o.consumer.start = start_position(q->created_ms, q->query->start);
     const struct transform_more more = {.output_bits = OUTPUT_BITS_EACH};
     /* Everything in the hidden stream was written for this query, wherever the query starts. */
     const struct job_consumer_options hosted = {
@@ -416,11 +431,11 @@ static int transform_begin(void *arg)
     return code;
 }
 
-static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char why[ERR_MAX])
+static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char err[ERR_MAX])
 {
     const Sluice__Query *m = task->job->query;
     if (m == NULL || m->partitions > QUERY_PARTITIONS_MAX || options->off) {
-        err_set(why, "%s",
+        err_set(err, "%s",
                 options->off
                     ? "this worker runs no queries (setting queries)"
                     : "its settings make no sense to this worker: is it older than the nodes?");
@@ -435,15 +450,15 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char w
     q->streams = xstrdup("");
     pthread_mutex_init(&q->lock, NULL);
     job_records_name(job_application(j), q->hidden, sizeof q->hidden);
-    take_sources(q);
-    bool ok = engine_begin(q, why);
+    collect_sources(q);
+    bool ok = engine_begin(q, err);
     if (ok && q->partitions > 0) {
         names_add(&q->streams, q->hidden);
         q->tables = query_tables_open(q, task);
     }
     int code = ok ? job_run_on_loop(j, transform_begin, q) : 0;
     if (code != 0) {
-        err_set(why, "%s", sluice_error_text(code));
+        err_set(err, "%s", sluice_error_text(code));
     }
     if (!ok || code != 0) {
         run_free(q);

@@ -1,8 +1,9 @@
-/* shard.c: one shard of a query, on whatever thread of the pool has it: its records go to the engine, and what that says to
- * where it belongs. Then a checkpoint may pass them.
+/* shard.c: one shard of a query, processed on any thread of the pool. Passes its records to the
+ * engine, writes the engine's outputs to their targets, and then lets the checkpoint advance.
  *
- * Whatever fails, the shard begins anew at its last checkpoint: with a task that knows what was saved there. Outputs that are
- * in their targets are left out by their numbers (client/transform/README.md). */
+ * After any failure the shard restarts at its last checkpoint, with a new task that has the state
+ * saved there. Outputs that are already in their targets are dropped by their numbers
+ * (client/transform/README.md). */
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +11,7 @@
 
 #include "client/consumer/consumer_host.h"
 #include "client/query/engine/engine.h"
-#include "client/worker/queries/answer.h"
+#include "client/worker/queries/outputs.h"
 #include "client/worker/queries/query.h"
 #include "client/worker/queries/state.h"
 #include "proto/base.h"
@@ -21,25 +22,27 @@
 enum {
     SAVE_MIN_MS = 1000,
     SAVE_MAX_MS = 60000,
-    SAVE_BYTES = 1 << 20, /* reading so much again costs less than saving */
+    SAVE_BYTES = 1 << 20, /* reading this much again costs less than saving the state */
     SAVE_BYTES_PER_MS = 1000,
-    LEFT_OUT_MS = 60000,
-    AHEAD_MS = 10000 /* so far clocks may differ without a word */
+    DROP_LOG_INTERVAL_MS = 60000,
+    CLOCK_SKEW_MAX_MS = 10000 /* clock skew that is tolerated without a warning */
 };
 
-/* ---- what is told ------------------------------------------------------------------------------- */
+/* ---- reporting ---- */
 
-/* What goes wrong beside its records, or will. */
-static void find_trouble(const struct query_shard *h, char text[256])
+/* Writes a warning for the shard's status to `text`, or "": a reference table fails, records will
+ * expire soon, or the stream's time is ahead of the clock. */
+static void format_warning(const struct query_shard *h, char text[256])
 {
     text[0] = '\0';
     if (h->partition && h->consumer->shard == 0 && h->run->tables != NULL) {
-        query_tables_trouble(h->run->tables, text);
-    } else if (!h->partition && h->keeps_ms != 0 && h->behind_ms > h->keeps_ms / 2) {
-        uint64_t left = h->keeps_ms - min_u64(h->behind_ms, h->keeps_ms);
+        query_tables_get_error(h->run->tables, text);
+    } else if (!h->partition && h->retention_ms != 0 && h->behind_ms > h->retention_ms / 2) {
+        uint64_t left = h->retention_ms - min_u64(h->behind_ms, h->retention_ms);
         snprintf(text, 256, "the oldest record that waits expires in %llu minutes",
                  (unsigned long long)left / 60000);
-    } else if (!h->partition && h->run->partitions > 0 && h->time_ms > query_wall_ms() + AHEAD_MS) {
+    } else if (!h->partition && h->run->partitions > 0 &&
+               h->time_ms > query_wall_ms() + CLOCK_SKEW_MAX_MS) {
         char time[CALENDAR_TEXT_MAX];
         calendar_format_iso(time, (int64_t)(h->time_ms / 1000));
         snprintf(text, 256,
@@ -49,30 +52,30 @@ static void find_trouble(const struct query_shard *h, char text[256])
     }
 }
 
-/* What the newest records and the stream's tip say of it. */
-static void take_time(struct query_shard *h, const struct sluice_consumer_records *r)
+/* Advances the shard's watermark to the stream's tip time and the last record's arrival time. */
+static void advance_watermark(struct query_shard *h, const struct sluice_consumer_records *r)
 {
     h->time_ms = max_u64(h->time_ms, r->tip_ms);
     h->time_ms = r->n > 0 ? max_u64(h->time_ms, r->v[r->n - 1].time_ms) : h->time_ms;
 }
 
-static void tell(struct query_shard *h, Sluice__JobState__State state, const char *reason)
+static void report_state(struct query_shard *h, Sluice__JobState__State state, const char *reason)
 {
-    char trouble[256];
-    find_trouble(h, trouble);
+    char warning[256];
+    format_warning(h, warning);
     if (state != h->state.state) {
         h->state.state = state;
         h->state.since_ms = query_wall_ms();
     }
     snprintf(h->reason, sizeof h->reason, "%.380s%s%s", reason,
-             reason[0] != '\0' && trouble[0] != '\0' ? "; " : "", trouble);
+             reason[0] != '\0' && warning[0] != '\0' ? "; " : "", warning);
     h->state.reason = h->reason;
     h->state.told_ms = query_wall_ms();
-    job_tell(h->run->job, h->consumer->stream_id, h->consumer->shard, &h->state);
+    job_report_shard_state(h->run->job, h->consumer->stream_id, h->consumer->shard, &h->state);
     h->reported = true;
 }
 
-static void tell_expired(struct query_shard *h, const struct sluice_consumer_records *r)
+static void report_expired(struct query_shard *h, const struct sluice_consumer_records *r)
 {
     if (r->expired > 0 && r->v[0].offset > h->expired_to) {
         h->expired_to = r->v[0].offset;
@@ -86,19 +89,21 @@ static void tell_expired(struct query_shard *h, const struct sluice_consumer_rec
     }
 }
 
-/* why "": there is nothing to be told. */
-static int begin_anew(struct query_shard *h, const char *why)
+/* Closes the shard's task and, unless `err` is empty, reports the shard as stuck. Returns
+ * SLUICE_CONSUMER_RESTART. */
+static int restart_shard(struct query_shard *h, const char *err)
 {
     query_task_close(h->run->engine, &h->task);
-    if (why[0] != '\0') {
-        tell(h, SLUICE__JOB_STATE__STATE__STUCK, why);
+    if (err[0] != '\0') {
+        report_state(h, SLUICE__JOB_STATE__STATE__STUCK, err);
     }
     return SLUICE_CONSUMER_RESTART;
 }
 
-/* ---- outputs ------------------------------------------------------------------------------------ */
+/* ---- outputs
+ * ------------------------------------------------------------------------------------ */
 
-/* Where it goes, or -1: nowhere. */
+/* Returns the transformation's target number for an output, or -1 if it has no destination. */
 static int target_of(const struct query_run *q, const struct query_output *o)
 {
     return o->target == ENGINE_HIDDEN   ? 0
@@ -117,7 +122,8 @@ static int put_output(struct query_shard *h, const struct query_output *o)
         r.key_len = strlen(QUERY_KEY_BLOCK);
         r.hash = &q->hashes[o->partition];
     } else if (o->key_len == 0 && (h->partition || o->record == SIZE_MAX)) {
-        /* The same each time, and not the same for all. */
+        /* Derive a partition key from the data: it is the same on a retry, and spreads rows over
+         * the shards. */
         snprintf(any, sizeof any, "%08x", crc32c(0, o->data, o->data_len));
         r.key = any;
         r.key_len = 8;
@@ -134,12 +140,12 @@ static int put_output(struct query_shard *h, const struct query_output *o)
     return code;
 }
 
-/* If no stream takes them, the log says why records are left out, now and then. It has no values: those who may read
- * it need not have the right to read the stream. */
-static void tell_left_out(struct query_shard *h, const struct query_output *o)
+/* Without an error stream, logs why a record was dropped, at most once per DROP_LOG_INTERVAL_MS.
+ * Omits the record's values, since readers of the log may lack permission to read the stream. */
+static void log_dropped_record(struct query_shard *h, const struct query_output *o)
 {
     uint64_t now = query_wall_ms();
-    json_t *error = now - h->left_out_ms >= LEFT_OUT_MS
+    json_t *error = now - h->drop_logged_ms >= DROP_LOG_INTERVAL_MS
                         ? json_loadb((const char *)o->data, o->data_len, 0, NULL)
                         : NULL;
     const char *reason = json_string_value(json_object_get(error, "reason"));
@@ -148,7 +154,7 @@ static void tell_left_out(struct query_shard *h, const struct query_output *o)
         job_log(h->run->job, "records are left out%s%s: %.*s. With --errors a stream gets them",
                 number != NULL ? ", such as " : "", number != NULL ? number : "",
                 (int)min_u64(strcspn(reason, ":\n"), 200), reason);
-        h->left_out_ms = now;
+        h->drop_logged_ms = now;
     }
     json_decref(error);
 }
@@ -156,7 +162,7 @@ static void tell_left_out(struct query_shard *h, const struct query_output *o)
 static int put_outputs(struct query_shard *h, const struct sluice_consumer_record *v,
                        const struct query_outputs *o)
 {
-    size_t record = SIZE_MAX - 1; /* none yet */
+    size_t record = SIZE_MAX - 1; /* matches no record index, nor SIZE_MAX */
     int code = 0;
     for (size_t i = 0; i < o->n && code == 0; i++) {
         const struct query_output *one = &o->v[i];
@@ -166,7 +172,7 @@ static int put_outputs(struct query_shard *h, const struct sluice_consumer_recor
         }
         int target = target_of(h->run, one);
         if (target < 0) {
-            tell_left_out(h, one);
+            log_dropped_record(h, one);
             continue;
         }
         if (one->record != record && one->record == SIZE_MAX) {
@@ -181,22 +187,24 @@ static int put_outputs(struct query_shard *h, const struct sluice_consumer_recor
     return code;
 }
 
-/* ---- records ------------------------------------------------------------------------------------ */
+/* ---- records
+ * ------------------------------------------------------------------------------------ */
 
-/* The engine gets them, and what it says is in the targets. False: `why`. */
-static bool run_engine(struct query_shard *h, const struct query_input *in, char why[ERR_MAX])
+/* Runs the engine on a batch, and writes its outputs to their targets. Returns false and fills
+ * `err` on failure. */
+static bool run_engine(struct query_shard *h, const struct query_input *in, char err[ERR_MAX])
 {
     struct query_run *q = h->run;
-    struct query_answer a;
+    struct query_reply a;
     struct query_outputs o;
-    if (!query_task_run(q->engine, &h->task, in, &a, why)) {
+    if (!query_task_run(q->engine, &h->task, in, &a, err)) {
         return false;
     }
-    const struct query_bounds bounds = {
+    const struct query_output_limits bounds = {
         .records = in->n, .targets = q->n_targets, .partitions = q->partitions};
     if (!query_outputs_read(a.body, a.head.len, a.head.n, &bounds, &o)) {
-        query_answer_free(q->engine, &a);
-        return err_fail(why, "the engine's answer makes no sense");
+        query_reply_free(q->engine, &a);
+        return err_fail(err, "the engine's answer makes no sense");
     }
     int code = put_outputs(h, in->v, &o);
     code = code == 0 ? transform_write(h->consumer) : code;
@@ -205,17 +213,19 @@ static bool run_engine(struct query_shard *h, const struct query_input *in, char
     h->state.records_failed += a.head.c;
     h->state.delivered_ms = o.n > 0 ? query_wall_ms() : h->state.delivered_ms;
     query_outputs_free(&o);
-    query_answer_free(q->engine, &a);
-    if (code != 0 &&
-        code != SLUICE_E_SUPERSEDED) { /* else another worker has the shard, and tells how it is */
-        err_set(why, "its results cannot be written: %s", sluice_error_text(code));
+    query_reply_free(q->engine, &a);
+    if (code != 0 && code != SLUICE_E_SUPERSEDED) {
+        /* if superseded, another worker has the shard and reports its status */
+        err_set(err, "its results cannot be written: %s", sluice_error_text(code));
     }
     return code == 0;
 }
 
-/* Those that the engine has not seen: the pieces of the partition's own state are left out. */
-static size_t for_engine(const struct query_shard *h, const struct sluice_consumer_records *r,
-                         const struct sluice_consumer_record **v)
+/* Sets *v to the records for the engine, without the pieces of the partition's own state, and
+ * returns their number. The caller frees *v if it differs from r->v. */
+static size_t filter_state_pieces(const struct query_shard *h,
+                                  const struct sluice_consumer_records *r,
+                                  const struct sluice_consumer_record **v)
 {
     size_t n = 0, first = 0;
     while (h->partition && first < r->n && !query_is_piece(r->v[first].key, r->v[first].key_len)) {
@@ -235,14 +245,15 @@ static size_t for_engine(const struct query_shard *h, const struct sluice_consum
     return n;
 }
 
-static void count_in(struct query_shard *h, const struct sluice_consumer_record *v, size_t n)
+static void count_input(struct query_shard *h, const struct sluice_consumer_record *v, size_t n)
 {
     uint64_t bytes = 0;
     for (size_t i = 0; i < n; i++) {
         bytes += v[i].key_len + v[i].data_len;
     }
     h->read_bytes += bytes;
-    if (!h->partition) { /* what partitions read is the query's own */
+    if (!h->partition) {
+        /* partitions read the query's internal records, which do not count as input */
         h->state.records_in += n;
         h->state.bytes_in += bytes;
     }
@@ -253,7 +264,8 @@ static void count_in(struct query_shard *h, const struct sluice_consumer_record 
     }
 }
 
-/* Of the places where something was cut before, those from this portion's first record on. */
+/* Sets *cuts to the previous attempt's block boundaries at or after `offset`, and returns their
+ * number. */
 static size_t cuts_from(const struct query_shard *h, uint64_t offset, const uint64_t **cuts)
 {
     size_t i = 0;
@@ -264,39 +276,42 @@ static size_t cuts_from(const struct query_shard *h, uint64_t offset, const uint
     return h->n_cuts - i;
 }
 
-/* ---- checkpoints -------------------------------------------------------------------------------- */
+/* ---- checkpoints
+ * -------------------------------------------------------------------------------- */
 
-static int save(struct query_shard *h)
+static int save_checkpoint(struct query_shard *h)
 {
-    char why[ERR_MAX] = "";
-    int code = h->partition ? query_partition_save(h, why)
+    char err[ERR_MAX] = "";
+    int code = h->partition ? query_partition_save(h, err)
                             : sluice_consumer_checkpoint(h->consumer, &h->last);
     h->saved_ms = query_now_ms();
     if (code != SLUICE_E_SUPERSEDED) {
-        atomic_store(&h->run->away, code != 0);
+        atomic_store(&h->run->checkpoint_failed, code != 0);
     }
     if (code == 0) {
         h->unsaved = false;
         h->read_bytes = 0;
-    } else if (code > 0 ? code != SLUICE_E_SUPERSEDED : why[0] != '\0') {
+    } else if (code > 0 ? code != SLUICE_E_SUPERSEDED : err[0] != '\0') {
         job_log(h->run->job, "stream '%s', shard %u: how far it is cannot be saved now: %s",
-                h->consumer->stream, h->consumer->shard, code < 0 ? why : sluice_error_text(code));
+                h->consumer->stream, h->consumer->shard, code < 0 ? err : sluice_error_text(code));
     }
     return code;
 }
 
-/* A large state is saved less often while little is read: that takes less time to read again. */
+/* Returns true if a checkpoint is due. A large state is saved less often while little is read,
+ * because reading that again is cheaper. */
 static bool save_is_due(const struct query_shard *h)
 {
-    uint64_t ago = query_now_ms() - h->saved_ms, most = SAVE_MAX_MS + h->kept / SAVE_BYTES_PER_MS;
+    uint64_t ago = query_now_ms() - h->saved_ms,
+             interval_max = SAVE_MAX_MS + h->kept / SAVE_BYTES_PER_MS;
     bool state = h->partition && h->kept > 0;
     return h->unsaved && ago >= SAVE_MIN_MS &&
-           (!state || ago >= most || h->read_bytes >= max_u64(h->kept, SAVE_BYTES));
+           (!state || ago >= interval_max || h->read_bytes >= max_u64(h->kept, SAVE_BYTES));
 }
 
 /* ---- idle shards of queries without state ---- */
 
-static bool open_task(struct query_shard *h, char why[ERR_MAX]);
+static bool open_task(struct query_shard *h, char err[ERR_MAX]);
 
 static bool shard_is_asleep(const struct query_shard *h)
 {
@@ -304,13 +319,13 @@ static bool shard_is_asleep(const struct query_shard *h)
 }
 
 /* Opens the task. Without memory the job fails here, so that another worker can take it. */
-static bool shard_wake(struct query_shard *h, char why[ERR_MAX])
+static bool shard_wake(struct query_shard *h, char err[ERR_MAX])
 {
-    h->awake = query_reserve_engine(h->run, why);
+    h->awake = query_reserve_engine(h->run, err);
     if (!h->awake) {
-        job_fail(h->run->job, why);
+        job_fail(h->run->job, err);
     }
-    return h->awake && open_task(h, why);
+    return h->awake && open_task(h, err);
 }
 
 static void shard_close_task(struct query_shard *h)
@@ -338,14 +353,14 @@ bool query_shard_is_idle(const struct sluice_consumer_shard *s)
     return shard_is_asleep(h) && h->reported && !h->unsaved;
 }
 
-/* ---- the transformation's functions ------------------------------------------------------------- */
+/* ---- callbacks for the transformation ---- */
 
 int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_consumer_records *r)
 {
     struct query_shard *h = s->state;
-    char why[ERR_MAX] = "";
-    if (shard_is_asleep(h) && r->n > 0 && !shard_wake(h, why)) {
-        return begin_anew(h, why);
+    char err[ERR_MAX] = "";
+    if (shard_is_asleep(h) && r->n > 0 && !shard_wake(h, err)) {
+        return restart_shard(h, err);
     }
     if (!shard_is_asleep(h) && h->task.life == 0) {
         return SLUICE_CONSUMER_RESTART;
@@ -354,45 +369,47 @@ int query_shard_process(struct sluice_consumer_shard *s, const struct sluice_con
         query_tables_poll(h->run->tables);
     }
     h->behind_ms = r->millis_behind;
-    take_time(h, r);
+    advance_watermark(h, r);
     if (r->n > 0) {
-        tell_expired(h, r);
+        report_expired(h, r);
     }
     const struct sluice_consumer_record *v = r->v;
-    size_t n = for_engine(h, r, &v);
+    size_t n = filter_state_pieces(h, r, &v);
     struct query_input in = {.n = n, .v = v, .tip_ms = r->tip_ms};
     in.n_cuts = in.n > 0 ? cuts_from(h, in.v[0].offset, &in.cuts) : 0;
-    /* A partition has its time from its records, and without partitions nobody asks for it. */
-    bool ok = (in.n == 0 && (h->partition || h->run->partitions == 0)) || run_engine(h, &in, why);
+    /* Skip the engine for an empty batch unless it must pass on the watermark. A partition gets its
+     * time from its records, and a query without partitions needs none. */
+    bool ok = (in.n == 0 && (h->partition || h->run->partitions == 0)) || run_engine(h, &in, err);
     if (ok) {
-        count_in(h, in.v, in.n);
+        count_input(h, in.v, in.n);
     }
     if (v != r->v) {
         free((void *)(uintptr_t)v);
     }
     if (!ok) {
-        return begin_anew(h, why);
+        return restart_shard(h, err);
     }
     if (save_is_due(h)) {
-        save(h); /* else the next time */
+        save_checkpoint(h); /* a failed save is retried with a later batch */
     }
     shard_sleep_if_idle(h, in.n);
-    tell(h, in.n > 0 ? SLUICE__JOB_STATE__STATE__RUNNING : SLUICE__JOB_STATE__STATE__WAITING, "");
+    report_state(
+        h, in.n > 0 ? SLUICE__JOB_STATE__STATE__RUNNING : SLUICE__JOB_STATE__STATE__WAITING, "");
     return 0;
 }
 
 int query_shard_ended(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
-    char why[ERR_MAX] = "";
-    if (shard_is_asleep(h) && !shard_wake(h, why)) {
-        return begin_anew(h, why);
+    char err[ERR_MAX] = "";
+    if (shard_is_asleep(h) && !shard_wake(h, err)) {
+        return restart_shard(h, err);
     }
     if (h->task.life == 0) {
         return SLUICE_CONSUMER_RESTART;
     }
-    if (!h->partition && !run_engine(h, &(struct query_input){.ended = true}, why)) {
-        return begin_anew(h, why);
+    if (!h->partition && !run_engine(h, &(struct query_input){.ended = true}, err)) {
+        return restart_shard(h, err);
     }
     int code = sluice_consumer_checkpoint(s, NULL);
     if (code == 0) {
@@ -405,7 +422,8 @@ int query_shard_shutdown(struct sluice_consumer_shard *s)
 {
     struct query_shard *h = s->state;
     bool intact = h->task.life != 0 || shard_is_asleep(h);
-    return h->unsaved && intact && !atomic_load(&h->run->away) ? save(h) : 0;
+    return h->unsaved && intact && !atomic_load(&h->run->checkpoint_failed) ? save_checkpoint(h)
+                                                                            : 0;
 }
 
 int query_shard_lost(struct sluice_consumer_shard *s)
@@ -413,25 +431,25 @@ int query_shard_lost(struct sluice_consumer_shard *s)
     struct query_shard *h = s->state;
     if (h != NULL) {
         if (h->partition && s->shard == 0 && h->run->tables != NULL) {
-            query_tables_hold(h->run->tables, 0);
+            query_tables_set_owner(h->run->tables, 0);
         }
         shard_close_task(h);
-        job_leave(h->run->job, s->stream_id, s->shard, &h->state);
+        job_report_shard_released(h->run->job, s->stream_id, s->shard, &h->state);
         free(h);
         s->state = NULL;
     }
     return 0;
 }
 
-/* ---- its beginning ------------------------------------------------------------------------------ */
+/* ---- starting a shard ---- */
 
-static bool open_task(struct query_shard *h, char why[ERR_MAX])
+static bool open_task(struct query_shard *h, char err[ERR_MAX])
 {
     const struct sluice_consumer_shard *s = h->consumer;
     struct wire_task t = {.shard = s->shard, .partition = h->partition};
     memcpy(t.stream_id, s->stream_id, sizeof t.stream_id);
-    return query_describe_shard(h->run, s, &t, &h->keeps_ms, why) &&
-           query_task_open(h->run->engine, &t, s->stream, &h->task, why);
+    return query_describe_shard(h->run, s, &t, &h->retention_ms, err) &&
+           query_task_open(h->run->engine, &t, s->stream, &h->task, err);
 }
 
 static struct query_shard *shard_new(struct sluice_consumer_shard *s)
@@ -447,17 +465,17 @@ static struct query_shard *shard_new(struct sluice_consumer_shard *s)
     return h;
 }
 
-static bool begin(struct query_shard *h, char why[ERR_MAX])
+static bool start_shard(struct query_shard *h, char err[ERR_MAX])
 {
-    if (!open_task(h, why)) {
+    if (!open_task(h, err)) {
         return false;
     }
     if (h->partition) {
-        return query_partition_restore(h, why);
+        return query_partition_restore(h, err);
     }
     int code = transform_reached(h->consumer, 0, h->cuts, QUERY_PARTITIONS_MAX, &h->n_cuts);
     if (code != 0) {
-        err_set(why, "'%.100s' cannot be asked: %s", h->run->hidden, sluice_error_text(code));
+        err_set(err, "'%.100s' cannot be asked: %s", h->run->hidden, sluice_error_text(code));
     }
     return code == 0;
 }
@@ -466,7 +484,7 @@ int query_shard_initialize(struct sluice_consumer_shard *s,
                            const struct sluice_consumer_position *checkpoint)
 {
     struct query_shard *h = s->state != NULL ? s->state : shard_new(s);
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     (void)checkpoint;
     s->state = h;
     shard_close_task(h);
@@ -475,12 +493,12 @@ int query_shard_initialize(struct sluice_consumer_shard *s,
     h->unsaved = false;
     h->read_bytes = h->kept = 0;
     h->saved_ms = query_now_ms();
-    if (!shard_is_asleep(h) && !begin(h, why)) {
-        begin_anew(h, why);
+    if (!shard_is_asleep(h) && !start_shard(h, err)) {
+        restart_shard(h, err);
         return SLUICE_CONSUMER_AGAIN;
     }
     if (h->partition && s->shard == 0 && h->run->tables != NULL) {
-        query_tables_hold(h->run->tables, consumer_get_lease_counter(s));
+        query_tables_set_owner(h->run->tables, consumer_get_lease_counter(s));
     }
     return 0;
 }

@@ -1,20 +1,23 @@
-/* state.h: how the state of a partition lies in the query's hidden stream. Stored data; pure.
+/* state.h: the stored format of a partition's state in the query's hidden stream. No I/O.
  *
- * Each partition is a shard of ">query:NAME". Beside the blocks, which source shards and earlier steps write, it has pieces of
- * its own state. The partition key tells them apart; hash keys are explicit, so it decides about nothing else:
+ * Each partition is a shard of ">query:NAME". It holds the blocks that source shards and earlier
+ * steps write, and the pieces of its own state. The partition key distinguishes the two. Hash keys
+ * are explicit, so the key has no other effect.
  *
- *   key "block"   data: as the engine made it
- *   key "state"   version 1 (1 byte), zeros (3), id (16), the piece's number from 0 (4), the number of pieces (4), the piece
+ *   key "block"   data: as the engine produced it
+ *   key "state"   version 1 (1 byte), zeros (3), id (16), the piece's number from 0 (4),
+ *                 number of pieces (4), the piece
  *
- * The id is random: each state has its own. The note beside the partition's checkpoint says where the state is that belongs to
- * the records before the checkpoint. Without a note there is none: the engine had kept nothing.
+ * Each saved state has a random id. The note of the partition's checkpoint locates the state that
+ * results from the records before the checkpoint. Without a note, the engine had no state.
  *
- *   note          version 1 (1 byte), zeros (3), number of pieces (4), id (16), offset of the first and the last piece (8 each),
- *                 id of the plan (4): after a change of the query's text its state is of no use
+ *   note          version 1 (1 byte), zeros (3), number of pieces (4), id (16), offsets of the
+ *                 first and the last piece (8 each), id of the plan (4)
  *
- * Numbers are little-endian. Pieces lie behind the checkpoint that names them, as they were written later than the records
- * before it. So what lies before a checkpoint may go (client/worker/job_trim.c), and the next state takes the place of this
- * one together with the next checkpoint. */
+ * A state is ignored if the plan's id differs, because the query's SQL has changed. Numbers are
+ * little-endian. Pieces come after the checkpoint that refers to them, since they are written later
+ * than the records before it. Everything before a checkpoint can therefore be trimmed
+ * (client/worker/job_trim.c), and each checkpoint replaces the previous state. */
 #ifndef SLUICE_WORKER_QUERY_STATE_H
 #define SLUICE_WORKER_QUERY_STATE_H
 
@@ -32,13 +35,14 @@ struct query_piece {
 };
 void query_piece_write(const struct query_piece *p, uint8_t head[QUERY_PIECE_HEAD]);
 bool query_is_piece(const void *key, size_t key_len);
-/* Of a record's data. False: a version that this program does not know, or damaged. */
+/* Parses the header of a state record's data. Returns false if it is damaged or has an unknown
+ * version. */
 bool query_piece_read(const void *data, size_t len, struct query_piece *p);
 
 struct query_note {
     uint8_t id[QUERY_ID];
     uint32_t pieces, plan;
-    uint64_t first, last; /* offsets */
+    uint64_t first, last; /* offsets of the state's first and last piece */
 };
 void query_note_write(const struct query_note *n, uint8_t note[QUERY_NOTE]);
 bool query_note_read(const void *note, size_t len, struct query_note *n);

@@ -9,22 +9,24 @@
 
 #include "client/remote/s3.h"
 #include "client/worker/delivery/database.h"
-#include "client/worker/delivery/fate.h"
+#include "client/worker/delivery/sink_outcome.h"
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/csv.h"
 #include "proto/util/err.h"
 
 enum {
-    ROWS = 2000,      /* that are fetched at once */
-    OBJECT_MS = 20000 /* a query that stops waits for it */
+    FETCH_ROWS = 2000, /* rows per FETCH from the cursor */
+    /* timeout for reading an S3 object; a query that is stopping has to wait for it */
+    OBJECT_MS = 20000
 };
 
 static const char too_large[] = "it has more than 64 MiB, which is the most for a table";
 
-/* ---- gzip --------------------------------------------------------------------------------------- */
+/* ---- gzip
+ * --------------------------------------------------------------------------------------- */
 
-static bool unpack(struct archive *a, uint8_t *out, size_t *len)
+static bool decompress(struct archive *a, uint8_t *out, size_t *len)
 {
     struct archive_entry *e;
     bool ok = archive_read_next_header(a, &e) == ARCHIVE_OK;
@@ -36,22 +38,23 @@ static bool unpack(struct archive *a, uint8_t *out, size_t *len)
     return ok && n >= 0;
 }
 
-bool table_unpack(uint8_t **data, size_t *len, char why[ERR_MAX])
+bool table_unpack(uint8_t **data, size_t *len, char err[ERR_MAX])
 {
     if (*len < 2 || (*data)[0] != 0x1f || (*data)[1] != 0x8b) {
         return true;
     }
     struct archive *a = archive_read_new();
-    uint8_t *out = xmalloc(TABLE_BYTES_MAX + 1); /* of which what is not used is never touched */
+    /* unused pages are never touched, so they cost no memory */
+    uint8_t *out = xmalloc(TABLE_BYTES_MAX + 1);
     size_t n = 0;
     bool ok = a != NULL && archive_read_support_filter_gzip(a) == ARCHIVE_OK &&
               archive_read_support_format_raw(a) == ARCHIVE_OK &&
-              archive_read_open_memory(a, *data, *len) == ARCHIVE_OK && unpack(a, out, &n);
+              archive_read_open_memory(a, *data, *len) == ARCHIVE_OK && decompress(a, out, &n);
     if (!ok) {
         const char *error = a != NULL ? archive_error_string(a) : NULL;
-        err_set(why, "it cannot be unpacked: %.200s", error != NULL ? error : "no memory");
+        err_set(err, "it cannot be unpacked: %.200s", error != NULL ? error : "no memory");
     } else if (n > TABLE_BYTES_MAX) {
-        err_set(why, "%s", too_large);
+        err_set(err, "%s", too_large);
         ok = false;
     }
     archive_read_free(a);
@@ -65,35 +68,37 @@ bool table_unpack(uint8_t **data, size_t *len, char why[ERR_MAX])
     return true;
 }
 
-/* ---- S3 ----------------------------------------------------------------------------------------- */
+/* ---- S3
+ * ----------------------------------------------------------------------------------------- */
 
 static bool load_object(const Sluice__QueryTable *t, const Sluice__Connection *c, uint8_t **data,
-                        size_t *len, char why[ERR_MAX])
+                        size_t *len, char err[ERR_MAX])
 {
-    struct remote_options o = fate_remote(c);
-    const char *wrong = "";
+    struct remote_options o = sink_remote_options(c);
+    const char *problem = "";
     struct s3 *s;
     o.timeout_ms = OBJECT_MS;
-    struct s3_why refused = {.code = ""};
-    if (s3_open(&o, &s, &wrong) != 0) {
-        return err_fail(why, "connection '%.60s': %.180s", c->name, wrong);
+    struct s3_error refused = {.code = ""};
+    if (s3_open(&o, &s, &problem) != 0) {
+        return err_fail(err, "connection '%.60s': %.180s", c->name, problem);
     }
     int code = s3_get(s, t->bucket, t->object, TABLE_BYTES_MAX, data, len, &refused);
     s3_close(s);
     if (code == SLUICE_E_TOO_LARGE) {
-        err_set(why, "%s", too_large);
+        err_set(err, "%s", too_large);
     } else if (code != 0) {
-        err_set(why, "%.60s: %.180s", refused.code, refused.message);
+        err_set(err, "%.60s: %.180s", refused.code, refused.message);
     }
     return code == 0;
 }
 
-/* ---- PostgreSQL --------------------------------------------------------------------------------- */
+/* ---- PostgreSQL
+ * --------------------------------------------------------------------------------- */
 
 static void put_field(FILE *to, const char *text, bool quoted)
 {
     if (!quoted) {
-        return; /* NULL: nothing, where an empty text has quotes */
+        return; /* SQL NULL becomes an empty field; an empty string becomes "" */
     }
     quoted_write(byte_writer_file(to), text, strlen(text), '"');
 }
@@ -120,7 +125,8 @@ static void put_rows(FILE *to, const PGresult *r, const Sluice__QueryTable *t, b
     }
 }
 
-/* A cursor takes a SELECT and nothing else, and one that reads only. Lines of JSON are the server's own work. */
+/* Returns the DECLARE CURSOR statement for the table's SQL; a cursor accepts only a read-only
+ * SELECT. For the JSON format, the server converts the rows. The caller frees the string. */
 static char *declare_cursor(const Sluice__QueryTable *t)
 {
     size_t n = strlen(t->sql);
@@ -135,15 +141,15 @@ static char *declare_cursor(const Sluice__QueryTable *t)
     return sql;
 }
 
-static bool select_rows(struct database_use *u, const Sluice__QueryTable *t, FILE *to,
-                        char why[ERR_MAX])
+static bool select_rows(struct database_session *u, const Sluice__QueryTable *t, FILE *to,
+                        char err[ERR_MAX])
 {
     char *declare = declare_cursor(t), fetch[64];
-    snprintf(fetch, sizeof fetch, "FETCH %d FROM sluice", ROWS);
-    bool ok = database_run(u, "BEGIN READ ONLY") && database_run(u, declare), head = true;
+    snprintf(fetch, sizeof fetch, "FETCH %d FROM sluice", FETCH_ROWS);
+    bool ok = database_execute(u, "BEGIN READ ONLY") && database_execute(u, declare), head = true;
     free(declare);
-    for (int n = ROWS; ok && n == ROWS; head = false) {
-        PGresult *r = database_do(u, fetch, 0, NULL);
+    for (int n = FETCH_ROWS; ok && n == FETCH_ROWS; head = false) {
+        PGresult *r = database_query(u, fetch, 0, NULL);
         ok = r != NULL;
         if (ok) {
             n = PQntuples(r);
@@ -151,25 +157,25 @@ static bool select_rows(struct database_use *u, const Sluice__QueryTable *t, FIL
         }
         PQclear(r);
         if (ok && ftello(to) > TABLE_BYTES_MAX) {
-            err_set(why, "%s", too_large);
-            database_run(u, "ROLLBACK");
+            err_set(err, "%s", too_large);
+            database_execute(u, "ROLLBACK");
             return false;
         }
     }
     if (!ok) {
-        err_set(why, "%s", u->trouble);
+        err_set(err, "%s", u->error);
     }
     if (!u->lost) {
-        database_run(u, "ROLLBACK");
+        database_execute(u, "ROLLBACK");
     }
     return ok;
 }
 
 static bool load_rows(const Sluice__QueryTable *t, const Sluice__Connection *c,
-                      const atomic_bool *cancel, uint8_t **data, size_t *len, char why[ERR_MAX])
+                      const atomic_bool *cancel, uint8_t **data, size_t *len, char err[ERR_MAX])
 {
-    struct database *d = database_open(c, why);
-    struct database_use u;
+    struct database *d = database_open(c, err);
+    struct database_session u;
     if (d == NULL) {
         return false;
     }
@@ -178,11 +184,11 @@ static bool load_rows(const Sluice__QueryTable *t, const Sluice__Connection *c,
     if (ok) {
         FILE *to = open_memstream(&text, len);
         sluice_assert(to != NULL);
-        ok = select_rows(&u, t, to, why);
+        ok = select_rows(&u, t, to, err);
         fclose(to);
         database_end(&u);
     } else {
-        err_set(why, "%s", u.trouble);
+        err_set(err, "%s", u.error);
     }
     database_close(d);
     if (!ok) {
@@ -193,9 +199,9 @@ static bool load_rows(const Sluice__QueryTable *t, const Sluice__Connection *c,
     return ok;
 }
 
-/* ---- all of them -------------------------------------------------------------------------------- */
+/* ---- any source ---- */
 
-static const Sluice__Connection *connection(const Sluice__JobTaskReply *task, const char *name)
+static const Sluice__Connection *find_connection(const Sluice__JobTaskReply *task, const char *name)
 {
     const struct sink_options all = {.connections =
                                          (const Sluice__Connection *const *)task->connections,
@@ -204,10 +210,10 @@ static const Sluice__Connection *connection(const Sluice__JobTaskReply *task, co
 }
 
 bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
-                const atomic_bool *cancel, uint8_t **data, size_t *len, char why[ERR_MAX])
+                const atomic_bool *cancel, uint8_t **data, size_t *len, char err[ERR_MAX])
 {
     bool ok;
-    const Sluice__Connection *c = connection(task, t->connection);
+    const Sluice__Connection *c = find_connection(task, t->connection);
     *data = NULL;
     *len = 0;
     if (t->data.len > 0) {
@@ -216,14 +222,14 @@ bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
         memcpy(*data, t->data.data, *len);
         ok = true;
     } else if (c == NULL) {
-        err_set(why, "there is no connection '%.100s': sluice connection create", t->connection);
+        err_set(err, "there is no connection '%.100s': sluice connection create", t->connection);
         ok = false;
     } else if (t->sql[0] != '\0') {
-        return load_rows(t, c, cancel, data, len, why);
+        return load_rows(t, c, cancel, data, len, err);
     } else {
-        ok = load_object(t, c, data, len, why);
+        ok = load_object(t, c, data, len, err);
     }
-    if (ok && !table_unpack(data, len, why)) {
+    if (ok && !table_unpack(data, len, err)) {
         free(*data);
         *data = NULL;
         ok = false;

@@ -1,4 +1,5 @@
-/* table_load.h: a reference table as a file: CSV with its columns' names in the first line, or a JSON object on each line. */
+/* table_load.h: loads a reference table as a file: CSV with a header line, or one JSON object per
+ * line. */
 #ifndef SLUICE_WORKER_QUERY_TABLE_LOAD_H
 #define SLUICE_WORKER_QUERY_TABLE_LOAD_H
 
@@ -12,12 +13,14 @@
 
 enum { TABLE_BYTES_MAX = 64 << 20 };
 
-/* From where the table's settings say: an object in S3, a SELECT in PostgreSQL, or the settings themselves. What begins like gzip
- * is unpacked. Blocks; *cancel ends it soon. *data is the caller's to free. False: `why`. */
+/* Loads a table from the source in its settings: an S3 object, a SELECT in PostgreSQL, or inline
+ * data. Decompresses gzip. Blocks, but returns soon after *cancel is set. The caller frees *data.
+ * Returns false and fills `err` on failure. */
 bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
-                const atomic_bool *cancel, uint8_t **data, size_t *len, char why[ERR_MAX]);
+                const atomic_bool *cancel, uint8_t **data, size_t *len, char err[ERR_MAX]);
 
-/* If it begins like gzip, *data gets freed, and is what was packed. */
-bool table_unpack(uint8_t **data, size_t *len, char why[ERR_MAX]);
+/* If *data begins with gzip's magic number, frees it and replaces it with the decompressed bytes.
+ * Returns false and fills `err` on failure. */
+bool table_unpack(uint8_t **data, size_t *len, char err[ERR_MAX]);
 
 #endif

@@ -1,7 +1,9 @@
-/* tables.c: reference tables. Whoever has partition 0 loads them, at once and then every refresh_ms, and writes each as blocks
- * to all partitions: so every partition has the same table at the same place among its records, whoever reads them again.
+/* tables.c: reference tables. The worker that holds partition 0 loads them at once and then every
+ * refresh_ms, and writes each as blocks to all partitions. A table thus has a fixed position among
+ * each partition's records, also when they are read again.
  *
- * A table that cannot be loaded stays as it was; it is tried again, and the state of partition 0 says why. */
+ * If a table cannot be loaded, its previous contents stay in use. The load is retried, and the
+ * status of partition 0 shows the error. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,32 +22,34 @@
 
 enum {
     REFRESH_MS = QUERY_DEFAULT_REFRESH_MS,
-    SETTLED_MS = 20 * 86400000, /* a file in the settings: it never changes */
-    AGAIN_MS = 10000,           /* after a failure, and twice as long each time, up to refresh_ms */
-    PART_HEAD = 64,             /* of a block with a part of a table, and more */
-    MEMORY_AGAIN_MS = 200
+    /* refresh interval of a table whose data is in the settings, and so never changes */
+    INLINE_REFRESH_MS = 20 * 86400000,
+    RETRY_MIN_MS = 10000, /* first retry delay after a failed load; it doubles up to refresh_ms */
+    PART_HEAD = 64, /* upper bound on the header size of a block that holds a part of a table */
+    MEMORY_RETRY_MS = 200
 };
 
-struct table {
+struct reference_table {
     const Sluice__QueryTable *settings;
-    uint64_t due_ms, again_ms;
-    char trouble[256];
+    uint64_t due_ms, backoff_ms;
+    char error[256];
 };
 
 struct query_tables {
     struct query_run *run;
     const Sluice__JobTaskReply *task;
     size_t n;
-    struct table *v;
+    struct reference_table *v;
     struct thread_task loader;
     atomic_bool cancel;
-    pthread_mutex_t lock; /* of what follows, and of `trouble` */
-    uint64_t epoch; /* 0: another worker has partition 0 */
-    uint32_t loads; /* in this epoch */
-    bool loading;   /* `loader` is submitted or running */
+    pthread_mutex_t lock; /* protects the following fields, and each table's error message */
+    uint64_t epoch;       /* lease counter of partition 0; 0: another worker holds it */
+    uint32_t loads;       /* number of loads in this epoch */
+    bool loading;         /* `loader` is submitted or running */
 };
 
-/* ---- one table ---------------------------------------------------------------------------------- */
+/* ---- one table
+ * ---------------------------------------------------------------------------------- */
 
 static bool write_part(struct query_tables *t, struct query_link *link,
                        const struct block_table_part *p)
@@ -63,34 +67,35 @@ static bool write_part(struct query_tables *t, struct query_link *link,
 }
 
 static bool write_table(struct query_tables *t, uint32_t number, uint64_t load, const uint8_t *data,
-                        size_t len, char why[ERR_MAX])
+                        size_t len, char err[ERR_MAX])
 {
-    struct query_link *link = query_link_take(t->run);
-    const size_t most = engine_block_max(t->run->record_max) - PART_HEAD;
+    struct query_link *link = query_link_acquire(t->run);
+    const size_t part_max = engine_block_max(t->run->record_max) - PART_HEAD;
     struct block_table_part p = {
-        .table = number, .load = load, .parts = (uint32_t)(len / most + 1)};
+        .table = number, .load = load, .parts = (uint32_t)(len / part_max + 1)};
     char text[ERR_MAX] = "there is no memory";
     bool ok = link != NULL;
     for (; ok && p.part < p.parts; p.part++) {
-        p.data = data + p.part * most;
-        p.len = min_u64(len - p.part * most, most);
+        p.data = data + p.part * part_max;
+        p.len = min_u64(len - p.part * part_max, part_max);
         ok = write_part(t, link, &p);
     }
     if (link != NULL) {
         ok = query_link_flush(link, NULL, NULL, text) && ok;
-        query_link_give(t->run, link);
+        query_link_release(t->run, link);
     }
-    err_set(why, "%.255s", ok ? "" : text);
+    err_set(err, "%.255s", ok ? "" : text);
     return ok;
 }
 
-/* Room for the largest one: how large it is shows when it is there. */
-static bool take_memory(struct query_tables *t)
+/* Reserves memory for a table of the maximum size, since the real size is known only after loading.
+ * Returns false if cancelled while waiting. */
+static bool reserve_table_memory(struct query_tables *t)
 {
     struct memory *m = job_memory(t->run->job);
-    while (!memory_take(m, TABLE_BYTES_MAX)) {
-        memory_wait(m, query_now_ms());
-        nanosleep(&(struct timespec){.tv_nsec = MEMORY_AGAIN_MS * 1000000l}, NULL);
+    while (!memory_try_reserve(m, TABLE_BYTES_MAX)) {
+        memory_signal_pressure(m, query_now_ms());
+        nanosleep(&(struct timespec){.tv_nsec = MEMORY_RETRY_MS * 1000000l}, NULL);
         if (atomic_load(&t->cancel)) {
             return false;
         }
@@ -100,41 +105,41 @@ static bool take_memory(struct query_tables *t)
 
 static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load)
 {
-    struct table *one = &t->v[number];
+    struct reference_table *one = &t->v[number];
     uint8_t *data = NULL;
     size_t len = 0;
-    char why[ERR_MAX] = "";
-    if (!take_memory(t)) {
+    char err[ERR_MAX] = "";
+    if (!reserve_table_memory(t)) {
         return;
     }
-    bool ok = table_load(one->settings, t->task, &t->cancel, &data, &len, why) &&
-              write_table(t, number, load, data, len, why);
+    bool ok = table_load(one->settings, t->task, &t->cancel, &data, &len, err) &&
+              write_table(t, number, load, data, len, err);
     free(data);
-    memory_give(job_memory(t->run->job), TABLE_BYTES_MAX);
+    memory_release(job_memory(t->run->job), TABLE_BYTES_MAX);
     if (atomic_load(&t->cancel)) {
         return;
     }
-    uint64_t refresh = one->settings->data.len > 0      ? SETTLED_MS
+    uint64_t refresh = one->settings->data.len > 0      ? INLINE_REFRESH_MS
                        : one->settings->refresh_ms != 0 ? one->settings->refresh_ms
                                                         : REFRESH_MS;
-    one->again_ms = ok ? 0 : backoff_next(AGAIN_MS, refresh, one->again_ms);
-    one->due_ms = query_now_ms() + (ok ? refresh : one->again_ms);
+    one->backoff_ms = ok ? 0 : backoff_next(RETRY_MIN_MS, refresh, one->backoff_ms);
+    one->due_ms = query_now_ms() + (ok ? refresh : one->backoff_ms);
     char text[256] = "";
     if (!ok) {
         snprintf(text, sizeof text, "table '%.60s' cannot be loaded, and stays as it was: %.140s",
-                 one->settings->name, why);
+                 one->settings->name, err);
     }
     pthread_mutex_lock(&t->lock);
-    bool news = strcmp(text, one->trouble) != 0;
-    memcpy(one->trouble, text, sizeof text);
+    bool error_changed = strcmp(text, one->error) != 0;
+    memcpy(one->error, text, sizeof text);
     pthread_mutex_unlock(&t->lock);
-    if (news) {
+    if (error_changed) {
         job_log(t->run->job, "%s%.60s%s", ok ? "table '" : text, ok ? one->settings->name : "",
                 ok ? "' is loaded again" : "");
     }
 }
 
-/* ---- all of them -------------------------------------------------------------------------------- */
+/* ---- the loader thread ---- */
 
 /* Returns the number of the table that is most overdue, or t->n if none is. Under the lock. */
 static size_t tables_find_due(const struct query_tables *t)
@@ -152,7 +157,8 @@ static void tables_load_due(struct thread_task *task)
     struct query_tables *t = container_of(task, struct query_tables, loader);
     pthread_mutex_lock(&t->lock);
     for (size_t next; (next = tables_find_due(t)) < t->n;) {
-        /* Above those of all who had the partition before, whatever their clocks said. */
+        /* The load's number is greater than those of all earlier holders of the partition,
+         * regardless of their clocks. */
         uint64_t load = t->epoch << 24 | (++t->loads & 0xffffff);
         pthread_mutex_unlock(&t->lock);
         table_refresh(t, (uint32_t)next, load);
@@ -180,26 +186,26 @@ bool query_tables_are_loading(struct query_tables *t)
     return loading;
 }
 
-void query_tables_hold(struct query_tables *t, uint64_t epoch)
+void query_tables_set_owner(struct query_tables *t, uint64_t epoch)
 {
     pthread_mutex_lock(&t->lock);
     if (epoch != t->epoch) {
         t->epoch = epoch;
         t->loads = 0;
         for (size_t i = 0; i < t->n && epoch != 0; i++) {
-            t->v[i].due_ms = t->v[i].again_ms = 0;
+            t->v[i].due_ms = t->v[i].backoff_ms = 0;
         }
     }
     pthread_mutex_unlock(&t->lock);
     query_tables_poll(t);
 }
 
-void query_tables_trouble(struct query_tables *t, char text[256])
+void query_tables_get_error(struct query_tables *t, char text[256])
 {
     text[0] = '\0';
     pthread_mutex_lock(&t->lock);
     for (size_t i = 0; i < t->n && text[0] == '\0'; i++) {
-        memcpy(text, t->v[i].trouble, 256);
+        memcpy(text, t->v[i].error, 256);
     }
     pthread_mutex_unlock(&t->lock);
 }

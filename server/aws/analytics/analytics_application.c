@@ -1,4 +1,5 @@
-/* analytics_application.c: applications opened, changed and sent to the controller. */
+/* analytics_application.c: loads an application's configuration, modifies it and sends it to the
+ * controller. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,17 +8,18 @@
 #include "server/aws/analytics/analytics_impl.h"
 #include "server/work/work.h"
 
-/* PARTITIONS: of the hidden stream. The number never changes, and the code may group and join at any time. */
+/* PARTITIONS is the shard count of the query's hidden stream. It is fixed at creation, and later
+ * code may need partitions for grouping or joins. */
 enum { VERSION_MAX = 999999999, PARTITIONS = 4 };
 
 static const char version_name[] = "ApplicationVersionId";
 
-/* ---- opening ---- */
+/* ---- loading ---- */
 
-bool application_read(struct call *c, const Sluice__JobInfo *job, struct application *a)
+bool application_read(struct call *c, const Sluice__JobInfo *job, struct analytics_application *a)
 {
     bool changed;
-    json_t *all = analytics_kept(c, job->query, &changed);
+    json_t *all = analytics_load_config(c, job->query, &changed);
     if (all == NULL) {
         call_fail(c, AWS_E_InternalFailure, "The configuration of %s cannot be read.", job->name);
         return false;
@@ -26,17 +28,17 @@ bool application_read(struct call *c, const Sluice__JobInfo *job, struct applica
     version = version == 0 ? (json_int_t)job->version : version + changed;
     version = version < VERSION_MAX ? version : VERSION_MAX;
     json_object_set_new(all, version_name, json_integer(version));
-    *a = (struct application){.job = job, .all = all, .code = job->query->text};
+    *a = (struct analytics_application){.job = job, .all = all, .code = job->query->text};
     return true;
 }
 
-void application_close(struct application *a)
+void application_close(struct analytics_application *a)
 {
     json_decref(a->all);
     a->all = NULL;
 }
 
-bool application_open(struct call *c, struct application *a)
+bool application_open(struct call *c, struct analytics_application *a)
 {
     const Sluice__JobInfo *job = analytics_job(c);
     if (job == NULL || !application_read(c, job, a)) {
@@ -63,8 +65,8 @@ bool application_open(struct call *c, struct application *a)
 
 /* ---- items ---- */
 
-json_t *application_item(struct call *c, const struct application *a, enum analytics_list list,
-                         struct aws_text id, size_t *at)
+json_t *application_item(struct call *c, const struct analytics_application *a,
+                         enum analytics_list list, struct aws_text id, size_t *at)
 {
     const struct analytics_list_names *names = &analytics_lists[list];
     json_t *all = json_object_get(a->all, names->list), *item;
@@ -83,14 +85,15 @@ json_t *application_item(struct call *c, const struct application *a, enum analy
     return NULL;
 }
 
-bool application_add(struct call *c, struct application *a, enum analytics_list list,
+bool application_add(struct call *c, struct analytics_application *a, enum analytics_list list,
                      const struct aws_value *v)
 {
     json_t *item = analytics_tree(v);
     if (item == NULL) {
         return analytics_refuse(c, "A text in the configuration has a NUL character.");
     }
-    /* "2.1": the first that came with version 2. So no id comes twice. */
+    /* Ids have the form VERSION.N: "2.1" is the first item added in version 2. So no id is ever
+     * reused. */
     json_t *all = json_object_get(a->all, analytics_lists[list].list), *other;
     long long version = json_integer_value(json_object_get(a->all, version_name)) + 1;
     size_t i, n = 1;
@@ -109,8 +112,9 @@ bool application_add(struct call *c, struct application *a, enum analytics_list 
 
 /* ---- queries ---- */
 
-/* The query that the tree means; it refers to the tree. NULL: answered. */
-static Sluice__Query *application_query(struct call *c, const struct application *a)
+/* Builds the native query from the configuration tree; the result points into the tree. Returns
+ * NULL if the call has been failed. */
+static Sluice__Query *build_query(struct call *c, const struct analytics_application *a)
 {
     Sluice__Query *q = call_room(c, sizeof *q);
     Sluice__Position *start = q != NULL ? call_room(c, sizeof *start) : NULL;
@@ -133,66 +137,68 @@ static Sluice__Query *application_query(struct call *c, const struct application
     }
     json_int_t version = json_integer_value(json_object_get(a->all, version_name));
     json_object_set_new(a->all, version_name, json_integer(version + 1));
-    return analytics_keep(c, a->all, q) ? q : NULL;
+    return analytics_store_config(c, a->all, q) ? q : NULL;
 }
 
 /* ---- sending ---- */
 
-/* A change on its way. In the call's arena; its query refers to the tree. */
-struct sending {
+/* A job change that is being validated or sent. It lives in the call's arena, and its query points
+ * into the configuration tree. */
+struct analytics_pending_change {
     struct call *call;
-    struct application a;
+    struct analytics_application a;
     Sluice__JobChange m;
     Sluice__JobInfo job;
     void (*done)(struct call *c, const struct sluice_result *r);
     struct work_call *check;
 };
 
-static void send_now(struct sending *s)
+static void send_change(struct analytics_pending_change *s)
 {
     struct call *c = s->call;
     c->user = s->job.name;
     call_native(c, FRAME_JOB_CHANGE, &s->m.base, s->done);
-    application_close(&s->a); /* the message is packed */
+    application_close(&s->a); /* the message has been serialized, so the tree is no longer needed */
 }
 
-static void gone(struct call *c)
+static void on_call_abandoned(struct call *c)
 {
-    struct sending *s = c->user;
-    work_forget(s->check);
+    struct analytics_pending_change *s = c->user;
+    work_cancel(s->check);
     application_close(&s->a);
 }
 
-/* Only a mistake keeps it from being made: without a worker `sluice query describe` tells it later. */
-static void checked(void *arg, struct work_result *r)
+/* Sends the change unless a worker found the code invalid. If no worker could check it, `sluice
+ * query describe` shows any error later. */
+static void on_code_checked(void *arg, struct work_result *r)
 {
-    struct sending *s = arg;
+    struct analytics_pending_change *s = arg;
     s->call->abandoned = NULL;
     s->call->user = NULL;
     if (r->code != SLUICE_E_INVALID) {
-        send_now(s);
+        send_change(s);
         return;
     }
-    call_fail_text(s->call, AWS_E_CodeValidationException, r->why);
+    call_fail_text(s->call, AWS_E_CodeValidationException, r->err);
     application_close(&s->a);
 }
 
-static void check(struct sending *s)
+static void start_code_check(struct analytics_pending_change *s)
 {
     size_t n = sluice__query__get_packed_size(s->job.query);
     uint8_t *query = xmalloc(n);
     sluice__query__pack(s->job.query, query);
     s->call->user = s;
-    s->call->abandoned = gone;
-    s->check = work_check_query(s->call->k->lane, query, n, checked, s);
+    s->call->abandoned = on_call_abandoned;
+    s->check = work_check_query(s->call->k->lane, query, n, on_code_checked, s);
     free(query);
 }
 
-void application_send(struct call *c, struct application *a, const Sluice__JobInfo *as,
+void application_send(struct call *c, struct analytics_application *a, const Sluice__JobInfo *as,
                       void (*done)(struct call *c, const struct sluice_result *r))
 {
-    struct sending *s = call_room(c, sizeof *s);
-    Sluice__Query *q = s != NULL ? application_query(c, a) : NULL;
+    struct analytics_pending_change *s = call_room(c, sizeof *s);
+    Sluice__Query *q = s != NULL ? build_query(c, a) : NULL;
     if (q == NULL) {
         application_close(a);
         return;
@@ -200,7 +206,7 @@ void application_send(struct call *c, struct application *a, const Sluice__JobIn
     s->call = c;
     s->a = *a;
     s->done = done;
-    a->all = NULL; /* it goes with the change */
+    a->all = NULL; /* the pending change now owns the tree */
     sluice__job_change__init(&s->m);
     s->job = *as;
     s->job.query = q;
@@ -208,17 +214,17 @@ void application_send(struct call *c, struct application *a, const Sluice__JobIn
     s->m.change =
         s->a.job != NULL ? SLUICE__JOB_CHANGE__CHANGE__UPDATE : SLUICE__JOB_CHANGE__CHANGE__CREATE;
     s->m.version = s->a.job != NULL ? s->a.job->version : 0;
-    /* Code that comes before its inputs cannot be understood yet. */
-    if (s->a.coded && q->n_inputs > 0 && q->text[0] != '\0') {
-        check(s);
+    /* Code cannot be validated until the application has inputs. */
+    if (s->a.code_changed && q->n_inputs > 0 && q->text[0] != '\0') {
+        start_code_check(s);
     } else {
-        send_now(s);
+        send_change(s);
     }
 }
 
-void application_submit(struct call *c, struct application *a)
+void application_submit(struct call *c, struct analytics_application *a)
 {
     Sluice__JobInfo job;
     call_job_init(c, &job, SLUICE__JOB_KIND__QUERY, a->job->name);
-    application_send(c, a, &job, analytics_changed);
+    application_send(c, a, &job, analytics_on_changed);
 }

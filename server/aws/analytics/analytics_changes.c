@@ -1,13 +1,13 @@
-/* analytics_changes.c: applications made, changed and deleted. */
+/* analytics_changes.c: operations that create, update and delete applications. */
 #include <string.h>
 
 #include "proto/base.h"
 #include "server/aws/analytics/analytics_impl.h"
 #include "server/aws/firehose/firehose_impl.h"
 
-/* ---- making ---- */
+/* ---- creating ---- */
 
-static void created(struct call *c, const struct sluice_result *r)
+static void on_created(struct call *c, const struct sluice_result *r)
 {
     const char *name = c->user;
     char arn[ANALYTICS_ARN_SIZE];
@@ -26,8 +26,9 @@ static void created(struct call *c, const struct sluice_result *r)
     call_reply(c);
 }
 
-/* The lists that came with the input. False: answered. */
-static bool fill(struct call *c, struct application *a)
+/* Copies the lists and the description of a CreateApplication request into the configuration.
+ * Returns false if the call has been failed. */
+static bool copy_create_input(struct call *c, struct analytics_application *a)
 {
     static const struct {
         enum analytics_list list;
@@ -51,38 +52,38 @@ static bool fill(struct call *c, struct application *a)
            analytics_refuse(c, "ApplicationDescription has a NUL character.");
 }
 
-/* False: answered. */
-static bool code_of(struct call *c, struct aws_text text, struct application *a)
+/* Sets the application's SQL code. Returns false if the call has been failed. */
+static bool set_code(struct call *c, struct aws_text text, struct analytics_application *a)
 {
     if (text.n > 0 && memchr(text.p, '\0', text.n) != NULL) {
         return analytics_refuse(c, "The application's code has a NUL character.");
     }
     a->code = call_text(c, text);
-    a->coded = true;
+    a->code_changed = true;
     return a->code != NULL;
 }
 
 void analytics_CreateApplication(struct call *c)
 {
     Sluice__JobInfo job;
-    struct application a = {.all = json_object()};
+    struct analytics_application a = {.all = json_object()};
     char *name = call_text(c, aws_member_text(c->input, AWS_M_ApplicationName));
     call_job_init(c, &job, SLUICE__JOB_KIND__QUERY, name);
     job.paused = true;
     if (name != NULL && strlen(name) > JOB_NAME_MAX) {
         analytics_refuse(c, "The name of an application has up to %d characters.", JOB_NAME_MAX);
-    } else if (name != NULL && code_of(c, aws_member_text(c->input, AWS_M_ApplicationCode), &a) &&
-               fill(c, &a) && firehose_tags(c, &job.tags, &job.n_tags)) {
-        application_send(c, &a, &job, created);
+    } else if (name != NULL && set_code(c, aws_member_text(c->input, AWS_M_ApplicationCode), &a) &&
+               copy_create_input(c, &a) && firehose_tags(c, &job.tags, &job.n_tags)) {
+        application_send(c, &a, &job, on_created);
     }
     application_close(&a);
 }
 
-/* ---- single parts ---- */
+/* ---- adding and deleting one item ---- */
 
-static void add(struct call *c, enum analytics_list list, enum aws_member_id member)
+static void add_item(struct call *c, enum analytics_list list, enum aws_member_id member)
 {
-    struct application a;
+    struct analytics_application a;
     if (!application_open(c, &a)) {
         return;
     }
@@ -94,24 +95,24 @@ static void add(struct call *c, enum analytics_list list, enum aws_member_id mem
 
 void analytics_AddApplicationInput(struct call *c)
 {
-    add(c, INPUTS, AWS_M_Input);
+    add_item(c, INPUTS, AWS_M_Input);
 }
 void analytics_AddApplicationOutput(struct call *c)
 {
-    add(c, OUTPUTS, AWS_M_Output);
+    add_item(c, OUTPUTS, AWS_M_Output);
 }
 void analytics_AddApplicationReferenceDataSource(struct call *c)
 {
-    add(c, REFERENCES, AWS_M_ReferenceDataSource);
+    add_item(c, REFERENCES, AWS_M_ReferenceDataSource);
 }
 void analytics_AddApplicationCloudWatchLoggingOption(struct call *c)
 {
-    add(c, LOGS, AWS_M_CloudWatchLoggingOption);
+    add_item(c, LOGS, AWS_M_CloudWatchLoggingOption);
 }
 
-static void take(struct call *c, enum analytics_list list, enum aws_member_id id)
+static void delete_item(struct call *c, enum analytics_list list, enum aws_member_id id)
 {
-    struct application a;
+    struct analytics_application a;
     size_t at;
     if (!application_open(c, &a)) {
         return;
@@ -125,26 +126,26 @@ static void take(struct call *c, enum analytics_list list, enum aws_member_id id
 
 void analytics_DeleteApplicationOutput(struct call *c)
 {
-    take(c, OUTPUTS, AWS_M_OutputId);
+    delete_item(c, OUTPUTS, AWS_M_OutputId);
 }
 void analytics_DeleteApplicationReferenceDataSource(struct call *c)
 {
-    take(c, REFERENCES, AWS_M_ReferenceId);
+    delete_item(c, REFERENCES, AWS_M_ReferenceId);
 }
 void analytics_DeleteApplicationCloudWatchLoggingOption(struct call *c)
 {
-    take(c, LOGS, AWS_M_CloudWatchLoggingOptionId);
+    delete_item(c, LOGS, AWS_M_CloudWatchLoggingOptionId);
 }
 
-/* ---- functions that process records first: there are none ---- */
+/* ---- input preprocessing functions (not supported) ---- */
 
-static void of_input(struct call *c, enum aws_error e, const char *why)
+static void fail_for_input(struct call *c, enum aws_error e, const char *err)
 {
-    struct application a;
+    struct analytics_application a;
     if (application_open(c, &a)) {
         if (application_item(c, &a, INPUTS, aws_member_text(c->input, AWS_M_InputId), NULL) !=
             NULL) {
-            call_fail_text(c, e, why);
+            call_fail_text(c, e, err);
         }
         application_close(&a);
     }
@@ -152,17 +153,19 @@ static void of_input(struct call *c, enum aws_error e, const char *why)
 
 void analytics_AddApplicationInputProcessingConfiguration(struct call *c)
 {
-    of_input(c, AWS_E_UnsupportedOperationException, analytics_no_processing);
+    fail_for_input(c, AWS_E_UnsupportedOperationException, analytics_no_processing);
 }
 void analytics_DeleteApplicationInputProcessingConfiguration(struct call *c)
 {
-    of_input(c, AWS_E_InvalidArgumentException, "The input has no InputProcessingConfiguration.");
+    fail_for_input(c, AWS_E_InvalidArgumentException,
+                   "The input has no InputProcessingConfiguration.");
 }
 
-/* ---- updates of several parts at once ---- */
+/* ---- UpdateApplication ---- */
 
-/* Of members that exclude each other the new one stays. */
-static void choose(json_t *item, const json_t *change)
+/* If an update switches between a Kinesis and a Firehose input or output, removes the old one from
+ * the item, because they are mutually exclusive. */
+static void drop_replaced_alternative(json_t *item, const json_t *change)
 {
     static const char *const pairs[][2] = {{"KinesisStreamsInput", "KinesisFirehoseInput"},
                                            {"KinesisStreamsOutput", "KinesisFirehoseOutput"}};
@@ -178,9 +181,10 @@ static void choose(json_t *item, const json_t *change)
     }
 }
 
-/* False: answered. */
-static bool update(struct call *c, struct application *a, enum analytics_list list,
-                   enum aws_member_id id, const struct aws_value *all)
+/* Merges each update in `all` into the item of `list` that it identifies. Returns false if the call
+ * has been failed. */
+static bool update_items(struct call *c, struct analytics_application *a, enum analytics_list list,
+                         enum aws_member_id id, const struct aws_value *all)
 {
     for (uint32_t i = 0; all != NULL && i < all->list.n; i++) {
         json_t *item = application_item(c, a, list, aws_member_text(&all->list.v[i], id), NULL);
@@ -188,9 +192,9 @@ static bool update(struct call *c, struct application *a, enum analytics_list li
         if (change == NULL) {
             return item != NULL && analytics_refuse(c, "A text in the change has a NUL character.");
         }
-        choose(item, change);
+        drop_replaced_alternative(item, change);
         analytics_merge(item, change);
-        json_object_del(item, "Native"); /* from now on it is what AWS's words say */
+        json_object_del(item, "Native"); /* from now on the AWS members alone define the item */
         if (json_object_get(change, "NamePrefixUpdate") != NULL) {
             json_object_del(item, "InAppStreamNames");
         }
@@ -203,17 +207,17 @@ void analytics_UpdateApplication(struct call *c)
 {
     const struct aws_value *x = aws_member(c->input, AWS_M_ApplicationUpdate);
     const struct aws_value *code = aws_member(x, AWS_M_ApplicationCodeUpdate);
-    struct application a;
+    struct analytics_application a;
     if (!application_open(c, &a)) {
         return;
     }
-    if (update(c, &a, INPUTS, AWS_M_InputId, aws_member(x, AWS_M_InputUpdates)) &&
-        update(c, &a, OUTPUTS, AWS_M_OutputId, aws_member(x, AWS_M_OutputUpdates)) &&
-        update(c, &a, REFERENCES, AWS_M_ReferenceId,
-               aws_member(x, AWS_M_ReferenceDataSourceUpdates)) &&
-        update(c, &a, LOGS, AWS_M_CloudWatchLoggingOptionId,
-               aws_member(x, AWS_M_CloudWatchLoggingOptionUpdates)) &&
-        (code == NULL || code_of(c, code->text, &a))) {
+    if (update_items(c, &a, INPUTS, AWS_M_InputId, aws_member(x, AWS_M_InputUpdates)) &&
+        update_items(c, &a, OUTPUTS, AWS_M_OutputId, aws_member(x, AWS_M_OutputUpdates)) &&
+        update_items(c, &a, REFERENCES, AWS_M_ReferenceId,
+                     aws_member(x, AWS_M_ReferenceDataSourceUpdates)) &&
+        update_items(c, &a, LOGS, AWS_M_CloudWatchLoggingOptionId,
+                     aws_member(x, AWS_M_CloudWatchLoggingOptionUpdates)) &&
+        (code == NULL || set_code(c, code->text, &a))) {
         application_submit(c, &a);
     }
     application_close(&a);
@@ -227,9 +231,9 @@ void analytics_DeleteApplication(struct call *c)
     if (job == NULL) {
         return;
     }
-    /* AWS's clients send whole seconds. */
-    int64_t created = aws_member_integer(c->input, AWS_M_CreateTimestamp, 0);
-    if (created / 1000 != (int64_t)(job->created_ms / 1000)) {
+    /* Compare whole seconds, because AWS clients send no fraction. */
+    int64_t created_ms = aws_member_integer(c->input, AWS_M_CreateTimestamp, 0);
+    if (created_ms / 1000 != (int64_t)(job->created_ms / 1000)) {
         if (!call_refresh(c)) {
             call_fail(c, AWS_E_ConcurrentModificationException,
                       "Application %s was created at another time than CreateTimestamp says.",
@@ -242,5 +246,5 @@ void analytics_DeleteApplication(struct call *c)
     call_job_init(c, &which, SLUICE__JOB_KIND__QUERY, job->name);
     m.change = SLUICE__JOB_CHANGE__CHANGE__DELETE;
     m.job = &which;
-    call_native(c, FRAME_JOB_CHANGE, &m.base, analytics_changed);
+    call_native(c, FRAME_JOB_CHANGE, &m.base, analytics_on_changed);
 }

@@ -1,4 +1,4 @@
-/* analytics_describe.c: applications described and listed; their tags. */
+/* analytics_describe.c: operations that describe, list and tag applications. */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +10,7 @@
 
 enum { LIST_LIMIT = 50 };
 
-/* ---- one ---- */
+/* ---- DescribeApplication ---- */
 
 /* This API has no status for a failure, and no member for its reason. */
 static const char *status_of(const struct call *c, const Sluice__JobInfo *job)
@@ -38,8 +38,8 @@ static const char *start_of(const Sluice__Query *q)
                : "NOW";
 }
 
-/* What descriptions of inputs have beside what was said of them. */
-static void complete(const Sluice__JobInfo *job, json_t *inputs)
+/* Adds to each input the members that a description has in addition to the configured ones. */
+static void add_derived_input_members(const Sluice__JobInfo *job, json_t *inputs)
 {
     char name[APPLICATION_STREAM_SIZE];
     json_t *input;
@@ -59,13 +59,13 @@ static void complete(const Sluice__JobInfo *job, json_t *inputs)
 void analytics_DescribeApplication(struct call *c)
 {
     const Sluice__JobInfo *job = analytics_job(c);
-    struct application a;
+    struct analytics_application a;
     if (job == NULL || !application_read(c, job, &a)) {
         return;
     }
     struct aws_writer *w = call_writer(c);
     const char *about = analytics_text(a.all, "ApplicationDescription");
-    complete(job, json_object_get(a.all, "Inputs"));
+    add_derived_input_members(job, json_object_get(a.all, "Inputs"));
     aws_write_key(w, "ApplicationDetail");
     aws_write_object(w);
     write_summary(c, w, job);
@@ -73,7 +73,7 @@ void analytics_DescribeApplication(struct call *c)
     aws_member_write_time(w, "CreateTimestamp", (int64_t)job->created_ms);
     aws_member_write_time(w, "LastUpdateTimestamp", (int64_t)job->updated_ms);
     for (int i = INPUTS; i < ANALYTICS_LISTS; i++) {
-        aws_write_key(w, analytics_lists[i].told);
+        aws_write_key(w, analytics_lists[i].description);
         analytics_write_tree(w, json_object_get(a.all, analytics_lists[i].list));
     }
     aws_member_write_text(w, "ApplicationCode", a.code[0] != '\0' ? a.code : NULL);
@@ -84,14 +84,14 @@ void analytics_DescribeApplication(struct call *c)
     call_reply(c);
 }
 
-/* ---- all ---- */
+/* ---- ListApplications ---- */
 
 void analytics_ListApplications(struct call *c)
 {
     struct aws_text after = aws_member_text(c->input, AWS_M_ExclusiveStartApplicationName);
     int64_t left = aws_member_integer(c->input, AWS_M_Limit, LIST_LIMIT);
     bool more = false;
-    char from[JOB_NAME_MAX + 1]; /* the last name that was told */
+    char from[JOB_NAME_MAX + 1]; /* last name of the previous page */
     snprintf(from, sizeof from, "%.*s", (int)after.n, after.p != NULL ? after.p : "");
     struct aws_writer *w = call_writer(c);
     aws_write_key(w, "ApplicationSummaries");
@@ -125,7 +125,7 @@ void analytics_ListApplications(struct call *c)
 
 /* ---- tags ---- */
 
-static void tag(struct call *c, Sluice__JobChange *m, Sluice__JobInfo *which)
+static void send_tag_change(struct call *c, Sluice__JobChange *m, Sluice__JobInfo *which)
 {
     const Sluice__JobInfo *job = analytics_job(c);
     if (job == NULL) {
@@ -134,7 +134,7 @@ static void tag(struct call *c, Sluice__JobChange *m, Sluice__JobInfo *which)
     which->name = job->name;
     m->change = SLUICE__JOB_CHANGE__CHANGE__TAG;
     m->job = which;
-    call_native(c, FRAME_JOB_CHANGE, &m->base, analytics_changed);
+    call_native(c, FRAME_JOB_CHANGE, &m->base, analytics_on_changed);
 }
 
 void analytics_TagResource(struct call *c)
@@ -143,7 +143,7 @@ void analytics_TagResource(struct call *c)
     Sluice__JobInfo which;
     call_job_init(c, &which, SLUICE__JOB_KIND__QUERY, NULL);
     if (firehose_tags(c, &which.tags, &which.n_tags)) {
-        tag(c, &m, &which);
+        send_tag_change(c, &m, &which);
     }
 }
 
@@ -153,7 +153,7 @@ void analytics_UntagResource(struct call *c)
     Sluice__JobInfo which;
     call_job_init(c, &which, SLUICE__JOB_KIND__QUERY, NULL);
     if (call_tag_keys(c, &m.untag, &m.n_untag)) {
-        tag(c, &m, &which);
+        send_tag_change(c, &m, &which);
     }
 }
 

@@ -1,7 +1,8 @@
-/* analytics_discover.c: DiscoverInputSchema: looks at some records of a stream, and guesses their columns.
+/* analytics_discover.c: DiscoverInputSchema, which samples records of a stream and infers their
+ * columns.
  *
- * Shards are looked at one after another, the newest first, until there are records enough: where the shard ends
- * (POSITION), then what lies before that (a fetch). */
+ * Shards are sampled one after another, newest first, until there are enough records. For each
+ * shard, a POSITION request finds its end and a fetch reads the records before it. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,41 +13,41 @@
 #include "server/aws/kinesis/kinesis_impl.h"
 
 enum {
-    SHARDS_MAX = 16,       /* that are looked at */
-    ENOUGH = 20,           /* records: no further shard is looked at */
-    FROM_SHARD = 50,       /* records of a shard */
-    SAMPLE_MAX = 64 << 10, /* bytes of a record; longer ones are left out */
+    SHARDS_MAX = 16,        /* maximum number of shards to sample */
+    SAMPLES_ENOUGH = 20,    /* no further shard is sampled once there are this many records */
+    RECORDS_PER_SHARD = 50, /* records to fetch from each shard */
+    SAMPLE_MAX = 64 << 10,  /* maximum size of a sampled record in bytes; larger ones are skipped */
     SAMPLES_BYTES = 256 << 10,
     FETCH_BYTES = 1 << 20,
-    TOLD = 10 /* records in the answer */
+    RESPONSE_RECORDS_MAX = 10 /* maximum number of records in the response */
 };
 
-/* In the call's arena, as are the records. */
-struct discover {
+/* State of one DiscoverInputSchema call. It and the samples live in the call's arena. */
+struct schema_discovery {
     struct call *call;
     struct front_client *client;
     const char *stream;
     uint32_t shards[SHARDS_MAX];
     unsigned n_shards, at;
-    bool oldest; /* TRIM_HORIZON: from each shard's first record on */
+    bool oldest; /* sample from the start of each shard (TRIM_HORIZON) instead of its end */
     struct schema_sample samples[SCHEMA_ROWS_MAX];
     size_t n, bytes;
 };
 
-/* ---- the answer ---- */
+/* ---- response ---- */
 
-static void write_raw(struct aws_writer *w, const struct discover *d)
+static void write_raw(struct aws_writer *w, const struct schema_discovery *d)
 {
     aws_write_key(w, "RawInputRecords");
     aws_write_list(w);
-    for (size_t i = 0; i < d->n && i < TOLD; i++) {
+    for (size_t i = 0; i < d->n && i < RESPONSE_RECORDS_MAX; i++) {
         aws_write_text(w, d->samples[i].data, d->samples[i].n);
     }
     aws_write_list_end(w);
 }
 
-/* UnableToDetectSchemaException has the records, too. */
-static void unable(struct call *c, enum aws_error e, const char *message)
+/* Writes an error response. UnableToDetectSchemaException also includes the raw records. */
+static void write_discovery_error(struct call *c, enum aws_error e, const char *message)
 {
     struct aws_writer *w = call_writer(c);
     c->status = aws_error_status(e);
@@ -66,21 +67,21 @@ static void write_rows(struct aws_writer *w, json_t *rows)
     aws_write_list(w);
     json_array_foreach(rows, i, row)
     {
-        if (i < TOLD) {
+        if (i < RESPONSE_RECORDS_MAX) {
             analytics_write_tree(w, row);
         }
     }
     aws_write_list_end(w);
 }
 
-static void answer(struct discover *d)
+static void send_response(struct schema_discovery *d)
 {
     struct call *c = d->call;
     json_t *rows = NULL;
     json_t *schema = d->n > 0 ? schema_guess(d->samples, d->n, &rows) : NULL;
     if (schema == NULL) {
         c->user = d;
-        c->fail = unable;
+        c->fail = write_discovery_error;
         call_fail(c, AWS_E_UnableToDetectSchemaException,
                   d->n == 0 ? "Stream %s has no records to look at: put some, and try again."
                             : "The records of stream %s are neither JSON objects nor lines of CSV.",
@@ -99,7 +100,7 @@ static void answer(struct discover *d)
 
 /* ---- records ---- */
 
-static void take(struct discover *d, const void *data, size_t n)
+static void add_sample(struct schema_discovery *d, const void *data, size_t n)
 {
     bool fits =
         n > 0 && n <= SAMPLE_MAX && d->n < ARRAY_LEN(d->samples) && d->bytes + n <= SAMPLES_BYTES;
@@ -111,18 +112,18 @@ static void take(struct discover *d, const void *data, size_t n)
     }
 }
 
-static void gather(struct discover *d, const struct sluice_fetched *f)
+static void sample_batches(struct schema_discovery *d, const struct sluice_fetched *f)
 {
     void *scratch = NULL;
     size_t size = 0;
     for (size_t pos = 0; pos < f->len;) {
-        uint32_t len = get_u32(f->data + pos + 4); /* checked when it came */
+        uint32_t len = get_u32(f->data + pos + 4); /* validated when the fetch reply was received */
         struct batch_reader br;
         struct batch_record r;
         if (batch_reader_open_verified(&br, f->data + pos, len, &scratch, &size, NULL) == 0) {
             while (batch_reader_next(&br, &r) == 1) {
                 if (r.offset >= f->offset) {
-                    take(d, r.data, r.data_len);
+                    add_sample(d, r.data, r.data_len);
                 }
             }
         }
@@ -131,10 +132,11 @@ static void gather(struct discover *d, const struct sluice_fetched *f)
     free(scratch);
 }
 
-static void next_shard(struct discover *d);
+static void next_shard(struct schema_discovery *d);
 
-/* A shard that cannot be read now is left out, if another one can. */
-static void failed(struct discover *d, int code, const char *message)
+/* Skips a shard that cannot be read. Fails the call only if it was the last shard and there are no
+ * samples. */
+static void on_shard_error(struct schema_discovery *d, int code, const char *message)
 {
     if (d->at < d->n_shards || d->n > 0) {
         next_shard(d);
@@ -143,56 +145,56 @@ static void failed(struct discover *d, int code, const char *message)
     }
 }
 
-static void fetched(struct sluice_fetched *f, void *user)
+static void on_fetched(struct sluice_fetched *f, void *user)
 {
-    struct discover *d = user;
+    struct schema_discovery *d = user;
     struct call *c = d->call;
     if (!c->gone && f->code != 0) {
-        failed(d, f->code, f->message);
+        on_shard_error(d, f->code, f->message);
     } else if (!c->gone) {
-        gather(d, f);
+        sample_batches(d, f);
         next_shard(d);
     }
     call_release(c);
 }
 
-static void fetch(struct discover *d, uint64_t from)
+static void fetch_samples(struct schema_discovery *d, uint64_t from)
 {
     const struct sluice_fetch_options o = {.offset = from,
                                            .from_horizon = true,
-                                           .max_records = FROM_SHARD,
+                                           .max_records = RECORDS_PER_SHARD,
                                            .max_bytes = FETCH_BYTES,
                                            .timeout_ms = CALL_NATIVE_MS};
     call_hold(d->call);
-    int code = front_fetch(d->client, d->stream, d->shards[d->at++], &o, fetched, d, NULL);
+    int code = front_fetch(d->client, d->stream, d->shards[d->at++], &o, on_fetched, d, NULL);
     if (code != 0) {
-        failed(d, code, NULL);
+        on_shard_error(d, code, NULL);
         call_release(d->call);
     }
 }
 
-static void positioned(const struct sluice_result *r, void *user)
+static void on_position(const struct sluice_result *r, void *user)
 {
-    struct discover *d = user;
+    struct schema_discovery *d = user;
     struct call *c = d->call;
     if (!c->gone && r->code != 0) {
         d->at++;
-        failed(d, r->code, r->message);
+        on_shard_error(d, r->code, r->message);
     } else if (!c->gone) {
         uint64_t end = ((const Sluice__PositionReply *)r->reply)->end_offset;
-        fetch(d, end > FROM_SHARD ? end - FROM_SHARD : 0);
+        fetch_samples(d, end > RECORDS_PER_SHARD ? end - RECORDS_PER_SHARD : 0);
     }
     call_release(c);
 }
 
-static void next_shard(struct discover *d)
+static void next_shard(struct schema_discovery *d)
 {
-    if (d->at == d->n_shards || d->n >= ENOUGH) {
-        answer(d);
+    if (d->at == d->n_shards || d->n >= SAMPLES_ENOUGH) {
+        send_response(d);
         return;
     }
     if (d->oldest) {
-        fetch(d, 0);
+        fetch_samples(d, 0);
         return;
     }
     Sluice__Position m = SLUICE__POSITION__INIT;
@@ -201,18 +203,19 @@ static void next_shard(struct discover *d)
     const struct sluice_call_options o = {
         .timeout_ms = CALL_NATIVE_MS, .stream = d->stream, .shard = m.shard};
     call_hold(d->call);
-    int code = front_call(d->client, FRAME_POSITION, &m.base, &o, positioned, d);
+    int code = front_call(d->client, FRAME_POSITION, &m.base, &o, on_position, d);
     if (code != 0) {
         d->at++;
-        failed(d, code, NULL);
+        on_shard_error(d, code, NULL);
         call_release(d->call);
     }
 }
 
 /* ---- the request ---- */
 
-/* NULL: answered, or the operation runs once more. */
-static const struct map_stream *stream_of(struct call *c)
+/* Returns the stream that the request names. Returns NULL if the call has been failed or will be
+ * rerun with a fresh map. */
+static const struct map_stream *resolve_stream(struct call *c)
 {
     char *arn = call_text(c, aws_member_text(c->input, AWS_M_ResourceARN)), *name;
     if (arn == NULL) {
@@ -240,8 +243,8 @@ static const struct map_stream *stream_of(struct call *c)
 
 void analytics_DiscoverInputSchema(struct call *c)
 {
-    const struct map_stream *s = stream_of(c);
-    struct discover *d = s != NULL ? call_room(c, sizeof *d) : NULL;
+    const struct map_stream *s = resolve_stream(c);
+    struct schema_discovery *d = s != NULL ? call_room(c, sizeof *d) : NULL;
     if (d == NULL) {
         return;
     }

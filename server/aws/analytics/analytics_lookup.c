@@ -1,4 +1,5 @@
-/* analytics_lookup.c: the applications that inputs name, in the lane's map, and errors in AWS's words. */
+/* analytics_lookup.c: finds applications in the lane's cluster map, and maps native errors to AWS
+ * exceptions. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +11,8 @@
 
 /* ---- names ---- */
 
-/* An ARN was checked by its pattern: the name stands behind the slash. */
+/* Returns the application name of the request. An ARN has already been validated against its
+ * pattern, so the name follows the last slash. */
 static struct aws_text name_of(const struct call *c)
 {
     struct aws_text arn = aws_member_text(c->input, AWS_M_ResourceARN);
@@ -31,7 +33,8 @@ const Sluice__JobInfo *analytics_job(struct call *c)
     struct aws_text name = name_of(c);
     struct aws_text arn = aws_member_text(c->input, AWS_M_ResourceARN);
     const Sluice__JobInfo *job = call_job(c, SLUICE__JOB_KIND__QUERY, name);
-    if (job != NULL && arn.n > 0) { /* another region's or account's is another application */
+    if (job != NULL && arn.n > 0) {
+        /* an ARN of another region or account names a different application */
         char own[ANALYTICS_ARN_SIZE];
         analytics_arn(c, job->name, own);
         job = aws_text_is(arn, own) ? job : NULL;
@@ -48,7 +51,7 @@ const Sluice__JobInfo *analytics_job(struct call *c)
 static enum aws_error error_of(int code)
 {
     switch (code) {
-    case SLUICE_E_REFUSED: /* a change was to have a version, and there is another by now */
+    case SLUICE_E_REFUSED: /* the job's version changed in the meantime */
     case SLUICE_E_CONFLICT:
         return AWS_E_ConcurrentModificationException;
     case SLUICE_E_EXISTS:
@@ -61,11 +64,12 @@ static enum aws_error error_of(int code)
         return AWS_E_AccessDeniedException;
     case SLUICE_E_NOT_SUPPORTED:
         return AWS_E_UnsupportedOperationException;
-    case SLUICE_E_NOT_FOUND: /* the application was there: a stream or connection that it names is not */
+    /* the application exists, so a stream or connection that it names is missing */
+    case SLUICE_E_NOT_FOUND:
     case SLUICE_E_INVALID:
     case SLUICE_E_TOO_LARGE:
         return AWS_E_InvalidArgumentException;
-    default: /* SDKs try again. What may have happened is another matter */
+    default: /* SDKs retry both; InternalFailure means that the change may have been applied */
         return sluice_error_outcome(code) == SLUICE_REJECTED ? AWS_E_ServiceUnavailableException
                                                              : AWS_E_InternalFailure;
     }
@@ -84,11 +88,11 @@ bool analytics_refuse(struct call *c, const char *format, ...)
 
 void analytics_error(struct call *c, const struct sluice_result *r)
 {
-    bool told = r->message != NULL && r->message[0] != '\0';
-    call_fail_text(c, error_of(r->code), told ? r->message : sluice_error_text(r->code));
+    bool has_message = r->message != NULL && r->message[0] != '\0';
+    call_fail_text(c, error_of(r->code), has_message ? r->message : sluice_error_text(r->code));
 }
 
-void analytics_changed(struct call *c, const struct sluice_result *r)
+void analytics_on_changed(struct call *c, const struct sluice_result *r)
 {
     if (r->code != 0) {
         analytics_error(c, r);

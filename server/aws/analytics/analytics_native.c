@@ -1,32 +1,35 @@
-/* analytics_native.c: queries that were made or changed natively, as if AWS's API had done it: as far as that API
- * has words for them. */
+/* analytics_native.c: describes natively created or changed queries in AWS's format, as far as that
+ * format can express them. */
 #include <stdio.h>
 #include <string.h>
 
 #include "server/aws/analytics/analytics_impl.h"
 #include "proto/aws_partition.h"
 
-static json_t *arn(const struct call *c, const char *service, const char *kind, const char *name)
+static json_t *make_arn(const struct call *c, const char *service, const char *kind,
+                        const char *name)
 {
     const char *region = call_region(c);
     return json_sprintf("arn:%s:%s:%s:%s:%s/%s", aws_partition(region), service, region, c->account,
                         kind, name);
 }
 
-/* Each place has one in AWS's words; nothing here is done by a role. */
-static json_t *role(const struct call *c)
+/* Returns a placeholder role ARN. AWS's format requires one for each resource, but Sluice uses no
+ * roles. */
+static json_t *placeholder_role(const struct call *c)
 {
     return json_sprintf("arn:%s:iam::%s:role/sluice", aws_partition(call_region(c)), c->account);
 }
 
-static json_t *resource(const struct call *c, const char *service, const char *kind,
-                        const char *name)
+static json_t *describe_resource(const struct call *c, const char *service, const char *kind,
+                                 const char *name)
 {
-    return json_pack("{s:o, s:o}", "ResourceARN", arn(c, service, kind, name), "RoleARN", role(c));
+    return json_pack("{s:o, s:o}", "ResourceARN", make_arn(c, service, kind, name), "RoleARN",
+                     placeholder_role(c));
 }
 
-static json_t *schema(Sluice__QueryFormat format, const char *separator,
-                      Sluice__QueryColumn *const *columns, size_t n)
+static json_t *describe_schema(Sluice__QueryFormat format, const char *separator,
+                               Sluice__QueryColumn *const *columns, size_t n)
 {
     bool csv = format == SLUICE__QUERY_FORMAT__QUERY_CSV;
     json_t *all = json_array();
@@ -47,34 +50,37 @@ static json_t *schema(Sluice__QueryFormat format, const char *separator,
                      "RecordColumns", all);
 }
 
-static json_t *input(const struct call *c, const Sluice__QueryInput *in)
+static json_t *describe_input(const struct call *c, const Sluice__QueryInput *in)
 {
     const char *name = in->name[0] != '\0' ? in->name : in->stream;
     return json_pack("{s:s, s:[s], s:o, s:o}", "NamePrefix", name, "InAppStreamNames", name,
-                     "KinesisStreamsInput", resource(c, "kinesis", "stream", in->stream),
-                     "InputSchema", schema(in->format, in->separator, in->columns, in->n_columns));
+                     "KinesisStreamsInput", describe_resource(c, "kinesis", "stream", in->stream),
+                     "InputSchema",
+                     describe_schema(in->format, in->separator, in->columns, in->n_columns));
 }
 
-static json_t *output(const struct call *c, const Sluice__QueryOutput *out)
+static json_t *describe_output(const struct call *c, const Sluice__QueryOutput *out)
 {
     bool stream = out->stream[0] != '\0';
     return json_pack("{s:s, s:o, s:{s:s}}", "Name", out->name,
                      stream ? "KinesisStreamsOutput" : "KinesisFirehoseOutput",
-                     stream ? resource(c, "kinesis", "stream", out->stream)
-                            : resource(c, "firehose", "deliverystream", out->delivery),
+                     stream ? describe_resource(c, "kinesis", "stream", out->stream)
+                            : describe_resource(c, "firehose", "deliverystream", out->delivery),
                      "DestinationSchema", "RecordFormatType",
                      out->format == SLUICE__QUERY_FORMAT__QUERY_CSV ? "CSV" : "JSON");
 }
 
-/* Tables of a database, and those that came with the query, have no bucket. */
-static json_t *table(const struct call *c, const Sluice__QueryTable *t)
+/* Describes a reference table. Database tables and inline tables have no bucket, so they show
+ * "none". */
+static json_t *describe_table(const struct call *c, const Sluice__QueryTable *t)
 {
-    return json_pack(
-        "{s:s, s:{s:o, s:s, s:o}, s:o}", "TableName", t->name, "S3ReferenceDataSource", "BucketARN",
-        json_sprintf("arn:%s:s3:::%s", aws_partition(call_region(c)),
-                     t->bucket[0] != '\0' ? t->bucket : "none"),
-        "FileKey", t->object[0] != '\0' ? t->object : "none", "ReferenceRoleARN", role(c),
-        "ReferenceSchema", schema(t->format, t->separator, t->columns, t->n_columns));
+    return json_pack("{s:s, s:{s:o, s:s, s:o}, s:o}", "TableName", t->name, "S3ReferenceDataSource",
+                     "BucketARN",
+                     json_sprintf("arn:%s:s3:::%s", aws_partition(call_region(c)),
+                                  t->bucket[0] != '\0' ? t->bucket : "none"),
+                     "FileKey", t->object[0] != '\0' ? t->object : "none", "ReferenceRoleARN",
+                     placeholder_role(c), "ReferenceSchema",
+                     describe_schema(t->format, t->separator, t->columns, t->n_columns));
 }
 
 json_t *analytics_native(const struct call *c, const Sluice__Query *q, enum analytics_list list)
@@ -82,10 +88,10 @@ json_t *analytics_native(const struct call *c, const Sluice__Query *q, enum anal
     size_t n = list == INPUTS ? q->n_inputs : list == OUTPUTS ? q->n_outputs : q->n_tables;
     json_t *all = json_array();
     for (size_t i = 0; i < n; i++) {
-        json_t *item = list == INPUTS    ? input(c, q->inputs[i])
-                       : list == OUTPUTS ? output(c, q->outputs[i])
-                                         : table(c, q->tables[i]);
-        item = item != NULL ? item : json_object(); /* a text that no JSON can have */
+        json_t *item = list == INPUTS    ? describe_input(c, q->inputs[i])
+                       : list == OUTPUTS ? describe_output(c, q->outputs[i])
+                                         : describe_table(c, q->tables[i]);
+        item = item != NULL ? item : json_object(); /* a string was not valid UTF-8 */
         json_object_set_new(item, analytics_lists[list].id, json_sprintf("1.%zu", i + 1));
         json_object_set_new(item, "Native", json_integer((json_int_t)i));
         json_array_append_new(all, item);

@@ -1,10 +1,10 @@
-/* analytics_operations.c: which function each operation of Kinesis Data Analytics has, and how often a second an
- * account may call it. */
+/* analytics_operations.c: the handler and the rate limit (calls per second and account) of each
+ * Kinesis Data Analytics operation. */
 #include "server/aws/analytics/analytics_impl.h"
 
 #define OPERATION(name, rate) [AWS_ANALYTICS_##name] = {.run = analytics_##name, .per_s = rate}
 
-/* AWS tells no rates. These are those of Firehose's control plane. */
+/* AWS documents no rate limits for this service, so those of Firehose's control plane are used. */
 const struct call_operation analytics_operations[AWS_OPERATION_COUNT] = {
     OPERATION(AddApplicationCloudWatchLoggingOption, 5),
     OPERATION(AddApplicationInput, 5),

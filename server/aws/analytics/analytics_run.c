@@ -1,48 +1,50 @@
-/* analytics_run.c: applications started and stopped.
+/* analytics_run.c: StartApplication and StopApplication.
  *
- * A start that says where to begin is three steps: workers that still read finish; the query's application is reset to
- * that position, unless no worker has ever read for it; and the query is resumed. */
+ * A start with an explicit position has three steps: wait for the remaining workers to finish;
+ * reset the query's application to that position, unless no worker has ever read for it; and resume
+ * the query. */
 #include <stdio.h>
 #include <string.h>
 
 #include "server/aws/analytics/analytics_impl.h"
 
-/* In the call's arena. */
-struct start {
+/* State of one StartApplication call. It lives in the call's arena. */
+struct analytics_start {
     Sluice__JobChange m;
     Sluice__JobInfo job;
     Sluice__Query query;
     Sluice__Position at;
-    char group[NAME_MAX_LEN + 1]; /* the application's hidden stream */
+    char group[NAME_MAX_LEN + 1]; /* name of the application's hidden stream */
 };
 
-static void resume(struct call *c)
+static void send_resume(struct call *c)
 {
-    struct start *s = c->user;
+    struct analytics_start *s = c->user;
     s->m.change = SLUICE__JOB_CHANGE__CHANGE__RESUME;
-    call_native(c, FRAME_JOB_CHANGE, &s->m.base, analytics_changed);
+    call_native(c, FRAME_JOB_CHANGE, &s->m.base, analytics_on_changed);
 }
 
 static void reset_done(const struct sluice_result *r, void *user)
 {
     struct call *c = user;
-    /* No worker has come yet, or there is not even a place for one: the first one looks at the query. */
+    /* If no worker has joined yet, or the hidden stream does not exist, there is nothing to reset:
+     * the first worker takes the position from the query. */
     bool never = r->code == SLUICE_E_INVALID || r->code == SLUICE_E_NOT_FOUND;
     if (c->gone) {
         call_release(c);
         return;
     }
     if (r->code == 0 || never) {
-        resume(c);
+        send_resume(c);
     } else {
         analytics_error(c, r);
     }
     call_release(c);
 }
 
-static void reset(struct call *c, bool quiet)
+static void send_reset(struct call *c, bool quiet)
 {
-    struct start *s = c->user;
+    struct analytics_start *s = c->user;
     if (!quiet) {
         call_fail(c, AWS_E_ResourceInUseException, "Application %s is still stopping.",
                   s->job.name);
@@ -63,12 +65,13 @@ static void reset(struct call *c, bool quiet)
     }
 }
 
-/* Where the inputs shall begin; they do so together. NULL: where they stopped. False: answered. */
-static bool position_of(struct call *c, const Sluice__JobInfo *job, const char **out)
+/* Sets *out to the starting position, which must be the same for all inputs: "NOW", "TRIM_HORIZON",
+ * or NULL for where they stopped. Returns false if the call has been failed. */
+static bool parse_start_position(struct call *c, const Sluice__JobInfo *job, const char **out)
 {
     const struct aws_value *all = aws_member(c->input, AWS_M_InputConfigurations);
     struct aws_text first = {NULL, 0};
-    struct application a;
+    struct analytics_application a;
     if (!application_read(c, job, &a)) {
         return false;
     }
@@ -85,7 +88,7 @@ static bool position_of(struct call *c, const Sluice__JobInfo *job, const char *
         first = at;
     }
     application_close(&a);
-    if (ok) { /* else the input is gone */
+    if (ok) { /* after a failure the request's memory is no longer valid */
         *out = aws_text_is(first, "NOW")            ? "NOW"
                : aws_text_is(first, "TRIM_HORIZON") ? "TRIM_HORIZON"
                                                     : NULL;
@@ -93,7 +96,8 @@ static bool position_of(struct call *c, const Sluice__JobInfo *job, const char *
     return ok;
 }
 
-/* False: answered. */
+/* Returns true if the application is stopped and has code and an input. Otherwise fails or reruns
+ * the call. */
 static bool can_start(struct call *c, const Sluice__JobInfo *job)
 {
     if (job->deleting || !job->paused) {
@@ -118,10 +122,10 @@ void analytics_StartApplication(struct call *c)
 {
     const Sluice__JobInfo *job = analytics_job(c);
     const char *at = NULL;
-    if (job == NULL || !can_start(c, job) || !position_of(c, job, &at)) {
+    if (job == NULL || !can_start(c, job) || !parse_start_position(c, job, &at)) {
         return;
     }
-    struct start *s = call_room(c, sizeof *s);
+    struct analytics_start *s = call_room(c, sizeof *s);
     if (s == NULL) {
         return;
     }
@@ -132,8 +136,9 @@ void analytics_StartApplication(struct call *c)
     s->m.job = &s->job;
     s->query.start = &s->at;
     c->user = s;
-    /* NOW is the time of the call, not when a worker comes to it: records that are put in between count.
-     * TRIM_HORIZON has the time as well: a query that starts elsewhere than before begins anew (plan.c). */
+    /* NOW is the time of the call, not of the worker's start, so records put in between are
+     * included. TRIM_HORIZON also carries the time, because a query restarts only if its start
+     * position differs from before (plan.c). */
     bool oldest = at != NULL && strcmp(at, "TRIM_HORIZON") == 0;
     s->at.kind = oldest ? SLUICE__POSITION__KIND__TRIM_HORIZON : SLUICE__POSITION__KIND__AT_TIME;
     s->at.time_ms = env_wall_ms(c->k->env);
@@ -141,29 +146,30 @@ void analytics_StartApplication(struct call *c)
         s->job.query = &s->query;
         snprintf(s->group, sizeof s->group, "%c%s:%s", APPLICATION_MARK, job_noun(job->kind),
                  job->name);
-        analytics_quiet(c, job->name, reset);
+        analytics_wait_idle(c, job->name, send_reset);
         return;
     }
     bool fresh =
         job->query->start != NULL && job->query->start->kind == SLUICE__POSITION__KIND__LATEST;
     s->job.query = fresh ? &s->query : NULL;
-    resume(c);
+    send_resume(c);
 }
 
-/* Those that go on for longer write what they would write after another start, too. */
-static void stopped(struct call *c, bool quiet)
+/* Responds to StopApplication even if workers remain: they only write what they would also write
+ * after another start. */
+static void on_stopped(struct call *c, bool quiet)
 {
     (void)quiet;
     call_writer(c);
     call_reply(c);
 }
 
-static void paused(struct call *c, const struct sluice_result *r)
+static void on_paused(struct call *c, const struct sluice_result *r)
 {
     if (r->code != 0) {
         analytics_error(c, r);
     } else {
-        analytics_quiet(c, c->user, stopped);
+        analytics_wait_idle(c, c->user, on_stopped);
     }
 }
 
@@ -186,5 +192,5 @@ void analytics_StopApplication(struct call *c)
     m.change = SLUICE__JOB_CHANGE__CHANGE__PAUSE;
     m.job = &which;
     c->user = job->name;
-    call_native(c, FRAME_JOB_CHANGE, &m.base, paused);
+    call_native(c, FRAME_JOB_CHANGE, &m.base, on_paused);
 }

@@ -1,7 +1,8 @@
 /* analytics_schema.c: see analytics_schema.h.
  *
- * Each record becomes a row: an object with a value for each path, "$.a.b", or for each column of CSV. Columns are
- * the paths of all rows; their types fit all values. */
+ * Each record becomes a row: an object with one value per JSON path ("$.a.b") or CSV column. The
+ * columns are the union of the paths of all rows, and each gets a type that fits all of its
+ * values. */
 #include "server/aws/analytics/analytics_schema.h"
 
 #include <stdio.h>
@@ -16,16 +17,17 @@ enum { PATH_SIZE = 512, NAME_SIZE = 128, TEXT_MAX = 65535 };
 
 enum { BOOLEAN = 1, INTEGER = 2, BIGINT = 4, NUMBER = 8, TIMESTAMP = 16, TEXT = 32 };
 
-static size_t digits(const char *p)
+static size_t count_digits(const char *p)
 {
     return strspn(p, "0123456789");
 }
 
-/* 0: it is no number. One that begins with a zero is rather a code. */
+/* Returns the numeric kind of the string p, or 0 if it is not a number. Digits with a leading zero
+ * are treated as an identifier, not a number. */
 static unsigned number_kind(const char *p)
 {
     p += *p == '-';
-    size_t whole = digits(p);
+    size_t whole = count_digits(p);
     if (whole == 0 || (whole > 1 && *p == '0')) {
         return 0;
     }
@@ -33,17 +35,18 @@ static unsigned number_kind(const char *p)
     if (*p == '\0') {
         return whole <= 9 ? INTEGER : whole <= 18 ? BIGINT : NUMBER;
     }
-    if (*p == '.' && digits(p + 1) > 0) {
-        p += 1 + digits(p + 1);
+    if (*p == '.' && count_digits(p + 1) > 0) {
+        p += 1 + count_digits(p + 1);
     }
-    if ((*p == 'e' || *p == 'E') && digits(p + 1 + (p[1] == '-' || p[1] == '+')) > 0) {
+    if ((*p == 'e' || *p == 'E') && count_digits(p + 1 + (p[1] == '-' || p[1] == '+')) > 0) {
         p += 1 + (p[1] == '-' || p[1] == '+');
-        p += digits(p);
+        p += count_digits(p);
     }
     return *p == '\0' ? NUMBER : 0;
 }
 
-/* "2026-01-31 12:00:00.5", with a T in the middle and a Z behind it or without. */
+/* Returns true for a timestamp like "2026-01-31 12:00:00.5", optionally with a T as separator and a
+ * trailing Z. */
 static bool is_time(const char *p)
 {
     static const char form[] = "0000-00-00 00:00:00";
@@ -56,11 +59,12 @@ static bool is_time(const char *p)
         }
     }
     p += sizeof form - 1;
-    p += *p == '.' ? 1 + digits(p + 1) : 0;
+    p += *p == '.' ? 1 + count_digits(p + 1) : 0;
     return p[*p == 'Z'] == '\0';
 }
 
-/* Values of CSV are all texts. 0: nothing can be told from it. */
+/* Returns the kind of a value, or 0 if it is null or empty. CSV values are all strings, so they are
+ * also parsed as numbers. */
 static unsigned kind_of(const json_t *v, bool csv)
 {
     const char *text = json_string_value(v);
@@ -75,25 +79,27 @@ static unsigned kind_of(const json_t *v, bool csv)
     return json_is_null(v) ? 0 : json_is_boolean(v) ? BOOLEAN : json_is_real(v) ? NUMBER : TEXT;
 }
 
-/* Room for texts as AWS gives it: the next power of two. */
+/* Returns the SQL type that fits all `kinds`. As in AWS, the length of a VARCHAR is rounded up to a
+ * power of two. */
 static json_t *type_of(unsigned kinds, size_t longest)
 {
-    size_t room = 4;
-    while (room < longest && room < TEXT_MAX) {
-        room *= 2;
+    size_t size = 4;
+    while (size < longest && size < TEXT_MAX) {
+        size *= 2;
     }
     return kinds == BOOLEAN                                            ? json_string("BOOLEAN")
            : kinds == INTEGER                                          ? json_string("INTEGER")
            : kinds != 0 && (kinds & ~(INTEGER | BIGINT)) == 0          ? json_string("BIGINT")
            : kinds != 0 && (kinds & ~(INTEGER | BIGINT | NUMBER)) == 0 ? json_string("DOUBLE")
            : kinds == TIMESTAMP                                        ? json_string("TIMESTAMP")
-                                : json_sprintf("VARCHAR(%d)", (int)min_u64(room, TEXT_MAX));
+                                : json_sprintf("VARCHAR(%d)", (int)min_u64(size, TEXT_MAX));
 }
 
-/* ---- rows of JSON ---- */
+/* ---- JSON rows ---- */
 
-/* A member's path. False: it is too long, or none can name it. */
-static bool path_to(const char *parent, const char *key, char out[PATH_SIZE])
+/* Builds the JSON path of a member. Returns false if the path is too long or the key cannot be
+ * expressed in a path. */
+static bool member_path(const char *parent, const char *key, char out[PATH_SIZE])
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
     const char *quote = strspn(key, plain) == strlen(key) ? "" : "\"";
@@ -108,7 +114,7 @@ static void flatten(const json_t *object, const char *parent, unsigned depth, js
     json_object_foreach((json_t *)(uintptr_t)object, key, v)
     {
         char path[PATH_SIZE];
-        if (!path_to(parent, key, path) || json_object_size(row) >= SCHEMA_COLUMNS_MAX) {
+        if (!member_path(parent, key, path) || json_object_size(row) >= SCHEMA_COLUMNS_MAX) {
             continue;
         }
         if (json_is_object(v) && depth < SCHEMA_DEPTH_MAX) {
@@ -119,7 +125,8 @@ static void flatten(const json_t *object, const char *parent, unsigned depth, js
     }
 }
 
-/* NULL: most of the records are no objects. */
+/* Returns one flattened row per JSON object, or NULL unless more than half of the samples are
+ * objects. */
 static json_t *rows_of_json(const struct schema_sample *samples, size_t n)
 {
     json_t *rows = json_array();
@@ -139,10 +146,10 @@ static json_t *rows_of_json(const struct schema_sample *samples, size_t n)
     return rows;
 }
 
-/* ---- rows of CSV ---- */
+/* ---- CSV rows ---- */
 
-/* The value at *p, up to the separator or the line's end, which *p then is at. */
-static json_t *cell(const char **p, const char *end, char separator)
+/* Parses the CSV field at *p and advances *p to the next separator or the end of the line. */
+static json_t *parse_csv_field(const char **p, const char *end, char separator)
 {
     enum { CELL_MAX = 1024 };
     char text[2 * CELL_MAX]; /* a cell of quotes is twice as long when encoded */
@@ -156,7 +163,7 @@ static json_t *cell(const char **p, const char *end, char separator)
         memcpy(text, field.plain, n);
     }
     json_t *v = json_stringn(text, n);
-    while (v == NULL && n > 0) { /* it was cut within a character */
+    while (v == NULL && n > 0) { /* the field was truncated inside a UTF-8 character */
         v = json_stringn(text, --n);
     }
     return v;
@@ -168,7 +175,7 @@ static json_t *row_of_line(const char *p, const char *end, char separator)
     for (unsigned i = 1; i <= SCHEMA_COLUMNS_MAX; i++) {
         char name[16];
         snprintf(name, sizeof name, "COL%u", i);
-        json_object_set_new(row, name, cell(&p, end, separator));
+        json_object_set_new(row, name, parse_csv_field(&p, end, separator));
         if (p == end) {
             break;
         }
@@ -177,8 +184,9 @@ static json_t *row_of_line(const char *p, const char *end, char separator)
     return row;
 }
 
-/* The lines of all records that have more than one column. NULL: they do not all have as many. */
-static json_t *rows_by(const struct schema_sample *samples, size_t n, char separator)
+/* Splits all lines of the samples at `separator`. Returns NULL unless all lines have the same
+ * number of columns, and at least two. */
+static json_t *rows_with_separator(const struct schema_sample *samples, size_t n, char separator)
 {
     json_t *rows = json_array();
     size_t columns = 0;
@@ -224,14 +232,15 @@ static json_t *rows_of_csv(const struct schema_sample *samples, size_t n, char *
     json_t *rows = NULL;
     for (size_t i = 0; rows == NULL && i < strlen(separators) && is_text(samples, n); i++) {
         *separator = separators[i];
-        rows = rows_by(samples, n, *separator);
+        rows = rows_with_separator(samples, n, *separator);
     }
     return rows;
 }
 
 /* ---- columns ---- */
 
-/* The last name of the path, and more of them or a number where that is taken. */
+/* Names a column after the last component of its path, adding a numeric suffix if that name is
+ * taken. */
 static void name_column(json_t *names, const char *path, char out[NAME_SIZE])
 {
     const char *dot = strrchr(path, '.'), *from = dot != NULL ? dot + 1 : path;
@@ -243,7 +252,7 @@ static void name_column(json_t *names, const char *path, char out[NAME_SIZE])
         }
     }
     plain[n] = '\0';
-    /* A cut within a character would be no text. */
+    /* Truncate at a character boundary to keep the name valid UTF-8. */
     n = min_u64(n, NAME_SIZE - 8);
     while (n > 0 && ((unsigned char)plain[n] & 0xc0) == 0x80) {
         n--;
@@ -289,7 +298,7 @@ static json_t *column_of(const json_t *rows, const char *path, const char *name,
     return column;
 }
 
-/* The paths of all rows, in the order in which they appear. */
+/* Returns the paths of all rows as the keys of an object, in order of first appearance. */
 static json_t *paths_of(const json_t *rows)
 {
     json_t *paths = json_object(), *row, *v;
@@ -307,9 +316,9 @@ static json_t *paths_of(const json_t *rows)
     return paths;
 }
 
-/* ---- the answer ---- */
+/* ---- result ---- */
 
-static json_t *texts_of(const json_t *row, const json_t *paths)
+static json_t *row_as_strings(const json_t *row, const json_t *paths)
 {
     json_t *texts = json_array(), *unused;
     const char *path;
@@ -359,7 +368,7 @@ json_t *schema_guess(const struct schema_sample *samples, size_t n, json_t **row
         *rows = json_array();
         json_array_foreach(found, i, row)
         {
-            json_array_append_new(*rows, texts_of(row, paths));
+            json_array_append_new(*rows, row_as_strings(row, paths));
         }
     }
     json_decref(columns);

@@ -1,4 +1,4 @@
-/* analytics_schema.h: what columns records have, guessed from a few of them. Pure. */
+/* analytics_schema.h: infers the columns of a stream from sample records. Pure. */
 #ifndef SLUICE_ANALYTICS_SCHEMA_H
 #define SLUICE_ANALYTICS_SCHEMA_H
 
@@ -7,14 +7,15 @@
 
 enum { SCHEMA_COLUMNS_MAX = 1000, SCHEMA_DEPTH_MAX = 8, SCHEMA_ROWS_MAX = 100 };
 
-/* A record's data. */
+/* The data of one sample record. */
 struct schema_sample {
     const void *data;
     size_t n;
 };
 
-/* AWS's SourceSchema for records of JSON objects, or of lines of CSV. *rows: a list for each record or line, with a
- * text for each column. Both are the caller's. NULL: they are neither; *rows is not set. */
+/* Returns AWS's SourceSchema for records that are JSON objects or CSV lines. *rows receives one
+ * array of column strings per record or line. The caller owns both. Returns NULL, without setting
+ * *rows, if the records are in neither format. */
 json_t *schema_guess(const struct schema_sample *samples, size_t n, json_t **rows);
 
 #endif

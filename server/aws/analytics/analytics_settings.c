@@ -1,5 +1,5 @@
-/* analytics_settings.c: a configuration in AWS's words as the inputs, outputs and tables of a query. The query
- * refers to the tree's texts. */
+/* analytics_settings.c: converts a configuration in AWS's format to the inputs, outputs and tables
+ * of a native query. The query points to the strings of the tree. */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,10 +9,10 @@
 
 /* ---- types ---- */
 
-/* AWS's types, as its guide to streaming SQL lists them, in DuckDB's words. */
+/* The types in AWS's streaming SQL reference, with their DuckDB equivalents. */
 static const struct {
     const char *sql, *type;
-    bool sized; /* what stands in parentheses belongs to the type */
+    bool sized; /* the precision and scale in parentheses are part of the DuckDB type */
 } types[] = {
     {"VARCHAR", "VARCHAR", false},     {"CHAR", "VARCHAR", false},
     {"CHARACTER", "VARCHAR", false},   {"INTEGER", "INTEGER", false},
@@ -27,8 +27,9 @@ static const struct {
     {"VARBINARY", "BLOB", false},
 };
 
-/* A number of up to 4 digits, with blanks around it. */
-static bool whole(const char **p, unsigned *out)
+/* Parses a number of 1 to 4 digits with optional spaces around it, and advances *p. Returns false
+ * if there is none. */
+static bool parse_small_number(const char **p, unsigned *out)
 {
     const char *at = *p + strspn(*p, " ");
     size_t n = strspn(at, "0123456789");
@@ -40,18 +41,19 @@ static bool whole(const char **p, unsigned *out)
     return n > 0 && n <= 4;
 }
 
-/* "(10,2)", "( 7 )" or nothing. *precision: 0 if nothing is given. */
-static bool size_of(const char *p, unsigned *precision, unsigned *scale)
+/* Parses a type's size suffix, such as "(10,2)" or "( 7 )". An empty string gives precision 0.
+ * Returns false if it is malformed. */
+static bool parse_type_size(const char *p, unsigned *precision, unsigned *scale)
 {
     *precision = *scale = 0;
     if (*p == '\0') {
         return true;
     }
-    p++; /* the parenthesis */
-    bool ok = whole(&p, precision);
+    p++; /* skip the opening parenthesis */
+    bool ok = parse_small_number(&p, precision);
     if (ok && *p == ',') {
         p++;
-        ok = whole(&p, scale);
+        ok = parse_small_number(&p, scale);
     }
     return ok && *p == ')' && p[1 + strspn(p + 1, " ")] == '\0';
 }
@@ -67,7 +69,7 @@ bool analytics_type(const char *sql, char out[ANALYTICS_TYPE_SIZE])
     for (size_t i = 0; n < sizeof name && i < n; i++) {
         name[i] = (char)toupper((unsigned char)sql[i]);
     }
-    if (n >= sizeof name || !size_of(sql + strcspn(sql, "("), &precision, &scale)) {
+    if (n >= sizeof name || !parse_type_size(sql + strcspn(sql, "("), &precision, &scale)) {
         return false;
     }
     name[n] = '\0';
@@ -75,7 +77,7 @@ bool analytics_type(const char *sql, char out[ANALYTICS_TYPE_SIZE])
         if (strcmp(name, types[i].sql) != 0) {
             continue;
         }
-        if (types[i].sized) { /* AWS's default has no digits behind the point */
+        if (types[i].sized) { /* AWS's default is DECIMAL(19,0) */
             precision = precision == 0 ? 19 : precision;
             snprintf(out, ANALYTICS_TYPE_SIZE, "%s(%u,%u)", types[i].type, precision, scale);
             return precision <= 38 && scale <= precision;
@@ -88,20 +90,21 @@ bool analytics_type(const char *sql, char out[ANALYTICS_TYPE_SIZE])
 
 /* ---- schemas ---- */
 
-struct schema {
+struct analytics_record_schema {
     Sluice__QueryFormat format;
     char *separator;
     Sluice__QueryColumn **columns;
     size_t n_columns;
 };
 
-static char *text(const json_t *object, const char *member)
+static char *member_string(const json_t *object, const char *member)
 {
     return (char *)(uintptr_t)analytics_text(object, member);
 }
 
-/* Where a column's value is in a record. AWS has rows within records: what leads to the row comes first. */
-static bool path_of(struct call *c, const char *row, const json_t *column, char **out)
+/* Sets *out to the JSON path of a column within a record: the schema's RecordRowPath `row`,
+ * followed by the column's Mapping. Returns false if the call has been failed. */
+static bool column_path(struct call *c, const char *row, const json_t *column, char **out)
 {
     const char *name = analytics_text(column, "Name"), *mapping = analytics_text(column, "Mapping");
     if (mapping[0] != '\0' && mapping[0] != '$') {
@@ -122,7 +125,8 @@ static bool path_of(struct call *c, const char *row, const json_t *column, char 
     return *out != NULL;
 }
 
-static bool columns(struct call *c, const json_t *all, const char *row, struct schema *out)
+static bool build_columns(struct call *c, const json_t *all, const char *row,
+                          struct analytics_record_schema *out)
 {
     size_t i;
     json_t *v;
@@ -139,9 +143,9 @@ static bool columns(struct call *c, const json_t *all, const char *row, struct s
                                     analytics_text(v, "SqlType"));
         }
         sluice__query_column__init(column);
-        column->name = text(v, "Name");
+        column->name = member_string(v, "Name");
         column->type = type;
-        if (row != NULL && !path_of(c, row, v, &column->path)) {
+        if (row != NULL && !column_path(c, row, v, &column->path)) {
             return false;
         }
         out->columns[out->n_columns++] = column;
@@ -149,7 +153,7 @@ static bool columns(struct call *c, const json_t *all, const char *row, struct s
     return out->columns != NULL;
 }
 
-static bool schema_of(struct call *c, const json_t *v, struct schema *out)
+static bool parse_schema(struct call *c, const json_t *v, struct analytics_record_schema *out)
 {
     const json_t *format = json_object_get(v, "RecordFormat");
     const json_t *mapping = json_object_get(format, "MappingParameters");
@@ -157,9 +161,9 @@ static bool schema_of(struct call *c, const json_t *v, struct schema *out)
     const json_t *csv = json_object_get(mapping, "CSVMappingParameters");
     const json_t *all = json_object_get(v, "RecordColumns");
     bool is_csv = strcmp(analytics_text(format, "RecordFormatType"), "CSV") == 0;
-    *out = (struct schema){.format = is_csv ? SLUICE__QUERY_FORMAT__QUERY_CSV
-                                            : SLUICE__QUERY_FORMAT__QUERY_JSON,
-                           .separator = text(csv, "RecordColumnDelimiter")};
+    *out = (struct analytics_record_schema){
+        .format = is_csv ? SLUICE__QUERY_FORMAT__QUERY_CSV : SLUICE__QUERY_FORMAT__QUERY_JSON,
+        .separator = member_string(csv, "RecordColumnDelimiter")};
     if (json_array_size(all) == 0) {
         return analytics_refuse(c, "A schema needs RecordColumns.");
     }
@@ -179,14 +183,15 @@ static bool schema_of(struct call *c, const json_t *v, struct schema *out)
             "one row: put the elements of lists as records of their own.",
             row);
     }
-    return columns(c, all, is_csv ? NULL : row, out);
+    return build_columns(c, all, is_csv ? NULL : row, out);
 }
 
-/* ---- places ---- */
+/* ---- ARNs ---- */
 
-/* The name at the end of "arn:PARTITION:SERVICE:REGION:ACCOUNT:KIND/NAME". False: answered. */
-static bool named(struct call *c, const char *arn, const char *service, const char *kind,
-                  const char **name)
+/* Extracts NAME from "arn:PARTITION:SERVICE:REGION:ACCOUNT:KIND/NAME". Fails the call and returns
+ * false if service, region, account or kind do not match. */
+static bool parse_arn_name(struct call *c, const char *arn, const char *service, const char *kind,
+                           const char **name)
 {
     char begin[64], end[48];
     const char *region = call_region(c);
@@ -207,11 +212,11 @@ bool analytics_source(struct call *c, const char *arn, char **stream)
 {
     const char *name = "";
     if (strstr(arn, ":firehose:") == NULL) {
-        bool ok = named(c, arn, "kinesis", "stream", &name);
+        bool ok = parse_arn_name(c, arn, "kinesis", "stream", &name);
         *stream = ok ? (char *)(uintptr_t)name : NULL;
         return ok;
     }
-    if (!named(c, arn, "firehose", "deliverystream", &name)) {
+    if (!parse_arn_name(c, arn, "firehose", "deliverystream", &name)) {
         return false;
     }
     const Sluice__JobInfo *job =
@@ -230,8 +235,10 @@ bool analytics_source(struct call *c, const char *arn, char **stream)
     return true;
 }
 
-/* The ARN in one of two members, of which an item has exactly one. NULL: answered. */
-static const char *arn_in(struct call *c, const json_t *item, const char *one, const char *other)
+/* Returns the ResourceARN of the member `one` or `other`. Fails the call and returns NULL unless
+ * the item has exactly one of them. */
+static const char *exclusive_arn(struct call *c, const json_t *item, const char *one,
+                                 const char *other)
 {
     const char *first = analytics_text(json_object_get(item, one), "ResourceARN");
     const char *second = analytics_text(json_object_get(item, other), "ResourceARN");
@@ -249,19 +256,19 @@ const char analytics_no_processing[] =
     "call the "
     "function, which puts what it makes of them into a stream, and read that stream.";
 
-void application_stream_name(const json_t *input, char out[APPLICATION_STREAM_SIZE])
+void application_stream_name(const json_t *item, char out[APPLICATION_STREAM_SIZE])
 {
-    const json_t *names =
-        json_object_get(input, "InAppStreamNames"); /* of one that was made natively */
+    /* present only for an input that was created natively */
+    const json_t *names = json_object_get(item, "InAppStreamNames");
     const char *name = json_string_value(json_array_get(names, 0));
     snprintf(out, APPLICATION_STREAM_SIZE, "%.150s%s",
-             name != NULL ? name : analytics_text(input, "NamePrefix"), name != NULL ? "" : "_001");
+             name != NULL ? name : analytics_text(item, "NamePrefix"), name != NULL ? "" : "_001");
 }
 
-static bool input(struct call *c, const json_t *item, ProtobufCMessage *m)
+static bool build_input(struct call *c, const json_t *item, ProtobufCMessage *m)
 {
     Sluice__QueryInput *in = (Sluice__QueryInput *)m;
-    struct schema s;
+    struct analytics_record_schema s;
     char name[APPLICATION_STREAM_SIZE];
     if (json_object_get(item, "InputProcessingConfiguration") != NULL) {
         return analytics_refuse(c, "%s", analytics_no_processing);
@@ -274,10 +281,11 @@ static bool input(struct call *c, const json_t *item, ProtobufCMessage *m)
     }
     application_stream_name(item, name);
     in->name = call_text(c, (struct aws_text){name, strlen(name)});
-    const char *arn =
-        in->name != NULL ? arn_in(c, item, "KinesisStreamsInput", "KinesisFirehoseInput") : NULL;
+    const char *arn = in->name != NULL
+                          ? exclusive_arn(c, item, "KinesisStreamsInput", "KinesisFirehoseInput")
+                          : NULL;
     if (arn == NULL || !analytics_source(c, arn, &in->stream) ||
-        !schema_of(c, json_object_get(item, "InputSchema"), &s)) {
+        !parse_schema(c, json_object_get(item, "InputSchema"), &s)) {
         return false;
     }
     in->format = s.format;
@@ -287,7 +295,7 @@ static bool input(struct call *c, const json_t *item, ProtobufCMessage *m)
     return true;
 }
 
-static bool output(struct call *c, const json_t *item, ProtobufCMessage *m)
+static bool build_output(struct call *c, const json_t *item, ProtobufCMessage *m)
 {
     Sluice__QueryOutput *out = (Sluice__QueryOutput *)m;
     if (json_object_get(item, "LambdaOutput") != NULL) {
@@ -296,37 +304,38 @@ static bool output(struct call *c, const json_t *item, ProtobufCMessage *m)
                "rows, write them to a stream, and make an event source mapping from "
                "that to the function.");
     }
-    const char *arn = arn_in(c, item, "KinesisStreamsOutput", "KinesisFirehoseOutput"), *name = "";
+    const char *arn = exclusive_arn(c, item, "KinesisStreamsOutput", "KinesisFirehoseOutput"),
+               *name = "";
     bool delivery = arn != NULL && strstr(arn, ":firehose:") != NULL;
-    if (arn == NULL || !named(c, arn, delivery ? "firehose" : "kinesis",
-                              delivery ? "deliverystream" : "stream", &name)) {
+    if (arn == NULL || !parse_arn_name(c, arn, delivery ? "firehose" : "kinesis",
+                                       delivery ? "deliverystream" : "stream", &name)) {
         return false;
     }
     const char *format =
         analytics_text(json_object_get(item, "DestinationSchema"), "RecordFormatType");
-    out->name = text(item, "Name");
+    out->name = member_string(item, "Name");
     *(delivery ? &out->delivery : &out->stream) = (char *)(uintptr_t)name;
     out->format = strcmp(format, "CSV") == 0 ? SLUICE__QUERY_FORMAT__QUERY_CSV
                                              : SLUICE__QUERY_FORMAT__QUERY_JSON;
     return true;
 }
 
-static bool table(struct call *c, const json_t *item, ProtobufCMessage *m)
+static bool build_table(struct call *c, const json_t *item, ProtobufCMessage *m)
 {
     Sluice__QueryTable *t = (Sluice__QueryTable *)m;
     const json_t *s3 = json_object_get(item, "S3ReferenceDataSource");
     const char *bucket = strrchr(analytics_text(s3, "BucketARN"), ':');
-    struct schema s;
+    struct analytics_record_schema s;
     if (bucket == NULL || bucket[1] == '\0' || analytics_text(s3, "FileKey")[0] == '\0') {
         return analytics_refuse(
             c, "Reference data needs an S3ReferenceDataSource, with BucketARN and FileKey.");
     }
-    if (!schema_of(c, json_object_get(item, "ReferenceSchema"), &s)) {
+    if (!parse_schema(c, json_object_get(item, "ReferenceSchema"), &s)) {
         return false;
     }
-    t->name = text(item, "TableName");
+    t->name = member_string(item, "TableName");
     t->bucket = (char *)(uintptr_t)(bucket + 1);
-    t->object = text(s3, "FileKey");
+    t->object = member_string(s3, "FileKey");
     t->format = s.format;
     t->separator = s.separator;
     t->columns = s.columns;
@@ -336,15 +345,18 @@ static bool table(struct call *c, const json_t *item, ProtobufCMessage *m)
 
 /* ---- lists ---- */
 
-struct made {
+struct analytics_list_builder {
     const ProtobufCMessageDescriptor *of;
-    bool (*make)(struct call *c, const json_t *item, ProtobufCMessage *m); /* false: answered */
+    /* builds one message from an item; returns false if the call has been failed */
+    bool (*build)(struct call *c, const json_t *item, ProtobufCMessage *m);
     ProtobufCMessage *const *before;
     size_t n_before;
 };
 
-/* What was made natively stays as it was: its item says where it stands in the query. NULL: answered. */
-static void *make(struct call *c, json_t *list, const struct made *x, size_t *n)
+/* Builds the array of messages for one list of the tree. An item with a "Native" index keeps the
+ * query's previous message unchanged. Returns NULL if the call has been failed. */
+static void *build_list(struct call *c, json_t *list, const struct analytics_list_builder *x,
+                        size_t *n)
 {
     size_t i, count = json_array_size(list);
     json_t *item;
@@ -366,7 +378,7 @@ static void *make(struct call *c, json_t *list, const struct made *x, size_t *n)
             return NULL;
         }
         protobuf_c_message_init(x->of, all[i]);
-        if (!x->make(c, item, all[i])) {
+        if (!x->build(c, item, all[i])) {
             return NULL;
         }
     }
@@ -376,18 +388,21 @@ static void *make(struct call *c, json_t *list, const struct made *x, size_t *n)
 
 bool analytics_settings(struct call *c, const json_t *all, Sluice__Query *q)
 {
-    const struct made inputs = {&sluice__query_input__descriptor, input,
-                                (ProtobufCMessage *const *)q->inputs, q->n_inputs};
-    const struct made outputs = {&sluice__query_output__descriptor, output,
-                                 (ProtobufCMessage *const *)q->outputs, q->n_outputs};
-    const struct made tables = {&sluice__query_table__descriptor, table,
-                                (ProtobufCMessage *const *)q->tables, q->n_tables};
-    q->inputs = make(c, json_object_get(all, "Inputs"), &inputs, &q->n_inputs);
+    const struct analytics_list_builder inputs = {&sluice__query_input__descriptor, build_input,
+                                                  (ProtobufCMessage *const *)q->inputs,
+                                                  q->n_inputs};
+    const struct analytics_list_builder outputs = {&sluice__query_output__descriptor, build_output,
+                                                   (ProtobufCMessage *const *)q->outputs,
+                                                   q->n_outputs};
+    const struct analytics_list_builder tables = {&sluice__query_table__descriptor, build_table,
+                                                  (ProtobufCMessage *const *)q->tables,
+                                                  q->n_tables};
+    q->inputs = build_list(c, json_object_get(all, "Inputs"), &inputs, &q->n_inputs);
     q->outputs = q->inputs != NULL
-                     ? make(c, json_object_get(all, "Outputs"), &outputs, &q->n_outputs)
+                     ? build_list(c, json_object_get(all, "Outputs"), &outputs, &q->n_outputs)
                      : NULL;
-    q->tables = q->outputs != NULL
-                    ? make(c, json_object_get(all, "ReferenceDataSources"), &tables, &q->n_tables)
-                    : NULL;
+    q->tables = q->outputs != NULL ? build_list(c, json_object_get(all, "ReferenceDataSources"),
+                                                &tables, &q->n_tables)
+                                   : NULL;
     return q->tables != NULL;
 }

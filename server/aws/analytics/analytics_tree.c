@@ -1,4 +1,5 @@
-/* analytics_tree.c: configurations as trees of JSON: made of inputs, brought up to date, told. */
+/* analytics_tree.c: configurations as JSON trees: built from requests, merged with updates, and
+ * written to responses. */
 #include <stdio.h>
 #include <string.h>
 
@@ -19,9 +20,9 @@ const char *analytics_text(const json_t *object, const char *member)
     return text != NULL ? text : "";
 }
 
-/* ---- from inputs ---- */
+/* ---- from requests ---- */
 
-static json_t *structure(const struct aws_value *v)
+static json_t *structure_to_json(const struct aws_value *v)
 {
     json_t *all = json_object();
     for (unsigned i = 0; i < v->shape->n_members; i++) {
@@ -35,7 +36,7 @@ static json_t *structure(const struct aws_value *v)
     return all;
 }
 
-static json_t *list(const struct aws_value *v)
+static json_t *list_to_json(const struct aws_value *v)
 {
     json_t *all = json_array();
     for (uint32_t i = 0; i < v->list.n; i++) {
@@ -51,9 +52,9 @@ json_t *analytics_tree(const struct aws_value *v)
 {
     switch (v->shape->type) {
     case AWS_STRUCTURE:
-        return structure(v);
+        return structure_to_json(v);
     case AWS_LIST:
-        return list(v);
+        return list_to_json(v);
     case AWS_INTEGER:
     case AWS_LONG:
         return json_integer(v->integer);
@@ -66,30 +67,31 @@ json_t *analytics_tree(const struct aws_value *v)
     }
 }
 
-/* ---- changes ---- */
+/* ---- updates ---- */
 
-/* "NamePrefixUpdate" is about NamePrefix, "RecordColumnUpdates" about RecordColumns. False: it is no change of a
- * member. */
-static bool about(const char *name, char out[64])
+/* Derives the member that an update applies to: NamePrefix for "NamePrefixUpdate", RecordColumns
+ * for "RecordColumnUpdates". Returns false if `name` has neither suffix. */
+static bool updated_member_name(const char *name, char out[64])
 {
     static const char one[] = "Update", several[] = "Updates";
     size_t n = strlen(name);
-    bool list = n > strlen(several) && strcmp(name + n - strlen(several), several) == 0;
+    bool plural = n > strlen(several) && strcmp(name + n - strlen(several), several) == 0;
     bool member = n > strlen(one) && strcmp(name + n - strlen(one), one) == 0;
-    if (list || member) {
-        snprintf(out, 64, "%.*s%s", (int)(n - strlen(list ? several : one)), name, list ? "s" : "");
+    if (plural || member) {
+        snprintf(out, 64, "%.*s%s", (int)(n - strlen(plural ? several : one)), name,
+                 plural ? "s" : "");
     }
-    return list || member;
+    return plural || member;
 }
 
-static bool is_change(const json_t *v)
+static bool has_update_members(const json_t *v)
 {
     const char *name;
     json_t *member;
     char of[64];
     json_object_foreach((json_t *)(uintptr_t)v, name, member)
     {
-        if (about(name, of)) {
+        if (updated_member_name(name, of)) {
             return true;
         }
     }
@@ -103,10 +105,10 @@ void analytics_merge(json_t *to, const json_t *change)
     char of[64];
     json_object_foreach((json_t *)(uintptr_t)change, name, v)
     {
-        if (!about(name, of)) {
-            continue; /* the id */
+        if (!updated_member_name(name, of)) {
+            continue; /* the item's id */
         }
-        if (!is_change(v)) {
+        if (!has_update_members(v)) {
             json_object_set(to, of, v);
             continue;
         }
@@ -117,10 +119,10 @@ void analytics_merge(json_t *to, const json_t *change)
     }
 }
 
-/* ---- telling ---- */
+/* ---- responses ---- */
 
-/* What descriptions call differently; NULL: they do not have it. */
-static const char *told(const char *name, char out[64])
+/* Returns the name that a member has in descriptions, or NULL if descriptions omit it. */
+static const char *description_name(const char *name, char out[64])
 {
     static const char *const described[] = {"KinesisStreamsInput", "KinesisFirehoseInput",
                                             "KinesisStreamsOutput", "KinesisFirehoseOutput",
@@ -145,8 +147,8 @@ void analytics_write_tree(struct aws_writer *w, const json_t *v)
         aws_write_object(w);
         json_object_foreach((json_t *)(uintptr_t)v, name, member)
         {
-            if (told(name, other) != NULL) {
-                aws_write_key(w, told(name, other));
+            if (description_name(name, other) != NULL) {
+                aws_write_key(w, description_name(name, other));
                 analytics_write_tree(w, member);
             }
         }

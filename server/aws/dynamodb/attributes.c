@@ -10,14 +10,14 @@ enum { DEPTH_MAX = 32, DIGITS_MAX = 38, EXPONENT_MAX = 130 };
 
 /* ---- numbers ---- */
 
-/* 0.DIGITS * 10^exponent; no digits: 0. */
-struct number {
+/* A decimal number with the value 0.DIGITS * 10^exponent. Zero has no digits. */
+struct dynamodb_number {
     bool negative;
     char digits[DIGITS_MAX + 1];
     int n, exponent;
 };
 
-static const char *digits_of(const char *p, struct number *x, bool fraction)
+static const char *parse_digits(const char *p, struct dynamodb_number *x, bool fraction)
 {
     for (; *p >= '0' && *p <= '9'; p++) {
         if (x->n == 0 && *p == '0') {
@@ -35,15 +35,15 @@ static const char *digits_of(const char *p, struct number *x, bool fraction)
     return p;
 }
 
-static bool number_of(const char *text, struct number *x)
+static bool parse_number(const char *text, struct dynamodb_number *x)
 {
-    *x = (struct number){.negative = text[0] == '-'};
+    *x = (struct dynamodb_number){.negative = text[0] == '-'};
     const char *p = text + (text[0] == '-' || text[0] == '+'), *begin = p;
-    p = digits_of(p, x, false);
+    p = parse_digits(p, x, false);
     size_t seen = p != NULL ? (size_t)(p - begin) : 0;
     if (p != NULL && *p == '.') {
         begin = ++p;
-        p = digits_of(p, x, true);
+        p = parse_digits(p, x, true);
         seen += p != NULL ? (size_t)(p - begin) : 0;
     }
     if (p == NULL || seen == 0) {
@@ -67,10 +67,10 @@ static bool number_of(const char *text, struct number *x)
     return *p == '\0' && x->exponent <= EXPONENT_MAX && x->exponent >= -EXPONENT_MAX;
 }
 
-static int number_order(const char *a, const char *b)
+static int compare_numbers(const char *a, const char *b)
 {
-    struct number x, y;
-    if (!number_of(a, &x) || !number_of(b, &y)) {
+    struct dynamodb_number x, y;
+    if (!parse_number(a, &x) || !parse_number(b, &y)) {
         return strcmp(a, b);
     }
     int sign = x.negative ? -1 : 1;
@@ -111,20 +111,20 @@ static const char *type_of(const json_t *value)
     return json_object_size(value) == 1 ? json_object_iter_key(first) : "";
 }
 
-static bool texts_ok(const json_t *list, bool numbers)
+static bool set_ok(const json_t *list, bool numbers)
 {
-    struct number x;
+    struct dynamodb_number x;
     size_t n = json_array_size(list);
     for (size_t i = 0; i < n; i++) {
         const char *text = json_string_value(json_array_get(list, i));
-        if (text == NULL || (numbers && !number_of(text, &x))) {
+        if (text == NULL || (numbers && !parse_number(text, &x))) {
             return false;
         }
     }
     return n > 0;
 }
 
-static bool ok_at(const json_t *value, unsigned depth);
+static bool value_ok(const json_t *value, unsigned depth);
 
 static bool members_ok(const json_t *object, unsigned depth)
 {
@@ -132,18 +132,18 @@ static bool members_ok(const json_t *object, unsigned depth)
     json_t *value;
     json_object_foreach((json_t *)(uintptr_t)object, key, value)
     {
-        if (!ok_at(value, depth)) {
+        if (!value_ok(value, depth)) {
             return false;
         }
     }
     return json_is_object(object);
 }
 
-static bool ok_at(const json_t *value, unsigned depth)
+static bool value_ok(const json_t *value, unsigned depth)
 {
     const char *type = type_of(value);
     const json_t *v = json_object_get(value, type);
-    struct number x;
+    struct dynamodb_number x;
     if (depth == DEPTH_MAX) {
         return false;
     }
@@ -151,19 +151,19 @@ static bool ok_at(const json_t *value, unsigned depth)
         return json_is_string(v);
     }
     if (strcmp(type, "N") == 0) {
-        return json_is_string(v) && number_of(json_string_value(v), &x);
+        return json_is_string(v) && parse_number(json_string_value(v), &x);
     }
     if (strcmp(type, "BOOL") == 0 || strcmp(type, "NULL") == 0) {
         return json_is_boolean(v);
     }
     if (strcmp(type, "SS") == 0 || strcmp(type, "BS") == 0 || strcmp(type, "NS") == 0) {
-        return texts_ok(v, type[0] == 'N');
+        return set_ok(v, type[0] == 'N');
     }
     if (strcmp(type, "M") == 0) {
         return members_ok(v, depth + 1);
     }
     for (size_t i = 0; i < json_array_size(v); i++) {
-        if (!ok_at(json_array_get(v, i), depth + 1)) {
+        if (!value_ok(json_array_get(v, i), depth + 1)) {
             return false;
         }
     }
@@ -172,7 +172,7 @@ static bool ok_at(const json_t *value, unsigned depth)
 
 bool attribute_ok(const json_t *value)
 {
-    return ok_at(value, 0);
+    return value_ok(value, 0);
 }
 bool attributes_ok(const json_t *item)
 {
@@ -181,11 +181,11 @@ bool attributes_ok(const json_t *item)
 
 /* ---- comparing ---- */
 
-static bool has_text(const json_t *list, const char *text, bool numbers)
+static bool set_contains(const json_t *list, const char *text, bool numbers)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *t = json_string_value(json_array_get(list, i));
-        if ((numbers ? number_order(t, text) : strcmp(t, text)) == 0) {
+        if ((numbers ? compare_numbers(t, text) : strcmp(t, text)) == 0) {
             return true;
         }
     }
@@ -195,7 +195,7 @@ static bool has_text(const json_t *list, const char *text, bool numbers)
 static bool same_set(const json_t *a, const json_t *b, bool numbers)
 {
     for (size_t i = 0; i < json_array_size(a); i++) {
-        if (!has_text(b, json_string_value(json_array_get(a, i)), numbers)) {
+        if (!set_contains(b, json_string_value(json_array_get(a, i)), numbers)) {
             return false;
         }
     }
@@ -210,7 +210,7 @@ bool attribute_equal(const json_t *a, const json_t *b)
     const char *type = type_of(a);
     const json_t *x = json_object_get(a, type), *y = json_object_get(b, type);
     if (strcmp(type, "N") == 0) {
-        return number_order(json_string_value(x), json_string_value(y)) == 0;
+        return compare_numbers(json_string_value(x), json_string_value(y)) == 0;
     }
     bool set = strlen(type) == 2 && type[1] == 'S';
     return set ? same_set(x, y, type[0] == 'N') : json_equal(x, y);
@@ -224,6 +224,6 @@ bool attribute_order(const json_t *a, const json_t *b, int *order)
     if (x == NULL || y == NULL) {
         return false;
     }
-    *order = strcmp(type, "N") == 0 ? number_order(x, y) : strcmp(x, y);
+    *order = strcmp(type, "N") == 0 ? compare_numbers(x, y) : strcmp(x, y);
     return strcmp(type, "B") != 0;
 }

@@ -1,4 +1,5 @@
-/* dynamodb.c: the tables in which AWS's KCL keeps its leases: from a request to its operation, and back. */
+/* dynamodb.c: dispatches requests for the DynamoDB tables in which AWS's KCL stores its leases, and
+ * sends the responses. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +19,7 @@ static const struct aws_service service = {.name = "dynamodb", .target = TARGET}
 
 static const struct {
     struct aws_operation op;
-    void (*run)(struct work *w);
+    void (*run)(struct dynamodb_request *w);
 } operations[] = {
     {{.name = "CreateTable", .service = &service}, table_create},
     {{.name = "DeleteItem", .service = &service}, table_change},
@@ -39,18 +40,18 @@ char *json_text(const json_t *v)
     return text != NULL ? text : memory_exhausted(NULL, 0);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-static void work_free(struct work *w)
+static void work_free(struct dynamodb_request *w)
 {
-    if (w->forget != NULL) {
-        w->forget(w);
+    if (w->cleanup != NULL) {
+        w->cleanup(w);
     }
     json_decref(w->input);
     w->input = NULL;
 }
 
-static void answer(struct work *w, unsigned status, json_t *body)
+static void send_response(struct dynamodb_request *w, unsigned status, json_t *body)
 {
     char *text = json_text(body);
     json_decref(body);
@@ -59,12 +60,13 @@ static void answer(struct work *w, unsigned status, json_t *body)
     call_reply_text(c, status, "application/x-amz-json-1.0", text);
 }
 
-void work_reply(struct work *w, json_t *body)
+void dynamodb_reply(struct dynamodb_request *w, json_t *body)
 {
-    answer(w, 200, body);
+    send_response(w, 200, body);
 }
 
-void work_fail(struct work *w, const char *exception, const char *message, json_t *more)
+void dynamodb_fail(struct dynamodb_request *w, const char *exception, const char *message,
+                   json_t *more)
 {
     json_t *body = json_pack("{s:s+, s:s}", "__type", "com.amazonaws.dynamodb.v20120810#",
                              exception, "message", message);
@@ -72,42 +74,42 @@ void work_fail(struct work *w, const char *exception, const char *message, json_
         json_object_update(body, more);
         json_decref(more);
     }
-    answer(w, strcmp(exception, "InternalServerError") == 0 ? 500 : 400, body);
+    send_response(w, strcmp(exception, "InternalServerError") == 0 ? 500 : 400, body);
 }
 
-void work_invalid(struct work *w, const char *message)
+void dynamodb_fail_invalid(struct dynamodb_request *w, const char *message)
 {
-    work_fail(w, "ValidationException", message, NULL);
+    dynamodb_fail(w, "ValidationException", message, NULL);
 }
 
-void work_error(struct work *w, const struct sluice_result *r)
+void dynamodb_fail_native(struct dynamodb_request *w, const struct sluice_result *r)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     if (r->code == SLUICE_E_NOT_FOUND) {
-        work_fail(w, "ResourceNotFoundException", "Requested resource not found", NULL);
+        dynamodb_fail(w, "ResourceNotFoundException", "Requested resource not found", NULL);
     } else if (r->code == SLUICE_E_DENIED) {
-        work_fail(w, "AccessDeniedException", r->message, NULL);
+        dynamodb_fail(w, "AccessDeniedException", r->message, NULL);
     } else if (r->code == SLUICE_E_LIMIT) {
-        work_fail(w, "LimitExceededException",
-                  r->message[0] != '\0' ? r->message : sluice_error_text(r->code), NULL);
+        dynamodb_fail(w, "LimitExceededException",
+                      r->message[0] != '\0' ? r->message : sluice_error_text(r->code), NULL);
     } else if (r->code == SLUICE_E_INVALID || r->code == SLUICE_E_NOT_SUPPORTED ||
                r->code == SLUICE_E_TOO_LARGE) {
-        work_invalid(w, r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
-    } else { /* SDKs try again */
-        err_set(why, "%s: %.300s", sluice_error_text(r->code), r->message);
-        work_fail(w, "InternalServerError", why, NULL);
+        dynamodb_fail_invalid(w, r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
+    } else { /* SDKs retry InternalServerError */
+        err_set(err, "%s: %.300s", sluice_error_text(r->code), r->message);
+        dynamodb_fail(w, "InternalServerError", err, NULL);
     }
 }
 
 /* ---- inputs ---- */
 
-const char *work_text(const struct work *w, const char *member)
+const char *dynamodb_member_string(const struct dynamodb_request *w, const char *member)
 {
     const char *text = json_string_value(json_object_get(w->input, member));
     return text != NULL ? text : "";
 }
 
-bool work_table(struct work *w, const json_t *input, struct table_name *out)
+bool dynamodb_parse_table(struct dynamodb_request *w, const json_t *input, struct table_name *out)
 {
     const char *name = json_string_value(json_object_get(input, "TableName"));
     name = name != NULL ? name : "";
@@ -116,7 +118,7 @@ bool work_table(struct work *w, const json_t *input, struct table_name *out)
                             : name;
     size_t application = front_table_application(plain, strlen(plain));
     if (strlen(plain) > NAME_MAX_LEN || application >= NAME_MAX_LEN || !stream_name_ok(plain)) {
-        work_invalid(w, "TableName has 1 to 127 characters of a-z A-Z 0-9 _ . -");
+        dynamodb_fail_invalid(w, "TableName has 1 to 127 characters of a-z A-Z 0-9 _ . -");
         return false;
     }
     snprintf(out->table, sizeof out->table, "%s", plain);
@@ -124,7 +126,8 @@ bool work_table(struct work *w, const json_t *input, struct table_name *out)
     return true;
 }
 
-bool work_may(struct work *w, const char *operation, const char *table, const char *index)
+bool dynamodb_authorize(struct dynamodb_request *w, const char *operation, const char *table,
+                        const char *index)
 {
     struct call *c = w->c;
     const char *account = c->caller.kind == CALLER_USER ? c->caller.account : c->account;
@@ -139,7 +142,7 @@ bool work_may(struct work *w, const char *operation, const char *table, const ch
     return false;
 }
 
-void work_audit(const struct work *w)
+void dynamodb_audit(const struct dynamodb_request *w)
 {
     lane_audit(w->c->k->lane, &(struct audit_event){.action = w->action,
                                                     .resource = w->resource,
@@ -147,7 +150,7 @@ void work_audit(const struct work *w)
                                                     .outcome = AUDIT_DONE});
 }
 
-/* ---- the application's group ---- */
+/* ---- native requests to the application ---- */
 
 ProtobufCBinaryData table_key(const char *table, const char *key)
 {
@@ -167,13 +170,14 @@ void table_keys_free(ProtobufCBinaryData *keys, size_t n)
 
 json_t *item_json(const Sluice__Item *it)
 {
-    const char *text = (const char *)it->value.data; /* behind it may be a mark */
+    /* the JSON may be followed by a write marker */
+    const char *text = (const char *)it->value.data;
     return it->version != 0 ? json_loadb(text, it->value.len, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
 }
 
-static void told(const struct sluice_result *r, void *user)
+static void on_native_reply(const struct sluice_result *r, void *user)
 {
-    struct work *w = user;
+    struct dynamodb_request *w = user;
     struct call *c = w->c;
     if (c->gone) {
         work_free(w);
@@ -183,35 +187,35 @@ static void told(const struct sluice_result *r, void *user)
     call_release(c);
 }
 
-void work_call(struct work *w, enum frame_kind kind, const ProtobufCMessage *m,
-               const struct sluice_call_options *o,
-               void (*then)(struct work *w, const struct sluice_result *r))
+void dynamodb_send_native(struct dynamodb_request *w, enum frame_kind kind,
+                          const ProtobufCMessage *m, const struct sluice_call_options *o,
+                          void (*then)(struct dynamodb_request *w, const struct sluice_result *r))
 {
     struct front_client *client = call_client_open(w->c, &w->c->caller, w->action, w->resource);
-    if (client == NULL) { /* answered */
+    if (client == NULL) { /* the call has been failed */
         work_free(w);
         return;
     }
     w->then = then;
     call_hold(w->c);
-    int code = front_call(client, kind, m, o, told, w);
+    int code = front_call(client, kind, m, o, on_native_reply, w);
     front_client_close(client);
     if (code != 0) {
         struct call *c = w->c;
-        work_error(w, &(struct sluice_result){.code = code, .message = ""});
+        dynamodb_fail_native(w, &(struct sluice_result){.code = code, .message = ""});
         call_release(c);
     }
 }
 
-void work_items(struct work *w, Sluice__Items *m,
-                void (*then)(struct work *w, const struct sluice_result *r))
+void dynamodb_send_items(struct dynamodb_request *w, Sluice__Items *m,
+                         void (*then)(struct dynamodb_request *w, const struct sluice_result *r))
 {
     const struct sluice_call_options o = {
         .stream = w->name.stream, .timeout_ms = CALL_NATIVE_MS, .once = m->n_writes > 0};
-    work_call(w, FRAME_ITEMS, &m->base, &o, then);
+    dynamodb_send_native(w, FRAME_ITEMS, &m->base, &o, then);
 }
 
-/* ---- from the request on ---- */
+/* ---- dispatch ---- */
 
 static const char *target_of(const struct aws_request *head, size_t *n)
 {
@@ -221,23 +225,25 @@ static const char *target_of(const struct aws_request *head, size_t *n)
     return *n > 0 ? t.p + strlen(TARGET) : NULL;
 }
 
-/* Who calls is known before the body is read: a megabyte of brackets takes a hundred times as much memory. */
-static void run(struct call *c, const struct aws_request *head, size_t i)
+/* Authenticates the caller and runs operation i. The body is parsed only after authentication,
+ * because a megabyte of brackets needs a hundred times as much memory. */
+static void run_operation(struct call *c, const struct aws_request *head, size_t i)
 {
     uint8_t sha256[AWS_SHA256];
     aws_sha256(sha256, c->http->body, c->http->body_len);
     c->op = &operations[i].op;
-    struct work *w = call_authenticate(c, head, sha256) ? call_room(c, sizeof *w) : NULL;
+    struct dynamodb_request *w =
+        call_authenticate(c, head, sha256) ? call_room(c, sizeof *w) : NULL;
     if (w == NULL) {
         return;
     }
-    *w = (struct work){
+    *w = (struct dynamodb_request){
         .c = c, .input = json_loadb((const char *)c->http->body, c->http->body_len, 0, NULL)};
-    call_hold(c); /* w lies in its memory, and is looked at after the answer */
+    call_hold(c); /* w lives in the call's arena and is still used after the response is sent */
     if (json_is_object(w->input)) {
         operations[i].run(w);
     } else {
-        work_fail(w, "SerializationException", "The request is no JSON object", NULL);
+        dynamodb_fail(w, "SerializationException", "The request is no JSON object", NULL);
     }
     call_release(c);
 }
@@ -262,7 +268,7 @@ bool dynamodb_front(struct call *c, const struct aws_request *head)
     } else if (c->http->body_len > DYNAMODB_BODY_MAX) {
         call_reply_fixed(c, 413, NULL, NULL);
     } else {
-        run(c, head, i);
+        run_operation(c, head, i);
     }
     return true;
 }

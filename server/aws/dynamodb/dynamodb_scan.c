@@ -1,4 +1,5 @@
-/* dynamodb_scan.c: GetItem, Scan and Query. All of them show what was acknowledged before they came. */
+/* dynamodb_scan.c: GetItem, Scan and Query. All reads are strongly consistent: they see every write
+ * acknowledged before the request. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,21 +10,22 @@
 
 enum { PAGE_MAX = 10000 };
 
-static void missing(struct work *w)
+static void fail_table_not_found(struct dynamodb_request *w)
 {
-    work_fail(w, "ResourceNotFoundException", "Requested resource not found", NULL);
+    dynamodb_fail(w, "ResourceNotFoundException", "Requested resource not found", NULL);
 }
 
-/* What would change the answer, and is not there. */
-static bool plain(struct work *w)
+/* Fails the request and returns false if it has an unsupported parameter that would affect the
+ * result. */
+static bool check_supported_parameters(struct dynamodb_request *w)
 {
     static const char *const others[] = {"ProjectionExpression", "AttributesToGet", "ScanFilter",
                                          "QueryFilter",          "KeyConditions",   "Select",
                                          "ConditionalOperator"};
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
         if (json_object_get(w->input, others[i]) != NULL) {
-            char why[ERR_MAX] = "This parameter is not supported: ";
-            work_invalid(w, strncat(why, others[i], 40));
+            char err[ERR_MAX] = "This parameter is not supported: ";
+            dynamodb_fail_invalid(w, strncat(err, others[i], 40));
             return false;
         }
     }
@@ -32,44 +34,44 @@ static bool plain(struct work *w)
 
 /* ---- GetItem ---- */
 
-static void got(struct work *w, const struct sluice_result *r)
+static void on_item_read(struct dynamodb_request *w, const struct sluice_result *r)
 {
     if (r->code != 0) {
-        work_error(w, r);
+        dynamodb_fail_native(w, r);
         return;
     }
     const Sluice__ItemsReply *reply = (const Sluice__ItemsReply *)r->reply;
     json_t *description = item_json(reply->items[0]), *item = item_json(reply->items[1]),
-           *answer = json_object();
+           *response = json_object();
     if (item != NULL) {
-        json_object_set_new(answer, "Item", item);
+        json_object_set_new(response, "Item", item);
     }
     const char *name = table_key_name(description);
     bool fits = name != NULL && json_object_get(json_object_get(w->input, "Key"), name) != NULL;
     if (fits) {
-        work_reply(w, answer);
+        dynamodb_reply(w, response);
     } else {
-        json_decref(answer);
+        json_decref(response);
         if (name == NULL) {
-            missing(w);
+            fail_table_not_found(w);
         } else {
-            work_invalid(w, "The provided key element does not match the schema");
+            dynamodb_fail_invalid(w, "The provided key element does not match the schema");
         }
     }
     json_decref(description);
 }
 
-void table_get(struct work *w)
+void table_get(struct dynamodb_request *w)
 {
-    if (!plain(w) || !work_table(w, w->input, &w->name) ||
-        !work_may(w, "GetItem", w->name.table, NULL)) {
+    if (!check_supported_parameters(w) || !dynamodb_parse_table(w, w->input, &w->name) ||
+        !dynamodb_authorize(w, "GetItem", w->name.table, NULL)) {
         return;
     }
     json_t *key = json_object_get(w->input, "Key");
     const char *text =
         json_string_value(json_object_get(json_object_iter_value(json_object_iter(key)), "S"));
     if (text == NULL || json_object_size(key) != 1) {
-        work_invalid(w, "The provided key element does not match the schema");
+        dynamodb_fail_invalid(w, "The provided key element does not match the schema");
         return;
     }
     ProtobufCBinaryData keys[] = {table_key(w->name.table, NULL), table_key(w->name.table, text)};
@@ -77,16 +79,18 @@ void table_get(struct work *w)
     m.get = keys;
     m.n_get = ARRAY_LEN(keys);
     m.fresh = true;
-    work_items(w, &m, got);
+    dynamodb_send_items(w, &m, on_item_read);
     table_keys_free(keys, ARRAY_LEN(keys));
 }
 
 /* ---- Scan, Query ---- */
 
-/* The index that the input names. *unknown: there is none of that name. */
-static const json_t *index_of(const struct work *w, const json_t *description, bool *unknown)
+/* Returns the index that the request names, or NULL. Sets *unknown if a name was given and the
+ * table has no such index. */
+static const json_t *find_index(const struct dynamodb_request *w, const json_t *description,
+                                bool *unknown)
 {
-    const char *name = work_text(w, "IndexName");
+    const char *name = dynamodb_member_string(w, "IndexName");
     const json_t *all = json_object_get(description, "GlobalSecondaryIndexes");
     for (size_t i = 0; i < json_array_size(all); i++) {
         const char *own = json_string_value(json_object_get(json_array_get(all, i), "IndexName"));
@@ -98,8 +102,9 @@ static const json_t *index_of(const struct work *w, const json_t *description, b
     return NULL;
 }
 
-/* The attributes that are keys, of the table and of the index. */
-static json_t *keys_of(const json_t *item, const json_t *description, const json_t *index)
+/* Returns a new object with the item's key attributes, those of the table and those of the
+ * index. */
+static json_t *key_attributes(const json_t *item, const json_t *description, const json_t *index)
 {
     json_t *out = json_object();
     const json_t *schemas[] = {json_object_get(description, "KeySchema"),
@@ -124,13 +129,15 @@ static bool keys_only(const json_t *index)
     return type != NULL && strcmp(type, "KEYS_ONLY") == 0;
 }
 
-/* 1, 0, or -1 with why. An index has only items with all of its keys. */
-static int is_wanted(const struct work *w, const json_t *item, const json_t *index,
-                     char why[ERR_MAX])
+/* Returns 1 if the item matches the request's conditions, 0 if not, or -1 with a message in `err`.
+ * An index contains only items that have all of its key attributes. */
+static int item_matches(const struct dynamodb_request *w, const json_t *item, const json_t *index,
+                        char err[ERR_MAX])
 {
     static const char *const conditions[] = {"KeyConditionExpression", "FilterExpression"};
-    const struct expression_words words = {json_object_get(w->input, "ExpressionAttributeNames"),
-                                           json_object_get(w->input, "ExpressionAttributeValues")};
+    const struct expression_placeholders words = {
+        json_object_get(w->input, "ExpressionAttributeNames"),
+        json_object_get(w->input, "ExpressionAttributeValues")};
     const json_t *schema = json_object_get(index, "KeySchema");
     int wanted = 1;
     for (size_t i = 0; i < json_array_size(schema); i++) {
@@ -139,8 +146,8 @@ static int is_wanted(const struct work *w, const json_t *item, const json_t *ind
         wanted = wanted && name != NULL && json_object_get(item, name) != NULL;
     }
     for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
-        const char *text = work_text(w, conditions[i]);
-        int holds = text[0] != '\0' ? expression_holds(text, &words, item, why) : 1;
+        const char *text = dynamodb_member_string(w, conditions[i]);
+        int holds = text[0] != '\0' ? expression_holds(text, &words, item, err) : 1;
         if (holds < 0) {
             return holds;
         }
@@ -149,60 +156,61 @@ static int is_wanted(const struct work *w, const json_t *item, const json_t *ind
     return wanted;
 }
 
-static void scanned(struct work *w, const struct sluice_result *r)
+static void on_page_read(struct dynamodb_request *w, const struct sluice_result *r)
 {
     if (r->code != 0) {
-        work_error(w, r);
+        dynamodb_fail_native(w, r);
         return;
     }
     const Sluice__ItemsReply *reply = (const Sluice__ItemsReply *)r->reply;
     json_t *description = item_json(reply->items[0]), *items = json_array(), *last = NULL;
-    bool unknown = false, segment = json_integer_value(json_object_get(w->input, "Segment")) >
-                                    0; /* all items are in the first one */
-    const json_t *index = index_of(w, description, &unknown);
-    char why[ERR_MAX] = "The table does not have the specified index";
+    /* a parallel scan returns all items in segment 0 */
+    bool unknown = false, segment = json_integer_value(json_object_get(w->input, "Segment")) > 0;
+    const json_t *index = find_index(w, description, &unknown);
+    char err[ERR_MAX] = "The table does not have the specified index";
     int wanted = description == NULL || !unknown ? 0 : -1;
     for (size_t i = 1; i < reply->n_items && wanted >= 0 && !segment; i++) {
         json_t *item = item_json(reply->items[i]);
-        wanted = is_wanted(w, item, index, why);
+        wanted = item_matches(w, item, index, err);
         if (wanted > 0) {
-            json_array_append_new(items, keys_only(index) ? keys_of(item, description, index)
+            json_array_append_new(items, keys_only(index) ? key_attributes(item, description, index)
                                                           : json_incref(item));
         }
         if (reply->more && i + 1 == reply->n_items) {
-            last = keys_of(item, description, NULL);
+            last = key_attributes(item, description, NULL);
         }
         json_decref(item);
     }
     if (description == NULL) {
-        missing(w);
+        fail_table_not_found(w);
     } else if (wanted < 0) {
-        work_invalid(w, why);
+        dynamodb_fail_invalid(w, err);
     } else {
-        json_t *answer = json_pack("{s:O, s:I, s:I}", "Items", items, "Count",
-                                   (json_int_t)json_array_size(items), "ScannedCount",
-                                   segment ? (json_int_t)0 : (json_int_t)reply->n_items - 1);
+        json_t *response = json_pack("{s:O, s:I, s:I}", "Items", items, "Count",
+                                     (json_int_t)json_array_size(items), "ScannedCount",
+                                     segment ? (json_int_t)0 : (json_int_t)reply->n_items - 1);
         if (last != NULL) {
-            json_object_set(answer, "LastEvaluatedKey", last);
+            json_object_set(response, "LastEvaluatedKey", last);
         }
-        work_reply(w, answer);
+        dynamodb_reply(w, response);
     }
     json_decref(last);
     json_decref(items);
     json_decref(description);
 }
 
-void table_scan(struct work *w)
+void table_scan(struct dynamodb_request *w)
 {
-    const char *index = work_text(w, "IndexName");
+    const char *index = dynamodb_member_string(w, "IndexName");
     bool query = strcmp(w->c->op->name, "Query") == 0;
-    if (!plain(w) || !work_table(w, w->input, &w->name) ||
-        !work_may(w, w->c->op->name, w->name.table, index[0] != '\0' ? index : NULL)) {
+    if (!check_supported_parameters(w) || !dynamodb_parse_table(w, w->input, &w->name) ||
+        !dynamodb_authorize(w, w->c->op->name, w->name.table, index[0] != '\0' ? index : NULL)) {
         return;
     }
-    if (query && work_text(w, "KeyConditionExpression")[0] == '\0') {
-        work_invalid(w, "Either the KeyConditions or KeyConditionExpression parameter must be "
-                        "specified in the request.");
+    if (query && dynamodb_member_string(w, "KeyConditionExpression")[0] == '\0') {
+        dynamodb_fail_invalid(
+            w, "Either the KeyConditions or KeyConditionExpression parameter must be "
+               "specified in the request.");
         return;
     }
     const json_t *start = json_object_get(w->input, "ExclusiveStartKey"),
@@ -210,7 +218,7 @@ void table_scan(struct work *w)
     const char *after = json_string_value(
         json_object_get(json_object_iter_value(json_object_iter((json_t *)(uintptr_t)start)), "S"));
     if (start != NULL && (after == NULL || json_object_size(start) != 1)) {
-        work_invalid(w, "The provided starting key is invalid");
+        dynamodb_fail_invalid(w, "The provided starting key is invalid");
         return;
     }
     ProtobufCBinaryData keys[] = {table_key(w->name.table, NULL), table_key(w->name.table, ""),
@@ -224,6 +232,6 @@ void table_scan(struct work *w)
                   ? (uint32_t)min_u64((uint64_t)json_integer_value(limit), PAGE_MAX)
                   : PAGE_MAX;
     m.fresh = true;
-    work_items(w, &m, scanned);
+    dynamodb_send_items(w, &m, on_page_read);
     table_keys_free(keys, ARRAY_LEN(keys));
 }

@@ -1,4 +1,5 @@
-/* expression.c: see expression.h. A condition is evaluated while it is read: both sides of AND and OR are read anyway, so that what is malformed is found. */
+/* expression.c: see expression.h. Conditions are evaluated while they are parsed. AND and OR do not
+ * short-circuit, so that syntax errors are always found. */
 #include "server/aws/dynamodb/expression.h"
 
 #include <stdint.h>
@@ -8,39 +9,39 @@
 #include "proto/util/err.h"
 #include "server/aws/dynamodb/attributes.h"
 
-enum { DEPTH_MAX = 64, WORD_MAX = 256 };
+enum { DEPTH_MAX = 64, TOKEN_MAX = 256 };
 
-struct reader {
+struct expression_parser {
     const char *p;
-    const struct expression_words *words;
+    const struct expression_placeholders *placeholders;
     const json_t *item;
-    char word[WORD_MAX]; /* the next one; "": the end */
+    char token[TOKEN_MAX]; /* the current token; "" at the end of the expression */
     unsigned depth;
     bool bad;
-    char *why;
+    char *err;
 };
 
-static void stop(struct reader *r, const char *what)
+static void syntax_error(struct expression_parser *r, const char *what)
 {
     if (!r->bad) {
-        err_set(r->why, "Invalid expression: %s near \"%.60s\"", what, r->word);
+        err_set(r->err, "Invalid expression: %s near \"%.60s\"", what, r->token);
     }
     r->bad = true;
 }
 
-/* ---- words ---- */
+/* ---- tokens ---- */
 
-static bool in_name(char c)
+static bool is_name_char(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
            c == '-';
 }
 
-static void next(struct reader *r)
+static void next_token(struct expression_parser *r)
 {
     r->p += strspn(r->p, " \t\r\n");
     size_t n = *r->p == '#' || *r->p == ':' ? 1 : 0;
-    while (in_name(r->p[n])) {
+    while (is_name_char(r->p[n])) {
         n++;
     }
     if (n == 0 && *r->p != '\0') {
@@ -48,70 +49,71 @@ static void next(struct reader *r)
                    (r->p[0] == '>' && r->p[1] == '=');
         n = two ? 2 : 1;
     }
-    if (n >= WORD_MAX) {
-        stop(r, "a name is too long");
+    if (n >= TOKEN_MAX) {
+        syntax_error(r, "a name is too long");
         n = 0;
     }
-    memcpy(r->word, r->p, n);
-    r->word[n] = '\0';
+    memcpy(r->token, r->p, n);
+    r->token[n] = '\0';
     r->p += n;
 }
 
-static bool word_is(const struct reader *r, const char *word)
+static bool token_is(const struct expression_parser *r, const char *word)
 {
-    return strcasecmp(r->word, word) == 0;
+    return strcasecmp(r->token, word) == 0;
 }
 
-static bool take(struct reader *r, const char *word)
+static bool accept_token(struct expression_parser *r, const char *word)
 {
-    bool is = word_is(r, word);
+    bool is = token_is(r, word);
     if (is) {
-        next(r);
+        next_token(r);
     }
     return is;
 }
 
-static void need(struct reader *r, const char *word)
+static void expect_token(struct expression_parser *r, const char *word)
 {
-    if (!take(r, word)) {
-        stop(r, "something else was expected");
+    if (!accept_token(r, word)) {
+        syntax_error(r, "something else was expected");
     }
 }
 
-/* A name of an attribute; it lives as long as the request or the reader's word in `out`. */
-static const char *take_name(struct reader *r, char out[WORD_MAX])
+/* Parses an attribute name and resolves a #placeholder. The result points into `out` or into the
+ * request. */
+static const char *parse_name(struct expression_parser *r, char out[TOKEN_MAX])
 {
-    memcpy(out, r->word, WORD_MAX);
+    memcpy(out, r->token, TOKEN_MAX);
     const char *name =
-        out[0] == '#' ? json_string_value(json_object_get(r->words->names, out)) : out;
-    if (name == NULL || !(out[0] == '#' || in_name(out[0]))) {
-        stop(r, "no such name");
+        out[0] == '#' ? json_string_value(json_object_get(r->placeholders->names, out)) : out;
+    if (name == NULL || !(out[0] == '#' || is_name_char(out[0]))) {
+        syntax_error(r, "no such name");
         name = "";
     }
-    next(r);
-    if (word_is(r, ".") || word_is(r, "[")) {
-        stop(r, "paths into an attribute are not supported");
+    next_token(r);
+    if (token_is(r, ".") || token_is(r, "[")) {
+        syntax_error(r, "paths into an attribute are not supported");
     }
     return name;
 }
 
-static const json_t *take_operand(struct reader *r)
+static const json_t *parse_operand(struct expression_parser *r)
 {
-    if (r->word[0] == ':') {
-        const json_t *v = json_object_get(r->words->values, r->word);
+    if (r->token[0] == ':') {
+        const json_t *v = json_object_get(r->placeholders->values, r->token);
         if (!attribute_ok(v)) {
-            stop(r, "no such value");
+            syntax_error(r, "no such value");
         }
-        next(r);
+        next_token(r);
         return v;
     }
-    char name[WORD_MAX];
-    return json_object_get(r->item, take_name(r, name));
+    char name[TOKEN_MAX];
+    return json_object_get(r->item, parse_name(r, name));
 }
 
 /* ---- conditions ---- */
 
-static bool compares(const char *op, const json_t *a, const json_t *b)
+static bool comparison_holds(const char *op, const json_t *a, const json_t *b)
 {
     int order = 0;
     if (strcmp(op, "=") == 0) {
@@ -126,150 +128,153 @@ static bool compares(const char *op, const json_t *a, const json_t *b)
     return op[0] == '<' ? order < (op[1] == '=') : order > -(op[1] == '=');
 }
 
-static bool either(struct reader *r);
+static bool parse_or(struct expression_parser *r);
 
-static bool exists(struct reader *r)
+static bool parse_exists(struct expression_parser *r)
 {
-    char name[WORD_MAX];
-    need(r, "(");
-    bool there = json_object_get(r->item, take_name(r, name)) != NULL;
-    need(r, ")");
+    char name[TOKEN_MAX];
+    expect_token(r, "(");
+    bool there = json_object_get(r->item, parse_name(r, name)) != NULL;
+    expect_token(r, ")");
     return there;
 }
 
-static bool one(struct reader *r)
+static bool parse_primary(struct expression_parser *r)
 {
     if (r->bad || r->depth == DEPTH_MAX) {
-        stop(r, "too many parentheses");
+        syntax_error(r, "too many parentheses");
         return false;
     }
     bool holds;
     r->depth++;
-    if (take(r, "NOT")) {
-        holds = !one(r);
-    } else if (take(r, "(")) {
-        holds = either(r);
-        need(r, ")");
-    } else if (take(r, "attribute_exists")) {
-        holds = exists(r);
-    } else if (take(r, "attribute_not_exists")) {
-        holds = !exists(r);
+    if (accept_token(r, "NOT")) {
+        holds = !parse_primary(r);
+    } else if (accept_token(r, "(")) {
+        holds = parse_or(r);
+        expect_token(r, ")");
+    } else if (accept_token(r, "attribute_exists")) {
+        holds = parse_exists(r);
+    } else if (accept_token(r, "attribute_not_exists")) {
+        holds = !parse_exists(r);
     } else {
         static const char *const operators[] = {"=", "<>", "<", "<=", ">", ">=", NULL};
-        const json_t *a = take_operand(r);
-        char op[WORD_MAX];
-        memcpy(op, r->word, sizeof op);
+        const json_t *a = parse_operand(r);
+        char op[TOKEN_MAX];
+        memcpy(op, r->token, sizeof op);
         const char *const *known = operators;
         while (*known != NULL && strcmp(*known, op) != 0) {
             known++;
         }
         if (*known == NULL) {
-            stop(r, "a comparison was expected");
+            syntax_error(r, "a comparison was expected");
         }
-        next(r);
-        holds = compares(op, a, take_operand(r));
+        next_token(r);
+        holds = comparison_holds(op, a, parse_operand(r));
     }
     r->depth--;
     return holds;
 }
 
-static bool both(struct reader *r)
+static bool parse_and(struct expression_parser *r)
 {
-    bool holds = one(r);
-    while (!r->bad && take(r, "AND")) {
-        bool more = one(r);
+    bool holds = parse_primary(r);
+    while (!r->bad && accept_token(r, "AND")) {
+        bool more = parse_primary(r);
         holds = holds && more;
     }
     return holds;
 }
 
-static bool either(struct reader *r)
+static bool parse_or(struct expression_parser *r)
 {
-    bool holds = both(r);
-    while (!r->bad && take(r, "OR")) {
-        bool more = both(r);
+    bool holds = parse_and(r);
+    while (!r->bad && accept_token(r, "OR")) {
+        bool more = parse_and(r);
         holds = holds || more;
     }
     return holds;
 }
 
-static void begin(struct reader *r, const char *text)
+static void start_parse(struct expression_parser *r, const char *text)
 {
     if (strlen(text) > EXPRESSION_MAX) {
-        stop(r, "it is longer than 4 KiB");
+        syntax_error(r, "it is longer than 4 KiB");
     }
-    next(r);
+    next_token(r);
 }
 
-int expression_holds(const char *text, const struct expression_words *w, const json_t *item,
-                     char why[ERR_MAX])
+int expression_holds(const char *text, const struct expression_placeholders *w, const json_t *item,
+                     char err[ERR_MAX])
 {
-    struct reader r = {.p = text, .words = w, .item = item, .why = why};
-    begin(&r, text);
-    bool holds = either(&r);
-    if (r.word[0] != '\0') {
-        stop(&r, "AND or OR was expected");
+    struct expression_parser r = {.p = text, .placeholders = w, .item = item, .err = err};
+    start_parse(&r, text);
+    bool holds = parse_or(&r);
+    if (r.token[0] != '\0') {
+        syntax_error(&r, "AND or OR was expected");
     }
     return r.bad ? -1 : holds;
 }
 
 /* ---- updates ---- */
 
-static int add(json_t *item, const char *name, const json_t *value, char why[ERR_MAX])
+static int add_to_attribute(json_t *item, const char *name, const json_t *value, char err[ERR_MAX])
 {
     json_t *sum = attribute_sum(json_object_get(item, name), value);
     if (sum == NULL) {
-        return err_code(-1, why, "Only whole numbers of up to 18 digits can be added: %.100s",
+        return err_code(-1, err, "Only whole numbers of up to 18 digits can be added: %.100s",
                         name);
     }
     json_object_set_new(item, name, sum);
     return 0;
 }
 
-static void clause(struct reader *r, json_t *item, char what)
+static void parse_clause(struct expression_parser *r, json_t *item, char what)
 {
     do {
-        char word[WORD_MAX];
-        const char *name = take_name(r, word);
+        char word[TOKEN_MAX];
+        const char *name = parse_name(r, word);
         if (what == 'R') {
             json_object_del(item, name);
             continue;
         }
         if (what == 'S') {
-            need(r, "=");
+            expect_token(r, "=");
         }
-        const json_t *value = take_operand(r);
+        const json_t *value = parse_operand(r);
         if (value == NULL) {
-            stop(r, "the value refers to an attribute that the item does not have");
+            syntax_error(r, "the value refers to an attribute that the item does not have");
         } else if (what == 'S') {
             json_object_set(item, name, (json_t *)(uintptr_t)value);
-        } else if (!r->bad && add(item, name, value, r->why) != 0) {
+        } else if (!r->bad && add_to_attribute(item, name, value, r->err) != 0) {
             r->bad = true;
         }
-    } while (!r->bad && take(r, ","));
+    } while (!r->bad && accept_token(r, ","));
 }
 
-int expression_update(const char *text, const struct expression_words *w, json_t *item,
-                      char why[ERR_MAX])
+int expression_update(const char *text, const struct expression_placeholders *w, json_t *item,
+                      char err[ERR_MAX])
 {
-    json_t *old = json_copy(item); /* what is read is as it was */
-    struct reader r = {.p = text, .words = w, .item = old, .why = why};
-    begin(&r, text);
-    while (!r.bad && r.word[0] != '\0') {
-        char what = take(&r, "SET") ? 'S' : take(&r, "REMOVE") ? 'R' : take(&r, "ADD") ? 'A' : '\0';
+    json_t *old = json_copy(item); /* operands refer to the item as it was before the update */
+    struct expression_parser r = {.p = text, .placeholders = w, .item = old, .err = err};
+    start_parse(&r, text);
+    while (!r.bad && r.token[0] != '\0') {
+        char what = accept_token(&r, "SET")      ? 'S'
+                    : accept_token(&r, "REMOVE") ? 'R'
+                    : accept_token(&r, "ADD")    ? 'A'
+                                                 : '\0';
         if (what == '\0') {
-            stop(&r, "SET, REMOVE or ADD was expected");
+            syntax_error(&r, "SET, REMOVE or ADD was expected");
         } else {
-            clause(&r, item, what);
+            parse_clause(&r, item, what);
         }
     }
     json_decref(old);
     return r.bad ? -1 : 0;
 }
 
-/* ---- the older parameters ---- */
+/* ---- legacy parameters ---- */
 
-static int operator_holds(const char *name, const json_t *e, const json_t *have, char why[ERR_MAX])
+static int operator_holds(const char *name, const json_t *e, const json_t *have, char err[ERR_MAX])
 {
     static const struct {
         const char *name, *op;
@@ -284,14 +289,14 @@ static int operator_holds(const char *name, const json_t *e, const json_t *have,
     for (size_t i = 0;
          op != NULL && attribute_ok(value) && i < sizeof operators / sizeof *operators; i++) {
         if (strcmp(op, operators[i].name) == 0) {
-            return compares(operators[i].op, have, value);
+            return comparison_holds(operators[i].op, have, value);
         }
     }
-    return err_code(-1, why,
+    return err_code(-1, err,
                     "Expected of %.100s: this comparison is not supported, or has no value", name);
 }
 
-int expected_holds(const json_t *expected, const json_t *item, char why[ERR_MAX])
+int expected_holds(const json_t *expected, const json_t *item, char err[ERR_MAX])
 {
     const char *name;
     json_t *e;
@@ -301,12 +306,12 @@ int expected_holds(const json_t *expected, const json_t *item, char why[ERR_MAX]
         const json_t *have = json_object_get(item, name), *value = json_object_get(e, "Value");
         int holds;
         if (json_object_get(e, "ComparisonOperator") != NULL) {
-            holds = operator_holds(name, e, have, why);
+            holds = operator_holds(name, e, have, err);
         } else if (json_is_false(json_object_get(e, "Exists"))) {
             holds =
                 value != NULL
                     ? err_code(
-                          -1, why,
+                          -1, err,
                           "Value cannot be used when Exists is set to false for Attribute: %.100s",
                           name)
                     : have == NULL;
@@ -314,7 +319,7 @@ int expected_holds(const json_t *expected, const json_t *item, char why[ERR_MAX]
             holds =
                 attribute_ok(value)
                     ? attribute_equal(have, value)
-                    : err_code(-1, why,
+                    : err_code(-1, err,
                                "Value must be provided when Exists is true for Attribute: %.100s",
                                name);
         }
@@ -326,7 +331,7 @@ int expected_holds(const json_t *expected, const json_t *item, char why[ERR_MAX]
     return all;
 }
 
-int updates_apply(const json_t *updates, json_t *item, char why[ERR_MAX])
+int updates_apply(const json_t *updates, json_t *item, char err[ERR_MAX])
 {
     const char *name;
     json_t *u;
@@ -339,14 +344,14 @@ int updates_apply(const json_t *updates, json_t *item, char why[ERR_MAX])
             json_object_del(item, name);
         } else if (!attribute_ok(value)) {
             return err_code(
-                -1, why, "One or more parameter values were invalid: attribute %.100s has no value",
+                -1, err, "One or more parameter values were invalid: attribute %.100s has no value",
                 name);
         } else if (strcmp(action, "PUT") == 0) {
             json_object_set(item, name, value);
         } else if (strcmp(action, "ADD") != 0) {
-            return err_code(-1, why, "AttributeUpdates of %.100s: this action is not supported",
+            return err_code(-1, err, "AttributeUpdates of %.100s: this action is not supported",
                             name);
-        } else if (add(item, name, value, why) != 0) {
+        } else if (add_to_attribute(item, name, value, err) != 0) {
             return -1;
         }
     }

@@ -1,10 +1,14 @@
-/* expression.h: DynamoDB's expressions about one item, as far as AWS's libraries use them: names of attributes at the top, no paths into them. Pure.
+/* expression.h: the subset of DynamoDB's expressions that AWS's libraries use. Only top-level
+ * attributes can be named; paths are not supported. Pure.
  *
- *   condition = a OR b | a AND b | NOT a | (a) | attribute_exists(name) | attribute_not_exists(name) | operand = <> < <= > >= operand
- *   update    = SET name = operand, ... | REMOVE name, ... | ADD name :value, ...     each at most once
- *   operand   = :value | name;  name = #name | name
+ *   condition = a OR b | a AND b | NOT a | (a)
+ *             | attribute_exists(name) | attribute_not_exists(name)
+ *             | operand COMPARISON operand, with one of = <> < <= > >=
+ *   update    = SET name = operand, ... | REMOVE name, ... | ADD name :value, ...
+ *   operand   = :value | name
+ *   name      = #name | attribute
  *
- * The older parameters Expected and AttributeUpdates are read here, too. */
+ * The legacy parameters Expected and AttributeUpdates are also handled here. */
 #ifndef SLUICE_DYNAMODB_EXPRESSION_H
 #define SLUICE_DYNAMODB_EXPRESSION_H
 
@@ -12,23 +16,27 @@
 
 #include "proto/util/err.h"
 
-enum { EXPRESSION_MAX = 4096 /* bytes of a text */ };
+enum { EXPRESSION_MAX = 4096 /* maximum length of an expression in bytes */ };
 
-/* What a request has besides the text. */
-struct expression_words {
+/* A request's ExpressionAttributeNames and ExpressionAttributeValues. */
+struct expression_placeholders {
     const json_t *names, *values;
 };
 
-/* 1: it holds for the item (NULL: there is none), 0: not, -1: malformed, and why. */
-int expression_holds(const char *text, const struct expression_words *w, const json_t *item,
-                     char why[ERR_MAX]);
-/* Changes the item. 0, or -1: malformed, and why. */
-int expression_update(const char *text, const struct expression_words *w, json_t *item,
-                      char why[ERR_MAX]);
+/* Evaluates a condition on an item, which is NULL if it does not exist. Returns 1 if true, 0 if
+ * false, or -1 with a message in `err` if the condition is malformed. */
+int expression_holds(const char *text, const struct expression_placeholders *w, const json_t *item,
+                     char err[ERR_MAX]);
+/* Applies an update expression to the item. Returns 0, or -1 with a message in `err`. */
+int expression_update(const char *text, const struct expression_placeholders *w, json_t *item,
+                      char err[ERR_MAX]);
 
-/* {"name": {"Value": ..., "Exists": ...}} or {"name": {"ComparisonOperator": ..., "AttributeValueList": [...]}}: all must hold. */
-int expected_holds(const json_t *expected, const json_t *item, char why[ERR_MAX]);
-/* {"name": {"Action": "PUT", "Value": ...}}; also ADD and DELETE. */
-int updates_apply(const json_t *updates, json_t *item, char why[ERR_MAX]);
+/* Evaluates the legacy parameter Expected, whose entries must all hold. Each is {"name": {"Value":
+ * ..., "Exists": ...}} or {"name": {"ComparisonOperator": ..., "AttributeValueList": [...]}}.
+ * Returns as expression_holds() does. */
+int expected_holds(const json_t *expected, const json_t *item, char err[ERR_MAX]);
+/* Applies the legacy parameter AttributeUpdates: {"name": {"Action": "PUT", "Value": ...}}, or ADD
+ * or DELETE. Returns 0, or -1 with a message in `err`. */
+int updates_apply(const json_t *updates, json_t *item, char err[ERR_MAX]);
 
 #endif

@@ -143,7 +143,7 @@ static void begin(struct call *c, const struct aws_front *front, const struct aw
     }
 }
 
-void kinesis_arrived(struct call *c, struct incoming *in)
+void kinesis_arrived(struct call *c, struct incoming_request *in)
 {
     if (in->decoded == AWS_UNPARSABLE) {
         aws_front_unparsable(&in->front);
@@ -179,7 +179,7 @@ void kinesis_arrived(struct call *c, struct incoming *in)
 void kinesis_front(struct kinesis_port *p, struct http_request *r)
 {
     struct call *c = call_new(p, r);
-    struct incoming in = {.op = NULL};
+    struct incoming_request in = {.op = NULL};
     if (!head_of(c, &in.head)) {
         call_reply_fixed(c, 503, NULL, NULL);
         return;

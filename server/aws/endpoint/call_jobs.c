@@ -8,11 +8,11 @@
 #include "server/application/job_status.h"
 #include "server/state/access_state.h"
 
-static void *from_arena(void *arena, size_t n)
+static void *arena_pb_alloc(void *arena, size_t n)
 {
     return arena_alloc(arena, n);
 }
-static void to_arena(void *arena, void *p)
+static void arena_pb_free(void *arena, void *p)
 {
     (void)arena;
     (void)p;
@@ -20,7 +20,8 @@ static void to_arena(void *arena, void *p)
 
 const Sluice__JobInfo *call_job_read(struct arena *arena, const struct access_object *o)
 {
-    ProtobufCAllocator memory = {.alloc = from_arena, .free = to_arena, .allocator_data = arena};
+    ProtobufCAllocator memory = {
+        .alloc = arena_pb_alloc, .free = arena_pb_free, .allocator_data = arena};
     const char *name;
     job_split(o->name, &name);
     size_t n = strlen(name) + 1;
@@ -29,7 +30,8 @@ const Sluice__JobInfo *call_job_read(struct arena *arena, const struct access_ob
     if (copy == NULL) {
         return NULL;
     }
-    /* A body has no names: they are the object's, whose map may be gone in a later turn. */
+    /* The stored body lacks name and account. Copy them from the object, because its map may be
+     * freed in a later turn of the event loop. */
     memcpy(copy, name, n);
     memcpy(copy + n, o->account, sizeof o->account);
     job->name = copy;
@@ -113,8 +115,8 @@ void call_job_init(const struct call *c, Sluice__JobInfo *job, Sluice__JobKind k
     job->account = (char *)(uintptr_t)c->account;
 }
 
-bool call_written(struct call *c, struct aws_writer *w, enum aws_error too_long,
-                  ProtobufCBinaryData *out)
+bool call_finish_writer(struct call *c, struct aws_writer *w, enum aws_error too_long,
+                        ProtobufCBinaryData *out)
 {
     const struct iovec *iov;
     unsigned n;

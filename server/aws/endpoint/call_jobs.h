@@ -1,5 +1,5 @@
-/* call_jobs.h: jobs in the lane's map, for the services that are about them: server/aws/firehose and
- * server/aws/lambda. What is found lies in an arena, as a whole. */
+/* call_jobs.h: looks up jobs in the lane's cluster map, for the AWS services that manage jobs. A
+ * returned job is allocated entirely in an arena. */
 #ifndef SLUICE_KINESIS_CALL_JOBS_H
 #define SLUICE_KINESIS_CALL_JOBS_H
 
@@ -7,12 +7,13 @@
 #include "server/application/job_rules.h"
 #include "server/aws/endpoint/call.h"
 
-/* NULL: it cannot be read, or the arena is full. */
+/* Unpacks a stored job into `arena`. Returns NULL if it is unreadable or the arena is full. */
 const Sluice__JobInfo *call_job_read(struct arena *arena, const struct access_object *o);
-/* Of c->account, in the call's arena. NULL: there is none in this map; nothing is answered. */
+/* Returns the job of c->account with this kind and name, allocated in the call's arena. Returns
+ * NULL, without failing the call, if the map has no such job. */
 const Sluice__JobInfo *call_job(struct call *c, Sluice__JobKind kind, struct aws_text name);
-/* The account's next object of a job of this kind, from *at on, which then is behind it; NULL: there are no more. Begin at
- * call_jobs_from(). */
+/* Returns the account's next stored job of this kind at position *at and advances *at, or returns
+ * NULL at the end. call_jobs_from() gives the first position. */
 const struct access_object *call_jobs_next(const struct call *c, Sluice__JobKind kind,
                                            unsigned *at);
 unsigned call_jobs_from(const struct call *c, Sluice__JobKind kind, const char *name);
@@ -20,13 +21,14 @@ unsigned call_jobs_from(const struct call *c, Sluice__JobKind kind, const char *
  * the same order. `done` does not run if the peer has disconnected or the call has failed. */
 void call_job_statuses(struct call *c, const Sluice__JobInfo *const *jobs, size_t n,
                        void (*done)(struct call *c, Sluice__JobStatus *const *statuses));
-/* Puts kind, name and account into a change's job. */
+/* Initializes the job of a JobChange with kind, name and the call's account. */
 void call_job_init(const struct call *c, Sluice__JobInfo *job, Sluice__JobKind kind,
                    const char *name);
 
-/* Ends a writer of the caller's: its text in the arena, to be kept with a job. False: answered with this error, the text is
- * longer than the writer's limit. */
-bool call_written(struct call *c, struct aws_writer *w, enum aws_error too_long,
-                  ProtobufCBinaryData *out);
+/* Finishes and frees the writer `w`, and copies its output to the call's arena, for storing with a
+ * job. Fails the call with `too_long` and returns false if the output exceeds the writer's
+ * limit. */
+bool call_finish_writer(struct call *c, struct aws_writer *w, enum aws_error too_long,
+                        ProtobufCBinaryData *out);
 
 #endif

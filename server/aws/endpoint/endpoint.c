@@ -97,7 +97,7 @@ static void on_request(void *arg, struct http_request *r)
 static int on_large(void *arg, const struct http_request *r, uint64_t n)
 {
     struct kinesis_port *p = arg;
-    return origin_guard_rejects(&p->origins, r) ? 403 : kinesis_large(p, r, n);
+    return origin_guard_rejects(&p->origins, r) ? 403 : kinesis_large_admit(p, r, n);
 }
 
 void call_forget_body(struct call *c)

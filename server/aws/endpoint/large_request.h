@@ -1,35 +1,41 @@
-/* large_request.h: requests with a body above the endpoint's usual limit: archives of functions.
+/* large_request.h: requests whose body exceeds the endpoint's normal limit, namely uploads of
+ * function archives.
  *
- * A node takes LARGE_BODIES_MAX of them at a time, beside its memory for other requests, and refuses more with 503. A
- * helper thread hashes and decodes them, so that the lane goes on. */
+ * A node accepts LARGE_BODIES_MAX of them at a time, outside its memory budget for other requests,
+ * and rejects more with 503. A helper thread hashes and decodes the body, so that the lane does not
+ * block. */
 #ifndef SLUICE_KINESIS_LARGE_H
 #define SLUICE_KINESIS_LARGE_H
 
 #include "server/aws/endpoint/call.h"
 
 enum {
-    LARGE_BODIES_MAX = 2,      /* of a node */
-    LARGE_BODY_MAX = 71u << 20 /* 50 MiB in base64, with what stands around it */
+    LARGE_BODIES_MAX = 2, /* maximum number of large bodies that a node holds at once */
+    /* maximum size of a large body: 50 MiB in base64, plus the surrounding JSON */
+    LARGE_BODY_MAX = 71u << 20
 };
 
-/* For http_callbacks; arg: the struct kinesis_port. */
-int kinesis_large(void *arg, const struct http_request *r, uint64_t n);
+/* http_callbacks that reserve and release a slot for a large body. `arg` is the struct
+ * kinesis_port. The first returns 0 or the HTTP status to reject with. */
+int kinesis_large_admit(void *arg, const struct http_request *r, uint64_t n);
 void kinesis_large_end(void *arg);
 
-/* A request up to its operation. */
-struct incoming {
+/* A request's state between parsing and running its operation. */
+struct incoming_request {
     struct aws_request head;
     struct aws_front front;
-    const struct aws_operation *op; /* NULL: unknown */
+    const struct aws_operation *op; /* NULL if the operation is unknown */
     uint8_t body_sha256[AWS_SHA256];
     enum aws_decoded decoded;
     const char *message;
 };
-/* Takes the call's large body and has it read; then kinesis_arrived() runs, unless the peer is gone by then. */
-void kinesis_large_read(struct call *c, const struct incoming *in);
-/* The memory of such a body is back; nothing happens if there was none. */
+/* Takes over the call's large body and decodes it on a helper thread. Then calls kinesis_arrived(),
+ * unless the client has disconnected. */
+void kinesis_large_read(struct call *c, const struct incoming_request *in);
+/* Frees the call's large body and releases its slot. Does nothing if the call has none. */
 void kinesis_large_free(struct call *c);
-/* The body was read: goes on with what AWS checks next (call_dispatch.c). */
-void kinesis_arrived(struct call *c, struct incoming *in);
+/* Continues a request whose body has been decoded with the remaining checks, in AWS's order
+ * (call_dispatch.c). */
+void kinesis_arrived(struct call *c, struct incoming_request *in);
 
 #endif

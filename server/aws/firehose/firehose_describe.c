@@ -1,4 +1,4 @@
-/* firehose_describe.c: delivery streams described and listed, with their tags. */
+/* firehose_describe.c: operations that describe and list delivery streams and their tags. */
 #include <stdio.h>
 #include <string.h>
 
@@ -14,7 +14,7 @@ static bool is_direct(const Sluice__JobInfo *job)
     return job->stream[0] == '\0';
 }
 
-/* ---- one ---- */
+/* ---- DescribeDeliveryStream ---- */
 
 /* Firehose has no status for a delivery that fails: it stays ACTIVE and accepts records. */
 static void write_status(struct aws_writer *w, const Sluice__JobStatus *status)
@@ -57,7 +57,7 @@ static void write_source(struct aws_writer *w, const Sluice__JobInfo *job,
 static void write_encryption(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job,
                              bool encrypted)
 {
-    const struct map_stream *s = firehose_direct(c, job);
+    const struct map_stream *s = firehose_direct_stream(c, job);
     aws_write_key(w, "DeliveryStreamEncryptionConfiguration");
     aws_write_object(w);
     if (s != NULL && s->key_name != NULL) {
@@ -71,7 +71,7 @@ static void write_encryption(struct call *c, struct aws_writer *w, const Sluice_
     aws_write_object_end(w);
 }
 
-static void write_destination(struct aws_writer *w, const struct destination *d)
+static void write_destination(struct aws_writer *w, const struct firehose_destination *d)
 {
     static const char configuration[] = "Configuration";
     char key[80];
@@ -84,7 +84,8 @@ static void write_destination(struct aws_writer *w, const struct destination *d)
     firehose_write_destination(w, key, d->v);
     if (d->member == AWS_M_ExtendedS3DestinationConfiguration ||
         d->member == AWS_M_S3DestinationConfiguration) {
-        bool extended = d->member == AWS_M_ExtendedS3DestinationConfiguration; /* AWS tells both */
+        /* AWS returns both descriptions */
+        bool extended = d->member == AWS_M_ExtendedS3DestinationConfiguration;
         firehose_write_destination(
             w, extended ? "S3DestinationDescription" : "ExtendedS3DestinationDescription", d->v);
     }
@@ -96,8 +97,8 @@ static void reply_description(struct call *c, Sluice__JobStatus *const *statuses
 {
     const Sluice__JobInfo *job = c->user;
     const struct aws_value *v = destination_unpack(c, job);
-    struct destination d;
-    if (v == NULL || !destination_given(c, v, &d)) {
+    struct firehose_destination d;
+    if (v == NULL || !destination_parse(c, v, &d)) {
         return;
     }
     char text[FIREHOSE_ARN_SIZE];
@@ -134,7 +135,7 @@ void firehose_DescribeDeliveryStream(struct call *c)
     }
 }
 
-/* ---- all ---- */
+/* ---- lists ---- */
 
 void firehose_ListDeliveryStreams(struct call *c)
 {
@@ -142,7 +143,7 @@ void firehose_ListDeliveryStreams(struct call *c)
     struct aws_text type = aws_member_text(c->input, AWS_M_DeliveryStreamType);
     int64_t left = aws_member_integer(c->input, AWS_M_Limit, LIST_LIMIT);
     bool more = false;
-    char from[JOB_NAME_MAX + 1]; /* the last name that was told */
+    char from[JOB_NAME_MAX + 1]; /* last name of the previous page */
     snprintf(from, sizeof from, "%.*s", (int)after.n, after.p != NULL ? after.p : "");
     struct aws_writer *w = call_writer(c);
     aws_write_key(w, "DeliveryStreamNames");
@@ -178,14 +179,15 @@ void firehose_ListTagsForDeliveryStream(struct call *c)
         return;
     }
     struct aws_text after = aws_member_text(c->input, AWS_M_ExclusiveStartTagKey);
-    size_t limit = (size_t)aws_member_integer(c->input, AWS_M_Limit, TAGS_LIMIT), i = 0, told = 0;
+    size_t limit = (size_t)aws_member_integer(c->input, AWS_M_Limit, TAGS_LIMIT), i = 0,
+           written = 0;
     while (after.p != NULL && i < job->n_tags && !aws_text_is(after, job->tags[i]->key)) {
         i++;
     }
     struct aws_writer *w = call_writer(c);
     aws_write_key(w, "Tags");
     aws_write_list(w);
-    for (i += after.p != NULL; i < job->n_tags && told < limit; i++, told++) {
+    for (i += after.p != NULL; i < job->n_tags && written < limit; i++, written++) {
         aws_write_object(w);
         aws_member_write_text(w, "Key", job->tags[i]->key);
         aws_member_write_text(w, "Value", job->tags[i]->value);

@@ -1,8 +1,10 @@
-/* firehose_impl.h: what the operations of Firehose share, beside the call itself (server/aws/endpoint/call.h).
+/* firehose_impl.h: declarations shared by the Firehose operations. The call itself is in
+ * server/aws/endpoint/call.h.
  *
- * A delivery stream is a job of kind DELIVERY. Its definition comes from the lane's map; changes are native requests to the
- * controller. What a call says of its destination is kept as AWS's JSON beside the job's settings, so that descriptions have
- * all that was said, also what means nothing here, such as roles. */
+ * A delivery stream is a job of kind DELIVERY. Its definition is read from the lane's cluster map,
+ * and changed by native requests to the controller. The destination's configuration is also stored
+ * with the job as AWS's JSON, so that descriptions return everything that was supplied, including
+ * members without effect here, such as roles. */
 #ifndef SLUICE_FIREHOSE_IMPL_H
 #define SLUICE_FIREHOSE_IMPL_H
 
@@ -12,52 +14,62 @@ enum { FIREHOSE_ARN_SIZE = 512, FIREHOSE_ADDRESS_MAX = 1024 };
 
 /* ---- names (firehose_lookup.c) ---- */
 
-/* By the member DeliveryStreamName; in the call's arena. NULL: answered, or the operation runs once more with a fresh map. */
+/* Returns the job named by DeliveryStreamName, allocated in the call's arena. Returns NULL if the
+ * call has been failed or will be rerun with a fresh map. */
 const Sluice__JobInfo *firehose_delivery(struct call *c);
-/* The stream that takes the delivery's direct puts; NULL: it reads another stream, or is not ready. */
-const struct map_stream *firehose_direct(const struct call *c, const Sluice__JobInfo *job);
+/* Returns the hidden stream that receives the delivery's direct puts, or NULL if the delivery reads
+ * a source stream or is not ready. */
+const struct map_stream *firehose_direct_stream(const struct call *c, const Sluice__JobInfo *job);
 void firehose_arn(const struct call *c, const char *name, char out[FIREHOSE_ARN_SIZE]);
-/* What came of a native request in AWS's words. */
+/* Fails the call with the AWS exception that corresponds to a native error. */
 void firehose_error(struct call *c, const struct sluice_result *r);
-/* The usual end: an empty answer, or the error. */
-void firehose_changed(struct call *c, const struct sluice_result *r);
-/* The input's Tags in the arena. False: answered. */
+/* Completion callback for most changes: sends an empty response, or the error. */
+void firehose_on_changed(struct call *c, const struct sluice_result *r);
+/* Copies the request's Tags to the call's arena. Returns false if the call has been failed. */
 bool firehose_tags(struct call *c, Sluice__Tag ***tags, size_t *n);
-/* Puts the job's kind, name and account into a change. */
-void firehose_job(const struct call *c, Sluice__JobInfo *job, char *name);
+/* Initializes the job of a JobChange as the delivery `name` of the call's account. */
+void firehose_job_init(const struct call *c, Sluice__JobInfo *job, char *name);
 
 /* ---- destinations (firehose_tree.c) ----
- * The configuration of a destination as AWS has it: a tree of values (aws_value.h). */
+ * A destination's configuration in AWS's format, as a tree of values (aws_value.h). */
 
-struct destination {
-    enum aws_member_id member; /* AWS_M_ExtendedS3DestinationConfiguration, or its like */
+struct firehose_destination {
+    /* the request member that holds it, such as AWS_M_ExtendedS3DestinationConfiguration */
+    enum aws_member_id member;
     const struct aws_value *v;
-    const struct aws_value *source; /* KinesisStreamSourceConfiguration; NULL: direct puts */
-    bool encrypted; /* direct puts are to be called so. By which key, their stream knows */
+    const struct aws_value *source; /* KinesisStreamSourceConfiguration; NULL for direct puts */
+    /* direct puts are reported as encrypted; the key is a setting of their hidden stream */
+    bool encrypted;
 };
-/* The one that a CreateDeliveryStream gives. False: answered; none, several, or one that we do not have. */
-bool destination_given(struct call *c, const struct aws_value *input, struct destination *out);
-/* What UpdateDestination makes of it. False: answered. */
-bool destination_updated(struct call *c, struct destination *d);
-/* The whole input of a CreateDeliveryStream that would make such a delivery, without secrets: JSON in the arena. False: answered. */
-bool destination_pack(struct call *c, const char *name, const struct destination *d,
+/* Extracts the destination from the input of a CreateDeliveryStream. Fails the call and returns
+ * false if there is none, more than one, or an unsupported one. */
+bool destination_parse(struct call *c, const struct aws_value *input,
+                       struct firehose_destination *out);
+/* Applies the call's UpdateDestination request to *d. Returns false if the call has been failed. */
+bool destination_apply_update(struct call *c, struct firehose_destination *d);
+/* Serializes the CreateDeliveryStream input that would create this delivery, without secrets, as
+ * JSON in the call's arena. Returns false if the call has been failed. */
+bool destination_pack(struct call *c, const char *name, const struct firehose_destination *d,
                       ProtobufCBinaryData *out);
-/* The same from a job, whoever made it. NULL: answered. */
+/* Returns the CreateDeliveryStream input that corresponds to a job, whether it was created natively
+ * or through the AWS API. Returns NULL if the call has been failed. */
 const struct aws_value *destination_unpack(struct call *c, const Sluice__JobInfo *job);
 
 /* ---- settings (firehose_settings.c) ---- */
 
-/* A delivery, and the address with its secret that came with it, if one did. Lies in the arena. */
+/* Native settings of a delivery, and the connection (address and secret) that the request supplied
+ * with it. Lives in the call's arena. */
 struct firehose_settings {
     Sluice__Delivery delivery;
-    Sluice__Connection connection; /* kind ANY: none came */
+    Sluice__Connection connection; /* has kind ANY if the request supplied none */
 };
-/* From a destination. NULL: answered. */
-struct firehose_settings *firehose_settings(struct call *c, const struct destination *d);
-/* The other way, for deliveries that were made natively: the input of a CreateDeliveryStream as JSON. */
+/* Converts a destination to native settings. Returns NULL if the call has been failed. */
+struct firehose_settings *firehose_settings(struct call *c, const struct firehose_destination *d);
+/* Writes the CreateDeliveryStream input, as JSON, that corresponds to a natively created
+ * delivery. */
 void firehose_write_native(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job);
 
-/* ---- a function for each operation ---- */
+/* ---- one function per operation ---- */
 #define X(name) void firehose_##name(struct call *c);
 AWS_FIREHOSE_OPERATIONS(X)
 #undef X

@@ -1,4 +1,5 @@
-/* firehose_lookup.c: the deliveries that inputs name, in the lane's map, and errors in the words of Firehose. */
+/* firehose_lookup.c: finds deliveries in the lane's cluster map, and maps native errors to Firehose
+ * exceptions. */
 #include <stdio.h>
 #include <string.h>
 
@@ -21,7 +22,7 @@ const Sluice__JobInfo *firehose_delivery(struct call *c)
     return job;
 }
 
-const struct map_stream *firehose_direct(const struct call *c, const Sluice__JobInfo *job)
+const struct map_stream *firehose_direct_stream(const struct call *c, const Sluice__JobInfo *job)
 {
     char name[NAME_MAX_LEN + 1];
     snprintf(name, sizeof name, "%c%s", DIRECT_MARK, job->name);
@@ -36,7 +37,7 @@ void firehose_arn(const struct call *c, const char *name, char out[FIREHOSE_ARN_
              aws_partition(region), region, c->account, name);
 }
 
-void firehose_job(const struct call *c, Sluice__JobInfo *job, char *name)
+void firehose_job_init(const struct call *c, Sluice__JobInfo *job, char *name)
 {
     call_job_init(c, job, SLUICE__JOB_KIND__DELIVERY, name);
 }
@@ -66,7 +67,7 @@ static enum aws_error error_of(int code)
     case SLUICE_E_INVALID:
     case SLUICE_E_TOO_LARGE:
         return AWS_E_InvalidArgumentException;
-    default: /* SDKs try again. What may have happened is another matter */
+    default: /* SDKs retry both; InternalFailure means that the change may have been applied */
         return sluice_error_outcome(code) == SLUICE_REJECTED ? AWS_E_ServiceUnavailableException
                                                              : AWS_E_InternalFailure;
     }
@@ -74,16 +75,16 @@ static enum aws_error error_of(int code)
 
 void firehose_error(struct call *c, const struct sluice_result *r)
 {
-    bool told = r->message != NULL && r->message[0] != '\0';
+    bool has_message = r->message != NULL && r->message[0] != '\0';
     enum aws_error e = error_of(r->code);
-    /* A delivery that is made cannot be what is missing: a connection or a stream is. */
+    /* On creation, the missing resource is a connection or a stream, not the delivery. */
     if (e == AWS_E_ResourceNotFoundException && c->op_number == AWS_FIREHOSE_CreateDeliveryStream) {
         e = AWS_E_InvalidArgumentException;
     }
-    call_fail_text(c, e, told ? r->message : sluice_error_text(r->code));
+    call_fail_text(c, e, has_message ? r->message : sluice_error_text(r->code));
 }
 
-void firehose_changed(struct call *c, const struct sluice_result *r)
+void firehose_on_changed(struct call *c, const struct sluice_result *r)
 {
     if (r->code != 0) {
         firehose_error(c, r);

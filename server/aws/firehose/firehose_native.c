@@ -1,4 +1,5 @@
-/* firehose_native.c: a delivery that was made natively, as if AWS's API had made it: as far as that API has words for it. */
+/* firehose_native.c: describes a natively created delivery in AWS's format, as far as that format
+ * can express it. */
 #include <stdio.h>
 
 #include "proto/aws_partition.h"
@@ -6,15 +7,15 @@
 #include "proto/jobs/destination.h"
 #include "server/aws/firehose/firehose_impl.h"
 
-static void role(struct call *c, struct aws_writer *w)
+static void write_role(struct call *c, struct aws_writer *w)
 {
-    char arn[128]; /* each answer has one; nothing here is done by a role */
+    char arn[128]; /* a placeholder: responses require a role, but Sluice uses none */
     snprintf(arn, sizeof arn, "arn:%s:iam::%.12s:role/sluice", aws_partition(call_region(c)),
              c->account);
     aws_member_write_text(w, "RoleARN", arn);
 }
 
-static void hints(struct aws_writer *w, const Sluice__Delivery *d)
+static void write_buffering_hints(struct aws_writer *w, const Sluice__Delivery *d)
 {
     aws_write_key(w, "BufferingHints");
     aws_write_object(w);
@@ -25,12 +26,13 @@ static void hints(struct aws_writer *w, const Sluice__Delivery *d)
     aws_write_object_end(w);
 }
 
-static void members(struct call *c, struct aws_writer *w, const Sluice__DeliveryObjects *o)
+static void write_bucket_members(struct call *c, struct aws_writer *w,
+                                 const Sluice__DeliveryObjects *o)
 {
     static const char *const names[] = {"UNCOMPRESSED", "GZIP",          NULL,
                                         "Snappy",       "HADOOP_SNAPPY", "ZIP"};
     char arn[2100];
-    role(c, w);
+    write_role(c, w);
     snprintf(arn, sizeof arn, "arn:%s:s3:::%s", aws_partition(call_region(c)), o->bucket);
     aws_member_write_text(w, "BucketARN", arn);
     aws_member_write_text(w, "Prefix", o->prefix[0] != '\0' ? o->prefix : NULL);
@@ -40,19 +42,20 @@ static void members(struct call *c, struct aws_writer *w, const Sluice__Delivery
                           (unsigned)o->compression < 6 ? names[o->compression] : NULL);
 }
 
-/* AWS's descriptions always have a bucket for what failed. */
-static void bucket(struct call *c, struct aws_writer *w, const char *key,
-                   const Sluice__DeliveryObjects *o)
+/* Writes an S3 configuration under `key`. AWS's descriptions always have a bucket for failed
+ * records, so a missing one is shown as "none". */
+static void write_bucket(struct call *c, struct aws_writer *w, const char *key,
+                         const Sluice__DeliveryObjects *o)
 {
     Sluice__DeliveryObjects none = SLUICE__DELIVERY_OBJECTS__INIT;
     none.bucket = (char *)(uintptr_t) "none";
     aws_write_key(w, key);
     aws_write_object(w);
-    members(c, w, o != NULL ? o : &none);
+    write_bucket_members(c, w, o != NULL ? o : &none);
     aws_write_object_end(w);
 }
 
-static void source(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job)
+static void write_source(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job)
 {
     char arn[FIREHOSE_ARN_SIZE];
     const char *region = call_region(c);
@@ -61,11 +64,11 @@ static void source(struct call *c, struct aws_writer *w, const Sluice__JobInfo *
     aws_write_key(w, "KinesisStreamSourceConfiguration");
     aws_write_object(w);
     aws_member_write_text(w, "KinesisStreamARN", arn);
-    role(c, w);
+    write_role(c, w);
     aws_write_object_end(w);
 }
 
-static void destination(struct call *c, struct aws_writer *w, const Sluice__Delivery *d)
+static void write_destination(struct call *c, struct aws_writer *w, const Sluice__Delivery *d)
 {
     static const char *const keys[] = {
         [SLUICE__CONNECTION__KIND__S3] = "ExtendedS3DestinationConfiguration",
@@ -80,33 +83,30 @@ static void destination(struct call *c, struct aws_writer *w, const Sluice__Deli
     aws_write_key(w, keys[kind]);
     aws_write_object(w);
     if (kind == SLUICE__CONNECTION__KIND__S3) {
-        members(c, w, d->objects);
-        hints(w, d);
+        write_bucket_members(c, w, d->objects);
+        write_buffering_hints(w, d);
     } else if (kind == SLUICE__CONNECTION__KIND__HTTP) {
         aws_write_key(w, "EndpointConfiguration");
         aws_write_object(w);
-        aws_member_write_text(
-            w, "Url",
-            d->connection[0] != '\0'
-                ? d->connection
-                : "default"); /* what a connection's address is, only its users know */
+        /* show the connection's name; its address is visible only to those who may use it */
+        aws_member_write_text(w, "Url", d->connection[0] != '\0' ? d->connection : "default");
         aws_write_object_end(w);
-        hints(w, d);
-        bucket(c, w, "S3Configuration", d->backup);
+        write_buffering_hints(w, d);
+        write_bucket(c, w, "S3Configuration", d->backup);
     } else if (kind == SLUICE__CONNECTION__KIND__OPENSEARCH) {
-        role(c, w);
+        write_role(c, w);
         aws_member_write_text(w, "IndexName", d->index->name);
-        hints(w, d);
-        bucket(c, w, "S3Configuration", d->backup);
+        write_buffering_hints(w, d);
+        write_bucket(c, w, "S3Configuration", d->backup);
     } else {
-        role(c, w);
+        write_role(c, w);
         aws_member_write_text(w, "ClusterJDBCURL",
                               d->connection[0] != '\0' ? d->connection : "default");
         aws_write_key(w, "CopyCommand");
         aws_write_object(w);
         aws_member_write_text(w, "DataTableName", d->table->name);
         aws_write_object_end(w);
-        bucket(c, w, "S3Configuration", d->objects);
+        write_bucket(c, w, "S3Configuration", d->objects);
     }
     aws_write_object_end(w);
 }
@@ -116,8 +116,8 @@ void firehose_write_native(struct call *c, struct aws_writer *w, const Sluice__J
     aws_write_object(w);
     aws_member_write_text(w, "DeliveryStreamName", job->name);
     if (job->stream[0] != '\0') {
-        source(c, w, job);
+        write_source(c, w, job);
     }
-    destination(c, w, job->delivery);
+    write_destination(c, w, job->delivery);
     aws_write_object_end(w);
 }

@@ -1,9 +1,10 @@
-/* firehose_operations.c: which function each operation of Firehose has, and how often a second an account may call it. */
+/* firehose_operations.c: the handler and the rate limit (calls per second and account) of each
+ * Firehose operation. */
 #include "server/aws/firehose/firehose_impl.h"
 
 #define OPERATION(name, rate) [AWS_FIREHOSE_##name] = {.run = firehose_##name, .per_s = rate}
 
-/* Rates of AWS's documentation; 0: none, the shards have limits of their own. */
+/* Rate limits as documented by AWS. 0 means none; puts are limited by their shards instead. */
 const struct call_operation firehose_operations[AWS_OPERATION_COUNT] = {
     OPERATION(CreateDeliveryStream, 5),
     OPERATION(DeleteDeliveryStream, 5),

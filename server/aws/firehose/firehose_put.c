@@ -1,4 +1,5 @@
-/* firehose_put.c: records that are put to a delivery directly. They go through its hidden stream (cluster_map.h). */
+/* firehose_put.c: PutRecord and PutRecordBatch. The records are stored in the delivery's hidden
+ * stream (cluster_map.h). */
 #include <string.h>
 
 #include "proto/base.h"
@@ -16,13 +17,14 @@ static void write_id(struct aws_writer *w, const struct put_slot *slot)
     aws_member_write_text(w, "RecordId", id);
 }
 
-/* Surely not taken: worth another try, which AWS's clients make by themselves. */
-static bool later(const struct put_slot *slot)
+/* Returns true if the record was definitely not stored and a retry may succeed. AWS clients retry
+ * such errors automatically. */
+static bool is_retryable(const struct put_slot *slot)
 {
     return !slot->unknown && sluice_error_retry(slot->code) != SLUICE_RETRY_NEVER;
 }
 
-static void answer_one(struct put_call *p)
+static void respond_put_record(struct put_call *p)
 {
     const struct put_slot *slot = &p->slots[0];
     if (slot->code == 0) {
@@ -30,7 +32,7 @@ static void answer_one(struct put_call *p)
         write_id(w, slot);
         aws_member_write_boolean(w, "Encrypted", p->kms);
         call_reply(p->call);
-    } else if (later(slot)) {
+    } else if (is_retryable(slot)) {
         call_fail_text(p->call, AWS_E_ServiceUnavailableException, slow_down);
     } else if (slot->unknown) {
         call_fail_text(p->call, AWS_E_InternalFailure, "Internal service failure.");
@@ -39,14 +41,14 @@ static void answer_one(struct put_call *p)
     }
 }
 
-static void answer_all(struct put_call *p)
+static void respond_put_batch(struct put_call *p)
 {
     uint32_t failed = 0, denied = 0;
     for (uint32_t i = 0; i < p->n; i++) {
         failed += p->slots[i].code != 0;
         denied += p->slots[i].code == SLUICE_E_DENIED && !p->slots[i].unknown;
     }
-    if (denied == p->n) { /* errors of single records would invite retries */
+    if (denied == p->n) { /* fail the whole call, because per-record errors would be retried */
         firehose_error(p->call, &(struct sluice_result){.code = SLUICE_E_DENIED});
         return;
     }
@@ -62,9 +64,10 @@ static void answer_all(struct put_call *p)
             write_id(w, slot);
         } else {
             aws_member_write_text(w, "ErrorCode",
-                                  later(slot) ? "ServiceUnavailableException" : "InternalFailure");
+                                  is_retryable(slot) ? "ServiceUnavailableException"
+                                                     : "InternalFailure");
             aws_member_write_text(w, "ErrorMessage",
-                                  later(slot) ? slow_down : "Internal service failure.");
+                                  is_retryable(slot) ? slow_down : "Internal service failure.");
         }
         aws_write_object_end(w);
     }
@@ -72,11 +75,11 @@ static void answer_all(struct put_call *p)
     call_reply(p->call);
 }
 
-/* The delivery's hidden stream. NULL: answered, or the operation runs once more. */
-static const struct map_stream *stream_of(struct call *c)
+/* Returns the delivery's hidden stream, or NULL if the call has been failed or will be rerun. */
+static const struct map_stream *resolve_direct_stream(struct call *c)
 {
     const Sluice__JobInfo *job = firehose_delivery(c);
-    const struct map_stream *s = job != NULL ? firehose_direct(c, job) : NULL;
+    const struct map_stream *s = job != NULL ? firehose_direct_stream(c, job) : NULL;
     if (job != NULL && job->stream[0] != '\0') {
         call_fail(c, AWS_E_InvalidArgumentException,
                   "This operation is not permitted on KinesisStreamAsSource delivery stream type: "
@@ -90,10 +93,10 @@ static const struct map_stream *stream_of(struct call *c)
     return s;
 }
 
-static void put(struct call *c, const struct aws_value *records, uint32_t n,
-                void (*answer)(struct put_call *p))
+static void put_records(struct call *c, const struct aws_value *records, uint32_t n,
+                        void (*respond)(struct put_call *p))
 {
-    const struct map_stream *s = stream_of(c);
+    const struct map_stream *s = resolve_direct_stream(c);
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < n; i++) {
         bytes += aws_member_text(&records[i], AWS_M_Data).n;
@@ -104,17 +107,17 @@ static void put(struct call *c, const struct aws_value *records, uint32_t n,
     }
     struct put_slot *slots = s != NULL ? call_room(c, n * sizeof *slots) : NULL;
     if (slots != NULL) {
-        put_begin(c, s, records, slots, n, bytes, answer);
+        put_begin(c, s, records, slots, n, bytes, respond);
     }
 }
 
 void firehose_PutRecord(struct call *c)
 {
-    put(c, aws_member(c->input, AWS_M_Record), 1, answer_one);
+    put_records(c, aws_member(c->input, AWS_M_Record), 1, respond_put_record);
 }
 
 void firehose_PutRecordBatch(struct call *c)
 {
     const struct aws_value *list = aws_member(c->input, AWS_M_Records);
-    put(c, list->list.v, list->list.n, answer_all);
+    put_records(c, list->list.v, list->list.n, respond_put_batch);
 }

@@ -1,7 +1,9 @@
-/* firehose_settings.c: AWS's configuration of a destination as the settings of a delivery.
+/* firehose_settings.c: converts a destination's configuration in AWS's format to the native
+ * settings of a delivery.
  *
- * AWS's calls name a role and a bucket, but no address: the delivery uses the default connection of the kind. Addresses with
- * secrets that a call does bring (HTTP endpoints, Redshift) become a connection of the delivery's own. */
+ * AWS requests name a role and a bucket but no address, so the delivery uses the default connection
+ * of its kind. If a request does supply an address and a secret (HTTP endpoints, Redshift), they
+ * become a connection owned by the delivery. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,15 +13,18 @@
 
 #define COMPRESSION(name) SLUICE__DELIVERY_OBJECTS__COMPRESSION__##name
 static const char *const compressions[] = {
-    [COMPRESSION(NONE)] = "UNCOMPRESSED", [COMPRESSION(GZIP)] = "GZIP",
-    [COMPRESSION(ZSTD)] = "ZSTD", /* ours: AWS has none of that name, so no input does */
-    [COMPRESSION(SNAPPY)] = "Snappy",     [COMPRESSION(HADOOP_SNAPPY)] = "HADOOP_SNAPPY",
+    [COMPRESSION(NONE)] = "UNCOMPRESSED",
+    [COMPRESSION(GZIP)] = "GZIP",
+    /* native only: AWS has no such value, so no request contains it */
+    [COMPRESSION(ZSTD)] = "ZSTD",
+    [COMPRESSION(SNAPPY)] = "Snappy",
+    [COMPRESSION(HADOOP_SNAPPY)] = "HADOOP_SNAPPY",
     [COMPRESSION(ZIP)] = "ZIP",
 };
 static const char *const rotations[] = {"NoRotation", "OneHour", "OneDay", "OneWeek", "OneMonth"};
 
-/* The number of a word; 0: it is not given. */
-static unsigned word(struct aws_text t, const char *const *words, unsigned n)
+/* Returns the index of t in `words`, or 0 if t is absent or not found. */
+static unsigned enum_index(struct aws_text t, const char *const *words, unsigned n)
 {
     for (unsigned i = 0; t.p != NULL && i < n; i++) {
         if (aws_text_is(t, words[i])) {
@@ -29,93 +34,95 @@ static unsigned word(struct aws_text t, const char *const *words, unsigned n)
     return 0;
 }
 
-/* What follows the last of such a character: names at the ends of ARNs. */
-static struct aws_text behind(struct aws_text t, char mark)
+/* Returns the part of t after the last `mark`, or all of t. Used for the names at the end of
+ * ARNs. */
+static struct aws_text after_last(struct aws_text t, char mark)
 {
     const char *at = t.n > 0 ? memrchr(t.p, mark, t.n) : NULL;
     return at != NULL ? (struct aws_text){at + 1, t.n - (size_t)(at + 1 - t.p)} : t;
 }
 
-struct building {
+struct delivery_builder {
     struct call *call;
     struct firehose_settings *out;
-    bool failed; /* and answered */
-    _Alignas(
-        16) uint8_t spare[1024]; /* for room(), once it has failed: written to, and never read */
+    bool failed; /* the call has been failed */
+    /* scratch memory that builder_alloc() returns after a failure, so that callers need no
+     * checks */
+    _Alignas(16) uint8_t spare[1024];
 };
 
-static char *text(struct building *b, struct aws_text t)
+static char *copy_string(struct delivery_builder *b, struct aws_text t)
 {
     char *p = b->failed ? NULL : call_text(b->call, t);
     b->failed = p == NULL;
     return p != NULL ? p : (char *)(uintptr_t) "";
 }
 
-static void *room(struct building *b, size_t n)
+static void *builder_alloc(struct delivery_builder *b, size_t n)
 {
     void *p = b->failed ? NULL : call_room(b->call, n);
     b->failed = p == NULL;
     return p != NULL ? p : b->spare;
 }
 
-static void refuse(struct building *b, const char *why)
+static void builder_fail(struct delivery_builder *b, const char *err)
 {
     if (!b->failed) {
-        call_fail_text(b->call, AWS_E_InvalidArgumentException, why);
+        call_fail_text(b->call, AWS_E_InvalidArgumentException, err);
         b->failed = true;
     }
 }
 
 /* ---- buckets ---- */
 
-static Sluice__DeliveryObjects *objects(struct building *b, const struct aws_value *v)
+static Sluice__DeliveryObjects *build_objects(struct delivery_builder *b, const struct aws_value *v)
 {
-    Sluice__DeliveryObjects *o = room(b, sizeof *o);
+    Sluice__DeliveryObjects *o = builder_alloc(b, sizeof *o);
     sluice__delivery_objects__init(o);
-    o->bucket = text(b, behind(aws_member_text(v, AWS_M_BucketARN), ':'));
-    o->prefix = text(b, aws_member_text(v, AWS_M_Prefix));
-    o->error_prefix = text(b, aws_member_text(v, AWS_M_ErrorOutputPrefix));
-    o->compression = (Sluice__DeliveryObjects__Compression)word(
+    o->bucket = copy_string(b, after_last(aws_member_text(v, AWS_M_BucketARN), ':'));
+    o->prefix = copy_string(b, aws_member_text(v, AWS_M_Prefix));
+    o->error_prefix = copy_string(b, aws_member_text(v, AWS_M_ErrorOutputPrefix));
+    o->compression = (Sluice__DeliveryObjects__Compression)enum_index(
         aws_member_text(v, AWS_M_CompressionFormat), compressions, ARRAY_LEN(compressions));
     return o;
 }
 
-static void buffer(struct building *b, const struct aws_value *v)
+static void set_buffering(struct delivery_builder *b, const struct aws_value *v)
 {
     const struct aws_value *hints = aws_member(v, AWS_M_BufferingHints);
     Sluice__Delivery *d = &b->out->delivery;
     d->buffer_bytes = (uint64_t)aws_member_integer(hints, AWS_M_SizeInMBs, 0) << 20;
     int64_t seconds = aws_member_integer(hints, AWS_M_IntervalInSeconds, -1);
-    d->buffer_ms = seconds < 0    ? 0
-                   : seconds == 0 ? 1
-                                  : (uint64_t)seconds * 1000; /* 0 is our default */
+    /* 0 would select the native default */
+    d->buffer_ms = seconds < 0 ? 0 : seconds == 0 ? 1 : (uint64_t)seconds * 1000;
 }
 
-static void retries(struct building *b, const struct aws_value *v)
+static void set_retry_duration(struct delivery_builder *b, const struct aws_value *v)
 {
     int64_t seconds =
         aws_member_integer(aws_member(v, AWS_M_RetryOptions), AWS_M_DurationInSeconds, -1);
     b->out->delivery.retry_ms = seconds < 0 ? 0 : seconds == 0 ? 1 : (uint64_t)seconds * 1000;
 }
 
-/* What goes to a bucket beside the destination: what failed, or everything. */
-static void backup(struct building *b, const struct aws_value *v, enum aws_member_id bucket)
+/* Sets the backup bucket, which receives either the failed records or all records. */
+static void set_backup(struct delivery_builder *b, const struct aws_value *v,
+                       enum aws_member_id bucket)
 {
     const struct aws_value *to = aws_member(v, bucket);
     struct aws_text mode = aws_member_text(v, AWS_M_S3BackupMode);
     if (to != NULL) {
-        b->out->delivery.backup = objects(b, to);
+        b->out->delivery.backup = build_objects(b, to);
     }
     b->out->delivery.backup_all = aws_text_is(mode, "Enabled") || aws_text_is(mode, "AllData") ||
                                   aws_text_is(mode, "AllDocuments");
     if (b->out->delivery.backup_all && to == NULL) {
-        refuse(b, "S3BackupMode needs the configuration of a bucket.");
+        builder_fail(b, "S3BackupMode needs the configuration of a bucket.");
     }
 }
 
 /* ---- processors ---- */
 
-static struct aws_text parameter(const struct aws_value *processor, const char *name)
+static struct aws_text processor_parameter(const struct aws_value *processor, const char *name)
 {
     const struct aws_value *list = aws_member(processor, AWS_M_Parameters);
     for (uint32_t i = 0; list != NULL && i < list->list.n; i++) {
@@ -126,12 +133,12 @@ static struct aws_text parameter(const struct aws_value *processor, const char *
     return (struct aws_text){NULL, 0};
 }
 
-static uint32_t whole(struct building *b, struct aws_text t)
+static uint32_t parse_count(struct delivery_builder *b, struct aws_text t)
 {
     uint32_t n = 0;
     for (size_t i = 0; i < t.n; i++) {
         if (t.p[i] < '0' || t.p[i] > '9' || n > 100000) {
-            refuse(b, "A parameter of a processor is no whole number.");
+            builder_fail(b, "A parameter of a processor is no whole number.");
             return 0;
         }
         n = n * 10 + (uint32_t)(t.p[i] - '0');
@@ -139,50 +146,52 @@ static uint32_t whole(struct building *b, struct aws_text t)
     return n;
 }
 
-static void transform(struct building *b, const struct aws_value *processor)
+static void set_transform(struct delivery_builder *b, const struct aws_value *processor)
 {
-    Sluice__DeliveryTransform *t = room(b, sizeof *t);
+    Sluice__DeliveryTransform *t = builder_alloc(b, sizeof *t);
     sluice__delivery_transform__init(t);
-    struct aws_text arn = parameter(processor, "LambdaArn");
+    struct aws_text arn = processor_parameter(processor, "LambdaArn");
     const char *function = arn.n > 0 ? memmem(arn.p, arn.n, ":function:", 10) : NULL;
-    if (function != NULL) { /* a version may follow */
+    if (function != NULL) { /* a version may follow the name */
         function += 10;
         size_t n = (size_t)(arn.p + arn.n - function);
         const char *colon = memchr(function, ':', n);
         arn = (struct aws_text){function, colon != NULL ? (size_t)(colon - function) : n};
     }
-    t->function = text(b, arn);
+    t->function = copy_string(b, arn);
     if (t->function[0] == '\0') {
-        refuse(b, "A processor of type Lambda needs the parameter LambdaArn.");
+        builder_fail(b, "A processor of type Lambda needs the parameter LambdaArn.");
     }
-    t->retries = whole(b, parameter(processor, "NumberOfRetries"));
-    t->buffer_bytes = (uint64_t)whole(b, parameter(processor, "BufferSizeInMBs")) << 20;
+    t->retries = parse_count(b, processor_parameter(processor, "NumberOfRetries"));
+    t->buffer_bytes = (uint64_t)parse_count(b, processor_parameter(processor, "BufferSizeInMBs"))
+                      << 20;
     b->out->delivery.transform = t;
 }
 
-/* AWS has one query for all partition keys; a delivery has one for each that the prefix names. */
-static void partitions(struct building *b, const struct aws_value *processor)
+/* Sets up dynamic partitioning. AWS has one query for all partition keys; a delivery needs one for
+ * each key that the prefix names. */
+static void set_partitions(struct delivery_builder *b, const struct aws_value *processor)
 {
     static const char mark[] = "!{partitionKeyFromQuery:";
     Sluice__DeliveryObjects *o = b->out->delivery.objects;
-    char *query = text(b, parameter(processor, "MetadataExtractionQuery"));
+    char *query = copy_string(b, processor_parameter(processor, "MetadataExtractionQuery"));
     if (o == NULL) {
-        refuse(b, "Partition keys are for deliveries to S3.");
+        builder_fail(b, "Partition keys are for deliveries to S3.");
         return;
     }
     size_t most = 0;
     for (const char *at = o->prefix; (at = strstr(at, mark)) != NULL; at++) {
         most++;
     }
-    o->partitions = room(b, most * sizeof *o->partitions + 1);
+    o->partitions = builder_alloc(b, most * sizeof *o->partitions + 1);
     for (const char *at = o->prefix; !b->failed && (at = strstr(at, mark)) != NULL; at++) {
         const char *key = at + strlen(mark);
         int n = (int)strcspn(key, "}");
-        Sluice__DeliveryObjects__Partition *p = room(b, sizeof *p);
+        Sluice__DeliveryObjects__Partition *p = builder_alloc(b, sizeof *p);
         sluice__delivery_objects__partition__init(p);
-        p->name = text(b, (struct aws_text){key, (size_t)n});
+        p->name = copy_string(b, (struct aws_text){key, (size_t)n});
         size_t size = strlen(query) + (size_t)n + 16;
-        p->query = room(b, size);
+        p->query = builder_alloc(b, size);
         if (!b->failed) {
             snprintf(p->query, size, "%s | .[\"%.*s\"]", query, n, key);
             o->partitions[o->n_partitions++] = p;
@@ -190,7 +199,7 @@ static void partitions(struct building *b, const struct aws_value *processor)
     }
 }
 
-static void processors(struct building *b, const struct aws_value *v)
+static void apply_processors(struct delivery_builder *b, const struct aws_value *v)
 {
     const struct aws_value *p = aws_member(v, AWS_M_ProcessingConfiguration);
     const struct aws_value *list = aws_member(p, AWS_M_Processors);
@@ -200,29 +209,29 @@ static void processors(struct building *b, const struct aws_value *v)
     for (uint32_t i = 0; list != NULL && i < list->list.n && !b->failed; i++) {
         struct aws_text type = aws_member_text(&list->list.v[i], AWS_M_Type);
         if (aws_text_is(type, "Lambda")) {
-            transform(b, &list->list.v[i]);
+            set_transform(b, &list->list.v[i]);
         } else if (aws_text_is(type, "MetadataExtraction")) {
-            partitions(b, &list->list.v[i]);
+            set_partitions(b, &list->list.v[i]);
         } else if (aws_text_is(type, "AppendDelimiterToRecord")) {
-            struct aws_text mark = parameter(&list->list.v[i], "Delimiter");
+            struct aws_text mark = processor_parameter(&list->list.v[i], "Delimiter");
             if (b->out->delivery.objects == NULL ||
                 (mark.p != NULL && !aws_text_is(mark, "\\n") && !aws_text_is(mark, "\n"))) {
-                refuse(
+                builder_fail(
                     b,
                     "AppendDelimiterToRecord is for deliveries to S3, and the delimiter is \\n.");
             } else {
                 b->out->delivery.objects->format = SLUICE__DELIVERY_OBJECTS__FORMAT__LINES;
             }
         } else {
-            refuse(b, "Of the processors there are Lambda, MetadataExtraction and "
-                      "AppendDelimiterToRecord.");
+            builder_fail(b, "Of the processors there are Lambda, MetadataExtraction and "
+                            "AppendDelimiterToRecord.");
         }
     }
 }
 
-/* ---- kinds ---- */
+/* ---- destination kinds ---- */
 
-static void parquet(struct building *b, const struct aws_value *v)
+static void set_parquet(struct delivery_builder *b, const struct aws_value *v)
 {
     const struct aws_value *conversion = aws_member(v, AWS_M_DataFormatConversionConfiguration);
     const struct aws_value *serializer =
@@ -231,7 +240,7 @@ static void parquet(struct building *b, const struct aws_value *v)
         return;
     }
     if (aws_member(serializer, AWS_M_OrcSerDe) != NULL) {
-        refuse(b, "Records can be converted to Parquet, not to ORC.");
+        builder_fail(b, "Records can be converted to Parquet, not to ORC.");
         return;
     }
     Sluice__DeliveryObjects *o = b->out->delivery.objects;
@@ -243,137 +252,140 @@ static void parquet(struct building *b, const struct aws_value *v)
                                                            : COMPRESSION(SNAPPY);
 }
 
-static void to_s3(struct building *b, const struct aws_value *v)
+static void build_s3(struct delivery_builder *b, const struct aws_value *v)
 {
     Sluice__Delivery *d = &b->out->delivery;
     d->to = SLUICE__CONNECTION__KIND__S3;
-    d->objects = objects(b, v);
-    d->objects->extension = text(b, aws_member_text(v, AWS_M_FileExtension));
-    d->objects->time_zone = text(b, aws_member_text(v, AWS_M_CustomTimeZone));
-    backup(b, v, AWS_M_S3BackupConfiguration);
-    if (d->backup == NULL &&
-        d->objects->error_prefix[0] != '\0') { /* what failed lies in the same bucket */
-        d->backup = room(b, sizeof *d->backup);
+    d->objects = build_objects(b, v);
+    d->objects->extension = copy_string(b, aws_member_text(v, AWS_M_FileExtension));
+    d->objects->time_zone = copy_string(b, aws_member_text(v, AWS_M_CustomTimeZone));
+    set_backup(b, v, AWS_M_S3BackupConfiguration);
+    if (d->backup == NULL && d->objects->error_prefix[0] != '\0') {
+        /* failed records go to the same bucket */
+        d->backup = builder_alloc(b, sizeof *d->backup);
         sluice__delivery_objects__init(d->backup);
         d->backup->bucket = d->objects->bucket;
         d->backup->error_prefix = d->objects->error_prefix;
     }
-    parquet(b, v);
+    set_parquet(b, v);
 }
 
-static void connection(struct building *b, Sluice__Connection__Kind kind, const struct aws_value *v,
-                       enum aws_member_id user, enum aws_member_id secret, struct aws_text address)
+static void set_connection(struct delivery_builder *b, Sluice__Connection__Kind kind,
+                           const struct aws_value *v, enum aws_member_id user,
+                           enum aws_member_id secret, struct aws_text address)
 {
     Sluice__Connection *x = &b->out->connection; /* the controller chooses its name */
     x->kind = kind;
-    x->address = text(b, address);
-    x->user =
-        text(b, user != AWS_MEMBER_COUNT ? aws_member_text(v, user) : (struct aws_text){NULL, 0});
-    x->secret = text(b, aws_member_text(v, secret));
+    x->address = copy_string(b, address);
+    x->user = copy_string(b, user != AWS_MEMBER_COUNT ? aws_member_text(v, user)
+                                                      : (struct aws_text){NULL, 0});
+    x->secret = copy_string(b, aws_member_text(v, secret));
 }
 
-static void to_http(struct building *b, const struct aws_value *v)
+static void build_http(struct delivery_builder *b, const struct aws_value *v)
 {
     const struct aws_value *endpoint = aws_member(v, AWS_M_EndpointConfiguration);
     const struct aws_value *request = aws_member(v, AWS_M_RequestConfiguration);
     const struct aws_value *list = aws_member(request, AWS_M_CommonAttributes);
-    Sluice__DeliveryHttp *h = room(b, sizeof *h);
+    Sluice__DeliveryHttp *h = builder_alloc(b, sizeof *h);
     sluice__delivery_http__init(h);
     b->out->delivery.to = SLUICE__CONNECTION__KIND__HTTP;
     b->out->delivery.http = h;
-    h->name = text(b, aws_member_text(endpoint, AWS_M_Name));
+    h->name = copy_string(b, aws_member_text(endpoint, AWS_M_Name));
     h->gzip = aws_text_is(aws_member_text(request, AWS_M_ContentEncoding), "GZIP");
-    h->attributes = room(b, (list != NULL ? list->list.n : 0) * sizeof *h->attributes + 1);
+    h->attributes = builder_alloc(b, (list != NULL ? list->list.n : 0) * sizeof *h->attributes + 1);
     for (uint32_t i = 0; list != NULL && i < list->list.n && !b->failed; i++) {
-        Sluice__Tag *t = room(b, sizeof *t);
+        Sluice__Tag *t = builder_alloc(b, sizeof *t);
         sluice__tag__init(t);
-        t->key = text(b, aws_member_text(&list->list.v[i], AWS_M_AttributeName));
-        t->value = text(b, aws_member_text(&list->list.v[i], AWS_M_AttributeValue));
+        t->key = copy_string(b, aws_member_text(&list->list.v[i], AWS_M_AttributeName));
+        t->value = copy_string(b, aws_member_text(&list->list.v[i], AWS_M_AttributeValue));
         if (!b->failed) {
             h->attributes[h->n_attributes++] = t;
         }
     }
-    connection(b, SLUICE__CONNECTION__KIND__HTTP, endpoint, AWS_MEMBER_COUNT, AWS_M_AccessKey,
-               aws_member_text(endpoint, AWS_M_Url));
+    set_connection(b, SLUICE__CONNECTION__KIND__HTTP, endpoint, AWS_MEMBER_COUNT, AWS_M_AccessKey,
+                   aws_member_text(endpoint, AWS_M_Url));
 }
 
-static void to_opensearch(struct building *b, const struct aws_value *v)
+static void build_opensearch(struct delivery_builder *b, const struct aws_value *v)
 {
-    Sluice__DeliveryIndex *x = room(b, sizeof *x);
+    Sluice__DeliveryIndex *x = builder_alloc(b, sizeof *x);
     sluice__delivery_index__init(x);
     b->out->delivery.to = SLUICE__CONNECTION__KIND__OPENSEARCH;
     b->out->delivery.index = x;
-    x->name = text(b, aws_member_text(v, AWS_M_IndexName));
+    x->name = copy_string(b, aws_member_text(v, AWS_M_IndexName));
     struct aws_text rotation = aws_member_text(v, AWS_M_IndexRotationPeriod);
     x->rotation = rotation.p == NULL ? SLUICE__DELIVERY_INDEX__ROTATION__DAY /* AWS's default */
-                                     : (Sluice__DeliveryIndex__Rotation)word(rotation, rotations,
-                                                                             ARRAY_LEN(rotations));
+                                     : (Sluice__DeliveryIndex__Rotation)enum_index(
+                                           rotation, rotations, ARRAY_LEN(rotations));
 }
 
-/* "jdbc:redshift://host:port/database" */
+/* Returns the part of a URL such as "jdbc:redshift://host:port/database" after "://". */
 static struct aws_text without_scheme(struct aws_text url)
 {
     const char *at = url.n > 0 ? memmem(url.p, url.n, "://", 3) : NULL;
     return at != NULL ? (struct aws_text){at + 3, url.n - (size_t)(at + 3 - url.p)} : url;
 }
 
-static void to_redshift(struct building *b, const struct aws_value *v)
+static void build_redshift(struct delivery_builder *b, const struct aws_value *v)
 {
     const struct aws_value *copy = aws_member(v, AWS_M_CopyCommand);
-    Sluice__DeliveryTable *t = room(b, sizeof *t);
+    Sluice__DeliveryTable *t = builder_alloc(b, sizeof *t);
     sluice__delivery_table__init(t);
     b->out->delivery.to = SLUICE__CONNECTION__KIND__REDSHIFT;
     b->out->delivery.table = t;
-    t->name = text(b, aws_member_text(copy, AWS_M_DataTableName));
+    t->name = copy_string(b, aws_member_text(copy, AWS_M_DataTableName));
     struct aws_text options = aws_member_text(copy, AWS_M_CopyOptions);
-    static const char usual[] = "DELIMITER '|'"; /* Redshift's default; a delivery's own is JSON */
-    t->copy_options = text(b, options.n > 0 ? options : (struct aws_text){usual, strlen(usual)});
-    char *names = text(b, aws_member_text(copy, AWS_M_DataTableColumns)), *rest = NULL;
+    /* Redshift's default; the native default is JSON */
+    static const char usual[] = "DELIMITER '|'";
+    t->copy_options =
+        copy_string(b, options.n > 0 ? options : (struct aws_text){usual, strlen(usual)});
+    char *names = copy_string(b, aws_member_text(copy, AWS_M_DataTableColumns)), *rest = NULL;
     size_t most = strlen(names) / 2 + 1;
-    t->columns = room(b, most * sizeof *t->columns);
+    t->columns = builder_alloc(b, most * sizeof *t->columns);
     for (char *name = strtok_r(names, ", ", &rest); name != NULL && !b->failed;
          name = strtok_r(NULL, ", ", &rest)) {
-        Sluice__DeliveryColumn *column = room(b, sizeof *column);
+        Sluice__DeliveryColumn *column = builder_alloc(b, sizeof *column);
         sluice__delivery_column__init(column);
         column->name = name;
         t->columns[t->n_columns++] = column;
     }
-    b->out->delivery.objects = objects(b, aws_member(v, AWS_M_S3Configuration));
-    backup(b, v, AWS_M_S3BackupConfiguration);
-    connection(b, SLUICE__CONNECTION__KIND__REDSHIFT, v, AWS_M_Username, AWS_M_Password,
-               without_scheme(aws_member_text(v, AWS_M_ClusterJDBCURL)));
+    b->out->delivery.objects = build_objects(b, aws_member(v, AWS_M_S3Configuration));
+    set_backup(b, v, AWS_M_S3BackupConfiguration);
+    set_connection(b, SLUICE__CONNECTION__KIND__REDSHIFT, v, AWS_M_Username, AWS_M_Password,
+                   without_scheme(aws_member_text(v, AWS_M_ClusterJDBCURL)));
 }
 
-struct firehose_settings *firehose_settings(struct call *c, const struct destination *d)
+struct firehose_settings *firehose_settings(struct call *c, const struct firehose_destination *d)
 {
-    struct building b = {.call = c, .out = call_room(c, sizeof *b.out)};
+    struct delivery_builder b = {.call = c, .out = call_room(c, sizeof *b.out)};
     if (b.out == NULL) {
         return NULL;
     }
     sluice__delivery__init(&b.out->delivery);
     sluice__connection__init(&b.out->connection);
-    buffer(&b, d->v);
-    retries(&b, d->v);
+    set_buffering(&b, d->v);
+    set_retry_duration(&b, d->v);
     switch (d->member) {
     case AWS_M_HttpEndpointDestinationConfiguration:
-        to_http(&b, d->v);
-        backup(&b, d->v, AWS_M_S3Configuration);
+        build_http(&b, d->v);
+        set_backup(&b, d->v, AWS_M_S3Configuration);
         break;
     case AWS_M_RedshiftDestinationConfiguration:
-        to_redshift(&b, d->v);
+        build_redshift(&b, d->v);
         break;
     case AWS_M_ElasticsearchDestinationConfiguration:
     case AWS_M_AmazonopensearchserviceDestinationConfiguration:
-        to_opensearch(&b, d->v);
-        backup(&b, d->v, AWS_M_S3Configuration);
+        build_opensearch(&b, d->v);
+        set_backup(&b, d->v, AWS_M_S3Configuration);
         break;
     default:
-        to_s3(&b, d->v);
+        build_s3(&b, d->v);
     }
-    processors(&b, d->v);
-    char why[ERR_MAX];
-    if (!b.failed && !delivery_ok(&b.out->delivery, why)) {
-        call_fail_text(c, AWS_E_InvalidArgumentException, why);
+    apply_processors(&b, d->v);
+    char err[ERR_MAX];
+    if (!b.failed && !delivery_ok(&b.out->delivery, err)) {
+        call_fail_text(c, AWS_E_InvalidArgumentException, err);
         b.failed = true;
     }
     return b.failed ? NULL : b.out;

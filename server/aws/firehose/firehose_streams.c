@@ -1,4 +1,5 @@
-/* firehose_streams.c: delivery streams made, changed and deleted; their tags; and how their direct puts are encrypted. */
+/* firehose_streams.c: operations that create, update, delete and tag delivery streams, and set the
+ * encryption of their direct puts. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,25 +7,25 @@
 #include "server/aws/aws_ids.h"
 #include "server/aws/firehose/firehose_impl.h"
 
-static char *name_given(struct call *c)
+static char *requested_name(struct call *c)
 {
     return call_text(c, aws_member_text(c->input, AWS_M_DeliveryStreamName));
 }
 
-/* ---- a change with the address that came with it ---- */
+/* ---- sending a change with its connection ---- */
 
-/* In the call's arena. */
-struct change {
+/* A JobChange request and its job. Lives in the call's arena. */
+struct firehose_job_change {
     Sluice__JobChange m;
     Sluice__JobInfo job;
 };
 
-static void done(struct call *c, const struct sluice_result *r)
+static void on_job_changed(struct call *c, const struct sluice_result *r)
 {
     if (r->code != 0) {
         firehose_error(c, r);
     } else if (c->op_number == AWS_FIREHOSE_CreateDeliveryStream) {
-        const struct change *x = c->user;
+        const struct firehose_job_change *x = c->user;
         char arn[FIREHOSE_ARN_SIZE];
         firehose_arn(c, x->job.name, arn);
         aws_member_write_text(call_writer(c), "DeliveryStreamARN", arn);
@@ -34,21 +35,23 @@ static void done(struct call *c, const struct sluice_result *r)
     }
 }
 
-/* The controller stores the address only if it accepts the delivery, too. */
-static void submit(struct call *c, struct change *x, struct firehose_settings *s)
+/* Sends the change together with the connection, if any. The controller stores the connection only
+ * if it accepts the delivery. */
+static void send_change(struct call *c, struct firehose_job_change *x, struct firehose_settings *s)
 {
     x->job.delivery = &s->delivery;
     x->m.job = &x->job;
     x->m.connection = s->connection.kind != SLUICE__CONNECTION__KIND__ANY ? &s->connection : NULL;
     c->user = x;
-    call_native(c, FRAME_JOB_CHANGE, &x->m.base, done);
+    call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_job_changed);
 }
 
-/* ---- making and changing ---- */
+/* ---- creating and updating ---- */
 
-/* The name at the end of the source's ARN. False: answered. */
-static bool source_of(struct call *c, const struct aws_value **source, char **stream,
-                      Sluice__Delivery *d)
+/* Validates the request's source. For a Kinesis source, sets *stream to the name in its ARN and
+ * sets the start position. Returns false if the call has been failed. */
+static bool parse_source(struct call *c, const struct aws_value **source, char **stream,
+                         Sluice__Delivery *d)
 {
     struct aws_text type = aws_member_text(c->input, AWS_M_DeliveryStreamType);
     *source = aws_member(c->input, AWS_M_KinesisStreamSourceConfiguration);
@@ -83,19 +86,19 @@ static bool source_of(struct call *c, const struct aws_value **source, char **st
         return false;
     }
     sluice__position__init(start);
-    start->kind =
-        SLUICE__POSITION__KIND__LATEST; /* as AWS has it; direct puts are read from the first */
+    /* as in AWS; direct puts are read from the first record */
+    start->kind = SLUICE__POSITION__KIND__LATEST;
     d->start = start;
     return true;
 }
 
 void firehose_CreateDeliveryStream(struct call *c)
 {
-    struct destination d;
+    struct firehose_destination d;
     const struct aws_value *source;
-    struct change *x = call_room(c, sizeof *x);
-    char *name = x != NULL ? name_given(c) : NULL;
-    if (name == NULL || !destination_given(c, c->input, &d)) {
+    struct firehose_job_change *x = call_room(c, sizeof *x);
+    char *name = x != NULL ? requested_name(c) : NULL;
+    if (name == NULL || !destination_parse(c, c->input, &d)) {
         return;
     }
     if (aws_member(c->input, AWS_M_DeliveryStreamEncryptionConfigurationInput) != NULL &&
@@ -113,12 +116,12 @@ void firehose_CreateDeliveryStream(struct call *c)
         return;
     }
     sluice__job_change__init(&x->m);
-    firehose_job(c, &x->job, name);
+    firehose_job_init(c, &x->job, name);
     x->m.change = SLUICE__JOB_CHANGE__CHANGE__CREATE;
-    if (source_of(c, &source, &x->job.stream, &s->delivery) &&
+    if (parse_source(c, &source, &x->job.stream, &s->delivery) &&
         firehose_tags(c, &x->job.tags, &x->job.n_tags) &&
         destination_pack(c, name, &d, &s->delivery.aws)) {
-        submit(c, x, s);
+        send_change(c, x, s);
     }
 }
 
@@ -126,12 +129,12 @@ void firehose_UpdateDestination(struct call *c)
 {
     const Sluice__JobInfo *job = firehose_delivery(c);
     const struct aws_value *before = job != NULL ? destination_unpack(c, job) : NULL;
-    struct destination d;
-    struct change *x = before != NULL ? call_room(c, sizeof *x) : NULL;
+    struct firehose_destination d;
+    struct firehose_job_change *x = before != NULL ? call_room(c, sizeof *x) : NULL;
     char *version =
         x != NULL ? call_text(c, aws_member_text(c->input, AWS_M_CurrentDeliveryStreamVersionId))
                   : NULL;
-    if (version == NULL || !destination_given(c, before, &d) || !destination_updated(c, &d)) {
+    if (version == NULL || !destination_parse(c, before, &d) || !destination_apply_update(c, &d)) {
         return;
     }
     struct firehose_settings *s = firehose_settings(c, &d);
@@ -140,7 +143,7 @@ void firehose_UpdateDestination(struct call *c)
     }
     s->delivery.start = job->delivery->start;
     sluice__job_change__init(&x->m);
-    firehose_job(c, &x->job, job->name);
+    firehose_job_init(c, &x->job, job->name);
     x->m.change = SLUICE__JOB_CHANGE__CHANGE__UPDATE;
     x->m.version = strtoull(version, NULL, 10);
     if (x->m.version != job->version) {
@@ -148,7 +151,7 @@ void firehose_UpdateDestination(struct call *c)
                   (unsigned long long)job->version, version);
         return;
     }
-    submit(c, x, s);
+    send_change(c, x, s);
 }
 
 /* ---- deleting ---- */
@@ -161,15 +164,15 @@ void firehose_DeleteDeliveryStream(struct call *c)
     }
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo which;
-    firehose_job(c, &which, job->name);
+    firehose_job_init(c, &which, job->name);
     m.change = SLUICE__JOB_CHANGE__CHANGE__DELETE;
     m.job = &which;
-    call_native(c, FRAME_JOB_CHANGE, &m.base, firehose_changed);
+    call_native(c, FRAME_JOB_CHANGE, &m.base, firehose_on_changed);
 }
 
 /* ---- tags ---- */
 
-static void tag(struct call *c, Sluice__JobChange *m, Sluice__JobInfo *which)
+static void send_tag_change(struct call *c, Sluice__JobChange *m, Sluice__JobInfo *which)
 {
     const Sluice__JobInfo *job = firehose_delivery(c);
     if (job == NULL) {
@@ -178,16 +181,16 @@ static void tag(struct call *c, Sluice__JobChange *m, Sluice__JobInfo *which)
     which->name = job->name;
     m->change = SLUICE__JOB_CHANGE__CHANGE__TAG;
     m->job = which;
-    call_native(c, FRAME_JOB_CHANGE, &m->base, firehose_changed);
+    call_native(c, FRAME_JOB_CHANGE, &m->base, firehose_on_changed);
 }
 
 void firehose_TagDeliveryStream(struct call *c)
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo which;
-    firehose_job(c, &which, NULL);
+    firehose_job_init(c, &which, NULL);
     if (firehose_tags(c, &which.tags, &which.n_tags)) {
-        tag(c, &m, &which);
+        send_tag_change(c, &m, &which);
     }
 }
 
@@ -196,7 +199,7 @@ void firehose_UntagDeliveryStream(struct call *c)
     const struct aws_value *keys = aws_member(c->input, AWS_M_TagKeys);
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo which;
-    firehose_job(c, &which, NULL);
+    firehose_job_init(c, &which, NULL);
     m.untag = call_room(c, keys->list.n * sizeof *m.untag);
     for (; m.untag != NULL && m.n_untag < keys->list.n; m.n_untag++) {
         m.untag[m.n_untag] = call_text(c, keys->list.v[m.n_untag].text);
@@ -205,37 +208,38 @@ void firehose_UntagDeliveryStream(struct call *c)
         }
     }
     if (m.untag != NULL) {
-        tag(c, &m, &which);
+        send_tag_change(c, &m, &which);
     }
 }
 
 /* ---- encryption of direct puts ----
  *
- * Records are encrypted in any case. AWS's users ask for it all the same, and wait until a description says so. A key of
- * the account's own is a matter of the hidden stream. */
+ * Records are always encrypted. AWS clients request encryption anyway, and wait until a description
+ * reports it. A customer-managed key is a setting of the hidden stream. */
 
-static void note_encryption(struct call *c)
+static void send_encryption_change(struct call *c)
 {
-    struct change *x = c->user;
-    call_native(c, FRAME_JOB_CHANGE, &x->m.base, done);
+    struct firehose_job_change *x = c->user;
+    call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_job_changed);
 }
 
-static void key_changed(struct call *c, const struct sluice_result *r)
+static void on_key_changed(struct call *c, const struct sluice_result *r)
 {
     if (r->code != 0) {
         firehose_error(c, r);
     } else {
-        note_encryption(c);
+        send_encryption_change(c);
     }
 }
 
 /* Returns the change that records whether encryption is on, or NULL if the call has failed. */
-static struct change *encrypted(struct call *c, const Sluice__JobInfo *job, bool on)
+static struct firehose_job_change *new_encryption_change(struct call *c, const Sluice__JobInfo *job,
+                                                         bool on)
 {
-    struct change *x = call_room(c, sizeof *x);
+    struct firehose_job_change *x = call_room(c, sizeof *x);
     if (x != NULL) {
         sluice__job_change__init(&x->m);
-        firehose_job(c, &x->job, job->name);
+        firehose_job_init(c, &x->job, job->name);
         x->m.change = SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION;
         x->m.job = &x->job;
         x->job.encryption =
@@ -244,11 +248,12 @@ static struct change *encrypted(struct call *c, const Sluice__JobInfo *job, bool
     return x;
 }
 
-/* key: of the account; none: the cluster's own. */
-static void encrypt(struct call *c, bool on, struct aws_text key)
+/* Turns the reported encryption on or off. `key` is a KMS key of the account, or empty for the
+ * cluster's own key. */
+static void set_encryption(struct call *c, bool on, struct aws_text key)
 {
     const Sluice__JobInfo *job = firehose_delivery(c);
-    const struct map_stream *s = job != NULL ? firehose_direct(c, job) : NULL;
+    const struct map_stream *s = job != NULL ? firehose_direct_stream(c, job) : NULL;
     if (job != NULL && s == NULL) {
         bool reads = job->stream[0] != '\0';
         call_fail(c, reads ? AWS_E_InvalidArgumentException : AWS_E_ResourceInUseException,
@@ -258,19 +263,19 @@ static void encrypt(struct call *c, bool on, struct aws_text key)
     }
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.key = s != NULL ? call_text(c, key) : NULL;
-    struct change *x = m.key != NULL ? encrypted(c, job, on) : NULL;
+    struct firehose_job_change *x = m.key != NULL ? new_encryption_change(c, job, on) : NULL;
     if (x == NULL) {
         return;
     }
     c->user = x;
     if (key.n == 0 && s->key_name == NULL) {
-        note_encryption(c);
+        send_encryption_change(c);
         return;
     }
     m.name = (char *)(uintptr_t)s->name;
     m.encryption = key.n > 0 ? SLUICE__STREAM_UPDATE__ENCRYPTION__START
                              : SLUICE__STREAM_UPDATE__ENCRYPTION__STOP;
-    call_native(c, FRAME_STREAM_UPDATE, &m.base, key_changed);
+    call_native(c, FRAME_STREAM_UPDATE, &m.base, on_key_changed);
 }
 
 void firehose_StartDeliveryStreamEncryption(struct call *c)
@@ -284,10 +289,10 @@ void firehose_StartDeliveryStreamEncryption(struct call *c)
                        "KeyType CUSTOMER_MANAGED_CMK needs a KeyARN.");
         return;
     }
-    encrypt(c, true, own ? (struct aws_text){NULL, 0} : key);
+    set_encryption(c, true, own ? (struct aws_text){NULL, 0} : key);
 }
 
 void firehose_StopDeliveryStreamEncryption(struct call *c)
 {
-    encrypt(c, false, (struct aws_text){NULL, 0});
+    set_encryption(c, false, (struct aws_text){NULL, 0});
 }

@@ -1,17 +1,17 @@
-/* firehose_tree.c: configurations of destinations as trees of values: found in inputs, kept as JSON beside a job's
- * settings, brought up to date. */
+/* firehose_tree.c: destination configurations as trees of values: extracted from requests, merged
+ * with updates, and stored as JSON with the job. */
 #include <string.h>
 
 #include "proto/base.h"
 #include "server/aws/firehose/firehose_impl.h"
 #include "server/aws/firehose/firehose_write.h"
 
-/* ---- which one ---- */
+/* ---- finding the destination ---- */
 
-/* Destinations that we have, as a new delivery and as a change say them. What two rows have in common may be changed into
- * each other. */
+/* The supported destinations, with their member in CreateDeliveryStream and in
+ * UpdateDestination. */
 static const struct {
-    enum aws_member_id made, changed;
+    enum aws_member_id create_member, update_member;
 } kinds[] = {
     {AWS_M_ExtendedS3DestinationConfiguration, AWS_M_ExtendedS3DestinationUpdate},
     {AWS_M_S3DestinationConfiguration, AWS_M_S3DestinationUpdate},
@@ -22,7 +22,7 @@ static const struct {
     {AWS_M_HttpEndpointDestinationConfiguration, AWS_M_HttpEndpointDestinationUpdate},
 };
 
-static const enum aws_member_id unknown[] = {
+static const enum aws_member_id unsupported_members[] = {
     AWS_M_SplunkDestinationConfiguration,
     AWS_M_AmazonOpenSearchServerlessDestinationConfiguration,
     AWS_M_SnowflakeDestinationConfiguration,
@@ -33,22 +33,23 @@ static const enum aws_member_id unknown[] = {
     AWS_M_IcebergDestinationUpdate,
 };
 
-/* False: answered. *n: how many of ours there are; *at: the last of them. */
-static bool look(struct call *c, const struct aws_value *input, bool changed, unsigned *n,
-                 size_t *at)
+/* Counts the supported destinations in `input` into *n and sets *at to the index of the last one in
+ * `kinds`. Fails the call and returns false if there is an unsupported one. */
+static bool count_destinations(struct call *c, const struct aws_value *input, bool changed,
+                               unsigned *n, size_t *at)
 {
-    for (size_t i = 0; i < ARRAY_LEN(unknown); i++) {
-        if (aws_member(input, unknown[i]) != NULL) {
+    for (size_t i = 0; i < ARRAY_LEN(unsupported_members); i++) {
+        if (aws_member(input, unsupported_members[i]) != NULL) {
             call_fail(c, AWS_E_InvalidArgumentException,
                       "%s is not supported. There are S3, Redshift, OpenSearch and HTTP endpoints, "
                       "which Splunk has, too.",
-                      aws_member_names[unknown[i]]);
+                      aws_member_names[unsupported_members[i]]);
             return false;
         }
     }
     *n = 0;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-        if (aws_member(input, changed ? kinds[i].changed : kinds[i].made) != NULL) {
+        if (aws_member(input, changed ? kinds[i].update_member : kinds[i].create_member) != NULL) {
             (*n)++;
             *at = i;
         }
@@ -56,11 +57,12 @@ static bool look(struct call *c, const struct aws_value *input, bool changed, un
     return true;
 }
 
-bool destination_given(struct call *c, const struct aws_value *input, struct destination *out)
+bool destination_parse(struct call *c, const struct aws_value *input,
+                       struct firehose_destination *out)
 {
     unsigned n;
     size_t at = 0;
-    if (!look(c, input, false, &n, &at)) {
+    if (!count_destinations(c, input, false, &n, &at)) {
         return false;
     }
     if (n != 1) {
@@ -68,28 +70,30 @@ bool destination_given(struct call *c, const struct aws_value *input, struct des
                        "Exactly one destination configuration is supported for a Firehose.");
         return false;
     }
-    *out = (struct destination){
-        .member = kinds[at].made,
-        .v = aws_member(input, kinds[at].made),
+    *out = (struct firehose_destination){
+        .member = kinds[at].create_member,
+        .v = aws_member(input, kinds[at].create_member),
         .source = aws_member(input, AWS_M_KinesisStreamSourceConfiguration),
         .encrypted = aws_member(input, AWS_M_DeliveryStreamEncryptionConfigurationInput) != NULL,
     };
     return true;
 }
 
-/* ---- changes ---- */
+/* ---- updates ---- */
 
-/* What a change calls the member of a configuration. */
-static enum aws_member_id name_in_change(enum aws_member_id id)
+/* Returns the id that a member of a configuration has in an update. */
+static enum aws_member_id update_member_id(enum aws_member_id id)
 {
     return id == AWS_M_S3Configuration         ? AWS_M_S3Update
            : id == AWS_M_S3BackupConfiguration ? AWS_M_S3BackupUpdate
                                                : id;
 }
 
-/* Members that are given take the place of those that were there; the buckets of backups are merged in the same way. */
-static const struct aws_value *merge(struct call *c, const struct aws_shape *shape,
-                                     const struct aws_value *old, const struct aws_value *change)
+/* Returns `old` with the members of `change` replacing its own. Nested bucket configurations are
+ * merged recursively. Returns NULL if the call has been failed. */
+static const struct aws_value *merge_update(struct call *c, const struct aws_shape *shape,
+                                            const struct aws_value *old,
+                                            const struct aws_value *change)
 {
     struct aws_value *v = call_room(c, sizeof *v + shape->n_members * sizeof *v);
     if (v == NULL) {
@@ -99,10 +103,10 @@ static const struct aws_value *merge(struct call *c, const struct aws_shape *sha
                             .list = {.v = v + 1, .n = shape->n_members, .given = shape->n_members}};
     for (unsigned i = 0; i < shape->n_members; i++) {
         const struct aws_member *m = &shape->members[i];
-        enum aws_member_id id = name_in_change(m->id);
+        enum aws_member_id id = update_member_id(m->id);
         const struct aws_value *before = aws_member(old, m->id), *now = aws_member(change, id);
         if (now != NULL && id != m->id) {
-            now = merge(c, m->shape, before, now);
+            now = merge_update(c, m->shape, before, now);
             if (now == NULL) {
                 return NULL;
             }
@@ -115,11 +119,11 @@ static const struct aws_value *merge(struct call *c, const struct aws_shape *sha
     return v;
 }
 
-bool destination_updated(struct call *c, struct destination *d)
+bool destination_apply_update(struct call *c, struct firehose_destination *d)
 {
     unsigned n;
     size_t at = 0;
-    if (!look(c, c->input, true, &n, &at)) {
+    if (!count_destinations(c, c->input, true, &n, &at)) {
         return false;
     }
     if (n != 1) {
@@ -127,36 +131,36 @@ bool destination_updated(struct call *c, struct destination *d)
                        "Exactly one destination update is needed.");
         return false;
     }
-    const struct aws_value *change = aws_member(c->input, kinds[at].changed);
+    const struct aws_value *change = aws_member(c->input, kinds[at].update_member);
     const struct aws_shape *shape = NULL;
     const struct aws_shape *input = aws_operation(AWS_FIREHOSE_CreateDeliveryStream)->input;
-    bool s3 = kinds[at].made == AWS_M_S3DestinationConfiguration &&
+    bool s3 = kinds[at].create_member == AWS_M_S3DestinationConfiguration &&
               d->member == AWS_M_ExtendedS3DestinationConfiguration;
-    enum aws_member_id made = s3 ? d->member : kinds[at].made;
+    enum aws_member_id made = s3 ? d->member : kinds[at].create_member;
     for (unsigned i = 0; i < input->n_members; i++) {
         shape = input->members[i].id == made ? input->members[i].shape : shape;
     }
     sluice_assert(shape != NULL);
     bool same = made == d->member || (made == AWS_M_ExtendedS3DestinationConfiguration &&
                                       d->member == AWS_M_S3DestinationConfiguration);
-    d->v = merge(c, shape, same ? d->v : NULL, change);
+    d->v = merge_update(c, shape, same ? d->v : NULL, change);
     d->member = made;
     if (d->v == NULL) {
         return false;
     }
-    const char *wrong =
-        aws_validate(d->v, &c->arena); /* another kind of destination must come whole */
+    /* a change to another kind of destination must supply all required members */
+    const char *wrong = aws_validate(d->v, &c->arena);
     if (wrong != NULL) {
         call_fail_text(c, AWS_E_InvalidArgumentException, wrong);
     }
     return wrong == NULL;
 }
 
-/* ---- as JSON ---- */
+/* ---- stored JSON ---- */
 
 enum { TEXT_MAX = 16 << 10 };
 
-bool destination_pack(struct call *c, const char *name, const struct destination *d,
+bool destination_pack(struct call *c, const char *name, const struct firehose_destination *d,
                       ProtobufCBinaryData *out)
 {
     struct aws_writer w;
@@ -165,7 +169,7 @@ bool destination_pack(struct call *c, const char *name, const struct destination
     aws_member_write_text(&w, aws_member_names[AWS_M_DeliveryStreamName], name);
     if (d->source != NULL) {
         aws_write_key(&w, aws_member_names[AWS_M_KinesisStreamSourceConfiguration]);
-        firehose_write(&w, d->source, FIREHOSE_KEPT);
+        firehose_write(&w, d->source, FIREHOSE_FOR_STORAGE);
     }
     if (d->encrypted) {
         aws_write_key(&w, aws_member_names[AWS_M_DeliveryStreamEncryptionConfigurationInput]);
@@ -174,9 +178,9 @@ bool destination_pack(struct call *c, const char *name, const struct destination
         aws_write_object_end(&w);
     }
     aws_write_key(&w, aws_member_names[d->member]);
-    firehose_write(&w, d->v, FIREHOSE_KEPT);
+    firehose_write(&w, d->v, FIREHOSE_FOR_STORAGE);
     aws_write_object_end(&w);
-    return call_written(c, &w, AWS_E_InvalidArgumentException, out);
+    return call_finish_writer(c, &w, AWS_E_InvalidArgumentException, out);
 }
 
 const struct aws_value *destination_unpack(struct call *c, const Sluice__JobInfo *job)
@@ -186,17 +190,17 @@ const struct aws_value *destination_unpack(struct call *c, const Sluice__JobInfo
         struct aws_writer w;
         aws_writer_init(&w, AWS_JSON, TEXT_MAX, NULL);
         firehose_write_native(c, &w, job);
-        if (!call_written(c, &w, AWS_E_InvalidArgumentException, &text)) {
+        if (!call_finish_writer(c, &w, AWS_E_InvalidArgumentException, &text)) {
             return NULL;
         }
     }
     const struct aws_value *v = NULL;
-    const char *why = NULL;
-    /* Read in place: the arena's copy is this call's alone. */
+    const char *err = NULL;
+    /* Decoding in place is safe, because this copy in the arena belongs to the call. */
     if (aws_decode(AWS_JSON, aws_operation(AWS_FIREHOSE_CreateDeliveryStream)->input, text.data,
-                   text.len, &c->arena, &v, &why) != AWS_DECODED) {
+                   text.len, &c->arena, &v, &err) != AWS_DECODED) {
         call_fail(c, AWS_E_InternalFailure, "The configuration of %s cannot be read%s%s", job->name,
-                  why != NULL ? ": " : ".", why != NULL ? why : "");
+                  err != NULL ? ": " : ".", err != NULL ? err : "");
         return NULL;
     }
     return v;

@@ -5,7 +5,7 @@
 
 #include "proto/base.h"
 
-static bool secret(enum aws_member_id id)
+static bool is_secret(enum aws_member_id id)
 {
     return id == AWS_M_Password || id == AWS_M_AccessKey;
 }
@@ -14,22 +14,22 @@ static const char *name_of(enum aws_member_id id, enum firehose_purpose purpose)
 {
     static const struct {
         enum aws_member_id id;
-        const char *told;
+        const char *description_name;
     } names[] = {
         {AWS_M_S3Configuration, "S3DestinationDescription"},
         {AWS_M_S3BackupConfiguration, "S3BackupDescription"},
     };
-    for (size_t i = 0; purpose == FIREHOSE_TOLD && i < ARRAY_LEN(names); i++) {
+    for (size_t i = 0; purpose == FIREHOSE_FOR_DESCRIPTION && i < ARRAY_LEN(names); i++) {
         if (names[i].id == id) {
-            return names[i].told;
+            return names[i].description_name;
         }
     }
     return aws_member_names[id];
 }
 
-/* ---- defaults, which AWS tells as if they had been given ---- */
+/* ---- defaults, which AWS describes as if they had been supplied ---- */
 
-static void tell_buffer(struct aws_writer *w)
+static void write_default_buffering(struct aws_writer *w)
 {
     aws_write_object(w);
     aws_member_write_integer(w, "SizeInMBs", 5);
@@ -37,12 +37,12 @@ static void tell_buffer(struct aws_writer *w)
     aws_write_object_end(w);
 }
 
-static void tell_default(struct aws_writer *w, const struct aws_member *m)
+static void write_default(struct aws_writer *w, const struct aws_member *m)
 {
     switch (m->id) {
     case AWS_M_BufferingHints:
         aws_write_key(w, "BufferingHints");
-        tell_buffer(w);
+        write_default_buffering(w);
         break;
     case AWS_M_CompressionFormat:
         aws_member_write_text(w, "CompressionFormat", "UNCOMPRESSED");
@@ -59,7 +59,7 @@ static void tell_default(struct aws_writer *w, const struct aws_member *m)
         aws_member_write_boolean(w, "Enabled", false);
         aws_write_object_end(w);
         break;
-    case AWS_M_S3BackupMode: /* the first value of each kind's enumeration */
+    case AWS_M_S3BackupMode: /* the default is the first value of the destination's enumeration */
         aws_member_write_text(w, "S3BackupMode", m->shape->values[0]);
         break;
     case AWS_M_RetryOptions:
@@ -83,9 +83,9 @@ static void write_members(struct aws_writer *w, const struct aws_value *v,
         const struct aws_member *m = &v->shape->members[i];
         if (v->list.v[i].shape == NULL) {
             if (defaults) {
-                tell_default(w, m);
+                write_default(w, m);
             }
-        } else if (!secret(m->id)) {
+        } else if (!is_secret(m->id)) {
             aws_write_key(w, name_of(m->id, purpose));
             firehose_write(w, &v->list.v[i], purpose);
         }
@@ -93,10 +93,12 @@ static void write_members(struct aws_writer *w, const struct aws_value *v,
     aws_write_object_end(w);
 }
 
-/* Buckets within other destinations have defaults of their own. */
+/* Returns true for a bucket nested in another destination, which has its own defaults in
+ * descriptions. */
 static bool has_defaults(const struct aws_value *v, enum firehose_purpose purpose)
 {
-    return purpose == FIREHOSE_TOLD && strcmp(v->shape->name, "S3DestinationConfiguration") == 0;
+    return purpose == FIREHOSE_FOR_DESCRIPTION &&
+           strcmp(v->shape->name, "S3DestinationConfiguration") == 0;
 }
 
 void firehose_write(struct aws_writer *w, const struct aws_value *v, enum firehose_purpose purpose)
@@ -115,7 +117,7 @@ void firehose_write(struct aws_writer *w, const struct aws_value *v, enum fireho
     case AWS_MAP:
         aws_write_object(w);
         for (uint32_t i = 0; i < v->list.n; i++) {
-            char key[128]; /* keys are names of columns */
+            char key[128]; /* the keys are column names */
             struct aws_text t = v->list.v[2 * i].text;
             size_t n = min_u64(t.n, sizeof key - 1);
             memcpy(key, t.p, n);
@@ -143,5 +145,5 @@ void firehose_write(struct aws_writer *w, const struct aws_value *v, enum fireho
 void firehose_write_destination(struct aws_writer *w, const char *key, const struct aws_value *v)
 {
     aws_write_key(w, key);
-    write_members(w, v, FIREHOSE_TOLD, true);
+    write_members(w, v, FIREHOSE_FOR_DESCRIPTION, true);
 }

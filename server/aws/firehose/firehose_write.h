@@ -1,15 +1,16 @@
-/* firehose_write.h: a tree of values (aws_value.h) as it came, without its secrets. */
+/* firehose_write.h: serializes a tree of request values (aws_value.h), omitting its secrets. */
 #ifndef SLUICE_FIREHOSE_WRITE_H
 #define SLUICE_FIREHOSE_WRITE_H
 
 #include "server/aws/aws_writer.h"
 
 enum firehose_purpose {
-    FIREHOSE_KEPT, /* to be read again as an input */
-    FIREHOSE_TOLD /* in a description, which has other names for some members, and defaults for what was not given */
+    FIREHOSE_FOR_STORAGE, /* output that will be decoded again as a request */
+    /* output for a description, which renames some members and adds defaults for absent ones */
+    FIREHOSE_FOR_DESCRIPTION
 };
 void firehose_write(struct aws_writer *w, const struct aws_value *v, enum firehose_purpose purpose);
-/* The description of a destination: its key and object. */
+/* Writes the description of a destination as an object under `key`. */
 void firehose_write_destination(struct aws_writer *w, const char *key, const struct aws_value *v);
 
 #endif

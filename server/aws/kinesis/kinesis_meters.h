@@ -1,10 +1,11 @@
-/* kinesis_meters.h: what the endpoint's calls did, for the history of metrics (server/lane/meters.h). */
+/* kinesis_meters.h: records the Kinesis API's calls in the metric history
+ * (server/lane/meters.h). */
 #ifndef SLUICE_KINESIS_METERS_H
 #define SLUICE_KINESIS_METERS_H
 
 #include "server/aws/endpoint/call.h"
 
-/* A GetRecords call that gave records, perhaps none. */
+/* Measurements of a successful GetRecords call, which may have returned no records. */
 struct measured_get {
     uint64_t bytes, records, millis_behind, latency_ms;
 };
@@ -13,14 +14,15 @@ void kinesis_measured_get(const struct kinesis *k, const uint8_t stream[16], uin
 void kinesis_measured_get_failed(const struct kinesis *k, const uint8_t stream[16]);
 
 struct measured_put {
-    bool many; /* PutRecords */
+    bool batch; /* the call was PutRecords, not PutRecord */
     uint64_t bytes, latency_ms;
     uint32_t records, failed, throttled;
 };
 void kinesis_measured_put(const struct kinesis *k, const uint8_t stream[16],
                           const struct measured_put *p);
 
-/* A subscription began; or did not: exceeded: because of another one. */
+/* Records a SubscribeToShard attempt. `began` is true on success; `exceeded` is true if it failed
+ * because of another subscription. */
 void kinesis_measured_subscription(const struct kinesis *k, const uint8_t stream[16],
                                    uint64_t consumer, bool began, bool exceeded);
 void kinesis_measured_event(const struct kinesis *k, const uint8_t stream[16], uint64_t consumer,

@@ -1,8 +1,9 @@
-/* lambda_code.c: functions made, and given code.
+/* lambda_code.c: CreateFunction and UpdateFunctionCode.
  *
- * CreateFunction makes the job, waits until its hidden stream is there, writes the archive to it in parts
- * (proto/sluice.proto, "functions"), and then tells the controller which archive it is. If that fails, the
- * function is deleted again. UpdateFunctionCode does the same from the second step on. */
+ * CreateFunction creates the job, waits for its hidden stream, writes the archive to that stream in
+ * parts (proto/sluice.proto, "functions"), and then registers the archive with the controller. If a
+ * step fails, the function is deleted again. UpdateFunctionCode does the same from the second step
+ * on. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,74 +16,76 @@
 #include "server/aws/lambda/lambda_impl.h"
 
 enum {
-    STREAM_MS = 10000, /* so long a new function's hidden stream may take */
-    LOOK_MS = 50
+    STREAM_TIMEOUT_MS = 10000, /* how long to wait for a new function's hidden stream */
+    POLL_MS = 50
 };
 
-/* An archive on its way. In the call's arena, but for its timer. */
-struct upload {
+/* State of one archive upload. It lives in the call's arena; only its timer must be closed
+ * separately. */
+struct lambda_upload {
     struct call *call;
     Sluice__JobChange m;
     Sluice__JobInfo job;
     Sluice__Function function;
     Sluice__FunctionCode code;
     uint8_t hash[FUNCTION_HASH];
-    struct aws_text archive; /* in the request */
+    struct aws_text archive; /* points into the request body */
     size_t sent;
-    struct aws_value record, members[2]; /* its data and its key */
+    /* the record being put, and its members Data and PartitionKey */
+    struct aws_value record, members[2];
     struct put_slot slot;
-    uint8_t *part;                    /* FUNCTION_PART_MAX bytes */
-    void (*hashed)(struct upload *u); /* what comes next */
+    uint8_t *part; /* buffer of FUNCTION_PART_MAX bytes for the current part */
+    void (*hashed)(struct lambda_upload *u); /* called when the archive has been hashed */
     struct env_job hashing;
     struct env_timer timer;
     uint64_t began_ms;
-    bool made; /* with this call: a failure takes it away again */
-    int code_of_failure;
-    char why[ERR_MAX];
+    bool created; /* this call created the function, so a failure deletes it again */
+    int failure_code;
+    char err[ERR_MAX];
 };
 
-/* ---- the end ---- */
+/* ---- completion ---- */
 
-static void undone(struct call *c, const struct sluice_result *r)
+static void on_rolled_back(struct call *c, const struct sluice_result *r)
 {
-    (void)r; /* else it stays, and says that it has no code */
-    const struct upload *u = c->user;
-    lambda_error(c, &(struct sluice_result){.code = u->code_of_failure, .message = u->why});
+    (void)r; /* if the deletion failed, the function remains and reports that it has no code */
+    const struct lambda_upload *u = c->user;
+    lambda_error(c, &(struct sluice_result){.code = u->failure_code, .message = u->err});
 }
 
-static void fail(struct upload *u, int code, const char *why)
+static void fail_upload(struct lambda_upload *u, int code, const char *err)
 {
     struct call *c = u->call;
-    u->code_of_failure = code;
-    err_set(u->why, "%s", why != NULL ? why : "");
+    u->failure_code = code;
+    err_set(u->err, "%s", err != NULL ? err : "");
     c->user = u;
-    if (!u->made) {
-        undone(c, NULL);
+    if (!u->created) {
+        on_rolled_back(c, NULL);
         return;
     }
     u->m.change = SLUICE__JOB_CHANGE__CHANGE__DELETE;
     u->job.function = NULL;
-    call_native(c, FRAME_JOB_CHANGE, &u->m.base, undone);
+    call_native(c, FRAME_JOB_CHANGE, &u->m.base, on_rolled_back);
 }
 
-static void finished(struct call *c, const struct sluice_result *r)
+static void on_code_registered(struct call *c, const struct sluice_result *r)
 {
-    struct upload *u = c->user;
+    struct lambda_upload *u = c->user;
     const Sluice__JobInfo *job = r->code == 0
                                      ? call_job(c, SLUICE__JOB_KIND__FUNCTION,
                                                 (struct aws_text){u->job.name, strlen(u->job.name)})
                                      : NULL;
     if (job != NULL) {
-        lambda_write_function(c, call_writer(c), job, u->made ? LAMBDA_CREATED : LAMBDA_UPDATED);
+        lambda_write_function(c, call_writer(c), job, u->created ? LAMBDA_CREATED : LAMBDA_UPDATED);
         call_reply(c);
     } else {
-        fail(u, r->code != 0 ? r->code : SLUICE_E_NOT_FOUND, r->message);
+        fail_upload(u, r->code != 0 ? r->code : SLUICE_E_NOT_FOUND, r->message);
     }
 }
 
-/* ---- parts ---- */
+/* ---- writing the parts ---- */
 
-/* The function's hidden stream; NULL: it is not there yet, or not any more. */
+/* Returns the function's hidden stream, or NULL if it does not exist yet or has been deleted. */
 static const struct map_stream *code_stream(const struct call *c, const Sluice__JobInfo *job)
 {
     char full[JOB_FULL_NAME_MAX + 1], name[NAME_MAX_LEN + 1];
@@ -92,13 +95,13 @@ static const struct map_stream *code_stream(const struct call *c, const Sluice__
     return s != NULL && stream_has_data(s) ? s : NULL;
 }
 
-static void send_next(struct upload *u);
+static void send_next(struct lambda_upload *u);
 
-static void sent(struct put_call *p)
+static void on_part_stored(struct put_call *p)
 {
-    struct upload *u = container_of(p->slots, struct upload, slot);
+    struct lambda_upload *u = container_of(p->slots, struct lambda_upload, slot);
     if (u->slot.code != 0) {
-        fail(u, u->slot.code, NULL);
+        fail_upload(u, u->slot.code, NULL);
         return;
     }
     if (u->sent == 0) {
@@ -108,69 +111,70 @@ static void sent(struct put_call *p)
     send_next(u);
 }
 
-static void send_next(struct upload *u)
+static void send_next(struct lambda_upload *u)
 {
     struct call *c = u->call;
     if (u->sent == u->archive.n) {
         c->user = u;
         u->m.change = SLUICE__JOB_CHANGE__CHANGE__CODE;
         u->job.function = &u->function;
-        call_native(c, FRAME_JOB_CHANGE, &u->m.base, finished);
+        call_native(c, FRAME_JOB_CHANGE, &u->m.base, on_code_registered);
         return;
     }
     const struct map_stream *s = code_stream(c, &u->job);
     if (s == NULL) {
-        fail(u, SLUICE_E_NOT_FOUND, "The function was deleted meanwhile.");
+        fail_upload(u, SLUICE_E_NOT_FOUND, "The function was deleted meanwhile.");
         return;
     }
     size_t n = function_part_write(u->archive.p, u->archive.n, u->sent, u->part);
     u->members[0].text = (struct aws_text){(const char *)u->part, n};
     u->slot = (struct put_slot){.code = 0};
-    put_begin(c, s, &u->record, &u->slot, 1, n, sent);
+    put_begin(c, s, &u->record, &u->slot, 1, n, on_part_stored);
 }
 
-/* ---- the stream ---- */
+/* ---- waiting for the hidden stream ---- */
 
 static void stop_waiting(struct call *c)
 {
-    struct upload *u = c->user;
+    struct lambda_upload *u = c->user;
     env_timer_close(&u->timer);
     c->user = NULL;
     c->abandoned = NULL;
 }
 
-static void look(struct env_timer *t)
+static void poll_code_stream(struct env_timer *t)
 {
-    struct upload *u = container_of(t, struct upload, timer);
+    struct lambda_upload *u = container_of(t, struct lambda_upload, timer);
     struct call *c = u->call;
     if (code_stream(c, &u->job) != NULL) {
         stop_waiting(c);
         send_next(u);
-    } else if (env_now_ms(c->k->env) - u->began_ms > STREAM_MS) {
+    } else if (env_now_ms(c->k->env) - u->began_ms > STREAM_TIMEOUT_MS) {
         stop_waiting(c);
-        fail(u, SLUICE_E_NOT_READY, "The function's hidden stream is not there yet.");
+        fail_upload(u, SLUICE_E_NOT_READY, "The function's hidden stream is not there yet.");
     } else {
-        env_timer_start_ms(t, LOOK_MS);
+        env_timer_start_ms(t, POLL_MS);
     }
 }
 
-static void begin(struct upload *u)
+static void start_upload(struct lambda_upload *u)
 {
     struct call *c = u->call;
     u->began_ms = env_now_ms(c->k->env);
-    if (env_timer_init(c->k->env, &u->timer, look) != 0) {
-        fail(u, SLUICE_E_MEMORY, NULL);
+    if (env_timer_init(c->k->env, &u->timer, poll_code_stream) != 0) {
+        fail_upload(u, SLUICE_E_MEMORY, NULL);
         return;
     }
     c->user = u;
     c->abandoned = stop_waiting;
-    look(&u->timer);
+    poll_code_stream(&u->timer);
 }
 
-/* ---- what is asked for ---- */
+/* ---- request input ---- */
 
-/* The archive in `code`, which is a member of the input or the input itself. False: answered. */
-static bool archive_of(struct call *c, const struct aws_value *code, struct aws_text *out)
+/* Extracts and validates the zip archive in `code`, which is the request or its member Code.
+ * Returns false if the call has been failed. */
+static bool parse_archive(struct call *c, const struct aws_value *code, struct aws_text *out)
 {
     *out = aws_member_text(code, AWS_M_ZipFile);
     if (aws_member(code, AWS_M_S3Bucket) != NULL || aws_member(code, AWS_M_ImageUri) != NULL) {
@@ -187,7 +191,7 @@ static bool archive_of(struct call *c, const struct aws_value *code, struct aws_
         call_fail(c, AWS_E_RequestTooLargeException, "Zipped size must be smaller than %d bytes",
                   FUNCTION_ARCHIVE_MAX);
     } else {
-        const char *wrong = lambda_zip_wrong(out->p, out->n);
+        const char *wrong = lambda_zip_check(out->p, out->n);
         if (wrong == NULL) {
             return true;
         }
@@ -196,16 +200,17 @@ static bool archive_of(struct call *c, const struct aws_value *code, struct aws_
     return false;
 }
 
-/* A record of the hidden stream. */
+/* The shape of a record for the hidden stream, as put_begin() expects it. */
 static const struct aws_shape bytes_shape = {.name = "bytes", .type = AWS_BLOB};
 static const struct aws_member record_members[] = {{AWS_M_Data, true, &bytes_shape},
                                                    {AWS_M_PartitionKey, true, &bytes_shape}};
 static const struct aws_shape record_shape = {
     .name = "record", .type = AWS_STRUCTURE, .members = record_members, .n_members = 2};
 
-static struct upload *upload_new(struct call *c, const char *function, struct aws_text archive)
+static struct lambda_upload *upload_new(struct call *c, const char *function,
+                                        struct aws_text archive)
 {
-    struct upload *u = call_room(c, sizeof *u);
+    struct lambda_upload *u = call_room(c, sizeof *u);
     if (u == NULL || (u->part = call_room(c, FUNCTION_PART_MAX)) == NULL) {
         return NULL;
     }
@@ -227,15 +232,15 @@ static struct upload *upload_new(struct call *c, const char *function, struct aw
 
 /* ---- the archive's hash ---- */
 
-static void hash(struct env_job *j)
+static void hash_archive(struct env_job *j)
 {
-    struct upload *u = container_of(j, struct upload, hashing);
+    struct lambda_upload *u = container_of(j, struct lambda_upload, hashing);
     function_hash(u->archive.p, u->archive.n, u->hash);
 }
 
 static void hash_done(struct env_job *j)
 {
-    struct upload *u = container_of(j, struct upload, hashing);
+    struct lambda_upload *u = container_of(j, struct lambda_upload, hashing);
     struct call *c = u->call;
     if (!c->gone) {
         u->hashed(u);
@@ -243,42 +248,43 @@ static void hash_done(struct env_job *j)
     call_release(c);
 }
 
-/* A large archive is the call's own, and takes long: a helper does it. */
-static void hash_then(struct upload *u, void (*next)(struct upload *u))
+/* Hashes the archive and then calls `next`. A large body is owned by the call and slow to hash, so
+ * a helper thread does it. */
+static void hash_then(struct lambda_upload *u, void (*next)(struct lambda_upload *u))
 {
     struct call *c = u->call;
     u->hashed = next;
     if (c->body != NULL) {
         call_hold(c);
-        env_job_submit(c->k->env, ENV_QUEUE_ASK, &u->hashing, hash, hash_done);
+        env_job_submit(c->k->env, ENV_QUEUE_ASK, &u->hashing, hash_archive, hash_done);
     } else {
-        hash(&u->hashing);
+        hash_archive(&u->hashing);
         next(u);
     }
 }
 
 /* ---- operations ---- */
 
-static void created(struct call *c, const struct sluice_result *r)
+static void on_created(struct call *c, const struct sluice_result *r)
 {
-    struct upload *u = c->user;
+    struct lambda_upload *u = c->user;
     if (r->code == SLUICE_E_EXISTS || r->code == SLUICE_E_IN_USE) {
         call_fail(c, AWS_E_ResourceConflictException, "Function already exist: %s", u->job.name);
     } else if (r->code != 0) {
         lambda_error(c, r);
     } else {
-        u->made = true;
+        u->created = true;
         u->job.tags = NULL;
         u->job.n_tags = 0;
-        begin(u);
+        start_upload(u);
     }
 }
 
-static void ask_to_create(struct upload *u)
+static void send_create(struct lambda_upload *u)
 {
     u->call->user = u;
     u->m.change = SLUICE__JOB_CHANGE__CHANGE__CREATE;
-    call_native(u->call, FRAME_JOB_CHANGE, &u->m.base, created);
+    call_native(u->call, FRAME_JOB_CHANGE, &u->m.base, on_created);
 }
 
 void lambda_CreateFunction(struct call *c)
@@ -286,19 +292,19 @@ void lambda_CreateFunction(struct call *c)
     struct aws_function name;
     struct aws_text archive;
     if (!lambda_function_name(c, &name) ||
-        !archive_of(c, aws_member(c->input, AWS_M_Code), &archive)) {
+        !parse_archive(c, aws_member(c->input, AWS_M_Code), &archive)) {
         return;
     }
     char *function = call_text(c, name.name);
-    struct upload *u = function != NULL ? upload_new(c, function, archive) : NULL;
+    struct lambda_upload *u = function != NULL ? upload_new(c, function, archive) : NULL;
     if (u != NULL && (u->job.function = lambda_settings(c, NULL)) != NULL &&
         call_tags(c, &u->job.tags, &u->job.n_tags)) {
-        hash_then(u, ask_to_create);
+        hash_then(u, send_create);
     }
 }
 
-/* The same code again is a change that is done already. */
-static void upload_if_new(struct upload *u)
+/* Starts the upload, or responds at once if the code is unchanged or the request is a dry run. */
+static void upload_if_new(struct lambda_upload *u)
 {
     struct call *c = u->call;
     const Sluice__JobInfo *job = lambda_function(c);
@@ -309,7 +315,7 @@ static void upload_if_new(struct upload *u)
         lambda_write_function(c, call_writer(c), job, LAMBDA_UNCHANGED);
         call_reply(c);
     } else if (job != NULL) {
-        begin(u);
+        start_upload(u);
     }
 }
 
@@ -317,10 +323,10 @@ void lambda_UpdateFunctionCode(struct call *c)
 {
     const Sluice__JobInfo *job = lambda_function(c);
     struct aws_text archive;
-    if (job == NULL || !archive_of(c, c->input, &archive)) {
+    if (job == NULL || !parse_archive(c, c->input, &archive)) {
         return;
     }
-    struct upload *u = upload_new(c, job->name, archive);
+    struct lambda_upload *u = upload_new(c, job->name, archive);
     if (u != NULL && lambda_revision(c, job, &u->m.version)) {
         hash_then(u, upload_if_new);
     }

@@ -1,4 +1,5 @@
-/* lambda_configuration.c: a function's configuration: how the controller has it, and how AWS's API tells it. */
+/* lambda_configuration.c: converts a function's configuration between the native settings and AWS's
+ * format. */
 #include <stdio.h>
 #include <string.h>
 
@@ -12,32 +13,34 @@
 #include "server/keys/keyring.h"
 #include "server/state/key_state.h"
 
-enum { UPLOAD_MS = 120000, SHA256_TEXT = 45, TIME_TEXT = CALENDAR_TEXT_MAX + 8 };
+enum { UPLOAD_TIMEOUT_MS = 120000, SHA256_TEXT = 45, TIME_TEXT = CALENDAR_TEXT_MAX + 8 };
 
-/* ---- what is only kept ---- */
+/* ---- passthrough members ---- */
 
-/* Members that mean nothing here. */
-static const enum aws_member_id kept[] = {
+/* Members that are stored and returned but have no effect in Sluice. */
+static const enum aws_member_id passthrough_members[] = {
     AWS_M_Role,      AWS_M_VpcConfig,        AWS_M_DeadLetterConfig,
     AWS_M_KMSKeyArn, AWS_M_TracingConfig,    AWS_M_Architectures,
     AWS_M_SnapStart, AWS_M_EphemeralStorage, AWS_M_LoggingConfig,
 };
 
-static const struct aws_value *kept_of(struct call *c, const Sluice__JobInfo *job)
+static const struct aws_value *passthrough_of(struct call *c, const Sluice__JobInfo *job)
 {
-    return job != NULL ? lambda_kept(c, AWS_LAMBDA_CreateFunction, job->function->aws) : NULL;
+    return job != NULL ? lambda_passthrough_load(c, AWS_LAMBDA_CreateFunction, job->function->aws)
+                       : NULL;
 }
 
 /* ---- settings ---- */
 
-static bool given(const struct aws_value *input, enum aws_member_id id)
+static bool has_member(const struct aws_value *input, enum aws_member_id id)
 {
     const struct aws_value *v = aws_member(input, id);
     return v != NULL && (v->shape->type != AWS_LIST || v->list.given > 0);
 }
 
-/* What would make a difference if it were left out. False: answered. */
-static bool supported(struct call *c)
+/* Rejects unsupported members that cannot safely be ignored. Returns false if the call has been
+ * failed. */
+static bool check_supported(struct call *c)
 {
     static const struct {
         enum aws_member_id id;
@@ -53,7 +56,7 @@ static bool supported(struct call *c)
         {AWS_M_CodeSigningConfigArn, "policies say who may upload code"},
     };
     for (size_t i = 0; i < ARRAY_LEN(missing); i++) {
-        if (given(c->input, missing[i].id)) {
+        if (has_member(c->input, missing[i].id)) {
             call_fail(c, AWS_E_InvalidParameterValueException, "%s is not supported: %s.",
                       aws_member_names[missing[i].id], missing[i].instead);
             return false;
@@ -67,15 +70,17 @@ static bool supported(struct call *c)
     return true;
 }
 
-/* The member's text; `before` without it. NULL: answered. */
-static char *text_or(struct call *c, enum aws_member_id id, char *before)
+/* Returns a copy of the request's string member, or `before` if it is absent. Returns NULL if the
+ * call has been failed. */
+static char *member_or_default(struct call *c, enum aws_member_id id, char *before)
 {
     struct aws_text t = aws_member_text(c->input, id);
     return t.p != NULL ? call_text(c, t) : before;
 }
 
-/* Tags in the arena, from pairs of a map. False: answered. */
-static bool variables(struct call *c, const struct aws_value *map, Sluice__Function *f)
+/* Copies the request's map of environment variables to f->environment, in the call's arena. Returns
+ * false if the call has been failed. */
+static bool copy_request_variables(struct call *c, const struct aws_value *map, Sluice__Function *f)
 {
     size_t n = map != NULL ? map->list.n : 0;
     Sluice__Tag *all = n > 0 ? call_room(c, n * sizeof *all) : NULL;
@@ -93,19 +98,22 @@ static bool variables(struct call *c, const struct aws_value *map, Sluice__Funct
     return f->n_environment == n;
 }
 
-/* As the log has it sealed. NULL: it cannot be read now, and *code says why. */
-static Sluice__Function *environment_of(struct call *c, const Sluice__JobInfo *job, int *code)
+/* Decrypts the function's stored environment. Returns NULL and sets *code if it cannot be decrypted
+ * now. */
+static Sluice__Function *decrypt_environment(struct call *c, const Sluice__JobInfo *job, int *code)
 {
     char full[JOB_FULL_NAME_MAX + 1];
     snprintf(full, sizeof full, "%s:%s", job_noun(job->kind), job->name);
     return environment_open(sealer_keys(c->k->lane->sealer), c->account, full, job->function, code);
 }
 
-/* The variables that there are, in the arena. False: answered. */
-static bool variables_before(struct call *c, const Sluice__JobInfo *before, Sluice__Function *f)
+/* Copies the function's current environment variables to f->environment, in the call's arena.
+ * Returns false if the call has been failed. */
+static bool copy_current_variables(struct call *c, const Sluice__JobInfo *before,
+                                   Sluice__Function *f)
 {
     int code;
-    Sluice__Function *opened = environment_of(c, before, &code);
+    Sluice__Function *opened = decrypt_environment(c, before, &code);
     if (opened == NULL) {
         lambda_error(c, &(struct sluice_result){.code = code});
         return false;
@@ -131,7 +139,7 @@ static bool variables_before(struct call *c, const Sluice__JobInfo *before, Slui
 Sluice__Function *lambda_settings(struct call *c, const Sluice__JobInfo *before)
 {
     Sluice__Function *f = call_room(c, sizeof *f);
-    if (f == NULL || !supported(c)) {
+    if (f == NULL || !check_supported(c)) {
         return NULL;
     }
     if (before != NULL) {
@@ -142,22 +150,24 @@ Sluice__Function *lambda_settings(struct call *c, const Sluice__JobInfo *before)
         sluice__function__init(f);
     }
     const struct aws_value *in = c->input, *environment = aws_member(in, AWS_M_Environment);
-    f->runtime = text_or(c, AWS_M_Runtime, f->runtime);
-    f->handler = f->runtime != NULL ? text_or(c, AWS_M_Handler, f->handler) : NULL;
-    f->description = f->handler != NULL ? text_or(c, AWS_M_Description, f->description) : NULL;
+    f->runtime = member_or_default(c, AWS_M_Runtime, f->runtime);
+    f->handler = f->runtime != NULL ? member_or_default(c, AWS_M_Handler, f->handler) : NULL;
+    f->description =
+        f->handler != NULL ? member_or_default(c, AWS_M_Description, f->description) : NULL;
     f->timeout_ms = (uint32_t)(aws_member_integer(in, AWS_M_Timeout, f->timeout_ms / 1000) * 1000);
     f->memory_mib = (uint32_t)aws_member_integer(in, AWS_M_MemorySize, f->memory_mib);
     bool ok = f->description != NULL &&
               (environment != NULL || before == NULL
-                   ? variables(c, aws_member(environment, AWS_M_Variables), f)
-                   : variables_before(c, before, f)) &&
-              lambda_keep(c, kept, ARRAY_LEN(kept), kept_of(c, before), &f->aws);
+                   ? copy_request_variables(c, aws_member(environment, AWS_M_Variables), f)
+                   : copy_current_variables(c, before, f)) &&
+              lambda_passthrough_store(c, passthrough_members, ARRAY_LEN(passthrough_members),
+                                       passthrough_of(c, before), &f->aws);
     return ok ? f : NULL;
 }
 
 /* ---- revisions ---- */
 
-/* A UUID of the function's id and its version. */
+/* Formats the RevisionId: a UUID built from the function's id and version. */
 static void revision_text(const Sluice__JobInfo *job, char out[LAMBDA_ID_SIZE])
 {
     uint8_t id[16] = {0};
@@ -181,7 +191,7 @@ bool lambda_revision(struct call *c, const Sluice__JobInfo *job, uint64_t *versi
     return true;
 }
 
-/* ---- as AWS tells it ---- */
+/* ---- responses ---- */
 
 static void write_logging(struct aws_writer *w, const char *name, const struct aws_value *logs)
 {
@@ -200,7 +210,7 @@ static void write_logging(struct aws_writer *w, const char *name, const struct a
     aws_write_object_end(w);
 }
 
-static void write_start(struct aws_writer *w, struct aws_text applies)
+static void write_snap_start(struct aws_writer *w, struct aws_text applies)
 {
     bool published = aws_text_is(applies, "PublishedVersions");
     aws_write_key(w, "SnapStart");
@@ -210,8 +220,9 @@ static void write_start(struct aws_writer *w, struct aws_text applies)
     aws_write_object_end(w);
 }
 
-/* An empty target or subnet list takes away what there was. */
-static void write_given(struct aws_writer *w, const struct aws_value *all)
+/* Writes the stored passthrough members. An empty dead-letter target or subnet list means that the
+ * setting was removed. */
+static void write_passthrough(struct aws_writer *w, const struct aws_value *all)
 {
     lambda_write_member(w, all, AWS_M_Role);
     lambda_write_member(w, all, AWS_M_KMSKeyArn);
@@ -227,7 +238,7 @@ static void write_given(struct aws_writer *w, const struct aws_value *all)
     }
 }
 
-/* What AWS tells of a function for which it was not said. */
+/* Writes AWS's defaults for the passthrough members that were never supplied. */
 static void write_defaults(struct aws_writer *w, const struct aws_value *all)
 {
     if (aws_member(all, AWS_M_TracingConfig) == NULL) {
@@ -258,7 +269,8 @@ static void write_environment(struct call *c, struct aws_writer *w, const Sluice
         return;
     }
     int code = SLUICE_E_DENIED;
-    Sluice__Function *opened = lambda_may_describe(c, job) ? environment_of(c, job, &code) : NULL;
+    Sluice__Function *opened =
+        lambda_may_describe(c, job) ? decrypt_environment(c, job, &code) : NULL;
     aws_write_key(w, "Environment");
     aws_write_object(w);
     if (opened != NULL) {
@@ -295,12 +307,13 @@ static void write_code(struct aws_writer *w, const Sluice__FunctionCode *code)
     aws_member_write_integer(w, "CodeSize", code != NULL ? (int64_t)code->size : 0);
 }
 
-/* Functions over HTTP have no code. Others get theirs a moment after they were made, by whoever makes them. */
+/* Writes State and LastUpdateStatus. HTTP functions have no code; others are Pending until their
+ * creator has uploaded it, and Failed after UPLOAD_TIMEOUT_MS without it. */
 static void write_state(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job,
                         enum lambda_change change)
 {
     bool there = job->function->connection[0] != '\0' || job->function->code != NULL;
-    bool late = env_wall_ms(c->k->env) > job->updated_ms + UPLOAD_MS;
+    bool late = env_wall_ms(c->k->env) > job->updated_ms + UPLOAD_TIMEOUT_MS;
     bool failed = !there && late;
     bool pending = change == LAMBDA_CREATED || (!there && !late) ||
                    job_lifecycle(c->k->lane->map, job) == JOB_STATUS(CREATING);
@@ -323,7 +336,7 @@ static void write_state(struct call *c, struct aws_writer *w, const Sluice__JobI
     }
 }
 
-/* "2015-08-30T12:36:00.500+0000" */
+/* Formats a time like "2015-08-30T12:36:00.500+0000". */
 static void time_text(char out[TIME_TEXT], int64_t ms)
 {
     char seconds[CALENDAR_TEXT_MAX];
@@ -340,7 +353,7 @@ void lambda_write_function(struct call *c, struct aws_writer *w, const Sluice__J
     aws_member_write_text(w, "FunctionName", job->name);
     lambda_function_arn(c, (struct aws_text){job->name, strlen(job->name)}, text);
     aws_member_write_text(w, "FunctionArn", text);
-    if (f->runtime[0] != '\0') { /* else over HTTP */
+    if (f->runtime[0] != '\0') { /* HTTP functions have no runtime */
         aws_member_write_text(w, "Runtime", f->runtime);
         aws_member_write_text(w, "Handler", f->handler);
     }
@@ -355,10 +368,10 @@ void lambda_write_function(struct call *c, struct aws_writer *w, const Sluice__J
     aws_member_write_text(w, "RevisionId", revision);
     aws_member_write_text(w, "PackageType", "Zip");
     write_environment(c, w, job);
-    const struct aws_value *all = kept_of(c, job);
-    write_given(w, all);
+    const struct aws_value *all = passthrough_of(c, job);
+    write_passthrough(w, all);
     write_defaults(w, all);
     write_logging(w, job->name, aws_member(all, AWS_M_LoggingConfig));
-    write_start(w, aws_member_text(aws_member(all, AWS_M_SnapStart), AWS_M_ApplyOn));
+    write_snap_start(w, aws_member_text(aws_member(all, AWS_M_SnapStart), AWS_M_ApplyOn));
     write_state(c, w, job, change);
 }

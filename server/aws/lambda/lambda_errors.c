@@ -1,9 +1,10 @@
-/* lambda_errors.c: errors as clients of Lambda read them: by status, x-amzn-ErrorType, and a body with Type
- * and a message. */
+/* lambda_errors.c: error responses in Lambda's format: an HTTP status, the header x-amzn-ErrorType,
+ * and a body with Type and a message. */
 #include "proto/base.h"
 #include "server/aws/lambda/lambda_impl.h"
 
-/* Where Lambda's status is another than that of the services with one path. */
+/* Returns the HTTP status of an error, which for some errors differs between Lambda and the
+ * JSON-RPC services. */
 static unsigned status_of(enum aws_error e)
 {
     switch (e) {
@@ -20,7 +21,8 @@ static unsigned status_of(enum aws_error e)
     }
 }
 
-/* The exceptions of Lambda's own model. Those that AWS gives for any service have a message alone. */
+/* Returns true for the exceptions of Lambda's own model, whose body has a Type. Generic AWS errors
+ * have only a message. */
 static bool has_type(enum aws_error e)
 {
     switch (e) {
@@ -39,7 +41,7 @@ static bool has_type(enum aws_error e)
     }
 }
 
-/* The model has both spellings. */
+/* Returns the name of the message member. Lambda's model capitalizes it for some exceptions. */
 static const char *message_name(enum aws_error e)
 {
     bool big = e == AWS_E_ResourceNotFoundException || e == AWS_E_ResourceInUseException ||
@@ -47,11 +49,11 @@ static const char *message_name(enum aws_error e)
     return big ? "Message" : "message";
 }
 
-/* What is shared with other services says it in their words. */
-static enum aws_error name_of(enum aws_error e)
+/* Maps an exception raised by code shared with other services to Lambda's equivalent. */
+static enum aws_error lambda_exception_for(enum aws_error e)
 {
     switch (e) {
-    case AWS_E_LimitExceededException: /* of rates */
+    case AWS_E_LimitExceededException: /* raised by the rate limits */
         return AWS_E_TooManyRequestsException;
     case AWS_E_InvalidArgumentException:
     case AWS_E_ExpiredNextTokenException:
@@ -63,7 +65,7 @@ static enum aws_error name_of(enum aws_error e)
 
 void lambda_fail(struct call *c, enum aws_error e, const char *message)
 {
-    e = name_of(e);
+    e = lambda_exception_for(e);
     struct aws_writer *w = call_writer(c);
     c->status = status_of(e);
     if (has_type(e)) {
@@ -91,7 +93,7 @@ static enum aws_error error_of(int code)
         return AWS_E_AccessDeniedException;
     case SLUICE_E_THROTTLED:
         return AWS_E_TooManyRequestsException;
-    default: /* SDKs try again. What may have happened is another matter */
+    default: /* SDKs retry both; ServiceException means that the change may have been applied */
         return sluice_error_outcome(code) == SLUICE_REJECTED ? AWS_E_ServiceUnavailable
                                                              : AWS_E_ServiceException;
     }
@@ -104,10 +106,11 @@ const char lambda_old_revision[] =
 void lambda_error(struct call *c, const struct sluice_result *r)
 {
     if (r->code == SLUICE_E_REFUSED && c->op_number != AWS_LAMBDA_Invoke) {
-        /* A change was to have a version, and there is another by now, which this node did not know of. */
+        /* The change required a version, and the job has a newer one that this node had not seen
+         * yet. */
         call_fail_text(c, AWS_E_PreconditionFailedException, lambda_old_revision);
         return;
     }
-    bool told = r->message != NULL && r->message[0] != '\0';
-    call_fail_text(c, error_of(r->code), told ? r->message : sluice_error_text(r->code));
+    bool has_message = r->message != NULL && r->message[0] != '\0';
+    call_fail_text(c, error_of(r->code), has_message ? r->message : sluice_error_text(r->code));
 }

@@ -1,4 +1,5 @@
-/* lambda_functions.c: functions changed, deleted and told. lambda_code.c makes them. */
+/* lambda_functions.c: operations that update, delete, describe and list functions. lambda_code.c
+ * creates them. */
 #include <string.h>
 
 #include "proto/base.h"
@@ -8,17 +9,17 @@ enum { LIST_MAX = 50 };
 
 /* ---- changes ---- */
 
-/* Of a function; what it brings lies in the call's arena. */
-struct change {
+/* A JobChange request for a function. It and everything it points to live in the call's arena. */
+struct lambda_function_change {
     Sluice__JobChange m;
     Sluice__JobInfo job;
     Sluice__Function function;
 };
 
-static struct change *change_new(struct call *c, const Sluice__JobInfo *job,
-                                 Sluice__JobChange__Change kind)
+static struct lambda_function_change *change_new(struct call *c, const Sluice__JobInfo *job,
+                                                 Sluice__JobChange__Change kind)
 {
-    struct change *x = job != NULL ? call_room(c, sizeof *x) : NULL;
+    struct lambda_function_change *x = job != NULL ? call_room(c, sizeof *x) : NULL;
     if (x != NULL) {
         sluice__job_change__init(&x->m);
         call_job_init(c, &x->job, SLUICE__JOB_KIND__FUNCTION, job->name);
@@ -29,10 +30,10 @@ static struct change *change_new(struct call *c, const Sluice__JobInfo *job,
     return x;
 }
 
-static void configured(struct call *c, const struct sluice_result *r)
+static void on_configured(struct call *c, const struct sluice_result *r)
 {
-    const Sluice__JobInfo *job =
-        r->code == 0 ? lambda_function(c) : NULL; /* the map has it, with its environment sealed */
+    /* the map now has the new version, with its environment encrypted */
+    const Sluice__JobInfo *job = r->code == 0 ? lambda_function(c) : NULL;
     if (r->code != 0) {
         lambda_error(c, r);
     } else if (job != NULL) {
@@ -44,14 +45,14 @@ static void configured(struct call *c, const struct sluice_result *r)
 void lambda_UpdateFunctionConfiguration(struct call *c)
 {
     const Sluice__JobInfo *job = lambda_function(c);
-    struct change *x = change_new(c, job, SLUICE__JOB_CHANGE__CHANGE__UPDATE);
+    struct lambda_function_change *x = change_new(c, job, SLUICE__JOB_CHANGE__CHANGE__UPDATE);
     if (x != NULL && lambda_revision(c, job, &x->m.version) &&
         (x->job.function = lambda_settings(c, job)) != NULL) {
-        call_native(c, FRAME_JOB_CHANGE, &x->m.base, configured);
+        call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_configured);
     }
 }
 
-static void deleted(struct call *c, const struct sluice_result *r)
+static void on_deleted(struct call *c, const struct sluice_result *r)
 {
     if (r->code != 0) {
         lambda_error(c, r);
@@ -63,7 +64,8 @@ static void deleted(struct call *c, const struct sluice_result *r)
 
 void lambda_DeleteFunction(struct call *c)
 {
-    struct change *x = change_new(c, lambda_function(c), SLUICE__JOB_CHANGE__CHANGE__DELETE);
+    struct lambda_function_change *x =
+        change_new(c, lambda_function(c), SLUICE__JOB_CHANGE__CHANGE__DELETE);
     if (x == NULL) {
         return;
     }
@@ -72,11 +74,11 @@ void lambda_DeleteFunction(struct call *c)
                        "$LATEST version cannot be deleted without deleting the function.");
         return;
     }
-    x->m.force = true; /* its mappings stay, and are stuck, as at AWS */
-    call_native(c, FRAME_JOB_CHANGE, &x->m.base, deleted);
+    x->m.force = true; /* as in AWS, its mappings remain; they are stuck from now on */
+    call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_deleted);
 }
 
-/* ---- concurrency: how many processes each worker starts; 0: the function is paused ---- */
+/* ---- concurrency: the number of processes per worker; 0 pauses the function ---- */
 
 static void write_concurrency(struct aws_writer *w, const Sluice__JobInfo *job)
 {
@@ -86,9 +88,9 @@ static void write_concurrency(struct aws_writer *w, const Sluice__JobInfo *job)
     }
 }
 
-static void limited(struct call *c, const struct sluice_result *r)
+static void on_concurrency_set(struct call *c, const struct sluice_result *r)
 {
-    struct change *x = c->user;
+    struct lambda_function_change *x = c->user;
     if (r->code != 0) {
         lambda_error(c, r);
     } else if (c->op_number == AWS_LAMBDA_DeleteFunctionConcurrency) {
@@ -99,9 +101,10 @@ static void limited(struct call *c, const struct sluice_result *r)
     }
 }
 
-static void limit(struct call *c, int64_t processes, bool pause)
+static void set_concurrency(struct call *c, int64_t processes, bool pause)
 {
-    struct change *x = change_new(c, lambda_function(c), SLUICE__JOB_CHANGE__CHANGE__CONCURRENCY);
+    struct lambda_function_change *x =
+        change_new(c, lambda_function(c), SLUICE__JOB_CHANGE__CHANGE__CONCURRENCY);
     if (x == NULL) {
         return;
     }
@@ -109,18 +112,18 @@ static void limit(struct call *c, int64_t processes, bool pause)
     x->function.processes = (uint32_t)min_u64((uint64_t)processes, UINT32_MAX);
     x->job.function = &x->function;
     x->job.paused = pause;
-    call_native(c, FRAME_JOB_CHANGE, &x->m.base, limited);
+    call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_concurrency_set);
 }
 
 void lambda_PutFunctionConcurrency(struct call *c)
 {
     int64_t n = aws_member_integer(c->input, AWS_M_ReservedConcurrentExecutions, 0);
-    limit(c, n, n == 0);
+    set_concurrency(c, n, n == 0);
 }
 
 void lambda_DeleteFunctionConcurrency(struct call *c)
 {
-    limit(c, 0, false);
+    set_concurrency(c, 0, false);
 }
 
 void lambda_GetFunctionConcurrency(struct call *c)
@@ -132,7 +135,7 @@ void lambda_GetFunctionConcurrency(struct call *c)
     }
 }
 
-/* ---- telling ---- */
+/* ---- describing ---- */
 
 void lambda_GetFunctionConfiguration(struct call *c)
 {
@@ -154,7 +157,7 @@ void lambda_GetFunction(struct call *c)
     aws_write_object(w);
     lambda_write_function(c, w, job, LAMBDA_UNCHANGED);
     aws_write_object_end(w);
-    aws_write_key(w, "Code"); /* without a Location: `sluice function` gets archives */
+    aws_write_key(w, "Code"); /* no Location: archives are downloaded with `sluice function` */
     aws_write_object(w);
     aws_member_write_text(w, "RepositoryType", "S3");
     aws_write_object_end(w);
@@ -184,13 +187,13 @@ void lambda_ListFunctions(struct call *c)
         aws_write_object(w);
         lambda_write_function(c, w, job, LAMBDA_UNCHANGED);
         aws_write_object_end(w);
-        lambda_page_told(&p);
+        lambda_page_count_entry(&p);
     }
     aws_write_list_end(w);
     lambda_page_end(c, &p);
 }
 
-/* ---- versions, policies, signatures: there are none ---- */
+/* ---- versions, policies and code signing (not supported) ---- */
 
 void lambda_ListVersionsByFunction(struct call *c)
 {

@@ -1,4 +1,4 @@
-/* lambda_invoke.c: a function called once, on one of the workers (server/work). */
+/* lambda_invoke.c: Invoke, which runs a function once on one of the workers (server/work). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,20 +8,20 @@
 #include "server/aws/lambda/lambda_impl.h"
 #include "server/work/work.h"
 
-/* A call on its way. In the call's arena. */
-struct invocation {
+/* An invocation in flight. Lives in the call's arena. */
+struct lambda_invocation {
     struct call *call;
     struct work_call *work;
 };
 
-static void gone(struct call *c)
+static void on_call_abandoned(struct call *c)
 {
-    const struct invocation *i = c->user;
-    work_forget(i->work); /* a function that has begun goes on */
+    const struct lambda_invocation *i = c->user;
+    work_cancel(i->work); /* a function that has already started keeps running */
 }
 
-/* What it printed last, as a header. */
-static void tell_tail(struct call *c, ProtobufCBinaryData tail)
+/* Adds the end of the function's log output as the header X-Amz-Log-Result. */
+static void add_log_tail_header(struct call *c, ProtobufCBinaryData tail)
 {
     char *text = call_room(c, base64_encoded_size(tail.len) + 1);
     if (text != NULL) {
@@ -30,22 +30,23 @@ static void tell_tail(struct call *c, ProtobufCBinaryData tail)
     }
 }
 
-static void answered(void *arg, struct work_result *r)
+static void on_invoke_result(void *arg, struct work_result *r)
 {
-    struct invocation *i = arg;
+    struct lambda_invocation *i = arg;
     struct call *c = i->call;
     c->abandoned = NULL;
     c->user = NULL;
     if (r->code != 0) {
-        lambda_error(c, &(struct sluice_result){.code = r->code, .message = r->why});
+        lambda_error(c, &(struct sluice_result){.code = r->code, .message = r->err});
         return;
     }
     call_header(c, "X-Amz-Executed-Version", "$LATEST");
     if (r->invoke->error[0] != '\0') {
-        call_header(c, "X-Amz-Function-Error", "Unhandled"); /* AWS says so of raised errors, too */
+        /* AWS also reports raised errors as Unhandled */
+        call_header(c, "X-Amz-Function-Error", "Unhandled");
     }
     if (aws_text_is(aws_member_text(c->input, AWS_M_LogType), "Tail")) {
-        tell_tail(c, r->invoke->tail);
+        add_log_tail_header(c, r->invoke->tail);
     }
     void *payload = r->payload;
     r->payload = NULL;
@@ -54,7 +55,8 @@ static void answered(void *arg, struct work_result *r)
 
 enum { DEPTH_MAX = 1000 };
 
-/* Is it JSON? Reading writes over the text. What is nested more deeply than that is the function's affair. */
+/* Returns true if p is well-formed JSON. Parsing overwrites the buffer. Input nested deeper than
+ * DEPTH_MAX is accepted and left to the function. */
 static bool is_json(char *p, size_t n)
 {
     struct json_reader j = {.at = p, .end = p + n};
@@ -79,7 +81,7 @@ static bool is_json(char *p, size_t n)
     return depth > 0 || json_reader_ended(&j);
 }
 
-/* False: answered. */
+/* Fails the call and returns false if the event is not well-formed JSON. */
 static bool event_ok(struct call *c, struct aws_text event)
 {
     char *copy = xmalloc(event.n + 1);
@@ -93,8 +95,9 @@ static bool event_ok(struct call *c, struct aws_text event)
     return ok;
 }
 
-/* False: answered. */
-static bool supported(struct call *c, struct aws_text type)
+/* Fails the call and returns false if it uses an unsupported feature or its payload is too
+ * large. */
+static bool check_supported(struct call *c, struct aws_text type)
 {
     if (aws_text_is(type, "Event")) {
         call_fail_text(
@@ -119,12 +122,13 @@ void lambda_Invoke(struct call *c)
 {
     struct aws_text type = aws_member_text(c->input, AWS_M_InvocationType);
     const Sluice__JobInfo *job = lambda_function(c);
-    struct invocation *i = job != NULL && supported(c, type) ? call_room(c, sizeof *i) : NULL;
+    struct lambda_invocation *i =
+        job != NULL && check_supported(c, type) ? call_room(c, sizeof *i) : NULL;
     char *context = i != NULL ? call_text(c, aws_member_text(c->input, AWS_M_ClientContext)) : NULL;
     if (context == NULL) {
         return;
     }
-    if (aws_text_is(type, "DryRun")) { /* it is there, and the caller may */
+    if (aws_text_is(type, "DryRun")) { /* the function exists and the caller is authorized */
         c->status = 204;
         call_reply_empty(c);
         return;
@@ -143,8 +147,8 @@ void lambda_Invoke(struct call *c)
     memcpy(payload, event.p, event.n);
     i->call = c;
     c->user = i;
-    c->abandoned = gone;
-    const struct work_wanted wanted = {
+    c->abandoned = on_call_abandoned;
+    const struct work_request wanted = {
         .invoke = &m, .caller = &c->caller, .payload = payload, .len = event.n};
-    i->work = work_wants(c->k->lane, &wanted, answered, i);
+    i->work = work_submit(c->k->lane, &wanted, on_invoke_result, i);
 }

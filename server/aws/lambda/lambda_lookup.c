@@ -1,5 +1,5 @@
-/* lambda_lookup.c: the functions and mappings that inputs name, in the lane's map; and lists of them, page by
- * page. */
+/* lambda_lookup.c: finds functions and mappings in the lane's cluster map, and paginates lists of
+ * them. */
 #include <stdio.h>
 #include <string.h>
 
@@ -44,7 +44,7 @@ void lambda_function_arn(const struct call *c, struct aws_text name, char out[LA
              region, c->account, TEXT(name));
 }
 
-void lambda_no_function(struct call *c, const struct aws_function *f)
+void lambda_fail_no_function(struct call *c, const struct aws_function *f)
 {
     char arn[LAMBDA_ARN_SIZE];
     lambda_function_arn(c, f->name, arn);
@@ -93,7 +93,7 @@ const Sluice__JobInfo *lambda_function(struct call *c)
         return job;
     }
     if (!call_refresh(c)) {
-        lambda_no_function(c, &name);
+        lambda_fail_no_function(c, &name);
     }
     return NULL;
 }
@@ -123,7 +123,8 @@ void lambda_mapping_id(const Sluice__JobInfo *job, char out[LAMBDA_ID_SIZE])
     }
 }
 
-/* Those that were made natively have other names, so all of them are looked at. */
+/* Natively created mappings are not named by their UUID, so a failed lookup by name falls back to a
+ * scan. */
 const Sluice__JobInfo *lambda_mapping_by_id(struct call *c, struct aws_text uuid)
 {
     const Sluice__JobInfo *job = call_job(c, SLUICE__JOB_KIND__MAPPING, uuid);
@@ -153,7 +154,7 @@ const Sluice__JobInfo *lambda_mapping(struct call *c)
     return job != NULL && lambda_resolved_allowed(c, job) ? job : NULL;
 }
 
-/* ---- pages ---- */
+/* ---- pagination ---- */
 
 bool lambda_page_begin(struct call *c, struct lambda_page *p, Sluice__JobKind kind, int64_t most)
 {
@@ -189,7 +190,7 @@ const Sluice__JobInfo *lambda_page_next(struct call *c, struct lambda_page *p)
     return NULL;
 }
 
-void lambda_page_told(struct lambda_page *p)
+void lambda_page_count_entry(struct lambda_page *p)
 {
     p->left--;
 }

@@ -1,5 +1,5 @@
-/* lambda_mapping_settings.c: an event source mapping's settings: how the controller has them, and how AWS's API
- * tells them. */
+/* lambda_mapping_settings.c: converts an event source mapping between the native settings and AWS's
+ * format. */
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,21 +9,23 @@
 #include "server/aws/kinesis/kinesis_impl.h"
 #include "server/aws/lambda/lambda_impl.h"
 
-enum { RECORD_AGE_LEAST_S = 60 };
+enum { RECORD_AGE_MIN_S = 60 };
 
-static const enum aws_member_id kept[] = {AWS_M_KMSKeyArn, AWS_M_MetricsConfig,
-                                          AWS_M_LoggingConfig};
+static const enum aws_member_id passthrough_members[] = {AWS_M_KMSKeyArn, AWS_M_MetricsConfig,
+                                                         AWS_M_LoggingConfig};
 
-static const struct aws_value *kept_of(struct call *c, const Sluice__JobInfo *job)
+static const struct aws_value *passthrough_of(struct call *c, const Sluice__JobInfo *job)
 {
-    return job != NULL ? lambda_kept(c, AWS_LAMBDA_CreateEventSourceMapping, job->mapping->aws)
-                       : NULL;
+    return job != NULL
+               ? lambda_passthrough_load(c, AWS_LAMBDA_CreateEventSourceMapping, job->mapping->aws)
+               : NULL;
 }
 
 /* ---- settings ---- */
 
-/* What belongs to other event sources. False: answered. */
-static bool supported(struct call *c)
+/* Rejects members that apply only to other kinds of event source. Returns false if the call has
+ * been failed. */
+static bool check_supported(struct call *c)
 {
     static const enum aws_member_id others[] = {
         AWS_M_ScalingConfig,
@@ -48,8 +50,10 @@ static bool supported(struct call *c)
     return true;
 }
 
-/* "stream/NAME" of an ARN: what stands behind the slash; NULL: it is another service's or kind's. */
-static char *name_in(struct call *c, struct aws_text arn, const char *service, const char *kind)
+/* Returns a copy of the name that follows `kind` (such as "stream/") in an ARN, or NULL if the ARN
+ * is of another service or kind. */
+static char *arn_resource_name(struct call *c, struct aws_text arn, const char *service,
+                               const char *kind)
 {
     char begin[32];
     snprintf(begin, sizeof begin, ":%s:", service);
@@ -61,8 +65,9 @@ static char *name_in(struct call *c, struct aws_text arn, const char *service, c
     return fits ? call_text(c, (struct aws_text){name, (size_t)(arn.p + arn.n - name)}) : NULL;
 }
 
-/* False: answered. */
-static bool failures(struct call *c, Sluice__Mapping *m)
+/* Applies the request's DestinationConfig to m->failures. Returns false if the call has been
+ * failed. */
+static bool parse_failure_destination(struct call *c, Sluice__Mapping *m)
 {
     const struct aws_value *config = aws_member(c->input, AWS_M_DestinationConfig);
     if (config == NULL) {
@@ -84,8 +89,9 @@ static bool failures(struct call *c, Sluice__Mapping *m)
         return false;
     }
     sluice__mapping_failures__init(f);
-    char *stream = name_in(c, arn, "kinesis", "stream/");
-    char *delivery = stream == NULL ? name_in(c, arn, "firehose", "deliverystream/") : NULL;
+    char *stream = arn_resource_name(c, arn, "kinesis", "stream/");
+    char *delivery =
+        stream == NULL ? arn_resource_name(c, arn, "firehose", "deliverystream/") : NULL;
     if (stream == NULL && delivery == NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException,
                        "Failures go to a Kinesis stream, or to a delivery stream, which may write "
@@ -98,8 +104,8 @@ static bool failures(struct call *c, Sluice__Mapping *m)
     return true;
 }
 
-/* False: answered. */
-static bool filters(struct call *c, Sluice__Mapping *m)
+/* Applies the request's FilterCriteria to m->filters. Returns false if the call has been failed. */
+static bool parse_filters(struct call *c, Sluice__Mapping *m)
 {
     const struct aws_value *criteria = aws_member(c->input, AWS_M_FilterCriteria);
     const struct aws_value *all = aws_member(criteria, AWS_M_Filters);
@@ -128,8 +134,9 @@ static bool filters(struct call *c, Sluice__Mapping *m)
     return m->n_filters == n;
 }
 
-/* -1 is for ever, in both. False: answered. */
-static bool limits(struct call *c, Sluice__Mapping *m)
+/* Applies MaximumRetryAttempts and MaximumRecordAgeInSeconds; -1 means unlimited for both. Returns
+ * false if the call has been failed. */
+static bool parse_retry_limits(struct call *c, Sluice__Mapping *m)
 {
     const struct aws_value *in = c->input;
     if (aws_member(in, AWS_M_MaximumRetryAttempts) != NULL) {
@@ -139,7 +146,7 @@ static bool limits(struct call *c, Sluice__Mapping *m)
     }
     if (aws_member(in, AWS_M_MaximumRecordAgeInSeconds) != NULL) {
         int64_t age_s = aws_member_integer(in, AWS_M_MaximumRecordAgeInSeconds, -1);
-        if (age_s >= 0 && age_s < RECORD_AGE_LEAST_S) {
+        if (age_s >= 0 && age_s < RECORD_AGE_MIN_S) {
             call_fail_text(c, AWS_E_InvalidParameterValueException,
                            "MaximumRecordAgeInSeconds is -1, or 60 to 604800.");
             return false;
@@ -152,7 +159,7 @@ static bool limits(struct call *c, Sluice__Mapping *m)
 Sluice__Mapping *lambda_mapping_settings(struct call *c, const Sluice__JobInfo *before)
 {
     Sluice__Mapping *m = call_room(c, sizeof *m);
-    if (m == NULL || !supported(c)) {
+    if (m == NULL || !check_supported(c)) {
         return NULL;
     }
     if (before != NULL) {
@@ -171,12 +178,13 @@ Sluice__Mapping *lambda_mapping_settings(struct call *c, const Sluice__JobInfo *
                                                   (int64_t)m->tumbling_ms / 1000) *
                      1000;
     m->partial = types != NULL ? types->list.n > 0 : m->partial;
-    bool ok = limits(c, m) && filters(c, m) && failures(c, m) &&
-              lambda_keep(c, kept, ARRAY_LEN(kept), kept_of(c, before), &m->aws);
+    bool ok = parse_retry_limits(c, m) && parse_filters(c, m) && parse_failure_destination(c, m) &&
+              lambda_passthrough_store(c, passthrough_members, ARRAY_LEN(passthrough_members),
+                                       passthrough_of(c, before), &m->aws);
     return ok ? m : NULL;
 }
 
-/* ---- as AWS tells them ---- */
+/* ---- responses ---- */
 
 static void write_source(struct call *c, struct aws_writer *w, const Sluice__JobInfo *job)
 {
@@ -280,9 +288,9 @@ void lambda_write_mapping(struct call *c, struct aws_writer *w, const Sluice__Jo
         write_filters(w, m);
     }
     write_failures(c, w, m->failures);
-    const struct aws_value *all = kept_of(c, job);
-    for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
-        lambda_write_member(w, all, kept[i]);
+    const struct aws_value *all = passthrough_of(c, job);
+    for (size_t i = 0; i < ARRAY_LEN(passthrough_members); i++) {
+        lambda_write_member(w, all, passthrough_members[i]);
     }
     aws_member_write_time(w, "LastModified", (int64_t)job->updated_ms);
     aws_member_write_text(w, "State", state);

@@ -1,4 +1,5 @@
-/* lambda_mappings.c: event source mappings made, changed, deleted and told. */
+/* lambda_mappings.c: operations that create, update, delete, describe and list event source
+ * mappings. */
 #include <string.h>
 
 #include "proto/base.h"
@@ -9,18 +10,20 @@ enum { LIST_MAX = 100 };
 
 /* ---- changes ---- */
 
-/* Of a mapping; what it brings lies in the call's arena. */
-struct change {
+/* A JobChange request for a mapping. It and everything it points to live in the call's arena. */
+struct lambda_mapping_change {
     Sluice__JobChange m;
     Sluice__JobInfo job;
-    Sluice__Mapping *mapping; /* after the change; the reply has it only for who may describe */
-    const char *state;        /* reported while the change is in progress */
-    bool switches, paused;
+    /* the settings after the change; the controller's reply has them only if the caller may
+     * describe the mapping */
+    Sluice__Mapping *mapping;
+    const char *state; /* the State to report while the change is in progress */
+    bool toggles_pause, paused;
 };
 
-static void answer(struct call *c, const struct sluice_result *r)
+static void send_mapping_response(struct call *c, const struct sluice_result *r)
 {
-    const struct change *x = c->user;
+    const struct lambda_mapping_change *x = c->user;
     if (r->code != 0) {
         lambda_error(c, r);
         return;
@@ -31,10 +34,10 @@ static void answer(struct call *c, const struct sluice_result *r)
     call_reply(c);
 }
 
-static struct change *change_new(struct call *c, Sluice__JobChange__Change kind, const char *name,
-                                 const char *state)
+static struct lambda_mapping_change *change_new(struct call *c, Sluice__JobChange__Change kind,
+                                                const char *name, const char *state)
 {
-    struct change *x = call_room(c, sizeof *x);
+    struct lambda_mapping_change *x = call_room(c, sizeof *x);
     if (x != NULL) {
         sluice__job_change__init(&x->m);
         call_job_init(c, &x->job, SLUICE__JOB_KIND__MAPPING, name);
@@ -46,10 +49,11 @@ static struct change *change_new(struct call *c, Sluice__JobChange__Change kind,
     return x;
 }
 
-/* ---- making ---- */
+/* ---- creating ---- */
 
-/* The stream and perhaps its consumer that are read. False: answered, or the operation runs once more. */
-static bool source_of(struct call *c, struct change *x, Sluice__Mapping *m)
+/* Resolves EventSourceArn to a stream and an optional registered consumer. Returns false if the
+ * call has been failed or will be rerun. */
+static bool parse_source(struct call *c, struct lambda_mapping_change *x, Sluice__Mapping *m)
 {
     struct aws_text text = aws_member_text(c->input, AWS_M_EventSourceArn);
     struct aws_arn arn;
@@ -77,8 +81,9 @@ static bool source_of(struct call *c, struct change *x, Sluice__Mapping *m)
     return there;
 }
 
-/* False: answered. */
-static bool start_of(struct call *c, Sluice__Mapping *m)
+/* Sets m->start from StartingPosition and its timestamp. Returns false if the call has been
+ * failed. */
+static bool parse_start(struct call *c, Sluice__Mapping *m)
 {
     struct aws_text kind = aws_member_text(c->input, AWS_M_StartingPosition);
     const struct aws_value *time = aws_member(c->input, AWS_M_StartingPositionTimestamp);
@@ -105,8 +110,9 @@ static bool start_of(struct call *c, Sluice__Mapping *m)
     return true;
 }
 
-/* By the input's FunctionName. False: answered, or the operation runs once more. */
-static bool function_of(struct call *c, Sluice__Mapping *m)
+/* Sets m->function from the request's FunctionName. Returns false if the call has been failed or
+ * will be rerun. */
+static bool resolve_function(struct call *c, Sluice__Mapping *m)
 {
     struct aws_function f;
     if (!lambda_function_name(c, &f)) {
@@ -129,8 +135,10 @@ static bool function_of(struct call *c, Sluice__Mapping *m)
     return true;
 }
 
-/* One mapping for each pair of stream and function, as AWS has it. False: answered. */
-static bool is_new(struct call *c, const struct change *x, const Sluice__Mapping *m)
+/* As in AWS, each pair of event source and function can have only one mapping. Fails the call and
+ * returns false if one exists. */
+static bool check_not_duplicate(struct call *c, const struct lambda_mapping_change *x,
+                                const Sluice__Mapping *m)
 {
     unsigned at = call_jobs_from(c, SLUICE__JOB_KIND__MAPPING, "");
     const struct access_object *o;
@@ -159,36 +167,37 @@ static bool is_new(struct call *c, const struct change *x, const Sluice__Mapping
 void lambda_CreateEventSourceMapping(struct call *c)
 {
     char *id = call_room(c, AWS_REQUEST_ID_SIZE);
-    struct change *x =
+    struct lambda_mapping_change *x =
         id != NULL ? change_new(c, SLUICE__JOB_CHANGE__CHANGE__CREATE, id, "Creating") : NULL;
     Sluice__Mapping *m = x != NULL ? lambda_mapping_settings(c, NULL) : NULL;
-    if (m == NULL || !source_of(c, x, m) || !start_of(c, m) || !function_of(c, m) ||
-        !is_new(c, x, m) || !call_tags(c, &x->job.tags, &x->job.n_tags)) {
+    if (m == NULL || !parse_source(c, x, m) || !parse_start(c, m) || !resolve_function(c, m) ||
+        !check_not_duplicate(c, x, m) || !call_tags(c, &x->job.tags, &x->job.n_tags)) {
         return;
     }
     uint8_t random[16];
     env_random(c->k->env, random, sizeof random);
-    aws_request_id(id, random); /* its form is that of other UUIDs */
+    aws_request_id(id, random); /* request ids have the format of a UUID */
     x->job.mapping = x->mapping = m;
     x->job.paused = !aws_member_boolean(c->input, AWS_M_Enabled, true);
-    call_native(c, FRAME_JOB_CHANGE, &x->m.base, answer);
+    call_native(c, FRAME_JOB_CHANGE, &x->m.base, send_mapping_response);
 }
 
-/* ---- changing and deleting ---- */
+/* ---- updating and deleting ---- */
 
-/* Its settings are changed; now it is started or stopped, if that was asked for. */
-static void updated(struct call *c, const struct sluice_result *r)
+/* Continues after the settings have been updated: pauses or resumes the mapping if the request
+ * changed Enabled. */
+static void on_updated(struct call *c, const struct sluice_result *r)
 {
-    struct change *x = c->user;
-    if (r->code != 0 || !x->switches) {
-        answer(c, r);
+    struct lambda_mapping_change *x = c->user;
+    if (r->code != 0 || !x->toggles_pause) {
+        send_mapping_response(c, r);
         return;
     }
-    x->switches = false;
+    x->toggles_pause = false;
     x->job.mapping = NULL;
     x->m.change =
         x->paused ? SLUICE__JOB_CHANGE__CHANGE__PAUSE : SLUICE__JOB_CHANGE__CHANGE__RESUME;
-    call_native(c, FRAME_JOB_CHANGE, &x->m.base, answer);
+    call_native(c, FRAME_JOB_CHANGE, &x->m.base, send_mapping_response);
 }
 
 void lambda_UpdateEventSourceMapping(struct call *c)
@@ -199,33 +208,34 @@ void lambda_UpdateEventSourceMapping(struct call *c)
                        "Cannot update the event source mapping because it is in use.");
         return;
     }
-    struct change *x =
+    struct lambda_mapping_change *x =
         job != NULL ? change_new(c, SLUICE__JOB_CHANGE__CHANGE__UPDATE, job->name, "Updating")
                     : NULL;
     Sluice__Mapping *m = x != NULL ? lambda_mapping_settings(c, job) : NULL;
-    if (m == NULL || (aws_member(c->input, AWS_M_FunctionName) != NULL && !function_of(c, m))) {
+    if (m == NULL ||
+        (aws_member(c->input, AWS_M_FunctionName) != NULL && !resolve_function(c, m))) {
         return;
     }
     x->job.mapping = x->mapping = m;
     x->paused = !aws_member_boolean(c->input, AWS_M_Enabled, !job->paused);
-    x->switches = x->paused != job->paused;
-    x->state = !x->switches ? x->state : x->paused ? "Disabling" : "Enabling";
-    call_native(c, FRAME_JOB_CHANGE, &x->m.base, updated);
+    x->toggles_pause = x->paused != job->paused;
+    x->state = !x->toggles_pause ? x->state : x->paused ? "Disabling" : "Enabling";
+    call_native(c, FRAME_JOB_CHANGE, &x->m.base, on_updated);
 }
 
 void lambda_DeleteEventSourceMapping(struct call *c)
 {
     const Sluice__JobInfo *job = lambda_mapping(c);
-    struct change *x =
+    struct lambda_mapping_change *x =
         job != NULL ? change_new(c, SLUICE__JOB_CHANGE__CHANGE__DELETE, job->name, "Deleting")
                     : NULL;
     if (x != NULL) {
         x->mapping = job->mapping;
-        call_native(c, FRAME_JOB_CHANGE, &x->m.base, answer);
+        call_native(c, FRAME_JOB_CHANGE, &x->m.base, send_mapping_response);
     }
 }
 
-/* ---- telling ---- */
+/* ---- describing ---- */
 
 static void reply_mapping(struct call *c, Sluice__JobStatus *const *statuses)
 {
@@ -242,9 +252,10 @@ void lambda_GetEventSourceMapping(struct call *c)
     }
 }
 
-/* Does it read the stream or consumer, and call the function? What is not given fits all. */
-static bool wanted(const Sluice__JobInfo *job, const struct aws_arn *source,
-                   const struct aws_function *f)
+/* Returns true if the mapping reads `source` and calls `f`. An absent filter matches every
+ * mapping. */
+static bool mapping_matches(const Sluice__JobInfo *job, const struct aws_arn *source,
+                            const struct aws_function *f)
 {
     return (source->stream.p == NULL ||
             (aws_text_is(source->stream, job->stream) &&
@@ -284,7 +295,7 @@ void lambda_ListEventSourceMappings(struct call *c)
         return;
     }
     if (text.p != NULL && !aws_arn_parse(text, &source)) {
-        source.stream = (struct aws_text){"", 0}; /* another service's: nothing here reads it */
+        source.stream = (struct aws_text){"", 0}; /* an ARN of another service matches no mapping */
     }
     if ((aws_member(c->input, AWS_M_FunctionName) != NULL && !lambda_function_name(c, &f)) ||
         !lambda_page_begin(c, &list->page, SLUICE__JOB_KIND__MAPPING, LIST_MAX)) {
@@ -293,10 +304,10 @@ void lambda_ListEventSourceMappings(struct call *c)
     const Sluice__JobInfo *job;
     list->n = 0;
     while ((job = lambda_page_next(c, &list->page)) != NULL) {
-        if (wanted(job, &source, &f)) {
+        if (mapping_matches(job, &source, &f)) {
             sluice_assert(list->n < LIST_MAX);
             list->jobs[list->n++] = job;
-            lambda_page_told(&list->page);
+            lambda_page_count_entry(&list->page);
         }
     }
     c->user = list;

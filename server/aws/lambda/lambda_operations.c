@@ -1,11 +1,11 @@
-/* lambda_operations.c: which function each operation of Lambda has, and how often a second an account may call
- * it. */
+/* lambda_operations.c: the handler and the rate limit (calls per second and account) of each Lambda
+ * operation. */
 #include "server/aws/lambda/lambda_impl.h"
 
 #define OPERATION(name, rate) [AWS_LAMBDA_##name] = {.run = lambda_##name, .per_s = rate}
 
-/* Rates of AWS's documentation, 15 a second for what changes and 100 for reading functions; 0: none, workers have
- * limits of their own. */
+/* Rate limits as documented by AWS: 100 per second for reading a function, otherwise 15. Invoke has
+ * none (0), because the workers limit it. */
 const struct call_operation lambda_operations[AWS_OPERATION_COUNT] = {
     OPERATION(CreateEventSourceMapping, 15),
     OPERATION(CreateFunction, 15),

@@ -1,4 +1,4 @@
-/* lambda_tags.c: tags of functions and mappings, which are named by their ARNs. */
+/* lambda_tags.c: tag operations on functions and mappings, which are identified by ARN. */
 #include <string.h>
 
 #include "proto/base.h"
@@ -15,8 +15,9 @@ void lambda_write_tags(struct aws_writer *w, const Sluice__JobInfo *job)
     aws_write_object_end(w);
 }
 
-/* NULL: answered, or the operation runs once more. */
-static const Sluice__JobInfo *resource_of(struct call *c)
+/* Returns the function or mapping that the request's Resource names, or NULL if the call has been
+ * failed or will be rerun. */
+static const Sluice__JobInfo *resolve_resource(struct call *c)
 {
     static const char mapping[] = "event-source-mapping:";
     struct aws_text arn = aws_member_text(c->input, AWS_M_Resource);
@@ -48,7 +49,7 @@ static const Sluice__JobInfo *resource_of(struct call *c)
     return NULL;
 }
 
-static void tagged(struct call *c, const struct sluice_result *r)
+static void on_tagged(struct call *c, const struct sluice_result *r)
 {
     if (r->code != 0) {
         lambda_error(c, r);
@@ -57,9 +58,9 @@ static void tagged(struct call *c, const struct sluice_result *r)
     }
 }
 
-static void change(struct call *c, Sluice__JobChange m, const Sluice__JobInfo *tags)
+static void send_tag_change(struct call *c, Sluice__JobChange m, const Sluice__JobInfo *tags)
 {
-    const Sluice__JobInfo *job = resource_of(c);
+    const Sluice__JobInfo *job = resolve_resource(c);
     if (job == NULL) {
         return;
     }
@@ -69,7 +70,7 @@ static void change(struct call *c, Sluice__JobChange m, const Sluice__JobInfo *t
     which.n_tags = tags->n_tags;
     m.change = SLUICE__JOB_CHANGE__CHANGE__TAG;
     m.job = &which;
-    call_native(c, FRAME_JOB_CHANGE, &m.base, tagged);
+    call_native(c, FRAME_JOB_CHANGE, &m.base, on_tagged);
 }
 
 void lambda_TagResource(struct call *c)
@@ -77,7 +78,7 @@ void lambda_TagResource(struct call *c)
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo tags = SLUICE__JOB_INFO__INIT;
     if (call_tags(c, &tags.tags, &tags.n_tags)) {
-        change(c, m, &tags);
+        send_tag_change(c, m, &tags);
     }
 }
 
@@ -86,13 +87,13 @@ void lambda_UntagResource(struct call *c)
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo none = SLUICE__JOB_INFO__INIT;
     if (call_tag_keys(c, &m.untag, &m.n_untag)) {
-        change(c, m, &none);
+        send_tag_change(c, m, &none);
     }
 }
 
 void lambda_ListTags(struct call *c)
 {
-    const Sluice__JobInfo *job = resource_of(c);
+    const Sluice__JobInfo *job = resolve_resource(c);
     if (job != NULL) {
         lambda_write_tags(call_writer(c), job);
         call_reply(c);

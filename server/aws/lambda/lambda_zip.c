@@ -1,5 +1,8 @@
-/* lambda_zip.c: what a zip archive says of itself, so that a function does not get code that no worker can unpack. Pure.
- * Only its directory is read: workers unpack archives, and judge what they find there, as code also comes by other ways than this API. */
+/* lambda_zip.c: checks a zip archive's central directory, so that a function does not get code that
+ * no worker can unpack. Pure.
+ *
+ * Workers validate the archive again when they unpack it, because code can also arrive through the
+ * native API. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,14 +11,15 @@
 #include "server/aws/lambda/lambda_impl.h"
 
 enum {
-    END_SIZE = 22, /* the archive's last record, behind which a comment may stand */
+    END_SIZE = 22, /* size of the end-of-central-directory record, which a comment may follow */
     COMMENT_MAX = 65535,
-    ENTRY_SIZE = 46, /* of the directory before it, and the name */
+    ENTRY_SIZE = 46, /* size of a central directory entry, without the name that follows it */
     ENCRYPTED = 1,
-    MANY = 0xffff /* or more, which other records tell: left to the workers */
+    /* this entry count marks a ZIP64 archive, which is left to the workers to check */
+    ZIP64_ENTRIES = 0xffff
 };
 
-static const char broken[] =
+static const char corrupt_message[] =
     "Could not unzip uploaded file. Please check your file, then try to upload again.";
 
 static const uint8_t *find_end(const uint8_t *p, size_t n)
@@ -28,36 +32,36 @@ static const uint8_t *find_end(const uint8_t *p, size_t n)
     return NULL;
 }
 
-const char *lambda_zip_wrong(const void *archive, size_t size)
+const char *lambda_zip_check(const void *archive, size_t size)
 {
     const uint8_t *p = archive, *end = find_end(p, size);
     if (size < 2 || end == NULL || memcmp(p, "PK", 2) != 0) {
-        return broken;
+        return corrupt_message;
     }
     unsigned entries = get_u16(end + 10);
     uint32_t directory = get_u32(end + 12);
-    if (entries == MANY) {
+    if (entries == ZIP64_ENTRIES) {
         return NULL;
     }
     if (directory > (size_t)(end - p)) {
-        return broken;
+        return corrupt_message;
     }
     uint64_t unpacked = 0;
     const uint8_t *at = end - directory;
     for (unsigned i = 0; i < entries; i++) {
         size_t left = (size_t)(end - at);
         if (left < ENTRY_SIZE || memcmp(at, "PK\1\2", 4) != 0) {
-            return broken;
+            return corrupt_message;
         }
         size_t name = get_u16(at + 28),
                whole = ENTRY_SIZE + name + get_u16(at + 30) + get_u16(at + 32);
         if (left < whole) {
-            return broken;
+            return corrupt_message;
         }
         if ((get_u16(at + 8) & ENCRYPTED) != 0) {
             return "The archive is encrypted.";
         }
-        if (!function_path_stays((const char *)at + ENTRY_SIZE, name)) {
+        if (!function_path_is_safe((const char *)at + ENTRY_SIZE, name)) {
             return "The archive has a path that leaves its folder.";
         }
         unpacked += get_u32(at + 24);

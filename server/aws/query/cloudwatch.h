@@ -1,4 +1,5 @@
-/* cloudwatch.h: the operations of CloudWatch. A body is the caller's, and is written over. */
+/* cloudwatch.h: the CloudWatch operations. The caller keeps ownership of the body, which parsing
+ * overwrites. */
 #ifndef SLUICE_CLOUDWATCH_H
 #define SLUICE_CLOUDWATCH_H
 

@@ -1,4 +1,5 @@
-/* cloudwatch_get.c: GetMetricData, GetMetricStatistics and ListMetrics: the node's controller is asked, in one request for all metrics of a call. */
+/* cloudwatch_get.c: GetMetricData, GetMetricStatistics and ListMetrics. Each call becomes one
+ * request to the controller, for all of its metrics. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -6,20 +7,22 @@
 #include "proto/base64.h"
 #include "server/aws/query/cloudwatch.h"
 #include "server/aws/query/metric_query.h"
-#include "server/aws/query/query_answer.h"
-#include "server/state/chronicle_name.h"
+#include "server/aws/query/query_response.h"
+#include "server/state/history_name.h"
 
-enum { POINTS_MAX = 100800, TOKEN_SIZE = (CHRONICLE_KEY_MAX + 2) / 3 * 4 + 1 };
+enum { POINTS_MAX = 100800, TOKEN_SIZE = (HISTORY_KEY_MAX + 2) / 3 * 4 + 1 };
 
-static char *text(const char *p)
+static char *unconst_or_empty(const char *p)
 {
     return (char *)(uintptr_t)(p != NULL ? p : "");
 }
 
-/* ---- what is told of a period ---- */
+/* ---- statistics of a period ---- */
 
-/* False: it is not known. Samples themselves are not kept, so a percentile is known only if all were equal. */
-static bool value_of(const struct metric_wanted *w, const Sluice__MetricRow *r, double *out)
+/* Computes one statistic of a period's row. Returns false if it is unknown: individual samples are
+ * not stored, so a percentile is known only if all samples were equal. */
+static bool statistic_value(const struct metric_statistic *w, const Sluice__MetricRow *r,
+                            double *out)
 {
     switch (w->stat) {
     case STAT_SAMPLES:
@@ -45,7 +48,7 @@ static bool value_of(const struct metric_wanted *w, const Sluice__MetricRow *r, 
 
 /* ---- GetMetricStatistics ---- */
 
-static void put_datapoint(struct query_answer *a, const struct metric_query *q,
+static void put_datapoint(struct query_response *a, const struct metric_query *q,
                           const Sluice__MetricRow *r, const char *unit)
 {
     double v;
@@ -53,17 +56,17 @@ static void put_datapoint(struct query_answer *a, const struct metric_query *q,
     query_put_time(a, "Timestamp", r->from_ms);
     unsigned percentiles = 0;
     for (unsigned i = 0; i < q->n_wanted; i++) {
-        const struct metric_wanted *w = &q->wanted[i];
+        const struct metric_statistic *w = &q->wanted[i];
         if (w->stat == STAT_PERCENTILE) {
             percentiles++;
-        } else if (value_of(w, r, &v)) {
+        } else if (statistic_value(w, r, &v)) {
             query_put_number(a, w->text, v);
         }
     }
     if (percentiles > 0) {
         query_object(a, "ExtendedStatistics");
         for (unsigned i = 0; i < q->n_wanted; i++) {
-            if (q->wanted[i].stat == STAT_PERCENTILE && value_of(&q->wanted[i], r, &v)) {
+            if (q->wanted[i].stat == STAT_PERCENTILE && statistic_value(&q->wanted[i], r, &v)) {
                 query_put_pair(a, q->wanted[i].text, v);
             }
         }
@@ -73,8 +76,8 @@ static void put_datapoint(struct query_answer *a, const struct metric_query *q,
     query_end(a);
 }
 
-static void answer_statistics(struct query_answer *a, const struct metric_queries *q,
-                              const Sluice__MetricsReply *reply)
+static void write_statistics(struct query_response *a, const struct metric_queries *q,
+                             const Sluice__MetricsReply *reply)
 {
     const Sluice__MetricRows *rows = reply->results[0];
     query_put_text(a, "Label", q->v[0]->metric);
@@ -87,26 +90,29 @@ static void answer_statistics(struct query_answer *a, const struct metric_querie
 
 /* ---- GetMetricData ---- */
 
-/* An answer has a part of all points, counted over its queries: the token says how many were told before. */
-struct page {
-    size_t skip, left, told;
+/* Pagination state of GetMetricData. Data points are counted across all queries, and NextToken is
+ * the number already returned. */
+struct datapoint_page {
+    size_t skip, left, written;
     bool more;
 };
 
-struct points {
+struct datapoint_list {
     const Sluice__MetricRow **v;
     size_t n;
     bool partial, unknown;
 };
 
-static struct points points_of(const struct metric_queries *q, const struct metric_query *of,
-                               const Sluice__MetricRows *rows, struct page *page)
+static struct datapoint_list select_points(const struct metric_queries *q,
+                                           const struct metric_query *of,
+                                           const Sluice__MetricRows *rows,
+                                           struct datapoint_page *page)
 {
-    struct points p = {.v = xcalloc(rows->n_rows + 1, sizeof(void *))};
+    struct datapoint_list p = {.v = xcalloc(rows->n_rows + 1, sizeof(void *))};
     for (size_t i = 0; i < rows->n_rows; i++) {
         const Sluice__MetricRow *r = rows->rows[q->oldest_first ? i : rows->n_rows - 1 - i];
         double v;
-        if (!value_of(&of->wanted[0], r, &v)) {
+        if (!statistic_value(&of->wanted[0], r, &v)) {
             p.unknown = true;
         } else if (page->skip > 0) {
             page->skip--;
@@ -114,14 +120,15 @@ static struct points points_of(const struct metric_queries *q, const struct metr
             page->more = p.partial = true;
         } else {
             page->left--;
-            page->told++;
+            page->written++;
             p.v[p.n++] = r;
         }
     }
     return p;
 }
 
-static void put_result(struct query_answer *a, const struct metric_query *q, const struct points *p)
+static void put_result(struct query_response *a, const struct metric_query *q,
+                       const struct datapoint_list *p)
 {
     double v = 0;
     query_object(a, NULL);
@@ -134,7 +141,7 @@ static void put_result(struct query_answer *a, const struct metric_query *q, con
     query_end(a);
     query_list(a, "Values");
     for (size_t i = 0; i < p->n; i++) {
-        value_of(&q->wanted[0], p->v[i], &v);
+        statistic_value(&q->wanted[0], p->v[i], &v);
         query_put_number(a, NULL, v);
     }
     query_end(a);
@@ -152,17 +159,17 @@ static void put_result(struct query_answer *a, const struct metric_query *q, con
     query_end(a);
 }
 
-static void answer_data(struct query_answer *a, const struct metric_queries *q,
-                        const Sluice__MetricsReply *reply)
+static void write_metric_data(struct query_response *a, const struct metric_queries *q,
+                              const Sluice__MetricsReply *reply)
 {
-    struct page page = {.skip = strtoul(q->next_token, NULL, 10),
-                        .left =
-                            q->points_max > 0 ? min_u64(q->points_max, POINTS_MAX) : POINTS_MAX};
+    struct datapoint_page page = {.skip = strtoul(q->next_token, NULL, 10),
+                                  .left = q->points_max > 0 ? min_u64(q->points_max, POINTS_MAX)
+                                                            : POINTS_MAX};
     size_t before = page.skip;
     query_list(a, "MetricDataResults");
     for (size_t i = 0; i < reply->n_results; i++) {
         if (!q->v[i]->hidden) {
-            struct points p = points_of(q, q->v[i], reply->results[i], &page);
+            struct datapoint_list p = select_points(q, q->v[i], reply->results[i], &page);
             put_result(a, q->v[i], &p);
             free(p.v);
         }
@@ -170,14 +177,14 @@ static void answer_data(struct query_answer *a, const struct metric_queries *q,
     query_end(a);
     if (page.more) {
         char token[24];
-        snprintf(token, sizeof token, "%zu", before + page.told);
+        snprintf(token, sizeof token, "%zu", before + page.written);
         query_put_text(a, "NextToken", token);
     }
 }
 
 /* ---- ListMetrics ---- */
 
-static void answer_list(struct query_answer *a, const Sluice__MetricsReply *reply)
+static void write_metric_list(struct query_response *a, const Sluice__MetricsReply *reply)
 {
     query_list(a, "Metrics");
     for (size_t i = 0; i < reply->n_names; i++) {
@@ -198,16 +205,16 @@ static void answer_list(struct query_answer *a, const Sluice__MetricsReply *repl
     query_end(a);
     if (reply->next.len > 0) {
         char token[TOKEN_SIZE];
-        size_t n = min_u64(reply->next.len, CHRONICLE_KEY_MAX);
+        size_t n = min_u64(reply->next.len, HISTORY_KEY_MAX);
         base64_encode(token, reply->next.data, n);
         token[base64_encoded_size(n)] = '\0';
         query_put_text(a, "NextToken", token);
     }
 }
 
-/* ---- asking ---- */
+/* ---- native request ---- */
 
-static void answer(struct call *c, const struct sluice_result *r)
+static void on_metrics_reply(struct call *c, const struct sluice_result *r)
 {
     const struct metric_queries *q = c->user;
     c->user = NULL;
@@ -221,36 +228,37 @@ static void answer(struct call *c, const struct sluice_result *r)
         return;
     }
     const Sluice__MetricsReply *reply = (const void *)r->reply;
-    struct query_answer a;
-    query_answer_begin(&a, c);
+    struct query_response a;
+    query_response_begin(&a, c);
     if (reply->n_results == 0) {
-        answer_list(&a, reply);
+        write_metric_list(&a, reply);
     } else if (aws_text_is((struct aws_text){c->op->name, strlen(c->op->name)}, "GetMetricData")) {
-        answer_data(&a, q, reply);
+        write_metric_data(&a, q, reply);
     } else {
-        answer_statistics(&a, q, reply);
+        write_statistics(&a, q, reply);
     }
-    query_answer_end(&a);
+    query_response_send(&a);
 }
 
-struct asked {
+struct native_metric_query {
     Sluice__MetricQuery query, *at;
     Sluice__MetricName name;
     Sluice__MetricDimension dimensions[METRIC_QUERY_DIMENSIONS_MAX];
     Sluice__MetricDimension *list[METRIC_QUERY_DIMENSIONS_MAX];
 };
 
-static void fill(struct asked *out, const struct metric_queries *all, const struct metric_query *q)
+static void build_native_query(struct native_metric_query *out, const struct metric_queries *all,
+                               const struct metric_query *q)
 {
     sluice__metric_query__init(&out->query);
     sluice__metric_name__init(&out->name);
-    out->name.name_space = text(q->name_space);
-    out->name.metric = text(q->metric);
-    out->name.unit = text(q->unit);
+    out->name.name_space = unconst_or_empty(q->name_space);
+    out->name.metric = unconst_or_empty(q->metric);
+    out->name.unit = unconst_or_empty(q->unit);
     for (unsigned i = 0; i < q->n_dimensions; i++) {
         sluice__metric_dimension__init(&out->dimensions[i]);
-        out->dimensions[i].name = text(q->dimensions[i].name);
-        out->dimensions[i].value = text(q->dimensions[i].value);
+        out->dimensions[i].name = unconst_or_empty(q->dimensions[i].name);
+        out->dimensions[i].value = unconst_or_empty(q->dimensions[i].value);
         out->list[i] = &out->dimensions[i];
     }
     out->name.n_dimensions = q->n_dimensions;
@@ -261,9 +269,9 @@ static void fill(struct asked *out, const struct metric_queries *all, const stru
     out->query.period_s = q->period_s;
 }
 
-static void ask(struct call *c, struct metric_queries *q, bool list)
+static void send_metrics_request(struct call *c, struct metric_queries *q, bool list)
 {
-    struct asked *all = xcalloc(q->n, sizeof *all);
+    struct native_metric_query *all = xcalloc(q->n, sizeof *all);
     Sluice__MetricQuery **queries = xcalloc(q->n, sizeof(void *));
     Sluice__Metrics m = SLUICE__METRICS__INIT;
     uint8_t after[TOKEN_SIZE];
@@ -275,7 +283,7 @@ static void ask(struct call *c, struct metric_queries *q, bool list)
         return;
     }
     for (unsigned i = 0; i < q->n; i++) {
-        fill(&all[i], q, q->v[i]);
+        build_native_query(&all[i], q, q->v[i]);
         queries[i] = &all[i].query;
     }
     if (list) {
@@ -286,7 +294,7 @@ static void ask(struct call *c, struct metric_queries *q, bool list)
         m.n_queries = q->n;
     }
     c->user = q;
-    call_native(c, FRAME_METRICS, &m.base, answer);
+    call_native(c, FRAME_METRICS, &m.base, on_metrics_reply);
     free(queries);
     free(all);
 }
@@ -308,6 +316,6 @@ void cloudwatch_get(struct call *c, char *body, size_t n)
     if (wrong != NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException, wrong);
     } else {
-        ask(c, q, list);
+        send_metrics_request(c, q, list);
     }
 }

@@ -12,14 +12,14 @@ enum { UNIT_MAX = 32 };
 
 static const char no_memory[] = "The request is too large.";
 
-struct metric_given {
-    double value, samples, sum, minimum, maximum; /* NAN: not given */
+struct metric_raw_values {
+    double value, samples, sum, minimum, maximum; /* NAN if absent */
     double values[METRIC_VALUES_MAX], counts[METRIC_VALUES_MAX];
     unsigned n_values, n_counts;
 };
 
-static const char *take_dimension(struct metric_datum *d, struct aws_text path,
-                                  const struct query_value *v)
+static const char *parse_dimension(struct metric_datum *d, struct aws_text path,
+                                   const struct query_value *v)
 {
     unsigned i = query_entry(&path, METRIC_DIMENSIONS_MAX);
     if (i == 0) {
@@ -33,8 +33,8 @@ static const char *take_dimension(struct metric_datum *d, struct aws_text path,
                                         : NULL;
 }
 
-static const char *take_entry(double list[METRIC_VALUES_MAX], unsigned *n, struct aws_text path,
-                              const struct query_value *v)
+static const char *parse_list_entry(double list[METRIC_VALUES_MAX], unsigned *n,
+                                    struct aws_text path, const struct query_value *v)
 {
     unsigned i = query_entry(&path, METRIC_VALUES_MAX);
     if (i != *n + 1) {
@@ -43,10 +43,10 @@ static const char *take_entry(double list[METRIC_VALUES_MAX], unsigned *n, struc
     return query_number(&list[(*n)++], v);
 }
 
-static const char *take_datum(struct metric_datum *d, struct aws_text path,
-                              const struct query_value *v)
+static const char *parse_datum_member(struct metric_datum *d, struct aws_text path,
+                                      const struct query_value *v)
 {
-    struct metric_given *g = d->given;
+    struct metric_raw_values *g = d->given;
     if (query_step(&path, "MetricName")) {
         return query_text(&d->name, v, QUERY_NAME_MAX);
     }
@@ -54,22 +54,22 @@ static const char *take_datum(struct metric_datum *d, struct aws_text path,
         return query_text(&d->unit, v, UNIT_MAX);
     }
     if (query_step(&path, "Dimensions")) {
-        return take_dimension(d, path, v);
+        return parse_dimension(d, path, v);
     }
     if (query_step(&path, "Value")) {
         return query_number(&g->value, v);
     }
     if (query_step(&path, "Values")) {
-        return take_entry(g->values, &g->n_values, path, v);
+        return parse_list_entry(g->values, &g->n_values, path, v);
     }
     if (query_step(&path, "Counts")) {
-        return take_entry(g->counts, &g->n_counts, path, v);
+        return parse_list_entry(g->counts, &g->n_counts, path, v);
     }
     if (query_step(&path, "Timestamp")) {
         return query_time(&d->time_ms, v);
     }
     if (!query_step(&path, "StatisticValues")) {
-        return NULL; /* StorageResolution */
+        return NULL; /* ignore other members, such as StorageResolution */
     }
     double *sum = query_step(&path, "SampleCount") ? &g->samples
                   : query_step(&path, "Sum")       ? &g->sum
@@ -88,7 +88,7 @@ static struct metric_datum *datum_at(struct metric_data *m, unsigned i)
         return m->v != NULL ? m->v[i] : NULL;
     }
     struct metric_datum *d = arena_alloc(m->arena, sizeof *d);
-    struct metric_given *g = arena_alloc(m->arena, sizeof *g);
+    struct metric_raw_values *g = arena_alloc(m->arena, sizeof *g);
     if (d == NULL || g == NULL) {
         return NULL;
     }
@@ -98,7 +98,7 @@ static struct metric_datum *datum_at(struct metric_data *m, unsigned i)
     return m->v[i] = d;
 }
 
-static const char *take(void *arg, struct aws_text path, const struct query_value *v)
+static const char *parse_member(void *arg, struct aws_text path, const struct query_value *v)
 {
     struct metric_data *m = arg;
     if (query_step(&path, "Namespace")) {
@@ -115,14 +115,14 @@ static const char *take(void *arg, struct aws_text path, const struct query_valu
         return "MetricData has 1 to 1000 members.";
     }
     struct metric_datum *d = datum_at(m, i - 1);
-    return d != NULL ? take_datum(d, path, v) : no_memory;
+    return d != NULL ? parse_datum_member(d, path, v) : no_memory;
 }
 
-/* ---- what was given becomes sums --------------------------------------------------------------------------------------------------- */
+/* ---- validation and aggregation ---- */
 
 static const char *add_values(struct metric_datum *d)
 {
-    const struct metric_given *g = d->given;
+    const struct metric_raw_values *g = d->given;
     if (g->n_counts != 0 && g->n_counts != g->n_values) {
         return "Values and Counts must have the same number of members.";
     }
@@ -140,7 +140,7 @@ static const char *add_values(struct metric_datum *d)
     return NULL;
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_dimensions(const void *a, const void *b)
 {
     const struct metric_dimension *x = a, *y = b;
     int order = memcmp(x->name.p, y->name.p, min_u64(x->name.n, y->name.n));
@@ -149,7 +149,7 @@ static int by_name(const void *a, const void *b)
 
 static const char *finish_datum(struct metric_datum *d)
 {
-    const struct metric_given *g = d->given;
+    const struct metric_raw_values *g = d->given;
     bool statistics =
         !isnan(g->samples) && !isnan(g->sum) && !isnan(g->minimum) && !isnan(g->maximum);
     if (d->name.p == NULL) {
@@ -160,7 +160,7 @@ static const char *finish_datum(struct metric_datum *d)
             return "A dimension has a Name and a Value.";
         }
     }
-    qsort(d->dimensions, d->n_dimensions, sizeof *d->dimensions, by_name);
+    qsort(d->dimensions, d->n_dimensions, sizeof *d->dimensions, compare_dimensions);
     if (!isnan(g->value) + statistics + (g->n_values > 0) != 1) {
         return "A metric has either Value, or Values, or StatisticValues with SampleCount, Sum, "
                "Minimum and Maximum.";
@@ -175,7 +175,7 @@ static const char *finish_datum(struct metric_datum *d)
     return d->samples >= 0 ? NULL : "SampleCount is not negative.";
 }
 
-static const char *finish(struct metric_data *m)
+static const char *finish_data(struct metric_data *m)
 {
     if (m->name_space.p == NULL || m->n == 0) {
         return "Namespace and MetricData are needed.";
@@ -191,12 +191,12 @@ static const char *finish(struct metric_data *m)
 
 const char *metric_data_form(struct metric_data *out, char *body, size_t n)
 {
-    const char *wrong = query_input_form(body, n, take, out);
-    return wrong != NULL ? wrong : finish(out);
+    const char *wrong = query_input_form(body, n, parse_member, out);
+    return wrong != NULL ? wrong : finish_data(out);
 }
 
 const char *metric_data_tree(struct metric_data *out, enum aws_format format, char *body, size_t n)
 {
-    const char *wrong = query_input_tree(format, body, n, take, out);
-    return wrong != NULL ? wrong : finish(out);
+    const char *wrong = query_input_tree(format, body, n, parse_member, out);
+    return wrong != NULL ? wrong : finish_data(out);
 }

@@ -1,4 +1,5 @@
-/* metric_query.c: see metric_query.h. GetMetricStatistics and ListMetrics are one query, whose members stand at the top. */
+/* metric_query.c: see metric_query.h. GetMetricStatistics and ListMetrics are treated as a single
+ * query whose members are at the top level. */
 #include "server/aws/query/metric_query.h"
 
 #include <math.h>
@@ -11,8 +12,8 @@ enum { POINTS_OF_STATISTICS_MAX = 1440, TEXT_MAX = 2048, PERIOD_MAX_S = 86400 * 
 
 static const char no_memory[] = "The request is too large.";
 
-static const char *take_text(const struct metric_queries *m, const char **out,
-                             const struct query_value *v)
+static const char *parse_string(const struct metric_queries *m, const char **out,
+                                const struct query_value *v)
 {
     struct aws_text t;
     const char *wrong = query_text(&t, v, TEXT_MAX);
@@ -25,7 +26,7 @@ static const char *take_text(const struct metric_queries *m, const char **out,
     return NULL;
 }
 
-static bool percentile(const char *text)
+static bool is_percentile(const char *text)
 {
     if (text[0] != 'p' || text[1] < '0' || text[1] > '9') {
         return false;
@@ -35,8 +36,8 @@ static bool percentile(const char *text)
     return p <= 100 && *end == '\0';
 }
 
-static const char *take_stat(const struct metric_queries *m, struct metric_query *q,
-                             const struct query_value *v)
+static const char *parse_statistic(const struct metric_queries *m, struct metric_query *q,
+                                   const struct query_value *v)
 {
     static const char *const names[] = {"SampleCount", "Average", "Sum", "Minimum", "Maximum"};
     if (v->text.p != NULL && v->text.n == 0) {
@@ -45,8 +46,8 @@ static const char *take_stat(const struct metric_queries *m, struct metric_query
     if (q->n_wanted == METRIC_STATS_MAX) {
         return "There are at most 5 statistics and 10 percentiles.";
     }
-    struct metric_wanted *w = &q->wanted[q->n_wanted++];
-    const char *wrong = take_text(m, &w->text, v);
+    struct metric_statistic *w = &q->wanted[q->n_wanted++];
+    const char *wrong = parse_string(m, &w->text, v);
     if (wrong != NULL) {
         return wrong;
     }
@@ -57,25 +58,26 @@ static const char *take_stat(const struct metric_queries *m, struct metric_query
         }
     }
     w->stat = STAT_PERCENTILE;
-    return percentile(w->text) ? NULL
-                               : "Statistics are SampleCount, Average, Sum, Minimum, Maximum, and "
-                                 "percentiles from p0 to p100.";
+    return is_percentile(w->text)
+               ? NULL
+               : "Statistics are SampleCount, Average, Sum, Minimum, Maximum, and "
+                 "percentiles from p0 to p100.";
 }
 
-static const char *take_dimension(const struct metric_queries *m, struct metric_query *q,
-                                  struct aws_text path, const struct query_value *v)
+static const char *parse_dimension(const struct metric_queries *m, struct metric_query *q,
+                                   struct aws_text path, const struct query_value *v)
 {
     unsigned i = query_entry(&path, METRIC_QUERY_DIMENSIONS_MAX);
     if (i == 0) {
         return path.n == 0 && v->text.n == 0 ? NULL : "A metric has at most 30 dimensions.";
     }
     q->n_dimensions = i > q->n_dimensions ? i : q->n_dimensions;
-    return query_step(&path, "Name")    ? take_text(m, &q->dimensions[i - 1].name, v)
-           : query_step(&path, "Value") ? take_text(m, &q->dimensions[i - 1].value, v)
+    return query_step(&path, "Name")    ? parse_string(m, &q->dimensions[i - 1].name, v)
+           : query_step(&path, "Value") ? parse_string(m, &q->dimensions[i - 1].value, v)
                                         : NULL;
 }
 
-static const char *take_whole(uint32_t *out, const struct query_value *v)
+static const char *parse_positive_integer(uint32_t *out, const struct query_value *v)
 {
     double n;
     if (query_number(&n, v) != NULL || n < 1 || n > INT32_MAX || n != floor(n)) {
@@ -85,44 +87,44 @@ static const char *take_whole(uint32_t *out, const struct query_value *v)
     return NULL;
 }
 
-/* Members that say which metric. */
-static const char *take_metric(const struct metric_queries *m, struct metric_query *q,
-                               struct aws_text path, const struct query_value *v)
+/* Parses a member that identifies the metric: Namespace, MetricName or Dimensions. */
+static const char *parse_metric_member(const struct metric_queries *m, struct metric_query *q,
+                                       struct aws_text path, const struct query_value *v)
 {
-    return query_step(&path, "Namespace")    ? take_text(m, &q->name_space, v)
-           : query_step(&path, "MetricName") ? take_text(m, &q->metric, v)
-           : query_step(&path, "Dimensions") ? take_dimension(m, q, path, v)
+    return query_step(&path, "Namespace")    ? parse_string(m, &q->name_space, v)
+           : query_step(&path, "MetricName") ? parse_string(m, &q->metric, v)
+           : query_step(&path, "Dimensions") ? parse_dimension(m, q, path, v)
                                              : NULL;
 }
 
-static const char *take_figures(const struct metric_queries *m, struct metric_query *q,
-                                struct aws_text path, const struct query_value *v)
+static const char *parse_metric_stat_member(const struct metric_queries *m, struct metric_query *q,
+                                            struct aws_text path, const struct query_value *v)
 {
     if (query_step(&path, "Period")) {
-        return take_whole(&q->period_s, v);
+        return parse_positive_integer(&q->period_s, v);
     }
     if (query_step(&path, "Unit")) {
-        return take_text(m, &q->unit, v);
+        return parse_string(m, &q->unit, v);
     }
     if (query_step(&path, "Stat") || query_step(&path, "Statistics") ||
         query_step(&path, "ExtendedStatistics")) {
-        return take_stat(m, q, v);
+        return parse_statistic(m, q, v);
     }
-    query_step(&path, "Metric"); /* it is a member of its own in GetMetricData alone */
-    return take_metric(m, q, path, v);
+    query_step(&path, "Metric"); /* only GetMetricData nests these members in Metric */
+    return parse_metric_member(m, q, path, v);
 }
 
-static const char *take_query(const struct metric_queries *m, struct metric_query *q,
-                              struct aws_text path, const struct query_value *v)
+static const char *parse_query_member(const struct metric_queries *m, struct metric_query *q,
+                                      struct aws_text path, const struct query_value *v)
 {
     if (query_step(&path, "ReturnData")) {
         q->hidden = aws_text_is(v->text, "false");
         return NULL;
     }
-    return query_step(&path, "Id")           ? take_text(m, &q->id, v)
-           : query_step(&path, "Label")      ? take_text(m, &q->label, v)
-           : query_step(&path, "Expression") ? take_text(m, &q->expression, v)
-           : query_step(&path, "MetricStat") ? take_figures(m, q, path, v)
+    return query_step(&path, "Id")           ? parse_string(m, &q->id, v)
+           : query_step(&path, "Label")      ? parse_string(m, &q->label, v)
+           : query_step(&path, "Expression") ? parse_string(m, &q->expression, v)
+           : query_step(&path, "MetricStat") ? parse_metric_stat_member(m, q, path, v)
                                              : NULL;
 }
 
@@ -143,7 +145,7 @@ static struct metric_query *query_at(struct metric_queries *m, unsigned i)
     return q;
 }
 
-static const char *take(void *arg, struct aws_text path, const struct query_value *v)
+static const char *parse_member(void *arg, struct aws_text path, const struct query_value *v)
 {
     struct metric_queries *m = arg;
     if (query_step(&path, "StartTime")) {
@@ -159,21 +161,21 @@ static const char *take(void *arg, struct aws_text path, const struct query_valu
                    : "ScanBy is TimestampDescending or TimestampAscending.";
     }
     if (query_step(&path, "MaxDatapoints")) {
-        return take_whole(&m->points_max, v);
+        return parse_positive_integer(&m->points_max, v);
     }
     if (query_step(&path, "NextToken")) {
-        return take_text(m, &m->next_token, v);
+        return parse_string(m, &m->next_token, v);
     }
     bool list = query_step(&path, "MetricDataQueries");
     unsigned i = list ? query_entry(&path, METRIC_QUERIES_MAX) : 1;
     struct metric_query *q = i > 0 ? query_at(m, i - 1) : NULL;
     return i == 0      ? "MetricDataQueries has 1 to 500 members."
            : q == NULL ? no_memory
-           : list      ? take_query(m, q, path, v)
-                       : take_figures(m, q, path, v);
+           : list      ? parse_query_member(m, q, path, v)
+                       : parse_metric_stat_member(m, q, path, v);
 }
 
-/* ---- what has to be there ---- */
+/* ---- required members ---- */
 
 static const char *check_query(const struct metric_query *q)
 {
@@ -225,8 +227,8 @@ const char *metric_queries_read(struct metric_queries *out, const char *operatio
                                 enum aws_format format, char *body, size_t n)
 {
     out->next_token = "";
-    const char *wrong =
-        form ? query_input_form(body, n, take, out) : query_input_tree(format, body, n, take, out);
+    const char *wrong = form ? query_input_form(body, n, parse_member, out)
+                             : query_input_tree(format, body, n, parse_member, out);
     bool list = strcmp(operation, "ListMetrics") == 0;
     if (wrong == NULL && list && query_at(out, 0) == NULL) {
         return no_memory;

@@ -1,4 +1,4 @@
-/* metric_query.h: the inputs of GetMetricData, GetMetricStatistics and ListMetrics. Pure. */
+/* metric_query.h: parses the inputs of GetMetricData, GetMetricStatistics and ListMetrics. Pure. */
 #ifndef SLUICE_METRIC_QUERY_H
 #define SLUICE_METRIC_QUERY_H
 
@@ -11,7 +11,7 @@ enum {
     METRIC_QUERY_DIMENSIONS_MAX = 30
 };
 
-/* What is told of the samples of a period. */
+/* A statistic over the samples of one period. */
 enum metric_stat {
     STAT_SAMPLES,
     STAT_AVERAGE,
@@ -20,35 +20,36 @@ enum metric_stat {
     STAT_MAXIMUM,
     STAT_PERCENTILE
 };
-struct metric_wanted {
+struct metric_statistic {
     enum metric_stat stat;
-    const char *text; /* as it was asked for */
+    const char *text; /* the statistic's name as the request spelled it */
 };
 
-/* Texts are NUL-terminated and lie in the arena; "": not given. */
+/* A query for one metric. The strings are NUL-terminated and live in the arena; "" means absent. */
 struct metric_query {
     const char *id, *label, *name_space, *metric, *unit, *expression;
     struct {
         const char *name, *value;
     } dimensions[METRIC_QUERY_DIMENSIONS_MAX];
     unsigned n_dimensions, n_wanted;
-    struct metric_wanted wanted[METRIC_STATS_MAX];
+    struct metric_statistic wanted[METRIC_STATS_MAX];
     uint32_t period_s;
-    bool hidden; /* ReturnData false */
+    bool hidden; /* ReturnData was false */
 };
 
 struct metric_queries {
-    struct arena *arena; /* as long as the answer is made */
+    struct arena *arena; /* must stay valid until the response has been written */
     struct metric_query **v;
     unsigned n;
     uint64_t from_ms, to_ms;
     bool oldest_first;
-    uint32_t points_max; /* of an answer; 0: not given */
+    uint32_t points_max; /* maximum number of data points per response; 0 if absent */
     const char *next_token;
 };
 
-/* Reads a body: a form, or a tree in that format. NULL, or what is wrong with it. *out is zeroed but for its
- * arena. The operation's name says what has to be there. */
+/* Parses a body, either a form or a document in `format`, and checks the members that `operation`
+ * requires. *out must be zeroed except for its arena. Returns NULL on success, or an error
+ * message. */
 const char *metric_queries_read(struct metric_queries *out, const char *operation, bool form,
                                 enum aws_format format, char *body, size_t n);
 

@@ -8,63 +8,63 @@
 
 /* ---- labels ---- */
 
-struct line {
+struct label_buffer {
     char *p;
     size_t n;
 };
 
-static void put(struct line *l, char c)
+static void append_char(struct label_buffer *l, char c)
 {
     if (l->n < METRIC_LABELS_SIZE) {
         l->p[l->n++] = c;
     }
 }
 
-static void put_word(struct line *l, const char *word)
+static void append_string(struct label_buffer *l, const char *word)
 {
     for (; *word != '\0'; word++) {
-        put(l, *word);
+        append_char(l, *word);
     }
 }
 
-/* Printable ASCII, so only two characters mean something. */
-static void put_text(struct line *l, struct aws_text t)
+/* Appends a label value. It is printable ASCII, so only quote and backslash need escaping. */
+static void append_escaped(struct label_buffer *l, struct aws_text t)
 {
     for (size_t i = 0; i < t.n; i++) {
         if (t.p[i] == '"' || t.p[i] == '\\') {
-            put(l, '\\');
+            append_char(l, '\\');
         }
-        put(l, t.p[i]);
+        append_char(l, t.p[i]);
     }
 }
 
 bool metric_labels(char out[METRIC_LABELS_SIZE], const char *account, struct aws_text name_space,
                    const struct metric_datum *d)
 {
-    struct line l = {out, 0};
-    put_word(&l, "namespace=\"");
-    put_text(&l, name_space);
-    put_word(&l, "\",metric=\"");
-    put_text(&l, d->name);
-    put_word(&l, "\",dimensions=\"");
+    struct label_buffer l = {out, 0};
+    append_string(&l, "namespace=\"");
+    append_escaped(&l, name_space);
+    append_string(&l, "\",metric=\"");
+    append_escaped(&l, d->name);
+    append_string(&l, "\",dimensions=\"");
     for (unsigned i = 0; i < d->n_dimensions; i++) {
-        put_word(&l, i > 0 ? "," : "");
-        put_text(&l, d->dimensions[i].name);
-        put(&l, '=');
-        put_text(&l, d->dimensions[i].value);
+        append_string(&l, i > 0 ? "," : "");
+        append_escaped(&l, d->dimensions[i].name);
+        append_char(&l, '=');
+        append_escaped(&l, d->dimensions[i].value);
     }
-    put_word(&l, "\",unit=\"");
-    put_text(&l, d->unit);
-    put_word(&l, "\",account=\"");
-    put_word(&l, account);
-    put(&l, '"');
-    put(&l, '\0');
+    append_string(&l, "\",unit=\"");
+    append_escaped(&l, d->unit);
+    append_string(&l, "\",account=\"");
+    append_string(&l, account);
+    append_char(&l, '"');
+    append_char(&l, '\0');
     return out[l.n - 1] == '\0';
 }
 
 /* ---- the store ---- */
 
-static uint64_t hash_of(const char *text) /* FNV-1a: only saves comparisons */
+static uint64_t hash_of(const char *text) /* FNV-1a; used only to avoid string comparisons */
 {
     uint64_t h = 0xcbf29ce484222325u;
     for (; *text != '\0'; text++) {
@@ -73,7 +73,7 @@ static uint64_t hash_of(const char *text) /* FNV-1a: only saves comparisons */
     return h;
 }
 
-static struct metric_sum *oldest(struct metric_series *s)
+static struct metric_sum *least_recently_written(struct metric_series *s)
 {
     struct metric_sum *x = &s->v[0];
     for (size_t i = 1; i < s->n; i++) {
@@ -91,7 +91,7 @@ bool metric_series_add(struct metric_series *s, const char *labels, const struct
         i++;
     }
     bool full = i == METRIC_SERIES_MAX;
-    struct metric_sum *x = full ? oldest(s) : &s->v[i];
+    struct metric_sum *x = full ? least_recently_written(s) : &s->v[i];
     if (i == s->n) {
         free(full ? x->labels : NULL);
         *x = (struct metric_sum){.labels = xstrdup(labels), .hash = hash};
@@ -126,7 +126,7 @@ void metric_sums_copy(const struct metric_series *s, struct metric_sum **to, siz
     }
 }
 
-static int by_labels(const void *a, const void *b)
+static int compare_labels(const void *a, const void *b)
 {
     const struct metric_sum *x = a, *y = b;
     return strcmp(x->labels, y->labels);
@@ -136,7 +136,7 @@ size_t metric_sums_merge(struct metric_sum *v, size_t n)
 {
     size_t kept = 0;
     if (n > 0) {
-        qsort(v, n, sizeof *v, by_labels);
+        qsort(v, n, sizeof *v, compare_labels);
     }
     for (size_t i = 0; i < n; i++) {
         struct metric_sum *last = kept > 0 ? &v[kept - 1] : NULL;

@@ -1,19 +1,20 @@
-/* metric_series.h: the sums of what PutMetricData brought, a bounded number of series in memory. One thread at a time. */
+/* metric_series.h: running totals of the data received by PutMetricData, for a limited number of
+ * series in memory. Not thread-safe. */
 #ifndef SLUICE_METRIC_SERIES_H
 #define SLUICE_METRIC_SERIES_H
 
 #include "server/aws/query/metric_data.h"
 
 enum {
-    METRIC_SERIES_MAX =
-        1000, /* of a store; then the one that was not written to for longest goes */
-    METRIC_LABELS_SIZE = 1536 /* of a series, NUL included */
+    /* maximum series per store; beyond it the least recently written one is evicted */
+    METRIC_SERIES_MAX = 1000,
+    METRIC_LABELS_SIZE = 1536 /* maximum size of a series' labels, including the NUL */
 };
 
 struct metric_sum {
-    char *labels;     /* as the metrics page has them, without braces; malloc'ed */
-    uint64_t hash;    /* of the labels */
-    uint64_t changed; /* when it was last written to, in the caller's count */
+    char *labels;     /* malloc'ed labels in the format of the metrics page, without the braces */
+    uint64_t hash;    /* hash of `labels` */
+    uint64_t changed; /* time of the last write, on the caller's clock */
     double samples, sum, last_maximum;
 };
 
@@ -22,18 +23,20 @@ struct metric_series {
     size_t n;
 };
 
-/* The labels of a figure's series. False: they are too long. */
+/* Formats the labels of the series that a data point belongs to. Returns false if they are too
+ * long. */
 bool metric_labels(char out[METRIC_LABELS_SIZE], const char *account, struct aws_text name_space,
                    const struct metric_datum *d);
-/* True: another series was dropped for it. */
+/* Adds a data point to its series. Returns true if another series was evicted to create it. */
 bool metric_series_add(struct metric_series *s, const char *labels, const struct metric_datum *d,
                        uint64_t now);
-/* NULL is taken, too. */
+/* Frees the store; s may be NULL. */
 void metric_series_free(struct metric_series *s);
 
-/* Copies the sums behind the *n that stand at *to, which is realloc'ed. s may be NULL. */
+/* Appends copies of the store's totals to the array *to of *n entries, reallocating it. s may be
+ * NULL. */
 void metric_sums_copy(const struct metric_series *s, struct metric_sum **to, size_t *n);
-/* Sorts them, and makes one of those with the same labels. Returns how many are left. */
+/* Sorts the totals by labels and merges those with equal labels. Returns the number that remain. */
 size_t metric_sums_merge(struct metric_sum *v, size_t n);
 void metric_sums_free(struct metric_sum *v, size_t n);
 

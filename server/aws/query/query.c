@@ -1,5 +1,5 @@
-/* query.c: from a request to its operation and back. AWS's query protocol has forms and XML.
- * Newer SDKs call CloudWatch in JSON, or in Smithy's RPC protocol with CBOR. */
+/* query.c: dispatches STS and CloudWatch requests. AWS's query protocol uses forms and XML; newer
+ * SDKs call CloudWatch with JSON, or with Smithy's RPC protocol and CBOR. */
 #include "server/aws/query/query.h"
 
 #include <stdio.h>
@@ -12,21 +12,21 @@
 #include "server/aws/aws_signature.h"
 #include "server/aws/endpoint/call.h"
 #include "server/aws/query/cloudwatch.h"
-#include "server/aws/query/query_answer.h"
+#include "server/aws/query/query_response.h"
 
-enum { BODY_MAX = 1 << 20 /* packed and unpacked, as at AWS */, XML_MAX = 8192 };
+enum { BODY_MAX = 1 << 20 /* applies before and after decompression, as in AWS */, XML_MAX = 8192 };
 
 #define RPC_PATH "/service/GraniteServiceVersion20100801/operation/"
 #define TARGET "GraniteServiceVersion20100801."
 
-/* ---- answers ------------------------------------------------------------------------------------------------------------------------ */
+/* ---- error responses ---- */
 
-/* These protocols have other words for some errors than the newer ones. */
+/* Errors whose code or status in the query protocol differs from that in the JSON protocols. */
 static const struct {
     enum aws_error e;
     const char *code;
     unsigned status;
-} words[] = {
+} legacy_errors[] = {
     {AWS_E_AccessDeniedException, "AccessDenied", 403},
     {AWS_E_UnrecognizedClientException, "InvalidClientTokenId", 403},
     {AWS_E_InvalidSignatureException, "SignatureDoesNotMatch", 403},
@@ -38,23 +38,24 @@ static const struct {
     {AWS_E_ThrottlingException, "Throttling", 400},
 };
 
-static const char *word_of(enum aws_error e, unsigned *status)
+static const char *legacy_error_code(enum aws_error e, unsigned *status)
 {
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-        if (words[i].e == e) {
-            *status = words[i].status;
-            return words[i].code;
+    for (size_t i = 0; i < ARRAY_LEN(legacy_errors); i++) {
+        if (legacy_errors[i].e == e) {
+            *status = legacy_errors[i].status;
+            return legacy_errors[i].code;
         }
     }
     *status = aws_error_status(e);
     return aws_error_name(e);
 }
 
-/* SDKs of the newer protocols have the older name in their exceptions. */
-static void fail_named(struct call *c, enum aws_error e, const char *message)
+/* Fails a JSON or CBOR call, adding the query protocol's error code, which SDKs use in their
+ * exceptions. */
+static void fail_with_query_error(struct call *c, enum aws_error e, const char *message)
 {
     unsigned status;
-    const char *code = word_of(e, &status);
+    const char *code = legacy_error_code(e, &status);
     size_t size = strlen(code) + sizeof ";Receiver";
     char *name = arena_alloc(&c->arena, size);
     if (name != NULL) {
@@ -67,23 +68,24 @@ static void fail_named(struct call *c, enum aws_error e, const char *message)
 static void fail_xml(struct call *c, enum aws_error e, const char *message)
 {
     unsigned status;
-    const char *code = word_of(e, &status);
-    char why[XML_MAX / 2], *text = xmalloc(XML_MAX);
-    query_escape(why, sizeof why, message != NULL ? message : code);
+    const char *code = legacy_error_code(e, &status);
+    char err[XML_MAX / 2], *text = xmalloc(XML_MAX);
+    query_escape(err, sizeof err, message != NULL ? message : code);
     snprintf(text, XML_MAX,
              "<ErrorResponse><Error><Type>%s</Type><Code>%s</Code><Message>%s</Message></"
              "Error><RequestId>%s</RequestId></ErrorResponse>\n",
-             status < 500 ? "Sender" : "Receiver", code, why, c->request_id);
+             status < 500 ? "Sender" : "Receiver", code, err, c->request_id);
     call_reply_text(c, status, "text/xml", text);
 }
 
-/* ---- STS ---------------------------------------------------------------------------------------------------------------------------- */
+/* ---- STS ---- */
 
 static void get_caller_identity(struct call *c, char *body, size_t n)
 {
     (void)body;
     (void)n;
-    bool anyone = c->caller.kind == CALLER_ANYONE; /* auth = off: as the account's owner */
+    /* with authentication off, report the account's root user */
+    bool anyone = c->caller.kind == CALLER_ANYONE;
     char user[6 * CALLER_USER_MAX + 8], *text = xmalloc(XML_MAX);
     query_escape(user, sizeof user, anyone ? c->account : c->caller.user);
     snprintf(text, XML_MAX,
@@ -107,11 +109,11 @@ void query_close(struct kinesis *k)
     metric_series_free(k->series);
 }
 
-/* ---- from the request on --------------------------------------------------------------------------------------------------------------- */
+/* ---- dispatch ---- */
 
 static const struct aws_service sts = {.name = "sts"}, cloudwatch = {.name = "monitoring"};
 
-static const struct operation {
+static const struct query_operation {
     struct aws_operation op;
     void (*run)(struct call *c, char *body, size_t n);
 } operations[] = {
@@ -122,21 +124,21 @@ static const struct operation {
     {{.name = "ListMetrics", .service = &cloudwatch}, cloudwatch_get},
 };
 
-/* Up to one of the ends, which no operation's name has. */
-static struct aws_text word(const char *p, const char *end, char stop)
+/* Returns the characters from p up to the first `stop`, or up to `end`. */
+static struct aws_text span_until(const char *p, const char *end, char stop)
 {
-    const char *stands = memchr(p, stop, (size_t)(end - p));
-    return (struct aws_text){p, (size_t)((stands != NULL ? stands : end) - p)};
+    const char *found = memchr(p, stop, (size_t)(end - p));
+    return (struct aws_text){p, (size_t)((found != NULL ? found : end) - p)};
 }
 
-/* Of the form's member Action; {NULL, 0}: it has none. */
-static struct aws_text action_in(const char *body, size_t n)
+/* Returns the value of the form field Action, or {NULL, 0} if there is none. */
+static struct aws_text form_action(const char *body, size_t n)
 {
     static const char name[] = "Action=";
     const char *end = body + n;
     for (const char *at = body; at != NULL && (size_t)(end - at) >= strlen(name);) {
         if (memcmp(at, name, strlen(name)) == 0) {
-            return word(at + strlen(name), end, '&');
+            return span_until(at + strlen(name), end, '&');
         }
         at = memchr(at, '&', (size_t)(end - at));
         at += at != NULL;
@@ -144,8 +146,9 @@ static struct aws_text action_in(const char *body, size_t n)
     return (struct aws_text){NULL, 0};
 }
 
-/* Of a request that names CloudWatch in its head, with the format of its body; {NULL, 0}: it does not. */
-static struct aws_text action_of_head(const struct aws_request *head, enum aws_format *format)
+/* Returns the CloudWatch operation named in the request's headers or path, and sets the body's
+ * format. Returns {NULL, 0} if there is none. */
+static struct aws_text header_action(const struct aws_request *head, enum aws_format *format)
 {
     struct aws_text name = aws_request_header(head, "x-amz-target"), target = head->target;
     bool json = name.n > strlen(TARGET) && memcmp(name.p, TARGET, strlen(TARGET)) == 0;
@@ -157,14 +160,14 @@ static struct aws_text action_of_head(const struct aws_request *head, enum aws_f
         return (struct aws_text){NULL, 0};
     }
     const char *at = target.n > 0 ? memmem(target.p, target.n, RPC_PATH, strlen(RPC_PATH)) : NULL;
-    return at != NULL ? word(at + strlen(RPC_PATH), target.p + target.n, '?')
+    return at != NULL ? span_until(at + strlen(RPC_PATH), target.p + target.n, '?')
                       : (struct aws_text){NULL, 0};
 }
 
-static void run(struct call *c, const struct aws_request *head, struct aws_text action, char *body,
-                size_t n, const uint8_t sha256[AWS_SHA256])
+static void run_operation(struct call *c, const struct aws_request *head, struct aws_text action,
+                          char *body, size_t n, const uint8_t sha256[AWS_SHA256])
 {
-    const struct operation *o = NULL;
+    const struct query_operation *o = NULL;
     for (size_t i = 0; i < ARRAY_LEN(operations); i++) {
         if (aws_text_is(action, operations[i].op.name) &&
             (c->xml || operations[i].op.service == &cloudwatch)) {
@@ -196,7 +199,7 @@ static bool is_form(const struct aws_request *head)
 bool query_front(struct call *c, const struct aws_request *head)
 {
     enum aws_format format;
-    struct aws_text action = action_of_head(head, &format);
+    struct aws_text action = header_action(head, &format);
     bool form = action.p == NULL,
          packed = aws_text_is(aws_request_header(head, "content-encoding"), "gzip");
     if (form && !is_form(head)) {
@@ -204,19 +207,19 @@ bool query_front(struct call *c, const struct aws_request *head)
     }
     char *body = (void *)(uintptr_t)c->http->body, *unpacked = NULL;
     size_t n = c->http->body_len;
-    if (form && !packed && action_in(body, n).p == NULL) {
+    if (form && !packed && form_action(body, n).p == NULL) {
         return false;
     }
     c->rpc = !form && format == AWS_CBOR;
     c->format = format;
     c->xml = form;
-    c->fail = form ? fail_xml : fail_named;
+    c->fail = form ? fail_xml : fail_with_query_error;
     if (n > BODY_MAX) {
         call_reply_fixed(c, 413, NULL, NULL);
         return true;
     }
     uint8_t sha256[AWS_SHA256];
-    aws_sha256(sha256, body, n); /* reading writes over the body */
+    aws_sha256(sha256, body, n); /* hash first, because parsing overwrites the body */
     if (packed) {
         body = unpacked = aws_gunzip(body, n, BODY_MAX, &n);
     }
@@ -224,7 +227,7 @@ bool query_front(struct call *c, const struct aws_request *head)
         call_fail_text(c, AWS_E_ValidationException,
                        "The body is no gzip, or has more than 1 MiB.");
     } else {
-        run(c, head, form ? action_in(body, n) : action, body, n, sha256);
+        run_operation(c, head, form ? form_action(body, n) : action, body, n, sha256);
     }
     free(unpacked);
     return true;

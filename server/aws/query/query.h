@@ -1,4 +1,5 @@
-/* query.h: STS and CloudWatch, as far as AWS's tools and libraries call them on their way to Kinesis. Its calls come by query_front() (server/aws/endpoint/call.h). */
+/* query.h: the parts of STS and CloudWatch that AWS's Kinesis tools and libraries call. Requests
+ * enter through query_front() (server/aws/endpoint/call.h). */
 #ifndef SLUICE_QUERY_H
 #define SLUICE_QUERY_H
 
@@ -6,7 +7,8 @@
 
 struct kinesis;
 
-/* Copies what PutMetricData brought to this lane's endpoint, as metric_sums_copy() does. On the lane's thread. */
+/* Appends this lane's PutMetricData totals to *to, as metric_sums_copy() does. Call it on the
+ * lane's thread. */
 void query_metric_sums(const struct kinesis *k, struct metric_sum **to, size_t *n);
 
 #endif

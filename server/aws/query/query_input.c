@@ -13,7 +13,7 @@ enum {
     PATH_SIZE = 512,
     DEPTH_MAX = 8,
     NUMBER_MAX = 63,
-    KEY_MAX = 40 /* longer ones are nobody's */
+    KEY_MAX = 40 /* longer keys match no member and are truncated */
 };
 
 static const char
@@ -68,7 +68,7 @@ const char *query_time(uint64_t *ms, const struct query_value *v)
 
 /* ---- paths ---- */
 
-/* Does the path go on with that name? Then it is behind it. */
+/* If the next component of *path is `name`, consumes it and returns true. */
 bool query_step(struct aws_text *path, const char *name)
 {
     size_t n = strlen(name);
@@ -81,7 +81,8 @@ bool query_step(struct aws_text *path, const char *name)
     return true;
 }
 
-/* The number of a list's entry, from 1 on; 0: none, or above max. */
+/* Consumes a list index from *path and returns it, counting from 1. Returns 0 if there is none or
+ * it exceeds `max`. */
 unsigned query_entry(struct aws_text *path, unsigned max)
 {
     unsigned i = 0;
@@ -98,15 +99,16 @@ unsigned query_entry(struct aws_text *path, unsigned max)
 
 /* ---- forms ---- */
 
-static int digit(char c)
+static int hex_digit(char c)
 {
     return c >= '0' && c <= '9'                 ? c - '0'
            : (c | 32) >= 'a' && (c | 32) <= 'f' ? (c | 32) - 'a' + 10
                                                 : -1;
 }
 
-/* In place. False: a percent sign without two digits. */
-static bool plain(char *p, size_t n, struct aws_text *out)
+/* Decodes percent escapes and plus signs in place. Returns false if a percent sign is not followed
+ * by two hex digits. */
+static bool form_decode(char *p, size_t n, struct aws_text *out)
 {
     char *to = p;
     for (const char *at = p, *end = p + n; at < end; at++) {
@@ -114,17 +116,17 @@ static bool plain(char *p, size_t n, struct aws_text *out)
             *to++ = *at == '+' ? ' ' : *at;
             continue;
         }
-        if (end - at < 3 || digit(at[1]) < 0 || digit(at[2]) < 0) {
+        if (end - at < 3 || hex_digit(at[1]) < 0 || hex_digit(at[2]) < 0) {
             return false;
         }
-        *to++ = (char)(digit(at[1]) * 16 + digit(at[2]));
+        *to++ = (char)(hex_digit(at[1]) * 16 + hex_digit(at[2]));
         at += 2;
     }
     *out = (struct aws_text){p, (size_t)(to - p)};
     return true;
 }
 
-const char *query_input_form(char *body, size_t n, query_take take, void *arg)
+const char *query_input_form(char *body, size_t n, query_value_fn handle, void *arg)
 {
     for (char *at = body, *end = body + n, *next; at < end; at = next + 1) {
         next = memchr(at, '&', (size_t)(end - at));
@@ -134,11 +136,11 @@ const char *query_input_form(char *body, size_t n, query_take take, void *arg)
         char *value = is < next ? is + 1 : next;
         struct aws_text path;
         struct query_value v = {.number = NAN};
-        if (!plain(at, (size_t)(is - at), &path) ||
-            !plain(value, (size_t)(next - value), &v.text)) {
+        if (!form_decode(at, (size_t)(is - at), &path) ||
+            !form_decode(value, (size_t)(next - value), &v.text)) {
             return malformed;
         }
-        const char *wrong = take(arg, path, &v);
+        const char *wrong = handle(arg, path, &v);
         if (wrong != NULL) {
             return wrong;
         }
@@ -148,15 +150,15 @@ const char *query_input_form(char *body, size_t n, query_take take, void *arg)
 
 /* ---- CBOR and JSON ---- */
 
-struct taker {
-    query_take take;
+struct query_value_handler {
+    query_value_fn handle;
     void *arg;
 };
 
-static const char *walk(const struct taker *t, struct aws_source *s, char path[PATH_SIZE], size_t n,
-                        unsigned depth);
+static const char *walk(const struct query_value_handler *t, struct aws_source *s,
+                        char path[PATH_SIZE], size_t n, unsigned depth);
 
-static const char *walk_entries(const struct taker *t, struct aws_source *s,
+static const char *walk_entries(const struct query_value_handler *t, struct aws_source *s,
                                 struct aws_level *level, char path[PATH_SIZE], size_t n,
                                 unsigned depth)
 {
@@ -181,8 +183,8 @@ static const char *walk_entries(const struct taker *t, struct aws_source *s,
     return more == 0 ? NULL : malformed;
 }
 
-static const char *walk(const struct taker *t, struct aws_source *s, char path[PATH_SIZE], size_t n,
-                        unsigned depth)
+static const char *walk(const struct query_value_handler *t, struct aws_source *s,
+                        char path[PATH_SIZE], size_t n, unsigned depth)
 {
     struct aws_level level;
     struct query_value v = {.number = NAN};
@@ -210,14 +212,14 @@ static const char *walk(const struct taker *t, struct aws_source *s, char path[P
     default:
         return malformed;
     }
-    return t->take(t->arg, (struct aws_text){path, n}, &v);
+    return t->handle(t->arg, (struct aws_text){path, n}, &v);
 }
 
-const char *query_input_tree(enum aws_format format, char *body, size_t n, query_take take,
+const char *query_input_tree(enum aws_format format, char *body, size_t n, query_value_fn handle,
                              void *arg)
 {
     char path[PATH_SIZE] = "";
-    struct taker t = {take, arg};
+    struct query_value_handler t = {handle, arg};
     struct aws_source s = {.format = format, .in = {.at = body, .end = body + n}};
     const char *wrong = walk(&t, &s, path, 0, 0);
     return wrong != NULL ? wrong : aws_source_ended(&s) ? NULL : malformed;

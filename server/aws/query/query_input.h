@@ -1,34 +1,40 @@
-/* query_input.h: inputs of CloudWatch's operations, from all protocols in which AWS's SDKs send them, as values
- * with their paths: MetricData.member.1.Dimensions.member.2.Name. Pure. */
+/* query_input.h: flattens CloudWatch inputs, in every protocol that AWS SDKs use, to values with
+ * paths such as MetricData.member.1.Dimensions.member.2.Name. Pure. */
 #ifndef SLUICE_QUERY_INPUT_H
 #define SLUICE_QUERY_INPUT_H
 
 #include "server/aws/aws_source.h"
 
 struct query_value {
-    struct aws_text text; /* {NULL, 0}: a number. Booleans are true and false */
+    /* {NULL, 0} if the value is a number; booleans are the strings "true" and "false" */
+    struct aws_text text;
     double number;
 };
-/* NULL, or what is wrong with the value. Texts point into the body, which is written over; paths are only valid in the call. */
-typedef const char *(*query_take)(void *arg, struct aws_text path, const struct query_value *v);
+/* Callback for one value. Returns NULL, or an error message. Strings point into the body, which
+ * parsing overwrites; the path is valid only during the call. */
+typedef const char *(*query_value_fn)(void *arg, struct aws_text path, const struct query_value *v);
 
-/* Give every value to take, in its order, until one is wrong. Return what is wrong, or NULL. */
-const char *query_input_form(char *body, size_t n, query_take take,
+/* These pass each value to the callback, in order, until it reports an error. They return that
+ * error, a parse error, or NULL. */
+const char *query_input_form(char *body, size_t n, query_value_fn take,
                              void *arg); /* application/x-www-form-urlencoded */
-const char *query_input_tree(enum aws_format format, char *body, size_t n, query_take take,
+const char *query_input_tree(enum aws_format format, char *body, size_t n, query_value_fn take,
                              void *arg);
 
-/* Does the path go on with that name? Then it is behind it. */
+/* If the next component of *path is `name`, consumes it and returns true. */
 bool query_step(struct aws_text *path, const char *name);
-/* The number of a list's entry, from 1 on; 0: none, or above max. */
+/* Consumes a list index from *path and returns it, counting from 1. Returns 0 if there is none or
+ * it exceeds `max`. */
 unsigned query_entry(struct aws_text *path, unsigned max);
 
-enum { QUERY_NAME_MAX = 255, QUERY_VALUE_MAX = 1024 /* of a dimension */ };
-/* Finite, from -2^360 to 2^360. */
+enum { QUERY_NAME_MAX = 255, QUERY_VALUE_MAX = 1024 /* maximum length of a dimension's value */ };
+/* Converts a value to a finite number between -2^360 and 2^360. Returns NULL, or an error
+ * message. */
 const char *query_number(double *out, const struct query_value *v);
-/* Since 1970. */
+/* Converts a value to milliseconds since 1970. Returns NULL, or an error message. */
 const char *query_time(uint64_t *ms, const struct query_value *v);
-/* 1 to max printable ASCII characters. */
+/* Checks that a value is a string of 1 to `max` printable ASCII characters. Returns NULL, or an
+ * error message. */
 const char *query_text(struct aws_text *out, const struct query_value *v, size_t max);
 
 #endif

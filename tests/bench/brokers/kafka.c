@@ -1,17 +1,17 @@
-/* kafka.c: load for Apache Kafka, by librdkafka.
+/* kafka.c: load generator for Apache Kafka, using librdkafka.
  *
- * A topic has as many partitions as streams are asked for. Producers collect records for 5 ms and
- * put them in batches. There are several, because a node reads a connection's next request only when
- * it has answered the last one, and the answer waits for the replicas. */
+ * The topic has one partition per requested stream. Producers batch records for 5 ms. There are
+ * several producers because a broker reads a connection's next request only after it has responded
+ * to the previous one, and that response waits for the replicas. */
 #include "load.h"
 
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { TOGETHER = 64, WAIT_MS = 30000, FETCHED = 1000 };
+enum { BATCH_RECORDS = 64, WAIT_MS = 30000, FETCHED = 1000 };
 
-struct client {
+struct kafka_client {
     struct load *load;
     rd_kafka_t *kafka;
     rd_kafka_topic_t *topic;
@@ -31,7 +31,7 @@ static void delivered(rd_kafka_t *kafka, const rd_kafka_message_t *message, void
     load_end(load, 1);
 }
 
-/* SETTINGS are names and values in turn, with NULL behind them. */
+/* Creates a Kafka client. `settings` is a NULL-terminated list of alternating names and values. */
 static rd_kafka_t *dial(struct load *l, rd_kafka_type_t type, const char *const *settings)
 {
     char servers[128], error[256];
@@ -54,8 +54,8 @@ static rd_kafka_t *dial(struct load *l, rd_kafka_type_t type, const char *const 
     return kafka;
 }
 
-/* Waits for the answer to a request of the administrator's. */
-static rd_kafka_event_t *answer(rd_kafka_queue_t *queue)
+/* Waits for the result of an admin request and returns its event. Exits on failure. */
+static rd_kafka_event_t *await_admin_result(rd_kafka_queue_t *queue)
 {
     rd_kafka_event_t *event = rd_kafka_queue_poll(queue, WAIT_MS);
     if (!event) {
@@ -65,7 +65,7 @@ static rd_kafka_event_t *answer(rd_kafka_queue_t *queue)
     return event;
 }
 
-static void check(const rd_kafka_topic_result_t **results, size_t count)
+static void check_topic_result(const rd_kafka_topic_result_t **results, size_t count)
 {
     if (count != 1 || rd_kafka_topic_result_error(results[0])) {
         load_fail("kafka: %s", count == 1 ? rd_kafka_topic_result_error_string(results[0]) : "?");
@@ -81,16 +81,16 @@ static void create_topic(struct load *l, rd_kafka_t *kafka)
         load_fail("kafka: %s", error);
     }
     must(rd_kafka_NewTopic_set_config(topic, "min.insync.replicas", "2"), "configure");
-    if (l->synced) { /* the topic's name for log.flush.interval.messages */
+    if (l->synced) { /* flush.messages is the per-topic log.flush.interval.messages */
         must(rd_kafka_NewTopic_set_config(topic, "flush.messages", "1"), "configure");
     }
     rd_kafka_queue_t *queue = rd_kafka_queue_new(kafka);
     rd_kafka_CreateTopics(kafka, &topic, 1, NULL, queue);
     size_t count;
-    rd_kafka_event_t *event = answer(queue);
+    rd_kafka_event_t *event = await_admin_result(queue);
     const rd_kafka_topic_result_t **results =
         rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(event), &count);
-    check(results, count);
+    check_topic_result(results, count);
 }
 
 static void delete_topic(struct load *l, rd_kafka_t *kafka)
@@ -99,13 +99,13 @@ static void delete_topic(struct load *l, rd_kafka_t *kafka)
     rd_kafka_queue_t *queue = rd_kafka_queue_new(kafka);
     rd_kafka_DeleteTopics(kafka, &topic, 1, NULL, queue);
     size_t count;
-    rd_kafka_event_t *event = answer(queue);
+    rd_kafka_event_t *event = await_admin_result(queue);
     const rd_kafka_topic_result_t **results =
         rd_kafka_DeleteTopics_result_topics(rd_kafka_event_DeleteTopics_result(event), &count);
-    check(results, count);
+    check_topic_result(results, count);
 }
 
-static void *reports(void *arg)
+static void *poll_delivery_reports(void *arg)
 {
     for (;;) {
         rd_kafka_poll(arg, 100);
@@ -115,11 +115,11 @@ static void *reports(void *arg)
 
 static void *publish(void *arg)
 {
-    struct client *c = arg;
+    struct kafka_client *c = arg;
     struct load *l = c->load;
-    while (load_begin(l, TOGETHER)) {
-        for (int i = 0; i < TOGETHER; i++) {
-            /* Neither copied nor freed: all records have the same bytes. */
+    while (load_begin(l, BATCH_RECORDS)) {
+        for (int i = 0; i < BATCH_RECORDS; i++) {
+            /* The payload is neither copied nor freed: all records share the same bytes. */
             if (rd_kafka_produce(c->topic, RD_KAFKA_PARTITION_UA, 0, l->data, l->size, NULL, 0,
                                  NULL)) {
                 must(rd_kafka_last_error(), "put");
@@ -131,17 +131,17 @@ static void *publish(void *arg)
 
 static void put(struct load *l)
 {
-    static struct client clients[LOAD_NODES];
+    static struct kafka_client clients[LOAD_NODES];
     void *publishers[LOAD_NODES];
     for (int i = 0; i < LOAD_NODES; i++) {
-        struct client *c = publishers[i] = &clients[i];
+        struct kafka_client *c = publishers[i] = &clients[i];
         c->load = l;
         c->kafka = dial(l, RD_KAFKA_PRODUCER,
                         (const char *[]){"acks", "all", "linger.ms", "5", "batch.size", "1000000",
                                          "queue.buffering.max.messages", "1000000", NULL});
         c->topic = rd_kafka_topic_new(c->kafka, l->stream, NULL);
         pthread_t thread;
-        if (!c->topic || pthread_create(&thread, NULL, reports, c->kafka)) {
+        if (!c->topic || pthread_create(&thread, NULL, poll_delivery_reports, c->kafka)) {
             load_fail("kafka: cannot start a producer");
         }
     }
@@ -152,14 +152,15 @@ static void put(struct load *l)
 static void consume(void *arg)
 {
     static rd_kafka_message_t *messages[FETCHED];
-    struct client *c = arg;
+    struct kafka_client *c = arg;
     struct load *l = c->load;
     rd_kafka_topic_partition_list_t *from = rd_kafka_topic_partition_list_new(1);
     rd_kafka_topic_partition_list_add(from, l->stream, 0)->offset = RD_KAFKA_OFFSET_BEGINNING;
     must(rd_kafka_assign(c->kafka, from), "assign");
     rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(c->kafka);
     for (uint64_t got = 0; got < l->records;) {
-        uint64_t left = l->records - got; /* it waits until it has as many as it is asked for */
+        /* the call below blocks until it has the requested count */
+        uint64_t left = l->records - got;
         ssize_t n =
             rd_kafka_consume_batch_queue(queue, WAIT_MS, messages, left < FETCHED ? left : FETCHED);
         if (n <= 0) {
@@ -187,7 +188,7 @@ int main(int argc, char **argv)
     } else if (!strcmp(l.verb, "put")) {
         put(&l);
     } else if (!strcmp(l.verb, "read")) {
-        struct client c = {.load = &l};
+        struct kafka_client c = {.load = &l};
         c.kafka = dial(&l, RD_KAFKA_CONSUMER,
                        (const char *[]){"group.id", "bench", "enable.auto.commit", "false",
                                         "max.partition.fetch.bytes", "10485760",

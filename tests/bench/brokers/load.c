@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PATIENCE_S = 20 };
+enum { STALL_TIMEOUT_S = 20 };
 
 void load_fail(const char *format, ...)
 {
@@ -22,7 +22,7 @@ void load_fail(const char *format, ...)
     _exit(1); /* other threads still run */
 }
 
-static uint64_t number(const char *text, uint64_t max)
+static uint64_t parse_number(const char *text, uint64_t max)
 {
     char *end;
     unsigned long long n = strtoull(text, &end, 10);
@@ -39,7 +39,7 @@ static void read_ports(struct load *l, char *text)
         if (!port) {
             load_fail("--ports needs %d ports", LOAD_NODES);
         }
-        l->ports[i] = (int)number(port, 65535);
+        l->ports[i] = (int)parse_number(port, 65535);
     }
 }
 
@@ -72,22 +72,22 @@ void load_init(struct load *l, int argc, char **argv)
             l->stream = optarg;
             break;
         case 'n':
-            l->streams = (unsigned)number(optarg, LOAD_STREAMS_MAX);
+            l->streams = (unsigned)parse_number(optarg, LOAD_STREAMS_MAX);
             break;
         case 'y':
             l->synced = true;
             break;
         case 'b':
-            l->size = number(optarg, LOAD_SIZE_MAX);
+            l->size = parse_number(optarg, LOAD_SIZE_MAX);
             break;
         case 't':
-            l->seconds = (unsigned)number(optarg, 3600);
+            l->seconds = (unsigned)parse_number(optarg, 3600);
             break;
         case 'd':
-            l->depth = number(optarg, 1000000);
+            l->depth = parse_number(optarg, 1000000);
             break;
         case 'r':
-            l->records = number(optarg, UINT64_MAX);
+            l->records = parse_number(optarg, UINT64_MAX);
             break;
         default:
             exit(2);
@@ -114,18 +114,19 @@ static double now_s(void)
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-/* With the mutex held: until so many records are acknowledged. */
+/* Waits until `wanted` records are acknowledged; exits if progress stalls. The caller holds the
+ * mutex. */
 static void wait_for(struct load *l, uint64_t wanted)
 {
     while (l->acked < wanted) {
         uint64_t before = l->acked;
         struct timespec limit;
         clock_gettime(CLOCK_REALTIME, &limit);
-        limit.tv_sec += PATIENCE_S;
+        limit.tv_sec += STALL_TIMEOUT_S;
         l->wanted = wanted;
         if (pthread_cond_timedwait(&l->moved, &l->mutex, &limit) && l->acked == before) {
-            load_fail("%s: nothing came for %d s; %llu records are missing", l->verb, PATIENCE_S,
-                      (unsigned long long)(wanted - l->acked));
+            load_fail("%s: nothing came for %d s; %llu records are missing", l->verb,
+                      STALL_TIMEOUT_S, (unsigned long long)(wanted - l->acked));
         }
     }
 }
@@ -134,7 +135,8 @@ bool load_begin(struct load *l, uint64_t n)
 {
     pthread_mutex_lock(&l->mutex);
     while (l->sent + n > l->acked + l->depth) {
-        /* A quarter more than is needed, so that not each acknowledgement wakes a thread. */
+        /* Wait for an extra quarter of the window, so that not every acknowledgement wakes a
+         * thread. */
         uint64_t wanted = l->sent + n - l->depth + l->depth / 4;
         wait_for(l, wanted < l->sent ? wanted : l->sent);
     }
@@ -174,7 +176,7 @@ void load_put(struct load *l, void *(*publish)(void *), void *const *publishers,
         }
     }
     pthread_mutex_lock(&l->mutex);
-    wait_for(l, 1); /* a new stream takes its time */
+    wait_for(l, 1); /* a new stream is slow to accept its first record */
     pthread_mutex_unlock(&l->mutex);
     sleep(1);
     double from_s, till_s;

@@ -25,36 +25,36 @@ struct load {
     bool synced;
     size_t size;
     unsigned seconds;
-    uint64_t depth; /* most records on their way, of all publishers together */
+    uint64_t depth; /* maximum number of records in flight, over all publishers */
     uint64_t records;
     uint8_t data[LOAD_SIZE_MAX]; /* random bytes, which do not compress */
 
     pthread_mutex_t mutex;
     pthread_cond_t moved;
     uint64_t sent, acked; /* acked <= sent <= acked + depth */
-    uint64_t wanted;      /* of `acked`, by whoever waits */
+    uint64_t wanted;      /* value of `acked` that a blocked thread waits for */
     bool ending;
 };
 
 void load_init(struct load *l, int argc, char **argv);
 _Noreturn void load_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* The name of stream N, for brokers without partitions. */
+/* Name of the nth stream, for brokers without partitions. */
 struct load_name {
     char text[80];
 };
 struct load_name load_stream(const struct load *l, unsigned n);
 
-/* Runs `publish` in a thread for each of the publishers: a second from the first acknowledgement on to
- * warm up, then what is measured, then until the last record is acknowledged. */
+/* Runs `publish` in one thread per publisher and prints the result. Warms up for one second after
+ * the first acknowledgement, measures, then waits until the last record is acknowledged. */
 void load_put(struct load *l, void *(*publish)(void *), void *const *publishers, unsigned count);
-/* Waits until n more records may be on their way. False if there are to be no more. */
+/* Waits until the window allows n more records in flight. Returns false once the run is ending. */
 bool load_begin(struct load *l, uint64_t n);
 
-/* Begins to read, and waits for `records` of them. */
+/* Calls `start` to begin reading, waits for l->records records and prints the result. */
 void load_read(struct load *l, void (*start)(void *), void *reader);
 
-/* So many records were acknowledged, or read. Any thread may call it. */
+/* Counts n records as acknowledged or read. Thread-safe. */
 void load_end(struct load *l, uint64_t n);
 
 #endif

@@ -1,7 +1,7 @@
-/* nats.c: load for NATS JetStream, by its own C client.
+/* nats.c: load generator for NATS JetStream, using its C client.
  *
- * One connection to each node that leads a stream puts records without waiting; acknowledgements
- * come back to one inbox. Records have no message id, so nothing is compared with earlier ones. */
+ * One connection to each stream leader publishes asynchronously; acknowledgements arrive in one
+ * inbox. Records have no message id, so there is no deduplication. */
 #include "load.h"
 
 #include <nats/nats.h>
@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 enum {
-    TOGETHER = 64, /* records for which the window is asked at once */
+    BATCH_RECORDS = 64, /* records reserved in the window at once */
     WAIT_MS = 30000,
 };
 
@@ -66,8 +66,9 @@ static void create(jsCtx *js, const char *stream)
     must(js_AddStream(NULL, js, &config, NULL, NULL), "create a stream");
 }
 
-/* The node that leads the stream, from 0, once the two others follow it. Nodes are named 1, 2, 3. */
-static int leader_soon(jsCtx *js, const char *stream)
+/* Waits until the stream has a leader and two current followers. Returns the leader's zero-based
+ * index (nodes are named 1, 2, 3). */
+static int await_leader(jsCtx *js, const char *stream)
 {
     for (int i = 0; i < 100; i++) {
         jsStreamInfo *info;
@@ -108,9 +109,9 @@ static void *publish(void *arg)
     natsSubscription *acks;
     must(natsConnection_Subscribe(&acks, p->connection, inbox, acknowledged, p->load), "subscribe");
     must(natsSubscription_SetPendingLimits(acks, -1, -1), "limits");
-    for (unsigned turn = 0; load_begin(p->load, TOGETHER); turn++) {
+    for (unsigned turn = 0; load_begin(p->load, BATCH_RECORDS); turn++) {
         const char *stream = p->streams[turn % p->count].text;
-        for (int i = 0; i < TOGETHER; i++) {
+        for (int i = 0; i < BATCH_RECORDS; i++) {
             must(natsConnection_PublishRequest(p->connection, stream, inbox, p->load->data,
                                                (int)p->load->size),
                  "put");
@@ -125,7 +126,7 @@ static void put(struct load *l, jsCtx *js)
     struct publisher *of[LOAD_NODES] = {NULL};
     for (unsigned i = 0; i < l->streams; i++) {
         struct load_name stream = load_stream(l, i);
-        int leader = leader_soon(js, stream.text);
+        int leader = await_leader(js, stream.text);
         struct publisher *p = of[leader];
         if (!p) {
             p = of[leader] = calloc(1, sizeof *p);
@@ -164,7 +165,7 @@ static void subscribe(void *arg)
     struct load *l = arg;
     struct load_name stream = load_stream(l, 0);
     jsCtx *any = jetstream(dial(l->ports[0]));
-    jsCtx *js = jetstream(dial(l->ports[leader_soon(any, stream.text)]));
+    jsCtx *js = jetstream(dial(l->ports[await_leader(any, stream.text)]));
     jsSubOptions options;
     jsSubOptions_Init(&options);
     options.Stream = stream.text;

@@ -1,7 +1,7 @@
-/* rabbitmq.c: load for RabbitMQ streams, in their own binary protocol.
+/* rabbitmq.c: load generator for RabbitMQ streams, using their binary protocol.
  *
- * One connection to each node that leads a stream carries the publishers of all its streams. A frame
- * holds a batch of records, and confirms come back on a thread of their own. */
+ * One connection to each leader node carries the publishers of all its streams. A frame holds a
+ * batch of records, and a separate thread receives the confirms. */
 #include "load.h"
 
 #include <arpa/inet.h>
@@ -29,16 +29,16 @@ enum {
     OPEN = 21,
     RESPONSE = 0x8000,
     OK = 1,
-    BATCH_BYTES = 128 * 1024, /* of a frame; the most is 1 MiB */
+    BATCH_BYTES = 128 * 1024, /* target frame size; the protocol limit is 1 MiB */
     CHUNK_HEADER = 48,
     CREDITS = 16, /* chunks that the server may send ahead */
 };
 
-struct connection {
+struct rabbitmq_connection {
     struct load *load;
     int fd;
     uint8_t *in;
-    size_t room, from, till; /* `in` holds what was received from `from` till `till` */
+    size_t capacity, from, till; /* size of `in`, and the range of unparsed bytes in it */
     unsigned streams[LOAD_STREAMS_MAX], count;
 };
 
@@ -56,7 +56,7 @@ static uint8_t *put_64(uint8_t *at, uint64_t v)
 {
     return put_32(put_32(at, (uint32_t)(v >> 32)), (uint32_t)v);
 }
-static uint8_t *put_text(uint8_t *at, const char *text)
+static uint8_t *put_string(uint8_t *at, const char *text)
 {
     size_t n = strlen(text);
     at = put_16(at, (unsigned)n);
@@ -72,13 +72,14 @@ static uint32_t get_32(const uint8_t *at)
     return (uint32_t)get_16(at) << 16 | get_16(at + 2);
 }
 
-/* A frame is its length, what it is, a version, and the rest. */
-static uint8_t *begin(uint8_t *frame, unsigned what)
+/* Starts a frame: leaves space for the length, then writes the command and the version. Returns the
+ * position of the body. */
+static uint8_t *begin_frame(uint8_t *frame, unsigned what)
 {
     return put_16(put_16(frame + 4, what), 1);
 }
 
-static void finish(struct connection *c, uint8_t *frame, const uint8_t *end)
+static void send_frame(struct rabbitmq_connection *c, uint8_t *frame, const uint8_t *end)
 {
     put_32(frame, (uint32_t)(end - frame - 4));
     while (frame < end) {
@@ -90,8 +91,8 @@ static void finish(struct connection *c, uint8_t *frame, const uint8_t *end)
     }
 }
 
-/* The next frame without its length; valid until the next call. */
-static const uint8_t *receive(struct connection *c)
+/* Receives the next frame and returns it without its length prefix; valid until the next call. */
+static const uint8_t *receive(struct rabbitmq_connection *c)
 {
     for (;;) {
         size_t have = c->till - c->from;
@@ -104,14 +105,14 @@ static const uint8_t *receive(struct connection *c)
         memmove(c->in, c->in + c->from, have);
         c->from = 0;
         c->till = have;
-        if (need > c->room) {
-            c->room = need * 2;
-            c->in = realloc(c->in, c->room);
+        if (need > c->capacity) {
+            c->capacity = need * 2;
+            c->in = realloc(c->in, c->capacity);
             if (!c->in) {
                 load_fail("no memory for a frame of %zu bytes", need);
             }
         }
-        ssize_t n = read(c->fd, c->in + have, c->room - have);
+        ssize_t n = read(c->fd, c->in + have, c->capacity - have);
         if (n == 0 || (n < 0 && errno != EINTR)) {
             load_fail("the connection ended");
         }
@@ -119,7 +120,7 @@ static const uint8_t *receive(struct connection *c)
     }
 }
 
-static const uint8_t *receive_kind(struct connection *c, unsigned what)
+static const uint8_t *receive_kind(struct rabbitmq_connection *c, unsigned what)
 {
     const uint8_t *frame;
     do {
@@ -128,31 +129,31 @@ static const uint8_t *receive_kind(struct connection *c, unsigned what)
     return frame;
 }
 
-/* A request has a correlation, which is always 0 here, and its response a code. */
+/* Starts a request frame, with correlation id 0. Returns the position of the body. */
 static uint8_t *begin_request(uint8_t *frame, unsigned what)
 {
-    return put_32(begin(frame, what), 0);
+    return put_32(begin_frame(frame, what), 0);
 }
 
-static void request(struct connection *c, uint8_t *frame, const uint8_t *end)
+static void request(struct rabbitmq_connection *c, uint8_t *frame, const uint8_t *end)
 {
     unsigned what = get_16(frame + 4);
-    finish(c, frame, end);
+    send_frame(c, frame, end);
     unsigned code = get_16(receive_kind(c, what | RESPONSE) + 8);
     if (code != OK) {
         load_fail("rabbitmq: request %u: code %u", what, code);
     }
 }
 
-static struct connection *dial(struct load *l, int port)
+static struct rabbitmq_connection *dial(struct load *l, int port)
 {
-    struct connection *c = calloc(1, sizeof *c);
+    struct rabbitmq_connection *c = calloc(1, sizeof *c);
     if (!c) {
         load_fail("no memory");
     }
     c->load = l;
-    c->room = 1 << 20;
-    c->in = malloc(c->room);
+    c->capacity = 1 << 20;
+    c->in = malloc(c->capacity);
     c->fd = socket(AF_INET, SOCK_STREAM, 0);
     struct sockaddr_in to = {.sin_family = AF_INET,
                              .sin_port = htons((uint16_t)port),
@@ -164,29 +165,30 @@ static struct connection *dial(struct load *l, int port)
     uint8_t f[256];
     request(c, f, put_32(begin_request(f, PEER_PROPERTIES), 0));
     request(c, f, begin_request(f, SASL_HANDSHAKE));
-    uint8_t *end = put_32(put_text(begin_request(f, SASL_AUTHENTICATE), "PLAIN"), 12);
+    uint8_t *end = put_32(put_string(begin_request(f, SASL_AUTHENTICATE), "PLAIN"), 12);
     memcpy(end, "\0guest\0guest", 12);
     request(c, f, end + 12);
     uint32_t frame_max = get_32(receive_kind(c, TUNE) + 4);
-    finish(c, f, put_32(put_32(begin(f, TUNE | RESPONSE), frame_max), 0)); /* no heartbeats */
-    request(c, f, put_text(begin_request(f, OPEN), "/"));
+    /* no heartbeats */
+    send_frame(c, f, put_32(put_32(begin_frame(f, TUNE | RESPONSE), frame_max), 0));
+    request(c, f, put_string(begin_request(f, OPEN), "/"));
     return c;
 }
 
-static void create(struct connection *c, const char *stream)
+static void create(struct rabbitmq_connection *c, const char *stream)
 {
     uint8_t f[512];
-    uint8_t *end = put_32(put_text(begin_request(f, CREATE), stream), 2);
-    end = put_text(put_text(end, "initial-cluster-size"), "3");
-    end = put_text(put_text(end, "queue-leader-locator"), "least-leaders");
+    uint8_t *end = put_32(put_string(begin_request(f, CREATE), stream), 2);
+    end = put_string(put_string(end, "initial-cluster-size"), "3");
+    end = put_string(put_string(end, "queue-leader-locator"), "least-leaders");
     request(c, f, end);
 }
 
-/* The port of the node that leads the stream, once it has all replicas; 0 until then. */
-static int leader(struct connection *c, const char *stream)
+/* Returns the port of the stream's leader, or 0 until the stream has all its replicas. */
+static int leader_port(struct rabbitmq_connection *c, const char *stream)
 {
     uint8_t f[256];
-    finish(c, f, put_text(put_32(begin_request(f, METADATA), 1), stream));
+    send_frame(c, f, put_string(put_32(begin_request(f, METADATA), 1), stream));
     const uint8_t *at = receive_kind(c, METADATA | RESPONSE) + 8;
     uint32_t nodes = get_32(at);
     at += 4;
@@ -201,7 +203,7 @@ static int leader(struct connection *c, const char *stream)
         ports[i] = (int)get_32(at);
         at += 4;
     }
-    at += 4 + 2 + get_16(at + 4); /* one stream, whose name we know */
+    at += 4 + 2 + get_16(at + 4); /* skip the stream count (1) and the stream's name */
     if (get_16(at) != OK || get_32(at + 4) < LOAD_NODES - 1) {
         return 0;
     }
@@ -213,10 +215,10 @@ static int leader(struct connection *c, const char *stream)
     return 0;
 }
 
-static int leader_soon(struct connection *c, const char *stream)
+static int await_leader_port(struct rabbitmq_connection *c, const char *stream)
 {
     for (int i = 0; i < 100; i++) {
-        int port = leader(c, stream);
+        int port = leader_port(c, stream);
         if (port) {
             return port;
         }
@@ -225,9 +227,9 @@ static int leader_soon(struct connection *c, const char *stream)
     load_fail("rabbitmq: stream '%s' has no leader with two replicas", stream);
 }
 
-static void *confirms(void *arg)
+static void *receive_confirms(void *arg)
 {
-    struct connection *c = arg;
+    struct rabbitmq_connection *c = arg;
     for (;;) {
         const uint8_t *frame = receive(c);
         if (get_16(frame) == PUBLISH_ERROR) {
@@ -242,17 +244,17 @@ static void *confirms(void *arg)
 
 static void *publish(void *arg)
 {
-    struct connection *c = arg;
+    struct rabbitmq_connection *c = arg;
     struct load *l = c->load;
     uint8_t f[256];
     for (unsigned i = 0; i < c->count; i++) {
         uint8_t *end = begin_request(f, DECLARE_PUBLISHER);
         *end++ = (uint8_t)i;
-        end = put_text(end, ""); /* without a name nothing is compared with earlier records */
-        request(c, f, put_text(end, load_stream(l, c->streams[i]).text));
+        end = put_string(end, ""); /* an unnamed publisher has no deduplication */
+        request(c, f, put_string(end, load_stream(l, c->streams[i]).text));
     }
     pthread_t thread;
-    if (pthread_create(&thread, NULL, confirms, c)) {
+    if (pthread_create(&thread, NULL, receive_confirms, c)) {
         load_fail("cannot start a thread");
     }
     pthread_detach(thread);
@@ -264,7 +266,7 @@ static void *publish(void *arg)
     }
     uint64_t id = 0;
     for (unsigned turn = 0; load_begin(l, batch); turn++) {
-        uint8_t *end = begin(frame, PUBLISH);
+        uint8_t *end = begin_frame(frame, PUBLISH);
         *end++ = (uint8_t)(turn % c->count);
         end = put_32(end, batch);
         for (uint32_t i = 0; i < batch; i++) {
@@ -272,24 +274,24 @@ static void *publish(void *arg)
             memcpy(end, l->data, l->size);
             end += l->size;
         }
-        finish(c, frame, end);
+        send_frame(c, frame, end);
     }
     free(frame);
     return NULL;
 }
 
-static void *deliveries(void *arg)
+static void *receive_deliveries(void *arg)
 {
-    struct connection *c = arg;
+    struct rabbitmq_connection *c = arg;
     for (;;) {
         const uint8_t *frame = receive(c);
         if (get_16(frame) != DELIVER) {
             continue;
         }
         uint8_t f[16];
-        uint8_t *end = begin(f, CREDIT);
+        uint8_t *end = begin_frame(f, CREDIT);
         *end++ = 0;
-        finish(c, f, put_16(end, 1));
+        send_frame(c, f, put_16(end, 1));
         const uint8_t *chunk = frame + 5, *record = chunk + CHUNK_HEADER;
         unsigned records = get_16(chunk + 2);
         for (unsigned i = 0; i < records; i++) {
@@ -305,26 +307,26 @@ static void *deliveries(void *arg)
 
 static void subscribe(void *arg)
 {
-    struct connection *c = arg;
+    struct rabbitmq_connection *c = arg;
     uint8_t f[256];
     uint8_t *end = begin_request(f, SUBSCRIBE);
     *end++ = 0;
-    end = put_text(end, load_stream(c->load, 0).text);
-    request(c, f, put_16(put_16(end, 1), CREDITS)); /* 1: from the first record */
+    end = put_string(end, load_stream(c->load, 0).text);
+    request(c, f, put_16(put_16(end, 1), CREDITS)); /* offset type 1: start at the first record */
     pthread_t thread;
-    if (pthread_create(&thread, NULL, deliveries, c)) {
+    if (pthread_create(&thread, NULL, receive_deliveries, c)) {
         load_fail("cannot start a thread");
     }
     pthread_detach(thread);
 }
 
-static void put(struct load *l, struct connection *any)
+static void put(struct load *l, struct rabbitmq_connection *any)
 {
     void *publishers[LOAD_NODES];
     int ports[LOAD_NODES];
     unsigned count = 0;
     for (unsigned i = 0; i < l->streams; i++) {
-        int port = leader_soon(any, load_stream(l, i).text);
+        int port = await_leader_port(any, load_stream(l, i).text);
         unsigned at = 0;
         while (at < count && ports[at] != port) {
             at++;
@@ -333,7 +335,7 @@ static void put(struct load *l, struct connection *any)
             ports[count] = port;
             publishers[count++] = dial(l, port);
         }
-        struct connection *c = publishers[at];
+        struct rabbitmq_connection *c = publishers[at];
         c->streams[c->count++] = i;
     }
     load_put(l, publish, publishers, count);
@@ -343,7 +345,7 @@ int main(int argc, char **argv)
 {
     static struct load l;
     load_init(&l, argc, argv);
-    struct connection *c = dial(&l, l.ports[0]);
+    struct rabbitmq_connection *c = dial(&l, l.ports[0]);
     if (!strcmp(l.verb, "create")) {
         for (unsigned i = 0; i < l.streams; i++) {
             create(c, load_stream(&l, i).text);
@@ -351,11 +353,11 @@ int main(int argc, char **argv)
     } else if (!strcmp(l.verb, "put")) {
         put(&l, c);
     } else if (!strcmp(l.verb, "read")) {
-        load_read(&l, subscribe, dial(&l, leader_soon(c, load_stream(&l, 0).text)));
+        load_read(&l, subscribe, dial(&l, await_leader_port(c, load_stream(&l, 0).text)));
     } else if (!strcmp(l.verb, "delete")) {
         for (unsigned i = 0; i < l.streams; i++) {
             uint8_t f[256];
-            request(c, f, put_text(begin_request(f, DELETE), load_stream(&l, i).text));
+            request(c, f, put_string(begin_request(f, DELETE), load_stream(&l, i).text));
         }
     } else {
         load_fail("create, delete, put or read?");

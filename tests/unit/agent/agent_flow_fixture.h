@@ -1,5 +1,5 @@
-/* agent_flow_fixture.h: a flow of the agent on real files, without processes: time is told to it, and a stream
- * that is none takes the records. */
+/* agent_flow_fixture.h: runs one flow of the agent in the test's process, on real files, with a
+ * manual clock and a fake stream. */
 #ifndef SLUICE_AGENT_FLOW_FIXTURE_H
 #define SLUICE_AGENT_FLOW_FIXTURE_H
 
@@ -18,32 +18,33 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-static char folder[64];
-static struct strbuf got; /* all records that were put, in their order */
+static char test_dir[64];
+static struct strbuf published; /* data of all published records, concatenated in order */
 static struct flow flow;
 static struct flow_settings settings;
-static struct reader reader = {.way_bytes = WAY_BYTES};
+static struct flow_reader reader = {.queue_bytes_max = SEND_QUEUE_BYTES_MAX};
 static uint64_t now;
 
-/* In place of the library's: a stream that takes everything at once. */
+/* Replaces the library's function: appends the record to `published` and acknowledges it
+ * immediately. */
 int sluice_publisher_put(struct sluice_publisher_stream *s, const struct sluice_record *r,
                          sluice_put_cb cb, void *user)
 {
     (void)s;
-    strbuf_add(&got, r->data, r->data_len);
+    strbuf_add(&published, r->data, r->data_len);
     cb(&(struct sluice_put_result){.message = ""}, user);
     return 0;
 }
 
 static inline const char *path(const char *name)
 {
-    static char p[200]; /* until the next call */
-    snprintf(p, sizeof p, "%s/%s", folder, name);
+    static char p[200]; /* the result is valid until the next call */
+    snprintf(p, sizeof p, "%s/%s", test_dir, name);
     return p;
 }
 
-/* Numbered lines from a to b - 1, of some 60 bytes, at the end of a file. */
-static inline void lines(const char *name, int a, int b)
+/* Appends lines numbered a to b - 1, of about 60 bytes each, to the file. */
+static inline void append_lines(const char *name, int a, int b)
 {
     FILE *f = fopen(path(name), "a");
     assert_non_null(f);
@@ -53,41 +54,41 @@ static inline void lines(const char *name, int a, int b)
     fclose(f);
 }
 
-static inline void run(const char *command)
+static inline void run_shell(const char *command)
 {
     char all[1500];
-    snprintf(all, sizeof all, "cd %s && %s", folder, command);
+    snprintf(all, sizeof all, "cd %s && %s", test_dir, command);
     assert_int_equal(system(all), 0);
 }
 
-/* Reads once from each file. True: there may be more. */
-static inline bool turn(void)
+/* Reads once from each file. Returns true if more data may be available. */
+static inline bool read_files_once(void)
 {
-    struct content *c, *next;
+    struct logfile *c, *next;
     bool more = false;
-    TAILQ_FOREACH_SAFE(c, &flow.contents, others, next)
+    TAILQ_FOREACH_SAFE(c, &flow.files, flow_link, next)
     {
         more = flow_read(&flow, &reader, c, now) || more;
     }
-    way_collect(&flow.way, now);
+    send_queue_collect(&flow.queue, now);
     return more;
 }
 
-/* The agent looks for files and reads all that is new, after some time. */
-static inline void look_after(uint64_t ms)
+/* Advances the clock by `ms`, then has the agent scan for files and read all new data. */
+static inline void scan_after(uint64_t ms)
 {
     now += ms;
     flow_scan(&flow, now);
-    while (turn()) {
+    while (read_files_once()) {
     }
 }
 
-static inline void look(void)
+static inline void scan_and_read(void)
 {
-    look_after(1000);
+    scan_after(1000);
 }
 
-static inline void begin(const char *pattern, bool from_start)
+static inline void start_flow(const char *pattern, bool from_start)
 {
     static char text[200], *patterns[] = {text};
     strcpy(text, path(pattern));
@@ -100,37 +101,39 @@ static inline void begin(const char *pattern, bool from_start)
                                       .age_ms = 60000};
     flow_open(&flow, &settings);
     flow.keep_days = 7;
-    flow.way.wake = eventfd(0, EFD_NONBLOCK);
+    flow.queue.wake_fd = eventfd(0, EFD_NONBLOCK);
 }
 
-static inline void end(void)
+static inline void stop_flow(void)
 {
-    close(flow.way.wake);
-    way_drop(&flow.way);
+    close(flow.queue.wake_fd);
+    send_queue_free(&flow.queue);
     flow_close(&flow);
 }
 
-/* The agent was killed, and begins with its checkpoints after what `meanwhile` did. */
-static inline void away(void (*meanwhile)(void))
+/* Simulates a kill of the agent, calls `during_downtime`, and restarts the agent from its
+ * checkpoints. */
+static inline void restart_after(void (*during_downtime)(void))
 {
-    struct strbuf noted = {0};
-    char why[ERR_MAX];
-    checkpoint_print(&flow, 1, &noted);
-    end();
-    meanwhile();
+    struct strbuf checkpoints = {0};
+    char err[ERR_MAX];
+    checkpoint_print(&flow, 1, &checkpoints);
+    stop_flow();
+    during_downtime();
     flow_open(&flow, &settings);
     flow.keep_days = 7;
-    flow.way.wake = eventfd(0, EFD_NONBLOCK);
-    assert_int_equal(checkpoint_take(&flow, 1, noted.data, noted.len, now, why), 0);
-    strbuf_free(&noted);
+    flow.queue.wake_fd = eventfd(0, EFD_NONBLOCK);
+    assert_int_equal(checkpoint_load(&flow, 1, checkpoints.data, checkpoints.len, now, err), 0);
+    strbuf_free(&checkpoints);
 }
 
-/* Each line from a to b - 1 came once, and nothing else. */
-static inline void came(int a, int b)
+/* Asserts that lines a to b - 1, and no others, were each published exactly once. Clears
+ * `published`. */
+static inline void assert_lines_published(int a, int b)
 {
     int *seen = calloc((size_t)b + 1, sizeof *seen), number;
-    strbuf_add(&got, "", 1);
-    for (const char *p = got.data, *e; (e = strchr(p, '\n')) != NULL; p = e + 1) {
+    strbuf_add(&published, "", 1);
+    for (const char *p = published.data, *e; (e = strchr(p, '\n')) != NULL; p = e + 1) {
         if (sscanf(p, "line %d of", &number) != 1 || number < a || number >= b) {
             fail_msg("a record that is none: %.*s", (int)(e - p), p);
         }
@@ -141,24 +144,24 @@ static inline void came(int a, int b)
             fail_msg("line %d came %d times", i, seen[i]);
         }
     }
-    strbuf_truncate(&got, 0);
+    strbuf_truncate(&published, 0);
     free(seen);
 }
 
-static inline int folder_new(void **state)
+static inline int test_dir_create(void **state)
 {
     (void)state;
-    strcpy(folder, "/tmp/agent-rotation-XXXXXX");
+    strcpy(test_dir, "/tmp/agent-rotation-XXXXXX");
     now = 1000;
-    strbuf_truncate(&got, 0);
-    return mkdtemp(folder) == NULL;
+    strbuf_truncate(&published, 0);
+    return mkdtemp(test_dir) == NULL;
 }
 
-static inline int folder_drop(void **state)
+static inline int test_dir_remove(void **state)
 {
     (void)state;
-    end();
-    run("rm -f app* new && rmdir $PWD");
+    stop_flow();
+    run_shell("rm -f app* new && rmdir $PWD");
     return 0;
 }
 

@@ -1,4 +1,5 @@
-/* The agent's configuration, its checkpoints, and the names that rotation gives. */
+/* Tests the agent's configuration, its checkpoint file, and the recognition of rotated file
+ * names. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -15,54 +16,55 @@
 #include "proto/util/err.h"
 
 static struct agent_settings settings;
-static struct notes notes;
+static struct settings_warnings notes;
 
-static int forget(void **state)
+static int free_settings(void **state)
 {
     (void)state;
     settings_free(&settings);
-    notes_free(&notes);
+    settings_warnings_free(&notes);
     return 0;
 }
 
-/* Reads a configuration that must be right. */
-static void right(const char *text)
+/* Parses a configuration into `settings`. Fails the test if it is invalid. */
+static void assert_config_valid(const char *text)
 {
-    char *why;
-    int code = settings_read(&settings, "a.json", text, strlen(text), &notes, &why);
+    char *err;
+    int code = settings_read(&settings, "a.json", text, strlen(text), &notes, &err);
     if (code != 0) {
-        fail_msg("%s", why);
+        fail_msg("%s", err);
     }
 }
 
-static void wrong(const char *text, const char *expected)
+static void assert_config_error(const char *text, const char *expected)
 {
-    char *why;
-    assert_int_equal(settings_read(&settings, "a.json", text, strlen(text), &notes, &why), -1);
-    if (strncmp(why, expected, strlen(expected)) != 0) {
-        fail_msg("\"%s\" instead of \"%s\"", why, expected);
+    char *err;
+    assert_int_equal(settings_read(&settings, "a.json", text, strlen(text), &notes, &err), -1);
+    if (strncmp(err, expected, strlen(expected)) != 0) {
+        fail_msg("\"%s\" instead of \"%s\"", err, expected);
     }
-    free(why);
-    forget(NULL);
+    free(err);
+    free_settings(NULL);
 }
 
 static void test_a_file_of_the_kinesis_agent(void **state)
 {
     (void)state;
-    right("/* of the\n agent */ {\n"
-          "  \"cloudwatch.emitMetrics\": true, // none\n"
-          "  \"kinesis.endpoint\": \"https://node1:4570, node2:4570/\",\n"
-          "  \"firehose.endpoint\": \"\", \"checkpointFile\": \"/tmp/x//y\",\n"
-          "  \"awsAccessKeyId\": \"AK\", \"awsSecretAccessKey\": \"//no comment\",\n"
-          "  \"flows\": [\n"
-          "    {\"filePattern\": \"/tmp/app.log*\", \"kinesisStream\": \"s\", "
-          "\"partitionKeyOption\": \"RANDOM\"},\n"
-          "    {\"filePattern\": [\"/a/{x,y{1,2}}.log\", \"/b/*\"], \"deliveryStream\": \"d\", "
-          "\"initialPosition\": \"START_OF_FILE\",\n"
-          "     \"maxBufferAgeMillis\": \"1000\", \"skipHeaderLines\": 2, "
-          "\"multiLineStartPattern\": \"\\\\[\",\n"
-          "     \"dataProcessingOptions\": [{\"optionName\": \"SINGLELINE\"}]}\n"
-          "  ]}");
+    assert_config_valid(
+        "/* of the\n agent */ {\n"
+        "  \"cloudwatch.emitMetrics\": true, // none\n"
+        "  \"kinesis.endpoint\": \"https://node1:4570, node2:4570/\",\n"
+        "  \"firehose.endpoint\": \"\", \"checkpointFile\": \"/tmp/x//y\",\n"
+        "  \"awsAccessKeyId\": \"AK\", \"awsSecretAccessKey\": \"//no comment\",\n"
+        "  \"flows\": [\n"
+        "    {\"filePattern\": \"/tmp/app.log*\", \"kinesisStream\": \"s\", "
+        "\"partitionKeyOption\": \"RANDOM\"},\n"
+        "    {\"filePattern\": [\"/a/{x,y{1,2}}.log\", \"/b/*\"], \"deliveryStream\": \"d\", "
+        "\"initialPosition\": \"START_OF_FILE\",\n"
+        "     \"maxBufferAgeMillis\": \"1000\", \"skipHeaderLines\": 2, "
+        "\"multiLineStartPattern\": \"\\\\[\",\n"
+        "     \"dataProcessingOptions\": [{\"optionName\": \"SINGLELINE\"}]}\n"
+        "  ]}");
     assert_int_equal(notes.n, 0);
     assert_string_equal(settings.endpoints, "node1:4570,node2:4570");
     assert_string_equal(settings.checkpoint_file, "/tmp/x//y");
@@ -70,7 +72,7 @@ static void test_a_file_of_the_kinesis_agent(void **state)
     assert_int_equal(settings.n_flows, 2);
     const struct flow_settings *a = &settings.flows[0], *b = &settings.flows[1];
     assert_string_equal(a->stream, "s");
-    assert_false(a->from_start || a->deterministic_keys || a->no_ends || a->as_is);
+    assert_false(a->from_start || a->deterministic_keys || a->drop_line_ends || a->as_is);
     assert_int_equal(a->age_ms, 60000);
     assert_int_equal(a->poll_ms, 100);
     assert_string_equal(b->stream, ">d");
@@ -86,10 +88,10 @@ static void test_a_file_of_the_kinesis_agent(void **state)
 static void test_the_short_form(void **state)
 {
     (void)state;
-    right("{\"files\": {\"/var/log/a.log\": \"a\", \"/b\": \"b\"}}");
+    assert_config_valid("{\"files\": {\"/var/log/a.log\": \"a\", \"/b\": \"b\"}}");
     assert_int_equal(settings.n_flows, 2);
     assert_string_equal(settings.flows[1].stream, "b");
-    assert_true(settings.flows[0].from_start && settings.flows[0].no_ends);
+    assert_true(settings.flows[0].from_start && settings.flows[0].drop_line_ends);
 }
 
 static void test_it_may_be_saved_by_windows(void **state)
@@ -97,72 +99,74 @@ static void test_it_may_be_saved_by_windows(void **state)
     (void)state;
     static const char text[] = "{\"files\": {\"/a\": \"b\"}}\r\n";
     char wide[2 * sizeof text + 2] = "\xff\xfe", marked[sizeof text + 3] = "\xef\xbb\xbf";
-    char *why;
+    char *err;
     for (size_t i = 0; i < sizeof text - 1; i++) {
         wide[2 * i + 2] = text[i];
     }
-    assert_int_equal(settings_read(&settings, "a", wide, 2 * sizeof text, &notes, &why), 0);
+    assert_int_equal(settings_read(&settings, "a", wide, 2 * sizeof text, &notes, &err), 0);
     assert_string_equal(settings.flows[0].stream, "b");
-    forget(NULL);
+    free_settings(NULL);
     memcpy(marked + 3, text, sizeof text);
-    right(marked);
+    assert_config_valid(marked);
 }
 
 #define FLOW(more) "{\"flows\": [\n{\"filePattern\": \"/a\", \"kinesisStream\": \"s\",\n" more "}]}"
 static void test_errors_name_line_and_remedy(void **state)
 {
     (void)state;
-    wrong("{\n\"flows\": [}", "a.json:2: unexpected token near '}'");
-    wrong("[]", "a.json:1: expected {\"flows\"");
-    wrong("{}", "a.json:1: there is nothing to read");
-    wrong(FLOW("\"maxBufferAgeMillis\": 999"),
-          "a.json:3: maxBufferAgeMillis: expected a number from 1000 to 900000");
-    wrong(FLOW("\"maxBufferAgeMillis\": 900001"),
-          "a.json:3: maxBufferAgeMillis: expected a number from 1000 to 900000");
-    wrong(FLOW("\"maxBufferSizeBytes\": 0"),
-          "a.json:3: maxBufferSizeBytes: expected a number from 1 to");
-    wrong(FLOW("\"maxBufferSizeRecords\": 501"),
-          "a.json:3: maxBufferSizeRecords: expected a number from 1 to 500");
-    wrong(FLOW("\"initialPosition\": \"end\""),
-          "a.json:3: initialPosition: expected \"END_OF_FILE\" or \"START_OF_FILE\"");
-    wrong(FLOW("\"deliveryStream\": \"d\""),
-          "a.json:2: expected one of kinesisStream and deliveryStream");
-    wrong(FLOW("\"multiLineStartPattern\": \"(\""),
-          "a.json:3: multiLineStartPattern: it is no pattern");
-    wrong(FLOW("\"dataProcessingOptions\": [\n{\"optionName\": \"CSV\"}]"),
-          "a.json:4: optionName: expected an optionName of SINGLELINE");
-    wrong("{\"flows\": [{\"kinesisStream\": \"s\"}]}", "a.json:1: this flow has no filePattern");
-    wrong("{\"flows\": [{\"filePattern\": \"a.log\", \"kinesisStream\": \"s\"}]}",
-          "a.json:1: filePattern: expected the whole path");
-    wrong("{\"kinesis.endpoint\": \"https://kinesis.eu-west-1.amazonaws.com\", \"files\": {\"/a\": "
-          "\"b\"}}",
-          "a.json:1: kinesis.endpoint: this is Amazon's");
+    assert_config_error("{\n\"flows\": [}", "a.json:2: unexpected token near '}'");
+    assert_config_error("[]", "a.json:1: expected {\"flows\"");
+    assert_config_error("{}", "a.json:1: there is nothing to read");
+    assert_config_error(FLOW("\"maxBufferAgeMillis\": 999"),
+                        "a.json:3: maxBufferAgeMillis: expected a number from 1000 to 900000");
+    assert_config_error(FLOW("\"maxBufferAgeMillis\": 900001"),
+                        "a.json:3: maxBufferAgeMillis: expected a number from 1000 to 900000");
+    assert_config_error(FLOW("\"maxBufferSizeBytes\": 0"),
+                        "a.json:3: maxBufferSizeBytes: expected a number from 1 to");
+    assert_config_error(FLOW("\"maxBufferSizeRecords\": 501"),
+                        "a.json:3: maxBufferSizeRecords: expected a number from 1 to 500");
+    assert_config_error(FLOW("\"initialPosition\": \"end\""),
+                        "a.json:3: initialPosition: expected \"END_OF_FILE\" or \"START_OF_FILE\"");
+    assert_config_error(FLOW("\"deliveryStream\": \"d\""),
+                        "a.json:2: expected one of kinesisStream and deliveryStream");
+    assert_config_error(FLOW("\"multiLineStartPattern\": \"(\""),
+                        "a.json:3: multiLineStartPattern: it is no pattern");
+    assert_config_error(FLOW("\"dataProcessingOptions\": [\n{\"optionName\": \"CSV\"}]"),
+                        "a.json:4: optionName: expected an optionName of SINGLELINE");
+    assert_config_error("{\"flows\": [{\"kinesisStream\": \"s\"}]}",
+                        "a.json:1: this flow has no filePattern");
+    assert_config_error("{\"flows\": [{\"filePattern\": \"a.log\", \"kinesisStream\": \"s\"}]}",
+                        "a.json:1: filePattern: expected the whole path");
+    assert_config_error(
+        "{\"kinesis.endpoint\": \"https://kinesis.eu-west-1.amazonaws.com\", \"files\": {\"/a\": "
+        "\"b\"}}",
+        "a.json:1: kinesis.endpoint: this is Amazon's");
 }
 
-static void test_unknown_names_are_told(void **state)
+static void test_unknown_names_are_reported(void **state)
 {
     (void)state;
-    right(FLOW("\"partitionKeyOptions\": \"RANDOM\", \"zzz\": 1"));
+    assert_config_valid(FLOW("\"partitionKeyOptions\": \"RANDOM\", \"zzz\": 1"));
     assert_int_equal(notes.n, 2);
     assert_string_equal(notes.v[0], "a.json:3: there is no setting 'partitionKeyOptions', so it "
                                     "has no effect; did you mean 'partitionKeyOption'?");
     assert_string_equal(notes.v[1], "a.json:3: there is no setting 'zzz', so it has no effect");
 }
 
-/* The page for users has a row for each name that does something. */
+/* The user manual mentions every setting that has an effect. */
 static void test_the_manual_names_every_setting(void **state)
 {
     (void)state;
-    const struct setting *const lists[] = {agent_settings_list, flow_settings_list};
+    const struct agent_setting *const lists[] = {agent_settings_list, flow_settings_list};
     size_t n;
     char *page = file_read(SLUICE_GOLDEN_DIR "/../../deploy/manual/agent.md", 1 << 20, &n);
     assert_non_null(page);
     page[n] = '\0';
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        for (const struct setting *k = lists[i]; k->name != NULL; k++) {
+        for (const struct agent_setting *k = lists[i]; k->name != NULL; k++) {
             char cell[100];
             snprintf(cell, sizeof cell, "`%s`", k->name);
-            if (k->type != SETTING_QUIET && strstr(page, cell) == NULL) {
+            if (k->type != SETTING_IGNORED && strstr(page, cell) == NULL) {
                 fail_msg("deploy/manual/agent.md does not tell of %s", k->name);
             }
         }
@@ -184,41 +188,42 @@ static void test_names_of_rotation(void **state)
     static const char *const maybe[] = {"app-1.log", "app_8080.log", "app-4194303.log.gz",
                                         "app.1.log", "app.log-1",    "app.log_12.gz"};
     for (size_t i = 0; i < ARRAY_LEN(yes); i++) {
-        assert_int_equal(rotation_of("app.log", yes[i]), ROTATION_SURE);
+        assert_int_equal(rotation_classify("app.log", yes[i]), ROTATION_CERTAIN);
     }
     for (size_t i = 0; i < ARRAY_LEN(no); i++) {
-        assert_int_equal(rotation_of("app.log", no[i]), ROTATION_NONE);
+        assert_int_equal(rotation_classify("app.log", no[i]), ROTATION_NONE);
     }
     for (size_t i = 0; i < ARRAY_LEN(maybe); i++) {
-        assert_int_equal(rotation_of("app.log", maybe[i]), ROTATION_DOUBTFUL);
+        assert_int_equal(rotation_classify("app.log", maybe[i]), ROTATION_AMBIGUOUS);
     }
-    assert_int_equal(rotation_of("messages", "messages.1"), ROTATION_SURE);
-    assert_int_equal(rotation_of("messages.1", "messages"), ROTATION_NONE);
-    assert_true(rotation_same("app.log.1", "app.log.12.gz"));
-    assert_true(rotation_same("app.log", "app.log-20260131"));
-    assert_false(rotation_same("app.log.1", "app2.log.1"));
-    assert_false(rotation_same("app.log", "app.log.bak"));
+    assert_int_equal(rotation_classify("messages", "messages.1"), ROTATION_CERTAIN);
+    assert_int_equal(rotation_classify("messages.1", "messages"), ROTATION_NONE);
+    assert_true(rotation_same_stem("app.log.1", "app.log.12.gz"));
+    assert_true(rotation_same_stem("app.log", "app.log-20260131"));
+    assert_false(rotation_same_stem("app.log.1", "app2.log.1"));
+    assert_false(rotation_same_stem("app.log", "app.log.bak"));
 }
 
-/* A file as this version writes it; later ones read it. */
+/* The golden checkpoint file is in the format that this version writes. Later versions must be able
+ * to read it. */
 static void test_checkpoints(void **state)
 {
     (void)state;
     struct flow flow;
     struct strbuf out = {0};
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     size_t n;
-    right("{\"files\": {\"/var/log/app.log\": \"s\"}}");
+    assert_config_valid("{\"files\": {\"/var/log/app.log\": \"s\"}}");
     flow_open(&flow, &settings.flows[0]);
     char *golden = file_read(SLUICE_GOLDEN_DIR "/agent_checkpoints.json", 65536, &n);
     assert_non_null(golden);
-    assert_int_equal(checkpoint_take(&flow, 1, golden, n, 1, why), 0);
-    assert_int_equal(flow.n_contents, 2);
+    assert_int_equal(checkpoint_load(&flow, 1, golden, n, 1, err), 0);
+    assert_int_equal(flow.n_files, 2);
     assert_true(flow.continued);
-    const struct content *c = TAILQ_FIRST(&flow.contents);
-    assert_int_equal(c->noted.position, 588935);
+    const struct logfile *c = TAILQ_FIRST(&flow.files);
+    assert_int_equal(c->acked.position, 588935);
     assert_int_equal(c->head.n, 1024);
-    assert_true(c->rotated && c->noted.in_long_line);
+    assert_true(c->rotated && c->acked.in_long_line);
     flow.scanned = true;
     checkpoint_print(&flow, 1, &out);
     assert_int_equal(out.len, n);
@@ -226,9 +231,9 @@ static void test_checkpoints(void **state)
     flow_close(&flow);
 
     flow_open(&flow, &settings.flows[0]);
-    assert_int_equal(checkpoint_take(&flow, 1, golden, n / 2, 1, why), -1);
-    assert_int_equal(checkpoint_take(&flow, 1, "{\"version\": 2, \"files\": []}", 27, 1, why), -1);
-    assert_string_equal(why, "a later version of the agent wrote it");
+    assert_int_equal(checkpoint_load(&flow, 1, golden, n / 2, 1, err), -1);
+    assert_int_equal(checkpoint_load(&flow, 1, "{\"version\": 2, \"files\": []}", 27, 1, err), -1);
+    assert_string_equal(err, "a later version of the agent wrote it");
     flow_close(&flow);
     free(golden);
     strbuf_free(&out);
@@ -237,14 +242,14 @@ static void test_checkpoints(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_a_file_of_the_kinesis_agent, forget),
-        cmocka_unit_test_teardown(test_the_short_form, forget),
-        cmocka_unit_test_teardown(test_it_may_be_saved_by_windows, forget),
-        cmocka_unit_test_teardown(test_errors_name_line_and_remedy, forget),
-        cmocka_unit_test_teardown(test_unknown_names_are_told, forget),
+        cmocka_unit_test_teardown(test_a_file_of_the_kinesis_agent, free_settings),
+        cmocka_unit_test_teardown(test_the_short_form, free_settings),
+        cmocka_unit_test_teardown(test_it_may_be_saved_by_windows, free_settings),
+        cmocka_unit_test_teardown(test_errors_name_line_and_remedy, free_settings),
+        cmocka_unit_test_teardown(test_unknown_names_are_reported, free_settings),
         cmocka_unit_test(test_the_manual_names_every_setting),
         cmocka_unit_test(test_names_of_rotation),
-        cmocka_unit_test_teardown(test_checkpoints, forget),
+        cmocka_unit_test_teardown(test_checkpoints, free_settings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-/* The judge of workers that share shards: what is right passes, and each mistake is found as what it is. */
+/* Tests the lease checker: a valid history passes, and each violation is reported as the right kind
+ * of anomaly. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,9 +13,9 @@
 #define MS 1000000ull
 enum { SHARDS = 4, TURNS = 5, TURN_MS = 1000, RECORDS = 100 };
 
-/* Workers take turns at each shard. A checkpoint is saved halfway and at the end of a turn, where the
- * next one begins. */
-static void play(struct history *h)
+/* Builds a history in which workers take turns holding each shard. A checkpoint is saved halfway
+ * through a turn and at its end, where the next worker starts. */
+static void build_valid_history(struct history *h)
 {
     history_init(h);
     for (uint32_t shard = 0; shard < SHARDS; shard++) {
@@ -42,8 +43,9 @@ static void play(struct history *h)
     history_shares(h, &(struct check_shares){.since = 0, .at = 9000 * MS, .least = 1, .most = 2});
 }
 
-/* All anomalies must be of that kind; 0: there must be none. */
-static void judged_as(struct history *h, unsigned kind)
+/* Asserts that the checker finds anomalies of this kind only, or none if `kind` is 0. Frees the
+ * history. */
+static void assert_anomalies(struct history *h, unsigned kind)
 {
     static struct check_summary s;
     check(h, &s, NULL);
@@ -57,33 +59,33 @@ static void test_workers_that_take_turns(void **state)
 {
     (void)state;
     struct history h;
-    play(&h);
-    judged_as(&h, 0);
+    build_valid_history(&h);
+    assert_anomalies(&h, 0);
 }
 
 static void test_mistakes(void **state)
 {
     (void)state;
     struct history h;
-    play(&h);
-    h.holds[3].end += 700 * MS; /* beyond the beginning of the next one */
-    judged_as(&h, 17);
-    play(&h);
+    build_valid_history(&h);
+    h.holds[3].end += 700 * MS; /* overlaps the next worker's lease */
+    assert_anomalies(&h, 17);
+    build_valid_history(&h);
     h.checkpoints[3].start += 700 * MS;
-    judged_as(&h, 18);
-    play(&h);
+    assert_anomalies(&h, 18);
+    build_valid_history(&h);
     h.checkpoints[3].start += 700 * MS;
-    h.checkpoints[3].result = CHECK_FAIL; /* as it should be */
-    judged_as(&h, 0);
-    play(&h);
+    h.checkpoints[3].result = CHECK_FAIL; /* the stale checkpoint is correctly rejected */
+    assert_anomalies(&h, 0);
+    build_valid_history(&h);
     h.checkpoints[3].to++;
-    judged_as(&h, 19);
-    play(&h);
+    assert_anomalies(&h, 19);
+    build_valid_history(&h);
     h.shares[0].most = 3;
-    judged_as(&h, 27);
-    play(&h);
+    assert_anomalies(&h, 27);
+    build_valid_history(&h);
     h.shares[0].at = 11000 * MS;
-    judged_as(&h, 27);
+    assert_anomalies(&h, 27);
 }
 
 int main(void)

@@ -1,4 +1,5 @@
-/* The judge of what was written outside: what is right passes, a record that is missing or there twice is found, and so is each other mistake. */
+/* Tests the checker of delivered data: a valid history passes, and missing records, duplicates and
+ * other violations are detected. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,7 +19,7 @@ static uint64_t value_at(uint32_t shard, uint64_t offset)
     return 1 + offset + shard * SECOND_VALUES;
 }
 
-static void put(struct history *h, uint32_t shard, uint64_t offset, enum check_result result)
+static void add_put(struct history *h, uint32_t shard, uint64_t offset, enum check_result result)
 {
     history_put(h, &(struct check_put){.process = 1,
                                        .shard = shard,
@@ -29,16 +30,16 @@ static void put(struct history *h, uint32_t shard, uint64_t offset, enum check_r
                                        .offset = offset});
 }
 
-/* Two shards, all of which was written, some of it again; of the last put of each shard nobody knows
- * whether it was done. */
-static void play(struct history *h)
+/* Builds a history of two fully delivered shards, in which some objects were written twice. The
+ * outcome of each shard's last put is unknown. */
+static void build_valid_history(struct history *h)
 {
     history_init(h);
     for (uint32_t shard = 0; shard < SHARDS; shard++) {
         struct check_record v[RECORDS];
         for (uint64_t i = 0; i < RECORDS; i++) {
             v[i] = (struct check_record){i, value_at(shard, i)};
-            put(h, shard, i, i < RECORDS - 1 ? CHECK_OK : CHECK_INFO);
+            add_put(h, shard, i, i < RECORDS - 1 ? CHECK_OK : CHECK_INFO);
         }
         history_final(h, (struct check_final){.shard = shard, .node = 1}, v, RECORDS);
         for (size_t i = 0; i < RECORDS; i += IN_OBJECT) {
@@ -53,8 +54,8 @@ static void play(struct history *h)
     history_drained(h, DELIVERY, 500);
 }
 
-/* All anomalies must be of that kind, and so many; 0: there must be none. */
-static void judged_as(struct history *h, unsigned kind, size_t n)
+/* Asserts that the checker finds exactly n anomalies, all of this kind. Frees the history. */
+static void assert_anomalies(struct history *h, unsigned kind, size_t n)
 {
     static struct check_summary s;
     check(h, &s, NULL);
@@ -73,95 +74,98 @@ static void test_everything_once(void **state)
 {
     (void)state;
     struct history h;
-    play(&h);
-    judged_as(&h, 0, 0);
-    play(&h);
+    build_valid_history(&h);
+    assert_anomalies(&h, 0, 0);
+    build_valid_history(&h);
     h.objects[0].failures = true; /* the outcome of a write may be unknown */
     history_object(&h, (struct check_object){.application = DELIVERY, .writes = 1},
                    &h.records[h.objects[0].first], 3);
-    judged_as(&h, 0, 0);
+    assert_anomalies(&h, 0, 0);
 }
 
 static void test_lost(void **state)
 {
     (void)state;
     struct history h;
-    play(&h);
+    build_valid_history(&h);
     h.objects[3].n--;
-    judged_as(&h, 16, 1);
-    play(&h);
-    h.objects[1].n = 0; /* of the failures */
-    judged_as(&h, 16, IN_OBJECT);
-    play(&h);
-    h.objects[RECORDS / IN_OBJECT - 1].n--; /* the one that nobody was told of */
-    judged_as(&h, 0, 0);
-    play(&h);
-    put(&h, 0, RECORDS, CHECK_OK); /* after the delivery was asked whether it has all */
+    assert_anomalies(&h, 16, 1);
+    build_valid_history(&h);
+    h.objects[1].n = 0; /* the object that holds the failed records */
+    assert_anomalies(&h, 16, IN_OBJECT);
+    build_valid_history(&h);
+    h.objects[RECORDS / IN_OBJECT - 1].n--; /* drops the record whose put was never acknowledged */
+    assert_anomalies(&h, 0, 0);
+    build_valid_history(&h);
+    /* this put ends after the check that the delivery has drained */
+    add_put(&h, 0, RECORDS, CHECK_OK);
     h.puts[h.n_puts - 1].end = 501;
-    h.finals[0].n = 0; /* the replicas are not judged here */
+    h.finals[0].n = 0; /* this test does not check the replicas */
     h.finals[0].trim = RECORDS + 1;
-    judged_as(&h, 0, 0);
+    assert_anomalies(&h, 0, 0);
 }
 
 static void test_there_twice(void **state)
 {
     (void)state;
     struct history h;
-    play(&h);
+    build_valid_history(&h);
     history_object(&h, (struct check_object){.application = DELIVERY, .writes = 1},
                    &h.records[h.objects[2].first + 4], 1);
-    judged_as(&h, 28, 1);
-    play(&h);
+    assert_anomalies(&h, 28, 1);
+    build_valid_history(&h);
+    /* a different delivery may also hold the record */
     history_object(&h, (struct check_object){.application = DELIVERY + 1, .writes = 1},
-                   &h.records[h.objects[2].first + 4], 1); /* another one may have it, too */
-    judged_as(&h, 0, 0);
-    play(&h);
+                   &h.records[h.objects[2].first + 4], 1);
+    assert_anomalies(&h, 0, 0);
+    build_valid_history(&h);
     h.objects[0].changed = true;
-    judged_as(&h, 28, 1);
+    assert_anomalies(&h, 28, 1);
 }
 
-/* Records may expire unread; and when some of a batch do, the others make another object. */
+/* Records may expire unread. If part of a batch expires, the remaining records form a different
+ * object. */
 static void test_expired(void **state)
 {
     (void)state;
     struct history h;
-    play(&h);
-    h.n_finals = 1; /* the second shard is gone as a whole */
+    build_valid_history(&h);
+    h.n_finals = 1; /* the whole second shard has expired */
     h.objects[2 * RECORDS / IN_OBJECT - 2].n = 0;
-    judged_as(&h, 0, 0);
-    play(&h);
+    assert_anomalies(&h, 0, 0);
+    build_valid_history(&h);
     h.finals[0].trim = 5;
     h.finals[0].first += 5;
     h.finals[0].n -= 5;
     history_object(&h, (struct check_object){.application = DELIVERY, .writes = 1},
                    &h.records[h.objects[0].first + 5], IN_OBJECT - 5);
-    judged_as(&h, 0, 0);
+    assert_anomalies(&h, 0, 0);
 }
 
 static void test_not_as_in_the_stream(void **state)
 {
     (void)state;
     struct history h;
-    play(&h);
+    build_valid_history(&h);
     uint64_t *a = value_in(&h, 3, 4), *b = value_in(&h, 3, 5), first = *a;
     *a = *b;
     *b = first;
-    judged_as(&h, 7, 1);
-    play(&h);
-    put(&h, 1, SECOND_VALUES, CHECK_FAIL);
+    assert_anomalies(&h, 7, 1);
+    build_valid_history(&h);
+    add_put(&h, 1, SECOND_VALUES, CHECK_FAIL);
     *value_in(&h, 5, IN_OBJECT - 1) = value_at(1, SECOND_VALUES);
-    judged_as(&h, 4, 1);
-    play(&h);
-    *value_in(&h, 5, IN_OBJECT - 1) = 0; /* bytes that nobody put */
-    judged_as(&h, 4, 1);
-    play(&h);
-    put(&h, 1, SECOND_VALUES, CHECK_INFO);
+    assert_anomalies(&h, 4, 1);
+    build_valid_history(&h);
+    *value_in(&h, 5, IN_OBJECT - 1) = 0; /* a value that was never put */
+    assert_anomalies(&h, 4, 1);
+    build_valid_history(&h);
+    add_put(&h, 1, SECOND_VALUES, CHECK_INFO);
     *value_in(&h, 5, IN_OBJECT - 1) = value_at(1, SECOND_VALUES);
-    judged_as(&h, 6, 1);
-    play(&h);
+    assert_anomalies(&h, 6, 1);
+    build_valid_history(&h);
     *value_in(&h, 5, IN_OBJECT - 1) = *value_in(&h, 11, IN_OBJECT - 1);
     h.objects[11].n--;
-    judged_as(&h, 13, 1);
+    assert_anomalies(&h, 13, 1);
 }
 
 int main(void)

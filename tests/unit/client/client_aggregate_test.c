@@ -1,5 +1,5 @@
-/* Aggregates: the same bytes as other libraries write, the same records back, and whatever is not
- * quite an aggregate is a plain record. */
+/* Tests record aggregation: the encoding matches other libraries byte for byte, records round-trip,
+ * and a malformed aggregate is treated as a plain record. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +14,7 @@
 #include "proto/base.h"
 #include "proto/md5.h"
 
-static struct batch_record record(const char *key, const char *data, const char *hash)
+static struct batch_record make_record(const char *key, const char *data, const char *hash)
 {
     struct batch_record r = {.key = (const uint8_t *)key,
                              .key_len = (uint32_t)strlen(key),
@@ -39,8 +39,8 @@ static void assert_same(const struct batch_record *a, const struct batch_record 
     }
 }
 
-/* The aggregate of these records, malloc'ed. */
-static uint8_t *build(const struct batch_record *v, size_t n, size_t *len)
+/* Aggregates the n records. Returns a buffer of *len bytes, which the caller frees. */
+static uint8_t *build_aggregate(const struct batch_record *v, size_t n, size_t *len)
 {
     struct aggregate_builder b;
     aggregate_builder_init(&b);
@@ -56,8 +56,9 @@ static uint8_t *build(const struct batch_record *v, size_t n, size_t *len)
     return out;
 }
 
-/* Hex bytes; '#' begins a remark. */
-static uint8_t *golden(const char *name, size_t *n)
+/* Decodes tests/golden/<name>.hex, in which '#' starts a comment. Returns a buffer of *n bytes,
+ * which the caller frees. */
+static uint8_t *golden_alloc(const char *name, size_t *n)
 {
     char path[1000], line[4096];
     snprintf(path, sizeof path, "%s/%s.hex", SLUICE_GOLDEN_DIR, name);
@@ -80,7 +81,7 @@ static uint8_t *golden(const char *name, size_t *n)
 static void assert_golden(const char *name, const struct batch_record *v, size_t n)
 {
     size_t len, wanted;
-    uint8_t *ours = build(v, n, &len), *theirs = golden(name, &wanted);
+    uint8_t *ours = build_aggregate(v, n, &len), *theirs = golden_alloc(name, &wanted);
     assert_int_equal(len, wanted);
     assert_memory_equal(ours, theirs, len);
     struct aggregate_reader r = {0};
@@ -104,18 +105,19 @@ static void test_the_bytes_of_other_libraries(void **state)
     static const char max[] = "340282366920938463463374607431768211455";
     char many[131] = "";
     memset(many, 'x', 130);
-    struct batch_record v[] = {record("k\u00e9y", "one", NULL), record("b", "", NULL),
-                               record("k\u00e9y", "", "0"), record("c", many, max),
-                               record("b", "last", "0")};
+    struct batch_record v[] = {make_record("k\u00e9y", "one", NULL), make_record("b", "", NULL),
+                               make_record("k\u00e9y", "", "0"), make_record("c", many, max),
+                               make_record("b", "last", "0")};
     v[2].data = (const uint8_t *)"\0\xff";
     v[2].data_len = 2;
     assert_golden("aggregate_python", v, ARRAY_LEN(v));
-    v[1] = record("b", "two", NULL);
-    v[3] = record("c", "xyz", max);
+    v[1] = make_record("b", "two", NULL);
+    v[3] = make_record("c", "xyz", max);
     assert_golden("aggregate_kpl", v, ARRAY_LEN(v));
 }
 
-/* Length and last 16 bytes (the MD5 of all between) of what aws_kinesis_agg makes of the same. */
+/* Compares the length and the MD5 trailer (last 16 bytes) of a large aggregate with the output of
+ * aws_kinesis_agg for the same records. */
 static void test_the_bytes_of_a_large_one(void **state)
 {
     (void)state;
@@ -129,19 +131,19 @@ static void test_the_bytes_of_a_large_one(void **state)
         snprintf(keys[i], sizeof keys[i], "key-%d", (int)(i * i % 613));
         unsigned top = (unsigned)((unsigned __int128)i * 1000000000000000000u / 7 % 97);
         snprintf(hashes[i], sizeof hashes[i], top > 0 ? "%u%030d" : "%u", top, 0);
-        v[i] = record(keys[i], "", i % 3 == 0 ? hashes[i] : NULL);
+        v[i] = make_record(keys[i], "", i % 3 == 0 ? hashes[i] : NULL);
         v[i].data = (const uint8_t *)data;
         v[i].data_len = (uint32_t)(i * 7 % 300);
     }
     size_t len;
-    uint8_t *out = build(v, N, &len);
+    uint8_t *out = build_aggregate(v, N, &len);
     assert_int_equal(len, 162314);
     assert_memory_equal(out + len - sizeof digest, digest, sizeof digest);
     free(out);
 }
 
-/* A built aggregate whose message was changed gets a right checksum again. */
-static void seal(uint8_t *aggregate, size_t len)
+/* Recomputes the MD5 trailer of an aggregate whose message was modified. */
+static void update_checksum(uint8_t *aggregate, size_t len)
 {
     md5(aggregate + 4, len - 20, aggregate + len - 16);
 }
@@ -149,7 +151,8 @@ static void seal(uint8_t *aggregate, size_t len)
 static bool opens(const uint8_t *bytes, size_t len)
 {
     struct aggregate_reader r = {0};
-    uint8_t *copy = malloc(len > 0 ? len : 1); /* a read behind it is seen by the sanitizer */
+    /* exact size, so that the sanitizer detects an overread */
+    uint8_t *copy = malloc(len > 0 ? len : 1);
     memcpy(copy, bytes, len);
     bool yes = aggregate_open(&r, copy, len);
     struct batch_record got;
@@ -166,9 +169,10 @@ static bool opens(const uint8_t *bytes, size_t len)
 static void test_what_is_damaged_is_a_plain_record(void **state)
 {
     (void)state;
-    const struct batch_record v[] = {record("one", "data", NULL), record("two", "more", "17")};
+    const struct batch_record v[] = {make_record("one", "data", NULL),
+                                     make_record("two", "more", "17")};
     size_t len;
-    uint8_t *a = build(v, 2, &len);
+    uint8_t *a = build_aggregate(v, 2, &len);
     assert_true(opens(a, len));
     for (size_t n = 0; n < len; n++) {
         assert_false(opens(a, n));
@@ -181,13 +185,14 @@ static void test_what_is_damaged_is_a_plain_record(void **state)
     free(a);
 }
 
-/* A message with a right checksum around it. */
+/* Wraps a protobuf message in the magic number and a valid checksum. Returns true if the result
+ * opens as an aggregate. */
 static bool message_opens(const char *message, size_t n)
 {
     uint8_t a[200] = {0xf3, 0x89, 0x9a, 0xc2};
     assert_true(n + 20 <= sizeof a);
     memcpy(a + 4, message, n);
-    seal(a, n + 20);
+    update_checksum(a, n + 20);
     return opens(a, n + 20);
 }
 #define OPENS(text) message_opens(text, sizeof(text) - 1)
@@ -196,33 +201,34 @@ static void test_what_a_message_may_be(void **state)
 {
     (void)state;
     assert_true(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x01x"));
-    assert_true(OPENS("\x1a\x05\x08\0\x1a\x01x\x0a\x01k"));          /* the table behind */
-    assert_true(OPENS("\x0a\x01k\x1a\x05\x1a\x01x\x08\0"));          /* data before the index */
-    assert_true(OPENS("\x0a\x01k\x1a\x04\x08\0\x1a\0"));             /* no data */
-    assert_true(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x01x\x22\x01z")); /* a field from the future */
+    assert_true(OPENS("\x1a\x05\x08\0\x1a\x01x\x0a\x01k")); /* key table after the record */
+    assert_true(OPENS("\x0a\x01k\x1a\x05\x1a\x01x\x08\0")); /* data before the index */
+    assert_true(OPENS("\x0a\x01k\x1a\x04\x08\0\x1a\0"));    /* empty data */
+    assert_true(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x01x\x22\x01z"));         /* unknown field */
     assert_true(OPENS("\x0a\x01k\x1a\x0a\x08\0\x1a\x01x\x22\x03\x0a\x01t")); /* a tag */
     assert_true(OPENS("\x0a\x01k\x12\x02"
                       "17\x1a\x07\x08\0\x10\0\x1a\x01x"));
     assert_false(OPENS("\x0a\x01k"));                              /* no record */
-    assert_false(OPENS("\x1a\x05\x08\0\x1a\x01x"));                /* no such key */
-    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\1\x1a\x01x"));       /* nor this one */
-    assert_false(OPENS("\x0a\x01k\x1a\x07\x08\0\x10\0\x1a\x01x")); /* nor this hash key */
-    assert_false(OPENS("\x0a\x01k\x1a\x03\x1a\x01x"));             /* no index */
-    assert_false(OPENS("\x0a\x01k\x1a\x02\x08\0"));                /* no data at all */
-    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x02x"));       /* data beyond the record */
-    assert_false(OPENS("\x0a\x01k\x1a\x06\x08\0\x1a\x01x"));       /* a record beyond the end */
+    assert_false(OPENS("\x1a\x05\x08\0\x1a\x01x"));                /* no key table */
+    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\1\x1a\x01x"));       /* key index out of range */
+    assert_false(OPENS("\x0a\x01k\x1a\x07\x08\0\x10\0\x1a\x01x")); /* hash key index out of range */
+    assert_false(OPENS("\x0a\x01k\x1a\x03\x1a\x01x"));             /* no key index */
+    assert_false(OPENS("\x0a\x01k\x1a\x02\x08\0"));                /* no data field */
+    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x02x")); /* data extends past the record */
+    assert_false(OPENS("\x0a\x01k\x1a\x06\x08\0\x1a\x01x")); /* record extends past the message */
     assert_false(OPENS("\x0a\x01k\x1a\x09\x08\0\x1a\x01x\x22\x02\x12\0")); /* a tag without a key */
+    /* hash key is not a canonical decimal number */
     assert_false(OPENS("\x0a\x01k\x12\x02"
-                       "07\x1a\x05\x08\0\x1a\x01x")); /* no decimal number */
+                       "07\x1a\x05\x08\0\x1a\x01x"));
     assert_false(OPENS("\x0a\x01k\x12\x02"
                        "7\0\x1a\x05\x08\0\x1a\x01x"));
-    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x01x\x80"));          /* half a field */
-    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x01x\x02\0"));        /* field 0 */
-    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x01x\x2b\x2c"));      /* a group */
+    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x01x\x80"));          /* truncated field */
+    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x01x\x02\0"));        /* field number 0 */
+    assert_false(OPENS("\x0a\x01k\x1a\x05\x08\0\x1a\x01x\x2b\x2c"));      /* protobuf group */
     assert_false(OPENS("\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01k")); /* a length of 2^64 - 1 */
 }
 
-/* A builder starts anew after a reset, and keys that share their first bytes are told apart. */
+/* A builder is empty after a reset, and distinguishes keys that have a common prefix. */
 static void test_a_builder_is_used_again(void **state)
 {
     (void)state;
@@ -232,7 +238,7 @@ static void test_a_builder_is_used_again(void **state)
     for (int round = 0; round < 2; round++) {
         for (int i = 0; i < 500; i++) {
             snprintf(key, sizeof key, "%s%d", i % 2 != 0 ? "a long prefix, " : "", i / 4);
-            struct batch_record r = record(key, "", NULL);
+            struct batch_record r = make_record(key, "", NULL);
             assert_int_equal(aggregate_builder_add(&b, &r), 0);
         }
         assert_int_equal(b.n, 500);

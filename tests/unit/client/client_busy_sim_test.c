@@ -1,27 +1,28 @@
-/* A producer of many shards: a lane that has much to do gets fewer and larger batches. A slow disk is no reason for that. */
+/* Tests a producer that writes to many shards: it sends fewer, larger batches to a busy lane, but
+ * not to a lane that merely has a slow disk. */
 #include "client/sluice.h"
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
-enum { SHARDS = 500, UNDER_WAY = 5 * SHARDS, RECORDS = 20 * UNDER_WAY };
+enum { SHARDS = 500, IN_FLIGHT = 5 * SHARDS, RECORDS = 20 * IN_FLIGHT };
 
-struct load {
+struct busy_load {
     struct sluice_producer *producer;
     unsigned put, acked;
-    uint64_t waited_ms; /* all records together */
+    uint64_t waited_ms; /* sum of the put latencies of all records */
     struct sluice_producer_stats stats;
     struct world *w;
 };
-struct record {
-    struct load *load;
+struct timed_put {
+    struct busy_load *load;
     uint64_t put_ms;
 };
 
-static void put_next(struct load *l);
+static void put_next(struct busy_load *l);
 
 static void acked(const struct sluice_put_result *r, void *user)
 {
-    struct record *x = user;
-    struct load *l = x->load;
+    struct timed_put *x = user;
+    struct busy_load *l = x->load;
     CHECK(r->code == 0);
     l->acked++;
     l->waited_ms += now_ms(l->w) - x->put_ms;
@@ -29,11 +30,11 @@ static void acked(const struct sluice_put_result *r, void *user)
     put_next(l);
 }
 
-static void put_next(struct load *l)
+static void put_next(struct busy_load *l)
 {
     if (l->put < RECORDS) {
-        struct record *x = xmalloc(sizeof *x);
-        *x = (struct record){l, now_ms(l->w)};
+        struct timed_put *x = xmalloc(sizeof *x);
+        *x = (struct timed_put){l, now_ms(l->w)};
         char key[16];
         const struct sluice_record r = {.key = key,
                                         .key_len = (size_t)snprintf(key, sizeof key, "%u", l->put),
@@ -44,8 +45,9 @@ static void put_next(struct load *l)
     }
 }
 
-/* Puts all, each record when another one is acknowledged. The disk makes them wait. */
-static struct load put_all(struct world *w, bool busy)
+/* Puts all records to a node with a slow disk, starting a new put whenever one is acknowledged.
+ * Returns the counters of the run. */
+static struct busy_load put_all(struct world *w, bool busy)
 {
     world_open(w, 1);
     create_shards(w, 0, "many", SHARDS, 1);
@@ -53,13 +55,13 @@ static struct load put_all(struct world *w, bool busy)
     sim_host_set_disk(w->nodes[0].host, &(struct sim_disk){.sync_ns = {30 * MS, 40 * MS},
                                                            .write_ns = {10000, 50000},
                                                            .read_ns = {10000, 50000}});
-    struct load l = {.w = w};
+    struct busy_load l = {.w = w};
     const struct sluice_client_options o = {.endpoints = "n1:4570"};
     struct sluice_client *client;
     CHECK(sluice_client_open(w->env, &o, &client) == 0);
     CHECK(sluice_producer_open(client, "many", NULL, &l.producer) == 0);
     run_ms(w, 2000);
-    for (unsigned i = 0; i < UNDER_WAY; i++) {
+    for (unsigned i = 0; i < IN_FLIGHT; i++) {
         put_next(&l);
     }
     for (unsigned i = 0; i < 600 && l.acked < RECORDS; i++) {
@@ -72,13 +74,13 @@ static struct load put_all(struct world *w, bool busy)
 
 STORY(a_busy_lane_gets_larger_batches)
 {
-    struct load l = put_all(w, true);
+    struct busy_load l = put_all(w, true);
     CHECK(l.stats.batches < RECORDS / 5);
 }
 
 STORY(a_slow_disk_is_no_reason_to_wait)
 {
-    struct load l = put_all(w, false);
+    struct busy_load l = put_all(w, false);
     CHECK(l.stats.batches > RECORDS / 4);
     CHECK(l.waited_ms / RECORDS < 200);
 }

@@ -1,4 +1,5 @@
-/* Columns as people write them: names and paths in quotes, commas in types, and what is wrong is told. */
+/* Tests the parser of column lists: quoted names and paths, commas inside types, and error
+ * messages. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,12 +13,12 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-static void same_again(const char *text, const char *wanted, size_t n)
+static void assert_round_trip(const char *text, const char *wanted, size_t n)
 {
-    char why[ERR_MAX] = "";
-    Sluice__StreamColumns *c = column_text_read(text, why);
+    char err[ERR_MAX] = "";
+    Sluice__StreamColumns *c = column_text_read(text, err);
     if (c == NULL) {
-        fail_msg("%s: %s", text, why);
+        fail_msg("%s: %s", text, err);
         return;
     }
     assert_int_equal(c->n_columns, n);
@@ -30,16 +31,17 @@ static void same_again(const char *text, const char *wanted, size_t n)
 static void columns_are_read(void **state)
 {
     (void)state;
-    same_again("id BIGINT", "id BIGINT", 1);
-    same_again(" id\tBIGINT ,\n\"order \"\"date\"\"\" DATE",
-               "id BIGINT, \"order \"\"date\"\"\" DATE", 2);
-    same_again("at TIMESTAMP WITH TIME ZONE, d DECIMAL(18,2), s STRUCT(a INTEGER, b VARCHAR)[]",
-               "at TIMESTAMP WITH TIME ZONE, d DECIMAL(18,2), s STRUCT(a INTEGER, b VARCHAR)[]", 3);
-    same_again("name VARCHAR '$.customer.name', x JSON'$.it''s'",
-               "name VARCHAR '$.customer.name', x JSON '$.it''s'", 2);
+    assert_round_trip("id BIGINT", "id BIGINT", 1);
+    assert_round_trip(" id\tBIGINT ,\n\"order \"\"date\"\"\" DATE",
+                      "id BIGINT, \"order \"\"date\"\"\" DATE", 2);
+    assert_round_trip(
+        "at TIMESTAMP WITH TIME ZONE, d DECIMAL(18,2), s STRUCT(a INTEGER, b VARCHAR)[]",
+        "at TIMESTAMP WITH TIME ZONE, d DECIMAL(18,2), s STRUCT(a INTEGER, b VARCHAR)[]", 3);
+    assert_round_trip("name VARCHAR '$.customer.name', x JSON'$.it''s'",
+                      "name VARCHAR '$.customer.name', x JSON '$.it''s'", 2);
 }
 
-static void mistakes_are_told(void **state)
+static void errors_are_reported(void **state)
 {
     (void)state;
     static const char *const wrong[][2] = {
@@ -55,10 +57,10 @@ static void mistakes_are_told(void **state)
         {"id BIGINT, ID BIGINT", "two columns are called ID"},
     };
     for (size_t i = 0; i < ARRAY_LEN(wrong); i++) {
-        char why[ERR_MAX] = "";
-        assert_null(column_text_read(wrong[i][0], why));
-        if (strstr(why, wrong[i][1]) == NULL) {
-            fail_msg("'%s' instead of '%s'", why, wrong[i][1]);
+        char err[ERR_MAX] = "";
+        assert_null(column_text_read(wrong[i][0], err));
+        if (strstr(err, wrong[i][1]) == NULL) {
+            fail_msg("'%s' instead of '%s'", err, wrong[i][1]);
         }
     }
 }
@@ -67,7 +69,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(columns_are_read),
-        cmocka_unit_test(mistakes_are_told),
+        cmocka_unit_test(errors_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,11 @@
-/* How much a consumer holds in memory (see client_consumer_test.c). */
+/* Tests the limit on a consumer's memory use (see also client_consumer_test.c). */
 #include "tests/unit/client/client_consumer_fixture.h"
 
 enum { LARGE = 60000, LARGE_BATCHES = 20 };
 static unsigned large;
 
-static int take_large(struct worker *w, struct sluice_consumer_shard *s,
-                      const struct sluice_consumer_records *r)
+static int process_large_records(struct worker *w, struct sluice_consumer_shard *s,
+                                 const struct sluice_consumer_records *r)
 {
     (void)s;
     struct sluice_consumer_stats stats;
@@ -24,7 +24,7 @@ static bool has_all_large(struct scene *g)
     return large == LARGE_BATCHES;
 }
 
-/* An answer of a few KiB that decompresses to more than a MiB is given in parts. */
+/* A reply of a few KiB that decompresses to more than 1 MiB is delivered in several calls. */
 static void test_decompressed_records_are_bounded(void **state)
 {
     (void)state;
@@ -46,9 +46,9 @@ static void test_decompressed_records_are_bounded(void **state)
     }
     free(data);
     large = 0;
-    g->workers[0].process = take_large;
+    g->workers[0].process = process_large_records;
     g->workers[0].takes_aggregates = true;
-    work(g, 0, (struct sluice_consumer_options){.prefetch_bytes = 1});
+    start_worker(g, 0, (struct sluice_consumer_options){.prefetch_bytes = 1});
     await(g, has_all_large);
     scene_close(g);
 }

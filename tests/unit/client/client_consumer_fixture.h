@@ -1,4 +1,6 @@
-/* client_consumer_fixture.h: workers of an application against a fake cluster. Each record's data is its offset; what a worker is given must follow what its shard's checkpoint said. */
+/* client_consumer_fixture.h: runs the workers of a consumer application against a fake cluster.
+ * Each record's data is its offset. The records that a worker receives must continue from the
+ * shard's checkpoint. */
 #ifndef SLUICE_TEST_CLIENT_CONSUMER_FIXTURE_H
 #define SLUICE_TEST_CLIENT_CONSUMER_FIXTURE_H
 
@@ -14,21 +16,25 @@ struct worker {
     struct sluice_consumer *consumer;
     bool closed, ended;
     int code;
-    char message[256], trouble[512];
-    unsigned troubles;
-    uint64_t next[FAKE_SHARDS]; /* the record that comes next, as initialize said */
-    unsigned initialized, lost, over, asked, calls; /* calls of the functions */
-    bool has[FAKE_SHARDS], busy[FAKE_SHARDS];
-    bool fresh;    /* the last initialize had no checkpoint, */
-    char note[32]; /* and this note */
-    unsigned idle; /* calls without records */
+    char message[256], last_error[512];
+    unsigned errors;
+    /* next expected offset of each shard, first set by the initialize callback */
+    uint64_t next[FAKE_SHARDS];
+    /* number of calls of each consumer callback */
+    unsigned initialized, lost, shards_ended, shutdown_requests, calls;
+    bool holds[FAKE_SHARDS], busy[FAKE_SHARDS];
+    bool fresh;    /* the last initialize call had no checkpoint */
+    char note[32]; /* note passed to the last initialize call */
+    unsigned idle; /* number of process_records calls without records */
     uint64_t expired;
-    size_t most;           /* records in one call */
-    int fail;              /* so many of the next calls of process_records fail */
-    int fail_with;         /* their answer; 0: 5 */
-    bool takes_aggregates; /* the records are none of fake_fill(): `process` alone judges them */
-    bool later;            /* process_records ends later: */
-    struct sluice_consumer_shard *waits;
+    size_t max_records; /* largest number of records in one call */
+    int fail;           /* number of upcoming process_records calls that fail */
+    int fail_with;      /* code that failing calls return; 0 means 5 */
+    /* the records do not come from fake_fill(), so only `process` validates them */
+    bool takes_aggregates;
+    /* process_records returns SLUICE_CONSUMER_LATER and stores its shard in `pending_shard` */
+    bool later;
+    struct sluice_consumer_shard *pending_shard;
     int (*process)(struct worker *w, struct sluice_consumer_shard *s,
                    const struct sluice_consumer_records *r);
 };
@@ -39,14 +45,15 @@ struct scene {
     struct fake_push *push;
     struct sluice_client *client;
     struct worker workers[WORKERS];
-    unsigned seen[FAKE_SHARDS][SEEN_MAX]; /* how often each record was processed */
+    unsigned seen[FAKE_SHARDS][SEEN_MAX]; /* number of times each record was processed */
     bool (*until)(struct scene *g);
-    struct env_timer look;
+    struct env_timer poll_timer;
 };
 
-static struct scene *scene; /* for the fake's frames */
+static struct scene *scene; /* current scene, for the fake cluster's frame handlers */
 
-/* The stream gets its consumer when it is asked for it. */
+/* Handles a request to register the stream's push consumer. Returns false for other frames, or if
+ * the scene does not use push. */
 static inline bool scene_register(struct fake_conn *c, const struct frame *f)
 {
     if (f->kind != FRAME_CONSUMER_REGISTER || scene->push == NULL) {
@@ -120,7 +127,7 @@ static inline void scene_close(struct scene *g)
     free(g);
 }
 
-/* ---- the program ---- */
+/* ---- consumer callbacks ---- */
 
 static inline int program_initialize(struct sluice_consumer_shard *s,
                                      const struct sluice_consumer_position *checkpoint)
@@ -128,7 +135,7 @@ static inline int program_initialize(struct sluice_consumer_shard *s,
     struct worker *w = s->user;
     const struct fake_lease *l = &w->scene->app.leases[s->shard];
     assert_string_equal(s->stream, "s");
-    assert_false(w->has[s->shard]);
+    assert_false(w->holds[s->shard]);
     assert_null(s->state);
     w->fresh = checkpoint == NULL;
     assert_true(checkpoint == NULL ||
@@ -137,7 +144,7 @@ static inline int program_initialize(struct sluice_consumer_shard *s,
                         : l->started       ? l->offset
                                            : w->scene->fake->shards[s->shard].horizon;
     snprintf(w->note, sizeof w->note, "%.*s", (int)s->note_len, (const char *)s->note);
-    w->has[s->shard] = true;
+    w->holds[s->shard] = true;
     w->initialized++;
     s->state = w;
     return 0;
@@ -147,14 +154,14 @@ static inline int program_process(struct sluice_consumer_shard *s,
                                   const struct sluice_consumer_records *r)
 {
     struct worker *w = s->user;
-    assert_true(w->has[s->shard] && !w->busy[s->shard]);
+    assert_true(w->holds[s->shard] && !w->busy[s->shard]);
     assert_true(sluice_consumer_holds(s));
     if (r->n == 0) {
         w->idle++;
         return w->process != NULL ? w->process(w, s, r) : 0;
     }
     w->calls++;
-    w->most = r->n > w->most ? r->n : w->most;
+    w->max_records = r->n > w->max_records ? r->n : w->max_records;
     w->expired += r->expired;
     if (w->takes_aggregates) {
         return w->process(w, s, r);
@@ -178,7 +185,7 @@ static inline int program_process(struct sluice_consumer_shard *s,
     }
     w->next[s->shard] += r->n;
     if (w->later) {
-        w->waits = s;
+        w->pending_shard = s;
         w->busy[s->shard] = true;
         return SLUICE_CONSUMER_LATER;
     }
@@ -187,41 +194,41 @@ static inline int program_process(struct sluice_consumer_shard *s,
 
 static inline void program_done(struct worker *w, int code)
 {
-    struct sluice_consumer_shard *s = w->waits;
-    w->waits = NULL;
+    struct sluice_consumer_shard *s = w->pending_shard;
+    w->pending_shard = NULL;
     w->busy[s->shard] = false;
     sluice_consumer_done(s, code);
 }
 
-static inline int program_last(struct sluice_consumer_shard *s, unsigned *count)
+static inline int program_release_shard(struct sluice_consumer_shard *s, unsigned *count)
 {
     struct worker *w = s->user;
-    assert_true(w->has[s->shard] && !w->busy[s->shard] && s->state == w);
-    w->has[s->shard] = false;
+    assert_true(w->holds[s->shard] && !w->busy[s->shard] && s->state == w);
+    w->holds[s->shard] = false;
     ++*count;
     return 0;
 }
 static inline int program_lost(struct sluice_consumer_shard *s)
 {
-    return program_last(s, &((struct worker *)s->user)->lost);
+    return program_release_shard(s, &((struct worker *)s->user)->lost);
 }
-static inline int program_over(struct sluice_consumer_shard *s)
+static inline int program_shard_ended(struct sluice_consumer_shard *s)
 {
-    return program_last(s, &((struct worker *)s->user)->over);
+    return program_release_shard(s, &((struct worker *)s->user)->shards_ended);
 }
-static inline int program_asked(struct sluice_consumer_shard *s)
+static inline int program_shutdown_requested(struct sluice_consumer_shard *s)
 {
     struct worker *w = s->user;
-    assert_true(w->has[s->shard] && !w->busy[s->shard]);
-    w->asked++;
+    assert_true(w->holds[s->shard] && !w->busy[s->shard]);
+    w->shutdown_requests++;
     return 0;
 }
 
-static inline void program_trouble(const char *text, void *user)
+static inline void program_error(const char *text, void *user)
 {
     struct worker *w = user;
-    w->troubles++;
-    snprintf(w->trouble, sizeof w->trouble, "%s", text);
+    w->errors++;
+    snprintf(w->last_error, sizeof w->last_error, "%s", text);
     if (getenv("VERBOSE") != NULL) {
         fprintf(stderr, "trouble: %s\n", text);
     }
@@ -234,15 +241,17 @@ static inline void program_ended(struct sluice_consumer *c, int code, const char
     assert_ptr_equal(c, w->consumer);
     assert_false(w->ended || w->closed);
     for (unsigned i = 0; i < FAKE_SHARDS; i++) {
-        assert_false(w->has[i]);
+        assert_false(w->holds[i]);
     }
     w->ended = true;
     w->code = code;
     snprintf(w->message, sizeof w->message, "%s", message);
 }
 
-/* What the options leave open is filled in. */
-static inline struct worker *work(struct scene *g, unsigned i, struct sluice_consumer_options o)
+/* Starts worker i with these options, filling in defaults and the fixture's callbacks. Returns the
+ * worker. */
+static inline struct worker *start_worker(struct scene *g, unsigned i,
+                                          struct sluice_consumer_options o)
 {
     struct worker *w = &g->workers[i];
     char name[8];
@@ -254,20 +263,20 @@ static inline struct worker *work(struct scene *g, unsigned i, struct sluice_con
     o.initialize = program_initialize;
     o.process_records = program_process;
     o.lease_lost = program_lost;
-    o.shard_ended = o.shard_ended != NULL ? o.shard_ended : program_over;
-    o.shutdown_requested = program_asked;
-    o.trouble = program_trouble;
+    o.shard_ended = o.shard_ended != NULL ? o.shard_ended : program_shard_ended;
+    o.shutdown_requested = program_shutdown_requested;
+    o.trouble = program_error;
     o.ended = program_ended;
     o.user = w;
     assert_int_equal(sluice_consumer_open(g->client, &o, &w->consumer), 0);
     return w;
 }
 
-/* ---- time ---- */
+/* ---- waiting ---- */
 
-static inline void scene_look(struct env_timer *t)
+static inline void scene_poll(struct env_timer *t)
 {
-    struct scene *g = container_of(t, struct scene, look);
+    struct scene *g = container_of(t, struct scene, poll_timer);
     if (g->until(g)) {
         env_stop(g->fake->env);
     } else {
@@ -275,18 +284,18 @@ static inline void scene_look(struct env_timer *t)
     }
 }
 
-/* Until that is so; else the test fails. */
+/* Runs the event loop until `until` returns true. Fails the test on timeout. */
 static inline void await(struct scene *g, bool (*until)(struct scene *g))
 {
     g->until = until;
-    env_timer_init(g->fake->env, &g->look, scene_look);
-    env_timer_start_ms(&g->look, 0);
-    bool late = fake_run(g->fake, FAKE_PATIENCE_MS);
-    env_timer_close(&g->look);
+    env_timer_init(g->fake->env, &g->poll_timer, scene_poll);
+    env_timer_start_ms(&g->poll_timer, 0);
+    bool late = fake_run(g->fake, FAKE_TIMEOUT_MS);
+    env_timer_close(&g->poll_timer);
     assert_false(late);
 }
 
-/* Every record of every shard was processed. */
+/* Returns true if every retained record of every shard has been processed. */
 static inline bool all_seen(struct scene *g)
 {
     for (unsigned s = 0; s < FAKE_SHARDS; s++) {
@@ -299,7 +308,8 @@ static inline bool all_seen(struct scene *g)
     return true;
 }
 
-/* And every checkpoint says so. */
+/* Returns true if every record has been processed and every checkpoint is at the end of its
+ * shard. */
 static inline bool all_saved(struct scene *g)
 {
     for (unsigned s = 0; s < FAKE_SHARDS; s++) {

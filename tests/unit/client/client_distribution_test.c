@@ -1,10 +1,10 @@
-/* A stream with distribution AUTO: the producer fills the shards evenly, whatever the keys are, and
- * each record is there once, through trouble and a split. */
+/* Tests streams with distribution AUTO: the producer fills the shards evenly regardless of the
+ * keys, and each record is stored exactly once despite faults and a split. */
 #include "tests/unit/client/client_load.h"
 
 enum { RECORDS = 8000 };
 
-static void count(const struct batch_record *r, void *arg)
+static void count_record(const struct batch_record *r, void *arg)
 {
     assert_true(r->has_hash);
     ++*(unsigned *)arg;
@@ -13,7 +13,7 @@ static void count(const struct batch_record *r, void *arg)
 static unsigned records_of(struct fake *f, uint32_t shard)
 {
     unsigned n = 0;
-    fake_each(f, shard, count, &n);
+    fake_each(f, shard, count_record, &n);
     return n;
 }
 
@@ -21,34 +21,37 @@ static struct load *load_spread(struct fake *f, const struct sluice_producer_opt
 {
     f->spread = true;
     struct load *l = load_open(f, RECORDS, o, NULL);
-    l->put_again = true; /* records of one key are in several shards, so in no order */
+    /* records of one key go to several shards, so their order is not checked */
+    l->put_again = true;
     return l;
 }
 
-static void each_is_there_once(struct load *l)
+static void assert_stored_once(struct load *l)
 {
     assert_int_equal(l->acked, RECORDS);
     look(l);
     assert_int_equal(l->in_store, RECORDS);
 }
 
-/* The fake refuses hash keys that are not the shard's. */
+/* Records are spread evenly. The fake cluster rejects hash keys outside the shard's range. */
 static void test_shards_are_filled_evenly(void **state)
 {
     (void)state;
     struct load *l = load_spread(fake_open(5), NULL);
     fake_finish(l->fake);
-    each_is_there_once(l);
+    assert_stored_once(l);
     unsigned batches = 0;
     for (uint32_t s = 0; s < 5; s++) {
         assert_in_range(records_of(l->fake, s), RECORDS / 5 * 95 / 100, RECORDS / 5 * 105 / 100);
         batches += l->fake->shards[s].n_batches;
     }
-    assert_in_range(batches, 5, RECORDS / 5); /* whole batches, not single records, go in turn */
+    /* the round robin is over whole batches, not single records */
+    assert_in_range(batches, 5, RECORDS / 5);
     load_close(l);
 }
 
-/* As the Kinesis endpoint has it, which chooses by itself. */
+/* With SLUICE_BY_KEYS, keys select the shard. The Kinesis endpoint uses this because it chooses
+ * shards itself. */
 static void test_keys_decide_if_the_caller_wants_it(void **state)
 {
     (void)state;
@@ -57,12 +60,12 @@ static void test_keys_decide_if_the_caller_wants_it(void **state)
     const struct sluice_producer_options o = {.batch_bytes = 512, .distribution = SLUICE_BY_KEYS};
     struct load *l = load_open(f, RECORDS, &o, NULL);
     fake_finish(f);
-    each_is_there_once(l); /* in the order of the puts per key */
+    assert_stored_once(l); /* also checks per-key order */
     load_close(l);
 }
 
-static int none_at_shard_one(struct fake *f, struct fake_node *n, struct fake_shard *s,
-                             const struct batch_header *h, void *arg)
+static int refuse_shard_one(struct fake *f, struct fake_node *n, struct fake_shard *s,
+                            const struct batch_header *h, void *arg)
 {
     (void)f;
     (void)n;
@@ -70,14 +73,15 @@ static int none_at_shard_one(struct fake *f, struct fake_node *n, struct fake_sh
     return s->id == 1 && *(bool *)arg ? SLUICE_E_NOT_READY : FAKE_SERVE;
 }
 
-/* What it was given before anybody knew waits for it; the others take the rest. */
+/* Records that were assigned to a shard before it was known to be leaderless wait for it. Later
+ * records go to the other shards. */
 static void test_a_shard_without_leader_is_passed_by(void **state)
 {
     (void)state;
     struct fake *f = fake_open(4);
     bool down = true;
     f->spread = true;
-    f->on_put = none_at_shard_one;
+    f->on_put = refuse_shard_one;
     f->arg = &down;
     struct load *l = load_open(f, 10, NULL, NULL);
     l->put_again = true;
@@ -99,21 +103,21 @@ static void test_a_shard_without_leader_is_passed_by(void **state)
     }
     assert_int_equal(l->acked, l->total);
     look(l);
-    assert_true(records_of(f, 1) > 200); /* it has its turn again */
+    assert_true(records_of(f, 1) > 200); /* the shard is back in the round robin */
     load_close(l);
 }
 
-struct unrest {
+struct fault_budget {
     unsigned left;
 };
 
-/* Lost answers, refusals, and a shard that is split in between. */
-static int troubled(struct fake *f, struct fake_node *n, struct fake_shard *s,
-                    const struct batch_header *h, void *arg)
+/* Put hook that injects lost replies and errors, and splits shard 0 after its tenth batch. */
+static int inject_faults(struct fake *f, struct fake_node *n, struct fake_shard *s,
+                         const struct batch_header *h, void *arg)
 {
     (void)n;
     (void)h;
-    struct unrest *t = arg;
+    struct fault_budget *t = arg;
     if (s->id == 0 && s->n_batches == 10 && s->open) {
         for (unsigned i = 3; i <= 4; i++) {
             f->shards[i] = (struct fake_shard){.id = i, .leader = 2, .term = 1, .open = true};
@@ -137,16 +141,16 @@ static int troubled(struct fake *f, struct fake_node *n, struct fake_shard *s,
     return kinds[t->left % 5];
 }
 
-static void test_once_through_trouble(void **state)
+static void test_once_despite_faults(void **state)
 {
     (void)state;
     struct fake *f = fake_open(3);
-    struct unrest t = {.left = 50};
-    f->on_put = troubled;
+    struct fault_budget t = {.left = 50};
+    f->on_put = inject_faults;
     f->arg = &t;
     struct load *l = load_spread(f, NULL);
     fake_finish(f);
-    each_is_there_once(l);
+    assert_stored_once(l);
     assert_int_equal(t.left, 0);
     assert_true(f->dup_offsets > 0);
     assert_int_equal(sluice_producer_shards(l->producer), 4);
@@ -160,7 +164,7 @@ int main(void)
         cmocka_unit_test(test_shards_are_filled_evenly),
         cmocka_unit_test(test_keys_decide_if_the_caller_wants_it),
         cmocka_unit_test(test_a_shard_without_leader_is_passed_by),
-        cmocka_unit_test(test_once_through_trouble),
+        cmocka_unit_test(test_once_despite_faults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

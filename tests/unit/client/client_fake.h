@@ -212,7 +212,7 @@ static inline bool fake_fetch_answer(struct fake_conn *c, unsigned i, bool final
         len += s->batches[b].len;
         at = first + count;
     }
-    if (c->node->fake->damage && len > 0 && c->node->id != c->node->fake->good) {
+    if (c->node->fake->damage && len > 0 && c->node->id != c->node->fake->undamaged_node) {
         out[len - 1] ^= 1;
     }
     Sluice__FetchReply r = SLUICE__FETCH_REPLY__INIT;
@@ -372,8 +372,8 @@ static inline void fake_frame(struct fake_conn *c, const struct frame *f)
     if (f->kind == FRAME_HELLO && c->node->removed) {
         c->node->refused++;
         fake_error(c, f->correlation, SLUICE_E_REFUSED, 0);
-    } else if (f->kind == FRAME_HELLO && c->node->stranger > 0) {
-        c->node->stranger--;
+    } else if (f->kind == FRAME_HELLO && c->node->hellos_to_refuse > 0) {
+        c->node->hellos_to_refuse--;
         c->node->refused++;
         fake_error(c, f->correlation, SLUICE_E_UNAUTHENTICATED, 0);
     } else if (f->kind == FRAME_HELLO) {
@@ -568,12 +568,12 @@ static inline bool fake_run(struct fake *f, unsigned ms)
 }
 
 /* Runs until a callback stops the loop; a test that hangs fails instead. */
-static inline void fake_finish(struct fake *f) { assert_false(fake_run(f, FAKE_PATIENCE_MS)); }
+static inline void fake_finish(struct fake *f) { assert_false(fake_run(f, FAKE_TIMEOUT_MS)); }
 
 /* Runs until `state` holds, as long as a busy machine needs. */
 #define fake_until(f, state)                                                     \
     do {                                                                         \
-        for (unsigned ms_ = 0; !(state) && ms_ < FAKE_PATIENCE_MS; ms_ += 20) { \
+        for (unsigned ms_ = 0; !(state) && ms_ < FAKE_TIMEOUT_MS; ms_ += 20) { \
             fake_run(f, 20);                                                     \
         }                                                                        \
         assert_true(state);                                                      \

@@ -1,18 +1,21 @@
-/* client_fake_application.h: an application's group at the fake cluster: leases of the shards of stream "s", counters, checkpoints. A free lease goes to whoever asks first; a test
- * keeps one for a worker, wants it back, takes it away, or leaves requests unanswered. */
+/* client_fake_application.h: the fake cluster's consumer group, with leases, lease counters and
+ * checkpoints for the shards of stream "s".
+ *
+ * A free lease goes to the first worker that requests it. A test can reserve a lease for a worker,
+ * request a handover, revoke a lease, or drop requests. */
 #ifndef SLUICE_CLIENT_FAKE_APPLICATION_H
 #define SLUICE_CLIENT_FAKE_APPLICATION_H
 
 #include "tests/unit/client/client_fake.h"
 
 struct fake_lease {
-    char worker[129]; /* "": nobody's */
+    char worker[129]; /* name of the lease holder; "" if the lease is free */
     uint64_t counter, until_ns;
     bool started, wanted;
     uint64_t offset;
     uint32_t sub;
     bool ended;
-    const char *only; /* NULL, or how the name of the worker begins that can have it */
+    const char *only; /* name prefix of the workers that may take the lease; NULL for any worker */
     unsigned checkpoints;
     uint8_t note[4096];
     size_t note_len;
@@ -23,12 +26,12 @@ struct fake_application {
     struct fake_lease leases[FAKE_SHARDS];
     uint64_t run;
     uint32_t lease_ms;
-    bool mute;        /* nothing is answered */
-    bool full;        /* no note finds room */
-    int refuse;       /* the next heartbeats get this error, */
-    int refuse_saves; /* and the next checkpoints this one */
-    unsigned syncs, saves, left, most_at_once, releases;
-    int start_kind; /* as the first worker told */
+    bool mute;        /* requests get no reply */
+    bool full;        /* checkpoints that enlarge a note fail with SLUICE_E_LIMIT */
+    int refuse;       /* error code for heartbeats; 0 for none */
+    int refuse_saves; /* error code for checkpoint requests; 0 for none */
+    unsigned syncs, saves, left, max_checkpoints_per_request, releases;
+    int start_kind; /* kind of start position in the latest heartbeat */
 };
 
 static inline bool fake_parents_done(struct fake_application *a, const struct fake_shard *s)
@@ -119,8 +122,9 @@ static inline void fake_save(struct fake_application *a, struct fake_conn *c, co
     uint32_t codes[FAKE_SHARDS];
     Sluice__ApplicationCheckpointReply r = SLUICE__APPLICATION_CHECKPOINT_REPLY__INIT;
     a->saves++;
-    a->most_at_once =
-        m->n_checkpoints > a->most_at_once ? (unsigned)m->n_checkpoints : a->most_at_once;
+    a->max_checkpoints_per_request = m->n_checkpoints > a->max_checkpoints_per_request
+                                         ? (unsigned)m->n_checkpoints
+                                         : a->max_checkpoints_per_request;
     for (size_t i = 0; i < m->n_checkpoints; i++) {
         const Sluice__ApplicationCheckpoint__One *o = m->checkpoints[i];
         struct fake_lease *l = &a->leases[o->id->shard];

@@ -1,4 +1,5 @@
-/* client_fake_parts.h: what the fake cluster of client_fake.h consists of, and what tests may set in it. */
+/* client_fake_parts.h: data structures of the fake cluster in client_fake.h, including the fields
+ * that tests may set. */
 #ifndef SLUICE_CLIENT_FAKE_PARTS_H
 #define SLUICE_CLIENT_FAKE_PARTS_H
 
@@ -9,15 +10,17 @@ enum {
     FAKE_SHARDS = 8,
     FAKE_LOG = 20000,
     FAKE_PRODUCERS = 64,
-    FAKE_PATIENCE_MS = 60000 /* what takes milliseconds may take that long on a busy machine */
+    /* generous, because a step of milliseconds can take this long on a busy machine */
+    FAKE_TIMEOUT_MS = 60000
 };
 
-/* What the hook says about a put. */
+/* Result of the on_put hook, which determines how the fake cluster handles a put. */
 enum fake_action {
-    FAKE_SERVE = 0,        /* as a node would; others below 1000: this error, and nothing done */
-    FAKE_APPLY_CUT = 1001, /* done, but the connection breaks before the answer */
-    FAKE_CUT,              /* not done, the connection breaks */
-    FAKE_APPLY_MUTE,       /* done, never answered */
+    /* handle it as a real node would; other values below 1000 reject it with that error code */
+    FAKE_SERVE = 0,
+    FAKE_APPLY_CUT = 1001, /* store the batch, then close the connection without a reply */
+    FAKE_CUT,              /* close the connection without storing the batch */
+    FAKE_APPLY_MUTE,       /* store the batch, but never reply */
     FAKE_MUTE
 };
 
@@ -25,7 +28,7 @@ struct fake_shard {
     uint32_t id;
     bool exists, open;
     struct hash128 first, last;
-    uint32_t leader; /* node id */
+    uint32_t leader; /* node id of the shard's leader */
     uint64_t term, end, horizon;
     struct {
         uint8_t *data;
@@ -41,12 +44,13 @@ struct fake_shard {
     uint32_t parent, children[2];
     unsigned n_children;
     bool has_parent;
-    uint64_t gap_at; /* fetches skip the batch that begins here (damage); 0: none */
+    uint64_t gap_at; /* fetches skip the batch at this offset, to simulate damage; 0 for none */
 };
 
 struct fake;
 struct fake_conn;
-/* What only some tests need: requests that the fake does not know itself, and a connection's end. */
+/* Optional hooks for requests that the fake cluster does not implement, and for closed
+ * connections. */
 struct fake_more {
     bool (*frame)(struct fake_conn *c, const struct frame *f);
     void (*closed)(struct fake_conn *c);
@@ -58,12 +62,14 @@ struct fake_node {
     struct env_listener listener;
     uint16_t port;
     bool up, paused;
-    unsigned stranger,
-        refused;  /* hellos of which it does not believe who says them: still to come, so far */
-    bool removed; /* from the cluster: it refuses each hello for that */
+    /* hellos that fail authentication: number still to refuse, and number refused so far */
+    unsigned hellos_to_refuse, refused;
+    /* the node was removed from the cluster, and refuses every hello for that reason */
+    bool removed;
     struct fake_conn *conns;
     uint64_t puts, fetches, describes;
-    uint64_t accepted, crossed; /* connections; puts that came to another lane than their shard's */
+    /* connections accepted; puts that arrived on a lane other than their shard's */
+    uint64_t accepted, crossed;
 };
 
 struct fake_conn {
@@ -73,7 +79,8 @@ struct fake_conn {
     struct frame_reader reader;
     uint32_t lane;
     bool closing;
-    bool deaf; /* what comes is lost: as behind a length that was damaged on the way */
+    /* incoming data is discarded, as after a frame length that was corrupted in transit */
+    bool deaf;
     struct {
         bool waiting;
         uint64_t correlation;
@@ -90,21 +97,22 @@ struct fake {
     uint8_t stream_id[16];
     bool exists;
     bool spread; /* the stream has distribution AUTO */
-    uint32_t
-        n_lanes; /* of each node: connections go to them in turn, shards by number; 0: not told */
-    bool first_lane_only; /* it gets all connections */
-    bool damage;          /* one byte of what is fetched is changed, until it is switched off */
-    uint32_t good;        /* but not at this node */
-    bool misleads;        /* names a wrong offset after the next answer */
-    bool hide_leader;     /* NOT_LEADER without a hint, and no leader in maps */
-    uint32_t
-        deposed; /* this node does not know that it leads no longer: it takes puts and has no answer to them */
+    /* lanes per node, assigned round robin to connections and by number to shards; 0 if not
+     * reported */
+    uint32_t n_lanes;
+    bool first_lane_only;    /* all connections go to the first lane */
+    bool damage;             /* while set, one byte of fetched data is corrupted */
+    uint32_t undamaged_node; /* id of the node that is exempt from `damage` */
+    bool misleads;           /* fetch replies carry a wrong following_offset */
+    bool hide_leader;        /* NOT_LEADER errors carry no hint, and shard maps name no leader */
+    /* id of a node that still believes it is the leader: it accepts puts but never replies */
+    uint32_t deposed;
     uint64_t clock_ms;
     uint64_t map_version;
-    unsigned old_maps; /* so many of the next maps are from before any split */
-    unsigned
-        old_streams; /* so many of the next maps, older ones, have the stream that had the name before */
-    uint64_t dup_offsets; /* batches answered as duplicates */
+    unsigned old_maps; /* number of upcoming shard maps that predate any split */
+    /* number of upcoming shard maps that are stale and describe the previous stream of this name */
+    unsigned old_streams;
+    uint64_t dup_offsets; /* number of batches acknowledged as duplicates */
     int (*on_put)(struct fake *f, struct fake_node *n, struct fake_shard *s,
                   const struct batch_header *h, void *arg);
     int (*on_call)(struct fake *f, struct fake_node *n, uint8_t kind, void *arg);

@@ -17,7 +17,7 @@ static void test_one_wrong_node_is_passed_by(void **state)
 {
     (void)state;
     struct fake *f = fake_open(1);
-    f->nodes[0].stranger = UINT_MAX; /* it has not heard of the user, or its clock is wrong */
+    f->nodes[0].hellos_to_refuse = UINT_MAX; /* it has not heard of the user, or its clock is wrong */
     first_is_passed_by(f);
 }
 
@@ -48,7 +48,7 @@ static void test_none_is_left(void **state)
     (void)state;
     struct fake *f = fake_open(1);
     for (unsigned i = 0; i < FAKE_NODES; i++) {
-        f->nodes[i].stranger = UINT_MAX;
+        f->nodes[i].hellos_to_refuse = UINT_MAX;
     }
     struct load *l = load_open(f, 10, NULL, NULL);
     fake_finish(f); /* not the two minutes that a record may take */
@@ -71,7 +71,7 @@ static void test_each_node_is_asked_twice(void **state)
     (void)state;
     struct fake *f = fake_open(1);
     for (unsigned i = 0; i < FAKE_NODES; i++) {
-        f->nodes[i].stranger = 1;
+        f->nodes[i].hellos_to_refuse = 1;
     }
     struct load l = {.fake = f, .last_code = -1};
     l.client = fake_client(f, NULL);

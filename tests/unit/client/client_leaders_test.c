@@ -1,11 +1,14 @@
-/* The leader of a shard falls silent, is deposed, dies or hands over: the producer finds the next one soon, and each record is stored once and in order. */
+/* Tests producer failover when a shard's leader stalls, is deposed, crashes or transfers
+ * leadership. The producer finds the new leader promptly, and each record is stored once and in
+ * order. */
 #include "tests/unit/client/client_load.h"
 
-/* Time-outs that nobody may wait for: so it is seen whether the producer left by itself, on however slow a machine. */
-static const struct sluice_client_options patient = {.request_timeout_ms = FAKE_PATIENCE_MS,
-                                                     .silence_ms = FAKE_PATIENCE_MS,
-                                                     .call_timeout_ms = FAKE_PATIENCE_MS};
-enum { SOON_MS = FAKE_PATIENCE_MS / 2 };
+/* Timeouts too long for a test to wait out. Passing therefore shows that the producer switched
+ * leaders without a timeout, however slow the machine is. */
+static const struct sluice_client_options long_timeouts = {.request_timeout_ms = FAKE_TIMEOUT_MS,
+                                                           .silence_ms = FAKE_TIMEOUT_MS,
+                                                           .call_timeout_ms = FAKE_TIMEOUT_MS};
+enum { SOON_MS = FAKE_TIMEOUT_MS / 2 };
 
 static void elect_two(struct fake *f)
 {
@@ -18,7 +21,7 @@ static int pause_leader(struct fake *f, struct fake_node *n, struct fake_shard *
     (void)h;
     struct later *a = arg;
     if (s->n_batches == 3 && a->fake == NULL) {
-        fake_node_pause(n, true); /* takes this one and says nothing any more */
+        fake_node_pause(n, true); /* the node stores this batch and then stops replying */
         later(a, f, 300, elect_two);
         return FAKE_APPLY_MUTE;
     }
@@ -32,7 +35,7 @@ static void test_a_silent_leader_is_left(void **state)
     struct later a = {0};
     f->on_put = pause_leader;
     f->arg = &a;
-    struct load *l = load_open(f, 2000, NULL, &patient);
+    struct load *l = load_open(f, 2000, NULL, &long_timeouts);
     uint64_t start = env_now_ns(f->env);
     fake_finish(f);
     uint64_t took_ms = (env_now_ns(f->env) - start) / 1000000u;
@@ -45,7 +48,8 @@ static void test_a_silent_leader_is_left(void **state)
     load_close(l);
 }
 
-/* Its peers hear nothing of a leader any more, but it hears them and talks to clients: node 3 leads, and is not ready at first. */
+/* Put hook that simulates a one-way partition: node 1 cannot reach its peers, but still receives
+ * their messages and serves clients. Node 3 becomes the leader, and is not ready at first. */
 static int depose_leader(struct fake *f, struct fake_node *n, struct fake_shard *s,
                          const struct batch_header *h, void *arg)
 {
@@ -63,7 +67,8 @@ static int depose_leader(struct fake *f, struct fake_node *n, struct fake_shard 
     return FAKE_SERVE;
 }
 
-/* While the new leader was not ready the producer asked the others again, the old one too. It must not stay there. */
+/* While the new leader is not ready, the producer retries the other nodes, including the deposed
+ * leader. It must not get stuck on that node. */
 static void test_a_deposed_leader_is_left_twice(void **state)
 {
     (void)state;
@@ -71,7 +76,7 @@ static void test_a_deposed_leader_is_left_twice(void **state)
     unsigned not_ready = 4;
     f->on_put = depose_leader;
     f->arg = &not_ready;
-    struct load *l = load_open(f, 2000, NULL, &patient);
+    struct load *l = load_open(f, 2000, NULL, &long_timeouts);
     uint64_t start = env_now_ns(f->env);
     fake_finish(f);
     uint64_t took_ms = (env_now_ns(f->env) - start) / 1000000u;
@@ -113,7 +118,7 @@ static void test_a_killed_leader_is_left_at_once(void **state)
     fake_finish(f);
     uint64_t took_ms = (env_now_ns(f->env) - start) / 1000000u;
     assert_int_equal(l->acked, 2000);
-    assert_true(took_ms < 900); /* 200 of them without a leader */
+    assert_true(took_ms < 900); /* includes 200 ms without a leader */
     look(l);
     assert_int_equal(l->in_store, 2000);
     env_timer_close(&a.timer);
@@ -132,7 +137,8 @@ static int hand_to_two(struct fake *f, struct fake_node *n, struct fake_shard *s
     return FAKE_SERVE;
 }
 
-/* A rolling upgrade: node 2 was down for so long that the producer leaves it alone for a minute. It is back, and node 1 hands the shard to it. */
+/* Simulates a rolling upgrade: node 2 was down for so long that the producer is in a long backoff.
+ * Node 2 is back, and node 1 transfers the shard to it. */
 static void test_a_leader_that_was_down_is_found_at_once(void **state)
 {
     (void)state;
@@ -146,7 +152,7 @@ static void test_a_leader_that_was_down_is_found_at_once(void **state)
     assert_null(two->wire);
     two->state = NODE_BACKOFF;
     two->failures = 10;
-    two->retry_at_ns = env_now_ns(f->env) + 2 * FAKE_PATIENCE_MS * 1000000ull;
+    two->retry_at_ns = env_now_ns(f->env) + 2 * FAKE_TIMEOUT_MS * 1000000ull;
     fake_finish(f);
     assert_int_equal(l->acked, 2000);
     look(l);

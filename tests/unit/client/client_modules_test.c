@@ -82,10 +82,10 @@ static void decode(enum encoding_kind kind, const char *text, size_t n, size_t s
     for (size_t i = 0, wrote; i < n && good; i += step) {
         size_t size = n - i < step ? n - i : step;
         good = encoding_decode(&d, text + i, size, out, &wrote);
-        assert_true(wrote <= ENCODING_ROOM(size));
+        assert_true(wrote <= ENCODING_OUTPUT_MAX(size));
         out += wrote;
     }
-    strcpy(out, !good ? "!" : encoding_whole(&d) ? "" : "...");
+    strcpy(out, !good ? "!" : encoding_is_complete(&d) ? "" : "...");
 }
 
 static void test_encodings(void **state)
@@ -120,7 +120,7 @@ static void test_byte_order_marks(void **state)
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         size_t mark;
-        assert_int_equal(encoding_find(cases[i].text, cases[i].n, &mark), cases[i].kind);
+        assert_int_equal(encoding_detect(cases[i].text, cases[i].n, &mark), cases[i].kind);
         assert_int_equal(mark, cases[i].mark);
         assert_int_equal(encoding_undecided(cases[i].text, cases[i].n), cases[i].undecided);
     }

@@ -1,6 +1,6 @@
-/* A publisher's aggregates with real nodes in a simulated world: a shard is split and its children are
- * merged while records flow, and a leader dies. Each record is there once, in the order of its key, in
- * the shard of its hash key. */
+/* Tests a publisher's aggregates against a simulated cluster. While records flow, a shard is split,
+ * a leader crashes, and the children are merged. Each record must be stored exactly once, in
+ * per-key order, in the shard of its hash key. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include "client/aggregate.h"
@@ -10,10 +10,10 @@ enum { KEYS = 16, EACH = 8, RECORDS_MAX = 100000, SHARDS = 8 };
 
 static const char stream[] = "s";
 
-struct flow {
+struct publisher_sim {
     struct world *w;
     struct sluice_client *client;
-    struct core *core;
+    struct publisher_core *core;
     struct core_counts counts;
     struct sluice_publisher_stream *stream;
     unsigned put, ended, aggregated, seen[RECORDS_MAX], shards, read, aggregates;
@@ -23,19 +23,19 @@ struct flow {
         struct hash128 first, last;
     } shard[SHARDS];
     struct aggregate_reader reader;
-    bool flushed, told;
+    bool flushed, replied;
 };
 
-static void ended(const struct sluice_put_result *r, void *user)
+static void on_put_done(const struct sluice_put_result *r, void *user)
 {
-    struct flow *f = r->producer_user;
+    struct publisher_sim *f = r->producer_user;
     (void)user;
     CHECK(r->code == 0);
     f->ended++;
     f->aggregated += r->aggregated;
 }
 
-static void put_step(struct flow *f)
+static void put_step(struct publisher_sim *f)
 {
     CHECK(f->put + EACH <= RECORDS_MAX);
     for (unsigned i = 0; i < EACH; i++, f->put++) {
@@ -46,11 +46,11 @@ static void put_step(struct flow *f)
                                        .key_len = (uint32_t)key_len,
                                        .data = (const uint8_t *)data,
                                        .data_len = (uint32_t)data_len};
-        core_put(f->stream, &r, NULL, ended, NULL, env_now_ns(f->w->env));
+        core_put(f->stream, &r, NULL, on_put_done, NULL, env_now_ns(f->w->env));
     }
 }
 
-static void put_steps(struct flow *f, unsigned steps)
+static void put_steps(struct publisher_sim *f, unsigned steps)
 {
     for (; steps > 0; steps--) {
         put_step(f);
@@ -60,14 +60,14 @@ static void put_steps(struct flow *f, unsigned steps)
 
 static void flushed(void *user)
 {
-    ((struct flow *)user)->flushed = true;
+    ((struct publisher_sim *)user)->flushed = true;
 }
 
 /* ---- reshards ---- */
 
-static void told(const struct sluice_result *r, void *user)
+static void on_stream_reply(const struct sluice_result *r, void *user)
 {
-    struct flow *f = user;
+    struct publisher_sim *f = user;
     const Sluice__StreamReply *reply = (const Sluice__StreamReply *)r->reply;
     CHECK(r->code == 0 && reply->stream->n_shards <= SHARDS);
     f->shards = (unsigned)reply->stream->n_shards;
@@ -78,35 +78,36 @@ static void told(const struct sluice_result *r, void *user)
         memcpy(f->shard[s->shard].first.b, s->hash_first.data, 16);
         memcpy(f->shard[s->shard].last.b, s->hash_last.data, 16);
     }
-    f->told = true;
+    f->replied = true;
 }
 
-/* Puts on until the stream has so many shards, and some more. */
-static void reshard(struct flow *f, bool merge, uint32_t shard, unsigned shards)
+/* Starts a split or merge. Keeps putting records until the stream has `shards` shards, and for a
+ * while afterwards. */
+static void reshard(struct publisher_sim *f, bool merge, uint32_t shard, unsigned shards)
 {
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.name = (char *)(uintptr_t)stream;
     m.kind = merge ? SLUICE__STREAM_RESHARD__KIND__MERGE : SLUICE__STREAM_RESHARD__KIND__SPLIT;
     m.shard = shard;
     m.adjacent = shard + 1;
-    f->told = false;
-    CHECK(sluice_call(f->client, FRAME_STREAM_RESHARD, &m.base, NULL, told, f) == 0);
+    f->replied = false;
+    CHECK(sluice_call(f->client, FRAME_STREAM_RESHARD, &m.base, NULL, on_stream_reply, f) == 0);
     for (;;) {
         put_steps(f, 10);
-        if (f->told && f->shards == shards && f->shard[shards - 1].open) {
+        if (f->replied && f->shards == shards && f->shard[shards - 1].open) {
             break;
         }
-        if (f->told) {
-            f->told = false;
-            CHECK(sluice_stream_describe(f->client, stream, told, f) == 0);
+        if (f->replied) {
+            f->replied = false;
+            CHECK(sluice_stream_describe(f->client, stream, on_stream_reply, f) == 0);
         }
     }
     put_steps(f, 100);
 }
 
-/* ---- what is there ---- */
+/* ---- verification ---- */
 
-static void see(struct flow *f, uint32_t shard, const struct batch_record *r)
+static void check_record(struct publisher_sim *f, uint32_t shard, const struct batch_record *r)
 {
     struct hash128 hash;
     char text[16] = "";
@@ -122,19 +123,19 @@ static void see(struct flow *f, uint32_t shard, const struct batch_record *r)
     f->read++;
 }
 
-static void records(struct sluice_reader *reader, const struct sluice_records *b, void *user)
+static void on_records(struct sluice_reader *reader, const struct sluice_records *b, void *user)
 {
-    struct flow *f = user;
+    struct publisher_sim *f = user;
     (void)reader;
     for (size_t i = 0; i < b->n; i++) {
         struct batch_record r = b->v[i];
         bool packed = aggregate_open(&f->reader, r.data, r.data_len);
         f->aggregates += packed;
         while (packed && aggregate_next(&f->reader, &r)) {
-            see(f, b->shard, &r);
+            check_record(f, b->shard, &r);
         }
         if (!packed) {
-            see(f, b->shard, &r);
+            check_record(f, b->shard, &r);
         }
     }
 }
@@ -143,10 +144,10 @@ static void read_end(struct sluice_reader *reader, const struct sluice_read_end 
 {
     (void)reader;
     CHECK(end->code == 0);
-    ((struct flow *)user)->told = true;
+    ((struct publisher_sim *)user)->replied = true;
 }
 
-static void await(struct flow *f, const bool *what)
+static void await(struct publisher_sim *f, const bool *what)
 {
     for (unsigned i = 0; i < 6000 && !*what; i++) {
         run_ms(f->w, 10);
@@ -154,27 +155,27 @@ static void await(struct flow *f, const bool *what)
     CHECK(*what);
 }
 
-/* Parents have lower numbers than their children. */
-static void read_all(struct flow *f)
+/* Reads and checks all shards in order of their numbers, so parents come before their children. */
+static void read_all(struct publisher_sim *f)
 {
-    f->told = false;
-    CHECK(sluice_stream_describe(f->client, stream, told, f) == 0);
-    await(f, &f->told);
+    f->replied = false;
+    CHECK(sluice_stream_describe(f->client, stream, on_stream_reply, f) == 0);
+    await(f, &f->replied);
     for (uint32_t s = 0; s < f->shards; s++) {
         struct sluice_reader *reader;
         const struct sluice_reader_options o = {
-            .no_follow = true, .records = records, .ended = read_end, .user = f};
-        f->told = false;
+            .no_follow = true, .records = on_records, .ended = read_end, .user = f};
+        f->replied = false;
         CHECK(sluice_reader_open(f->client, stream, s, &(struct sluice_position){0}, &o, &reader) ==
               0);
-        await(f, &f->told);
+        await(f, &f->replied);
         sluice_reader_close(reader);
     }
 }
 
-static void flow(struct world *w)
+static void run_reshard_scenario(struct world *w)
 {
-    struct flow *f = xcalloc(1, sizeof *f);
+    struct publisher_sim *f = xcalloc(1, sizeof *f);
     world_open(w, 3);
     create_stream(w, 0, stream, 3);
     f->w = w;
@@ -183,7 +184,8 @@ static void flow(struct world *w)
     }
     const struct sluice_client_options co = {.endpoints = "n1:4570,n2:4570,n3:4570"};
     CHECK(sluice_client_open(w->env, &co, &f->client) == 0);
-    const struct core_options o = {.lifetime_ms = 60000, .aggregate_bytes = 400, .user = f};
+    const struct publisher_core_options o = {
+        .lifetime_ms = 60000, .aggregate_bytes = 400, .user = f};
     f->core = core_open(f->client, &o, &f->counts);
     f->stream = core_stream_new(f->core, stream);
     put_steps(f, 100);
@@ -206,7 +208,7 @@ static void test_records_follow_reshards(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        if (!story_holds(flow, seed)) {
+        if (!story_holds(run_reshard_scenario, seed)) {
             fail_msg("seed %llu", (unsigned long long)seed);
         }
     }

@@ -1,5 +1,6 @@
-/* A publisher's core on the loop of the fake cluster: each record has one outcome and is where that
- * says; aggregates belong to one shard, also after a reshard. */
+/* Tests the publisher core on the fake cluster's event loop. Each record gets one outcome and is
+ * stored where that outcome specifies. An aggregate holds records of one shard only, even after a
+ * reshard. */
 #include "tests/unit/client/client_fake.h"
 
 #include "client/aggregate.h"
@@ -7,10 +8,10 @@
 
 enum { KEYS = 16, RECORDS = 6000 };
 
-struct play {
+struct publisher_fixture {
     struct fake *fake;
     struct sluice_client *client;
-    struct core *core;
+    struct publisher_core *core;
     struct core_counts counts;
     struct sluice_publisher_stream *stream;
     uint32_t put, ended, acked, rejected, unknown, aggregated;
@@ -19,34 +20,35 @@ struct play {
     int64_t last_of_key[KEYS];
     int last_code;
     bool flushed, unordered;
-    uint32_t shard; /* being looked at */
+    uint32_t shard; /* shard that is being checked */
     size_t holds;
     struct aggregate_reader reader;
 };
-static struct play play;
+static struct publisher_fixture fixture;
 
 static void holds(void *arg, size_t bytes)
 {
-    ((struct play *)arg)->holds = bytes;
+    ((struct publisher_fixture *)arg)->holds = bytes;
 }
 
-static struct play *play_open(struct fake *f, uint32_t aggregate_bytes, uint64_t lifetime_ms)
+static struct publisher_fixture *fixture_open(struct fake *f, uint32_t aggregate_bytes,
+                                              uint64_t lifetime_ms)
 {
-    struct play *p = &play;
-    *p = (struct play){.fake = f, .client = fake_client(f, NULL)};
-    const struct core_options o = {.lifetime_ms = lifetime_ms,
-                                   .aggregate_bytes = aggregate_bytes,
-                                   .user = p,
-                                   .holds = holds,
-                                   .arg = p};
+    struct publisher_fixture *p = &fixture;
+    *p = (struct publisher_fixture){.fake = f, .client = fake_client(f, NULL)};
+    const struct publisher_core_options o = {.lifetime_ms = lifetime_ms,
+                                             .aggregate_bytes = aggregate_bytes,
+                                             .user = p,
+                                             .holds = holds,
+                                             .arg = p};
     p->core = core_open(p->client, &o, &p->counts);
     p->stream = core_stream_new(p->core, "s");
     return p;
 }
 
-static void ended(const struct sluice_put_result *r, void *user)
+static void on_put_done(const struct sluice_put_result *r, void *user)
 {
-    struct play *p = r->producer_user;
+    struct publisher_fixture *p = r->producer_user;
     size_t i = (size_t)(uintptr_t)user;
     assert_int_equal(p->outcomes[i]++, 0);
     p->result[i] = *r;
@@ -58,7 +60,8 @@ static void ended(const struct sluice_put_result *r, void *user)
     p->last_code = r->code != 0 ? r->code : p->last_code;
 }
 
-static void put_record(struct play *p, const char *key, size_t key_len, const struct hash128 *hash)
+static void put_record(struct publisher_fixture *p, const char *key, size_t key_len,
+                       const struct hash128 *hash)
 {
     char data[16];
     int len = snprintf(data, sizeof data, "%u", p->put);
@@ -68,11 +71,11 @@ static void put_record(struct play *p, const char *key, size_t key_len, const st
                              .data_len = (uint32_t)len,
                              .has_hash = hash != NULL};
     r.hash = hash != NULL ? *hash : r.hash;
-    core_put(p->stream, &r, NULL, ended, (void *)(uintptr_t)p->put, env_now_ns(p->fake->env));
+    core_put(p->stream, &r, NULL, on_put_done, (void *)(uintptr_t)p->put, env_now_ns(p->fake->env));
     p->put++;
 }
 
-static void put_many(struct play *p, unsigned n)
+static void put_many(struct publisher_fixture *p, unsigned n)
 {
     for (; n > 0; n--) {
         char key[16];
@@ -83,12 +86,12 @@ static void put_many(struct play *p, unsigned n)
 
 static void flushed(void *user)
 {
-    struct play *p = user;
+    struct publisher_fixture *p = user;
     p->flushed = true;
     env_stop(p->fake->env);
 }
 
-static void flush(struct play *p)
+static void flush(struct publisher_fixture *p)
 {
     uint32_t put = p->put;
     p->flushed = false;
@@ -99,8 +102,10 @@ static void flush(struct play *p)
     assert_true(p->ended >= put);
 }
 
-/* A record as a consumer gets it: it is in the shard of its hash key, where its result says. */
-static void see_one(struct play *p, const struct batch_record *r, int64_t sub)
+/* Checks that a user record is in the shard of its hash key, at the position that its put result
+ * reported. `sub` is -1 for a plain record. */
+static void check_user_record(struct publisher_fixture *p, const struct batch_record *r,
+                              int64_t sub)
 {
     const struct fake_shard *s = &p->fake->shards[p->shard];
     struct hash128 hash;
@@ -111,35 +116,36 @@ static void see_one(struct play *p, const struct batch_record *r, int64_t sub)
     unsigned i = (unsigned)atoi(text), key = i % KEYS;
     assert_true(i < p->put);
     p->seen[i]++;
-    const struct sluice_put_result *told = &p->result[i];
-    if (told->code == 0) {
-        assert_int_equal(told->shard, s->id);
-        assert_int_equal(told->offset, r->offset);
-        assert_int_equal(told->aggregated, sub >= 0);
-        assert_int_equal(told->sub_sequence, sub >= 0 ? sub : 0);
+    const struct sluice_put_result *result = &p->result[i];
+    if (result->code == 0) {
+        assert_int_equal(result->shard, s->id);
+        assert_int_equal(result->offset, r->offset);
+        assert_int_equal(result->aggregated, sub >= 0);
+        assert_int_equal(result->sub_sequence, sub >= 0 ? sub : 0);
     }
     assert_true(p->unordered || (int64_t)i >= p->last_of_key[key]);
     p->last_of_key[key] = i;
 }
 
-static void see(const struct batch_record *r, void *arg)
+static void check_stored_record(const struct batch_record *r, void *arg)
 {
-    struct play *p = arg;
+    struct publisher_fixture *p = arg;
     struct batch_record inside = *r;
     if (!aggregate_open(&p->reader, r->data, r->data_len)) {
-        see_one(p, r, -1);
+        check_user_record(p, r, -1);
         return;
     }
     for (int64_t sub = 0; aggregate_next(&p->reader, &inside); sub++) {
-        see_one(p, &inside, sub);
+        check_user_record(p, &inside, sub);
     }
 }
 
-/* Parents stand before their children. */
-static void look(struct play *p)
+/* Checks the stored records and the counters against the put results. Visits parent shards before
+ * their children. */
+static void check_all_records(struct publisher_fixture *p)
 {
     for (p->shard = 0; p->shard < FAKE_SHARDS; p->shard++) {
-        fake_each(p->fake, p->shard, see, p);
+        fake_each(p->fake, p->shard, check_stored_record, p);
     }
     for (uint32_t i = 0; i < p->put; i++) {
         assert_int_equal(p->outcomes[i], 1);
@@ -152,7 +158,7 @@ static void look(struct play *p)
     assert_int_equal(counts_rejected(&p->counts), p->rejected);
 }
 
-static void play_close(struct play *p)
+static void fixture_close(struct publisher_fixture *p)
 {
     core_close(p->core);
     assert_int_equal(p->ended, p->put);
@@ -164,11 +170,11 @@ static void play_close(struct play *p)
     aggregate_reader_deinit(&p->reader);
 }
 
-static void test_each_record_is_where_it_is_told(void **state)
+static void test_each_record_is_at_its_reported_position(void **state)
 {
     (void)state;
     for (uint32_t aggregate = 0; aggregate <= 2000; aggregate += 1000) {
-        struct play *p = play_open(fake_open(3), aggregate, 30000);
+        struct publisher_fixture *p = fixture_open(fake_open(3), aggregate, 30000);
         for (unsigned i = 0; i < 20; i++) {
             put_many(p, 200);
             fake_run(p->fake, 1);
@@ -178,30 +184,31 @@ static void test_each_record_is_where_it_is_told(void **state)
         assert_true(aggregate == 0 ? p->aggregated == 0 : p->aggregated > 3000);
         fake_run(p->fake, 1);
         assert_int_equal(p->holds, 0);
-        look(p);
-        play_close(p);
+        check_all_records(p);
+        fixture_close(p);
     }
 }
 
-/* A lone record waits for nothing and is no aggregate. */
+/* A single record is sent without delay and is not aggregated. */
 static void test_a_lone_record_stays_plain(void **state)
 {
     (void)state;
-    struct play *p = play_open(fake_open(1), 50000, 30000);
+    struct publisher_fixture *p = fixture_open(fake_open(1), 50000, 30000);
     struct hash128 hash = {{0x80, 1}};
     put_record(p, "a", 1, &hash);
     flush(p);
-    look(p);
+    check_all_records(p);
     assert_int_equal(p->acked, 1);
     assert_int_equal(p->aggregated, 0);
-    play_close(p);
+    fixture_close(p);
 }
 
-/* Keys that are not UTF-8 and records larger than an aggregate stand between others, in order. */
+/* Records with non-UTF-8 keys and records larger than an aggregate are sent unaggregated between
+ * the others. */
 static void test_what_fits_no_aggregate_goes_alone(void **state)
 {
     (void)state;
-    struct play *p = play_open(fake_open(2), 1000, 30000);
+    struct publisher_fixture *p = fixture_open(fake_open(2), 1000, 30000);
     char large[1000];
     memset(large, 'x', sizeof large);
     for (unsigned i = 0; i < 50; i++) {
@@ -211,11 +218,11 @@ static void test_what_fits_no_aggregate_goes_alone(void **state)
     }
     flush(p);
     assert_int_equal(p->acked, 600);
-    p->unordered = true; /* the keys are others than look() takes them for */
-    look(p);
+    p->unordered = true; /* check_all_records() cannot derive these keys from the record numbers */
+    check_all_records(p);
     assert_true(p->aggregated > 0 && p->aggregated <= 500);
     assert_false(p->result[10].aggregated || p->result[11].aggregated);
-    play_close(p);
+    fixture_close(p);
 }
 
 /* ---- reshards ---- */
@@ -240,7 +247,7 @@ static void split(struct fake *f, unsigned shard, unsigned first_child)
     f->map_version++;
 }
 
-/* A shard closes with batches on their way, one of them with a lost answer. */
+/* State for closing a shard while batches are in flight, one of which has lost its reply. */
 struct closing {
     unsigned shard, first_child, batches;
 };
@@ -260,8 +267,9 @@ static int split_under_load(struct fake *f, struct fake_node *n, struct fake_sha
     return FAKE_SERVE;
 }
 
-/* Puts until the shard has closed. Now and then a flush makes sure of a batch, however slow the machine is. */
-static void put_until_closed(struct play *p, unsigned shard, unsigned first_child)
+/* Puts records until the shard has closed. Periodic flushes force batches out, however slow the
+ * machine is. */
+static void put_until_closed(struct publisher_fixture *p, unsigned shard, unsigned first_child)
 {
     struct closing closing = {.shard = shard, .first_child = first_child};
     p->fake->on_put = split_under_load;
@@ -280,46 +288,46 @@ static void put_until_closed(struct play *p, unsigned shard, unsigned first_chil
     p->fake->on_put = NULL;
 }
 
-static void splits(bool spread)
+static void run_splits(bool spread)
 {
     struct fake *f = fake_open(1);
     f->spread = spread;
-    struct play *p = play_open(f, 700, 30000);
+    struct publisher_fixture *p = fixture_open(f, 700, 30000);
     p->unordered = spread;
     put_until_closed(p, 0, 1);
     put_until_closed(p, 2, 3);
     assert_true(spread || (f->shards[3].end > 0 && f->shards[4].end > 0));
     assert_int_equal(p->acked, p->put);
-    look(p); /* every user record is in the shard of its hash key */
+    check_all_records(p); /* every user record is in the shard of its hash key */
     assert_true(p->aggregated > p->put / 2);
-    play_close(p);
+    fixture_close(p);
 }
 
-static void test_aggregates_are_built_anew_for_each_child(void **state)
+static void test_aggregates_are_rebuilt_for_each_child(void **state)
 {
     (void)state;
-    splits(false);
+    run_splits(false);
 }
 
 static void test_so_are_those_of_distribution_auto(void **state)
 {
     (void)state;
-    splits(true);
+    run_splits(true);
 }
 
-/* ---- trouble ---- */
+/* ---- errors ---- */
 
 static void test_a_stream_may_be_made_later(void **state)
 {
     (void)state;
     struct fake *f = fake_open(2);
     f->exists = false;
-    struct play *p = play_open(f, 0, 30000);
+    struct publisher_fixture *p = fixture_open(f, 0, 30000);
     put_many(p, 10);
     flush(p);
     assert_int_equal(p->rejected, 10);
     assert_int_equal(p->last_code, SLUICE_E_NOT_FOUND);
-    put_many(p, 10); /* told at once */
+    put_many(p, 10); /* rejected immediately */
     assert_int_equal(p->rejected, 20);
     f->exists = true;
     while (p->acked == 0) {
@@ -327,8 +335,8 @@ static void test_a_stream_may_be_made_later(void **state)
         put_many(p, 1);
         flush(p);
     }
-    look(p);
-    play_close(p);
+    check_all_records(p);
+    fixture_close(p);
 }
 
 static void test_what_nobody_takes_is_given_up(void **state)
@@ -338,15 +346,15 @@ static void test_what_nobody_takes_is_given_up(void **state)
     for (unsigned i = 0; i < FAKE_NODES; i++) {
         fake_node_kill(&f->nodes[i]);
     }
-    struct play *p = play_open(f, 0, 400);
+    struct publisher_fixture *p = fixture_open(f, 0, 400);
     put_many(p, 10);
     fake_run(f, 200);
     put_many(p, 10);
     flush(p);
     assert_int_equal(p->rejected, 20);
     assert_int_equal(p->last_code, SLUICE_E_NO_CONNECTION);
-    look(p);
-    play_close(p);
+    check_all_records(p);
+    fixture_close(p);
 }
 
 static int mute(struct fake *f, struct fake_node *n, struct fake_shard *s,
@@ -360,14 +368,14 @@ static int mute(struct fake *f, struct fake_node *n, struct fake_shard *s,
     return FAKE_APPLY_MUTE;
 }
 
-/* What was sent is unknown, what was not is rejected. */
-static void test_closing_tells_of_every_record(void **state)
+/* On close, records that were sent get the outcome "unknown", and unsent records are rejected. */
+static void test_closing_reports_every_record(void **state)
 {
     (void)state;
     for (uint32_t aggregate = 0; aggregate <= 1000; aggregate += 1000) {
         struct fake *f = fake_open(1);
         f->on_put = mute;
-        struct play *p = play_open(f, aggregate, 30000);
+        struct publisher_fixture *p = fixture_open(f, aggregate, 30000);
         put_many(p, 100);
         fake_run(f, 200);
         put_many(p, 100);
@@ -375,7 +383,7 @@ static void test_closing_tells_of_every_record(void **state)
         assert_int_equal(p->ended, 200);
         assert_int_equal(p->unknown, 100);
         assert_int_equal(p->rejected, 100);
-        look(p);
+        check_all_records(p);
         sluice_client_close(p->client, NULL, NULL);
         fake_run(f, 20);
         core_free(p->core);
@@ -388,14 +396,14 @@ static void test_closing_tells_of_every_record(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_record_is_where_it_is_told),
+        cmocka_unit_test(test_each_record_is_at_its_reported_position),
         cmocka_unit_test(test_a_lone_record_stays_plain),
         cmocka_unit_test(test_what_fits_no_aggregate_goes_alone),
-        cmocka_unit_test(test_aggregates_are_built_anew_for_each_child),
+        cmocka_unit_test(test_aggregates_are_rebuilt_for_each_child),
         cmocka_unit_test(test_so_are_those_of_distribution_auto),
         cmocka_unit_test(test_a_stream_may_be_made_later),
         cmocka_unit_test(test_what_nobody_takes_is_given_up),
-        cmocka_unit_test(test_closing_tells_of_every_record),
+        cmocka_unit_test(test_closing_reports_every_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

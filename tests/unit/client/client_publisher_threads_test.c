@@ -1,5 +1,5 @@
-/* A publisher used by several threads: order, futures, the bound, closing and forks. The fake cluster
- * runs on the test's own thread. */
+/* Tests a publisher that several threads use: ordering, futures, the buffer limit, closing and
+ * fork(). The fake cluster runs on the test's own thread. */
 #include "tests/unit/client/client_fake.h"
 
 #include <pthread.h>
@@ -10,31 +10,34 @@
 
 enum { THREADS = 4, EACH = 3000 };
 
-struct playing {
+struct publisher_run {
     struct fake *fake;
     struct sluice_publisher *publisher;
-    void (*play)(struct playing *p);
-    struct env_msg over;
-    uint32_t ended, failed; /* on the publisher's thread */
+    void (*body)(struct publisher_run *p);
+    struct env_msg done_msg;
+    /* numbers of completed and failed puts; updated on the publisher's thread */
+    uint32_t ended, failed;
 };
 
-static void stop(struct env_msg *m)
+static void stop_cluster_loop(struct env_msg *m)
 {
-    env_stop(container_of(m, struct playing, over)->fake->env);
+    env_stop(container_of(m, struct publisher_run, done_msg)->fake->env);
 }
 
-static void *play_thread(void *arg)
+static void *run_body_thread(void *arg)
 {
-    struct playing *p = arg;
-    p->play(p);
-    env_post(p->fake->env, &p->over, stop);
+    struct publisher_run *p = arg;
+    p->body(p);
+    env_post(p->fake->env, &p->done_msg, stop_cluster_loop);
     return NULL;
 }
 
-/* Plays on another thread while the cluster runs on this one. */
-static void play(struct fake *f, struct sluice_publisher_options o, void (*how)(struct playing *p))
+/* Opens a publisher and calls `how` on a new thread, while this thread runs the fake cluster.
+ * Closes the cluster afterwards. */
+static void run_with_publisher(struct fake *f, struct sluice_publisher_options o,
+                               void (*how)(struct publisher_run *p))
 {
-    struct playing p = {.fake = f, .play = how};
+    struct publisher_run p = {.fake = f, .body = how};
     char endpoints[64];
     pthread_t thread;
     snprintf(endpoints, sizeof endpoints, "127.0.0.1:%u,127.0.0.1:%u", f->nodes[0].port,
@@ -43,40 +46,40 @@ static void play(struct fake *f, struct sluice_publisher_options o, void (*how)(
     o.client = &client;
     o.user = &p;
     assert_int_equal(sluice_publisher_open(&o, &p.publisher), 0);
-    assert_int_equal(pthread_create(&thread, NULL, play_thread, &p), 0);
+    assert_int_equal(pthread_create(&thread, NULL, run_body_thread, &p), 0);
     fake_finish(f);
     pthread_join(thread, NULL);
     fake_close(f);
 }
 
-static void ended(const struct sluice_put_result *r, void *user)
+static void on_put_done(const struct sluice_put_result *r, void *user)
 {
-    struct playing *p = r->producer_user;
+    struct publisher_run *p = r->producer_user;
     (void)user;
     p->ended++;
     p->failed += r->code != 0;
 }
 
 static int put(struct sluice_publisher_stream *s, const char *key, const char *data,
-               struct playing *p)
+               struct publisher_run *p)
 {
     const struct sluice_record r = {
         .key = key, .key_len = strlen(key), .data = data, .data_len = strlen(data)};
-    return sluice_publisher_put(s, &r, p != NULL ? ended : NULL, NULL);
+    return sluice_publisher_put(s, &r, p != NULL ? on_put_done : NULL, NULL);
 }
 
 /* ---- order ---- */
 
-struct thread {
+struct putter_thread {
     pthread_t id;
     struct sluice_publisher_stream *stream;
-    struct playing *p;
+    struct publisher_run *p;
     unsigned number;
 };
 
 static void *put_numbers(void *arg)
 {
-    struct thread *t = arg;
+    struct putter_thread *t = arg;
     char key[16], data[16];
     snprintf(key, sizeof key, "t%u", t->number);
     for (unsigned i = 0; i < EACH; i++) {
@@ -86,11 +89,11 @@ static void *put_numbers(void *arg)
     return NULL;
 }
 
-static void put_from_all(struct playing *p)
+static void put_from_all(struct publisher_run *p)
 {
-    struct thread t[THREADS];
+    struct putter_thread t[THREADS];
     for (unsigned i = 0; i < THREADS; i++) {
-        t[i] = (struct thread){
+        t[i] = (struct putter_thread){
             .stream = sluice_publisher_stream(p->publisher, "s"), .p = p, .number = i};
         assert_ptr_equal(t[i].stream, t[0].stream);
         pthread_create(&t[i].id, NULL, put_numbers, &t[i]);
@@ -123,7 +126,7 @@ static void in_order(const struct batch_record *r, void *arg)
     o->n++;
 }
 
-static void look_at_order(struct playing *p)
+static void check_order(struct publisher_run *p)
 {
     struct order o = {0};
     put_from_all(p);
@@ -139,14 +142,15 @@ static void look_at_order(struct playing *p)
 static void test_each_threads_records_keep_their_order(void **state)
 {
     (void)state;
-    play(fake_open(3), (struct sluice_publisher_options){.buffered_bytes_max = 100000},
-         look_at_order);
+    run_with_publisher(
+        fake_open(3), (struct sluice_publisher_options){.buffered_bytes_max = 100000}, check_order);
 }
 
-/* Each flush looks for records at once, while others are told by a wake-up of their own. */
+/* Thread that mixes puts and flushes. A flush collects queued records immediately, which races with
+ * the separate wake-ups from other threads' puts. */
 static void *put_and_flush(void *arg)
 {
-    struct thread *t = arg;
+    struct putter_thread *t = arg;
     for (unsigned i = 0; i < EACH; i++) {
         assert_int_equal(put(t->stream, "k", "x", t->p), 0);
         if (i % (t->number + 2) == 0) {
@@ -156,11 +160,11 @@ static void *put_and_flush(void *arg)
     return NULL;
 }
 
-static void flush_from_all(struct playing *p)
+static void flush_from_all(struct publisher_run *p)
 {
-    struct thread t[THREADS];
+    struct putter_thread t[THREADS];
     for (unsigned i = 0; i < ARRAY_LEN(t); i++) {
-        t[i] = (struct thread){
+        t[i] = (struct putter_thread){
             .stream = sluice_publisher_stream(p->publisher, "s"), .p = p, .number = i};
         pthread_create(&t[i].id, NULL, put_and_flush, &t[i]);
     }
@@ -174,7 +178,7 @@ static void flush_from_all(struct playing *p)
 static void test_flushes_beside_puts(void **state)
 {
     (void)state;
-    play(fake_open(1), (struct sluice_publisher_options){0}, flush_from_all);
+    run_with_publisher(fake_open(1), (struct sluice_publisher_options){0}, flush_from_all);
 }
 
 /* ---- futures ---- */
@@ -184,7 +188,7 @@ static void *wait_for(void *arg)
     return (void *)(uintptr_t)sluice_future_wait(arg, UINT64_MAX);
 }
 
-static void use_futures(struct playing *p)
+static void use_futures(struct publisher_run *p)
 {
     struct sluice_publisher_stream *s = sluice_publisher_stream(p->publisher, "s");
     struct sluice_future f[20];
@@ -217,7 +221,7 @@ static void use_futures(struct playing *p)
     assert_int_equal(sluice_publisher_close(p->publisher, 30000), 0);
 }
 
-static void ask_for_a_missing_stream(struct playing *p)
+static void put_to_missing_stream(struct publisher_run *p)
 {
     struct sluice_future f;
     const struct sluice_record r = {.key = "k", .key_len = 1};
@@ -225,7 +229,7 @@ static void ask_for_a_missing_stream(struct playing *p)
     assert_int_equal(sluice_publisher_put_future(s, &r, &f), 0);
     assert_int_equal(sluice_future_wait(&f, UINT64_MAX)->code, SLUICE_E_NOT_FOUND);
 
-    /* A long message is told to its end. */
+    /* A long error message is not truncated. */
     char name[129], wanted[200];
     memset(name, 'n', sizeof name - 1);
     name[sizeof name - 1] = '\0';
@@ -239,13 +243,13 @@ static void ask_for_a_missing_stream(struct playing *p)
 static void test_futures(void **state)
 {
     (void)state;
-    play(fake_open(1), (struct sluice_publisher_options){0}, use_futures);
+    run_with_publisher(fake_open(1), (struct sluice_publisher_options){0}, use_futures);
     struct fake *f = fake_open(1);
     f->exists = false;
-    play(f, (struct sluice_publisher_options){0}, ask_for_a_missing_stream);
+    run_with_publisher(f, (struct sluice_publisher_options){0}, put_to_missing_stream);
 }
 
-/* ---- the bound, with a cluster that answers nothing ---- */
+/* ---- buffer limit, with a cluster that never replies ---- */
 
 static int mute(struct fake *f, struct fake_node *n, struct fake_shard *s,
                 const struct batch_header *h, void *arg)
@@ -258,7 +262,7 @@ static int mute(struct fake *f, struct fake_node *n, struct fake_shard *s,
     return FAKE_MUTE;
 }
 
-static unsigned fill(struct playing *p, int expected)
+static unsigned fill(struct publisher_run *p, int expected)
 {
     struct sluice_publisher_stream *s = sluice_publisher_stream(p->publisher, "s");
     unsigned n = 0;
@@ -276,7 +280,7 @@ static unsigned fill(struct playing *p, int expected)
     return n;
 }
 
-static void fill_and_fail(struct playing *p)
+static void fill_and_fail(struct publisher_run *p)
 {
     unsigned n = fill(p, SLUICE_E_BUSY);
     assert_true(n > 50);
@@ -286,7 +290,7 @@ static void fill_and_fail(struct playing *p)
     assert_int_equal(p->failed, n);
 }
 
-static void fill_and_drop(struct playing *p)
+static void fill_and_drop(struct publisher_run *p)
 {
     unsigned n = fill(p, 0);
     struct sluice_future f;
@@ -303,19 +307,20 @@ static void test_at_the_bound_it_fails_or_drops(void **state)
 {
     (void)state;
     struct sluice_publisher_options o = {.buffered_bytes_max = 10000};
-    void (*const how[])(struct playing *) = {fill_and_fail, fill_and_fail, fill_and_drop};
+    void (*const how[])(struct publisher_run *) = {fill_and_fail, fill_and_fail, fill_and_drop};
     for (int i = SLUICE_FULL_WAITS; i <= SLUICE_FULL_DROPS; i++) {
         struct fake *f = fake_open(1);
         f->on_put = mute;
         o.when_full = (enum sluice_when_full)i;
         o.wait_ms = 20;
-        play(f, o, how[i]);
+        run_with_publisher(f, o, how[i]);
     }
 }
 
-/* Takes some batches; then connections break, with and without what came being stored; then all is well. */
-static int go_away(struct fake *f, struct fake_node *n, struct fake_shard *s,
-                   const struct batch_header *h, void *arg)
+/* Put hook that serves 3 batches, breaks the connection for the next 7 (storing every other one),
+ * and then serves normally. */
+static int inject_outage(struct fake *f, struct fake_node *n, struct fake_shard *s,
+                         const struct batch_header *h, void *arg)
 {
     unsigned *calls = arg;
     (void)f;
@@ -326,7 +331,7 @@ static int go_away(struct fake *f, struct fake_node *n, struct fake_shard *s,
     return *calls <= 3 || *calls > 10 ? FAKE_SERVE : *calls % 2 == 0 ? FAKE_CUT : FAKE_APPLY_CUT;
 }
 
-static void put_on(struct playing *p)
+static void put_through_outage(struct publisher_run *p)
 {
     enum { RECORDS = 5000 };
     struct sluice_publisher_stats s;
@@ -342,7 +347,7 @@ static void put_on(struct playing *p)
     assert_int_equal(sluice_publisher_close(p->publisher, UINT64_MAX), 0);
     assert_int_equal(p->ended, RECORDS);
     assert_int_equal(p->failed, 0);
-    assert_int_equal(p->fake->shards[0].end, RECORDS); /* each once */
+    assert_int_equal(p->fake->shards[0].end, RECORDS); /* no duplicates */
 }
 
 static void test_the_bound_holds_while_the_cluster_is_away(void **state)
@@ -350,15 +355,16 @@ static void test_the_bound_holds_while_the_cluster_is_away(void **state)
     (void)state;
     struct fake *f = fake_open(1);
     unsigned calls = 0;
-    f->on_put = go_away;
+    f->on_put = inject_outage;
     f->arg = &calls;
-    play(f, (struct sluice_publisher_options){.buffered_bytes_max = 10000}, put_on);
+    run_with_publisher(f, (struct sluice_publisher_options){.buffered_bytes_max = 10000},
+                       put_through_outage);
     assert_true(calls > 10);
 }
 
 static void *put_and_wait(void *arg)
 {
-    struct playing *p = arg;
+    struct publisher_run *p = arg;
     int code;
     while ((code = put(sluice_publisher_stream(p->publisher, "s"), "k", "some data", p)) == 0) {
     }
@@ -366,7 +372,7 @@ static void *put_and_wait(void *arg)
     return NULL;
 }
 
-static void close_on_one_that_waits(struct playing *p)
+static void close_on_one_that_waits(struct publisher_run *p)
 {
     pthread_t other;
     struct sluice_publisher_stats s = {0};
@@ -384,15 +390,15 @@ static void test_closing_lets_go_what_waits(void **state)
     (void)state;
     struct fake *f = fake_open(1);
     f->on_put = mute;
-    play(f, (struct sluice_publisher_options){.buffered_bytes_max = 10000},
-         close_on_one_that_waits);
+    run_with_publisher(f, (struct sluice_publisher_options){.buffered_bytes_max = 10000},
+                       close_on_one_that_waits);
 }
 
 /* ---- callbacks ---- */
 
 static void put_another(const struct sluice_put_result *r, void *user)
 {
-    struct playing *p = r->producer_user;
+    struct publisher_run *p = r->producer_user;
     assert_int_equal(r->code, 0);
     assert_int_equal(sluice_publisher_flush(p->publisher, 10), SLUICE_E_INVALID);
     assert_int_equal(sluice_publisher_close(p->publisher, 10), SLUICE_E_INVALID);
@@ -402,7 +408,7 @@ static void put_another(const struct sluice_put_result *r, void *user)
     }
 }
 
-static void chain(struct playing *p)
+static void chain(struct publisher_run *p)
 {
     struct sluice_publisher_stream *s = sluice_publisher_stream(p->publisher, "s");
     const struct sluice_record first = {.key = "k", .key_len = 1};
@@ -412,8 +418,8 @@ static void chain(struct playing *p)
         assert_int_equal(sluice_publisher_flush(p->publisher, UINT64_MAX), 0);
         sluice_publisher_stats(p->publisher, &stats);
     }
-    assert_int_equal(sluice_publisher_flush(p->publisher, UINT64_MAX),
-                     0); /* the last one may have been counted in part */
+    /* the counters may not fully include the last record yet */
+    assert_int_equal(sluice_publisher_flush(p->publisher, UINT64_MAX), 0);
     char text[8000];
     size_t n = sluice_publisher_metrics(p->publisher, text, sizeof text);
     assert_true(n < sizeof text && strlen(text) == n);
@@ -427,12 +433,12 @@ static void chain(struct playing *p)
 static void test_callbacks_may_put(void **state)
 {
     (void)state;
-    play(fake_open(1), (struct sluice_publisher_options){0}, chain);
+    run_with_publisher(fake_open(1), (struct sluice_publisher_options){0}, chain);
 }
 
 /* ---- forks ---- */
 
-static void fork_one(struct playing *p)
+static void fork_one(struct publisher_run *p)
 {
     struct sluice_publisher_stream *s = sluice_publisher_stream(p->publisher, "s");
     assert_int_equal(put(s, "k", "before", p), 0);
@@ -458,7 +464,7 @@ static void fork_one(struct playing *p)
 static void test_a_fork_has_no_publisher(void **state)
 {
     (void)state;
-    play(fake_open(1), (struct sluice_publisher_options){0}, fork_one);
+    run_with_publisher(fake_open(1), (struct sluice_publisher_options){0}, fork_one);
 }
 
 static void test_options_that_cannot_work(void **state)

@@ -109,7 +109,7 @@ static void slow_records(struct sluice_reader *r, const struct sluice_records *b
     if (!g->fake->damage) {
         assert_true(client_slept(g->client, env_now_ns(g->fake->env) - 300000000u));
         g->fake->damage = true;
-        g->fake->good = 2;
+        g->fake->undamaged_node = 2;
     }
 }
 
@@ -118,7 +118,7 @@ static void test_a_busy_program_is_patient(void **state)
     (void)state;
     struct fake *f = fake_open(1);
     fake_fill(f, 0, 300, 7);
-    struct reading *g = reading_open(f, NULL, (struct sluice_reader_options){.no_follow = true, .max_bytes = 1000, .timeout_ms = FAKE_PATIENCE_MS, .records = slow_records});
+    struct reading *g = reading_open(f, NULL, (struct sluice_reader_options){.no_follow = true, .max_bytes = 1000, .timeout_ms = FAKE_TIMEOUT_MS, .records = slow_records});
     fake_finish(f);
     assert_int_equal(g->code, 0);
     assert_int_equal(g->delivered, 2100);
@@ -129,7 +129,7 @@ static void test_a_busy_program_is_patient(void **state)
 static void test_large_answers_are_asked_ahead(void **state)
 {
     (void)state;
-    const struct sluice_client_options patient = {.request_timeout_ms = FAKE_PATIENCE_MS, .silence_ms = FAKE_PATIENCE_MS}; /* a slow machine asks nobody again */
+    const struct sluice_client_options patient = {.request_timeout_ms = FAKE_TIMEOUT_MS, .silence_ms = FAKE_TIMEOUT_MS}; /* a slow machine asks nobody again */
     for (unsigned damaged = 0; damaged < 2; damaged++) {
         struct fake *f = fake_open(1);
         fake_fill(f, 0, 3000, 50);
@@ -260,7 +260,7 @@ static void test_the_only_good_copy_is_found(void **state)
             fake_fill(f, 0, 20, 5);
             fake_lead(f, 0, leader);
             f->damage = true;
-            f->good = good;
+            f->undamaged_node = good;
             struct reading *g = reading_open(f, NULL, (struct sluice_reader_options){.no_follow = true, .max_bytes = 100});
             fake_finish(f);
             assert_int_equal(g->code, 0);
@@ -277,7 +277,7 @@ static void test_the_only_good_copy_is_waited_for(void **state)
     struct fake *f = fake_open(1);
     fake_fill(f, 0, 20, 5);
     f->damage = true;
-    f->good = 3;
+    f->undamaged_node = 3;
     fake_node_kill(&f->nodes[1]);
     fake_node_kill(&f->nodes[2]);
     struct reading *g = reading_open(f, NULL, (struct sluice_reader_options){.no_follow = true});

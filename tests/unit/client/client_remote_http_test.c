@@ -1,4 +1,5 @@
-/* Calls of servers outside the cluster, against one on loopback that does what it is told: it answers, slowly, or not at all, closes, redirects, or wants to be left alone. */
+/* Tests the HTTP client for external services against a scripted loopback server that responds
+ * normally, slowly or never, closes the connection, redirects, or sends Retry-After. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,26 +21,27 @@
 #include "proto/error.h"
 #include "server/aws/aws_signature.h"
 
-/* A server with one answer for all requests. An answer of NULL: it reads and says nothing. */
-struct server {
-    const char *answer;
-    bool slow; /* a byte at a time */
+/* An HTTP server that sends the same response to every request. If `response` is NULL, it reads
+ * requests and never responds. */
+struct canned_server {
+    const char *response;
+    bool slow; /* send the response one byte at a time */
     char address[64];
     int listener;
     pthread_t thread;
     atomic_int connections, requests;
     pthread_mutex_t lock;
-    char last[8192]; /* the last request; with the lock */
+    char last[8192]; /* most recent request; protected by `lock` */
 };
 
-static void last_request(struct server *s, char out[8192])
+static void last_request(struct canned_server *s, char out[8192])
 {
     pthread_mutex_lock(&s->lock);
     memcpy(out, s->last, sizeof s->last);
     pthread_mutex_unlock(&s->lock);
 }
 
-static void serve(struct server *s, int fd)
+static void serve_connection(struct canned_server *s, int fd)
 {
     size_t n = 0, wanted = 0;
     char text[sizeof s->last] = "";
@@ -62,17 +64,17 @@ static void serve(struct server *s, int fd)
         memcpy(s->last, text, sizeof text);
         pthread_mutex_unlock(&s->lock);
         atomic_fetch_add(&s->requests, 1);
-        if (s->answer == NULL) {
-            continue; /* until the other side goes */
+        if (s->response == NULL) {
+            continue; /* keep reading until the client disconnects */
         }
-        size_t len = strlen(s->answer);
+        size_t len = strlen(s->response);
         for (size_t at = 0, piece = s->slow ? 1 : len; at < len; at += piece) {
-            if (send(fd, s->answer + at, piece, MSG_NOSIGNAL) < 0) {
+            if (send(fd, s->response + at, piece, MSG_NOSIGNAL) < 0) {
                 return;
             }
             usleep(s->slow ? 1000 : 0);
         }
-        if (strstr(s->answer, "Connection: close") != NULL) {
+        if (strstr(s->response, "Connection: close") != NULL) {
             return;
         }
         n = 0;
@@ -80,19 +82,19 @@ static void serve(struct server *s, int fd)
     }
 }
 
-static void *run(void *arg)
+static void *accept_loop(void *arg)
 {
-    struct server *s = arg;
+    struct canned_server *s = arg;
     int fd;
     while ((fd = accept(s->listener, NULL, NULL)) >= 0) {
         atomic_fetch_add(&s->connections, 1);
-        serve(s, fd);
+        serve_connection(s, fd);
         close(fd);
     }
     return NULL;
 }
 
-static void server_start(struct server *s)
+static void server_start(struct canned_server *s)
 {
     struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t n = sizeof a;
@@ -102,10 +104,10 @@ static void server_start(struct server *s)
     assert_int_equal(listen(s->listener, 8), 0);
     assert_int_equal(getsockname(s->listener, (struct sockaddr *)&a, &n), 0);
     snprintf(s->address, sizeof s->address, "http://127.0.0.1:%u", ntohs(a.sin_port));
-    assert_int_equal(pthread_create(&s->thread, NULL, run, s), 0);
+    assert_int_equal(pthread_create(&s->thread, NULL, accept_loop, s), 0);
 }
 
-static void server_stop(struct server *s)
+static void server_stop(struct canned_server *s)
 {
     shutdown(s->listener, SHUT_RDWR);
     pthread_join(s->thread, NULL);
@@ -115,12 +117,12 @@ static void server_stop(struct server *s)
 static struct remote *open_remote(const struct remote_options *o)
 {
     struct remote *r;
-    const char *why = NULL;
-    assert_int_equal(remote_open(o, &r, &why), 0);
+    const char *err = NULL;
+    assert_int_equal(remote_open(o, &r, &err), 0);
     return r;
 }
 
-static int get(struct remote *r, struct remote_answer *a)
+static int get(struct remote *r, struct remote_response *a)
 {
     return remote_call(r, &(struct remote_request){.method = "GET", .path = "/a"}, a);
 }
@@ -128,13 +130,13 @@ static int get(struct remote *r, struct remote_answer *a)
 static void test_a_connection_is_used_again(void **state)
 {
     (void)state;
-    struct server s = {.answer =
-                           "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nX-Thing:  a b \r\n\r\nhello"};
+    struct canned_server s = {
+        .response = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nX-Thing:  a b \r\n\r\nhello"};
     server_start(&s);
     struct remote *r =
         open_remote(&(struct remote_options){.address = s.address, .user = "me", .secret = "pass"});
     for (int i = 0; i < 3; i++) {
-        struct remote_answer a;
+        struct remote_response a;
         size_t n;
         assert_int_equal(remote_call(r,
                                      &(struct remote_request){.method = "POST",
@@ -146,9 +148,9 @@ static void test_a_connection_is_used_again(void **state)
                          0);
         assert_int_equal(a.status, 200);
         assert_string_equal((char *)a.body, "hello");
-        assert_memory_equal(remote_answer_header(&a, "x-thing", &n), "a b", 3);
-        assert_null(remote_answer_header(&a, "x-th", &n));
-        remote_answer_free(&a);
+        assert_memory_equal(remote_response_header(&a, "x-thing", &n), "a b", 3);
+        assert_null(remote_response_header(&a, "x-th", &n));
+        remote_response_free(&a);
         char last[8192];
         last_request(&s, last);
         assert_non_null(strstr(last, "POST /a%20b?x=1 HTTP/1.1\r\n"));
@@ -161,23 +163,23 @@ static void test_a_connection_is_used_again(void **state)
     server_stop(&s);
 }
 
-/* Whoever answers with a redirect gets no second request, and nobody else gets one. */
+/* A redirect causes no second request, to either the original server or the redirect's target. */
 static void test_redirects_are_not_followed(void **state)
 {
     (void)state;
-    struct server other = {.answer = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"};
+    struct canned_server other = {.response = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"};
     server_start(&other);
     char answer[256];
     snprintf(answer, sizeof answer,
              "HTTP/1.1 307 Go\r\nContent-Length: 0\r\nLocation: %s/a\r\n\r\n", other.address);
-    struct server s = {.answer = answer};
+    struct canned_server s = {.response = answer};
     server_start(&s);
     struct remote *r =
         open_remote(&(struct remote_options){.address = s.address, .user = "me", .secret = "pass"});
-    struct remote_answer a;
+    struct remote_response a;
     assert_int_equal(get(r, &a), 0);
     assert_int_equal(a.status, 307);
-    remote_answer_free(&a);
+    remote_response_free(&a);
     assert_int_equal(s.requests, 1);
     assert_int_equal(other.connections, 0);
     remote_close(r);
@@ -188,25 +190,26 @@ static void test_redirects_are_not_followed(void **state)
 static void test_what_the_server_asks_for(void **state)
 {
     (void)state;
-    struct server s = {.answer =
-                           "HTTP/1.1 503 Busy\r\nContent-Length: 0\r\nRetry-After: 7\r\n\r\n"};
+    struct canned_server s = {
+        .response = "HTTP/1.1 503 Busy\r\nContent-Length: 0\r\nRetry-After: 7\r\n\r\n"};
     server_start(&s);
     struct remote *r = open_remote(&(struct remote_options){.address = s.address});
-    struct remote_answer a;
+    struct remote_response a;
     assert_int_equal(get(r, &a), 0);
     assert_int_equal(a.status, 503);
     assert_int_equal(a.retry_after_ms, 7000);
-    remote_answer_free(&a);
+    remote_response_free(&a);
     remote_close(r);
     server_stop(&s);
 }
 
-/* Each of these is no answer, and says whether the server may have done what it was asked. */
+/* A missing, truncated or oversized response is an error, and the result shows that the server may
+ * have executed the request. */
 static void test_no_answer(void **state)
 {
     (void)state;
     static const struct {
-        const char *answer;
+        const char *response;
         bool slow;
         int code;
         const char *words;
@@ -225,16 +228,16 @@ static void test_no_answer(void **state)
          false, SLUICE_E_TOO_LARGE, "the answer is larger than 50 bytes"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct server s = {.answer = cases[i].answer, .slow = cases[i].slow};
+        struct canned_server s = {.response = cases[i].response, .slow = cases[i].slow};
         server_start(&s);
         struct remote *r =
             open_remote(&(struct remote_options){.address = s.address, .timeout_ms = 150});
-        struct remote_answer a;
+        struct remote_response a;
         int code = remote_call(
             r,
             &(struct remote_request){.method = "GET",
                                      .path = "/secret",
-                                     .answer_max = cases[i].code == SLUICE_E_TOO_LARGE ? 50 : 0},
+                                     .response_max = cases[i].code == SLUICE_E_TOO_LARGE ? 50 : 0},
             &a);
         assert_int_equal(code, cases[i].code);
         assert_int_equal(a.status, 0);
@@ -242,7 +245,7 @@ static void test_no_answer(void **state)
         assert_non_null(strstr(a.error, cases[i].words));
         assert_non_null(strstr(a.error, s.address));
         assert_null(strstr(a.error, "secret"));
-        remote_answer_free(&a);
+        remote_response_free(&a);
         remote_close(r);
         server_stop(&s);
     }
@@ -251,15 +254,15 @@ static void test_no_answer(void **state)
 static void test_nobody_is_there(void **state)
 {
     (void)state;
-    struct server s = {.answer = NULL};
+    struct canned_server s = {.response = NULL};
     server_start(&s);
     server_stop(&s);
     struct remote *r = open_remote(&(struct remote_options){.address = s.address});
-    struct remote_answer a;
+    struct remote_response a;
     assert_int_equal(get(r, &a), SLUICE_E_NO_CONNECTION);
     assert_false(a.received);
     assert_non_null(strstr(a.error, "Connection refused"));
-    remote_answer_free(&a);
+    remote_response_free(&a);
     remote_close(r);
 }
 
@@ -273,29 +276,29 @@ static void *cancel_soon(void *arg)
 static void test_a_call_can_be_ended(void **state)
 {
     (void)state;
-    struct server s = {.answer = NULL};
+    struct canned_server s = {.response = NULL};
     server_start(&s);
     struct remote *r =
         open_remote(&(struct remote_options){.address = s.address, .connections_max = 1});
     atomic_bool cancel = false;
     pthread_t thread;
     pthread_create(&thread, NULL, cancel_soon, &cancel);
-    struct remote_answer a;
+    struct remote_response a;
     assert_int_equal(
         remote_call(r, &(struct remote_request){.method = "GET", .path = "/a", .cancel = &cancel},
                     &a),
         SLUICE_E_SHUTTING_DOWN);
-    remote_answer_free(&a);
+    remote_response_free(&a);
     pthread_join(thread, NULL);
     remote_close(r);
     server_stop(&s);
 }
 
-/* What users bring makes no second header, request or address of it. */
+/* User-supplied strings cannot inject a header, a second request or a different address. */
 static void test_texts_stay_texts(void **state)
 {
     (void)state;
-    struct server s = {.answer = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"};
+    struct canned_server s = {.response = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"};
     server_start(&s);
     struct remote *r = open_remote(&(struct remote_options){.address = s.address});
     const struct remote_header header = {"X-A", "b\r\nX-C: d"};
@@ -307,10 +310,10 @@ static void test_texts_stay_texts(void **state)
         {.method = "GET", .path = "/a", .query = "b\r\nX: y"},
     };
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-        struct remote_answer a;
+        struct remote_response a;
         assert_int_equal(remote_call(r, &bad[i], &a), SLUICE_E_INVALID);
         assert_true(a.error[0] != '\0');
-        remote_answer_free(&a);
+        remote_response_free(&a);
     }
     assert_int_equal(s.connections, 0);
     remote_close(r);
@@ -325,15 +328,16 @@ static void test_texts_stay_texts(void **state)
                                             "a:b:c"};
     for (size_t i = 0; i < ARRAY_LEN(addresses); i++) {
         struct remote *none;
-        const char *why = NULL;
+        const char *err = NULL;
         assert_int_equal(
-            remote_open(&(struct remote_options){.address = addresses[i]}, &none, &why),
+            remote_open(&(struct remote_options){.address = addresses[i]}, &none, &err),
             SLUICE_E_INVALID);
-        assert_non_null(why);
+        assert_non_null(err);
     }
 }
 
-/* The server's own check of signatures takes ours, but for another secret. */
+/* The node's SigV4 verifier accepts the client's signature with the right secret, and rejects it
+ * with a wrong one. */
 static void test_signatures(void **state)
 {
     (void)state;

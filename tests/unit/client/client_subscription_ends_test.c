@@ -182,7 +182,7 @@ static void test_damage_is_not_delivered_and_mended_by_asking_again(void **state
         g->push->damages = 1;
         subscribe(g, NULL, (struct sluice_subscription_options){.heartbeat_ms = 200});
         g->stop_after = 200;
-        bool late = fake_run(g->fake, FAKE_PATIENCE_MS);
+        bool late = fake_run(g->fake, FAKE_TIMEOUT_MS);
         if (late || g->delivered != 200 || g->push->n_asked < 2) {
             print_error("damage %d: %llu of 200 delivered, %u subscriptions, ended %d\n", damage, (unsigned long long)g->delivered, g->push->n_asked, g->code);
         }

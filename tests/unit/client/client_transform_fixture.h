@@ -1,4 +1,5 @@
-/* client_transform_fixture.h: streams of a simulated cluster, made and read to their end. */
+/* client_transform_fixture.h: helpers that create streams in a simulated cluster and read them to
+ * the end. */
 #ifndef SLUICE_CLIENT_TRANSFORM_FIXTURE_H
 #define SLUICE_CLIENT_TRANSFORM_FIXTURE_H
 
@@ -27,7 +28,7 @@ struct stream_reading {
     void *user;
     uint32_t shards[64];
     unsigned n;
-    bool over;
+    bool done;
 };
 
 static inline void stream_described(const struct sluice_result *r, void *user)
@@ -39,7 +40,7 @@ static inline void stream_described(const struct sluice_result *r, void *user)
     for (size_t i = 0; i < s->n_shards; i++) {
         g->shards[g->n++] = s->shards[i]->shard;
     }
-    g->over = true;
+    g->done = true;
 }
 
 static inline void stream_records(struct sluice_reader *r, const struct sluice_records *batch,
@@ -53,20 +54,21 @@ static inline void stream_ended(struct sluice_reader *r, const struct sluice_rea
                                 void *user)
 {
     CHECK(end->code == 0);
-    ((struct stream_reading *)user)->over = true;
+    ((struct stream_reading *)user)->done = true;
     sluice_reader_close(r);
 }
 
 static inline void stream_await(struct world *w, struct stream_reading *g)
 {
-    for (unsigned i = 0; i < 600 && !g->over; i++) {
+    for (unsigned i = 0; i < 600 && !g->done; i++) {
         run_ms(w, 100);
     }
-    CHECK(g->over);
-    g->over = false;
+    CHECK(g->done);
+    g->done = false;
 }
 
-/* All shards in the order in which they were made, so parents before their children. */
+/* Passes all records of the stream to `records`. Reads the shards in creation order, so parents
+ * come before their children. */
 static inline void stream_read(struct world *w, struct sluice_client *c, const char *name,
                                void (*records)(struct sluice_reader *r,
                                                const struct sluice_records *batch, void *user),

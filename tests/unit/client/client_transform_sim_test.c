@@ -1,16 +1,18 @@
-/* Transformations at a whole cluster in a simulated world, while nodes die, workers die, stand still or are cut off, and both streams are split and merged: each output is in the target
- * once, and those of a key in the order of what they were made of. */
+/* Tests transformations against a simulated cluster while nodes crash, workers crash, stall or are
+ * partitioned, and the source and target are resharded. Each output is stored exactly once, and the
+ * outputs of a key keep the order of their inputs. */
 #include "client/consumer/consumer.h"
 #include "client/transform/transform_impl.h"
 #include "tests/unit/client/client_transform_fixture.h"
 
 enum { WORKERS = 3, KEYS = 20, OUT_KEYS = 12, OUT_MAX = 3, TARGETS = 2 };
 static const char *const targets[TARGETS] = {
-    "copies", "seconds"}; /* the second output of a record goes to the other one */
+    /* each record's second output goes to "seconds", and the others to "copies" */
+    "copies", "seconds"};
 
-struct scene;
-struct worker {
-    struct scene *g;
+struct transform_sim;
+struct transform_sim_worker {
+    struct transform_sim *g;
     struct sim_host *host;
     unsigned at;
     struct env *env;
@@ -20,22 +22,23 @@ struct worker {
     bool ended;
 };
 
-struct scene {
+struct transform_sim {
     struct world *w;
-    struct worker workers[WORKERS];
-    uint32_t put[KEYS]; /* so many of a key */
-    uint64_t acked, asked, troubles;
+    struct transform_sim_worker workers[WORKERS];
+    uint32_t put[KEYS]; /* number of records put per key */
+    uint64_t acked, submitted, errors;
     struct sluice_client *client;
     struct sluice_producer *producer;
     struct env_timer timer;
     bool puts;
-    /* What is read of the target. */
+    /* Sequence number of the last output read, per target, output key and input key; -1 for
+     * none. */
     int64_t last[TARGETS][OUT_KEYS][KEYS];
-    unsigned target; /* that is read now */
+    unsigned target; /* index of the target that is being read */
     uint64_t found, wrong;
 };
 
-/* ---- the program ---- */
+/* ---- transformation callbacks ---- */
 
 static unsigned outputs_of(unsigned key, unsigned n)
 {
@@ -60,19 +63,19 @@ static int process(struct sluice_consumer_shard *s, const struct sluice_consumer
     return 0;
 }
 
-static void trouble(const char *text, void *user)
+static void on_error(const char *text, void *user)
 {
-    struct worker *me = user;
-    me->g->troubles++;
+    struct transform_sim_worker *me = user;
+    me->g->errors++;
     if (getenv("VERBOSE") != NULL) {
         fprintf(stderr, "%8.3f worker %u: %s\n", (double)sim_now_ns(me->g->w->sim) / 1e9, me->at,
                 text);
     }
 }
 
-static void ended(struct sluice_consumer *c, int code, const char *message, void *user)
+static void on_ended(struct sluice_consumer *c, int code, const char *message, void *user)
 {
-    struct worker *me = user;
+    struct transform_sim_worker *me = user;
     if (code != 0) {
         fprintf(stderr, "worker %u: %s\n", me->at, message);
     }
@@ -82,12 +85,12 @@ static void ended(struct sluice_consumer *c, int code, const char *message, void
 
 static void worker_main(struct env *env, void *arg)
 {
-    struct worker *me = arg;
+    struct transform_sim_worker *me = arg;
     const struct sluice_client_options co = {.endpoints = "n1:4570,n2:4570,n3:4570"};
     const struct sluice_transform_options o = {.consumer = {.application = "copier",
                                                             .streams = "orders",
-                                                            .trouble = trouble,
-                                                            .ended = ended,
+                                                            .trouble = on_error,
+                                                            .ended = on_ended,
                                                             .user = me},
                                                .target = "copies,seconds",
                                                .process = process};
@@ -99,10 +102,10 @@ static void worker_main(struct env *env, void *arg)
 
 static void worker_end(void *arg)
 {
-    sluice_consumer_end(((struct worker *)arg)->consumer);
+    sluice_consumer_end(((struct transform_sim_worker *)arg)->consumer);
 }
 
-static void worker_start(struct worker *me)
+static void worker_start(struct transform_sim_worker *me)
 {
     CHECK(sim_process_start(me->host, worker_main, me) == 0);
 }
@@ -111,14 +114,14 @@ static void worker_start(struct worker *me)
 
 static void put_done(const struct sluice_put_result *r, void *user)
 {
-    struct scene *g = user;
+    struct transform_sim *g = user;
     CHECK(r->code == 0);
     g->acked++;
 }
 
 static void put_some_keys(struct env_timer *t)
 {
-    struct scene *g = container_of(t, struct scene, timer);
+    struct transform_sim *g = container_of(t, struct transform_sim, timer);
     for (unsigned i = 0; i < 3 && g->puts; i++) {
         unsigned key = (unsigned)env_random_below(g->w->env, KEYS);
         char name[16], data[32];
@@ -129,17 +132,17 @@ static void put_some_keys(struct env_timer *t)
         int code = sluice_producer_put(g->producer, &r, put_done, g);
         CHECK(code == 0 || code == SLUICE_E_BUSY);
         g->put[key] += code == 0;
-        g->asked += code == 0;
+        g->submitted += code == 0;
     }
     env_timer_start_ms(t, 10);
 }
 
-/* ---- what the target has ---- */
+/* ---- verification of the targets ---- */
 
 static void found(struct sluice_reader *r, const struct sluice_records *batch, void *user)
 {
     (void)r;
-    struct scene *g = user;
+    struct transform_sim *g = user;
     for (size_t i = 0; i < batch->n; i++) {
         unsigned key, n, at;
         char text[48] = "";
@@ -157,7 +160,7 @@ static void found(struct sluice_reader *r, const struct sluice_records *batch, v
     }
 }
 
-static uint64_t expected(const struct scene *g)
+static uint64_t expected_outputs(const struct transform_sim *g)
 {
     uint64_t all = 0;
     for (unsigned key = 0; key < KEYS; key++) {
@@ -168,7 +171,7 @@ static uint64_t expected(const struct scene *g)
     return all;
 }
 
-static void look(struct scene *g)
+static void read_targets(struct transform_sim *g)
 {
     memset(g->last, -1, sizeof g->last);
     g->found = g->wrong = 0;
@@ -177,22 +180,24 @@ static void look(struct scene *g)
     }
 }
 
-/* Until all is there. */
-static void await_all(struct scene *g)
+/* Stops the puts, waits until all outputs are in the targets, and checks that none is duplicated or
+ * out of order. */
+static void await_all(struct transform_sim *g)
 {
     g->puts = false;
-    for (unsigned i = 0; i < 30 && (g->acked < g->asked || g->found < expected(g)); i++) {
+    for (unsigned i = 0; i < 30 && (g->acked < g->submitted || g->found < expected_outputs(g));
+         i++) {
         run_ms(g->w, 2000);
-        look(g);
+        read_targets(g);
     }
-    CHECK(g->acked == g->asked);
-    CHECK(g->found == expected(g));
+    CHECK(g->acked == g->submitted);
+    CHECK(g->found == expected_outputs(g));
     CHECK(g->wrong == 0);
 }
 
-/* ---- the world ---- */
+/* ---- simulated cluster ---- */
 
-static void scene_open(struct scene *g, struct world *w)
+static void scene_open(struct transform_sim *g, struct world *w)
 {
     g->w = w;
     world_open(w, 3);
@@ -209,12 +214,13 @@ static void scene_open(struct scene *g, struct world *w)
     for (unsigned i = 0; i < WORKERS; i++) {
         char name[8];
         snprintf(name, sizeof name, "w%u", i);
-        g->workers[i] = (struct worker){.g = g, .host = sim_host_add(w->sim, name), .at = i};
+        g->workers[i] =
+            (struct transform_sim_worker){.g = g, .host = sim_host_add(w->sim, name), .at = i};
         worker_start(&g->workers[i]);
     }
 }
 
-static void end_all(struct scene *g)
+static void end_all(struct transform_sim *g)
 {
     for (unsigned i = 0; i < WORKERS; i++) {
         if (sim_process_up(g->workers[i].host)) {
@@ -227,7 +233,7 @@ static void end_all(struct scene *g)
     }
 }
 
-static void cut_worker(struct scene *g, unsigned i, bool cut_off_now)
+static void cut_worker(struct transform_sim *g, unsigned i, bool cut_off_now)
 {
     for (unsigned n = 0; n < 3; n++) {
         sim_cut(g->w->sim, g->workers[i].host, g->w->nodes[n].host, cut_off_now);
@@ -235,15 +241,15 @@ static void cut_worker(struct scene *g, unsigned i, bool cut_off_now)
     }
 }
 
-/* ---- stories ---- */
+/* ---- test cases ---- */
 
 STORY(each_output_is_there_once)
 {
-    struct scene g = {0};
+    struct transform_sim g = {0};
     scene_open(&g, w);
     run_ms(w, 15000);
     await_all(&g);
-    CHECK(g.troubles == 0);
+    CHECK(g.errors == 0);
     end_all(&g);
 }
 
@@ -253,8 +259,9 @@ static void resharded(const struct sluice_result *r, void *user)
     (void)user;
 }
 
-/* Another number of shards, or a split of a shard that is open, if chance will have it. */
-static void reshard(struct scene *g, const char *stream)
+/* Either changes the stream's shard count or splits a random shard, which may be closed or may not
+ * exist. */
+static void reshard(struct transform_sim *g, const char *stream)
 {
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     m.name = (char *)(uintptr_t)stream;
@@ -268,10 +275,10 @@ static void reshard(struct scene *g, const char *stream)
                       &(struct sluice_call_options){.timeout_ms = 5000}, resharded, g) == 0);
 }
 
-static void one_fault(struct scene *g)
+static void inject_fault(struct transform_sim *g)
 {
     struct world *w = g->w;
-    struct worker *me = &g->workers[sim_random(w->sim) % WORKERS];
+    struct transform_sim_worker *me = &g->workers[sim_random(w->sim) % WORKERS];
     unsigned node = (unsigned)(sim_random(w->sim) % 3);
     uint64_t ms = 100 + sim_random(w->sim) % 12000;
     switch (sim_random(w->sim) % 8) {
@@ -308,24 +315,25 @@ static void one_fault(struct scene *g)
     run_ms(w, sim_random(w->sim) % 2000);
 }
 
-static void faults(struct world *w)
+static void run_with_faults(struct world *w)
 {
-    struct scene g = {0};
+    struct transform_sim g = {0};
     scene_open(&g, w);
     run_ms(w, 3000);
     for (unsigned i = 0; i < 14; i++) {
-        one_fault(&g);
+        inject_fault(&g);
     }
     run_ms(w, 10000);
     await_all(&g);
     end_all(&g);
     if (getenv("VERBOSE") != NULL) {
-        fprintf(stderr, "%llu records, %llu outputs, %llu troubles\n", (unsigned long long)g.asked,
-                (unsigned long long)g.found, (unsigned long long)g.troubles);
+        fprintf(stderr, "%llu records, %llu outputs, %llu troubles\n",
+                (unsigned long long)g.submitted, (unsigned long long)g.found,
+                (unsigned long long)g.errors);
     }
 }
 
-/* SEEDS=n plays more worlds, SEED=n one, VERBOSE=1 shows the nodes' logs. */
+/* SEEDS=n runs seeds 1 to n, SEED=n runs one seed, and VERBOSE=1 prints the nodes' logs. */
 static void test_faults(void **state)
 {
     (void)state;
@@ -335,7 +343,7 @@ static void test_faults(void **state)
                     : many != NULL ? strtoull(many, NULL, 10)
                                    : 3;
     for (uint64_t seed = first; seed <= last; seed++) {
-        bool good = story_holds(faults, seed);
+        bool good = story_holds(run_with_faults, seed);
         if (!good) {
             fprintf(stderr, "seed %llu fails\n", (unsigned long long)seed);
         }

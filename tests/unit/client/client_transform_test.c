@@ -1,19 +1,20 @@
-/* What a transformation may put, at a cluster in a simulated world: outputs with and without keys, the largest one, very many of one record, those of aggregated records while their worker
- * dies; and how it ends when its target is deleted. */
+/* Tests the outputs of a transformation against a simulated cluster: with and without keys, of
+ * maximum size, very many from one record, and from aggregated records while the worker crashes.
+ * Also tests deletion of the target. */
 #include "client/aggregate.h"
 #include "client/transform/transform_impl.h"
 #include "tests/unit/client/client_transform_fixture.h"
 
 enum { RECORDS = 12, INSIDE = 7, MANY = 70000, MIB = 1 << 20, OUTPUTS_MAX = MANY + 10 };
 
-struct scene {
+struct transform_fixture {
     struct world *w;
     struct sluice_client *client;
-    struct sim_host *host; /* of the worker */
+    struct sim_host *host; /* simulated host of the worker */
     struct env *env;
     struct sluice_consumer *consumer;
-    bool too_large; /* the answer to a record that was too large */
-    int code;       /* how the worker ended; -1: not yet */
+    bool too_large; /* the oversized output was rejected with SLUICE_E_TOO_LARGE */
+    int code;       /* code with which the worker ended; -1 while it runs */
     char message[300];
     unsigned put, calls;
     uint8_t seen[RECORDS * INSIDE + 2][OUTPUTS_MAX];
@@ -22,10 +23,10 @@ struct scene {
 static const struct hash128 highest = {.b = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
                                              0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}};
 
-/* ---- the program: records are "NUMBER", outputs "NUMBER WHICH" ---- */
+/* ---- transformation: inputs are "NUMBER", outputs are "NUMBER WHICH" ---- */
 
-static int make(struct sluice_consumer_shard *s, unsigned number, unsigned which,
-                const struct hash128 *hash, size_t pad)
+static int put_output(struct sluice_consumer_shard *s, unsigned number, unsigned which,
+                      const struct hash128 *hash, size_t pad)
 {
     char *data = xcalloc(1, 32 + pad);
     int n = snprintf(data, 32, "%u %u", number, which);
@@ -41,47 +42,50 @@ static int make(struct sluice_consumer_shard *s, unsigned number, unsigned which
 
 static int process(struct sluice_consumer_shard *s, const struct sluice_consumer_record *r)
 {
-    struct scene *g = s->user;
+    struct transform_fixture *g = s->user;
     g->calls++;
     char text[16] = "";
     memcpy(text, r->data, r->data_len);
     unsigned number = (unsigned)strtoul(text, NULL, 10);
-    if (number == RECORDS * INSIDE) { /* more than a batch can have */
+    if (number == RECORDS * INSIDE) { /* more outputs than fit in one batch */
         for (unsigned i = 0; i < MANY; i++) {
-            CHECK(make(s, number, i, NULL, 0) == 0);
+            CHECK(put_output(s, number, i, NULL, 0) == 0);
         }
         return 0;
     }
-    if (number == RECORDS * INSIDE + 1) { /* the largest one, and a larger one */
-        CHECK(make(s, number, 0, NULL, MIB - r->key_len) == 0);
-        int code = make(s, number, 1, NULL, MIB - r->key_len + 1);
-        CHECK(code == 0 || code == SLUICE_E_TOO_LARGE); /* 0: it does not know the bound yet */
+    if (number == RECORDS * INSIDE + 1) {
+        /* an output of maximum size, and one that is a byte larger */
+        CHECK(put_output(s, number, 0, NULL, MIB - r->key_len) == 0);
+        int code = put_output(s, number, 1, NULL, MIB - r->key_len + 1);
+        /* 0 if the target's size limit is not known yet */
+        CHECK(code == 0 || code == SLUICE_E_TOO_LARGE);
         g->too_large = code != 0;
         return 0;
     }
-    int code = make(s, number, 0, NULL, 0);
-    return code != 0 ? code : make(s, number, 1, &highest, 0);
+    int code = put_output(s, number, 0, NULL, 0);
+    return code != 0 ? code : put_output(s, number, 1, &highest, 0);
 }
 
-static void ended(struct sluice_consumer *c, int code, const char *message, void *user)
+static void on_ended(struct sluice_consumer *c, int code, const char *message, void *user)
 {
     (void)c;
-    struct scene *g = user;
+    struct transform_fixture *g = user;
     g->code = code;
     snprintf(g->message, sizeof g->message, "%s", message);
 }
 
 static void worker_main(struct env *env, void *arg)
 {
-    struct scene *g = arg;
+    struct transform_fixture *g = arg;
     struct sluice_client *client;
     struct sluice_transform *t;
     const struct sluice_client_options co = {.endpoints = "n1:4570,n2:4570,n3:4570"};
     const struct sluice_transform_options o = {
         .consumer = {.application = "maker",
                      .streams = "orders",
-                     .records_max = 3, /* amid aggregates, if it were for this */
-                     .ended = ended,
+                     /* this limit alone would end calls in the middle of an aggregate */
+                     .records_max = 3,
+                     .ended = on_ended,
                      .user = g},
         .target = "made",
         .process = process};
@@ -96,11 +100,11 @@ static void worker_main(struct env *env, void *arg)
 static void was_put(const struct sluice_put_result *r, void *user)
 {
     CHECK(r->code == 0);
-    ((struct scene *)user)->put++;
+    ((struct transform_fixture *)user)->put++;
 }
 
-/* Aggregates of INSIDE records each, then two plain ones. */
-static void fill(struct scene *g)
+/* Puts RECORDS aggregates of INSIDE records each to the source stream, then two plain records. */
+static void fill_source(struct transform_fixture *g)
 {
     struct sluice_producer *p;
     struct aggregate_builder a;
@@ -137,7 +141,7 @@ static void fill(struct scene *g)
     sluice_producer_close(p);
 }
 
-static void scene_open(struct scene *g, struct world *w)
+static void scene_open(struct transform_fixture *g, struct world *w)
 {
     g->w = w;
     world_open(w, 3);
@@ -148,7 +152,7 @@ static void scene_open(struct scene *g, struct world *w)
     g->host = sim_host_add(w->sim, "worker");
 }
 
-static void work(struct scene *g)
+static void start_worker(struct transform_fixture *g)
 {
     CHECK(sim_process_start(g->host, worker_main, g) == 0);
 }
@@ -158,7 +162,7 @@ static void work(struct scene *g)
 static void found(struct sluice_reader *r, const struct sluice_records *batch, void *user)
 {
     (void)r;
-    struct scene *g = user;
+    struct transform_fixture *g = user;
     for (size_t i = 0; i < batch->n; i++) {
         const struct batch_record *v = &batch->v[i];
         unsigned number, which;
@@ -171,24 +175,24 @@ static void found(struct sluice_reader *r, const struct sluice_records *batch, v
     }
 }
 
-static void changed(const struct sluice_result *r, void *user)
+static void on_stream_changed(const struct sluice_result *r, void *user)
 {
     CHECK(r->code == 0);
     *(bool *)user = true;
 }
 
-/* ---- stories ---- */
+/* ---- test cases ---- */
 
 STORY(all_that_may_be_put_is_there_once)
 {
-    static struct scene g;
+    static struct transform_fixture g;
     scene_open(&g, w);
-    fill(&g);
+    fill_source(&g);
     Sluice__StreamReshard split = SLUICE__STREAM_RESHARD__INIT;
     split.name = (char *)(uintptr_t) "made";
     bool done = false;
-    /* Its worker dies between outputs, or between an output and its checkpoint. */
-    work(&g);
+    /* Kill the worker between two outputs, or between an output and its checkpoint. */
+    start_worker(&g);
     unsigned deaths = 0;
     for (; deaths < 8; deaths++) {
         unsigned before = g.calls;
@@ -196,16 +200,16 @@ STORY(all_that_may_be_put_is_there_once)
             run_ms(w, 1);
         }
         if (g.calls == before) {
-            break; /* all is processed */
+            break; /* all records are processed */
         }
         run_ms(w, 5 * deaths);
         sim_process_crash(g.host, SIM_CRASH_KILL);
         if (deaths == 4) {
-            CHECK(sluice_call(g.client, FRAME_STREAM_RESHARD, &split.base, NULL, changed, &done) ==
-                  0);
+            CHECK(sluice_call(g.client, FRAME_STREAM_RESHARD, &split.base, NULL, on_stream_changed,
+                              &done) == 0);
             run_ms(w, 3000);
         }
-        work(&g);
+        start_worker(&g);
     }
     CHECK(deaths > 4);
     run_ms(w, 60000);
@@ -216,15 +220,15 @@ STORY(all_that_may_be_put_is_there_once)
 
 STORY(a_deleted_target_ends_it)
 {
-    static struct scene g;
+    static struct transform_fixture g;
     scene_open(&g, w);
-    work(&g);
+    start_worker(&g);
     run_ms(w, 5000);
     bool gone = false;
-    CHECK(sluice_stream_delete(g.client, "made", changed, &gone) == 0);
+    CHECK(sluice_stream_delete(g.client, "made", on_stream_changed, &gone) == 0);
     run_ms(w, 5000);
     CHECK(gone && g.code == -1);
-    fill(&g);
+    fill_source(&g);
     run_ms(w, 10000);
     CHECK(g.code == SLUICE_E_NOT_FOUND);
     CHECK(strstr(g.message, "stream 'made' cannot be written to: there is no stream 'made'") !=

@@ -1,4 +1,5 @@
-/* The log of env_uv: nobody waits for a reader that stalls; what is lost is counted and told; the last lines come out before the end. */
+/* Tests the log of env_uv: a stalled reader does not block the process, dropped lines are counted
+ * and reported, and the last lines are flushed before exit. */
 #include "tests/unit/env/env_uv_fixture.h"
 
 #include <signal.h>
@@ -6,8 +7,14 @@
 
 enum { LINES = 20000 };
 
-/* A process whose stderr is a pipe: `main` runs in it, its end within 20 s is part of each test. */
-struct child { pid_t pid; int log; int go; /* a byte to here: the child may go on; one from here: it has said all */ };
+/* A child process whose stderr is a pipe. Every test requires it to exit within 20 s. */
+struct log_child {
+    pid_t pid;
+    int log;
+    /* socket for synchronization: the parent sends a byte to let the child continue, and the child
+     * sends one when it has logged all lines */
+    int go;
+};
 
 static void wait_for_go(int fd)
 {
@@ -15,7 +22,7 @@ static void wait_for_go(int fd)
     assert_int_equal(read(fd, &c, 1), 1);
 }
 
-static struct child start(void (*main)(int go))
+static struct log_child start_child(void (*main)(int go))
 {
     int log[2], go[2];
     assert_int_equal(pipe(log), 0);
@@ -32,25 +39,25 @@ static struct child start(void (*main)(int go))
     }
     close(log[1]);
     close(go[0]);
-    return (struct child){.pid = pid, .log = log[0], .go = go[1]};
+    return (struct log_child){.pid = pid, .log = log[0], .go = go[1]};
 }
 
-static int ended(const struct child *c)
+static int wait_for_exit(const struct log_child *c)
 {
     int status;
     assert_int_equal(waitpid(c->pid, &status, 0), c->pid);
-    assert_true(WIFEXITED(status)); /* else it hung, and the alarm ended it */
+    assert_true(WIFEXITED(status)); /* otherwise the child hung and SIGALRM killed it */
     close(c->go);
     return WEXITSTATUS(status);
 }
 
-/* All that it ever says. */
-static char *read_log(const struct child *c)
+/* Reads the child's stderr until EOF. Returns a string that the caller frees. */
+static char *read_log(const struct log_child *c)
 {
-    size_t n = 0, room = 4 << 20;
-    char *text = xmalloc(room);
+    size_t n = 0, capacity = 4 << 20;
+    char *text = xmalloc(capacity);
     ssize_t r;
-    while ((r = read(c->log, text + n, room - 1 - n)) > 0) {
+    while ((r = read(c->log, text + n, capacity - 1 - n)) > 0) {
         n += (size_t)r;
     }
     text[n] = '\0';
@@ -65,7 +72,7 @@ static uint64_t dropped(struct env *env)
     return u.log_dropped;
 }
 
-static void say_lines(struct env *env)
+static void log_many_lines(struct env *env)
 {
     char line[128];
     for (int i = 0; i < LINES; i++) {
@@ -74,14 +81,14 @@ static void say_lines(struct env *env)
     }
 }
 
-static void talks_to_nobody(int go)
+static void log_to_stalled_reader(int go)
 {
     struct env *env = open_loop();
-    say_lines(env);
+    log_many_lines(env);
     assert_int_equal(write(go, "x", 1), 1);
-    wait_for_go(go); /* the reader is back */
+    wait_for_go(go); /* the reader has resumed */
     uint64_t lost;
-    do { /* until there is room again */
+    do { /* retry until the log buffer has free space */
         usleep(1000);
         lost = dropped(env);
         env_log_line(env, "again", 5);
@@ -90,19 +97,21 @@ static void talks_to_nobody(int go)
     _exit(lost > 0 ? 0 : 1);
 }
 
-/* A reader that takes nothing for a while: the process goes on; later the lines are there in order, and each gap says how many are missing. */
+/* The process keeps running while the log's reader stalls. Afterwards the lines are in order, and
+ * each gap is marked with the number of dropped lines. */
 static void test_stalled_reader(void **state)
 {
     (void)state;
-    struct child c = start(talks_to_nobody);
+    struct log_child c = start_child(log_to_stalled_reader);
     wait_for_go(c.go);
     assert_int_equal(write(c.go, "x", 1), 1);
     char *text = read_log(&c);
-    assert_int_equal(ended(&c), 0);
+    assert_int_equal(wait_for_exit(&c), 0);
     unsigned long seen = 0, missing = 0;
     long last = -1;
     char *save = NULL;
-    for (char *line = strtok_r(text, "\n", &save); line != NULL; line = strtok_r(NULL, "\n", &save)) {
+    for (char *line = strtok_r(text, "\n", &save); line != NULL;
+         line = strtok_r(NULL, "\n", &save)) {
         unsigned long n;
         if (sscanf(line, "line %lu", &n) == 1) {
             assert_true((long)n > last);
@@ -116,36 +125,37 @@ static void test_stalled_reader(void **state)
         }
     }
     assert_true(missing > LINES / 2);
-    assert_true(seen + missing > LINES); /* those said again, too */
+    assert_true(seen + missing > LINES); /* the total includes the "again" lines */
     assert_true(last + 1 < LINES);
     free(text);
 }
 
-static void ends_unheard(int go)
+static void log_then_exit_fatally(int go)
 {
     (void)go;
     struct env *env = open_loop();
-    say_lines(env);
+    log_many_lines(env);
     env_fatal(env, ENV_EXIT_DISK, "the disk is gone");
 }
 
-/* The end does not wait for ever for a reader that takes nothing; one that reads has the reason as the last line. */
+/* A fatal exit does not wait forever for a stalled reader. An active reader receives the reason as
+ * the last line. */
 static void test_end(void **state)
 {
     (void)state;
-    struct child c = start(ends_unheard);
-    assert_int_equal(ended(&c), ENV_EXIT_DISK);
+    struct log_child c = start_child(log_then_exit_fatally);
+    assert_int_equal(wait_for_exit(&c), ENV_EXIT_DISK);
     close(c.log);
-    c = start(ends_unheard);
+    c = start_child(log_then_exit_fatally);
     char *text = read_log(&c);
-    assert_int_equal(ended(&c), ENV_EXIT_DISK);
+    assert_int_equal(wait_for_exit(&c), ENV_EXIT_DISK);
     static const char reason[] = "\nfatal (exit code 10): the disk is gone\n";
     assert_true(strlen(text) > strlen(reason));
     assert_string_equal(text + strlen(text) - strlen(reason), reason);
     free(text);
 }
 
-static void talks_into_closed_pipe(int go)
+static void log_to_closed_pipe(int go)
 {
     wait_for_go(go);
     struct env *env = open_loop();
@@ -160,39 +170,42 @@ static void talks_into_closed_pipe(int go)
 static void test_reader_is_gone(void **state)
 {
     (void)state;
-    struct child c = start(talks_into_closed_pipe);
+    struct log_child c = start_child(log_to_closed_pipe);
     close(c.log);
     assert_int_equal(write(c.go, "x", 1), 1);
-    assert_int_equal(ended(&c), 0);
+    assert_int_equal(wait_for_exit(&c), 0);
 }
 
 static size_t in_brackets(void *arg, char *line, size_t n, bool fatal, const char *text)
 {
-    return (size_t)snprintf(line, n, "[%s %s %s]", (const char *)arg, fatal ? "fatal" : "warn", text);
+    return (size_t)snprintf(line, n, "[%s %s %s]", (const char *)arg, fatal ? "fatal" : "warn",
+                            text);
 }
 
-static void breaks_a_rule(int go)
+static void log_then_fail_assertion(int go)
 {
     (void)go;
     signal(SIGABRT, SIG_DFL);
     struct env *env = open_loop();
-    env_uv_log_wording(in_brackets, (void *)(uintptr_t)"log:");
+    env_uv_log_wording(in_brackets, (void *)(uintptr_t) "log:");
     env_log_line(env, "first", 5);
     env_warn(env, "low on files");
     sluice_assert(env == NULL);
 }
 
-/* A broken invariant: what was said before comes out before it, and all in the form that the log has. */
+/* Earlier log lines are written before an assertion failure, and warnings and the failure use the
+ * configured log format. */
 static void test_assertion_comes_last(void **state)
 {
     (void)state;
-    struct child c = start(breaks_a_rule);
+    struct log_child c = start_child(log_then_fail_assertion);
     char *text = read_log(&c);
     int status;
     assert_int_equal(waitpid(c.pid, &status, 0), c.pid);
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
     close(c.go);
-    static const char start_of[] = "first\n[log: warn low on files]\n[log: fatal assertion failed: env == NULL (";
+    static const char start_of[] =
+        "first\n[log: warn low on files]\n[log: fatal assertion failed: env == NULL (";
     assert_memory_equal(text, start_of, strlen(start_of));
     free(text);
 }

@@ -1,4 +1,4 @@
-/* How connections are secured, above all those that an older version stored.
+/* Tests the TLS modes of connections, especially of those that an older version stored.
  * tests/stores/connection_tls.sh covers new connections with real servers. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,7 +39,8 @@ static void test_modes_and_warnings(void **state)
         {"h/d?sslmode=disable", "", TLS(VERIFY), "disable", ""},
         {"h/d?sslmode=require", "", TLS(VERIFY), "verify-full", ""},
         {"h/d?sslmode=verify-full", "", TLS(NO_VERIFY), "require", ""},
-        {"h/d?sslmode=require", "", 77, "verify-full", ""}, /* of a later version */
+        /* unknown TLS value from a later version */
+        {"h/d?sslmode=require", "", 77, "verify-full", ""},
     };
     char warning[CONNECTION_WARNING_MAX];
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

@@ -1,4 +1,5 @@
-/* Which settings of functions and mappings can be carried out: what is refused is named with its range. */
+/* Tests validation of function and mapping settings. An error names the setting and its valid
+ * range. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -28,26 +29,27 @@ static int setup(void **state)
     return 0;
 }
 
-/* "": it can be carried out. Else a part of the reason. */
+/* Validates the job. Asserts that it is accepted if `reason` is "", and otherwise that the error
+ * message contains `reason`. */
 static void expect(Sluice__JobKind kind, const char *reason)
 {
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
     job.kind = kind;
     job.function = kind == SLUICE__JOB_KIND__FUNCTION ? &function : NULL;
     job.mapping = kind == SLUICE__JOB_KIND__MAPPING ? &mapping : NULL;
-    bool ok = job_ok(&job, why);
-    if (reason[0] == '\0' ? !ok : ok || strstr(why, reason) == NULL) {
-        fail_msg("'%s' instead of '%s'", why, reason);
+    bool ok = job_ok(&job, err);
+    if (reason[0] == '\0' ? !ok : ok || strstr(err, reason) == NULL) {
+        fail_msg("'%s' instead of '%s'", err, reason);
     }
 }
 
-static void of_function(const char *reason)
+static void expect_function(const char *reason)
 {
     expect(SLUICE__JOB_KIND__FUNCTION, reason);
 }
 
-static void of_mapping(const char *reason)
+static void expect_mapping(const char *reason)
 {
     expect(SLUICE__JOB_KIND__MAPPING, reason);
 }
@@ -55,23 +57,23 @@ static void of_mapping(const char *reason)
 static void functions(void **state)
 {
     (void)state;
-    of_function("");
+    expect_function("");
     function.timeout_ms = 900001;
-    of_function("the timeout is 900001 ms; it must be 1 to 900000");
+    expect_function("the timeout is 900001 ms; it must be 1 to 900000");
     function.timeout_ms = 900000;
     function.memory_mib = 127;
-    of_function("128 to 10240");
+    expect_function("128 to 10240");
     function.memory_mib = 10240;
-    of_function("");
+    expect_function("");
     function.runtime = TEXT("../python");
-    of_function("a function needs a runtime such as python3.12");
+    expect_function("a function needs a runtime such as python3.12");
     function.runtime = TEXT("provided.al2023");
     function.handler = TEXT("");
-    of_function("needs a handler");
+    expect_function("needs a handler");
     function.connection = TEXT("service");
-    of_function("a function over HTTP has no runtime");
+    expect_function("a function over HTTP has no runtime");
     function.runtime = TEXT("");
-    of_function("");
+    expect_function("");
 }
 
 static void environments(void **state)
@@ -84,48 +86,48 @@ static void environments(void **state)
     a.key = TEXT("TABLE");
     memset(value, 'x', 4091);
     a.value = value;
-    of_function("");
+    expect_function("");
     value[4091] = 'x';
-    of_function("the environment has 4097 bytes; at most 4096");
+    expect_function("the environment has 4097 bytes; at most 4096");
     a.value = TEXT("");
     static const char *const bad[] = {"", "1st", "A-B", "_x"};
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
         a.key = TEXT(bad[i]);
-        of_function("its name begins with a letter");
+        expect_function("its name begins with a letter");
     }
     a.key = TEXT("AWS_LAMBDA_RUNTIME_API");
-    of_function("is set by the runtime");
+    expect_function("is set by the runtime");
     a.key = b.key = TEXT("TWICE");
     function.n_environment = 2;
-    of_function("given twice");
+    expect_function("given twice");
 }
 
 static void mappings(void **state)
 {
     (void)state;
-    of_mapping("");
+    expect_mapping("");
     mapping.batch_records = 10001;
-    of_mapping("the batch is 10001 records; it must be 1 to 10000");
+    expect_mapping("the batch is 10001 records; it must be 1 to 10000");
     mapping.batch_records = 10000;
     mapping.parallel = 11;
-    of_mapping("1 to 10");
+    expect_mapping("1 to 10");
     mapping.parallel = 10;
-    of_mapping("");
+    expect_mapping("");
     mapping.tumbling_ms = 60000;
-    of_mapping("one batch of a shard at a time");
+    expect_mapping("one batch of a shard at a time");
     mapping.parallel = 1;
-    of_mapping("");
+    expect_mapping("");
     mapping.retries = 3;
-    of_mapping("gives up");
+    expect_mapping("gives up");
     mapping.gives_up = true;
-    of_mapping("");
+    expect_mapping("");
     Sluice__MappingFailures failures = SLUICE__MAPPING_FAILURES__INIT;
     mapping.failures = &failures;
-    of_mapping("to one of them");
+    expect_mapping("to one of them");
     failures.stream = TEXT("failed");
-    of_mapping("");
+    expect_mapping("");
     failures.connection = TEXT("service");
-    of_mapping("to one of them");
+    expect_mapping("to one of them");
     failures.stream = TEXT("");
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
     struct job_need needs[JOB_NEEDS_MAX];
@@ -136,7 +138,7 @@ static void mappings(void **state)
     assert_string_equal(job_function(&job), "f");
 }
 
-/* The hidden stream of a job's records tells whose it is. */
+/* The name of a job's hidden stream identifies the job. */
 static void records(void **state)
 {
     (void)state;
@@ -152,7 +154,8 @@ static void records(void **state)
     assert_string_equal(name, "logs");
 }
 
-/* Parts come in any order, twice, and among those of other uploads; damage is noticed at the end. */
+/* An archive is assembled from parts that arrive in any order, duplicated, or mixed with other
+ * uploads. Corruption is detected once all parts have arrived. */
 static void archives(void **state)
 {
     (void)state;
@@ -173,20 +176,20 @@ static void archives(void **state)
     assert_int_equal(function_part_write(archive, SIZE, 2 * FUNCTION_PART_BYTES, first), 0);
 
     assert_true(function_archive_init(&a, &code));
-    assert_false(function_archive_take(&a, hash, sizeof hash, last, rest));
-    assert_false(function_archive_take(&a, other, sizeof other, first, n));
-    assert_false(function_archive_take(&a, hash, sizeof hash, last, rest));
-    assert_true(function_archive_take(&a, hash, sizeof hash, first, n));
+    assert_false(function_archive_add(&a, hash, sizeof hash, last, rest));
+    assert_false(function_archive_add(&a, other, sizeof other, first, n));
+    assert_false(function_archive_add(&a, hash, sizeof hash, last, rest));
+    assert_true(function_archive_add(&a, hash, sizeof hash, first, n));
     assert_memory_equal(a.data, archive, SIZE);
     function_archive_deinit(&a);
 
     assert_true(function_archive_init(&a, &code));
     first[100] ^= 1;
-    assert_false(function_archive_take(&a, hash, sizeof hash, first, n));
-    assert_false(function_archive_take(&a, hash, sizeof hash, last, rest));
+    assert_false(function_archive_add(&a, hash, sizeof hash, first, n));
+    assert_false(function_archive_add(&a, hash, sizeof hash, last, rest));
     first[100] ^= 1;
-    assert_false(function_archive_take(&a, hash, sizeof hash, first, n));
-    assert_true(function_archive_take(&a, hash, sizeof hash, last, rest));
+    assert_false(function_archive_add(&a, hash, sizeof hash, first, n));
+    assert_true(function_archive_add(&a, hash, sizeof hash, last, rest));
     function_archive_deinit(&a);
 
     code.size = FUNCTION_ARCHIVE_MAX + 1;

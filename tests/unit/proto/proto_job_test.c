@@ -1,4 +1,5 @@
-/* Which settings of deliveries and connections can be carried out: what is refused is named with its range. */
+/* Tests validation of delivery and connection settings. An error names the setting and its valid
+ * range. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -27,13 +28,14 @@ static int setup(void **state)
     return 0;
 }
 
-/* "": it can be carried out. Else a part of the reason. */
+/* Validates the delivery. Asserts that it is accepted if `reason` is "", and otherwise that the
+ * error message contains `reason`. */
 static void expect(const char *reason)
 {
-    char why[ERR_MAX] = "";
-    bool ok = delivery_ok(&delivery, why);
-    if (reason[0] == '\0' ? !ok : ok || strstr(why, reason) == NULL) {
-        fail_msg("'%s' instead of '%s'", why, reason);
+    char err[ERR_MAX] = "";
+    bool ok = delivery_ok(&delivery, err);
+    if (reason[0] == '\0' ? !ok : ok || strstr(err, reason) == NULL) {
+        fail_msg("'%s' instead of '%s'", err, reason);
     }
 }
 
@@ -162,12 +164,12 @@ static void connections(void **state)
         {SLUICE__CONNECTION__KIND__ANY, "https://store", "kind"},
     };
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
-        char why[ERR_MAX] = "";
+        char err[ERR_MAX] = "";
         Sluice__Connection c = SLUICE__CONNECTION__INIT;
         c.kind = all[i].kind;
         c.address = TEXT(all[i].address);
-        assert_int_equal(connection_ok(&c, why), all[i].reason[0] == '\0');
-        assert_non_null(strstr(why, all[i].reason));
+        assert_int_equal(connection_ok(&c, err), all[i].reason[0] == '\0');
+        assert_non_null(strstr(err, all[i].reason));
     }
 }
 

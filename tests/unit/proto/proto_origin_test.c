@@ -1,4 +1,5 @@
-/* Which requests a listener without authentication serves, with the headers of real clients. */
+/* Tests which requests a listener without authentication serves, using the headers of real
+ * clients. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* Which settings of continuous queries can be carried out: what is refused is named with its range. */
+/* Tests validation of continuous query settings. An error names the setting and its valid range. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -48,13 +48,14 @@ static int setup(void **state)
     return 0;
 }
 
-/* "": it can be carried out. Else a part of the reason. */
+/* Validates the query job. Asserts that it is accepted if `reason` is "", and otherwise that the
+ * error message contains `reason`. */
 static void expect(const char *reason)
 {
-    char why[ERR_MAX] = "";
-    bool ok = job_ok(&job, why);
-    if (reason[0] == '\0' ? !ok : ok || strstr(why, reason) == NULL) {
-        fail_msg("'%s' instead of '%s'", why, reason);
+    char err[ERR_MAX] = "";
+    bool ok = job_ok(&job, err);
+    if (reason[0] == '\0' ? !ok : ok || strstr(err, reason) == NULL) {
+        fail_msg("'%s' instead of '%s'", err, reason);
     }
 }
 
@@ -127,7 +128,7 @@ static void what_it_reads(void **state)
     expect("");
 }
 
-/* Types stand in SQL as they are. */
+/* Column types are inserted into SQL verbatim, so they must be validated strictly. */
 static void columns_of_streams(void **state)
 {
     (void)state;
@@ -213,7 +214,7 @@ static void its_streams(void **state)
     assert_string_equal(name, "counts");
 }
 
-/* Hidden streams have names of their own for people. */
+/* Hidden streams are shown to users under the name of their application or job. */
 static void test_titles(void **state)
 {
     (void)state;

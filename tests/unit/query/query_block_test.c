@@ -1,4 +1,5 @@
-/* What lies in a query's hidden stream: bytes that later versions read, too; rows that wait for their windows. */
+/* Tests the block format of a query's hidden stream, which later versions must also read, and the
+ * buffers of rows that wait for their windows. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -35,7 +36,7 @@ static struct out_buffer make_block(void)
     return b;
 }
 
-/* Written by hand from the description in block.h. */
+/* The expected bytes were written by hand from the format description in block.h. */
 static void test_the_bytes_are_those_of_version_1(void **state)
 {
     (void)state;
@@ -79,10 +80,10 @@ static void test_it_is_read_again(void **state)
     assert_false(block_take_feed(&c, &f));
     assert_false(c.bad);
     c = (struct cursor){.p = b.data, .left = b.len};
-    assert_int_equal(block_open(&c, 5), 0); /* another plan's */
+    assert_int_equal(block_open(&c, 5), 0); /* the block belongs to a different plan */
     b.data[0] = 2;
     c = (struct cursor){.p = b.data, .left = b.len};
-    assert_int_equal(block_open(&c, 0x01020304), 0); /* a later version's */
+    assert_int_equal(block_open(&c, 0x01020304), 0); /* the block has a later format version */
     out_free(&b);
 }
 
@@ -103,7 +104,7 @@ static void test_parts_of_tables(void **state)
     out_free(&b);
 }
 
-/* Rows that are stored already would be elsewhere otherwise. */
+/* The partition hash must never change, or stored rows would be in the wrong partition. */
 static void test_keys_stay_where_they_are(void **state)
 {
     (void)state;
@@ -141,13 +142,13 @@ static void test_damaged_cells_are_seen(void **state)
         cell_check(&list, &c);
         assert_true(c.bad);
     }
-    cell[5] = 3; /* more entries than there are */
+    cell[5] = 3; /* the list's count exceeds its entries */
     c = (struct cursor){.p = cell, .left = sizeof cell};
     cell_check(&list, &c);
     assert_true(c.bad);
 }
 
-/* ---- rows that wait ---- */
+/* ---- buffered window rows ---- */
 
 static void test_panes(void **state)
 {
@@ -180,14 +181,14 @@ static void test_keys_come_as_they_are_due(void **state)
     for (int64_t due = 0; due < 1000; due++) {
         struct kept_key *first = kept_keys_first(&k);
         assert_int_equal(first->due, due);
-        if (due % 3 == 0) { /* later again */
+        if (due % 3 == 0) { /* reschedule the key */
             kept_keys_due(&k, first, due + 1000);
         } else {
             kept_keys_remove(&k, first);
         }
     }
     assert_int_equal(k.n, 334);
-    for (size_t i = 0; i < k.n; i++) { /* all are found */
+    for (size_t i = 0; i < k.n; i++) { /* every remaining key can still be looked up */
         assert_ptr_equal(kept_keys_at(&k, k.heap[i]->key, k.heap[i]->key_len), k.heap[i]);
     }
     assert_int_equal(k.n, 334);
@@ -196,22 +197,23 @@ static void test_keys_come_as_they_are_due(void **state)
 
 /* ---- saved states ---- */
 
-static void keep(void *user, const void *data, size_t len)
+static void append_piece(void *user, const void *data, size_t len)
 {
     out_append(user, data, len);
 }
 
-/* A state that an earlier version saved is what this one saves. */
+/* A state that an earlier version saved is restored, and saving it again produces the same
+ * bytes. */
 static void test_a_state_of_version_1(void **state)
 {
     (void)state;
-    static const uint8_t head[12] = {1, 1}; /* version, the last piece */
+    static const uint8_t head[12] = {1, 1}; /* format version 1, and the flag for the last piece */
     struct state_engine s;
     struct engine *e = state_engine_init(&s);
     const struct engine_task_options o = {.partition = true, .stream = "q"};
     struct engine_task *t = engine_task_open(e, &o);
     struct out_buffer piece = {0}, back = {0};
-    char why[ERR_MAX], line[4096];
+    char err[ERR_MAX], line[4096];
     out_append(&piece, head, sizeof head);
     FILE *f = fopen(SLUICE_GOLDEN_DIR "/query_block_fuzz.state.hex", "r");
     assert_non_null(f);
@@ -223,10 +225,10 @@ static void test_a_state_of_version_1(void **state)
         }
     }
     fclose(f);
-    memmove(piece.data + sizeof head, piece.data + sizeof head + 1,
-            --piece.len - sizeof head); /* the fuzzer's switch */
-    assert_true(engine_restore(t, piece.data, piece.len, why));
-    assert_true(engine_save(t, keep, &back, why));
+    /* removes the selector byte of the fuzzer input */
+    memmove(piece.data + sizeof head, piece.data + sizeof head + 1, --piece.len - sizeof head);
+    assert_true(engine_restore(t, piece.data, piece.len, err));
+    assert_true(engine_save(t, append_piece, &back, err));
     assert_int_equal(back.len, piece.len);
     assert_memory_equal(back.data, piece.data, piece.len);
     engine_task_close(t);

@@ -1,4 +1,5 @@
-/* Members of JSON objects as columns: types are learnt, and nothing is rounded or lost. */
+/* Tests the mapping of JSON object members to columns: types are inferred, and no value is rounded
+ * or lost. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,10 +14,10 @@
 
 static struct fields fields;
 
-static void learn(const char *text)
+static void infer_types(const char *text)
 {
     char *copy = strdup(text);
-    fields_learn(&fields, copy, strlen(copy));
+    fields_infer(&fields, copy, strlen(copy));
     free(copy);
 }
 
@@ -30,7 +31,7 @@ static enum field_type type_of(const char *name)
     return (enum field_type) - 1;
 }
 
-static int forget(void **state)
+static int free_fields(void **state)
 {
     (void)state;
     fields_free(&fields);
@@ -40,11 +41,13 @@ static int forget(void **state)
 static void test_types_are_learnt(void **state)
 {
     (void)state;
-    learn("{\"id\": 1, \"price\": 2, \"at\": \"2026-01-31T12:00:00Z\", \"day\": \"2026-01-31\", "
-          "\"ok\": true, \"of\": {\"a\": \"}\"}, \"none\": null, \"mixed\": 1, \"huge\": "
-          "18446744073709551615}");
-    learn("{\"id\": -9223372036854775808, \"price\": 2.5, \"at\": \"2026-01-31 12:00:00.5+02:00\", "
-          "\"of\": [1, \"]\"], \"mixed\": \"one\", \"huge\": -9}");
+    infer_types(
+        "{\"id\": 1, \"price\": 2, \"at\": \"2026-01-31T12:00:00Z\", \"day\": \"2026-01-31\", "
+        "\"ok\": true, \"of\": {\"a\": \"}\"}, \"none\": null, \"mixed\": 1, \"huge\": "
+        "18446744073709551615}");
+    infer_types(
+        "{\"id\": -9223372036854775808, \"price\": 2.5, \"at\": \"2026-01-31 12:00:00.5+02:00\", "
+        "\"of\": [1, \"]\"], \"mixed\": \"one\", \"huge\": -9}");
     assert_int_equal(type_of("id"), FIELD_BIGINT);
     assert_int_equal(type_of("huge"), FIELD_HUGEINT);
     assert_int_equal(type_of("price"), FIELD_DOUBLE);
@@ -63,7 +66,7 @@ static void test_broken_records_teach_nothing(void **state)
                                          "{\"a\"}", "{\"a\": 1}x", "{\"a\": 01}",  "{\"a\": {]}",
                                          "no JSON"};
     for (size_t i = 0; i < ARRAY_LEN(broken); i++) {
-        learn(broken[i]);
+        infer_types(broken[i]);
     }
     assert_int_equal(fields.n, 0);
 }
@@ -73,7 +76,7 @@ static enum fields_result read_one(const char *type_from, const char *text, stru
 {
     static char *copy;
     fields_free(&fields);
-    learn(type_from);
+    infer_types(type_from);
     free(copy);
     copy = strdup(text);
     size_t misfit;
@@ -88,7 +91,8 @@ static void test_values(void **state)
     enum field_type wider;
     assert_int_equal(read_one("{\"v\":1}", "{\"x\":[{}],\"v\":1800000000000000001}", &v, &wider),
                      FIELDS_READ);
-    assert_int_equal(v.integer, 1800000000000000001); /* exact beyond what a double has */
+    /* exact, although a double cannot represent it */
+    assert_int_equal(v.integer, 1800000000000000001);
     assert_int_equal(read_one("{\"v\":\"2026-01-31T12:00:00Z\"}",
                               "{\"v\":\"1969-12-31T23:59:59.000001Z\"}", &v, &wider),
                      FIELDS_READ);
@@ -155,20 +159,20 @@ static void test_what_does_not_fit_widens_the_column(void **state)
     (void)state;
     struct field_value v;
     enum field_type wider;
-    assert_int_equal(read_one("{\"v\":1}", "{\"v\":1.5}", &v, &wider), FIELDS_MISFIT);
+    assert_int_equal(read_one("{\"v\":1}", "{\"v\":1.5}", &v, &wider), FIELDS_MISMATCH);
     assert_int_equal(wider, FIELD_DOUBLE);
-    assert_int_equal(read_one("{\"v\":1.5}", "{\"v\":\"n/a\"}", &v, &wider), FIELDS_MISFIT);
+    assert_int_equal(read_one("{\"v\":1.5}", "{\"v\":\"n/a\"}", &v, &wider), FIELDS_MISMATCH);
     assert_int_equal(wider, FIELD_TEXT);
     assert_int_equal(read_one("{\"v\":1}", "{\"v\":18446744073709551615}", &v, &wider),
-                     FIELDS_MISFIT);
+                     FIELDS_MISMATCH);
     assert_int_equal(wider, FIELD_HUGEINT);
     assert_int_equal(read_one("{\"v\":18446744073709551615}",
                               "{\"v\":123456789012345678901234567890123456789}", &v, &wider),
-                     FIELDS_MISFIT);
+                     FIELDS_MISMATCH);
     assert_int_equal(wider, FIELD_TEXT);
     assert_int_equal(read_one("{\"v\":\"2026-01-31T12:00:00Z\"}",
                               "{\"v\":\"2026-02-30T12:00:00Z\"}", &v, &wider),
-                     FIELDS_MISFIT);
+                     FIELDS_MISMATCH);
 }
 
 static void test_ends_of_statements(void **state)
@@ -196,12 +200,12 @@ static void test_ends_of_statements(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_types_are_learnt, forget),
-        cmocka_unit_test_teardown(test_broken_records_teach_nothing, forget),
-        cmocka_unit_test_teardown(test_values, forget),
-        cmocka_unit_test_teardown(test_numbers_out_of_range_spoil_no_record, forget),
-        cmocka_unit_test_teardown(test_members_that_nobody_wants_end_where_they_end, forget),
-        cmocka_unit_test_teardown(test_what_does_not_fit_widens_the_column, forget),
+        cmocka_unit_test_teardown(test_types_are_learnt, free_fields),
+        cmocka_unit_test_teardown(test_broken_records_teach_nothing, free_fields),
+        cmocka_unit_test_teardown(test_values, free_fields),
+        cmocka_unit_test_teardown(test_numbers_out_of_range_spoil_no_record, free_fields),
+        cmocka_unit_test_teardown(test_members_that_nobody_wants_end_where_they_end, free_fields),
+        cmocka_unit_test_teardown(test_what_does_not_fit_widens_the_column, free_fields),
         cmocka_unit_test(test_ends_of_statements),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
-/* Functions that remember rows: what lies apart has a higher score, and a saved state goes on as if nothing had been. */
+/* Tests stateful row functions: outliers get higher scores, and a restored state behaves exactly
+ * like the original. */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,12 +16,12 @@
 static const char *const names[] = {"pulse", "the \"other\""};
 static size_t inputs[] = {0, 1};
 
-static struct row_function function(const char *name, const double *given, size_t n)
+static struct row_function make_function(const char *name, const double *given, size_t n)
 {
     struct row_function f;
-    char why[ERR_MAX] = "";
-    if (!row_function_named(&f, name, given, n, why)) {
-        fail_msg("%s", why);
+    char err[ERR_MAX] = "";
+    if (!row_function_init(&f, name, given, n, err)) {
+        fail_msg("%s", err);
     }
     f.inputs = inputs;
     f.n_inputs = 2;
@@ -28,8 +29,8 @@ static struct row_function function(const char *name, const double *given, size_
     return f;
 }
 
-/* Two numbers that go round a circle, with some noise that is the same each time. */
-static void circle(unsigned i, double v[2])
+/* Stores the i-th point of a path around a circle in `v`, with deterministic noise. */
+static void point_on_circle(unsigned i, double v[2])
 {
     double noise = (double)(i * 2654435761u % 1000) / 2000;
     v[0] = 60 + 10 * sin(i * 0.7) + noise;
@@ -38,43 +39,44 @@ static void circle(unsigned i, double v[2])
 
 static double score(struct row_state *s, double a, double b)
 {
-    struct row_answer answer[2];
-    row_state_next(s, (double[]){a, b}, answer);
-    assert_null(answer[0].text);
-    return answer[0].number;
+    struct row_result result[2];
+    row_state_next(s, (double[]){a, b}, result);
+    assert_null(result[0].text);
+    return result[0].number;
 }
 
 static void test_rows_apart_have_higher_scores(void **state)
 {
     (void)state;
-    struct row_function f = function("RANDOM_CUT_FOREST", NULL, 0);
+    struct row_function f = make_function("RANDOM_CUT_FOREST", NULL, 0);
     struct row_state *s = row_state_open(&f, NULL, 0);
     double v[2], highest = 0, sum = 0;
     for (unsigned i = 0; i < 256; i++) {
-        circle(i, v);
-        assert_true(score(s, v[0], v[1]) == 0); /* it learns */
+        point_on_circle(i, v);
+        assert_true(score(s, v[0], v[1]) == 0); /* the score is 0 during warm-up */
     }
     for (unsigned i = 256; i < 1256; i++) {
-        circle(i, v);
+        point_on_circle(i, v);
         double one = score(s, v[0], v[1]);
         assert_true(one > 0);
         highest = fmax(highest, one);
         sum += one;
     }
-    assert_true(sum / 1000 > 0.5 && sum / 1000 < 1.5); /* about 1 is normal */
+    assert_true(sum / 1000 > 0.5 && sum / 1000 < 1.5); /* normal rows score about 1 */
     assert_true(score(s, 60, 220) > 2 * sum / 1000);
     assert_true(score(s, 160, 120) > highest);
-    assert_true(score(s, 60, 120) > sum / 1000); /* inside of the circle, where no row is */
+    assert_true(score(s, 60, 120) > sum / 1000); /* center of the circle, where there are no rows */
     row_state_close(s);
 }
 
-/* Numbers that hardly differ, or by more than there is room for. */
+/* Scores stay in range for values that barely differ, and for values whose difference overflows a
+ * double. */
 static void test_extreme_numbers(void **state)
 {
     (void)state;
     static const double values[] = {0,           -0.0,     5e-324,    -5e-324, 1,
                                     1 + 0x1p-52, INFINITY, -INFINITY, 1e308,   NAN};
-    struct row_function f = function("random_cut_forest", (double[]){20, 10, 50}, 3);
+    struct row_function f = make_function("random_cut_forest", (double[]){20, 10, 50}, 3);
     struct row_state *s = row_state_open(&f, NULL, 0);
     for (unsigned i = 0; i < 3000; i++) {
         unsigned random = i * 2654435761u >> 8;
@@ -88,15 +90,15 @@ static void test_explanations_name_the_column(void **state)
 {
     (void)state;
     struct row_function f =
-        function("random_cut_forest_with_explanation", (double[]){50, 128, 100000, 1, 1}, 5);
+        make_function("random_cut_forest_with_explanation", (double[]){50, 128, 100000, 1, 1}, 5);
     struct row_state *s = row_state_open(&f, NULL, 0);
-    struct row_answer answer[2];
+    struct row_result result[2];
     double v[2];
     for (unsigned i = 0; i < 500; i++) {
-        circle(i, v);
-        row_state_next(s, v, answer);
-        if (i == 0) { /* as AWS has it */
-            assert_string_equal(answer[1].text, "{\"pulse\":{\"DIRECTION\":\"LOW\",\"STRENGTH\":"
+        point_on_circle(i, v);
+        row_state_next(s, v, result);
+        if (i == 0) { /* the first result matches the output of AWS */
+            assert_string_equal(result[1].text, "{\"pulse\":{\"DIRECTION\":\"LOW\",\"STRENGTH\":"
                                                 "\"0.0000\",\"ATTRIBUTION_SCORE\":\"0.0000\"},"
                                                 "\"the "
                                                 "\\\"other\\\"\":{\"DIRECTION\":\"LOW\","
@@ -111,15 +113,16 @@ static void test_explanations_name_the_column(void **state)
         "\"the "
         "\\\"other\\\"\":{\"DIRECTION\":\"%7[A-Z]\",\"STRENGTH\":\"%lf\",\"ATTRIBUTION_SCORE\":\"%"
         "lf\"}}";
-    row_state_next(s, (double[]){10, 120}, answer);
-    assert_int_equal(sscanf(answer[1].text, form, direction[0], &strength[0], &part[0],
+    row_state_next(s, (double[]){10, 120}, result);
+    assert_int_equal(sscanf(result[1].text, form, direction[0], &strength[0], &part[0],
                             direction[1], &strength[1], &part[1]),
                      6);
     assert_string_equal(direction[0], "LOW");
     assert_true(part[0] > 3 * part[1] && strength[0] > strength[1]);
-    assert_true(fabs(part[0] + part[1] - answer[0].number) < 0.0002); /* they sum up to the score */
-    row_state_next(s, (double[]){60, 300}, answer);
-    assert_int_equal(sscanf(answer[1].text, form, direction[0], &strength[0], &part[0],
+    /* the attribution scores add up to the anomaly score */
+    assert_true(fabs(part[0] + part[1] - result[0].number) < 0.0002);
+    row_state_next(s, (double[]){60, 300}, result);
+    assert_int_equal(sscanf(result[1].text, form, direction[0], &strength[0], &part[0],
                             direction[1], &strength[1], &part[1]),
                      6);
     assert_string_equal(direction[1], "HIGH");
@@ -127,27 +130,30 @@ static void test_explanations_name_the_column(void **state)
     row_state_close(s);
 }
 
-static bool same_answer(const struct row_answer *a, const struct row_answer *b)
+static bool results_equal(const struct row_result *a, const struct row_result *b)
 {
     return memcmp(&a->number, &b->number, sizeof a->number) == 0 &&
            (a->text == NULL) == (b->text == NULL) &&
            (a->text == NULL || strcmp(a->text, b->text) == 0);
 }
 
-/* Each `every` rows one of two goes on from what the other saved. */
-static void survives(const struct row_function *f, size_t columns, unsigned rows, unsigned every)
+/* Feeds the same rows to two states and asserts equal results. Every `every` rows, the second state
+ * is replaced by a saved and restored copy of the first. */
+static void assert_state_round_trips(const struct row_function *f, size_t columns, unsigned rows,
+                                     unsigned every)
 {
     struct row_state *one = row_state_open(f, NULL, 0), *other = row_state_open(f, NULL, 0);
     for (unsigned i = 0; i < rows; i++) {
-        struct row_answer a[2] = {{0}}, b[2] = {{0}};
+        struct row_result a[2] = {{0}}, b[2] = {{0}};
         double v[2];
-        circle(i, v);
-        v[0] = i % 7 == 0 ? NAN : i % 5 == 0 ? 60 : v[0]; /* none; the same again and again */
+        point_on_circle(i, v);
+        /* mixes in missing values (NAN) and repeated values */
+        v[0] = i % 7 == 0 ? NAN : i % 5 == 0 ? 60 : v[0];
         v[1] = i % 5 == 0 ? 120 : v[1];
         row_state_next(one, v, a);
         row_state_next(other, v, b);
         for (size_t j = 0; j < columns; j++) {
-            assert_true(same_answer(&a[j], &b[j]));
+            assert_true(results_equal(&a[j], &b[j]));
         }
         if (i % every == every - 1) {
             size_t len, again;
@@ -169,39 +175,40 @@ static void survives(const struct row_function *f, size_t columns, unsigned rows
 static void test_states_survive(void **state)
 {
     (void)state;
-    struct row_function forest = function("random_cut_forest", (double[]){20, 64, 200, 1}, 4),
-                        shingled = function("random_cut_forest_with_explanation",
-                                            (double[]){10, 32, 100, 4, 0}, 5),
-                        hotspots = function("hotspots", (double[]){100, 3, 5}, 3);
-    survives(&forest, 1, 1500, 97);
-    survives(&shingled, 2, 600, 41);
-    survives(&hotspots, 1, 400, 37);
+    struct row_function forest = make_function("random_cut_forest", (double[]){20, 64, 200, 1}, 4),
+                        shingled = make_function("random_cut_forest_with_explanation",
+                                                 (double[]){10, 32, 100, 4, 0}, 5),
+                        hotspots = make_function("hotspots", (double[]){100, 3, 5}, 3);
+    assert_state_round_trips(&forest, 1, 1500, 97);
+    assert_state_round_trips(&shingled, 2, 600, 41);
+    assert_state_round_trips(&hotspots, 1, 400, 37);
 }
 
 static void test_damaged_states_are_refused(void **state)
 {
     (void)state;
-    struct row_function f = function("random_cut_forest", (double[]){3, 10, 100, 2}, 4);
+    struct row_function f = make_function("random_cut_forest", (double[]){3, 10, 100, 2}, 4);
     struct row_state *s = row_state_open(&f, NULL, 0);
     double v[2];
     for (unsigned i = 0; i < 50; i++) {
-        circle(i, v);
+        point_on_circle(i, v);
         score(s, v[0], v[1]);
     }
     size_t len;
     char *saved = row_state_save(s, &len);
     row_state_close(s);
     for (size_t i = 0; i < len; i++) {
-        char *cut = malloc(i + 1); /* of its size, so that a read behind it is seen */
+        char *cut = malloc(i + 1); /* exact size, so that the sanitizer detects an overread */
         memcpy(cut, saved, i);
         assert_null(row_state_open(&f, cut, i));
         free(cut);
     }
-    for (size_t bit = 0; bit < len * 8; bit++) { /* refused, or fit to go on */
+    for (size_t bit = 0; bit < len * 8; bit++) {
+        /* a corrupted state is either rejected or safe to use */
         saved[bit / 8] ^= (char)(1 << bit % 8);
         s = row_state_open(&f, saved, len);
         for (unsigned i = 0; s != NULL && i < 40; i++) {
-            circle(i, v);
+            point_on_circle(i, v);
             score(s, v[0], v[1]);
         }
         row_state_close(s);
@@ -213,20 +220,20 @@ static void test_damaged_states_are_refused(void **state)
 static void test_hotspots_are_found(void **state)
 {
     (void)state;
-    struct row_function f = function("HOTSPOTS", (double[]){100, 1.5, 10}, 3);
+    struct row_function f = make_function("HOTSPOTS", (double[]){100, 1.5, 10}, 3);
     struct row_state *s = row_state_open(&f, NULL, 0);
-    struct row_answer a[1];
-    for (unsigned i = 0; i < 60; i++) { /* far from each other */
+    struct row_result a[1];
+    for (unsigned i = 0; i < 60; i++) { /* widely scattered points */
         row_state_next(s, (double[]){i * 10, i % 7 * 10}, a);
         assert_string_equal(a[0].text, "{\"hotspots\":[]}");
     }
-    for (unsigned i = 0; i < 10; i++) { /* 2 times 5 of them, side by side */
+    for (unsigned i = 0; i < 10; i++) { /* a dense grid of 2 by 5 points */
         row_state_next(s, (double[]){1000 + i % 2, -5.0 - i / 2}, a);
     }
     assert_string_equal(a[0].text,
                         "{\"hotspots\":[{\"minValues\":[1000,-9],\"maxValues\":[1001,-5],"
                         "\"density\":2.5}]}");
-    for (unsigned i = 0; i < 99; i++) { /* they are pushed out */
+    for (unsigned i = 0; i < 99; i++) { /* new rows push the dense points out of the window */
         row_state_next(s, (double[]){i * 10, 3000}, a);
     }
     assert_string_equal(a[0].text, "{\"hotspots\":[]}");
@@ -237,22 +244,22 @@ static void test_parameters_have_bounds(void **state)
 {
     (void)state;
     struct row_function f;
-    char why[ERR_MAX];
-    assert_true(row_function_named(&f, "random_cut_forest", NULL, 0, why));
+    char err[ERR_MAX];
+    assert_true(row_function_init(&f, "random_cut_forest", NULL, 0, err));
     assert_true(f.options[0] == 100 && f.options[1] == 256 && f.options[2] == 100000 &&
                 f.options[3] == 1);
-    assert_false(row_function_named(&f, "random_cut_tree", NULL, 0, why));
-    assert_false(row_function_named(&f, "random_cut_forest", (double[]){0}, 1, why));
-    assert_string_equal(why,
+    assert_false(row_function_init(&f, "random_cut_tree", NULL, 0, err));
+    assert_false(row_function_init(&f, "random_cut_forest", (double[]){0}, 1, err));
+    assert_string_equal(err,
                         "random_cut_forest: numberOfTrees must be a whole number from 1 to 1000");
-    assert_false(row_function_named(&f, "random_cut_forest", (double[]){10, 9.5}, 2, why));
-    assert_false(row_function_named(&f, "random_cut_forest", (double[]){10, 100, 100}, 3, why));
-    assert_false(row_function_named(&f, "random_cut_forest", (double[]){1, 10, 20, 1, 0}, 5, why));
-    assert_false(row_function_named(&f, "hotspots", (double[]){100, 1}, 2, why));
-    assert_false(row_function_named(&f, "hotspots", (double[]){100, 0, 10}, 3, why));
-    assert_false(row_function_named(&f, "hotspots", (double[]){100, 1, 101}, 3, why));
-    f = function("random_cut_forest", (double[]){1000, 1000, 2000, 30}, 4);
-    assert_false(row_function_fits(&f, why));
+    assert_false(row_function_init(&f, "random_cut_forest", (double[]){10, 9.5}, 2, err));
+    assert_false(row_function_init(&f, "random_cut_forest", (double[]){10, 100, 100}, 3, err));
+    assert_false(row_function_init(&f, "random_cut_forest", (double[]){1, 10, 20, 1, 0}, 5, err));
+    assert_false(row_function_init(&f, "hotspots", (double[]){100, 1}, 2, err));
+    assert_false(row_function_init(&f, "hotspots", (double[]){100, 0, 10}, 3, err));
+    assert_false(row_function_init(&f, "hotspots", (double[]){100, 1, 101}, 3, err));
+    f = make_function("random_cut_forest", (double[]){1000, 1000, 2000, 30}, 4);
+    assert_false(row_function_check_inputs(&f, err));
     assert_null(row_state_open(&f, NULL, 0));
 }
 

@@ -1,5 +1,6 @@
-/* Applications of Kinesis Data Analytics for SQL: what each kind of statement becomes, and what is refused in which place. The
- * results of what they become are in tests/stores/kinesis.c. */
+/* Tests the translation of Kinesis Data Analytics SQL applications: the output for each kind of
+ * statement, and the text and position of errors. tests/stores/kinesis.c tests the results of the
+ * translated queries. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,7 +13,7 @@
 #include "proto/base.h"
 #include "proto/util/err.h"
 
-#define TEXT(text) ((char *)(uintptr_t)(text)) /* messages are not const */
+#define TEXT(text) ((char *)(uintptr_t)(text)) /* protobuf-c string fields are not const */
 
 /* ---- an application: an input, a reference table, and outputs ---- */
 
@@ -21,8 +22,8 @@ static const char *const columns[][2] = {{"ORDER_ID", "BIGINT"},   {"SHOP", "VAR
                                          {"SOLD_AT", "TIMESTAMP"}, {"line", "VARCHAR"}};
 static const char *const shops[][2] = {{"Id", "VARCHAR"}, {"City", "VARCHAR"}};
 
-static Sluice__QueryColumn **declared(Sluice__QueryColumn *v, Sluice__QueryColumn **to,
-                                      const char *const (*from)[2], size_t n)
+static Sluice__QueryColumn **declare_columns(Sluice__QueryColumn *v, Sluice__QueryColumn **to,
+                                             const char *const (*from)[2], size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         sluice__query_column__init(&v[i]);
@@ -33,8 +34,9 @@ static Sluice__QueryColumn **declared(Sluice__QueryColumn *v, Sluice__QueryColum
     return to;
 }
 
-/* outputs: names with a blank between them. The answer is to be freed. */
-static char *translate(const char *text, const char *outputs, char why[ERR_MAX])
+/* Translates an application's SQL. `outputs` is a space-separated list of output names. Returns a
+ * string that the caller frees, or NULL with the reason in `err`. */
+static char *translate(const char *text, const char *outputs, char err[ERR_MAX])
 {
     Sluice__Query q = SLUICE__QUERY__INIT;
     Sluice__QueryInput in = SLUICE__QUERY_INPUT__INIT, *inputs = &in;
@@ -46,10 +48,10 @@ static char *translate(const char *text, const char *outputs, char why[ERR_MAX])
     in.name = TEXT("SOURCE_SQL_STREAM_001");
     in.stream = TEXT("sales");
     in.n_columns = ARRAY_LEN(columns);
-    in.columns = declared(v, to, columns, ARRAY_LEN(columns));
+    in.columns = declare_columns(v, to, columns, ARRAY_LEN(columns));
     table.name = TEXT("SHOPS");
     table.n_columns = ARRAY_LEN(shops);
-    table.columns = declared(w, tow, shops, ARRAY_LEN(shops));
+    table.columns = declare_columns(w, tow, shops, ARRAY_LEN(shops));
     q.n_inputs = q.n_tables = 1;
     q.inputs = &inputs;
     q.tables = &tables;
@@ -62,36 +64,37 @@ static char *translate(const char *text, const char *outputs, char why[ERR_MAX])
         q.n_outputs++;
     }
     q.outputs = outs;
-    char *answer = kinesis_translate(&q, why);
+    char *sql = kinesis_translate(&q, err);
     free(names);
-    return answer;
+    return sql;
 }
 
-/* The pump's SELECT, for a stream of texts called A, B, ... */
-static void becomes(const char *select, const char *wanted)
+/* Asserts that a pump with this SELECT, writing to the stream "OUT" (A BIGINT), translates to
+ * `wanted`. */
+static void assert_translates_to(const char *select, const char *wanted)
 {
-    char why[ERR_MAX] = "", text[4096], all[8192];
+    char err[ERR_MAX] = "", text[4096], all[8192];
     snprintf(text, sizeof text,
              "CREATE OR REPLACE STREAM \"OUT\" (A BIGINT);\n"
              "CREATE OR REPLACE PUMP \"P\" AS INSERT INTO \"OUT\"\n%s;",
              select);
     snprintf(all, sizeof all, "\n%s; \n", wanted);
-    char *answer = translate(text, "OUT", why);
-    if (answer == NULL) {
-        fail_msg("%s: %s", select, why);
+    char *sql = translate(text, "OUT", err);
+    if (sql == NULL) {
+        fail_msg("%s: %s", select, err);
     }
-    assert_string_equal(answer, all);
-    free(answer);
+    assert_string_equal(sql, all);
+    free(sql);
 }
 
-static void refused(const char *text, const char *wanted)
+static void assert_rejected(const char *text, const char *wanted)
 {
-    char why[ERR_MAX] = "";
-    char *answer = translate(text, "", why);
-    if (answer != NULL) {
-        fail_msg("%s became %s", text, answer);
+    char err[ERR_MAX] = "";
+    char *sql = translate(text, "", err);
+    if (sql != NULL) {
+        fail_msg("%s became %s", text, sql);
     }
-    assert_string_equal(why, wanted);
+    assert_string_equal(err, wanted);
 }
 
 /* ---- statements ---- */
@@ -99,8 +102,8 @@ static void refused(const char *text, const char *wanted)
 static void test_pumps_keep_their_lines(void **state)
 {
     (void)state;
-    char why[ERR_MAX];
-    char *answer = translate(
+    char err[ERR_MAX];
+    char *sql = translate(
         "-- sales above 100\n"
         "CREATE OR REPLACE STREAM large (order_id BIGINT, \"shop\" VARCHAR(3));\n"
         "CREATE OR REPLACE STREAM \"two\" (n INTEGER) DESCRIPTION 'x';\n"
@@ -109,36 +112,38 @@ static void test_pumps_keep_their_lines(void **state)
         "SELECT STREAM shop, order_id FROM source_sql_stream_001 WHERE amount > 1e2;\n"
         "/* and a\n   step */\n"
         "CREATE OR REPLACE PUMP q AS INSERT INTO \"two\" SELECT STREAM order_id FROM LARGE",
-        "two LARGE", why);
-    assert_non_null(answer);
+        "two LARGE", err);
+    assert_non_null(sql);
     assert_string_equal(
-        answer,
+        sql,
         "CREATE STREAM \"LARGE\"; \n\n\n"
         "INSERT INTO \"LARGE\" SELECT \"ORDER_ID\" AS \"ORDER_ID\", left(\"SHOP\", 3) AS \"shop\" "
         "FROM \"SOURCE_SQL_STREAM_001\" WHERE (\"AMOUNT\" > 1e2); \n\n\n\n\n"
         "INSERT INTO output.\"two\" SELECT TRY_CAST(\"ORDER_ID\" AS INTEGER) AS \"N\" FROM "
         "\"LARGE\"; \n"
         "INSERT INTO output.\"LARGE\" SELECT \"ORDER_ID\", \"shop\" FROM \"LARGE\";\n");
-    free(answer);
+    free(sql);
 }
 
 static void test_windows(void **state)
 {
     (void)state;
-    becomes("SELECT STREAM COUNT(*) FROM \"SOURCE_SQL_STREAM_001\" AS S GROUP BY shop, "
-            "STEP(S.ROWTIME BY "
-            "INTERVAL '60' SECOND)",
-            "INSERT INTO output.\"OUT\" SELECT TRY_CAST(count(*) AS BIGINT) AS \"A\" FROM "
-            "tumble(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 MINUTE) AS \"S\" GROUP BY \"SHOP\", "
-            "window_start, "
-            "window_end");
-    becomes("SELECT STREAM UNIX_TIMESTAMP(ROWTIME) FROM SOURCE_SQL_STREAM_001 GROUP BY "
-            "FLOOR(ROWTIME TO HOUR)",
-            "INSERT INTO output.\"OUT\" SELECT "
-            "TRY_CAST(epoch_ms(make_timestamp(epoch_us(window_end))) AS "
-            "BIGINT) AS \"A\" FROM tumble(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 HOUR) AS "
-            "\"SOURCE_SQL_STREAM_001\" GROUP BY window_start, window_end");
-    becomes(
+    assert_translates_to(
+        "SELECT STREAM COUNT(*) FROM \"SOURCE_SQL_STREAM_001\" AS S GROUP BY shop, "
+        "STEP(S.ROWTIME BY "
+        "INTERVAL '60' SECOND)",
+        "INSERT INTO output.\"OUT\" SELECT TRY_CAST(count(*) AS BIGINT) AS \"A\" FROM "
+        "tumble(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 MINUTE) AS \"S\" GROUP BY \"SHOP\", "
+        "window_start, "
+        "window_end");
+    assert_translates_to(
+        "SELECT STREAM UNIX_TIMESTAMP(ROWTIME) FROM SOURCE_SQL_STREAM_001 GROUP BY "
+        "FLOOR(ROWTIME TO HOUR)",
+        "INSERT INTO output.\"OUT\" SELECT "
+        "TRY_CAST(epoch_ms(make_timestamp(epoch_us(window_end))) AS "
+        "BIGINT) AS \"A\" FROM tumble(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 HOUR) AS "
+        "\"SOURCE_SQL_STREAM_001\" GROUP BY window_start, window_end");
+    assert_translates_to(
         "SELECT STREAM COUNT(*) FROM SOURCE_SQL_STREAM_001 GROUP BY MONOTONIC(STEP(SOLD_AT BY "
         "INTERVAL "
         "'5' SECOND))",
@@ -146,111 +151,118 @@ static void test_windows(void **state)
         "tumble(\"SOURCE_SQL_STREAM_001\", INTERVAL 5 SECOND, \"time\" := \"SOLD_AT\") AS "
         "\"SOURCE_SQL_STREAM_001\" GROUP BY time_bucket(INTERVAL 5 SECOND, \"SOLD_AT\", TIMESTAMP "
         "'1970-01-01'), window_start, window_end");
-    becomes("SELECT STREAM SUM(pieces) FROM SOURCE_SQL_STREAM_001 WINDOWED BY STAGGER (PARTITION "
-            "BY shop, "
-            "FLOOR(sold_at TO MINUTE) RANGE INTERVAL '1' MINUTE)",
-            "INSERT INTO output.\"OUT\" SELECT TRY_CAST(sum(\"PIECES\") AS BIGINT) AS \"A\" FROM "
-            "stagger(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 MINUTE, \"SHOP\", time_bucket(INTERVAL "
-            "1 MINUTE, "
-            "\"SOLD_AT\", TIMESTAMP '1970-01-01')) AS \"SOURCE_SQL_STREAM_001\" GROUP BY \"SHOP\", "
-            "time_bucket(INTERVAL 1 MINUTE, \"SOLD_AT\", TIMESTAMP '1970-01-01'), window_start, "
-            "window_end");
-    becomes("SELECT STREAM MAX(pieces) OVER w FROM SOURCE_SQL_STREAM_001 WINDOW w AS (PARTITION BY "
-            "shop RANGE "
-            "INTERVAL '1:30' MINUTE TO SECOND PRECEDING)",
-            "INSERT INTO output.\"OUT\" SELECT TRY_CAST(max(\"PIECES\") OVER (PARTITION BY "
-            "\"SHOP\" ORDER BY "
-            "__time) AS BIGINT) AS \"A\" FROM "
-            "slide(\"SOURCE_SQL_STREAM_001\", INTERVAL 90 SECOND) AS \"SOURCE_SQL_STREAM_001\"");
-    /* Of several windows the longest is what slide() shows. */
-    becomes("SELECT STREAM MAX(pieces) OVER (RANGE INTERVAL '1' MINUTE PRECEDING) - MAX(pieces) "
-            "OVER (ROWS 2 "
-            "PRECEDING) FROM SOURCE_SQL_STREAM_001",
-            "INSERT INTO output.\"OUT\" SELECT TRY_CAST((max(\"PIECES\") OVER (ORDER BY __time + 0 "
-            "RANGE BETWEEN "
-            "60000000 PRECEDING AND CURRENT ROW) - max(\"PIECES\") OVER (ORDER BY __time ROWS "
-            "BETWEEN 2 PRECEDING "
-            "AND CURRENT ROW)) AS BIGINT) AS \"A\" FROM slide(\"SOURCE_SQL_STREAM_001\", INTERVAL "
-            "1 HOUR) AS "
-            "\"SOURCE_SQL_STREAM_001\"");
-    becomes("SELECT STREAM order_id FROM SOURCE_SQL_STREAM_001 ORDER BY FLOOR(ROWTIME TO SECOND), "
-            "amount DESC",
-            "INSERT INTO output.\"OUT\" SELECT \"ORDER_ID\" AS \"A\" FROM "
-            "tumble(\"SOURCE_SQL_STREAM_001\", "
-            "INTERVAL 1 SECOND) AS \"SOURCE_SQL_STREAM_001\" ORDER BY \"AMOUNT\" DESC");
+    assert_translates_to(
+        "SELECT STREAM SUM(pieces) FROM SOURCE_SQL_STREAM_001 WINDOWED BY STAGGER (PARTITION "
+        "BY shop, "
+        "FLOOR(sold_at TO MINUTE) RANGE INTERVAL '1' MINUTE)",
+        "INSERT INTO output.\"OUT\" SELECT TRY_CAST(sum(\"PIECES\") AS BIGINT) AS \"A\" FROM "
+        "stagger(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 MINUTE, \"SHOP\", time_bucket(INTERVAL "
+        "1 MINUTE, "
+        "\"SOLD_AT\", TIMESTAMP '1970-01-01')) AS \"SOURCE_SQL_STREAM_001\" GROUP BY \"SHOP\", "
+        "time_bucket(INTERVAL 1 MINUTE, \"SOLD_AT\", TIMESTAMP '1970-01-01'), window_start, "
+        "window_end");
+    assert_translates_to(
+        "SELECT STREAM MAX(pieces) OVER w FROM SOURCE_SQL_STREAM_001 WINDOW w AS (PARTITION BY "
+        "shop RANGE "
+        "INTERVAL '1:30' MINUTE TO SECOND PRECEDING)",
+        "INSERT INTO output.\"OUT\" SELECT TRY_CAST(max(\"PIECES\") OVER (PARTITION BY "
+        "\"SHOP\" ORDER BY "
+        "__time) AS BIGINT) AS \"A\" FROM "
+        "slide(\"SOURCE_SQL_STREAM_001\", INTERVAL 90 SECOND) AS \"SOURCE_SQL_STREAM_001\"");
+    /* With several windows, slide() covers the longest one. */
+    assert_translates_to(
+        "SELECT STREAM MAX(pieces) OVER (RANGE INTERVAL '1' MINUTE PRECEDING) - MAX(pieces) "
+        "OVER (ROWS 2 "
+        "PRECEDING) FROM SOURCE_SQL_STREAM_001",
+        "INSERT INTO output.\"OUT\" SELECT TRY_CAST((max(\"PIECES\") OVER (ORDER BY __time + 0 "
+        "RANGE BETWEEN "
+        "60000000 PRECEDING AND CURRENT ROW) - max(\"PIECES\") OVER (ORDER BY __time ROWS "
+        "BETWEEN 2 PRECEDING "
+        "AND CURRENT ROW)) AS BIGINT) AS \"A\" FROM slide(\"SOURCE_SQL_STREAM_001\", INTERVAL "
+        "1 HOUR) AS "
+        "\"SOURCE_SQL_STREAM_001\"");
+    assert_translates_to(
+        "SELECT STREAM order_id FROM SOURCE_SQL_STREAM_001 ORDER BY FLOOR(ROWTIME TO SECOND), "
+        "amount DESC",
+        "INSERT INTO output.\"OUT\" SELECT \"ORDER_ID\" AS \"A\" FROM "
+        "tumble(\"SOURCE_SQL_STREAM_001\", "
+        "INTERVAL 1 SECOND) AS \"SOURCE_SQL_STREAM_001\" ORDER BY \"AMOUNT\" DESC");
 }
 
 static void test_times_leave_as_aws_writes_them(void **state)
 {
     (void)state;
-    char why[ERR_MAX];
-    char *answer = translate(
+    char err[ERR_MAX];
+    char *sql = translate(
         "CREATE STREAM o (t TIMESTAMP); CREATE PUMP p AS INSERT INTO o SELECT STREAM sold_at FROM "
         "SOURCE_SQL_STREAM_001",
-        "o", why);
-    assert_non_null(answer);
+        "o", err);
+    assert_non_null(sql);
     assert_string_equal(
-        answer, "CREATE STREAM \"O\"; INSERT INTO \"O\" SELECT \"SOLD_AT\" AS \"T\" FROM "
-                "\"SOURCE_SQL_STREAM_001\"; \nINSERT INTO output.\"o\" SELECT strftime(\"T\", "
-                "'%Y-%m-%d %H:%M:%S.%g') AS \"T\" FROM \"O\";\n");
-    free(answer);
+        sql, "CREATE STREAM \"O\"; INSERT INTO \"O\" SELECT \"SOLD_AT\" AS \"T\" FROM "
+             "\"SOURCE_SQL_STREAM_001\"; \nINSERT INTO output.\"o\" SELECT strftime(\"T\", "
+             "'%Y-%m-%d %H:%M:%S.%g') AS \"T\" FROM \"O\";\n");
+    free(sql);
 }
 
 static void test_joins(void **state)
 {
     (void)state;
-    becomes("SELECT STREAM order_id FROM SOURCE_SQL_STREAM_001 AS s LEFT JOIN shops ON s.shop = "
-            "shops.\"Id\" "
-            "WHERE \"City\" IS NULL",
-            "INSERT INTO output.\"OUT\" SELECT \"S\".\"ORDER_ID\" AS \"A\" FROM "
-            "\"SOURCE_SQL_STREAM_001\" AS "
-            "\"S\" LEFT JOIN \"SHOPS\" ON (\"S\".\"SHOP\" = \"SHOPS\".\"Id\") WHERE "
-            "(\"SHOPS\".\"City\" IS NULL)");
-    becomes("SELECT STREAM a.order_id FROM SOURCE_SQL_STREAM_001 OVER (RANGE INTERVAL '1' MINUTE "
-            "PRECEDING) AS "
-            "a JOIN SOURCE_SQL_STREAM_001 AS b USING (order_id)",
-            "INSERT INTO output.\"OUT\" SELECT \"A\".\"ORDER_ID\" AS \"A\" FROM "
-            "slide(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 MINUTE) AS \"A\" JOIN "
-            "slide(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 MINUTE) AS \"B\" ON \"A\".__time BETWEEN "
-            "\"B\".__time "
-            "- 60000000 AND \"B\".__time + 0 AND (\"A\".\"ORDER_ID\" = \"B\".\"ORDER_ID\")");
+    assert_translates_to(
+        "SELECT STREAM order_id FROM SOURCE_SQL_STREAM_001 AS s LEFT JOIN shops ON s.shop = "
+        "shops.\"Id\" "
+        "WHERE \"City\" IS NULL",
+        "INSERT INTO output.\"OUT\" SELECT \"S\".\"ORDER_ID\" AS \"A\" FROM "
+        "\"SOURCE_SQL_STREAM_001\" AS "
+        "\"S\" LEFT JOIN \"SHOPS\" ON (\"S\".\"SHOP\" = \"SHOPS\".\"Id\") WHERE "
+        "(\"SHOPS\".\"City\" IS NULL)");
+    assert_translates_to(
+        "SELECT STREAM a.order_id FROM SOURCE_SQL_STREAM_001 OVER (RANGE INTERVAL '1' MINUTE "
+        "PRECEDING) AS "
+        "a JOIN SOURCE_SQL_STREAM_001 AS b USING (order_id)",
+        "INSERT INTO output.\"OUT\" SELECT \"A\".\"ORDER_ID\" AS \"A\" FROM "
+        "slide(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 MINUTE) AS \"A\" JOIN "
+        "slide(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 MINUTE) AS \"B\" ON \"A\".__time BETWEEN "
+        "\"B\".__time "
+        "- 60000000 AND \"B\".__time + 0 AND (\"A\".\"ORDER_ID\" = \"B\".\"ORDER_ID\")");
 }
 
 static void test_selects_in_selects(void **state)
 {
     (void)state;
-    /* One that looks at each row by itself is a part of the outer one. */
-    becomes("SELECT STREAM t.r.n FROM (SELECT STREAM VARIABLE_COLUMN_LOG_PARSE(\"line\", 'x TYPE "
-            "VARCHAR(9), n "
-            "TYPE BIGINT', ';') AS r FROM SOURCE_SQL_STREAM_001 WHERE shop = 'a') AS t WHERE t.r.x "
-            "<> ''",
-            "INSERT INTO output.\"OUT\" SELECT TRY_CAST(TRY_CAST(string_split(\"line\", ';')[2] AS "
-            "BIGINT) AS "
-            "BIGINT) AS \"A\" FROM \"SOURCE_SQL_STREAM_001\" WHERE ((\"SHOP\" = 'a') AND "
-            "(left(string_split(\"line\", ';')[1], 9) <> ''))");
-    /* Others are steps. */
-    char why[ERR_MAX];
-    char *answer = translate("CREATE STREAM o (n BIGINT); CREATE PUMP p AS INSERT INTO o SELECT "
-                             "STREAM * FROM (SELECT STREAM "
-                             "COUNT(*) OVER (RANGE INTERVAL '1' DAY PRECEDING) AS n FROM "
-                             "SOURCE_SQL_STREAM_001) WHERE n < 2",
-                             "o", why);
-    assert_non_null(answer);
+    /* A subquery that handles each row independently is merged into the outer query. */
+    assert_translates_to(
+        "SELECT STREAM t.r.n FROM (SELECT STREAM VARIABLE_COLUMN_LOG_PARSE(\"line\", 'x TYPE "
+        "VARCHAR(9), n "
+        "TYPE BIGINT', ';') AS r FROM SOURCE_SQL_STREAM_001 WHERE shop = 'a') AS t WHERE t.r.x "
+        "<> ''",
+        "INSERT INTO output.\"OUT\" SELECT TRY_CAST(TRY_CAST(string_split(\"line\", ';')[2] AS "
+        "BIGINT) AS "
+        "BIGINT) AS \"A\" FROM \"SOURCE_SQL_STREAM_001\" WHERE ((\"SHOP\" = 'a') AND "
+        "(left(string_split(\"line\", ';')[1], 9) <> ''))");
+    /* Any other subquery becomes a separate step. */
+    char err[ERR_MAX];
+    char *sql = translate("CREATE STREAM o (n BIGINT); CREATE PUMP p AS INSERT INTO o SELECT "
+                          "STREAM * FROM (SELECT STREAM "
+                          "COUNT(*) OVER (RANGE INTERVAL '1' DAY PRECEDING) AS n FROM "
+                          "SOURCE_SQL_STREAM_001) WHERE n < 2",
+                          "o", err);
+    assert_non_null(sql);
     assert_string_equal(
-        answer,
+        sql,
         "CREATE STREAM \"O P step 1\"; INSERT INTO \"O P step 1\" SELECT count(*) OVER (ORDER BY "
         "__time) AS \"N\" FROM "
         "slide(\"SOURCE_SQL_STREAM_001\", INTERVAL 1 DAY) AS \"SOURCE_SQL_STREAM_001\"; INSERT "
         "INTO output.\"o\" SELECT TRY_CAST(\"N\" AS BIGINT) AS \"N\" FROM \"O P step 1\" WHERE "
         "(\"N\" < 2); \n");
-    free(answer);
+    free(sql);
 }
 
 static void test_functions_over_rows(void **state)
 {
     (void)state;
-    char why[ERR_MAX];
-    char *answer = translate(
+    char err[ERR_MAX];
+    char *sql = translate(
         "CREATE STREAM o (shop VARCHAR(9), score DOUBLE);\n"
         "CREATE PUMP p AS INSERT INTO o SELECT STREAM shop, ANOMALY_SCORE FROM "
         "TABLE(RANDOM_CUT_FOREST(\n"
@@ -258,10 +270,10 @@ static void test_functions_over_rows(void **state)
         "CREATE STREAM t (item VARCHAR(9), n BIGINT);\n"
         "CREATE PUMP q AS INSERT INTO t SELECT STREAM * FROM TABLE(TOP_K_ITEMS_TUMBLING(\n"
         "CURSOR(SELECT STREAM upper(shop) AS s FROM SOURCE_SQL_STREAM_001), 'S', 3, 60));",
-        "o t", why);
-    assert_non_null(answer);
+        "o t", err);
+    assert_non_null(sql);
     assert_string_equal(
-        answer,
+        sql,
         "CREATE STREAM \"T Q step 2\"; CREATE STREAM \"T Q step 1\"; CREATE STREAM \"O P step 1\"; "
         "\n"
         "INSERT INTO \"O P step 1\" SELECT * FROM random_cut_forest(\"SOURCE_SQL_STREAM_001\", 50"
@@ -277,25 +289,25 @@ static void test_functions_over_rows(void **state)
         "output.\"t\" SELECT left(\"ITEM\", 9) AS \"ITEM\", TRY_CAST(\"ITEM_COUNT\" AS BIGINT) AS "
         "\"N\" FROM \"T Q "
         "step 2\"; \n");
-    free(answer);
+    free(sql);
 }
 
 static void test_functions_of_the_application(void **state)
 {
     (void)state;
-    char why[ERR_MAX];
-    char *answer = translate(
+    char err[ERR_MAX];
+    char *sql = translate(
         "CREATE FUNCTION net(gross DOUBLE, rate DOUBLE) RETURNS DOUBLE LANGUAGE SQL "
         "DETERMINISTIC CONTAINS SQL RETURN gross / (1 + rate);"
         "CREATE STREAM o (n DOUBLE);"
         "CREATE PUMP p AS INSERT INTO o SELECT STREAM net(amount, 0.19) FROM SOURCE_SQL_STREAM_001",
-        "o", why);
-    assert_non_null(answer);
-    assert_non_null(strstr(answer, "(\"AMOUNT\" / nullif((1 + TRY_CAST(0.19 AS DOUBLE)), 0))"));
-    free(answer);
+        "o", err);
+    assert_non_null(sql);
+    assert_non_null(strstr(sql, "(\"AMOUNT\" / nullif((1 + TRY_CAST(0.19 AS DOUBLE)), 0))"));
+    free(sql);
 }
 
-/* ---- what is refused ---- */
+/* ---- errors ---- */
 
 #define PUMP "CREATE STREAM o (a BIGINT);\nCREATE PUMP p AS INSERT INTO o\n"
 #define FROM " FROM SOURCE_SQL_STREAM_001 "
@@ -303,63 +315,69 @@ static void test_functions_of_the_application(void **state)
 static void test_refusals_name_the_place(void **state)
 {
     (void)state;
-    refused(
+    assert_rejected(
         "SELECT 1",
         "1:1: SELECT is no statement of an application; write CREATE PUMP ... AS INSERT INTO ... "
         "SELECT STREAM ...");
-    refused("CREATE STREAM a (b BLOB)",
-            "1:20: the type BLOB is not supported; take VARCHAR for texts and DOUBLE for numbers");
-    refused(PUMP "SELECT STREAM COUNT(*)" FROM "GROUP BY shop",
-            "3:15: results over an endless stream need a window; add GROUP BY "
-            "STEP(\"SOURCE_SQL_STREAM_001\".ROWTIME "
-            "BY INTERVAL '60' SECOND)");
-    refused(PUMP "SELECT STREAM SUM(COUNT(*)) OVER (RANGE INTERVAL '1' DAY PRECEDING)" FROM
-                 "GROUP BY FLOOR(ROWTIME TO HOUR)",
-            "3:1: GROUP BY and OVER are steps of their own; put the first into a stream, and the "
-            "other into another pump");
-    refused(PUMP "SELECT STREAM ordr_id" FROM, "3:15: there is no column ORDR_ID");
-    refused(
+    assert_rejected(
+        "CREATE STREAM a (b BLOB)",
+        "1:20: the type BLOB is not supported; take VARCHAR for texts and DOUBLE for numbers");
+    assert_rejected(PUMP "SELECT STREAM COUNT(*)" FROM "GROUP BY shop",
+                    "3:15: results over an endless stream need a window; add GROUP BY "
+                    "STEP(\"SOURCE_SQL_STREAM_001\".ROWTIME "
+                    "BY INTERVAL '60' SECOND)");
+    assert_rejected(
+        PUMP "SELECT STREAM SUM(COUNT(*)) OVER (RANGE INTERVAL '1' DAY PRECEDING)" FROM
+             "GROUP BY FLOOR(ROWTIME TO HOUR)",
+        "3:1: GROUP BY and OVER are steps of their own; put the first into a stream, and the "
+        "other into another pump");
+    assert_rejected(PUMP "SELECT STREAM ordr_id" FROM, "3:15: there is no column ORDR_ID");
+    assert_rejected(
         PUMP "SELECT STREAM order_id FROM nowhere",
         "3:29: there is no stream or table NOWHERE; make it with CREATE STREAM before it is used");
-    refused(PUMP "SELECT STREAM order_id FROM SOURCE_SQL_STREAM_002",
-            "3:29: there is no stream or table SOURCE_SQL_STREAM_002; all records of an input are "
-            "in its stream with "
-            "the number 001");
-    refused(PUMP "SELECT STREAM order_id, shop" FROM,
-            "3:1: the SELECT has 2 columns for the 1 of O");
-    refused(PUMP "SELECT STREAM order_id" FROM "UNION SELECT STREAM pieces" FROM,
-            "3:57: UNION of streams is not supported; write UNION ALL");
-    refused(
+    assert_rejected(
+        PUMP "SELECT STREAM order_id FROM SOURCE_SQL_STREAM_002",
+        "3:29: there is no stream or table SOURCE_SQL_STREAM_002; all records of an input are "
+        "in its stream with "
+        "the number 001");
+    assert_rejected(PUMP "SELECT STREAM order_id, shop" FROM,
+                    "3:1: the SELECT has 2 columns for the 1 of O");
+    assert_rejected(PUMP "SELECT STREAM order_id" FROM "UNION SELECT STREAM pieces" FROM,
+                    "3:57: UNION of streams is not supported; write UNION ALL");
+    assert_rejected(
         PUMP "SELECT STREAM SOUNDEX(shop)" FROM,
         "3:15: the function SOUNDEX is not supported; sql-kinesis.md in the manual lists what is");
-    refused(PUMP "SELECT STREAM order_id" FROM "LIMIT 5",
-            "3:51: a stream has no end to count to; TOP_K_ITEMS_TUMBLING counts in windows");
-    refused(PUMP "SELECT STREAM a.order_id" FROM
-                 "a JOIN SOURCE_SQL_STREAM_001 b ON a.order_id = b.order_id",
-            "3:60: a join of streams needs a window; write \"SOURCE_SQL_STREAM_001\" OVER (RANGE "
-            "INTERVAL '1' MINUTE "
-            "PRECEDING)");
-    refused(PUMP "SELECT STREAM a.order_id" FROM
-                 "OVER (RANGE INTERVAL '1' DAY PRECEDING) a LEFT JOIN SOURCE_SQL_STREAM_001 b ON "
-                 "a.order_id = b.order_id",
-            "3:105: LEFT JOIN of two streams needs = between their columns in ON, and a window for "
-            "the stream whose rows need not be there");
-    refused(PUMP "SELECT STREAM REGEX_REPLACE(shop, '(?!x)', '', 1, 0)" FROM,
-            "3:35: (?! in a regular expression is not supported");
-    refused(PUMP "SELECT STREAM 'open" FROM, "3:15: the text has no end");
-    refused(PUMP "SELECT STREAM r" FROM, "3:15: there is no column R");
-    refused(PUMP "SELECT STREAM (pieces" FROM, "3:15: the bracket is not closed");
-    refused("CREATE STREAM o (a BIGINT); CREATE STREAM o (b BIGINT)",
-            "1:43: O is there already; take another name");
-    refused("CREATE STREAM x (a BIGINT); " PUMP "SELECT STREAM a FROM x",
-            "1:15: no pump writes to X, which is read");
+    assert_rejected(
+        PUMP "SELECT STREAM order_id" FROM "LIMIT 5",
+        "3:51: a stream has no end to count to; TOP_K_ITEMS_TUMBLING counts in windows");
+    assert_rejected(
+        PUMP "SELECT STREAM a.order_id" FROM
+             "a JOIN SOURCE_SQL_STREAM_001 b ON a.order_id = b.order_id",
+        "3:60: a join of streams needs a window; write \"SOURCE_SQL_STREAM_001\" OVER (RANGE "
+        "INTERVAL '1' MINUTE "
+        "PRECEDING)");
+    assert_rejected(
+        PUMP "SELECT STREAM a.order_id" FROM
+             "OVER (RANGE INTERVAL '1' DAY PRECEDING) a LEFT JOIN SOURCE_SQL_STREAM_001 b ON "
+             "a.order_id = b.order_id",
+        "3:105: LEFT JOIN of two streams needs = between their columns in ON, and a window for "
+        "the stream whose rows need not be there");
+    assert_rejected(PUMP "SELECT STREAM REGEX_REPLACE(shop, '(?!x)', '', 1, 0)" FROM,
+                    "3:35: (?! in a regular expression is not supported");
+    assert_rejected(PUMP "SELECT STREAM 'open" FROM, "3:15: the text has no end");
+    assert_rejected(PUMP "SELECT STREAM r" FROM, "3:15: there is no column R");
+    assert_rejected(PUMP "SELECT STREAM (pieces" FROM, "3:15: the bracket is not closed");
+    assert_rejected("CREATE STREAM o (a BIGINT); CREATE STREAM o (b BIGINT)",
+                    "1:43: O is there already; take another name");
+    assert_rejected("CREATE STREAM x (a BIGINT); " PUMP "SELECT STREAM a FROM x",
+                    "1:15: no pump writes to X, which is read");
 }
 
-/* What stands for itself many times over, or in itself, ends with a message. */
+/* Exponential expansion, deep nesting and recursive functions fail with an error message. */
 static void test_depth_and_length_have_bounds(void **state)
 {
     (void)state;
-    char why[ERR_MAX], *text = NULL;
+    char err[ERR_MAX], *text = NULL;
     size_t n;
     FILE *out = open_memstream(&text, &n);
     fputs(PUMP "SELECT STREAM x FROM ", out);
@@ -371,8 +389,8 @@ static void test_depth_and_length_have_bounds(void **state)
         fputs(")", out);
     }
     fclose(out);
-    assert_null(translate(text, "", why));
-    assert_non_null(strstr(why, "the statement is too long"));
+    assert_null(translate(text, "", err));
+    assert_non_null(strstr(err, "the statement is too long"));
     free(text);
     out = open_memstream(&text, &n);
     fputs(PUMP "SELECT STREAM ", out);
@@ -385,12 +403,12 @@ static void test_depth_and_length_have_bounds(void **state)
     }
     fputs(FROM, out);
     fclose(out);
-    assert_null(translate(text, "", why));
-    assert_non_null(strstr(why, "more than 60 brackets"));
+    assert_null(translate(text, "", err));
+    assert_non_null(strstr(err, "more than 60 brackets"));
     free(text);
-    refused("CREATE FUNCTION f(x INTEGER) RETURNS INTEGER RETURN f(x);" PUMP
-            "SELECT STREAM f(pieces)" FROM,
-            "1:55: more than 60 brackets in each other; make a stream of the inner part");
+    assert_rejected("CREATE FUNCTION f(x INTEGER) RETURNS INTEGER RETURN f(x);" PUMP
+                    "SELECT STREAM f(pieces)" FROM,
+                    "1:55: more than 60 brackets in each other; make a stream of the inner part");
 }
 
 int main(void)

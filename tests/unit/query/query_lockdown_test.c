@@ -1,5 +1,6 @@
-/* What the engine of continuous queries can no longer do once it is locked up, and that it still has memory, threads and
- * its pipes. It ends when whoever started it is gone. A process that reads streams reaches the nodes besides. */
+/* Tests the sandbox of the continuous query engine: forbidden system calls fail, while memory,
+ * threads and pipes still work. The process exits when its parent closes the pipe. A process that
+ * reads streams can also connect to the nodes. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -33,17 +34,17 @@ enum { LOCKED = 0 };
 enum { LOCKED = 1 };
 #endif
 
-static int wrong;
+static int failures;
 
 static void expect(bool ok, const char *what)
 {
     if (!ok) {
         dprintf(2, "wrong: %s (%s)\n", what, strerror(errno));
-        wrong++;
+        failures++;
     }
 }
 
-static void refused(long rc, const char *what)
+static void expect_denied(long rc, const char *what)
 {
     expect(rc == -1 && (errno == ENOENT || errno == EACCES || errno == ENOSYS || errno == EPERM),
            what);
@@ -58,37 +59,38 @@ static void *add_one(void *number)
     return NULL;
 }
 
-/* port: where a node listens, whom it may reach; 0: nobody. */
-static void tries_everything(uint16_t port)
+/* Checks that forbidden system calls fail. `port` is the node port that the process may connect to,
+ * or 0 if it has no network access. */
+static void try_forbidden_calls(uint16_t port)
 {
     const pid_t parent = getppid();
     char *const words[] = {(char *)"true", NULL};
-    refused(open("/etc/passwd", O_RDONLY), "a file is read");
-    refused(open("/tmp/sluice-lockdown-test", O_WRONLY | O_CREAT, 0600), "a file is made");
-    refused(open("/proc/1/environ", O_RDONLY), "another process is looked at");
-    refused(open("/", O_RDONLY | O_DIRECTORY), "a folder is listed");
-    refused(unlink("/etc/hostname"), "a file is deleted");
+    expect_denied(open("/etc/passwd", O_RDONLY), "a file is read");
+    expect_denied(open("/tmp/sluice-lockdown-test", O_WRONLY | O_CREAT, 0600), "a file is made");
+    expect_denied(open("/proc/1/environ", O_RDONLY), "another process is looked at");
+    expect_denied(open("/", O_RDONLY | O_DIRECTORY), "a folder is listed");
+    expect_denied(unlink("/etc/hostname"), "a file is deleted");
     if (port == 0) {
-        refused(socket(AF_INET, SOCK_STREAM, 0), "a connection");
+        expect_denied(socket(AF_INET, SOCK_STREAM, 0), "a connection");
     }
-    refused(socket(AF_UNIX, SOCK_STREAM, 0), "a local socket");
-    refused(execv("/bin/true", words), "another program");
-    refused(syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0), "a process");
-    refused(kill(parent, 0), "a signal");
-    refused(ptrace(PTRACE_PEEKDATA, parent, 0, 0), "tracing");
-    refused(syscall(SYS_process_vm_readv, parent, 0, 0, 0, 0, 0), "foreign memory");
-    refused(syscall(SYS_memfd_create, "x", 0), "a file without a name");
-    refused(setuid(0), "another user");
-    refused(prctl(PR_SET_DUMPABLE, 1), "core dumps");
+    expect_denied(socket(AF_UNIX, SOCK_STREAM, 0), "a local socket");
+    expect_denied(execv("/bin/true", words), "another program");
+    expect_denied(syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0), "a process");
+    expect_denied(kill(parent, 0), "a signal");
+    expect_denied(ptrace(PTRACE_PEEKDATA, parent, 0, 0), "tracing");
+    expect_denied(syscall(SYS_process_vm_readv, parent, 0, 0, 0, 0, 0), "foreign memory");
+    expect_denied(syscall(SYS_memfd_create, "x", 0), "a file without a name");
+    expect_denied(setuid(0), "another user");
+    expect_denied(prctl(PR_SET_DUMPABLE, 1), "core dumps");
     void *memory = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     expect(memory != MAP_FAILED, "memory");
-    refused(mprotect(memory, 4096, PROT_READ | PROT_EXEC), "memory that is made to run");
+    expect_denied(mprotect(memory, 4096, PROT_READ | PROT_EXEC), "memory that is made to run");
     const struct rlimit more = {1 << 20, 1 << 20};
-    refused(setrlimit(RLIMIT_NOFILE, &more), "other limits");
+    expect_denied(setrlimit(RLIMIT_NOFILE, &more), "other limits");
     expect(geteuid() != 0, "it is not root");
 }
 
-static int connects(uint16_t port)
+static int connect_to_port(uint16_t port)
 {
     const struct sockaddr_in to = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
@@ -97,42 +99,43 @@ static int connects(uint16_t port)
     return code == 0 ? 0 : errno;
 }
 
-static void reaches_nodes(uint16_t port, uint16_t other)
+static void check_node_access(uint16_t port, uint16_t other)
 {
     struct addrinfo *found = NULL;
     expect(getaddrinfo("localhost", "1", &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found) ==
                0,
            "names are looked up");
-    expect(connects(port) == 0, "a node is reached");
-    int code = connects(other); /* a kernel that knows no ports lets it pass */
+    expect(connect_to_port(port) == 0, "a node is reached");
+    /* a kernel without port restrictions allows the connection */
+    int code = connect_to_port(other);
     expect(code == EACCES || code == 0, "another port");
     expect(listen(socket(AF_INET, SOCK_STREAM, 0), 1) != 0, "listening");
 }
 
-static int locked_up(uint16_t port, uint16_t other)
+static int run_lockdown_checks(uint16_t port, uint16_t other)
 {
-    char why[ERR_MAX] = "", byte = 0;
+    char err[ERR_MAX] = "", byte = 0;
     int number = 0;
-    expect(port == 0 ? lockdown_enter(why) : lockdown_enter_connected(&port, 1, why), why);
-    if (wrong) { /* without the lockdown, the attempts below would damage the host */
-        return wrong;
+    expect(port == 0 ? lockdown_enter(err) : lockdown_enter_connected(&port, 1, err), err);
+    if (failures) { /* without the lockdown, the attempts below would damage the host */
+        return failures;
     }
     if (LOCKED) {
-        tries_everything(port);
+        try_forbidden_calls(port);
     }
     if (LOCKED && port != 0) {
-        reaches_nodes(port, other);
+        check_node_access(port, other);
     }
     pthread_t thread;
     expect(pthread_create(&thread, NULL, add_one, &number) == 0, "a thread");
     pthread_join(thread, NULL);
     expect(number == 1, "which has memory");
     expect(read(0, &byte, 1) == 1 && write(1, &byte, 1) == 1, "its pipes");
-    return wrong;
+    return failures;
 }
 
-/* Plays it in a process of its own. */
-static void play(uint16_t port, uint16_t other)
+/* Enters the sandbox in a child process, runs the checks there, and asserts that they pass. */
+static void run_checks_in_child(uint16_t port, uint16_t other)
 {
     int in[2], out[2], status;
     char byte = 'x';
@@ -141,7 +144,7 @@ static void play(uint16_t port, uint16_t other)
     if (pid == 0) {
         dup2(in[0], 0);
         dup2(out[1], 1);
-        _exit(locked_up(port, other));
+        _exit(run_lockdown_checks(port, other));
     }
     byte = 0;
     assert_int_equal(waitpid(pid, &status, 0), pid);
@@ -154,10 +157,10 @@ static void play(uint16_t port, uint16_t other)
 static void test_nothing_is_left_but_pipes_memory_and_threads(void **state)
 {
     (void)state;
-    play(0, 0);
+    run_checks_in_child(0, 0);
 }
 
-static uint16_t listens(void)
+static uint16_t open_listener(void)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     socklen_t n = sizeof at;
@@ -170,7 +173,7 @@ static uint16_t listens(void)
 static void test_who_reads_streams_reaches_nodes(void **state)
 {
     (void)state;
-    play(listens(), listens());
+    run_checks_in_child(open_listener(), open_listener());
 }
 
 static void test_it_ends_with_its_caller(void **state)
@@ -180,12 +183,12 @@ static void test_it_ends_with_its_caller(void **state)
     assert_int_equal(pipe2(in, O_CLOEXEC), 0);
     pid_t pid = fork();
     if (pid == 0) {
-        char why[ERR_MAX];
+        char err[ERR_MAX];
         dup2(in[0], 0);
         close(in[1]);
-        lockdown_enter(why);
+        lockdown_enter(err);
         lockdown_end_with_caller();
-        for (;;) { /* a statement without an end */
+        for (;;) { /* simulates a statement that never finishes */
             poll(NULL, 0, 1000);
         }
     }

@@ -1,4 +1,4 @@
-/* Where a statement about continuous queries ends in a text with several statements. */
+/* Tests finding the end of a continuous query statement in a script of several statements. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -31,17 +31,18 @@ static void blocks_are_one_statement(void **state)
     ends_before("CREATE QUERY q AS BEGIN INSERT INTO a SELECT 1; -- END;\n", NULL);
     ends_before("CREATE QUERY q AS BEGIN INSERT INTO a SELECT 1; END", NULL);
     ends_before("CREATE QUERY \"a;b\" AS INSERT INTO a SELECT 1;", "");
-    ends_before("BEGIN; SELECT 1", " SELECT 1"); /* a transaction of DuckDB's */
+    /* this BEGIN starts a DuckDB transaction, not a block */
+    ends_before("BEGIN; SELECT 1", " SELECT 1");
 }
 
 static void others_are_for_duckdb(void **state)
 {
     (void)state;
-    assert_true(queries_know("  CREATE /* a */ query q AS x"));
-    assert_true(queries_know("drop query q"));
-    assert_false(queries_know("CREATE TABLE query (a INT)"));
-    assert_false(queries_know("SELECT 'create query'"));
-    assert_false(queries_know(""));
+    assert_true(queries_is_command("  CREATE /* a */ query q AS x"));
+    assert_true(queries_is_command("drop query q"));
+    assert_false(queries_is_command("CREATE TABLE query (a INT)"));
+    assert_false(queries_is_command("SELECT 'create query'"));
+    assert_false(queries_is_command(""));
 }
 
 int main(void)

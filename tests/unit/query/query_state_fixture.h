@@ -1,12 +1,15 @@
-/* query_state_fixture.h: an engine of continuous queries without a database: it runs nothing, but a partition's state can be loaded and saved.
- * One statement over HOP, one over SESSION; a feed for each, whose rows have a VARCHAR and a list of BIGINT. */
+/* query_state_fixture.h: a continuous query engine without a database. It cannot run statements,
+ * but can restore and save a partition's state.
+ * It has one HOP and one SESSION statement. Each has one input, whose rows have a VARCHAR and a
+ * list of BIGINT. */
 #ifndef QUERY_STATE_FIXTURE_H
 #define QUERY_STATE_FIXTURE_H
 
 #include "client/query/engine/engine_impl.h"
 
 static struct cell_type state_number = {.form = CELL_FIXED, .id = DUCKDB_BIGINT, .width = 8};
-/* __time, __key and __n are no cells. */
+/* Column types of both inputs. The first three are __time, __key and __n, which are not stored as
+ * cells. */
 static struct cell_type state_types[] = {
     {.form = CELL_FIXED, .width = 8},
     {.form = CELL_TEXT},

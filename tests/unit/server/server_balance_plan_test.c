@@ -1,5 +1,5 @@
-/* Who gives what to whom: stories with a few nodes, then clusters by chance, which must come to rest
- * and never be worse off than before. SEEDS=n plays more of them. */
+/* Tests the balancer's choice of leader and replica moves: small fixed cases, then random clusters,
+ * which must converge and never get worse. SEEDS=n sets the number of random clusters. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,13 +14,13 @@
 
 enum { SHARDS = 120 };
 
-struct cluster {
+struct balance_cluster {
     struct balance_node nodes[NODES_MAX];
     struct balance_shard shards[SHARDS];
     struct balance_input in;
 };
 
-static void add_nodes(struct cluster *x, unsigned n)
+static void add_nodes(struct balance_cluster *x, unsigned n)
 {
     x->in = (struct balance_input){.nodes = x->nodes,
                                    .n_nodes = x->in.n_nodes,
@@ -33,8 +33,9 @@ static void add_nodes(struct cluster *x, unsigned n)
     }
 }
 
-/* A shard on three nodes from `leader` on, of the first `of`. */
-static struct balance_shard *add_shard(struct cluster *x, unsigned leader, unsigned of,
+/* Adds a shard with replicas on three consecutive nodes, starting at `leader` and wrapping at
+ * `of`. */
+static struct balance_shard *add_shard(struct balance_cluster *x, unsigned leader, unsigned of,
                                        uint32_t kib_per_s)
 {
     struct balance_shard *s = &x->shards[x->in.n_shards++];
@@ -45,7 +46,7 @@ static struct balance_shard *add_shard(struct cluster *x, unsigned leader, unsig
     return s;
 }
 
-static unsigned replicas_on(const struct cluster *x, unsigned node)
+static unsigned replicas_on(const struct balance_cluster *x, unsigned node)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < x->in.n_shards; i++) {
@@ -56,7 +57,7 @@ static unsigned replicas_on(const struct cluster *x, unsigned node)
     return n;
 }
 
-static unsigned led_by(const struct cluster *x, unsigned node)
+static unsigned led_by(const struct balance_cluster *x, unsigned node)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < x->in.n_shards; i++) {
@@ -65,7 +66,7 @@ static unsigned led_by(const struct cluster *x, unsigned node)
     return n;
 }
 
-static uint64_t load_on(const struct cluster *x, unsigned node)
+static uint64_t load_on(const struct balance_cluster *x, unsigned node)
 {
     uint64_t load = 0;
     for (unsigned i = 0; i < x->in.n_shards; i++) {
@@ -74,8 +75,8 @@ static uint64_t load_on(const struct cluster *x, unsigned node)
     return load;
 }
 
-/* Shards of which two replicas are in one zone, counted for each such pair. */
-static unsigned crowded(const struct cluster *x)
+/* Returns the number of replica pairs, over all shards, that share a zone. */
+static unsigned same_zone_pairs(const struct balance_cluster *x)
 {
     unsigned pairs = 0;
     for (unsigned i = 0; i < x->in.n_shards; i++) {
@@ -92,7 +93,7 @@ static unsigned crowded(const struct cluster *x)
 
 typedef bool (*plan)(const struct balance_input *in, struct balance_move *out);
 
-static unsigned settle(struct cluster *x, plan next)
+static unsigned settle(struct balance_cluster *x, plan next)
 {
     struct balance_move move;
     unsigned moves = 0;
@@ -106,7 +107,7 @@ static unsigned settle(struct cluster *x, plan next)
 static void leaders_without_load_go_by_their_number(void **state)
 {
     (void)state;
-    struct cluster x = {0};
+    struct balance_cluster x = {0};
     add_nodes(&x, 3);
     for (unsigned i = 0; i < 9; i++) {
         add_shard(&x, 0, 3, 0);
@@ -120,11 +121,11 @@ static void leaders_without_load_go_by_their_number(void **state)
 static void busy_shards_are_led_by_different_nodes(void **state)
 {
     (void)state;
-    struct cluster x = {0};
+    struct balance_cluster x = {0};
     add_nodes(&x, 3);
     for (unsigned i = 0; i < 9; i++) {
-        add_shard(&x, i % 3, 3,
-                  i % 3 == 0 ? 900 : 0); /* as many leaders on each, all load on one */
+        /* equal leader counts, but all load on one node */
+        add_shard(&x, i % 3, 3, i % 3 == 0 ? 900 : 0);
     }
     assert_true(settle(&x, balance_leader) >= 2);
     for (unsigned i = 0; i < 3; i++) {
@@ -133,11 +134,12 @@ static void busy_shards_are_led_by_different_nodes(void **state)
     }
 }
 
-/* What was written to a shard before it was split follows its keys, not its leader. */
+/* After a split the load goes to the child shards, so moving the closed parent's leader would not
+ * help. */
 static void a_closed_shard_does_not_move_for_its_load(void **state)
 {
     (void)state;
-    struct cluster x = {0};
+    struct balance_cluster x = {0};
     add_nodes(&x, 3);
     for (unsigned i = 0; i < 9; i++) {
         add_shard(&x, i % 3, 3, i % 3 == 0 ? 900 : 0)->closed = i % 3 == 0;
@@ -148,14 +150,14 @@ static void a_closed_shard_does_not_move_for_its_load(void **state)
 static void no_leader_moves_for_a_small_gain(void **state)
 {
     (void)state;
-    struct cluster x = {0};
+    struct balance_cluster x = {0};
     add_nodes(&x, 3);
     add_shard(&x, 0, 3, 1000);
     add_shard(&x, 0, 3, 100);
     add_shard(&x, 1, 3, 1000);
     add_shard(&x, 2, 3, 900);
     assert_int_equal(settle(&x, balance_leader), 0);
-    x.shards[3].kib_per_s = 300; /* now it is a clear one */
+    x.shards[3].kib_per_s = 300; /* now the gain is large enough */
     assert_int_equal(settle(&x, balance_leader), 1);
     assert_int_equal(x.shards[1].leader, 2);
 }
@@ -163,7 +165,7 @@ static void no_leader_moves_for_a_small_gain(void **state)
 static void nodes_that_had_better_not_lead_get_nothing(void **state)
 {
     (void)state;
-    struct cluster x = {0};
+    struct balance_cluster x = {0};
     add_nodes(&x, 3);
     for (unsigned i = 0; i < 6; i++) {
         add_shard(&x, 0, 3, 500);
@@ -180,12 +182,12 @@ static void nodes_that_had_better_not_lead_get_nothing(void **state)
 static void a_new_node_gets_its_share_of_each_stream(void **state)
 {
     (void)state;
-    struct cluster x = {0};
+    struct balance_cluster x = {0};
     add_nodes(&x, 3);
     for (unsigned i = 0; i < 16; i++) {
         add_shard(&x, i % 3, 3, 0)->stream = i / 8;
     }
-    assert_int_equal(settle(&x, balance_replica), 0); /* each holds everything */
+    assert_int_equal(settle(&x, balance_replica), 0); /* every node holds every shard */
     add_nodes(&x, 1);
     assert_in_range(settle(&x, balance_replica), 10, 12);
     unsigned of_first = 0;
@@ -200,7 +202,7 @@ static void a_new_node_gets_its_share_of_each_stream(void **state)
 static void a_third_zone_gets_a_replica_of_each_shard(void **state)
 {
     (void)state;
-    struct cluster x = {0};
+    struct balance_cluster x = {0};
     add_nodes(&x, 4);
     for (unsigned i = 0; i < 4; i++) {
         x.nodes[i].zone = i % 2;
@@ -209,35 +211,35 @@ static void a_third_zone_gets_a_replica_of_each_shard(void **state)
         add_shard(&x, i % 4, 4, 0);
     }
     assert_int_equal(settle(&x, balance_replica), 0);
-    assert_int_equal(crowded(&x), 8);
+    assert_int_equal(same_zone_pairs(&x), 8);
     add_nodes(&x, 1);
     settle(&x, balance_replica);
-    assert_int_equal(crowded(&x), 0);
+    assert_int_equal(same_zone_pairs(&x), 0);
     assert_int_equal(replicas_on(&x, 4), 8);
 }
 
 static void a_node_with_little_room_holds_fewer(void **state)
 {
     (void)state;
-    struct cluster x = {0};
+    struct balance_cluster x = {0};
     add_nodes(&x, 4);
     for (unsigned i = 0; i < 40; i++) {
         add_shard(&x, i % 4, 4, 0);
     }
     assert_int_equal(settle(&x, balance_replica), 0);
-    x.nodes[1].tight = true;
+    x.nodes[1].low_on_space = true;
     settle(&x, balance_replica);
-    assert_in_range(replicas_on(&x, 1), 22, 27); /* of 30 */
+    assert_in_range(replicas_on(&x, 1), 22, 27); /* down from 30 */
     x.nodes[1].takes = false;
     assert_int_equal(settle(&x, balance_replica), 0);
 }
 
-/* ---- what holds a move ---- */
+/* ---- reasons to hold back a move ---- */
 
-static void what_holds_a_move_is_said(void **state)
+static void hold_reason_is_reported(void **state)
 {
     (void)state;
-    struct cluster x = {0};
+    struct balance_cluster x = {0};
     add_nodes(&x, 4);
     for (unsigned i = 0; i < 8; i++) {
         add_shard(&x, i % 3, 3, 0);
@@ -250,7 +252,7 @@ static void what_holds_a_move_is_said(void **state)
         {{.off = true}, BALANCE_EVEN, BALANCE_OFF},
         {{.off = true, .drains = 2}, BALANCE_EVEN, BALANCE_DRAINS},
         {{.off = true, .drains = 2, .dead = 3}, BALANCE_DEAD, BALANCE_DEAD},
-        {{.unwell = true, .moving = 2}, BALANCE_EVEN, BALANCE_UNWELL},
+        {{.unwell = true, .moving = 2}, BALANCE_EVEN, BALANCE_DEGRADED},
         {{.moving = 1}, BALANCE_EVEN, BALANCE_FREE},
         {{.moving = 2}, BALANCE_EVEN, BALANCE_BUSY},
         {{.replicas_wait_ms = 1}, BALANCE_EVEN, BALANCE_SETTLES},
@@ -261,17 +263,18 @@ static void what_holds_a_move_is_said(void **state)
         assert_int_equal(balance_next_leader(&x.in, &cases[i].is, &move), cases[i].leaders);
         assert_int_equal(balance_next_replica(&x.in, &cases[i].is, &move), cases[i].replicas);
     }
-    x.shards[1].leader = x.shards[2].leader = 0; /* now there is a leadership to move as well */
+    x.shards[1].leader = x.shards[2].leader = 0; /* now a leader move is due as well */
     assert_int_equal(balance_next_leader(&x.in, &cases[0].is, &move), BALANCE_FREE);
     assert_int_equal(balance_next_leader(&x.in, &cases[8].is, &move), BALANCE_SETTLES);
 }
 
-/* What is foreseen is what is done then, whatever holds it up now, but nothing while a node drains. */
+/* The predicted moves are the ones that are later made, whatever delays them now. Nothing is
+ * predicted while a node drains. */
 static void what_is_foreseen_happens(void **state)
 {
     (void)state;
-    struct cluster x = {0};
-    struct cluster later;
+    struct balance_cluster x = {0};
+    struct balance_cluster later;
     add_nodes(&x, 4);
     for (unsigned i = 0; i < 8; i++) {
         add_shard(&x, i % 3, 3, 0);
@@ -280,12 +283,12 @@ static void what_is_foreseen_happens(void **state)
     struct balance_move next;
     const struct balance_state busy = {.moving = 2, .off = true, .replicas_wait_ms = 5};
     const struct balance_state drains = {.drains = 1};
-    assert_int_equal(balance_foresee(&x.in, &drains, x.shards, moves, SHARDS), 0);
+    assert_int_equal(balance_preview(&x.in, &drains, x.shards, moves, SHARDS), 0);
     later = x;
     later.in.shards = later.shards;
     later.in.nodes = later.nodes;
-    assert_int_equal(balance_foresee(&x.in, &busy, x.shards, moves, 2), 2);
-    unsigned n = 2 + balance_foresee(&x.in, &busy, x.shards, moves + 2, SHARDS - 2);
+    assert_int_equal(balance_preview(&x.in, &busy, x.shards, moves, 2), 2);
+    unsigned n = 2 + balance_preview(&x.in, &busy, x.shards, moves + 2, SHARDS - 2);
     assert_in_range(n, 5, 10);
     for (unsigned i = 0; i < n; i++) {
         assert_true(balance_leader(&later.in, &next) || balance_replica(&later.in, &next));
@@ -295,45 +298,46 @@ static void what_is_foreseen_happens(void **state)
     assert_false(balance_leader(&later.in, &next) || balance_replica(&later.in, &next));
 }
 
-/* ---- by chance ---- */
+/* ---- random clusters ---- */
 
-static uint64_t draw(uint64_t *seed, uint64_t below)
+static uint64_t random_below(uint64_t *seed, uint64_t below)
 {
     *seed = *seed * 6364136223846793005u + 1442695040888963407u;
     return (*seed >> 33) % below;
 }
 
-static void make(struct cluster *x, uint64_t *seed)
+static void make_random_cluster(struct balance_cluster *x, uint64_t *seed)
 {
     memset(x, 0, sizeof *x);
-    add_nodes(x, 3 + (unsigned)draw(seed, 8));
-    unsigned zones = 1 + (unsigned)draw(seed, x->in.n_nodes);
+    add_nodes(x, 3 + (unsigned)random_below(seed, 8));
+    unsigned zones = 1 + (unsigned)random_below(seed, x->in.n_nodes);
     for (unsigned i = 0; i < x->in.n_nodes; i++) {
         struct balance_node *n = &x->nodes[i];
-        n->zone = (unsigned)draw(seed, zones);
-        n->gives = draw(seed, 8) != 0;
-        n->takes = n->gives && draw(seed, 8) != 0;
-        n->leads = n->takes && draw(seed, 8) != 0;
-        n->tight = draw(seed, 8) == 0;
+        n->zone = (unsigned)random_below(seed, zones);
+        n->gives = random_below(seed, 8) != 0;
+        n->takes = n->gives && random_below(seed, 8) != 0;
+        n->leads = n->takes && random_below(seed, 8) != 0;
+        n->low_on_space = random_below(seed, 8) == 0;
     }
-    unsigned shards = (unsigned)draw(seed, SHARDS);
-    uint64_t busy = draw(seed, 3) * 1000 + 1;
+    unsigned shards = (unsigned)random_below(seed, SHARDS);
+    uint64_t busy = random_below(seed, 3) * 1000 + 1;
     for (unsigned i = 0; i < shards; i++) {
         struct balance_shard *s = add_shard(x, 0, 3, 0);
-        unsigned at = (unsigned)draw(seed, x->in.n_nodes);
-        s->n_nodes = (uint8_t)(1 + draw(seed, 3));
-        for (unsigned k = 0; k < s->n_nodes; k++) { /* the first nodes hold more than others */
+        unsigned at = (unsigned)random_below(seed, x->in.n_nodes);
+        s->n_nodes = (uint8_t)(1 + random_below(seed, 3));
+        for (unsigned k = 0; k < s->n_nodes; k++) {
+            /* skewed, so that low-numbered nodes hold more */
             s->nodes[k] = (uint8_t)((at * at / x->in.n_nodes + k) % x->in.n_nodes);
         }
         s->stream = i / 7;
-        s->leader = s->nodes[draw(seed, s->n_nodes)];
-        s->kib_per_s = (uint32_t)(draw(seed, busy) * draw(seed, busy) / busy);
-        s->leader_stays = draw(seed, 10) == 0;
-        s->replicas_stay = draw(seed, 10) == 0;
+        s->leader = s->nodes[random_below(seed, s->n_nodes)];
+        s->kib_per_s = (uint32_t)(random_below(seed, busy) * random_below(seed, busy) / busy);
+        s->leader_stays = random_below(seed, 10) == 0;
+        s->replicas_stay = random_below(seed, 10) == 0;
     }
 }
 
-static unsigned counts_as(const struct cluster *x, unsigned node)
+static unsigned weighted_replicas(const struct balance_cluster *x, unsigned node)
 {
     unsigned all = 0;
     unsigned n = 0;
@@ -341,10 +345,10 @@ static unsigned counts_as(const struct cluster *x, unsigned node)
         all += replicas_on(x, i);
         n += x->nodes[i].gives || x->nodes[i].takes;
     }
-    return replicas_on(x, node) + (x->nodes[node].tight ? 1 + (n > 0 ? all / n : 0) / 4 : 0);
+    return replicas_on(x, node) + (x->nodes[node].low_on_space ? 1 + (n > 0 ? all / n : 0) / 4 : 0);
 }
 
-static void check_leader_move(struct cluster *x, const struct balance_move *m)
+static void check_leader_move(struct balance_cluster *x, const struct balance_move *m)
 {
     struct balance_shard before = x->shards[m->shard];
     uint64_t most = load_on(x, m->from);
@@ -353,25 +357,25 @@ static void check_leader_move(struct cluster *x, const struct balance_move *m)
     assert_true(x->nodes[m->from].leads && x->nodes[m->to].leads);
     balance_apply(x->shards, m);
     assert_memory_equal(before.nodes, x->shards[m->shard].nodes, sizeof before.nodes);
-    if (m->reason == BALANCE_LOAD) { /* small loads are counted in steps */
+    if (m->reason == BALANCE_LOAD) { /* allow for the rounding of small loads */
         assert_true(load_on(x, m->to) < most + BALANCE_IDLE_KIB * x->in.n_shards);
     } else {
         assert_true(led_by(x, m->to) < number);
     }
 }
 
-static void check_replica_move(struct cluster *x, const struct balance_move *m)
+static void check_replica_move(struct balance_cluster *x, const struct balance_move *m)
 {
     const struct balance_shard *s = &x->shards[m->shard];
-    unsigned pairs = crowded(x);
-    unsigned most = counts_as(x, m->from);
+    unsigned pairs = same_zone_pairs(x);
+    unsigned most = weighted_replicas(x, m->from);
     assert_true(!s->replicas_stay && x->nodes[m->from].gives && x->nodes[m->to].takes);
     balance_apply(x->shards, m);
     if (m->reason == BALANCE_ZONES) {
-        assert_true(crowded(x) < pairs);
+        assert_true(same_zone_pairs(x) < pairs);
     } else {
-        assert_true(crowded(x) <= pairs);
-        assert_true(counts_as(x, m->to) < most);
+        assert_true(same_zone_pairs(x) <= pairs);
+        assert_true(weighted_replicas(x, m->to) < most);
     }
 }
 
@@ -382,8 +386,8 @@ static void any_cluster_comes_to_rest_and_is_no_worse(void **state)
     uint64_t seeds = more != NULL ? strtoull(more, NULL, 10) : 400;
     for (uint64_t i = 1; i <= seeds; i++) {
         uint64_t seed = i;
-        static struct cluster x;
-        make(&x, &seed);
+        static struct balance_cluster x;
+        make_random_cluster(&x, &seed);
         struct balance_move m;
         unsigned moves = 0;
         while (balance_leader(&x.in, &m)) {
@@ -394,7 +398,7 @@ static void any_cluster_comes_to_rest_and_is_no_worse(void **state)
             check_replica_move(&x, &m);
             assert_in_range(++moves, 1, 10 * SHARDS);
         }
-        /* Leaderships that came with replicas are spread again, and nothing of it moves a replica. */
+        /* Rebalancing the leaders after replica moves must not trigger further replica moves. */
         settle(&x, balance_leader);
         assert_false(balance_replica(&x.in, &m));
     }
@@ -411,7 +415,7 @@ int main(void)
         cmocka_unit_test(a_new_node_gets_its_share_of_each_stream),
         cmocka_unit_test(a_third_zone_gets_a_replica_of_each_shard),
         cmocka_unit_test(a_node_with_little_room_holds_fewer),
-        cmocka_unit_test(what_holds_a_move_is_said),
+        cmocka_unit_test(hold_reason_is_reported),
         cmocka_unit_test(what_is_foreseen_happens),
         cmocka_unit_test(any_cluster_comes_to_rest_and_is_no_worse),
     };

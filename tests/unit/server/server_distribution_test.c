@@ -1,5 +1,6 @@
-/* Distribution AUTO in the controller's machine: made with the stream or changed later, only of
- * streams on demand, kept by snapshots, and unknown below its feature level. */
+/* Tests distribution AUTO in the controller's state machine. It is set at creation or later,
+ * applies only to on-demand streams, survives snapshots, and is unsupported below its feature
+ * level. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,18 +15,18 @@
 #include "server/state/controller_machine.h"
 #include "tests/unit/server/server_machine_fixture.h"
 
-struct world {
+struct distribution_world {
     struct controller_machine *m;
     uint64_t index;
 };
 
-static int apply(struct world *w, struct controller_entry *e)
+static int apply(struct distribution_world *w, struct controller_entry *e)
 {
     struct out_buffer out = {0};
     struct controller_result r;
     e->now_ms = 5000;
     controller_entry_encode(e, &out);
-    for (size_t n = 0; n < out.len; n++) { /* no part of an entry is one */
+    for (size_t n = 0; n < out.len; n++) { /* every truncated entry is rejected */
         struct controller_entry part;
         assert_int_not_equal(controller_entry_decode(&part, out.data, n), 0);
     }
@@ -34,13 +35,14 @@ static int apply(struct world *w, struct controller_entry *e)
     return r.code;
 }
 
-static int level(struct world *w, uint32_t to)
+static int set_level(struct distribution_world *w, uint32_t to)
 {
     struct controller_entry e = {.kind = CONTROLLER_LEVEL, .level = to};
     return apply(w, &e);
 }
 
-static int create(struct world *w, enum controller_entry_kind kind, uint8_t id, bool on_demand)
+static int create(struct distribution_world *w, enum controller_entry_kind kind, uint8_t id,
+                  bool on_demand)
 {
     uint32_t placement[] = {1, 1};
     struct map_tag tag = {.key = (char *)(uintptr_t) "k", .value = (char *)(uintptr_t) "v"};
@@ -59,7 +61,8 @@ static int create(struct world *w, enum controller_entry_kind kind, uint8_t id, 
     return apply(w, &e);
 }
 
-static int change(struct world *w, uint8_t id, enum stream_distribution to, enum stream_mode mode)
+static int change_distribution(struct distribution_world *w, uint8_t id,
+                               enum stream_distribution to, enum stream_mode mode)
 {
     struct controller_entry e = {
         .kind = CONTROLLER_STREAM_CHANGE_WITH, .distribution = to, .mode = mode};
@@ -68,7 +71,7 @@ static int change(struct world *w, uint8_t id, enum stream_distribution to, enum
     return apply(w, &e);
 }
 
-static bool spread(struct world *w, uint8_t id)
+static bool is_auto(struct distribution_world *w, uint8_t id)
 {
     uint8_t stream_id[16];
     memset(stream_id, id, 16);
@@ -78,10 +81,10 @@ static bool spread(struct world *w, uint8_t id)
     return on;
 }
 
-static void begin(struct world *w)
+static void init_machine(struct distribution_world *w)
 {
     struct map_node node = {.id = 1, .host = "n1"};
-    *w = (struct world){.m = controller_machine_new()};
+    *w = (struct distribution_world){.m = controller_machine_new()};
     struct controller_entry e = {
         .kind = CONTROLLER_INIT, .nodes = &node, .n_nodes = 1, .n_voters = 1, .cluster_id = {7}};
     assert_int_equal(apply(w, &e), 0);
@@ -90,45 +93,48 @@ static void begin(struct world *w)
 static void needs_its_level(void **state)
 {
     (void)state;
-    struct world w;
-    begin(&w);
-    assert_int_equal(level(&w, 5), 0);
+    struct distribution_world w;
+    init_machine(&w);
+    assert_int_equal(set_level(&w, 5), 0);
     assert_int_equal(create(&w, CONTROLLER_STREAM_CREATE_AUTO, 1, true), SLUICE_E_NOT_SUPPORTED);
     assert_int_equal(create(&w, CONTROLLER_STREAM_CREATE_WITH, 1, true), 0);
-    assert_int_equal(change(&w, 1, DISTRIBUTION_AUTO, MODE_SAME), SLUICE_E_NOT_SUPPORTED);
-    assert_int_equal(level(&w, FEATURE_LEVEL_SCALING), 0);
-    assert_int_equal(change(&w, 1, DISTRIBUTION_AUTO, MODE_SAME), 0);
-    assert_true(spread(&w, 1));
+    assert_int_equal(change_distribution(&w, 1, DISTRIBUTION_AUTO, MODE_SAME),
+                     SLUICE_E_NOT_SUPPORTED);
+    assert_int_equal(set_level(&w, FEATURE_LEVEL_SCALING), 0);
+    assert_int_equal(change_distribution(&w, 1, DISTRIBUTION_AUTO, MODE_SAME), 0);
+    assert_true(is_auto(&w, 1));
     controller_machine_free(w.m);
 }
 
 static void belongs_to_streams_on_demand(void **state)
 {
     (void)state;
-    struct world w;
-    begin(&w);
-    assert_int_equal(level(&w, FEATURE_LEVEL_SCALING), 0);
+    struct distribution_world w;
+    init_machine(&w);
+    assert_int_equal(set_level(&w, FEATURE_LEVEL_SCALING), 0);
     assert_int_equal(create(&w, CONTROLLER_STREAM_CREATE_AUTO, 1, true), 0);
     assert_int_equal(create(&w, CONTROLLER_STREAM_CREATE_WITH, 2, false), 0);
-    assert_int_equal(change(&w, 2, DISTRIBUTION_AUTO, MODE_SAME), SLUICE_E_INVALID);
+    assert_int_equal(change_distribution(&w, 2, DISTRIBUTION_AUTO, MODE_SAME), SLUICE_E_INVALID);
     assert_int_equal(machine_through_snapshot(&w.m, 1), 6);
-    assert_true(spread(&w, 1));
-    assert_false(spread(&w, 2));
-    /* Both at once; a stream that becomes provisioned goes by its keys again, and stays so. */
-    assert_int_equal(change(&w, 2, DISTRIBUTION_AUTO, MODE_ON_DEMAND), 0);
-    assert_true(spread(&w, 2));
-    assert_int_equal(change(&w, 2, DISTRIBUTION_AUTO, MODE_PROVISIONED), SLUICE_E_INVALID);
-    assert_true(spread(&w, 2));
-    assert_int_equal(change(&w, 2, DISTRIBUTION_SAME, MODE_PROVISIONED), 0);
-    assert_int_equal(change(&w, 2, DISTRIBUTION_SAME, MODE_ON_DEMAND), 0);
-    assert_false(spread(&w, 2));
-    assert_int_equal(change(&w, 1, DISTRIBUTION_BY_KEYS, MODE_SAME), 0);
+    assert_true(is_auto(&w, 1));
+    assert_false(is_auto(&w, 2));
+    /* Mode and distribution can change together. Switching to provisioned resets the distribution
+     * to by-key, and switching back does not restore AUTO. */
+    assert_int_equal(change_distribution(&w, 2, DISTRIBUTION_AUTO, MODE_ON_DEMAND), 0);
+    assert_true(is_auto(&w, 2));
+    assert_int_equal(change_distribution(&w, 2, DISTRIBUTION_AUTO, MODE_PROVISIONED),
+                     SLUICE_E_INVALID);
+    assert_true(is_auto(&w, 2));
+    assert_int_equal(change_distribution(&w, 2, DISTRIBUTION_SAME, MODE_PROVISIONED), 0);
+    assert_int_equal(change_distribution(&w, 2, DISTRIBUTION_SAME, MODE_ON_DEMAND), 0);
+    assert_false(is_auto(&w, 2));
+    assert_int_equal(change_distribution(&w, 1, DISTRIBUTION_BY_KEYS, MODE_SAME), 0);
     machine_through_snapshot(&w.m, 1);
-    assert_false(spread(&w, 1));
+    assert_false(is_auto(&w, 1));
     controller_machine_free(w.m);
 }
 
-/* The entry itself says that its stream is on demand, or it is none. */
+/* A CREATE_AUTO entry without the on-demand flag does not decode. */
 static void no_entry_makes_a_provisioned_one(void **state)
 {
     (void)state;

@@ -1,4 +1,5 @@
-/* Fenced producers: batches that go on where the last one ended, epochs and runs, what is in flight, who is forgotten, and the bytes of entries and snapshots. */
+/* Tests fenced producers: contiguous batches, epochs and runs, in-flight entries, removal of
+ * fences, and the encoding of entries and snapshots. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -45,7 +46,8 @@ static void a_batch_goes_on_from_the_last(void **state)
     (void)state;
     struct dedupe *d = dedupe_open(10, 1000000);
     struct fence_epoch e = epoch_of(0, 3, 1);
-    assert_int_equal(decide(d, key_of(&e, 5, 0)), DEDUPE_UNKNOWN); /* FENCE comes first */
+    /* a FENCE entry must come first */
+    assert_int_equal(decide(d, key_of(&e, 5, 0)), DEDUPE_UNKNOWN);
     assert_int_equal(decide(d, key_of(&e, 0, 5)), DEDUPE_UNKNOWN);
     fences_begin(dedupe_fences(d), &e);
     assert_int_equal(decide(d, key_of(&e, 5, 1)), DEDUPE_GAP);
@@ -75,8 +77,9 @@ static void epochs_and_runs_only_rise(void **state)
     assert_int_equal(decide(d, key_of(&next, 6, 5)), DEDUPE_UNKNOWN);
     fences_begin(dedupe_fences(d), &next);
     assert_int_equal(decide(d, key_of(&old, 6, 5)), DEDUPE_FENCED);
-    assert_int_equal(decide(d, key_of(&old, 5, 0)), DEDUPE_FENCED); /* even what it once wrote */
-    assert_int_equal(decide(d, key_of(&next, 5, 0)), DEDUPE_OLD);   /* that was not this epoch's */
+    /* even a batch that it wrote before */
+    assert_int_equal(decide(d, key_of(&old, 5, 0)), DEDUPE_FENCED);
+    assert_int_equal(decide(d, key_of(&next, 5, 0)), DEDUPE_OLD); /* written by an earlier epoch */
     assert_int_equal(decide(d, key_of(&next, 6, 5)), DEDUPE_NEW);
     fences_begin(dedupe_fences(d), &old);
     assert_int_equal(decide(d, key_of(&next, 6, 5)), DEDUPE_NEW);
@@ -104,7 +107,8 @@ static void in_flight_counts_as_applied(void **state)
     struct dedupe *d = dedupe_open(10, 1000000);
     struct dedupe_in_flight *f = calloc(1, sizeof *f);
     struct fence_epoch old = epoch_of(0, 3, 1), next = epoch_of(0, 4, 1), run = epoch_of(0, 5, 2);
-    struct dedupe_pending begins, first = {.key = key_of(&old, 5, 0)}, takes_over, too_late, anew;
+    struct dedupe_pending begins, first = {.key = key_of(&old, 5, 0)}, takes_over, too_late,
+                                  new_run;
     struct dedupe_pending *found = NULL;
     assert_false(dedupe_in_flight_fenced(f, d, first.key.id));
     assert_true(dedupe_in_flight_fence(f, d, &old, &begins));
@@ -123,18 +127,18 @@ static void in_flight_counts_as_applied(void **state)
     assert_int_equal(in_flight(f, d, key_of(&next, 6, 5), &found), DEDUPE_NEW);
     assert_int_equal(in_flight(f, d, key_of(&next, 5, 0), &found), DEDUPE_OLD);
     assert_false(dedupe_in_flight_fence(f, d, &old, &too_late));
-    assert_true(dedupe_in_flight_fence(f, d, &run, &anew));
+    assert_true(dedupe_in_flight_fence(f, d, &run, &new_run));
     assert_int_equal(in_flight(f, d, key_of(&run, 6, 5), &found), DEDUPE_GAP);
     assert_int_equal(in_flight(f, d, key_of(&run, 6, 0), &found), DEDUPE_NEW);
 
-    /* Applied in the order of the log. */
+    /* Apply the entries in log order. */
     fences_begin(dedupe_fences(d), &old);
     dedupe_in_flight_remove(f, &begins);
     record(d, first.key, 100);
     dedupe_in_flight_remove(f, &first);
     fences_begin(dedupe_fences(d), &next);
     dedupe_in_flight_remove(f, &takes_over);
-    /* The term ends: nobody began the new run. */
+    /* The term ends, so the new run's fence is never applied. */
     dedupe_in_flight_clear(f);
     assert_int_equal(in_flight(f, d, key_of(&run, 6, 0), &found), DEDUPE_UNKNOWN);
     assert_int_equal(in_flight(f, d, key_of(&next, 6, 5), &found), DEDUPE_NEW);
@@ -184,16 +188,17 @@ static void only_what_is_gone_is_forgotten(void **state)
     dedupe_close(d);
 }
 
-/* ---- bytes ---- */
+/* ---- encoding ---- */
 
-/* The entries of the golden files change the state of the golden snapshot. */
+/* The golden snapshot and entries re-encode to the same bytes, and the entries apply to the
+ * snapshot's state. */
 static void bytes_stay(void **state)
 {
     (void)state;
     uint8_t fence[512], forget[512], snapshot[512], ours[SHARD_ENTRY_MAX];
-    size_t n_fence = golden("server_shard_fuzz.fence", fence, sizeof fence),
-           n_forget = golden("server_shard_fuzz.forget", forget, sizeof forget),
-           n_snapshot = golden("server_shard_fuzz.fences_snapshot", snapshot, sizeof snapshot);
+    size_t n_fence = golden_read("server_shard_fuzz.fence", fence, sizeof fence),
+           n_forget = golden_read("server_shard_fuzz.forget", forget, sizeof forget),
+           n_snapshot = golden_read("server_shard_fuzz.fences_snapshot", snapshot, sizeof snapshot);
     struct shard_state s;
     shard_state_init(&s);
     assert_true(shard_snapshot_decode(&s, snapshot + 1, n_snapshot - 1));
@@ -218,7 +223,7 @@ static void bytes_stay(void **state)
     assert_int_equal(decide(s.dedupe, key_of(&next, 6 << 20, 5 << 20)), DEDUPE_NEW);
     shard_state_entry(&s, &close);
     e.fence.epoch = 6;
-    shard_state_entry(&s, &e); /* a closed shard goes on to tell what it has */
+    shard_state_entry(&s, &e); /* a closed shard ignores new epochs and keeps its fences */
     assert_int_equal(decide(s.dedupe, key_of(&next, 6 << 20, 5 << 20)), DEDUPE_NEW);
 
     assert_true(shard_entry_decode(&e, forget + 1, n_forget - 1));
@@ -227,7 +232,7 @@ static void bytes_stay(void **state)
     shard_state_entry(&s, &e);
     assert_int_equal(dedupe_fences(s.dedupe)->n, 0);
     again = shard_snapshot_encode(&s, &len);
-    assert_int_equal(get_u16(again), 1); /* which every version reads */
+    assert_int_equal(get_u16(again), 1); /* format 1, which every version reads */
     free(again);
     shard_state_deinit(&s);
 }
@@ -236,8 +241,9 @@ static void bad_bytes_are_refused(void **state)
 {
     (void)state;
     uint8_t entry[512], snapshot[512];
-    size_t n = golden("server_shard_fuzz.fence", entry, sizeof entry) - 1,
-           n_snapshot = golden("server_shard_fuzz.fences_snapshot", snapshot, sizeof snapshot) - 1;
+    size_t n = golden_read("server_shard_fuzz.fence", entry, sizeof entry) - 1,
+           n_snapshot =
+               golden_read("server_shard_fuzz.fences_snapshot", snapshot, sizeof snapshot) - 1;
     struct shard_entry e;
     for (size_t cut = 0; cut < n; cut++) {
         assert_false(shard_entry_decode(&e, entry + 1, cut));
@@ -260,7 +266,7 @@ static void bad_bytes_are_refused(void **state)
     assert_false(fences_decode(&t, part, 167));
     fences_deinit(&t);
     memcpy(part + 84, part, 84);
-    assert_false(fences_decode(&t, part, 168)); /* twice the same */
+    assert_false(fences_decode(&t, part, 168)); /* a duplicate fence */
     fences_deinit(&t);
 }
 

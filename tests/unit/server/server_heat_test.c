@@ -1,4 +1,4 @@
-/* Heat of a shard: the load halves where heat_cuts() says, and hot keys are found. */
+/* Tests shard heat: heat_cuts() splits the load in half, and hot keys are detected. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <setjmp.h>
@@ -25,7 +25,7 @@ static uint64_t next_random(uint64_t *state)
     return z ^ z >> 31;
 }
 
-/* The upper half of a hash key is enough for these tests. */
+/* Returns a hash key with the given upper 64 bits, which is enough for these tests. */
 static struct hash128 hash_of(uint64_t high)
 {
     struct hash128 h = {{0}};
@@ -43,12 +43,12 @@ static struct heat *heat_of(const struct hash128 *first, const struct hash128 *l
 {
     return heat_new(&(struct heat_options){.first = *first,
                                            .last = *last,
-                                           .limits = {WRITE_BYTES_USUAL, WRITE_RECORDS_USUAL},
+                                           .limits = {WRITE_BYTES_DEFAULT, WRITE_RECORDS_DEFAULT},
                                            .since_ms = since_ms,
                                            .names = names});
 }
 
-/* A batch of all that the draws stand for. */
+/* Returns a batch header with the total records and bytes that the samples represent. */
 static struct batch_header batch_of(const struct batch_draw *draws, unsigned n)
 {
     double bytes = 0, records = 0;
@@ -60,11 +60,12 @@ static struct batch_header batch_of(const struct batch_draw *draws, unsigned n)
                                  .raw_len = (uint32_t)(bytes + records * BATCH_RECORD_HEADER)};
 }
 
-/* False: others stand for it. */
-static bool add(struct heat *h, uint64_t now_ms, const struct batch_draw *draws, unsigned n)
+/* Adds a batch with the given key samples. Returns false if the batch was not chosen for
+ * sampling. */
+static bool add_batch(struct heat *h, uint64_t now_ms, const struct batch_draw *draws, unsigned n)
 {
     struct batch_header batch = batch_of(draws, n);
-    struct batch_draws *to = heat_look(h, now_ms);
+    struct batch_draws *to = heat_begin_batch(h, now_ms);
     if (to != NULL) {
         to->n = n;
         memcpy(to->draws, draws, n * sizeof *draws);
@@ -73,31 +74,32 @@ static bool add(struct heat *h, uint64_t now_ms, const struct batch_draw *draws,
     return to != NULL;
 }
 
-/* One record. */
-static void add_one(struct heat *h, uint64_t now_ms, uint64_t high, unsigned bytes)
+/* Adds a batch of one record. */
+static void add_record(struct heat *h, uint64_t now_ms, uint64_t high, unsigned bytes)
 {
     struct batch_draw d = {.hash = hash_of(high), .bytes = (float)bytes, .records = 1};
-    add(h, now_ms, &d, 1);
+    add_batch(h, now_ms, &d, 1);
 }
 
 /* ---- a million keys ---- */
 
-/* Key i has hash key i << 44, or lies `turned` keys further on; before[i] of the load belongs to
- * the keys before it. */
-struct load {
+/* A load distribution over KEYS keys. Key i has hash key (i + rotation) % KEYS << 44. before[i] is
+ * the share of the load on keys below i. */
+struct key_load {
     double before[KEYS + 1];
-    unsigned hot; /* keys above a tenth */
+    unsigned hot; /* number of keys with more than a tenth of the load */
 };
 
-static double share_of(const struct load *l, uint32_t key)
+static double share_of(const struct key_load *l, uint32_t key)
 {
     return l->before[key + 1] - l->before[key];
 }
 
-/* Zipf's law, its ranks dealt over the range at random; and one key with a share of its own. */
-static struct load *load_new(double exponent, double single)
+/* Creates a Zipf distribution whose ranks are scattered over the range, plus one key with the extra
+ * share `single`. */
+static struct key_load *load_new(double exponent, double single)
 {
-    struct load *l = xcalloc(1, sizeof *l);
+    struct key_load *l = xcalloc(1, sizeof *l);
     for (uint32_t i = 0; i < KEYS; i++) {
         uint32_t rank = (i * 0x9e375u + 12345) % KEYS;
         rank = (rank ^ rank >> 9) * 0x2c1b3u % KEYS;
@@ -111,7 +113,7 @@ static struct load *load_new(double exponent, double single)
     return l;
 }
 
-static uint32_t key_at(const struct load *l, double share)
+static uint32_t key_at(const struct key_load *l, double share)
 {
     uint32_t low = 0, high = KEYS;
     while (high - low > 1) {
@@ -121,41 +123,43 @@ static uint32_t key_at(const struct load *l, double share)
     return low;
 }
 
-/* The part of the load below a place in the range. */
-static double below(const struct load *l, uint32_t place, uint32_t turned)
+/* Returns the share of the load below a position in the key range. */
+static double share_below(const struct key_load *l, uint32_t position, uint32_t rotation)
 {
-    double part = l->before[(place + KEYS - turned) % KEYS] - l->before[(KEYS - turned) % KEYS];
-    return place > 0 && part <= 0 ? part + 1 : part;
+    double part =
+        l->before[(position + KEYS - rotation) % KEYS] - l->before[(KEYS - rotation) % KEYS];
+    return position > 0 && part <= 0 ? part + 1 : part;
 }
 
-/* How far from the half the best cut is: it lies between two keys, and one of them may be hot. */
-static double best_cut(const struct load *l, uint32_t turned)
+/* Returns how far the best possible cut is from half the load. Cuts fall between keys, so a hot key
+ * can prevent an even split. */
+static double best_cut_error(const struct key_load *l, uint32_t rotation)
 {
-    uint32_t key = key_at(l, fmod(0.5 + l->before[(KEYS - turned) % KEYS], 1));
-    double lower = below(l, (key + turned) % KEYS, turned);
+    uint32_t key = key_at(l, fmod(0.5 + l->before[(KEYS - rotation) % KEYS], 1));
+    double lower = share_below(l, (key + rotation) % KEYS, rotation);
     return fmin(0.5 - lower, lower + share_of(l, key) - 0.5);
 }
 
-static void check_seed(const struct load *l, uint64_t seed)
+static void check_seed(const struct key_load *l, uint64_t seed)
 {
     uint64_t random = seed;
-    uint32_t turned = (uint32_t)(next_random(&random) % KEYS);
+    uint32_t rotation = (uint32_t)(next_random(&random) % KEYS);
     struct heat *h = heat_of(&lowest, &highest, 0, false);
     for (unsigned i = 0; i < 30 * BATCHES_PER_S; i++) {
         struct batch_draw draws[BATCH_DRAWS];
         for (unsigned k = 0; k < BATCH_DRAWS; k++) {
             uint64_t key = key_at(l, (double)(next_random(&random) >> 11) * 0x1p-53);
-            struct hash128 hash = hash_of((key + turned) % KEYS << 44);
+            struct hash128 hash = hash_of((key + rotation) % KEYS << 44);
             draws[k] = (struct batch_draw){.hash = hash, .bytes = 1000, .records = 10};
         }
-        add(h, i * 1000 / BATCHES_PER_S, draws, BATCH_DRAWS);
+        add_batch(h, i * 1000 / BATCHES_PER_S, draws, BATCH_DRAWS);
     }
 
     struct hash128 cut, last_below;
     assert_int_equal(heat_cuts(h, 1, &cut), 1);
     hash_before(&cut, &last_below);
-    uint32_t place = (uint32_t)(high_of(&last_below) >> 44) + 1;
-    double off = fabs(below(l, place, turned) - 0.5), best = best_cut(l, turned);
+    uint32_t position = (uint32_t)(high_of(&last_below) >> 44) + 1;
+    double off = fabs(share_below(l, position, rotation) - 0.5), best = best_cut_error(l, rotation);
     if (off > best + 0.03) {
         fail_msg("seed %u: the cut is off by %.3f, the best one by %.3f", (unsigned)seed, off,
                  best);
@@ -164,7 +168,7 @@ static void check_seed(const struct load *l, uint64_t seed)
     struct heat_key keys[HEAT_KEYS];
     unsigned n = heat_keys(h, 0.075, keys), hot = 0;
     for (unsigned i = 0; i < n; i++) {
-        double share = share_of(l, ((high_of(&keys[i].hash) >> 44) + KEYS - turned) % KEYS);
+        double share = share_of(l, ((high_of(&keys[i].hash) >> 44) + KEYS - rotation) % KEYS);
         assert_true(share > 0.05);
         hot += share > 0.1;
     }
@@ -174,7 +178,7 @@ static void check_seed(const struct load *l, uint64_t seed)
 
 static void check_load(double exponent, double single)
 {
-    struct load *l = load_new(exponent, single);
+    struct key_load *l = load_new(exponent, single);
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
         check_seed(l, seed);
     }
@@ -211,14 +215,15 @@ static void assert_near(double is, double expected, double by)
     }
 }
 
-/* A steady load is told as it is, from the first seconds on; after silence it halves and halves. */
+/* A steady load is reported accurately from the first seconds. Without traffic, the rates decay
+ * with their half-life. */
 static void rates_follow_the_load(void **state)
 {
     (void)state;
     struct heat_rates r;
     struct heat *h = heat_of(&lowest, &highest, 5000, false);
     for (uint64_t now = 5000; now < 2000000; now += 10) {
-        add_one(h, now, now << 32, 500);
+        add_record(h, now, now << 32, 500);
         if (now == 10000 || now == 60000 || now == 1990000) {
             heat_rates(h, now, &r);
             assert_near(r.bytes_per_s, 50000, 0.01);
@@ -231,14 +236,15 @@ static void rates_follow_the_load(void **state)
     assert_near(r.bytes_per_s, 12500, 0.01);
     heat_rates(h, 2000000 + 86400000, &r);
     assert_true(r.bytes_per_s < 1e-9);
-    /* A day later it begins anew as if nothing had been. */
-    add_one(h, 2000000 + 86400000, 1, 500);
+    /* A day later the earlier load no longer has any effect. */
+    add_record(h, 2000000 + 86400000, 1, 500);
     struct heat_key key;
     assert_int_equal(heat_keys(h, 0.9, &key), 1);
     heat_free(h);
 }
 
-/* 50,000 bytes and 100 records a second are more or less load, by what the shard takes. */
+/* The same traffic (50,000 bytes and 100 records a second) gives a load that depends on the shard's
+ * limits. */
 static void load_goes_by_the_limits(void **state)
 {
     (void)state;
@@ -250,7 +256,7 @@ static void load_goes_by_the_limits(void **state)
         struct heat *h =
             heat_new(&(struct heat_options){.last = highest, .limits = cases[i].limits});
         for (uint64_t now = 0; now <= 60000; now += 10) {
-            add_one(h, now, now << 32, 500);
+            add_record(h, now, now << 32, 500);
         }
         struct heat_rates r;
         heat_rates(h, 60000, &r);
@@ -259,7 +265,8 @@ static void load_goes_by_the_limits(void **state)
     }
 }
 
-/* Half a second of refusals now and then does not make a shard full, several seconds of them do, and soon after the last one it is not. */
+/* Short bursts of throttling do not mark a shard as full, but sustained throttling does. The mark
+ * clears soon after throttling ends. */
 static void full_is_who_refuses_for_seconds(void **state)
 {
     (void)state;
@@ -268,7 +275,7 @@ static void full_is_who_refuses_for_seconds(void **state)
     struct batch_header batch = batch_of(&d, 1);
     struct heat_rates r;
     for (uint64_t now = 0; now < 120000; now += 50) {
-        add(h, now, &d, 1);
+        add_batch(h, now, &d, 1);
         bool burst = now % 20000 < 3000;
         bool steady = now >= 60000 && now < 70000 && now % 1000 < 100;
         if (burst || steady) {
@@ -286,7 +293,7 @@ static void full_is_who_refuses_for_seconds(void **state)
     heat_free(h);
 }
 
-/* What the limits refuse is load as well, and told apart. */
+/* Throttled traffic counts as load and is also reported separately. */
 static void refused_load_counts(void **state)
 {
     (void)state;
@@ -294,7 +301,7 @@ static void refused_load_counts(void **state)
     struct batch_draw d = {.hash = hash_of(1), .bytes = 20000, .records = 20};
     struct batch_header batch = batch_of(&d, 1);
     for (uint64_t now = 0; now <= 60000; now += 10) {
-        add(h, now, &d, 1);
+        add_batch(h, now, &d, 1);
         if (now % 40 != 0) {
             heat_refuse(h, &batch);
         }
@@ -308,8 +315,8 @@ static void refused_load_counts(void **state)
     heat_free(h);
 }
 
-/* Many small records below, few large ones above: the limit that is nearer decides where the half
- * is. */
+/* With many small records in the lower half and a few large ones in the upper, the cut follows
+ * whichever limit (records or bytes) is closer to being reached. */
 static void bytes_or_records_count(void **state)
 {
     (void)state;
@@ -317,34 +324,35 @@ static void bytes_or_records_count(void **state)
         struct heat *h = heat_of(&lowest, &highest, 0, false);
         uint64_t random = 1;
         for (uint64_t now = 0; now < 60000; now += 2) {
-            add_one(h, now, next_random(&random) >> 1, 10);
+            add_record(h, now, next_random(&random) >> 1, 10);
             if (now % 100 == 0) {
-                add_one(h, now, next_random(&random) | 1ull << 63, large);
+                add_record(h, now, next_random(&random) | 1ull << 63, large);
             }
         }
         struct hash128 cut;
         assert_int_equal(heat_cuts(h, 1, &cut), 1);
-        /* 500 records a second below and 10 above: at their half, or at that of the bytes. */
+        /* With 500 records a second below and 10 above, the cut halves either the records or the
+         * bytes. */
         assert_near((double)high_of(&cut) * 0x1p-64, large == 20000 ? 0.255 : 0.75, 0.03);
         heat_free(h);
     }
 }
 
-/* 3 MB/s of a single key, and 50 small records a second of others: they are nothing by bytes, but
- * a twentieth of what the shard takes by records. */
+/* One key gets 3 MB/s and other keys get 50 small records a second. Those are negligible in bytes
+ * but a twentieth of the shard's record limit. */
 static void small_records_beside_a_large_key(void **state)
 {
     (void)state;
     struct heat *h = heat_of(&lowest, &highest, 0, false);
     struct heat_rates r;
     for (uint64_t ms = 0; ms < 60000; ms += 20) {
-        add_one(h, ms, 1ull << 50, 60000);
+        add_record(h, ms, 1ull << 50, 60000);
         if (ms == 20000) {
             heat_rates(h, ms, &r);
             assert_true(r.load > 2 && r.rest < 0.001);
         }
         if (ms > 20000) {
-            add_one(h, ms, next_random(&(uint64_t){ms}), 10);
+            add_record(h, ms, next_random(&(uint64_t){ms}), 10);
         }
     }
     heat_rates(h, 60000, &r);
@@ -352,18 +360,19 @@ static void small_records_beside_a_large_key(void **state)
     heat_free(h);
 }
 
-/* Of many small batches few are drawn from: a fair choice, even if producers take turns. */
+/* Only a few of many small batches are sampled, and the sample is unbiased even if producers
+ * alternate. */
 static void some_stand_for_all(void **state)
 {
     (void)state;
     struct heat *h = heat_of(&lowest, &highest, 0, false);
-    unsigned looks = 0;
+    unsigned sampled = 0;
     for (unsigned i = 0; i < 60 * 4000; i++) {
         struct batch_draw d = {
             .hash = hash_of((uint64_t)(i % 8) << 61), .bytes = 100, .records = 1};
-        looks += add(h, i / 4, &d, 1) && i >= 30 * 4000;
+        sampled += add_batch(h, i / 4, &d, 1) && i >= 30 * 4000;
     }
-    assert_in_range(looks, 2800, 3000);
+    assert_in_range(sampled, 2800, 3000);
     struct heat_key keys[HEAT_KEYS];
     assert_int_equal(heat_keys(h, 0.01, keys), 8);
     for (unsigned i = 0; i < 8; i++) {
@@ -375,7 +384,8 @@ static void some_stand_for_all(void **state)
     heat_free(h);
 }
 
-/* The load moves from the lower half to a key in the upper one. */
+/* The cut and the hot keys follow a load that moves from the lower half to a key in the upper
+ * half. */
 static void load_that_moves_is_followed(void **state)
 {
     (void)state;
@@ -383,7 +393,7 @@ static void load_that_moves_is_followed(void **state)
     uint64_t random = 1, hot = 3ull << 62;
     for (uint64_t now = 0; now < 120000; now += 10) {
         uint64_t key = next_random(&random) >> 1;
-        add_one(h, now, now < 60000 ? key : now % 20 == 0 ? hot : key | 1ull << 63, 1000);
+        add_record(h, now, now < 60000 ? key : now % 20 == 0 ? hot : key | 1ull << 63, 1000);
     }
     struct hash128 cut;
     assert_int_equal(heat_cuts(h, 1, &cut), 1);
@@ -395,7 +405,8 @@ static void load_that_moves_is_followed(void **state)
     heat_free(h);
 }
 
-/* Several cuts: equal parts; fewer where one key holds several of them; always inside the range. */
+/* Multiple cuts give equal parts and are always inside the range. There are fewer cuts if one key
+ * spans several parts. */
 static void cuts_into_parts(void **state)
 {
     (void)state;
@@ -404,7 +415,7 @@ static void cuts_into_parts(void **state)
     assert_int_equal(heat_cuts(h, HEAT_CUTS, cuts), 0);
     uint64_t random = 1;
     for (uint64_t now = 0; now < 60000; now++) {
-        add_one(h, now, 1ull << 62 | next_random(&random) >> 2, 1000);
+        add_record(h, now, 1ull << 62 | next_random(&random) >> 2, 1000);
     }
     assert_int_equal(heat_cuts(h, HEAT_CUTS, cuts), HEAT_CUTS);
     for (unsigned i = 0; i < HEAT_CUTS; i++) {
@@ -412,10 +423,10 @@ static void cuts_into_parts(void **state)
     }
     heat_free(h);
 
-    for (unsigned i = 0; i < 3; i++) { /* all load on the first key, on one between, on the last */
+    for (unsigned i = 0; i < 3; i++) { /* all load on the first, a middle or the last key */
         h = heat_of(&first, &last, 0, false);
         uint64_t key = i == 0 ? 1ull << 62 : i == 1 ? 3ull << 61 : 1ull << 63;
-        add_one(h, 0, key, 1000);
+        add_record(h, 0, key, 1000);
         unsigned n = heat_cuts(h, HEAT_CUTS, cuts);
         assert_int_equal(n, i == 1 ? 2 : 1);
         for (unsigned k = 0; k < n; k++) {
@@ -427,7 +438,7 @@ static void cuts_into_parts(void **state)
 
     struct hash128 only = hash_of(7);
     h = heat_of(&only, &only, 0, false);
-    add_one(h, 0, 7, 1000);
+    add_record(h, 0, 7, 1000);
     assert_int_equal(heat_cuts(h, 1, cuts), 0);
     heat_free(h);
 }
@@ -437,14 +448,15 @@ static void assert_name(bool names, const char *key, uint32_t len, const char *e
     struct heat *h = heat_of(&lowest, &highest, 0, names);
     struct batch_draw d = {
         .hash = hash_of(1), .key = (const uint8_t *)key, .key_len = len, .bytes = 10, .records = 1};
-    add(h, 0, &d, 1);
+    add_batch(h, 0, &d, 1);
     struct heat_key found[HEAT_KEYS];
     assert_int_equal(heat_keys(h, 0.5, found), 1);
     assert_string_equal(found[0].name, expected);
     heat_free(h);
 }
 
-/* Names are text that can be shown, or there is none. */
+/* A hot key's name is truncated at a character boundary, and is empty unless it is valid UTF-8
+ * without NUL. */
 static void names_are_whole_characters(void **state)
 {
     (void)state;

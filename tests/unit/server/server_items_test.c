@@ -1,4 +1,5 @@
-/* Items: the map does what a simple model does, whatever is written; writes and snapshots as bytes, which are those of tests/golden; bad ones are refused. */
+/* Tests the item store against a simple model under random writes. Encoded writes and snapshots
+ * must match tests/golden, and malformed ones are rejected. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,11 +15,11 @@
 #include "server/shard/shard_state.h"
 #include "tests/unit/golden.h"
 
-/* ---- the model: a table of all keys that there can be ---- */
+/* ---- the model: a table of all possible keys ---- */
 
 enum { KEYS = 40, VALUE = 8, ROUNDS = 20000, BYTES_MAX = 18 * (ITEM_COST + 2 + VALUE / 2) };
 
-struct model {
+struct items_model {
     struct {
         uint64_t version;
         char value[VALUE + 1];
@@ -27,7 +28,8 @@ struct model {
     uint64_t version;
 };
 
-/* "a" to "t", and the same with a 'x' behind: some keys begin as others do. */
+/* Builds key i and returns its length. Keys are "a" to "t" with and without a trailing 'x', so some
+ * are prefixes of others. */
 static uint32_t key_of(unsigned i, char key[2])
 {
     key[0] = (char)('a' + i / 2);
@@ -35,7 +37,7 @@ static uint32_t key_of(unsigned i, char key[2])
     return 1 + i % 2;
 }
 
-static uint64_t model_bytes(const struct model *m)
+static uint64_t model_bytes(const struct items_model *m)
 {
     uint64_t n = 0;
     for (unsigned i = 0; i < KEYS; i++) {
@@ -44,35 +46,35 @@ static uint64_t model_bytes(const struct model *m)
     return n;
 }
 
-static uint32_t draw(uint64_t *seed, uint32_t below)
+static uint32_t random_below(uint64_t *seed, uint32_t below)
 {
     *seed = *seed * 6364136223846793005u + 1442695040888963407u;
     return (uint32_t)(*seed >> 33) % below;
 }
 
-/* A write of that key: mostly with the right version. */
-static struct item_write any_write(const struct model *m, unsigned i, char key[2],
-                                   char value[VALUE], uint64_t *seed)
+/* Returns a random write of key i, usually with the correct expected version. */
+static struct item_write random_write(const struct items_model *m, unsigned i, char key[2],
+                                      char value[VALUE], uint64_t *seed)
 {
-    struct item_write w = {.op = 1 + draw(seed, 3),
+    struct item_write w = {.op = 1 + random_below(seed, 3),
                            .key = key,
                            .key_len = key_of(i, key),
                            .value = value,
                            .expected = m->at[i].version};
     if (w.op == ITEM_PUT) {
-        w.value_len = draw(seed, VALUE + 1);
-        w.sealed = draw(seed, 2) == 0;
-        memset(value, (int)('0' + draw(seed, 10)), VALUE);
+        w.value_len = random_below(seed, VALUE + 1);
+        w.sealed = random_below(seed, 2) == 0;
+        memset(value, (int)('0' + random_below(seed, 10)), VALUE);
     }
-    uint32_t luck = draw(seed, 20);
-    w.expected = luck == 0 ? draw(seed, 50) : luck < 5 ? ITEM_ANY : w.expected;
+    uint32_t luck = random_below(seed, 20);
+    w.expected = luck == 0 ? random_below(seed, 50) : luck < 5 ? ITEM_ANY : w.expected;
     return w;
 }
 
-static enum items_outcome model_apply(struct model *m, const struct item_write *w,
+static enum items_outcome model_apply(struct items_model *m, const struct item_write *w,
                                       const unsigned *at, unsigned n)
 {
-    struct model next = *m;
+    struct items_model next = *m;
     for (unsigned i = 0; i < n; i++) {
         if (w[i].expected != ITEM_ANY && w[i].expected != m->at[at[i]].version) {
             return ITEMS_CONFLICT;
@@ -95,7 +97,7 @@ static enum items_outcome model_apply(struct model *m, const struct item_write *
     return ITEMS_DONE;
 }
 
-static void assert_same(const struct items *it, const struct model *m)
+static void assert_same(const struct items *it, const struct items_model *m)
 {
     struct item got;
     char key[2], last[2];
@@ -111,7 +113,8 @@ static void assert_same(const struct items *it, const struct model *m)
         assert_int_equal(got.sealed, m->at[i].sealed);
         assert_int_equal(got.value_len, strlen(m->at[i].value));
         assert_memory_equal(got.value, m->at[i].value, got.value_len);
-        assert_true(items_next(it, "", 0, last, last_len, &got)); /* in order, none left out */
+        /* iteration is ordered and complete */
+        assert_true(items_next(it, "", 0, last, last_len, &got));
         assert_int_equal(got.key_len, len);
         assert_memory_equal(got.key, key, len);
         memcpy(last, key, 2);
@@ -123,7 +126,7 @@ static void assert_same(const struct items *it, const struct model *m)
     assert_false(n > 0 && items_next(it, "", 0, last, last_len, &got));
 }
 
-static struct items *copied(const struct items *it)
+static struct items *round_trip(const struct items *it)
 {
     size_t n = items_encoded_size(it);
     uint8_t *bytes = malloc(n), *again = malloc(n);
@@ -144,21 +147,21 @@ static void as_the_model(void **state)
     const char *text = getenv("SEED");
     uint64_t seed = text != NULL ? strtoull(text, NULL, 10) : 1;
     struct items *it = items_new();
-    struct model m = {.version = 0};
+    struct items_model m = {.version = 0};
     unsigned seen[3] = {0};
     for (unsigned round = 0; round < ROUNDS; round++) {
         struct item_write w[4];
         char keys[4][2], values[4][VALUE];
-        unsigned at[4], n = 0, i = draw(&seed, KEYS);
-        while (n < 4 && i < KEYS) { /* in ascending order, as they are applied */
+        unsigned at[4], n = 0, i = random_below(&seed, KEYS);
+        while (n < 4 && i < KEYS) { /* ascending keys, the order in which writes are applied */
             at[n] = i;
-            w[n] = any_write(&m, i, keys[n], values[n], &seed);
+            w[n] = random_write(&m, i, keys[n], values[n], &seed);
             n++;
-            i += 1 + draw(&seed, KEYS);
+            i += 1 + random_below(&seed, KEYS);
         }
-        const char *why;
+        const char *err;
         uint8_t bytes[256];
-        assert_int_equal(items_writes_check(w, n, &why), 0);
+        assert_int_equal(items_writes_check(w, n, &err), 0);
         size_t len = items_writes_size(w, n);
         assert_true(len <= sizeof bytes);
         items_writes_encode(w, n, bytes);
@@ -168,7 +171,7 @@ static void as_the_model(void **state)
         seen[outcome]++;
         assert_same(it, &m);
         if (round % 100 == 0) {
-            struct items *back = copied(it);
+            struct items *back = round_trip(it);
             items_free(it);
             it = back;
         }
@@ -189,9 +192,9 @@ static void by_prefix(void **state)
     for (size_t i = 0; i < ARRAY_LEN(w); i++) {
         w[i].op = ITEM_PUT;
     }
-    const char *why;
+    const char *err;
     uint8_t bytes[256];
-    assert_int_equal(items_writes_check(w, ARRAY_LEN(w), &why), 0); /* brings them into order */
+    assert_int_equal(items_writes_check(w, ARRAY_LEN(w), &err), 0); /* also sorts the writes */
     items_writes_encode(w, ARRAY_LEN(w), bytes);
     assert_int_equal(items_apply(it, bytes, items_writes_size(w, ARRAY_LEN(w)), UINT64_MAX),
                      ITEMS_DONE);
@@ -202,30 +205,32 @@ static void by_prefix(void **state)
                  (const char *)got.key);
     }
     assert_string_equal(all, "l/ l/a l/b ");
-    assert_true(items_next(it, "l/", 2, "a", 1, &got)); /* from before the prefix: its first one */
+    /* a start before the prefix gives its first key */
+    assert_true(items_next(it, "l/", 2, "a", 1, &got));
     assert_int_equal(got.key_len, 2);
     assert_false(items_next(it, "l/", 2, "m", 1, &got));
     assert_false(items_next(it, "n", 1, "", 0, &got));
     items_free(it);
 }
 
-/* ---- bytes ---- */
+/* ---- encoding ---- */
 
-/* The entry of the golden file changes the state of the golden snapshot. */
+/* The golden entry and snapshot match today's encoding, and the entry is evaluated against the
+ * snapshot's state. */
 static void bytes_stay(void **state)
 {
     (void)state;
     uint8_t entry[512], snapshot[512];
-    size_t n = golden("server_shard_fuzz.items", entry, sizeof entry),
-           n_snapshot = golden("server_shard_fuzz.items_snapshot", snapshot, sizeof snapshot);
+    size_t n = golden_read("server_shard_fuzz.items", entry, sizeof entry),
+           n_snapshot = golden_read("server_shard_fuzz.items_snapshot", snapshot, sizeof snapshot);
     struct item_write w[] = {
         {.op = ITEM_CHECK, .key = "c", .key_len = 1, .expected = 2},
         {.op = ITEM_REMOVE, .key = "ba", .key_len = 2, .expected = 3},
         {.op = ITEM_PUT, .key = "b", .key_len = 1, .expected = ITEM_ANY},
         {.op = ITEM_PUT, .key = "a", .key_len = 1, .value = "1", .value_len = 1}};
-    const char *why;
+    const char *err;
     uint8_t ours[512];
-    assert_int_equal(items_writes_check(w, ARRAY_LEN(w), &why), 0);
+    assert_int_equal(items_writes_check(w, ARRAY_LEN(w), &err), 0);
     shard_entry_items(5000, ITEMS_BYTES_MAX, ours);
     items_writes_encode(w, ARRAY_LEN(w), ours + SHARD_ENTRY_ITEMS_HEADER);
     assert_int_equal(n - 1, SHARD_ENTRY_ITEMS_HEADER + items_writes_size(w, ARRAY_LEN(w)));
@@ -245,7 +250,7 @@ static void bytes_stay(void **state)
     free(again);
     struct shard_entry e;
     assert_true(shard_entry_decode(&e, entry + 1, n - 1));
-    assert_int_equal(shard_state_entry(&s, &e), SHARD_EFFECT_CONFLICT); /* there is an "a" */
+    assert_int_equal(shard_state_entry(&s, &e), SHARD_EFFECT_CONFLICT); /* key "a" already exists */
     shard_state_deinit(&s);
 }
 
@@ -253,8 +258,8 @@ static void bad_bytes_are_refused(void **state)
 {
     (void)state;
     uint8_t entry[512], snapshot[512];
-    size_t n = golden("server_shard_fuzz.items", entry, sizeof entry),
-           n_snapshot = golden("server_shard_fuzz.items_snapshot", snapshot, sizeof snapshot);
+    size_t n = golden_read("server_shard_fuzz.items", entry, sizeof entry),
+           n_snapshot = golden_read("server_shard_fuzz.items_snapshot", snapshot, sizeof snapshot);
     struct shard_entry e;
     for (size_t cut = 0; cut < n - 1; cut++) {
         assert_false(shard_entry_decode(&e, entry + 1, cut));
@@ -262,9 +267,8 @@ static void bad_bytes_are_refused(void **state)
     for (size_t i = 1; i < n; i++) {
         for (unsigned bit = 0; bit < 8; bit++) {
             entry[i] ^= (uint8_t)(1u << bit);
-            if (shard_entry_decode(&e, entry + 1, n - 1) &&
-                e.kind ==
-                    SHARD_ENTRY_ITEMS) { /* another version, value or key, but nothing outside of the bytes */
+            if (shard_entry_decode(&e, entry + 1, n - 1) && e.kind == SHARD_ENTRY_ITEMS) {
+                /* a flipped bit may still decode, but must not cause an overread */
                 struct items *it = items_new();
                 items_apply(it, e.writes, e.writes_len, e.bytes_max);
                 items_free(it);
@@ -287,36 +291,36 @@ static void bounds_hold(void **state)
     (void)state;
     static char big[ITEM_VALUE_MAX + 1];
     static struct item_write many[ITEMS_WRITES_MAX + 1];
-    const char *why;
+    const char *err;
     struct item_write w = {.op = ITEM_PUT,
                            .key = big,
                            .key_len = ITEM_KEY_MAX,
                            .value = big,
                            .value_len = ITEM_VALUE_MAX};
-    assert_int_equal(items_writes_check(&w, 1, &why), 0);
+    assert_int_equal(items_writes_check(&w, 1, &err), 0);
     w.value_len++;
-    assert_int_equal(items_writes_check(&w, 1, &why), SLUICE_E_INVALID);
+    assert_int_equal(items_writes_check(&w, 1, &err), SLUICE_E_INVALID);
     w.value_len = 0;
     w.key_len++;
-    assert_int_equal(items_writes_check(&w, 1, &why), SLUICE_E_INVALID);
+    assert_int_equal(items_writes_check(&w, 1, &err), SLUICE_E_INVALID);
     w.key_len = 0;
-    assert_int_equal(items_writes_check(&w, 1, &why), SLUICE_E_INVALID);
-    assert_int_equal(items_writes_check(&w, 0, &why), SLUICE_E_INVALID);
+    assert_int_equal(items_writes_check(&w, 1, &err), SLUICE_E_INVALID);
+    assert_int_equal(items_writes_check(&w, 0, &err), SLUICE_E_INVALID);
     char keys[ITEMS_WRITES_MAX + 1][4];
     for (unsigned i = 0; i < ARRAY_LEN(many); i++) {
         put_u32(keys[i], i);
         many[i] = (struct item_write){.op = ITEM_PUT, .key = keys[i], .key_len = 4};
     }
-    assert_int_equal(items_writes_check(many, ARRAY_LEN(many), &why), SLUICE_E_INVALID);
-    assert_int_equal(items_writes_check(many, ARRAY_LEN(many) - 1, &why), 0);
+    assert_int_equal(items_writes_check(many, ARRAY_LEN(many), &err), SLUICE_E_INVALID);
+    assert_int_equal(items_writes_check(many, ARRAY_LEN(many) - 1, &err), 0);
     for (unsigned i = 0; i < 11; i++) { /* 4.4 MiB */
         many[i].value = big;
         many[i].value_len = ITEM_VALUE_MAX;
     }
-    assert_int_equal(items_writes_check(many, 11, &why), SLUICE_E_INVALID);
-    assert_int_equal(items_writes_check(many, 10, &why), 0);
+    assert_int_equal(items_writes_check(many, 11, &err), SLUICE_E_INVALID);
+    assert_int_equal(items_writes_check(many, 10, &err), 0);
     many[1] = many[0];
-    assert_int_equal(items_writes_check(many, 2, &why), SLUICE_E_INVALID);
+    assert_int_equal(items_writes_check(many, 2, &err), SLUICE_E_INVALID);
 }
 
 int main(void)

@@ -1,4 +1,5 @@
-/* What an application's group stores of its leases: the same bytes in later versions, and the notes of programs. */
+/* Tests the lease items that an application's Raft group stores: a stable encoding, and checkpoint
+ * notes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +18,7 @@
 
 static const uint8_t stream_id[16] = {7, 7};
 
-/* Streams "orders" and "payments" with two shards each. */
+/* Builds a map with the streams "orders" and "payments", of two shards each. */
 static struct cluster_map *make_map(void)
 {
     static const char *const names[] = {"orders", "payments"};
@@ -40,9 +41,10 @@ static struct cluster_map *make_map(void)
     return m;
 }
 
-/* As a new leader reads them. Worker w0 had shard 0. */
-static struct leases *load(const uint8_t *application, size_t n_application, const uint8_t *lease,
-                           size_t n_lease)
+/* Loads an application item and the lease item of shard 0, as a new leader does. In the golden
+ * files worker w0 holds that shard. */
+static struct leases *load_leases(const uint8_t *application, size_t n_application,
+                                  const uint8_t *lease, size_t n_lease)
 {
     struct leases *t = leases_new("1", 1000);
     uint8_t key[LEASE_KEY_SIZE];
@@ -50,7 +52,7 @@ static struct leases *load(const uint8_t *application, size_t n_application, con
     assert_true(leases_load(t, APPLICATION_KEY, 2, application, n_application, 5));
     assert_true(leases_load(t, key, sizeof key, lease, n_lease, 6));
     struct cluster_map *map = make_map();
-    leases_map(t, map);
+    leases_set_map(t, map);
     cluster_map_unref(map);
     return t;
 }
@@ -58,20 +60,21 @@ static struct leases *load(const uint8_t *application, size_t n_application, con
 static void same_as_golden(const char *name, const struct lease_write *w)
 {
     uint8_t bytes[512];
-    size_t n = golden(name, bytes, sizeof bytes);
+    size_t n = golden_read(name, bytes, sizeof bytes);
     assert_int_equal(w->len, n);
     assert_memory_equal(w->value, bytes, n);
 }
 
-/* What is stored is read by later versions: these bytes as well, and they come out as they went in. */
+/* The golden items decode and re-encode to the same bytes, so that later versions can read stored
+ * leases. */
 static void test_stored_bytes_stay(void **state)
 {
     (void)state;
     uint8_t application[512], lease[512], key[LEASE_KEY_SIZE];
     struct leases *t =
-        load(application, golden("application_item", application, sizeof application), lease,
-             golden("lease_item", lease, sizeof lease));
-    struct lease *l = leases_find(t, stream_id, 0);
+        load_leases(application, golden_read("application_item", application, sizeof application),
+                    lease, golden_read("lease_item", lease, sizeof lease));
+    struct application_lease *l = leases_find(t, stream_id, 0);
     assert_true(t->run == 3 && t->n_streams == 1 && strcmp(t->streams[0], "orders") == 0 &&
                 t->from_time && t->start_ms == 1234567 && t->lease_ms == 6000);
     assert_true(t->n_notes == 1 && strcmp(t->notes[0], "a note") == 0);
@@ -82,7 +85,7 @@ static void test_stored_bytes_stay(void **state)
     l->changed = true;
     t->n_changed = 1;
     struct lease_write writes[3];
-    assert_int_equal(leases_writes(t, writes, 3), 2);
+    assert_int_equal(leases_collect_writes(t, writes, 3), 2);
     lease_key(stream_id, 0, key);
     assert_true(writes[0].expected == 5 && writes[1].expected == 6 &&
                 memcmp(writes[1].key, key, sizeof key) == 0);
@@ -94,7 +97,7 @@ static void test_stored_bytes_stay(void **state)
 }
 
 /* Worker w0 checkpoints shard 0 with a note. */
-static int save(struct leases *t, uint64_t offset, const void *note, size_t len)
+static int save_checkpoint(struct leases *t, uint64_t offset, const void *note, size_t len)
 {
     Sluice__ApplicationCheckpoint__One one = SLUICE__APPLICATION_CHECKPOINT__ONE__INIT;
     Sluice__LeaseId id = SLUICE__LEASE_ID__INIT;
@@ -108,101 +111,103 @@ static int save(struct leases *t, uint64_t offset, const void *note, size_t len)
     return leases_checkpoint(t, "w0", t->run, &one, 78);
 }
 
-/* The next leader has it as well; a checkpoint clears it; all of them together have a bound. */
-static void test_notes_beside_checkpoints(void **state)
+/* A checkpoint's note survives a leader change and is cleared by a checkpoint without one. The
+ * total size of all notes is limited. */
+static void test_checkpoint_notes(void **state)
 {
     (void)state;
     static const uint8_t note[LEASE_NOTE_MAX + 1] = "to be done";
     uint8_t application[512], lease[512];
-    size_t n_application = golden("application_item", application, sizeof application);
-    struct leases *t =
-        load(application, n_application, lease, golden("lease_item", lease, sizeof lease));
-    assert_int_equal(save(t, 301, note, LEASE_NOTE_MAX + 1), SLUICE_E_INVALID);
-    assert_int_equal(save(t, 301, note, LEASE_NOTE_MAX), 0);
+    size_t n_application = golden_read("application_item", application, sizeof application);
+    struct leases *t = load_leases(application, n_application, lease,
+                                   golden_read("lease_item", lease, sizeof lease));
+    assert_int_equal(save_checkpoint(t, 301, note, LEASE_NOTE_MAX + 1), SLUICE_E_INVALID);
+    assert_int_equal(save_checkpoint(t, 301, note, LEASE_NOTE_MAX), 0);
     struct lease_write w[3];
-    assert_int_equal(leases_writes(t, w, 3), 1);
+    assert_int_equal(leases_collect_writes(t, w, 3), 1);
     leases_free(t);
 
-    t = load(application, n_application, w[0].value, w[0].len);
+    t = load_leases(application, n_application, w[0].value, w[0].len);
     free(w[0].value);
-    const struct lease *l = leases_find(t, stream_id, 0);
+    const struct application_lease *l = leases_find(t, stream_id, 0);
     assert_int_equal(l->note_len, LEASE_NOTE_MAX);
     assert_memory_equal(l->note, note, LEASE_NOTE_MAX);
     assert_int_equal(t->notes_bytes, LEASE_NOTE_MAX);
-    t->notes_bytes = LEASE_NOTES_BYTES_MAX; /* others have the rest */
-    assert_int_equal(save(t, 301, note, 5), 0);
-    assert_int_equal(save(t, 302, NULL, 0), 0);
+    t->notes_bytes = LEASE_NOTES_BYTES_MAX; /* pretend that other leases use up the limit */
+    assert_int_equal(save_checkpoint(t, 301, note, 5), 0);
+    assert_int_equal(save_checkpoint(t, 302, NULL, 0), 0);
     assert_true(l->note_len == 0 && l->offset == 302);
     t->notes_bytes = LEASE_NOTES_BYTES_MAX;
-    assert_int_equal(save(t, 302, note, 1), SLUICE_E_LIMIT);
+    assert_int_equal(save_checkpoint(t, 302, note, 1), SLUICE_E_LIMIT);
     t->notes_bytes = 0;
     leases_free(t);
 }
 
-/* Streams come and go: who has a shard that goes shall give it back, and it goes on where it was. */
+/* When a stream is removed from an application, its holders are asked to release their shards. When
+ * it is added again, it resumes at its checkpoints. */
 static void test_other_streams(void **state)
 {
     (void)state;
     uint8_t application[512], lease[512];
     struct leases *t =
-        load(application, golden("application_item", application, sizeof application), lease,
-             golden("lease_item", lease, sizeof lease));
+        load_leases(application, golden_read("application_item", application, sizeof application),
+                    lease, golden_read("lease_item", lease, sizeof lease));
     static const uint8_t payments[16] = {8, 7};
     char *orders_only[] = {(char[]){"orders"}}, *payments_only[] = {(char[]){"payments"}},
          *wrong[] = {(char[]){"payments"}, (char[]){"none"}};
-    const char *why = "";
-    const struct lease *l = leases_find(t, stream_id, 0);
-    assert_int_equal(leases_streams(t, wrong, 2, &why), SLUICE_E_INVALID);
-    assert_non_null(strstr(why, "does not exist"));
+    const char *err = "";
+    const struct application_lease *l = leases_find(t, stream_id, 0);
+    assert_int_equal(leases_change_streams(t, wrong, 2, &err), SLUICE_E_INVALID);
+    assert_non_null(strstr(err, "does not exist"));
     assert_true(t->n_streams == 1 && !t->changed && leases_find(t, payments, 0) == NULL);
-    assert_int_equal(leases_streams(t, payments_only, 1, &why), 0);
+    assert_int_equal(leases_change_streams(t, payments_only, 1, &err), 0);
     assert_true(t->changed && leases_find(t, payments, 0)->in_map != NULL);
     l = leases_find(t, stream_id, 0);
-    assert_true(l->in_map == NULL && l->wanted && l->offset == 300);
-    assert_int_equal(save(t, 301, NULL, 0), 0); /* the last one of its holder */
+    assert_true(l->in_map == NULL && l->revoking && l->offset == 300);
+    assert_int_equal(save_checkpoint(t, 301, NULL, 0), 0); /* the holder's final checkpoint */
 
     Sluice__ApplicationSync m = SLUICE__APPLICATION_SYNC__INIT;
     struct lease_worker *w;
     m.worker = (char[]){"w1"};
     m.n_streams = 1;
     m.streams = orders_only;
-    assert_int_equal(leases_sync(t, &m, 20000, 20000, &w, &why), SLUICE_E_INVALID);
-    m.run = t->run; /* it works already */
-    assert_int_equal(leases_sync(t, &m, 20000, 20000, &w, &why), 0);
+    assert_int_equal(leases_sync(t, &m, 20000, 20000, &w, &err), SLUICE_E_INVALID);
+    m.run = t->run; /* a worker that has already joined this run */
+    assert_int_equal(leases_sync(t, &m, 20000, 20000, &w, &err), 0);
     leases_plan(t, 20000);
-    assert_int_equal(leases_give(t, w, 10, 20000), 2); /* of payments */
+    assert_int_equal(leases_grant(t, w, 10, 20000), 2); /* the shards of "payments" */
     assert_true(leases_find(t, payments, 0)->worker == w);
-    assert_int_equal(leases_streams(t, orders_only, 1, &why), 0);
+    assert_int_equal(leases_change_streams(t, orders_only, 1, &err), 0);
     l = leases_find(t, stream_id, 0);
     assert_true(l->in_map != NULL && l->offset == 301);
     leases_free(t);
 }
 
-static void test_a_checkpoint_that_stands_still(void **state)
+static void test_a_stalled_checkpoint(void **state)
 {
     (void)state;
     uint8_t application[512], lease[512];
     struct leases *t =
-        load(application, golden("application_item", application, sizeof application), lease,
-             golden("lease_item", lease, sizeof lease));
-    struct lease *l = leases_find(t, stream_id, 0);
+        load_leases(application, golden_read("application_item", application, sizeof application),
+                    lease, golden_read("lease_item", lease, sizeof lease));
+    struct application_lease *l = leases_find(t, stream_id, 0);
     l->renewed_ms = 100000;
     l->lag_known = true;
     l->millis_behind = 90000;
-    assert_int_equal(lease_still_ms(t, l, 100001, 100000, 60000), 0); /* nothing waits */
+    assert_int_equal(lease_stalled_ms(t, l, 100001, 100000, 60000), 0); /* no records are waiting */
     l->records_behind = 1;
-    assert_int_equal(lease_still_ms(t, l, 100001, 100000, 60000), 90000);
-    l->checkpoint_ms = 50000; /* one that came */
-    assert_int_equal(lease_still_ms(t, l, 100001, 100000, 60000), 0);
+    assert_int_equal(lease_stalled_ms(t, l, 100001, 100000, 60000), 90000);
+    l->checkpoint_ms = 50000; /* a recent checkpoint */
+    assert_int_equal(lease_stalled_ms(t, l, 100001, 100000, 60000), 0);
     l->checkpoint_ms = 0;
-    l->granted_ms = 50000; /* its worker has it only since then */
-    assert_int_equal(lease_still_ms(t, l, 100001, 100000, 60000), 0);
+    l->granted_ms = 50000; /* the lease was granted recently */
+    assert_int_equal(lease_stalled_ms(t, l, 100001, 100000, 60000), 0);
     l->granted_ms = 0;
-    assert_int_equal(lease_still_ms(t, l, 200000, 200000, 60000), 0); /* nobody has it */
+    assert_int_equal(lease_stalled_ms(t, l, 200000, 200000, 60000), 0); /* the lease has expired */
     leases_free(t);
 }
 
-/* A clock that jumps ends no lease; time that really passes does. */
+/* A clock jump expires no lease, but real elapsed time does. */
 static void test_the_time_by_which_leases_end(void **state)
 {
     (void)state;
@@ -210,13 +215,15 @@ static void test_the_time_by_which_leases_end(void **state)
     struct lease_clock c = {0};
     assert_int_equal(lease_clock_ms(&c, 5000, wall), 5000);
     assert_int_equal(lease_clock_ms(&c, 6000, wall + 1000), 6000);
-    assert_int_equal(lease_clock_ms(&c, 107000, wall + 2000), 7000); /* 100 s further */
-    assert_int_equal(lease_clock_ms(&c, 108000, wall + 3000), 8000); /* and on */
-    assert_int_equal(lease_clock_ms(&c, 109000, wall - 3600000),
-                     8000); /* the wall clock is set back */
+    /* the monotonic clock jumps 100 s */
+    assert_int_equal(lease_clock_ms(&c, 107000, wall + 2000), 7000);
+    assert_int_equal(lease_clock_ms(&c, 108000, wall + 3000), 8000); /* and then runs normally */
+    /* the wall clock jumps back */
+    assert_int_equal(lease_clock_ms(&c, 109000, wall - 3600000), 8000);
     assert_int_equal(lease_clock_ms(&c, 110000, wall - 3599000), 9000);
-    assert_int_equal(lease_clock_ms(&c, 111000, wall + 7200000), 10000); /* and ahead */
-    assert_int_equal(lease_clock_ms(&c, 171000, wall + 7260000), 70000); /* the node stood still */
+    /* the wall clock jumps ahead */
+    assert_int_equal(lease_clock_ms(&c, 111000, wall + 7200000), 10000);
+    assert_int_equal(lease_clock_ms(&c, 171000, wall + 7260000), 70000); /* the node was paused */
     for (uint64_t i = 1; i <= 1000; i++) {                               /* one clock is 5 % slow */
         lease_clock_ms(&c, 171000 + i * 10, wall + 7260000 + i * 19 / 2);
     }
@@ -227,10 +234,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_stored_bytes_stay),
-        cmocka_unit_test(test_notes_beside_checkpoints),
+        cmocka_unit_test(test_checkpoint_notes),
         cmocka_unit_test(test_other_streams),
         cmocka_unit_test(test_the_time_by_which_leases_end),
-        cmocka_unit_test(test_a_checkpoint_that_stands_still),
+        cmocka_unit_test(test_a_stalled_checkpoint),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

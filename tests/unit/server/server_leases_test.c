@@ -1,5 +1,7 @@
-/* Leases of an application, played with messages that are late or lost, workers that die, fall asleep, join and leave, leaders that change, and shards that split and expire. By true time a shard never has
- * two holders, no checkpoint of a former holder is taken, children come after their parents, and soon after the last change every shard is held. */
+/* Tests an application's leases with late and lost messages, workers that die, pause, join and
+ * leave, leader changes, and shards that split and expire.
+ * In true time a shard never has two holders, a former holder's checkpoint is never accepted,
+ * children follow their parents, and every shard is held soon after the last change. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -24,71 +26,74 @@ enum {
     RECORDS = 100
 };
 
-struct shard {
-    bool there, closed, expired;
+struct model_shard {
+    bool exists, closed, expired;
     uint32_t parents[2];
     unsigned n_parents;
-    uint64_t end; /* records */
-    /* The judge's. */
+    uint64_t end; /* number of records in the shard */
+    /* Checker state: highest lease counter in use, last accepted checkpoint, and whether the shard
+     * is finished. */
     uint64_t counter, read;
     bool done;
 };
-struct hold {
+struct model_hold {
     uint64_t counter, until, offset;
     bool ended;
 };
-struct worker {
+struct model_worker {
     bool alive;
-    uint64_t asleep_until, next, answered; /* asks again at; the newest call that was answered */
+    /* end of a pause, time of the next sync, and send time of the newest sync that got a reply */
+    uint64_t asleep_until, next, last_replied;
     uint64_t run;
-    struct hold holds[SHARDS];
-    uint64_t over[SHARDS]; /* counters that it gave back or lost */
+    struct model_hold holds[SHARDS];
+    /* per shard, the highest lease counter that the worker released or lost */
+    uint64_t released[SHARDS];
 };
-struct call { /* on its way there, then back */
-    bool used, back;
+struct lease_message { /* a request or reply in flight */
+    bool used, is_reply;
     unsigned worker;
     uint64_t sent, at;
     uint8_t *bytes;
     size_t len;
 };
-struct item {
+struct model_item {
     uint8_t key[LEASE_KEY_SIZE];
     size_t key_len, len;
     void *value;
     uint64_t version;
 };
-struct world {
+struct leases_world {
     uint64_t random, now;
-    struct shard shards[SHARDS];
+    struct model_shard shards[SHARDS];
     unsigned n_shards;
     struct cluster_map *map;
-    struct worker workers[WORKERS];
+    struct model_worker workers[WORKERS];
     unsigned n_workers;
-    struct call calls[CALLS];
-    struct item items[ITEMS];
+    struct lease_message calls[CALLS];
+    struct model_item items[ITEMS];
     uint64_t version;
     struct leases *leases;
-    uint64_t leader_at; /* there is none until then */
-    uint64_t calm_at;   /* nothing goes wrong after it */
+    uint64_t leader_at;  /* time at which the next leader takes over */
+    uint64_t faults_end; /* time after which no faults are injected */
     unsigned grants, refused;
 };
 
 static const uint8_t stream_id[16] = {7, 7};
 
-static uint64_t below(struct world *w, uint64_t n)
+static uint64_t random_below(struct leases_world *w, uint64_t n)
 {
     w->random = w->random * 6364136223846793005u + 1442695040888963407u;
     return (w->random >> 33) % n;
 }
 
-static bool chance(struct world *w, uint64_t one_in)
+static bool chance(struct leases_world *w, uint64_t one_in)
 {
-    return w->now < w->calm_at && below(w, one_in) == 0;
+    return w->now < w->faults_end && random_below(w, one_in) == 0;
 }
 
 /* ---- shards ---- */
 
-static void new_map(struct world *w)
+static void new_map(struct leases_world *w)
 {
     struct cluster_map *m = cluster_map_new();
     m->version = w->map != NULL ? w->map->version + 1 : 1;
@@ -100,8 +105,8 @@ static void new_map(struct world *w)
     snprintf(s->account, sizeof s->account, "1");
     s->shards = xcalloc(SHARDS, sizeof *s->shards);
     for (uint32_t i = 0; i < w->n_shards; i++) {
-        const struct shard *x = &w->shards[i];
-        if (x->there && !x->expired) {
+        const struct model_shard *x = &w->shards[i];
+        if (x->exists && !x->expired) {
             struct map_shard *k = &s->shards[s->n_shards++];
             *k = (struct map_shard){.shard = i,
                                     .group = i + 10,
@@ -118,58 +123,58 @@ static void new_map(struct world *w)
     w->map = m;
 }
 
-static void split_or_merge(struct world *w)
+static void split_or_merge(struct leases_world *w)
 {
-    uint32_t a = (uint32_t)below(w, w->n_shards), b = (uint32_t)below(w, w->n_shards);
+    uint32_t a = (uint32_t)random_below(w, w->n_shards), b = (uint32_t)random_below(w, w->n_shards);
     if (w->n_shards + 2 > SHARDS || w->shards[a].closed || w->shards[b].closed) {
         return;
     }
-    unsigned children = a == b || below(w, 2) == 0 ? 2 : 1;
+    unsigned children = a == b || random_below(w, 2) == 0 ? 2 : 1;
     w->shards[a].closed = true;
     w->shards[b].closed |= children == 1;
     for (unsigned i = 0; i < children; i++) {
-        w->shards[w->n_shards++] = (struct shard){
-            .there = true, .parents = {a, b}, .n_parents = children == 1 ? 2 : 1, .end = RECORDS};
+        w->shards[w->n_shards++] = (struct model_shard){
+            .exists = true, .parents = {a, b}, .n_parents = children == 1 ? 2 : 1, .end = RECORDS};
     }
     new_map(w);
 }
 
 /* ---- the leader ---- */
 
-static struct item *item(struct world *w, const void *key, size_t len)
+static struct model_item *find_or_add_item(struct leases_world *w, const void *key, size_t len)
 {
-    struct item *room = NULL;
+    struct model_item *free_slot = NULL;
     for (unsigned i = 0; i < ITEMS; i++) {
-        struct item *x = &w->items[i];
+        struct model_item *x = &w->items[i];
         if (x->key_len == len && memcmp(x->key, key, len) == 0) {
             return x;
         }
-        room = x->key_len == 0 ? x : room;
+        free_slot = x->key_len == 0 ? x : free_slot;
     }
-    assert_non_null(room);
-    memcpy(room->key, key, len);
-    room->key_len = len;
-    return room;
+    assert_non_null(free_slot);
+    memcpy(free_slot->key, key, len);
+    free_slot->key_len = len;
+    return free_slot;
 }
 
-static void lead(struct world *w)
+static void become_leader(struct leases_world *w)
 {
     w->leases = leases_new("1", w->now);
     for (unsigned i = 0; i < ITEMS; i++) {
-        const struct item *x = &w->items[i];
+        const struct model_item *x = &w->items[i];
         if (x->value != NULL) {
             assert_true(leases_load(w->leases, x->key, x->key_len, x->value, x->len, x->version));
         }
     }
-    leases_map(w->leases, w->map);
+    leases_set_map(w->leases, w->map);
 }
 
-static void commit(struct world *w, bool lost)
+static void commit(struct leases_world *w, bool lost)
 {
     struct lease_write writes[SHARDS * 2 + 2];
-    unsigned n = leases_writes(w->leases, writes, ARRAY_LEN(writes));
+    unsigned n = leases_collect_writes(w->leases, writes, ARRAY_LEN(writes));
     for (unsigned i = 0; i < n; i++) {
-        struct item *x = item(w, writes[i].key, writes[i].key_len);
+        struct model_item *x = find_or_add_item(w, writes[i].key, writes[i].key_len);
         assert_int_equal(x->version, writes[i].expected);
         if (lost) {
             free(writes[i].value);
@@ -185,25 +190,25 @@ static void commit(struct world *w, bool lost)
     }
 }
 
-static void lose_leader(struct world *w)
+static void lose_leader(struct leases_world *w)
 {
     leases_free(w->leases);
     w->leases = NULL;
-    w->leader_at = w->now + below(w, 2000);
+    w->leader_at = w->now + random_below(w, 2000);
 }
 
-static struct call *send(struct world *w, unsigned worker, uint64_t sent, const ProtobufCMessage *m,
-                         bool back)
+static struct lease_message *send_message(struct leases_world *w, unsigned worker, uint64_t sent,
+                                          const ProtobufCMessage *m, bool back)
 {
     for (unsigned i = 0; i < CALLS; i++) {
-        struct call *c = &w->calls[i];
+        struct lease_message *c = &w->calls[i];
         if (!c->used) {
-            *c = (struct call){.used = true,
-                               .back = back,
-                               .worker = worker,
-                               .sent = sent,
-                               .at = w->now + STEP_MS + below(w, 30) +
-                                     (chance(w, 20) ? below(w, 9000) : 0)};
+            *c = (struct lease_message){.used = true,
+                                        .is_reply = back,
+                                        .worker = worker,
+                                        .sent = sent,
+                                        .at = w->now + STEP_MS + random_below(w, 30) +
+                                              (chance(w, 20) ? random_below(w, 9000) : 0)};
             c->bytes = xmalloc(protobuf_c_message_get_packed_size(m) + 1);
             c->len = protobuf_c_message_pack(m, c->bytes);
             return c;
@@ -213,57 +218,58 @@ static struct call *send(struct world *w, unsigned worker, uint64_t sent, const 
     return NULL;
 }
 
-static void answer_sync(struct world *w, struct call *c, struct lease_worker *who)
+static void send_sync_reply(struct leases_world *w, struct lease_message *c,
+                            struct lease_worker *who)
 {
     Sluice__ApplicationSyncReply r = SLUICE__APPLICATION_SYNC_REPLY__INIT;
-    Sluice__Lease told[SHARDS], *list[SHARDS];
+    Sluice__Lease granted[SHARDS], *list[SHARDS];
     Sluice__LeaseId ids[SHARDS];
     Sluice__Checkpoint points[SHARDS];
     for (unsigned i = 0; i < w->leases->n; i++) {
-        const struct lease *l = &w->leases->v[i];
+        const struct application_lease *l = &w->leases->v[i];
         if (l->worker != who || l->run != w->leases->run) {
             continue;
         }
         size_t k = r.n_leases++;
-        sluice__lease__init(&told[k]);
+        sluice__lease__init(&granted[k]);
         sluice__lease_id__init(&ids[k]);
         sluice__checkpoint__init(&points[k]);
         ids[k].shard = l->shard;
         points[k].offset = l->offset;
-        told[k].id = &ids[k];
-        told[k].checkpoint = &points[k];
-        told[k].counter = l->counter;
-        told[k].wanted = l->wanted;
-        list[k] = &told[k];
+        granted[k].id = &ids[k];
+        granted[k].checkpoint = &points[k];
+        granted[k].counter = l->counter;
+        granted[k].wanted = l->revoking;
+        list[k] = &granted[k];
     }
     r.leases = list;
     r.run = w->leases->run;
     r.lease_ms = w->leases->lease_ms;
     r.sync_ms = leases_sync_ms(w->leases, who, w->now);
-    send(w, c->worker, c->sent, &r.base, true);
+    send_message(w, c->worker, c->sent, &r.base, true);
 }
 
-static void take_sync(struct world *w, struct call *c)
+static void handle_sync(struct leases_world *w, struct lease_message *c)
 {
     Sluice__ApplicationSync *m = sluice__application_sync__unpack(NULL, c->len, c->bytes);
     struct lease_worker *who;
-    const char *why;
-    assert_int_equal(leases_sync(w->leases, m, w->now, w->now, &who, &why), 0);
+    const char *err;
+    assert_int_equal(leases_sync(w->leases, m, w->now, w->now, &who, &err), 0);
     leases_plan(w->leases, w->now);
-    w->grants += leases_give(w->leases, who, SHARDS, w->now);
+    w->grants += leases_grant(w->leases, who, SHARDS, w->now);
     sluice__application_sync__free_unpacked(m, NULL);
-    bool lost = chance(w, 200); /* with the leader, before it could answer */
-    commit(w, lost && below(w, 2) == 0);
+    bool lost = chance(w, 200); /* the leader fails before it can reply */
+    commit(w, lost && random_below(w, 2) == 0);
     if (lost) {
         lose_leader(w);
     } else {
-        answer_sync(w, c, who);
+        send_sync_reply(w, c, who);
     }
 }
 
 /* ---- workers ---- */
 
-static void check_alone(const struct world *w, uint32_t shard)
+static void check_alone(const struct leases_world *w, uint32_t shard)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < w->n_workers; i++) {
@@ -272,49 +278,49 @@ static void check_alone(const struct world *w, uint32_t shard)
     assert_true(n <= 1);
 }
 
-static void take_answer(struct world *w, const struct call *c)
+static void handle_sync_reply(struct leases_world *w, const struct lease_message *c)
 {
-    struct worker *k = &w->workers[c->worker];
+    struct model_worker *k = &w->workers[c->worker];
     Sluice__ApplicationSyncReply *r =
         sluice__application_sync_reply__unpack(NULL, c->len, c->bytes);
-    if (c->sent <= k->answered) { /* newer ones were there first */
+    if (c->sent <= k->last_replied) { /* a newer reply arrived first */
         sluice__application_sync_reply__free_unpacked(r, NULL);
         return;
     }
-    k->answered = c->sent;
+    k->last_replied = c->sent;
     k->run = r->run;
     k->next = w->now + r->sync_ms;
     bool has[SHARDS] = {false};
     for (size_t i = 0; i < r->n_leases; i++) {
         const Sluice__Lease *l = r->leases[i];
-        struct hold *h = &k->holds[l->id->shard];
-        if (l->counter <= k->over[l->id->shard]) {
-            continue; /* given back since */
+        struct model_hold *h = &k->holds[l->id->shard];
+        if (l->counter <= k->released[l->id->shard]) {
+            continue; /* released in the meantime */
         }
         has[l->id->shard] = true;
         if (h->counter != l->counter) {
-            *h = (struct hold){.counter = l->counter, .offset = l->checkpoint->offset};
+            *h = (struct model_hold){.counter = l->counter, .offset = l->checkpoint->offset};
         }
         h->until = c->sent + r->lease_ms * 9 / 10;
         check_alone(w, l->id->shard);
-        if (l->wanted && below(w, 3) == 0) {
-            k->over[l->id->shard] = l->counter;
+        if (l->wanted && random_below(w, 3) == 0) {
+            k->released[l->id->shard] = l->counter;
             h->until = 0;
             k->next = w->now;
         }
     }
     for (uint32_t i = 0; i < w->n_shards; i++) {
         if (!has[i] && k->holds[i].until != 0) {
-            k->over[i] = k->holds[i].counter;
+            k->released[i] = k->holds[i].counter;
             k->holds[i].until = 0;
         }
     }
     sluice__application_sync_reply__free_unpacked(r, NULL);
 }
 
-static void ask(struct world *w, unsigned at)
+static void send_sync(struct leases_world *w, unsigned at)
 {
-    struct worker *k = &w->workers[at];
+    struct model_worker *k = &w->workers[at];
     Sluice__ApplicationSync m = SLUICE__APPLICATION_SYNC__INIT;
     Sluice__ApplicationSync__Held held[SHARDS], *list[SHARDS];
     Sluice__LeaseId ids[SHARDS];
@@ -325,26 +331,26 @@ static void ask(struct world *w, unsigned at)
     m.n_streams = 1;
     m.streams = streams;
     for (uint32_t i = 0; i < w->n_shards; i++) {
-        if (k->over[i] != 0) {
+        if (k->released[i] != 0) {
             sluice__application_sync__held__init(&held[m.n_held]);
             sluice__lease_id__init(&ids[m.n_held]);
             ids[m.n_held].stream_id = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)stream_id};
             ids[m.n_held].shard = i;
             held[m.n_held].id = &ids[m.n_held];
-            held[m.n_held].counter = k->over[i];
+            held[m.n_held].counter = k->released[i];
             held[m.n_held].released = true;
             list[m.n_held] = &held[m.n_held];
             m.n_held++;
         }
     }
     m.held = list;
-    k->next = w->now + 500; /* unless it is answered */
-    send(w, at, w->now, &m.base, false);
+    k->next = w->now + 500; /* retry time if no reply arrives */
+    send_message(w, at, w->now, &m.base, false);
 }
 
-static int checkpoint(struct world *w, unsigned at, uint32_t shard)
+static int checkpoint(struct leases_world *w, unsigned at, uint32_t shard)
 {
-    const struct hold *h = &w->workers[at].holds[shard];
+    const struct model_hold *h = &w->workers[at].holds[shard];
     Sluice__ApplicationCheckpoint__One one = SLUICE__APPLICATION_CHECKPOINT__ONE__INIT;
     Sluice__LeaseId id = SLUICE__LEASE_ID__INIT;
     Sluice__Checkpoint c = SLUICE__CHECKPOINT__INIT;
@@ -362,13 +368,14 @@ static int checkpoint(struct world *w, unsigned at, uint32_t shard)
     return code;
 }
 
-/* Reads, where it believes that it may, and tells how far it is. */
-static void work(struct world *w, unsigned at)
+/* Reads one record from each shard that the worker believes it holds, and checks lease counters and
+ * parent order. */
+static void read_shards(struct leases_world *w, unsigned at)
 {
-    struct worker *k = &w->workers[at];
+    struct model_worker *k = &w->workers[at];
     for (uint32_t i = 0; i < w->n_shards; i++) {
-        struct hold *h = &k->holds[i];
-        struct shard *s = &w->shards[i];
+        struct model_hold *h = &k->holds[i];
+        struct model_shard *s = &w->shards[i];
         if (h->until <= w->now || h->ended) {
             continue;
         }
@@ -382,12 +389,12 @@ static void work(struct world *w, unsigned at)
     }
 }
 
-static void tell(struct world *w, unsigned at)
+static void send_checkpoints(struct leases_world *w, unsigned at)
 {
-    struct worker *k = &w->workers[at];
+    struct model_worker *k = &w->workers[at];
     for (uint32_t i = 0; i < w->n_shards && w->leases != NULL; i++) {
-        struct hold *h = &k->holds[i];
-        struct shard *s = &w->shards[i];
+        struct model_hold *h = &k->holds[i];
+        struct model_shard *s = &w->shards[i];
         if (h->counter == 0 || s->expired) {
             continue;
         }
@@ -403,85 +410,85 @@ static void tell(struct world *w, unsigned at)
     }
 }
 
-static void act(struct world *w, unsigned at)
+static void step_worker(struct leases_world *w, unsigned at)
 {
-    struct worker *k = &w->workers[at];
+    struct model_worker *k = &w->workers[at];
     if (!k->alive || w->now < k->asleep_until) {
         return;
     }
-    work(w, at);
-    if (below(w, 20) == 0) {
-        tell(w, at);
+    read_shards(w, at);
+    if (random_below(w, 20) == 0) {
+        send_checkpoints(w, at);
     }
     if (w->now >= k->next) {
-        ask(w, at);
+        send_sync(w, at);
     }
     if (chance(w, 3000)) {
-        k->asleep_until = w->now + below(w, 15000);
+        k->asleep_until = w->now + random_below(w, 15000);
     }
     if (chance(w, 3000)) {
         k->alive = false;
     }
 }
 
-/* ---- the play ---- */
+/* ---- the simulation loop ---- */
 
-static void deliver(struct world *w, struct call *c)
+static void deliver(struct leases_world *w, struct lease_message *c)
 {
-    struct worker *k = &w->workers[c->worker];
-    if (c->back && w->now < k->asleep_until) {
-        return; /* stays in its socket */
+    struct model_worker *k = &w->workers[c->worker];
+    if (c->is_reply && w->now < k->asleep_until) {
+        return; /* the reply waits in the paused worker's socket */
     }
-    if (c->back && k->alive) {
-        take_answer(w, c);
-    } else if (!c->back && w->leases != NULL) {
-        take_sync(w, c);
+    if (c->is_reply && k->alive) {
+        handle_sync_reply(w, c);
+    } else if (!c->is_reply && w->leases != NULL) {
+        handle_sync(w, c);
     }
     free(c->bytes);
     c->used = false;
 }
 
-static void happen(struct world *w)
+static void inject_events(struct leases_world *w)
 {
     if (w->leases == NULL && w->now >= w->leader_at) {
-        lead(w);
+        become_leader(w);
     }
     if (chance(w, 1000)) {
         split_or_merge(w);
     }
-    uint32_t old = (uint32_t)below(w, w->n_shards);
+    uint32_t old = (uint32_t)random_below(w, w->n_shards);
     if (w->shards[old].closed && !w->shards[old].expired && chance(w, 300)) {
         w->shards[old].expired = true;
         new_map(w);
     }
     if (w->leases != NULL && w->leases->map != w->map) {
-        leases_map(w->leases, w->map);
+        leases_set_map(w->leases, w->map);
     }
     if (w->leases != NULL && chance(w, 1500)) {
         lose_leader(w);
     }
     if (w->n_workers < WORKERS && chance(w, 400)) {
-        w->workers[w->n_workers++] = (struct worker){.alive = true};
+        w->workers[w->n_workers++] = (struct model_worker){.alive = true};
     }
 }
 
-static void play(struct world *w, uint64_t until)
+static void run_until(struct leases_world *w, uint64_t until)
 {
     while (w->now < until) {
         w->now += STEP_MS;
-        happen(w);
+        inject_events(w);
         for (unsigned i = 0; i < CALLS; i++) {
             if (w->calls[i].used && w->calls[i].at <= w->now) {
                 deliver(w, &w->calls[i]);
             }
         }
         for (unsigned i = 0; i < w->n_workers; i++) {
-            act(w, i);
+            step_worker(w, i);
         }
     }
 }
 
-static void all_are_held_or_done(const struct world *w)
+static void all_are_held_or_done(const struct leases_world *w)
 {
     unsigned least = SHARDS, most = 0;
     for (uint32_t i = 0; i < w->n_shards; i++) {
@@ -507,7 +514,7 @@ static void all_are_held_or_done(const struct world *w)
     assert_true(most - least <= 1);
 }
 
-static void world_close(struct world *w)
+static void world_close(struct leases_world *w)
 {
     leases_free(w->leases);
     cluster_map_unref(w->map);
@@ -520,15 +527,15 @@ static void world_close(struct world *w)
     free(w);
 }
 
-static struct world *world_make(uint64_t seed, unsigned shards, unsigned workers)
+static struct leases_world *world_make(uint64_t seed, unsigned shards, unsigned workers)
 {
-    struct world *w = xcalloc(1, sizeof *w);
+    struct leases_world *w = xcalloc(1, sizeof *w);
     w->random = seed * 7919;
     w->now = 1000000;
     w->n_shards = shards;
     w->n_workers = workers;
     for (uint32_t i = 0; i < shards; i++) {
-        w->shards[i] = (struct shard){.there = true, .end = RECORDS};
+        w->shards[i] = (struct model_shard){.exists = true, .end = RECORDS};
     }
     for (unsigned i = 0; i < workers; i++) {
         w->workers[i].alive = true;
@@ -542,15 +549,15 @@ static void test_never_two_holders_and_soon_one_for_each_shard(void **state)
     (void)state;
     unsigned grants = 0, refused = 0;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct world *w = world_make(seed, 8, 3);
-        w->calm_at = w->now + 60000;
-        play(w, w->calm_at);
+        struct leases_world *w = world_make(seed, 8, 3);
+        w->faults_end = w->now + 60000;
+        run_until(w, w->faults_end);
         for (unsigned i = 0; i < w->n_workers; i++) {
             w->workers[i].asleep_until = 0;
         }
         w->workers[w->n_workers - 1].alive = true;
-        play(w,
-             w->calm_at + 25000); /* lineages of several generations are read one after another */
+        run_until(w,
+                  w->faults_end + 25000); /* several generations of shards are read in sequence */
         all_are_held_or_done(w);
         grants += w->grants;
         refused += w->refused;
@@ -560,19 +567,19 @@ static void test_never_two_holders_and_soon_one_for_each_shard(void **state)
     assert_true(refused > SEEDS);
 }
 
-/* Nothing else goes wrong: 10 s are promised. */
+/* Without other faults, a dead worker's shards are taken over within the promised 10 s. */
 static void test_a_dead_workers_shards_go_on_within_10_s(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct world *w = world_make(seed, 8, 3);
-        play(w, w->now + 20000 + below(w, 2000));
+        struct leases_world *w = world_make(seed, 8, 3);
+        run_until(w, w->now + 20000 + random_below(w, 2000));
         all_are_held_or_done(w);
         w->workers[0].alive = false;
         if (seed % 2 == 0) {
             lose_leader(w);
         }
-        play(w, w->now + 10000 - STEP_MS);
+        run_until(w, w->now + 10000 - STEP_MS);
         for (uint32_t i = 0; i < w->n_shards; i++) {
             assert_true(w->workers[1].holds[i].until > w->now ||
                         w->workers[2].holds[i].until > w->now);
@@ -581,23 +588,24 @@ static void test_a_dead_workers_shards_go_on_within_10_s(void **state)
     }
 }
 
-/* Workers that know nothing of it may go on until their leases end; nobody else has their shards until then. */
-static void test_after_a_reset_all_begins_anew_and_still_no_shard_has_two_holders(void **state)
+/* Workers that are unaware of a reset may continue until their leases expire, and no other worker
+ * gets their shards before that. */
+static void test_a_reset_restarts_all_shards_without_two_holders(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct world *w = world_make(seed, 8, 3);
-        play(w, w->now + 5000);
+        struct leases_world *w = world_make(seed, 8, 3);
+        run_until(w, w->now + 5000);
         Sluice__Position start = SLUICE__POSITION__INIT;
-        const char *why;
-        assert_int_equal(leases_reset(w->leases, &start, w->now, &why), 0);
+        const char *err;
+        assert_int_equal(leases_reset(w->leases, &start, w->now, &err), 0);
         commit(w, false);
         for (uint32_t i = 0; i < w->n_shards; i++) {
             assert_int_equal(w->shards[i].read, RECORDS);
             w->shards[i].read = 0;
         }
-        w->workers[0].asleep_until = w->now + below(w, 10000);
-        play(w, w->now + 30000);
+        w->workers[0].asleep_until = w->now + random_below(w, 10000);
+        run_until(w, w->now + 30000);
         all_are_held_or_done(w);
         for (uint32_t i = 0; i < w->n_shards; i++) {
             assert_int_equal(w->shards[i].read, RECORDS);
@@ -606,21 +614,21 @@ static void test_after_a_reset_all_begins_anew_and_still_no_shard_has_two_holder
     }
 }
 
-/* It would pass over all records until then, without a word. */
+/* A start time in the future is refused, because it would silently skip all records until then. */
 static void test_no_application_begins_at_a_time_to_come(void **state)
 {
     (void)state;
-    struct world *w = world_make(1, 2, 1);
-    play(w, w->now + 5000);
+    struct leases_world *w = world_make(1, 2, 1);
+    run_until(w, w->now + 5000);
     uint64_t run = w->leases->run, wall_ms = 1000000000000;
-    const char *why = "";
+    const char *err = "";
     Sluice__Position start = SLUICE__POSITION__INIT;
     start.kind = SLUICE__POSITION__KIND__AT_TIME;
     start.time_ms = wall_ms + 86400000;
-    assert_int_equal(leases_reset(w->leases, &start, wall_ms, &why), SLUICE_E_INVALID);
-    assert_true(strstr(why, "in the future") != NULL && w->leases->run == run);
-    start.time_ms = wall_ms + 1000; /* by a clock that is a little fast */
-    assert_int_equal(leases_reset(w->leases, &start, wall_ms, &why), 0);
+    assert_int_equal(leases_reset(w->leases, &start, wall_ms, &err), SLUICE_E_INVALID);
+    assert_true(strstr(err, "in the future") != NULL && w->leases->run == run);
+    start.time_ms = wall_ms + 1000; /* allowed: the client's clock is slightly fast */
+    assert_int_equal(leases_reset(w->leases, &start, wall_ms, &err), 0);
     world_close(w);
 }
 
@@ -629,7 +637,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_never_two_holders_and_soon_one_for_each_shard),
         cmocka_unit_test(test_a_dead_workers_shards_go_on_within_10_s),
-        cmocka_unit_test(test_after_a_reset_all_begins_anew_and_still_no_shard_has_two_holders),
+        cmocka_unit_test(test_a_reset_restarts_all_shards_without_two_holders),
         cmocka_unit_test(test_no_application_begins_at_a_time_to_come),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
-/* What is remembered of a stream's load: peaks of 30 days, the last decisions; shared copies never change; bytes that are no such state are refused. */
+/* Tests a stream's scaling history: 30 days of peaks and the latest decisions. Shared copies are
+ * immutable, and truncated encodings are rejected. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +12,7 @@
 #include "proto/base.h"
 #include "server/state/map_scaling.h"
 
-static void peak(struct map_scaling **s, uint32_t day, uint32_t kib, uint32_t records)
+static void add_peak(struct map_scaling **s, uint32_t day, uint32_t kib, uint32_t records)
 {
     map_scaling_peak(
         s, &(struct scaling_peak){.day = day, .kib_per_s = kib, .records_per_s = records});
@@ -21,19 +22,19 @@ static void peaks_rise_and_grow_old(void **state)
 {
     (void)state;
     struct map_scaling *s = NULL;
-    peak(&s, 100, 10, 500);
-    peak(&s, 100, 20, 400);
+    add_peak(&s, 100, 10, 500);
+    add_peak(&s, 100, 20, 400);
     assert_int_equal(s->n_peaks, 1);
     assert_int_equal(s->peaks[0].kib_per_s, 20);
     assert_int_equal(s->peaks[0].records_per_s, 500);
     for (uint32_t day = 101; day < 140; day++) {
-        peak(&s, day, day, 0);
+        add_peak(&s, day, day, 0);
     }
     assert_int_equal(s->n_peaks, SCALING_DAYS);
     assert_int_equal(s->peaks[0].day, 110);
-    peak(&s, 50, 1000, 1000); /* too old to count */
+    add_peak(&s, 50, 1000, 1000); /* too old to count */
     assert_int_equal(s->peaks[0].day, 110);
-    peak(&s, 120, 5000, 0); /* a clock that went back */
+    add_peak(&s, 120, 5000, 0); /* the clock went backwards */
     assert_int_equal(s->peaks[10].kib_per_s, 5000);
     map_scaling_unref(s);
 }
@@ -42,9 +43,9 @@ static void readers_keep_what_they_have(void **state)
 {
     (void)state;
     struct map_scaling *s = NULL;
-    peak(&s, 1, 10, 0);
+    add_peak(&s, 1, 10, 0);
     struct map_scaling *seen = map_scaling_ref(s);
-    peak(&s, 1, 99, 0);
+    add_peak(&s, 1, 99, 0);
     assert_int_equal(seen->peaks[0].kib_per_s, 10);
     map_scaling_unref(seen);
     map_scaling_unref(s);
@@ -68,8 +69,8 @@ static void goes_into_snapshots(void **state)
 {
     (void)state;
     struct map_scaling *s = NULL;
-    peak(&s, 7, 11, 13);
-    peak(&s, 8, 17, 19);
+    add_peak(&s, 7, 11, 13);
+    add_peak(&s, 8, 17, 19);
     map_scaling_decided(&s, &(struct scaling_decision){
                                 .ms = 23, .reason = SCALING_COLD, .n_parents = 2, .shard = 29});
     struct out_buffer out = {0};

@@ -1,4 +1,5 @@
-/* Messages as JSON and back, as the console's API has them: each kind of field, bounds, and what is refused with which words. */
+/* Tests the conversion of messages to and from JSON for the console's API: each field type, limits,
+ * and error messages. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,25 +15,25 @@
 #include "sluice.pb-c.h"
 
 static ProtobufCMessage *read_as(const ProtobufCMessageDescriptor *d, const char *text,
-                                 char why[ERR_MAX])
+                                 char err[ERR_MAX])
 {
     json_t *j = json_loads(text, 0, NULL);
     assert_non_null(j);
-    ProtobufCMessage *m = message_from_json(d, j, why);
+    ProtobufCMessage *m = message_from_json(d, j, err);
     json_decref(j);
     return m;
 }
 
-/* A request with every kind of member that people write. */
+/* Parses a request that has every kind of field that users write. */
 static void test_reads(void **state)
 {
     (void)state;
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     Sluice__StreamCreate *m = (Sluice__StreamCreate *)read_as(
         &sluice__stream_create__descriptor,
         "{\"name\": \"orders\", \"shards\": \"4\", \"on_demand\": true, \"request_id\": \"00fFa1\","
         " \"tags\": [{\"key\": \"a\", \"value\": \"b\"}, {\"key\": \"c\"}], \"account\": null}",
-        why);
+        err);
     assert_non_null(m);
     assert_string_equal(m->name, "orders");
     assert_int_equal(m->shards, 4);
@@ -46,7 +47,7 @@ static void test_reads(void **state)
     protobuf_c_message_free_unpacked(&m->base, NULL);
 }
 
-/* Numbers that JavaScript would round are texts, enums have their names. */
+/* Numbers that JavaScript would round are written as strings, and enums as their names. */
 static void test_writes(void **state)
 {
     (void)state;
@@ -69,12 +70,12 @@ static void test_writes(void **state)
     json_decref(j);
 }
 
-/* Each mistake has its own words, and nothing is left of what was read before it. */
+/* Each error has a specific message, and the partly parsed message is freed. */
 static void test_refuses(void **state)
 {
     (void)state;
     static const struct {
-        const char *text, *why;
+        const char *text, *err;
     } cases[] = {
         {"[]", "the request must be an object"},
         {"{\"nam\": \"x\"}", "there is no 'nam' in a StreamUpdate"},
@@ -97,18 +98,19 @@ static void test_refuses(void **state)
          "'name' must be a text without zero bytes"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        char why[ERR_MAX] = "";
-        assert_null(read_as(&sluice__stream_update__descriptor, cases[i].text, why));
-        assert_string_equal(why, cases[i].why);
+        char err[ERR_MAX] = "";
+        assert_null(read_as(&sluice__stream_update__descriptor, cases[i].text, err));
+        assert_string_equal(err, cases[i].err);
     }
 }
 
-/* Messages quote what people sent, cut to a length in bytes. */
+/* Invalid UTF-8 bytes become '?'. They occur because error messages quote user input truncated to a
+ * byte length. */
 static void test_texts_that_were_cut(void **state)
 {
     (void)state;
     static const struct {
-        const char *text, *told;
+        const char *text, *expected;
     } cases[] = {
         {"", ""},
         {"it's \"\xe6\x97\xa5\xe6\x9c\xac\xe8\xaa", "it's \"\xe6\x97\xa5\xe6\x9c\xac??"},
@@ -117,7 +119,7 @@ static void test_texts_that_were_cut(void **state)
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         json_t *j = json_lenient(cases[i].text);
-        assert_string_equal(json_string_value(j), cases[i].told);
+        assert_string_equal(json_string_value(j), cases[i].expected);
         json_decref(j);
     }
 }

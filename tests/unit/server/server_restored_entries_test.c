@@ -13,18 +13,18 @@
 
 enum { INIT, LEVEL, ROOT, KEY, STREAM, CONSUMER, ENTRIES };
 
-struct world {
+struct restore_world {
     struct controller_machine *m;
     uint64_t index;
     struct controller_entry entries[ENTRIES];
 };
 
 /* Decodes the golden entries, each of which must encode to the same bytes. */
-static void begin(struct world *w)
+static void load_golden_entries(struct restore_world *w)
 {
     uint8_t bytes[2048];
-    size_t n = golden("server_controller_fuzz.restore", bytes, sizeof bytes), at = 1;
-    *w = (struct world){.m = controller_machine_new()};
+    size_t n = golden_read("server_controller_fuzz.restore", bytes, sizeof bytes), at = 1;
+    *w = (struct restore_world){.m = controller_machine_new()};
     for (unsigned i = 0; i < ENTRIES; i++) {
         size_t len = get_u16(bytes + at);
         struct out_buffer out = {0};
@@ -40,7 +40,7 @@ static void begin(struct world *w)
     assert_int_equal(at, n);
 }
 
-static int apply(struct world *w, unsigned entry)
+static int apply(struct restore_world *w, unsigned entry)
 {
     struct out_buffer out = {0};
     struct controller_result r;
@@ -50,14 +50,14 @@ static int apply(struct world *w, unsigned entry)
     return r.code;
 }
 
-static void apply_before(struct world *w, unsigned end)
+static void apply_before(struct restore_world *w, unsigned end)
 {
     for (unsigned i = 0; i < end; i++) {
         assert_int_equal(apply(w, i), 0);
     }
 }
 
-static void end(struct world *w)
+static void end(struct restore_world *w)
 {
     machine_through_snapshot(&w->m, 1);
     controller_machine_free(w->m);
@@ -69,8 +69,8 @@ static void end(struct world *w)
 static void each_entry_brings_its_protection(void **state)
 {
     (void)state;
-    struct world w;
-    begin(&w);
+    struct restore_world w;
+    load_golden_entries(&w);
     apply_before(&w, ENTRIES);
     machine_through_snapshot(&w.m, 1);
     struct cluster_map *map = controller_machine_map(w.m);
@@ -95,8 +95,8 @@ static void each_entry_brings_its_protection(void **state)
 static void entries_wait_for_their_level(void **state)
 {
     (void)state;
-    struct world w;
-    begin(&w);
+    struct restore_world w;
+    load_golden_entries(&w);
     w.entries[LEVEL].level = FEATURE_LEVEL_RESTORE - 1;
     apply_before(&w, KEY);
     for (unsigned i = KEY; i < ENTRIES; i++) {
@@ -108,8 +108,8 @@ static void entries_wait_for_their_level(void **state)
 static void impossible_keys_are_refused(void **state)
 {
     (void)state;
-    struct world w;
-    begin(&w);
+    struct restore_world w;
+    load_golden_entries(&w);
     apply_before(&w, KEY);
     struct key_entry *e = &w.entries[KEY].keys, valid = *e;
     e->status = KEY_PENDING_IMPORT;
@@ -132,8 +132,8 @@ static void impossible_keys_are_refused(void **state)
 static void a_stream_keeps_a_deleted_key_but_gets_no_foreign_one(void **state)
 {
     (void)state;
-    struct world w;
-    begin(&w);
+    struct restore_world w;
+    load_golden_entries(&w);
     apply_before(&w, STREAM);
     w.entries[STREAM].account[0] = '1';
     assert_int_equal(apply(&w, STREAM), SLUICE_E_KEY_NOT_FOUND);

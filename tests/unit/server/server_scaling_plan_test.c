@@ -1,4 +1,5 @@
-/* What becomes of an on-demand stream's shards: splits where the load halves, capacity, shy merges, and no split in vain. A small world carries plans out at once. */
+/* Tests the scaling plan of an on-demand stream: splits at the load's midpoint, capacity,
+ * conservative merges, and no useless splits. A small model applies each plan immediately. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,20 +14,20 @@
 
 enum { SHARDS = 512, KEYS = 2000, MIB = 1 << 20 };
 
-struct world {
+struct scaling_world {
     struct map_stream stream;
-    struct write_limits limits;      /* of a shard */
-    struct map_shard shards[SHARDS]; /* open ones, in order */
+    struct write_limits limits;      /* write limits of one shard */
+    struct map_shard shards[SHARDS]; /* open shards, in hash order */
     unsigned n;
     uint32_t next;
-    uint64_t seen_ms[SHARDS];  /* by shard number */
-    struct hash128 keys[KEYS]; /* in order */
-    double load[KEYS];         /* permille of what a shard takes */
+    uint64_t seen_ms[SHARDS];  /* time since which each shard is observed, by shard number */
+    struct hash128 keys[KEYS]; /* hash keys, sorted */
+    double load[KEYS];         /* load of each key, in permille of a shard's limit */
     struct scaling_peak peaks[SCALING_DAYS];
     unsigned n_peaks;
     uint64_t now_ms, split_ms;
     unsigned splits, merges, scale;
-    bool silent[SHARDS]; /* shards whose leaders tell nothing, by number */
+    bool silent[SHARDS]; /* by shard number, whether the shard's leader sends no reports */
 };
 
 static int in_order(const void *a, const void *b)
@@ -34,32 +35,32 @@ static int in_order(const void *a, const void *b)
     return hash_compare(a, b);
 }
 
-static void world_make(struct world *w)
+static void world_make(struct scaling_world *w)
 {
     memset(w, 0, sizeof *w);
     w->scale = 1;
     w->limits = (struct write_limits){.bytes_per_s = MIB, .records_per_s = 1000};
     w->now_ms = 100 * (uint64_t)SCALING_COOL_MS;
-    for (uint32_t i = 0; i < SCALING_SHARDS_LEAST; i++) {
+    for (uint32_t i = 0; i < SCALING_SHARDS_MIN; i++) {
         w->shards[i] = (struct map_shard){.shard = i, .opened = true};
-        hash_range(i, SCALING_SHARDS_LEAST, &w->shards[i].first, &w->shards[i].last);
+        hash_range(i, SCALING_SHARDS_MIN, &w->shards[i].first, &w->shards[i].last);
         w->seen_ms[i] = w->now_ms;
     }
-    w->n = w->next = SCALING_SHARDS_LEAST;
+    w->n = w->next = SCALING_SHARDS_MIN;
     for (uint32_t i = 0; i < KEYS; i++) {
         hash_key_of(&i, sizeof i, &w->keys[i]);
     }
     qsort(w->keys, KEYS, sizeof w->keys[0], in_order);
 }
 
-static void load_evenly(struct world *w, double mib_per_s)
+static void load_evenly(struct scaling_world *w, double mib_per_s)
 {
     for (unsigned i = 0; i < KEYS; i++) {
         w->load[i] = mib_per_s * 1000 / KEYS;
     }
 }
 
-static void look(const struct world *w, struct scaling_shard *out)
+static void sample_shards(const struct scaling_world *w, struct scaling_shard *out)
 {
     unsigned k = 0;
     for (unsigned i = 0; i < w->n; i++) {
@@ -83,7 +84,8 @@ static void look(const struct world *w, struct scaling_shard *out)
         }
         double below = 0;
         for (unsigned j = from; j < k && sum > 0; j++) {
-            if (below + w->load[j] >= sum / 2) { /* before or behind the key, as shard/heat.c */
+            if (below + w->load[j] >= sum / 2) {
+                /* cut before or after the key, as shard/heat.c does */
                 bool before = j > from && sum / 2 - below < w->load[j] / 2;
                 if (before || j + 1 < k) {
                     out[i].half = w->keys[before ? j : j + 1];
@@ -95,11 +97,11 @@ static void look(const struct world *w, struct scaling_shard *out)
     }
 }
 
-static struct scaling_plan plan_of(const struct world *w)
+static struct scaling_plan plan_of(const struct scaling_world *w)
 {
     static struct scaling_shard seen[SHARDS];
     struct scaling_plan plan;
-    look(w, seen);
+    sample_shards(w, seen);
     scaling_plan(&(struct scaling_input){.stream = &w->stream,
                                          .limits = w->limits,
                                          .shards = seen,
@@ -115,7 +117,7 @@ static struct scaling_plan plan_of(const struct world *w)
     return plan;
 }
 
-static unsigned place_of(const struct world *w, uint32_t shard)
+static unsigned index_of(const struct scaling_world *w, uint32_t shard)
 {
     for (unsigned i = 0; i < w->n; i++) {
         if (w->shards[i].shard == shard) {
@@ -126,9 +128,9 @@ static unsigned place_of(const struct world *w, uint32_t shard)
     return 0;
 }
 
-static void carry_out(struct world *w, const struct scaling_step *step)
+static void apply_step(struct scaling_world *w, const struct scaling_step *step)
 {
-    unsigned i = place_of(w, step->plan.parents[0]);
+    unsigned i = index_of(w, step->plan.parents[0]);
     struct map_shard *a = &w->shards[i];
     if (step->plan.n_parents == 1) {
         assert_true(hash_compare(&step->plan.at, &a->first) > 0 &&
@@ -153,8 +155,9 @@ static void carry_out(struct world *w, const struct scaling_step *step)
     w->merges++;
 }
 
-/* Lets so much time pass, in steps; a day's peak is noted as the controller does. */
-static void pass(struct world *w, uint64_t ms, uint64_t step_ms)
+/* Advances time by `ms`, planning and applying every `step_ms`. Records daily peaks as the
+ * controller does. */
+static void advance_time(struct scaling_world *w, uint64_t ms, uint64_t step_ms)
 {
     for (uint64_t end = w->now_ms + ms; w->now_ms < end; w->now_ms += step_ms) {
         double sum = 0;
@@ -171,43 +174,44 @@ static void pass(struct world *w, uint64_t ms, uint64_t step_ms)
         w->n_peaks = SCALING_DAYS;
         struct scaling_plan plan = plan_of(w);
         for (unsigned i = 0; i < plan.n_steps; i++) {
-            carry_out(w, &plan.steps[i]);
+            apply_step(w, &plan.steps[i]);
         }
     }
 }
 
-static uint32_t hottest(const struct world *w)
+static uint32_t hottest(const struct scaling_world *w)
 {
     static struct scaling_shard seen[SHARDS];
     uint32_t most = 0;
-    look(w, seen);
+    sample_shards(w, seen);
     for (unsigned i = 0; i < w->n; i++) {
         most = seen[i].load_permille > most ? seen[i].load_permille : most;
     }
     return most;
 }
 
-/* A stream that nobody writes to has the capacity of a new one and stays as it is. */
+/* An idle stream keeps the capacity of a new stream and is never resharded. */
 static void an_idle_stream_keeps_four_shards(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
-    pass(w, 3 * SCALING_COOL_MS, 60000);
-    assert_int_equal(plan_of(w).capacity, SCALING_SHARDS_LEAST * MIB);
+    advance_time(w, 3 * SCALING_COOL_MS, 60000);
+    assert_int_equal(plan_of(w).capacity, SCALING_SHARDS_MIN * MIB);
     assert_int_equal(w->splits + w->merges, 0);
     free(w);
 }
 
-/* After each doubling no shard is above its limit within ten seconds of decisions, and there is room for the next one. */
+/* Soon after each doubling of the load no shard is above its limit, and there is capacity for the
+ * next doubling. */
 static void doubling_load_gets_shards(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     for (double rate = 1; rate <= 40; rate *= 2) {
         load_evenly(w, rate);
-        pass(w, 20000, 1000);
+        advance_time(w, 20000, 1000);
         assert_true(hottest(w) < 1000);
         assert_true(w->n >= 2 * (unsigned)rate);
     }
@@ -215,28 +219,29 @@ static void doubling_load_gets_shards(void **state)
     free(w);
 }
 
-/* The peak counts for 30 days; then cold neighbours are merged step by step, down to four. */
+/* A peak counts for 30 days. After that, cold neighbors are merged step by step, down to four
+ * shards. */
 static void capacity_goes_after_thirty_days(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     load_evenly(w, 20);
-    pass(w, 60000, 1000);
+    advance_time(w, 60000, 1000);
     assert_true(w->n >= 40);
     load_evenly(w, 0);
-    pass(w, 29 * 86400000ull, 600000);
+    advance_time(w, 29 * 86400000ull, 600000);
     assert_int_equal(w->n, 40);
-    pass(w, 3 * 86400000ull, 600000);
-    assert_int_equal(w->n, SCALING_SHARDS_LEAST);
+    advance_time(w, 3 * 86400000ull, 600000);
+    assert_int_equal(w->n, SCALING_SHARDS_MIN);
     free(w);
 }
 
-/* One key with three times what a shard takes: no split can help, and none is made for it. */
+/* A single key at three times a shard's limit causes no split, because none would help. */
 static void a_hot_key_is_not_split_in_vain(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     w->load[KEYS / 3] = 3000;
     struct scaling_plan plan;
@@ -249,48 +254,50 @@ static void a_hot_key_is_not_split_in_vain(void **state)
     free(w);
 }
 
-/* The writers of other keys are set free from a hot key's shard. */
+/* Keys that share a shard with a hot key are split off from it. */
 static void neighbours_of_a_hot_key_are_split_off(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     load_evenly(w, 3);
     w->load[KEYS / 3] = 2000;
-    pass(w, 60000, 1000);
+    advance_time(w, 60000, 1000);
     static struct scaling_shard seen[SHARDS];
-    look(w, seen);
+    sample_shards(w, seen);
     for (unsigned i = 0; i < w->n; i++) {
         assert_true(seen[i].load_permille < 1000 || seen[i].key_permille > 800);
     }
     free(w);
 }
 
-/* However few they are: a key that uses up its shard is alone there soon, and has no others throttled. */
+/* A key that saturates its shard is soon isolated, however small the load of the other keys, so
+ * that they are not throttled. */
 static void a_hot_key_gets_a_shard_of_its_own(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
-    load_evenly(w, 0.4); /* 100 permille of each shard */
+    load_evenly(w, 0.4); /* 100 permille of each shard's limit */
     w->load[KEYS / 3] = 2000;
-    pass(w, 20000, 1000);
+    advance_time(w, 20000, 1000);
     static struct scaling_shard seen[SHARDS];
-    look(w, seen);
+    sample_shards(w, seen);
     for (unsigned i = 0; i < w->n; i++) {
         assert_true(seen[i].load_permille < 1000 || seen[i].key_permille > 980);
     }
     free(w);
 }
 
-/* A load that has just begun is low on average, but its shard refuses records already. */
+/* A shard that is throttling is split at once, even though the average of a new load is still
+ * low. */
 static void a_full_shard_is_split_at_once(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     static struct scaling_shard seen[SHARDS];
-    look(w, seen);
+    sample_shards(w, seen);
     seen[2].load_permille = 300;
     seen[2].key_permille = 800;
     seen[2].rest_permille = 60;
@@ -308,21 +315,21 @@ static void a_full_shard_is_split_at_once(void **state)
     assert_int_equal(plan.n_steps, 1);
     assert_int_equal(plan.steps[0].plan.parents[0], 2);
     seen[2].key_permille = 990;
-    seen[2].rest_permille = 3; /* nobody else is there */
+    seen[2].rest_permille = 3; /* the hot key is alone in its shard */
     scaling_plan(&in, &plan);
     assert_int_equal(plan.n_steps, 0);
     assert_int_equal(plan.hot_keys, 1);
     free(w);
 }
 
-/* A leader that has not watched for long, or none that tells, is no reason to merge. */
+/* A shard is not merged if its leader has observed it only briefly or sends no reports. */
 static void unknown_is_not_cold(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     load_evenly(w, 10);
-    pass(w, 30000, 1000);
+    advance_time(w, 30000, 1000);
     load_evenly(w, 0);
     w->n_peaks = 0; /* as after 30 days */
     w->now_ms += SCALING_COOL_MS;
@@ -339,7 +346,7 @@ static void unknown_is_not_cold(void **state)
     free(w);
 }
 
-/* The same peak needs more shards if each takes less, by bytes or by records. */
+/* The same peak needs more shards when the per-shard byte or record limit is lower. */
 static void capacity_goes_by_what_a_shard_takes(void **state)
 {
     (void)state;
@@ -351,13 +358,13 @@ static void capacity_goes_by_what_a_shard_takes(void **state)
         {{2 * MIB, 2000}, 0, 10},
         {{MIB / 4, 1000}, 0, 80},
         {{MIB, 100}, 0, 180},
-        {{100 * MIB, 100000}, 0, SCALING_SHARDS_LEAST},
+        {{100 * MIB, 100000}, 0, SCALING_SHARDS_MIN},
         {{2 * MIB, 2000}, 100, 50},
     };
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     static struct scaling_shard seen[SHARDS];
-    look(w, seen);
+    sample_shards(w, seen);
     const struct scaling_peak peak = {.day = 1, .kib_per_s = 10 * 1024, .records_per_s = 9000};
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct scaling_plan plan;
@@ -378,14 +385,14 @@ static void capacity_goes_by_what_a_shard_takes(void **state)
     free(w);
 }
 
-/* Warm throughput is capacity, whatever is written. */
+/* Warm throughput sets the capacity regardless of the actual load. */
 static void warm_throughput_is_made_ahead(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     static struct scaling_shard seen[SHARDS];
-    look(w, seen);
+    sample_shards(w, seen);
     struct scaling_plan plan;
     struct scaling_input in = {.stream = &w->stream,
                                .limits = w->limits,
@@ -397,24 +404,24 @@ static void warm_throughput_is_made_ahead(void **state)
     scaling_plan(&in, &plan);
     assert_int_equal(plan.capacity, 100 * MIB);
     assert_int_equal(plan.wanted, 50);
-    assert_int_equal(plan.n_steps, 4); /* each shard once; the next round goes on */
+    assert_int_equal(plan.n_steps, 4); /* each shard splits once per round */
     free(w);
 }
 
-/* Splits and merges that take longer than a look count as done: nothing begins twice. */
-static void what_is_under_way_counts(void **state)
+/* Splits and merges that are still in progress count as done, so that none is started twice. */
+static void reshards_in_progress_count(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     world_make(w);
     w->now_ms += SCALING_COOL_MS;
     static struct scaling_shard seen[SHARDS];
-    struct map_reshard under_way[2] = {{.n_parents = 1, .n_children = 2},
-                                       {.n_parents = 1, .n_children = 2}};
+    struct map_reshard in_progress[2] = {{.n_parents = 1, .n_children = 2},
+                                         {.n_parents = 1, .n_children = 2}};
     w->shards[0].reshard = w->shards[1].reshard = 1;
-    w->stream.reshards = under_way;
+    w->stream.reshards = in_progress;
     w->stream.n_reshards = 2;
-    look(w, seen);
+    sample_shards(w, seen);
     struct scaling_plan plan;
     struct scaling_input in = {.stream = &w->stream,
                                .limits = w->limits,
@@ -426,7 +433,7 @@ static void what_is_under_way_counts(void **state)
                                .closed_max = 1000,
                                .shards_max = SHARDS};
     scaling_plan(&in, &plan);
-    assert_int_equal(plan.n_steps, 1); /* 4 and 2 that come */
+    assert_int_equal(plan.n_steps, 1); /* 4 shards exist and 2 are pending */
     in.shards_max = 6;
     scaling_plan(&in, &plan);
     assert_int_equal(plan.n_steps, 0);
@@ -435,12 +442,12 @@ static void what_is_under_way_counts(void **state)
     w = xcalloc(1, sizeof *w);
     world_make(w);
     load_evenly(w, 2.5);
-    pass(w, 3 * (uint64_t)SCALING_HOT_MS, 1000);
+    advance_time(w, 3 * (uint64_t)SCALING_HOT_MS, 1000);
     unsigned n = w->n;
-    assert_true(n > SCALING_SHARDS_LEAST);
+    assert_true(n > SCALING_SHARDS_MIN);
     load_evenly(w, 0);
     w->now_ms += SCALING_COOL_MS;
-    look(w, seen);
+    sample_shards(w, seen);
     in = (struct scaling_input){.stream = &w->stream,
                                 .limits = w->limits,
                                 .shards = seen,
@@ -450,21 +457,22 @@ static void what_is_under_way_counts(void **state)
                                 .closed_max = 1000,
                                 .shards_max = SHARDS};
     scaling_plan(&in, &plan);
-    assert_int_equal(plan.n_steps, n - SCALING_SHARDS_LEAST);
+    assert_int_equal(plan.n_steps, n - SCALING_SHARDS_MIN);
     w->shards[0].reshard = w->shards[1].reshard = 1;
-    under_way[0] = (struct map_reshard){.n_parents = 2, .n_children = 1};
-    w->stream.reshards = under_way;
+    in_progress[0] = (struct map_reshard){.n_parents = 2, .n_children = 1};
+    w->stream.reshards = in_progress;
     w->stream.n_reshards = 1;
     scaling_plan(&in, &plan);
-    assert_int_equal(plan.n_steps, n - SCALING_SHARDS_LEAST - 1);
+    assert_int_equal(plan.n_steps, n - SCALING_SHARDS_MIN - 1);
     free(w);
 }
 
-/* Whatever the load: no shard is in two steps, no border outside of its shard, and never more shards than allowed. */
+/* Under any load, no shard is in two steps, every split point is inside its shard, and the shard
+ * limit holds. */
 static void plans_can_be_carried_out(void **state)
 {
     (void)state;
-    struct world *w = xcalloc(1, sizeof *w);
+    struct scaling_world *w = xcalloc(1, sizeof *w);
     for (unsigned seed = 1; seed <= 60; seed++) {
         world_make(w);
         srand(seed);
@@ -472,7 +480,7 @@ static void plans_can_be_carried_out(void **state)
             for (unsigned i = 0; i < KEYS; i++) {
                 w->load[i] = rand() % 100 == 0 ? rand() % 900 : rand() % 10;
             }
-            pass(w, 10000, 1000);
+            advance_time(w, 10000, 1000);
             if (rand() % 3 == 0) {
                 w->n_peaks = 0;
                 w->now_ms += SCALING_COOL_MS;
@@ -499,7 +507,7 @@ int main(void)
         cmocka_unit_test(unknown_is_not_cold),
         cmocka_unit_test(capacity_goes_by_what_a_shard_takes),
         cmocka_unit_test(warm_throughput_is_made_ahead),
-        cmocka_unit_test(what_is_under_way_counts),
+        cmocka_unit_test(reshards_in_progress_count),
         cmocka_unit_test(plans_can_be_carried_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -86,7 +86,7 @@ static void not_as_services_name_theirs(void *arg, const char *name, const char 
 {
     (void)type, (void)def, (void)text;
     (*(unsigned *)arg)++;
-    if (settings_of_service(name, "tcp://10.96.0.7:4570")) {
+    if (settings_is_service_variable(name, "tcp://10.96.0.7:4570")) {
         fail_msg("setting %s: Kubernetes may set a variable of that name", name);
     }
 }

@@ -50,7 +50,7 @@ static void chosen_secrets_are_guessed_slowly(void **state)
     assert_int_equal(guess("10.0.0.1", "A", CHOSEN), 0);
     now_ms = 10000;
     assert_int_equal(attempt("10.0.0.1", "A", CHOSEN, CHOSEN), 0);
-    assert_int_equal(guess("10.0.0.1", "A", CHOSEN), 1); /* the success has reset nothing */
+    assert_int_equal(guess("10.0.0.1", "A", CHOSEN), 1); /* the success did not reset the limit */
     now_ms = 1000000;
     assert_int_equal(guess("10.0.0.1", "A", CHOSEN), 20);
 }

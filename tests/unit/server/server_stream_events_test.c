@@ -1,4 +1,5 @@
-/* What the controller remembers of each stream: the last events, each with its line in the log, and nothing of streams that are gone. */
+/* Tests the controller's per-stream event history. It keeps and logs the latest events, and forgets
+ * deleted streams. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -53,7 +54,7 @@ static void the_last_events_are_kept(void **state)
     assert_null(stream_events(&all, &s));
     for (uint32_t i = 0; i < 25; i++) {
         const struct stream_event e = {.ms = i, .from = i, .to = i + 1};
-        stream_event_tell(&all, &to, &s, &e);
+        stream_event_record(&all, &to, &s, &e);
     }
     const struct stream_events *x = stream_events(&all, &s);
     assert_int_equal(x->n, STREAM_EVENTS_KEPT);
@@ -63,35 +64,35 @@ static void the_last_events_are_kept(void **state)
     assert_non_null(strstr(written.last, "stream=orders from_mibps=24 to_mibps=25"));
     const struct stream_event move = {
         .kind = STREAM_EVENT_REPLICA, .shard = 3, .from = 1, .to = 4, .reason = BALANCE_ZONES};
-    stream_event_tell(&all, &to, &s, &move);
+    stream_event_record(&all, &to, &s, &move);
     assert_non_null(strstr(written.last, "stream=orders shard=3 from=1 to=4 reason=zones"));
     stream_events_forget(&all, NULL);
     assert_null(stream_events(&all, &s));
 }
 
-/* It is looked at once a second. */
-static void a_hot_key_is_told_now_and_then(void **state)
+/* A hot key is detected every second but logged only once per interval. */
+static void hot_key_events_are_rate_limited(void **state)
 {
     (void)state;
     struct id_table all = {0};
     const struct map_stream s = {.id = {7}, .name = "orders"};
     written.lines = 0;
-    for (uint64_t ms = 1000; ms <= STREAM_EVENT_AGAIN_MS; ms += 1000) {
+    for (uint64_t ms = 1000; ms <= STREAM_EVENT_REPEAT_MS; ms += 1000) {
         struct stream_event e = hot_key(ms, 5, 1);
-        stream_event_tell(&all, &to, &s, &e);
+        stream_event_record(&all, &to, &s, &e);
         e = hot_key(ms, 6, 1);
-        stream_event_tell(&all, &to, &s, &e);
+        stream_event_record(&all, &to, &s, &e);
     }
     assert_int_equal(written.lines, 2);
     assert_non_null(strstr(written.last, "stream=orders shard=6"));
     assert_non_null(strstr(written.last, "key=\"noisy\" percent=80"));
-    struct stream_event e = hot_key(STREAM_EVENT_AGAIN_MS + 2000, 5, 1);
-    stream_event_tell(&all, &to, &s, &e);
+    struct stream_event e = hot_key(STREAM_EVENT_REPEAT_MS + 2000, 5, 1);
+    stream_event_record(&all, &to, &s, &e);
     assert_int_equal(written.lines, 3);
-    for (uint64_t ms = 2 * STREAM_EVENT_AGAIN_MS; ms < 3 * STREAM_EVENT_AGAIN_MS; ms += 1000) {
-        for (uint32_t shard = 0; shard < 50; shard++) { /* more than are kept */
+    for (uint64_t ms = 2 * STREAM_EVENT_REPEAT_MS; ms < 3 * STREAM_EVENT_REPEAT_MS; ms += 1000) {
+        for (uint32_t shard = 0; shard < 50; shard++) { /* more shards than the history holds */
             e = hot_key(ms, shard, 1);
-            stream_event_tell(&all, &to, &s, &e);
+            stream_event_record(&all, &to, &s, &e);
         }
     }
     assert_in_range(written.lines, 3 + STREAM_EVENTS_KEPT, 3 + 2 * STREAM_EVENTS_KEPT);
@@ -105,20 +106,20 @@ static void streams_that_are_gone_are_forgotten(void **state)
     struct id_table all = {0};
     struct cluster_map *map = cluster_map_new();
     map->streams = xcalloc(STREAMS / 2, sizeof *map->streams);
-    struct map_stream gone[STREAMS / 2] = {0};
+    struct map_stream deleted[STREAMS / 2] = {0};
     for (unsigned i = 0; i < STREAMS; i++) {
-        struct map_stream *s = i % 2 == 0 ? &map->streams[map->n_streams++] : &gone[i / 2];
+        struct map_stream *s = i % 2 == 0 ? &map->streams[map->n_streams++] : &deleted[i / 2];
         snprintf(s->name, sizeof s->name, "s%02u", i);
         s->id[0] = (uint8_t)(i + 1);
         s->id[3] = (uint8_t)(i * 37);
-        stream_events_make(&all, s)->capacity = i;
+        stream_events_get_or_create(&all, s)->capacity = i;
     }
     cluster_map_finish(map);
     stream_events_forget(&all, map);
     assert_int_equal(all.n, STREAMS / 2);
     for (unsigned i = 0; i < STREAMS / 2; i++) {
         assert_int_equal(stream_events(&all, &map->streams[i])->capacity, 2 * i);
-        assert_null(stream_events(&all, &gone[i]));
+        assert_null(stream_events(&all, &deleted[i]));
     }
     stream_events_forget(&all, NULL);
     assert_int_equal(all.cap, 0);
@@ -129,7 +130,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_last_events_are_kept),
-        cmocka_unit_test(a_hot_key_is_told_now_and_then),
+        cmocka_unit_test(hot_key_events_are_rate_limited),
         cmocka_unit_test(streams_that_are_gone_are_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

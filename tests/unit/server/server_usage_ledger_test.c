@@ -1,4 +1,5 @@
-/* The ledger of usage: rows come back as they went in; reports count once; hours become days, and days are forgotten; a snapshot gives the same ledger; 1,000 busy streams fit. */
+/* Tests the usage ledger. Rows survive a round trip, reports count once, hours roll up into days,
+ * old days expire, a snapshot restores the same ledger, and 1,000 busy streams fit. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,10 +15,10 @@
 #include "server/state/usage_stored.h"
 
 enum { HOUR = 3600000, DAY = 24 };
-static const uint64_t BEGIN = 480000ull * HOUR; /* a midnight */
+static const uint64_t BEGIN = 480000ull * HOUR; /* midnight UTC */
 
 static uint64_t random_state;
-static uint64_t draw(uint64_t n)
+static uint64_t random_below(uint64_t n)
 {
     random_state = random_state * 6364136223846793005u + 1442695040888963407u;
     return (random_state >> 33) % n;
@@ -25,13 +26,14 @@ static uint64_t draw(uint64_t n)
 
 /* ---- series ---- */
 
-/* Few different rows, so that many repeat; zeros, small and very large numbers. */
-static struct usage_row some_row(void)
+/* Returns a random row of zero, small and very large values. There are few distinct rows, so
+ * repeats are common. */
+static struct usage_row random_row(void)
 {
     static const uint64_t values[] = {0, 0, 1, 127, 128, 1ull << 40, UINT64_MAX};
     struct usage_row row = {0};
-    for (unsigned k = draw(4); k > 0; k--) {
-        row.n[draw(USAGE_COUNTERS)] = values[draw(ARRAY_LEN(values))];
+    for (unsigned k = random_below(4); k > 0; k--) {
+        row.n[random_below(USAGE_COUNTERS)] = values[random_below(ARRAY_LEN(values))];
     }
     return row;
 }
@@ -57,17 +59,17 @@ static void rows_come_back(void **state)
         uint64_t seed = random_state;
         struct usage_series s = {0};
         struct usage_row rows[ROWS] = {0};
-        uint64_t first = draw(5), end = first, begin = first;
+        uint64_t first = random_below(5), end = first, begin = first;
         while (end < ROWS - 12) {
-            struct usage_row row = some_row();
-            uint64_t gap = s.rows > 0 ? draw(3) : 0, times = 1 + draw(8);
+            struct usage_row row = random_row();
+            uint64_t gap = s.rows > 0 ? random_below(3) : 0, times = 1 + random_below(8);
             usage_series_add(&s, end + gap, &row, times);
             for (uint64_t i = 0; i < times; i++) {
                 rows[end + gap + i] = row;
             }
             end += gap + times;
-            if (draw(10) == 0) {
-                uint64_t to = begin + draw(end - begin + 2);
+            if (random_below(10) == 0) {
+                uint64_t to = begin + random_below(end - begin + 2);
                 usage_series_drop(&s, to);
                 begin = to >= end ? end : max_u64(begin, to);
                 if (s.rows == 0) {
@@ -87,7 +89,7 @@ static void rows_come_back(void **state)
         assert_int_equal(out.len, again.len);
         assert_memory_equal(out.data, again.data, out.len);
         struct usage_row row = {.n = {7}};
-        usage_series_add(&s, end, &row, 2); /* both go on alike */
+        usage_series_add(&s, end, &row, 2); /* the original and the copy append identically */
         usage_series_add(&copy, end, &row, 2);
         assert_int_equal(s.len, copy.len);
         assert_memory_equal(s.bytes, copy.bytes, s.len);
@@ -101,15 +103,16 @@ static void rows_come_back(void **state)
 
 /* ---- the ledger ---- */
 
-struct stream {
+struct ledger_test_stream {
     struct map_stream s;
     struct map_shard shards[4];
     struct map_consumer consumers[2];
 };
 
-static struct map_stream *stream(struct stream *x, uint32_t number, unsigned shards)
+static struct map_stream *init_stream(struct ledger_test_stream *x, uint32_t number,
+                                      unsigned shards)
 {
-    *x = (struct stream){
+    *x = (struct ledger_test_stream){
         .s = {.settings = {.retention_hours = 24}, .created_ms = BEGIN, .n_shards = shards}};
     put_u32(x->s.id, number);
     snprintf(x->s.account, sizeof x->s.account, "000000000000");
@@ -119,26 +122,26 @@ static struct map_stream *stream(struct stream *x, uint32_t number, unsigned sha
     return &x->s;
 }
 
-static struct usage_count counted(uint32_t number, uint64_t consumer, uint64_t records)
+static struct usage_count make_count(uint32_t number, uint64_t consumer, uint64_t records)
 {
     struct usage_count c = {.key = {.consumer = consumer}, .n = {[USAGE_RECORDS_IN] = records}};
     put_u32(c.key.stream, number);
     return c;
 }
 
-static void tell(struct usage_ledger *l, uint32_t node, uint64_t life, struct usage_count c)
+static void apply_report(struct usage_ledger *l, uint32_t node, uint64_t life, struct usage_count c)
 {
-    usage_ledger_take(
+    usage_ledger_apply_report(
         l, &(struct usage_report){.node = node, .life = life, .counts = &c, .n_counts = 1});
 }
 
-/* What rows of the hours (or days) from `from` on add up to. */
-static struct usage_row sum(const struct usage_ledger *l, uint32_t number, uint64_t consumer,
-                            bool days, uint64_t from, uint64_t now_ms)
+/* Returns the sum of a subject's hourly (or daily) rows from `from` on. */
+static struct usage_row sum_rows(const struct usage_ledger *l, uint32_t number, uint64_t consumer,
+                                 bool days, uint64_t from, uint64_t now_ms)
 {
-    struct usage_count c = counted(number, consumer, 0);
+    struct usage_count c = make_count(number, consumer, 0);
     bool found;
-    uint32_t at = usage_ledger_place(l, &c.key, &found);
+    uint32_t at = usage_ledger_search(l, &c.key, &found);
     assert_true(found);
     struct usage_subject v;
     struct usage_row all = {0};
@@ -157,19 +160,20 @@ static struct usage_row sum(const struct usage_ledger *l, uint32_t number, uint6
 static void reports_count_once(void **state)
 {
     (void)state;
-    struct stream a;
+    struct ledger_test_stream a;
     struct usage_ledger *l = usage_ledger_new(1, BEGIN);
-    usage_ledger_stream(l, stream(&a, 1, 2)->id, &a.s);
-    tell(l, 1, 5, counted(1, 0, 10));
-    tell(l, 1, 5, counted(1, 0, 10)); /* again */
-    tell(l, 1, 5, counted(1, 0, 7));  /* late */
-    tell(l, 2, 5, counted(1, 0, 100));
-    tell(l, 1, 5, counted(1, 0, 12));
-    assert_int_equal(sum(l, 1, 0, false, 0, BEGIN).n[USAGE_RECORDS_IN], 112);
-    tell(l, 1, 6, counted(1, 0, 3));  /* it was restarted and counts anew */
-    tell(l, 1, 5, counted(1, 0, 50)); /* a word of its life before */
-    assert_int_equal(sum(l, 1, 0, false, 0, BEGIN).n[USAGE_RECORDS_IN], 115);
-    struct usage_count more = counted(1, 0, 4), same = counted(1, 0, 3), unknown = counted(9, 0, 4);
+    usage_ledger_stream(l, init_stream(&a, 1, 2)->id, &a.s);
+    apply_report(l, 1, 5, make_count(1, 0, 10));
+    apply_report(l, 1, 5, make_count(1, 0, 10)); /* a duplicate */
+    apply_report(l, 1, 5, make_count(1, 0, 7));  /* an older report that arrives late */
+    apply_report(l, 2, 5, make_count(1, 0, 100));
+    apply_report(l, 1, 5, make_count(1, 0, 12));
+    assert_int_equal(sum_rows(l, 1, 0, false, 0, BEGIN).n[USAGE_RECORDS_IN], 112);
+    apply_report(l, 1, 6, make_count(1, 0, 3));  /* the node restarted and counts from zero */
+    apply_report(l, 1, 5, make_count(1, 0, 50)); /* a late report from its previous incarnation */
+    assert_int_equal(sum_rows(l, 1, 0, false, 0, BEGIN).n[USAGE_RECORDS_IN], 115);
+    struct usage_count more = make_count(1, 0, 4), same = make_count(1, 0, 3),
+                       unknown = make_count(9, 0, 4);
     assert_true(usage_ledger_lacks(l, 1, 6, &more));
     assert_false(usage_ledger_lacks(l, 1, 6, &same));
     assert_true(usage_ledger_lacks(l, 1, 7, &same));
@@ -177,15 +181,16 @@ static void reports_count_once(void **state)
     usage_ledger_free(l);
 }
 
-/* Two shards for 90 minutes, then four; on demand from the third hour on. */
+/* Shard time is accounted for two shards for 90 minutes, then four, with on-demand mode from the
+ * third hour. */
 static void time_is_counted(void **state)
 {
     (void)state;
-    struct stream a;
+    struct ledger_test_stream a;
     struct usage_ledger *l = usage_ledger_new(1, BEGIN);
-    usage_ledger_stream(l, stream(&a, 1, 2)->id, &a.s);
+    usage_ledger_stream(l, init_stream(&a, 1, 2)->id, &a.s);
     usage_ledger_time(l, BEGIN + HOUR * 3 / 2);
-    stream(&a, 1, 4);
+    init_stream(&a, 1, 4);
     a.s.settings.retention_hours = 48;
     a.s.n_consumers = 1;
     a.consumers[0] = (struct map_consumer){.id = 77, .name = "c"};
@@ -193,22 +198,23 @@ static void time_is_counted(void **state)
     usage_ledger_time(l, BEGIN + HOUR * 2);
     a.s.on_demand = true;
     usage_ledger_stream(l, a.s.id, &a.s);
-    struct usage_row s = sum(l, 1, 0, false, 0, BEGIN + HOUR * 10);
+    struct usage_row s = sum_rows(l, 1, 0, false, 0, BEGIN + HOUR * 10);
     assert_int_equal(s.n[USAGE_SHARD_MS], 2 * HOUR * 3 / 2 + 4 * HOUR / 2);
     assert_int_equal(s.n[USAGE_EXTENDED_MS], 4 * HOUR / 2);
     assert_int_equal(s.n[USAGE_ON_DEMAND_MS], 8ull * HOUR);
-    s = sum(l, 1, 77, false, 0, BEGIN + HOUR * 10);
+    s = sum_rows(l, 1, 77, false, 0, BEGIN + HOUR * 10);
     assert_int_equal(s.n[USAGE_SHARD_MS], 4 * HOUR / 2);
     assert_int_equal(s.n[USAGE_ON_DEMAND_MS], 0);
-    /* The consumer goes, then the stream: no more time, and late reports for a while. */
+    /* Once the consumer and the stream are deleted, no more time accrues, and late reports are
+     * accepted only briefly. */
     a.s.n_consumers = 0;
     usage_ledger_time(l, BEGIN + HOUR * 10);
     usage_ledger_stream(l, a.s.id, &a.s);
     usage_ledger_stream(l, a.s.id, NULL);
-    tell(l, 1, 1, counted(1, 0, 5));
+    apply_report(l, 1, 1, make_count(1, 0, 5));
     usage_ledger_time(l, BEGIN + HOUR * 11);
-    tell(l, 1, 1, counted(1, 0, 9));
-    s = sum(l, 1, 0, false, 0, BEGIN + HOUR * 20);
+    apply_report(l, 1, 1, make_count(1, 0, 9));
+    s = sum_rows(l, 1, 0, false, 0, BEGIN + HOUR * 20);
     assert_int_equal(s.n[USAGE_ON_DEMAND_MS], 8ull * HOUR);
     assert_int_equal(s.n[USAGE_RECORDS_IN], 5);
     usage_ledger_free(l);
@@ -217,34 +223,36 @@ static void time_is_counted(void **state)
 static void hours_become_days(void **state)
 {
     (void)state;
-    struct stream a, b;
+    struct ledger_test_stream a, b;
     struct usage_ledger *l = usage_ledger_new(1, BEGIN);
-    usage_ledger_stream(l, stream(&a, 1, 1)->id, &a.s);
-    usage_ledger_stream(l, stream(&b, 2, 1)->id, &b.s);
+    usage_ledger_stream(l, init_stream(&a, 1, 1)->id, &a.s);
+    usage_ledger_stream(l, init_stream(&b, 2, 1)->id, &b.s);
     usage_ledger_stream(l, b.s.id, NULL);
     uint64_t first = BEGIN / HOUR;
     for (uint64_t h = 0; h < 40 * DAY; h++) {
         usage_ledger_time(l, BEGIN + h * HOUR);
-        tell(l, 1, 1, counted(1, 0, 100 * (h + 1)));
+        apply_report(l, 1, 1, make_count(1, 0, 100 * (h + 1)));
     }
     uint64_t now = BEGIN + (40 * DAY - 1) * (uint64_t)HOUR;
     const struct usage_subject *s = l->subjects[0];
     assert_int_equal(s->days.first, first / DAY);
     assert_int_equal(s->days.rows, 4);
     assert_int_equal(s->hours.first, first + 4 * DAY);
-    struct usage_row days = sum(l, 1, 0, true, 0, now), hours = sum(l, 1, 0, false, 0, now);
+    struct usage_row days = sum_rows(l, 1, 0, true, 0, now),
+                     hours = sum_rows(l, 1, 0, false, 0, now);
     assert_int_equal(days.n[USAGE_RECORDS_IN], 4 * DAY * 100);
     assert_int_equal(days.n[USAGE_SHARD_MS], 4ull * DAY * HOUR);
     assert_int_equal(hours.n[USAGE_RECORDS_IN], 36 * DAY * 100);
-    /* 13 months later it has still days, and the one that ended at once is forgotten. */
+    /* The stream that was deleted at once is forgotten. The other still has its daily rows 13
+     * months later. */
     assert_int_equal(l->n, 1);
     usage_ledger_time(l, BEGIN + 396ull * DAY * HOUR);
-    assert_int_equal(sum(l, 1, 0, true, 0, l->time_ms).n[USAGE_RECORDS_IN], 40 * DAY * 100);
+    assert_int_equal(sum_rows(l, 1, 0, true, 0, l->time_ms).n[USAGE_RECORDS_IN], 40 * DAY * 100);
     usage_ledger_time(l, BEGIN + 500ull * DAY * HOUR);
-    assert_int_equal(sum(l, 1, 0, true, 0, l->time_ms).n[USAGE_RECORDS_IN], 0);
-    /* A clock that leaps by decades. */
+    assert_int_equal(sum_rows(l, 1, 0, true, 0, l->time_ms).n[USAGE_RECORDS_IN], 0);
+    /* The clock jumps ahead by more than a century. */
     usage_ledger_time(l, BEGIN + 50000ull * DAY * HOUR);
-    assert_int_equal(sum(l, 1, 0, true, 0, l->time_ms).n[USAGE_SHARD_MS],
+    assert_int_equal(sum_rows(l, 1, 0, true, 0, l->time_ms).n[USAGE_SHARD_MS],
                      (USAGE_DAYS - USAGE_HOURS_DAYS) * (uint64_t)DAY * HOUR);
     usage_ledger_free(l);
 }
@@ -271,35 +279,37 @@ static struct usage_ledger *through_snapshot(struct usage_ledger *l, size_t *byt
     return copy;
 }
 
-/* So many streams for 13 months: each with up to 300 records/s of about 300 bytes that are read once, more by day than by night. */
-static struct usage_ledger *busy(unsigned streams, unsigned days)
+/* Builds a ledger of `streams` streams over `days` days. Each gets up to 300 records/s of about 300
+ * bytes, read once, with a daily cycle. */
+static struct usage_ledger *make_busy_ledger(unsigned streams, unsigned days)
 {
     struct usage_ledger *l = usage_ledger_new(1, BEGIN);
     struct usage_count *c = xcalloc(streams, sizeof *c);
     random_state = 1;
     for (uint32_t i = 0; i < streams; i++) {
-        struct stream a;
-        usage_ledger_stream(l, stream(&a, i, 2)->id, &a.s);
-        c[i] = counted(i, 0, 0);
+        struct ledger_test_stream a;
+        usage_ledger_stream(l, init_stream(&a, i, 2)->id, &a.s);
+        c[i] = make_count(i, 0, 0);
     }
     for (uint64_t h = 0; h < days * DAY; h++) {
         usage_ledger_time(l, BEGIN + h * HOUR);
         for (uint32_t i = 0; i < streams; i++) {
-            uint64_t records = (300 + i % 7 * 100) * (6 + h % DAY) * (90 + draw(20)),
-                     bytes = records * (290 + draw(20));
+            uint64_t records = (300 + i % 7 * 100) * (6 + h % DAY) * (90 + random_below(20)),
+                     bytes = records * (290 + random_below(20));
             c[i].n[USAGE_RECORDS_IN] += records;
             c[i].n[USAGE_KIB_IN] += records;
             c[i].n[USAGE_PUT_UNITS] += records;
-            c[i].n[USAGE_RECORDS_OUT] += records - draw(1000);
+            c[i].n[USAGE_RECORDS_OUT] += records - random_below(1000);
             c[i].n[USAGE_BYTES_IN] += bytes;
-            c[i].n[USAGE_BYTES_OUT] += bytes - draw(300000);
+            c[i].n[USAGE_BYTES_OUT] += bytes - random_below(300000);
         }
         for (uint32_t i = 0; i < streams; i += USAGE_REPORT_MAX) {
-            usage_ledger_take(l, &(struct usage_report){
-                                     .node = 1,
-                                     .life = 1,
-                                     .counts = c + i,
-                                     .n_counts = (uint32_t)min_u64(streams - i, USAGE_REPORT_MAX)});
+            usage_ledger_apply_report(
+                l, &(struct usage_report){.node = 1,
+                                          .life = 1,
+                                          .counts = c + i,
+                                          .n_counts =
+                                              (uint32_t)min_u64(streams - i, USAGE_REPORT_MAX)});
         }
     }
     free(c);
@@ -309,8 +319,8 @@ static struct usage_ledger *busy(unsigned streams, unsigned days)
 static void a_thousand_busy_streams_fit(void **state)
 {
     (void)state;
-    size_t bytes; /* of a hundred */
-    struct usage_ledger *l = through_snapshot(busy(100, USAGE_DAYS), &bytes);
+    size_t bytes; /* snapshot size for 100 streams */
+    struct usage_ledger *l = through_snapshot(make_busy_ledger(100, USAGE_DAYS), &bytes);
     print_message("a busy stream takes %.1f KiB for 13 months\n", (double)bytes / 102400);
     assert_int_equal(l->lost_day, 0);
     assert_int_equal(l->subjects[0]->days.rows + l->subjects[0]->hours.rows / DAY, USAGE_DAYS - 1);
@@ -318,20 +328,21 @@ static void a_thousand_busy_streams_fit(void **state)
     usage_ledger_free(l);
 }
 
-/* A stream that gets 10 KiB in each hour and keeps them for ten days: in an hour of the third week, and in a day that is known as a whole. */
+/* Checks the computed storage of a stream that gets 10 KiB per hour with ten days of retention, in
+ * both daily and hourly rows. */
 static void stored_records_are_reckoned(void **state)
 {
     (void)state;
-    struct stream a;
+    struct ledger_test_stream a;
     struct usage_ledger *l = usage_ledger_new(1, BEGIN);
-    struct usage_count c = counted(1, 0, 0);
-    stream(&a, 1, 1);
+    struct usage_count c = make_count(1, 0, 0);
+    init_stream(&a, 1, 1);
     a.s.settings.retention_hours = 240;
     usage_ledger_stream(l, a.s.id, &a.s);
     for (uint64_t h = 0; h < 60 * DAY; h++) {
         usage_ledger_time(l, BEGIN + h * HOUR);
         c.n[USAGE_BYTES_IN] += 10240;
-        tell(l, 1, 1, c);
+        apply_report(l, 1, 1, c);
     }
     struct usage_subject v;
     struct usage_stored stored;
@@ -365,17 +376,17 @@ static void stored_records_are_reckoned(void **state)
     usage_ledger_free(l);
 }
 
-/* At the bound the old hours become days; no number is lost by that. */
+/* At the size limit, old hours are rolled up into days early, without losing any counts. */
 static void the_ledger_is_bounded(void **state)
 {
     (void)state;
-    struct usage_ledger *l = busy(4000, 37);
+    struct usage_ledger *l = make_busy_ledger(4000, 37);
     assert_true(usage_ledger_bytes(l) <= USAGE_BYTES_MAX);
     assert_true(l->subjects[0]->hours.rows < 34 * DAY && l->subjects[0]->hours.rows > 15 * DAY);
     assert_int_equal(l->lost_day, 0);
-    uint64_t told = sum(l, 0, 0, true, 0, l->time_ms).n[USAGE_RECORDS_IN] +
-                    sum(l, 0, 0, false, 0, l->time_ms).n[USAGE_RECORDS_IN];
-    assert_int_equal(told, l->subjects[0]->heard[0].n[USAGE_RECORDS_IN]);
+    uint64_t total = sum_rows(l, 0, 0, true, 0, l->time_ms).n[USAGE_RECORDS_IN] +
+                     sum_rows(l, 0, 0, false, 0, l->time_ms).n[USAGE_RECORDS_IN];
+    assert_int_equal(total, l->subjects[0]->heard[0].n[USAGE_RECORDS_IN]);
     usage_ledger_free(l);
 }
 

@@ -1,5 +1,6 @@
-/* Holes in segments: a disk that is full of large segments, each with some that is alive, gets room again when the rest is deleted; no crash in between loses anything, and damage beside a hole is
- * still found. */
+/* Tests hole punching. A disk full of large segments, each with some live records, regains free
+ * space when the other records are deleted. A crash at any step loses nothing, and damage next to a
+ * hole is still detected. */
 #include "tests/unit/storage/storage_fixture.h"
 
 enum {
@@ -40,7 +41,8 @@ static struct world *full_world(uint64_t seed)
     return w;
 }
 
-/* Records of three groups in turns, until the disk takes no more; then it has the reserve that the segments are too large for. */
+/* Fills the disk with interleaved records of three groups. Then restarts the journal with a reserve
+ * smaller than a segment, and checks that it reports no free space. */
 static void fill_disk(struct world *w)
 {
     for (unsigned i = 0; w->g[1].offset * 3 * ENTRY < CAPACITY - 2 * SEGMENT; i++) {
@@ -61,7 +63,7 @@ static void fill_disk(struct world *w)
     CHECK(!journal_space(w->j));
 }
 
-/* Everything of the group is behind a durable snapshot and trimmed. */
+/* Makes all records of the group obsolete, by writing a snapshot and a trim that cover them. */
 static void put_deletion(struct world *w, uint64_t group)
 {
     put_snapshot(w, group, w->g[group].last, 3);
@@ -76,7 +78,8 @@ static void delete_two(struct world *w)
     CHECK(w->g[1].needed_offset == w->g[1].offset && w->g[2].needed_offset == w->g[2].offset);
 }
 
-/* The note of holes lies behind the segment's blocks. */
+/* Returns true if the segment has holes. The list of holes is stored after the segment's blocks, so
+ * it enlarges the file. */
 static bool has_holes(struct world *w, uint64_t segment)
 {
     char path[128];
@@ -102,8 +105,8 @@ static void restart_and_check(struct world *w, enum sim_crash how)
     adopt(w);
 }
 
-/* Room comes back, again and again; punched segments are deleted in the end. */
-static void story_room(uint64_t seed)
+/* Free space is reclaimed repeatedly, and segments with holes are eventually deleted. */
+static void story_reclaim_space(uint64_t seed)
 {
     struct world *w = full_world(seed);
     fill_disk(w);
@@ -126,7 +129,7 @@ static void story_room(uint64_t seed)
     CHECK(holes_of(w) == 0);
 }
 
-/* Without holes the disk stays as full as it was, and nothing ends. */
+/* On a file system without hole punching, the disk stays full but the process keeps running. */
 static void story_no_holes(uint64_t seed)
 {
     struct world *w = full_world(seed);
@@ -138,7 +141,7 @@ static void story_no_holes(uint64_t seed)
     restart_and_check(w, SIM_CRASH_POWER);
 }
 
-/* ---- crashes between each step ---- */
+/* ---- crashes between steps ---- */
 
 static struct {
     const struct env_ops *real;
@@ -146,48 +149,49 @@ static struct {
     struct sim_host *host;
     enum sim_crash how;
     unsigned at, calls;
-} cut;
+} crash_point;
 
-static void step(void)
+static void count_call_or_crash(void)
 {
-    if (++cut.calls == cut.at) {
-        sim_process_crash(cut.host, cut.how);
+    if (++crash_point.calls == crash_point.at) {
+        sim_process_crash(crash_point.host, crash_point.how);
     }
 }
 
 static int cut_pwrite(struct env *e, struct env_file *f, const void *buf, size_t n, uint64_t pos)
 {
-    return step(), cut.real->file_pwrite(e, f, buf, n, pos);
+    return count_call_or_crash(), crash_point.real->file_pwrite(e, f, buf, n, pos);
 }
 static int cut_sync(struct env *e, struct env_file *f)
 {
-    return step(), cut.real->file_sync(e, f);
+    return count_call_or_crash(), crash_point.real->file_sync(e, f);
 }
 static int cut_punch(struct env *e, struct env_file *f, uint64_t pos, uint64_t len)
 {
-    return step(), cut.real->file_punch(e, f, pos, len);
+    return count_call_or_crash(), crash_point.real->file_punch(e, f, pos, len);
 }
 static int cut_unlink(struct env *e, const char *path)
 {
-    return step(), cut.real->unlink(e, path);
+    return count_call_or_crash(), crash_point.real->unlink(e, path);
 }
 
-static void arm(struct world *w, unsigned at, enum sim_crash how)
+static void arm_crash_point(struct world *w, unsigned at, enum sim_crash how)
 {
-    cut.real = w->env->ops;
-    cut.ops = *cut.real;
-    cut.ops.file_pwrite = cut_pwrite;
-    cut.ops.file_sync = cut_sync;
-    cut.ops.file_punch = cut_punch;
-    cut.ops.unlink = cut_unlink;
-    cut.host = w->host;
-    cut.how = how;
-    cut.at = at;
-    cut.calls = 0;
-    w->env->ops = &cut.ops;
+    crash_point.real = w->env->ops;
+    crash_point.ops = *crash_point.real;
+    crash_point.ops.file_pwrite = cut_pwrite;
+    crash_point.ops.file_sync = cut_sync;
+    crash_point.ops.file_punch = cut_punch;
+    crash_point.ops.unlink = cut_unlink;
+    crash_point.host = w->host;
+    crash_point.how = how;
+    crash_point.at = at;
+    crash_point.calls = 0;
+    w->env->ops = &crash_point.ops;
 }
 
-/* From the same full disk a node dies before the at-th change of it, and so the next one; the third goes on until there is room. */
+/* Starting from the same full disk each time, the node crashes before its at-th disk operation,
+ * twice in a row. The third incarnation must go on to free the space. */
 static void story_crashes(uint64_t seed)
 {
     struct world *w = full_world(seed);
@@ -205,7 +209,7 @@ static void story_crashes(uint64_t seed)
             world_start(w);
             check_recovered(w);
             adopt(w);
-            arm(w, at, (at + life + seed) % 3 == 0 ? SIM_CRASH_KILL : SIM_CRASH_POWER);
+            arm_crash_point(w, at, (at + life + seed) % 3 == 0 ? SIM_CRASH_KILL : SIM_CRASH_POWER);
             collect(w, 12);
             deaths += !sim_process_up(w->host);
             world_crash(w, SIM_CRASH_POWER);
@@ -246,27 +250,28 @@ static int read_status(struct world *w, const struct place *p)
     return r.r.status;
 }
 
-static unsigned told_damaged;
+static unsigned damage_reports;
 
-static bool damaged(void *arg, uint64_t group, enum journal_kind kind,
-                    const struct recovered_entry *e)
+static bool on_damaged(void *arg, uint64_t group, enum journal_kind kind,
+                       const struct recovered_entry *e)
 {
     (void)arg;
     (void)kind;
     (void)e;
     CHECK(group == KEPT_GROUP);
-    told_damaged++;
+    damage_reports++;
     return true;
 }
 
-/* Who still reads something dead is told that it is gone, never that it is damaged; so the scrubber passes holes by, and finds what is bad beside them. */
-static void story_beside(uint64_t seed)
+/* Reading a punched record returns -ENOENT, never a damage error. The scrubber skips holes, but
+ * finds damage next to them. */
+static void story_damage_near_holes(uint64_t seed)
 {
     struct world *w = full_world(seed);
     w->o.scrub_rate = 64 << 20;
     w->o.scrub_rest_ms = 1000;
     fill_disk(w);
-    journal_set_damaged(w->j, damaged);
+    journal_set_damaged(w->j, on_damaged);
     delete_two(w);
     collect(w, 60);
     CHECK(journal_space(w->j));
@@ -289,13 +294,14 @@ static void story_beside(uint64_t seed)
     const struct place *p = &w->g[KEPT_GROUP].e[index].place;
     segment_zero(w, p->segment, p->pos + 9000, 10);
     world_start(w);
-    journal_set_damaged(w->j, damaged);
+    journal_set_damaged(w->j, on_damaged);
     put_term(w, 6, 9, 2);
     collect(w, 10);
-    CHECK(told_damaged > 0 && read_status(w, p) == -EIO);
+    CHECK(damage_reports > 0 && read_status(w, p) == -EIO);
 }
 
-/* The footer of a punched segment is gone, too: its blocks tell what is there, and holes are not missed. */
+/* If a segment with holes has also lost its footer, recovery scans its blocks and does not report
+ * the holes as gaps. */
 static void story_scanned(uint64_t seed)
 {
     struct world *w = full_world(seed);
@@ -330,10 +336,10 @@ static void story_scanned(uint64_t seed)
             run_story(story, seed); \
         } \
     }
-TEST(test_a_deletion_makes_room, story_room, 6)
+TEST(test_a_deletion_makes_room, story_reclaim_space, 6)
 TEST(test_where_there_are_no_holes, story_no_holes, 1)
 TEST(test_crashes_between_the_steps, story_crashes, 3)
-TEST(test_what_lies_beside_holes, story_beside, 2)
+TEST(test_what_lies_beside_holes, story_damage_near_holes, 2)
 TEST(test_without_footers, story_scanned, 2)
 
 int main(void)

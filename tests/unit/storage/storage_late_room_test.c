@@ -1,10 +1,11 @@
-/* Disks that take every write and tell only at the sync that there is no room (network file systems, thin volumes): nobody ends, nothing is acknowledged that is not on the disk, and what waits is
- * written when there is room. */
+/* Tests disks that accept every write and report ENOSPC only at sync (network file systems, thin
+ * volumes). The process keeps running, acknowledges only durable data, and writes the pending
+ * records once space is available. */
 #include "tests/unit/storage/storage_fixture.h"
 
 enum { RESERVE = 1 << 20, ENTRY = 30000 };
 
-static void set_room(struct world *w, uint64_t left)
+static void set_free_space(struct world *w, uint64_t left)
 {
     sim_host_set_disk(w->host,
                       &(struct sim_disk){.sync_ns = {100000, 200000},
@@ -23,7 +24,8 @@ static void collect(struct world *w, unsigned times)
     }
 }
 
-/* Flushes of some size, two at a time, until one does not come back. Returns how many did. */
+/* Appends entries in rounds of two flushes until a round is not fully acknowledged. Returns the
+ * number of acknowledged entries. */
 static uint64_t put_until_full(struct world *w)
 {
     uint64_t before = w->acks, seen;
@@ -39,7 +41,7 @@ static uint64_t put_until_full(struct world *w)
     return w->acks - before;
 }
 
-static void story(uint64_t seed)
+static void story_late_enospc(uint64_t seed)
 {
     struct world *w = world_new(seed);
     w->o.reserve = RESERVE;
@@ -47,8 +49,8 @@ static void story(uint64_t seed)
     world_start(w);
     put_term(w, 1, 1, 1);
     world_run_ms(w, 100);
-    collect(w, 6); /* what is kept for bad days is there */
-    set_room(w, 900 << 10);
+    collect(w, 6); /* lets the journal allocate its emergency reserve */
+    set_free_space(w, 900 << 10);
     CHECK(put_until_full(w) > 10);
     CHECK(!journal_space(w->j) && journal_spent(w->j));
     if (seed % 3 != 0) {
@@ -60,7 +62,7 @@ static void story(uint64_t seed)
         world_run_ms(w, 3000);
         CHECK(sim_process_up(w->host));
     }
-    set_room(w, 100 << 20);
+    set_free_space(w, 100 << 20);
     collect(w, 10);
     CHECK(sim_process_up(w->host) && journal_space(w->j));
     for (uint64_t g = 1; g <= 2; g++) {
@@ -77,7 +79,7 @@ static void test_late_room(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 60; seed++) {
-        run_story(story, seed);
+        run_story(story_late_enospc, seed);
     }
 }
 

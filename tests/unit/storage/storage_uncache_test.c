@@ -1,4 +1,5 @@
-/* What followers wrote leaves the page cache, and nothing else: not what the node leads, nor what is not durable yet. */
+/* Tests that only durable records written as a follower are evicted from the page cache. Records of
+ * groups that the node leads stay cached. */
 #include "tests/unit/storage/storage_fixture.h"
 
 enum { LED = 1, FOLLOWED = 2, RANGES_MAX = 4096, PAGE = 4096 };
@@ -13,7 +14,7 @@ static struct {
     uint64_t bytes;
 } seen;
 
-static void note(struct env *env, struct env_file *file, uint64_t pos, uint64_t len)
+static void record_uncache(struct env *env, struct env_file *file, uint64_t pos, uint64_t len)
 {
     (void)env;
     (void)file;
@@ -23,15 +24,15 @@ static void note(struct env *env, struct env_file *file, uint64_t pos, uint64_t 
     seen.bytes += len;
 }
 
-static void watch(struct world *w)
+static void intercept_uncache(struct world *w)
 {
     seen.real = w->env->ops;
     seen.ops = *seen.real;
-    seen.ops.file_uncache = note;
+    seen.ops.file_uncache = record_uncache;
     w->env->ops = &seen.ops;
 }
 
-static struct place put(struct world *w, uint64_t group, uint32_t len)
+static struct place append_entry(struct world *w, uint64_t group, uint32_t len)
 {
     struct op *op = op_new(w, JOURNAL_ENTRY, group, len);
     op->index = op->a.record.index = ++w->g[group].last;
@@ -54,10 +55,11 @@ static bool is_uncached(uint64_t pos)
 static void story_mixed(uint64_t seed)
 {
     struct world *w = world_new(seed);
-    w->o.segment_first = w->o.segment_max = 64 << 20; /* one file: places tell where */
+    /* a single segment, so a record's position alone locates it */
+    w->o.segment_first = w->o.segment_max = 64 << 20;
     w->o.flush_max = 1 << 20;
     world_start(w);
-    watch(w);
+    intercept_uncache(w);
     struct {
         struct place place;
         bool led;
@@ -66,7 +68,7 @@ static void story_mixed(uint64_t seed)
     for (unsigned i = 0; i < ARRAY_LEN(records); i++) {
         records[i].led = i % 3 == seed % 3;
         uint32_t len = (uint32_t)(1000 + (i * 7919 + seed * 104729) % 60000);
-        records[i].place = put(w, records[i].led ? LED : FOLLOWED, len);
+        records[i].place = append_entry(w, records[i].led ? LED : FOLLOWED, len);
         followed += records[i].led ? 0 : len;
         if (i % 5 == 0) {
             world_run_ms(w, 3);
@@ -74,7 +76,8 @@ static void story_mixed(uint64_t seed)
     }
     CHECK(seen.bytes < followed);
     world_run_ms(w, 1000);
-    CHECK(seen.bytes > followed / 2); /* all but pages that are shared, and the last ones */
+    /* all follower data except shared pages and the most recent ones */
+    CHECK(seen.bytes > followed / 2);
     for (unsigned i = 0; i < ARRAY_LEN(records); i++) {
         const struct place *p = &records[i].place;
         for (uint64_t pos = p->pos; records[i].led && pos < (uint64_t)p->pos + p->len;
@@ -85,16 +88,17 @@ static void story_mixed(uint64_t seed)
     }
 }
 
-/* Files that the job uses are free again when it has ended, and nothing that waits keeps one. */
+/* Segments can be freed once the cache eviction job has finished with them, and pending evictions
+ * do not pin them. */
 static void story_freed(uint64_t seed)
 {
     struct world *w = world_new(seed);
     w->o.segment_first = w->o.segment_max = 1 << 20;
     world_start(w);
-    watch(w);
+    intercept_uncache(w);
     put_group(w, FOLLOWED, 1);
     for (unsigned i = 0; i < 1000; i++) {
-        put(w, FOLLOWED, 20000);
+        append_entry(w, FOLLOWED, 20000);
         world_run_ms(w, 1);
     }
     CHECK(seen.bytes > 15000000);

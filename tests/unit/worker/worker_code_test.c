@@ -1,4 +1,5 @@
-/* Functions' code: archives are unpacked as they are, nothing is written outside, and the folder keeps its bound. */
+/* Tests function code archives: they are unpacked faithfully, nothing is written outside the target
+ * directory, and the code cache respects its size limit. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -16,19 +17,19 @@
 #include "proto/function.h"
 #include "proto/util/err.h"
 
-struct entry {
-    const char *name, *text; /* a link: its target */
-    mode_t mode;             /* with the kind */
+struct zip_test_entry {
+    const char *name, *text; /* entry's path, and its contents or, for a symlink, its target */
+    mode_t mode;             /* permissions and file type bits */
 };
 
-static char folder[64];
+static char test_dir[64];
 
-static size_t pack(const struct entry *v, size_t n, uint8_t *out, size_t room)
+static size_t write_zip(const struct zip_test_entry *v, size_t n, uint8_t *out, size_t capacity)
 {
     size_t used = 0;
     struct archive *a = archive_write_new();
     archive_write_set_format_zip(a);
-    archive_write_open_memory(a, out, room, &used);
+    archive_write_open_memory(a, out, capacity, &used);
     for (size_t i = 0; i < n; i++) {
         struct archive_entry *e = archive_entry_new();
         bool link = S_ISLNK(v[i].mode);
@@ -49,34 +50,35 @@ static size_t pack(const struct entry *v, size_t n, uint8_t *out, size_t room)
     return used;
 }
 
-static bool unpack(const struct entry *v, size_t n, char why[ERR_MAX])
+static bool unpack(const struct zip_test_entry *v, size_t n, char err[ERR_MAX])
 {
     uint8_t data[64 << 10];
     uint64_t bytes;
-    code_remove(folder);
-    assert_int_equal(mkdir(folder, 0755), 0);
-    return code_unpack(data, pack(v, n, data, sizeof data), folder, &bytes, why);
+    code_remove(test_dir);
+    assert_int_equal(mkdir(test_dir, 0755), 0);
+    return code_unpack(data, write_zip(v, n, data, sizeof data), test_dir, &bytes, err);
 }
 
 static mode_t mode_of(const char *name)
 {
     char path[200];
     struct stat st;
-    snprintf(path, sizeof path, "%s/%s", folder, name);
+    snprintf(path, sizeof path, "%s/%s", test_dir, name);
     return lstat(path, &st) == 0 ? st.st_mode : 0;
 }
 
 static void test_unpacks(void **state)
 {
     (void)state;
-    char why[ERR_MAX] = "";
-    const struct entry v[] = {{"bootstrap", "#!/bin/sh\n", S_IFREG | 0700},
-                              {"lib/deep/app.py", "print(1)\n", S_IFREG | 0600},
-                              {"empty/", "", S_IFDIR | 0700},
-                              {"app.py", "lib/deep/app.py", S_IFLNK | 0777},
-                              {"suid", "x", S_IFREG | 04755}};
-    assert_true(unpack(v, ARRAY_LEN(v), why));
-    assert_int_equal(mode_of("bootstrap"), S_IFREG | 0755); /* the function has another user */
+    char err[ERR_MAX] = "";
+    const struct zip_test_entry v[] = {{"bootstrap", "#!/bin/sh\n", S_IFREG | 0700},
+                                       {"lib/deep/app.py", "print(1)\n", S_IFREG | 0600},
+                                       {"empty/", "", S_IFDIR | 0700},
+                                       {"app.py", "lib/deep/app.py", S_IFLNK | 0777},
+                                       {"suid", "x", S_IFREG | 04755}};
+    assert_true(unpack(v, ARRAY_LEN(v), err));
+    /* the function runs as a different user */
+    assert_int_equal(mode_of("bootstrap"), S_IFREG | 0755);
     assert_int_equal(mode_of("lib/deep/app.py"), S_IFREG | 0644);
     assert_int_equal(mode_of("empty"), S_IFDIR | 0755);
     assert_true(S_ISLNK(mode_of("app.py")));
@@ -87,8 +89,8 @@ static void test_stays_inside(void **state)
 {
     (void)state;
     static const struct {
-        struct entry v[3];
-        const char *why;
+        struct zip_test_entry v[3];
+        const char *err;
     } bad[] = {
         {{{"../out", "x", S_IFREG | 0644}}, "leads out"},
         {{{"a/../../out", "x", S_IFREG | 0644}}, "leads out"},
@@ -100,14 +102,14 @@ static void test_stays_inside(void **state)
         {{{"link", "..", S_IFLNK | 0777}, {"link/out", "x", S_IFREG | 0644}}, "File exists"},
     };
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-        char why[ERR_MAX] = "";
+        char err[ERR_MAX] = "";
         size_t n = bad[i].v[1].name != NULL ? 2 : 1;
-        if (unpack(bad[i].v, n, why) || strstr(why, bad[i].why) == NULL) {
-            fail_msg("archive %zu: '%s', not '%s'", i, why, bad[i].why);
+        if (unpack(bad[i].v, n, err) || strstr(err, bad[i].err) == NULL) {
+            fail_msg("archive %zu: '%s', not '%s'", i, err, bad[i].err);
         }
     }
     char out[100];
-    snprintf(out, sizeof out, "%s/../out", folder);
+    snprintf(out, sizeof out, "%s/../out", test_dir);
     assert_int_not_equal(access(out, F_OK), 0);
 }
 
@@ -116,90 +118,93 @@ static void test_damaged(void **state)
     (void)state;
     uint8_t data[4096];
     uint64_t bytes;
-    char why[ERR_MAX] = "";
-    const struct entry v = {"app.py", "print('this is a file that is long enough')\n",
-                            S_IFREG | 0644};
-    size_t n = pack(&v, 1, data, sizeof data);
-    code_remove(folder);
-    mkdir(folder, 0755);
-    assert_false(code_unpack("hello", 5, folder, &bytes, why));
-    assert_non_null(strstr(why, "it is no zip archive"));
-    for (size_t cut = 0; cut < n; cut++) { /* whatever it is, it ends */
-        code_unpack(data, cut, folder, &bytes, why);
+    char err[ERR_MAX] = "";
+    const struct zip_test_entry v = {"app.py", "print('this is a file that is long enough')\n",
+                                     S_IFREG | 0644};
+    size_t n = write_zip(&v, 1, data, sizeof data);
+    code_remove(test_dir);
+    mkdir(test_dir, 0755);
+    assert_false(code_unpack("hello", 5, test_dir, &bytes, err));
+    assert_non_null(strstr(err, "it is no zip archive"));
+    for (size_t cut = 0; cut < n; cut++) {
+        /* the result does not matter, as long as the call returns */
+        code_unpack(data, cut, test_dir, &bytes, err);
     }
     for (size_t i = 0; i < n; i++) {
         data[i] ^= 0xff;
-        code_unpack(data, n, folder, &bytes, why);
+        code_unpack(data, n, test_dir, &bytes, err);
         data[i] ^= 0xff;
     }
 }
 
-/* ---- the folder ------------------------------------------------------------------------------------------ */
+/* ---- code cache ---- */
 
 static unsigned fetched;
 
-static uint8_t *fetch(void *user, char why[ERR_MAX])
+static uint8_t *fetch(void *user, char err[ERR_MAX])
 {
-    const struct entry v = {"app.py", user, S_IFREG | 0644};
+    const struct zip_test_entry v = {"app.py", user, S_IFREG | 0644};
     uint8_t *data = xmalloc(4096);
     fetched++;
     if (user == NULL) {
-        err_set(why, "nobody has it");
+        err_set(err, "nobody has it");
         free(data);
         return NULL;
     }
-    pack(&v, 1, data, 4096);
+    write_zip(&v, 1, data, 4096);
     return data;
 }
 
-static struct code *taken(struct codes *c, uint8_t hash, const char *text, char why[ERR_MAX])
+static struct code *acquire_code(struct code_cache *c, uint8_t hash, const char *text,
+                                 char err[ERR_MAX])
 {
     uint8_t sha256[32] = {hash}, data[4096];
-    const struct entry v = {"app.py", text != NULL ? text : "", S_IFREG | 0644};
+    const struct zip_test_entry v = {"app.py", text != NULL ? text : "", S_IFREG | 0644};
     Sluice__FunctionCode code = SLUICE__FUNCTION_CODE__INIT;
     code.sha256 = (ProtobufCBinaryData){32, sha256};
-    code.size = pack(&v, 1, data, sizeof data);
+    code.size = write_zip(&v, 1, data, sizeof data);
     const struct code_source s = {&code, fetch, (void *)(uintptr_t)text};
-    return code_take(c, &s, why);
+    return code_acquire(c, &s, err);
 }
 
 static void test_folder(void **state)
 {
     (void)state;
-    char why[ERR_MAX] = "";
-    code_remove(folder);
-    /* Room for one whose size is not known yet, and a bit. */
-    struct codes *c = codes_open(folder, FUNCTION_UNPACKED_MAX + 10, why);
+    char err[ERR_MAX] = "";
+    code_remove(test_dir);
+    /* The cache has capacity for one archive of unknown unpacked size, plus 10 bytes. */
+    struct code_cache *c = code_cache_open(test_dir, FUNCTION_UNPACKED_MAX + 10, err);
     assert_non_null(c);
-    assert_null(codes_open(folder, 1, why));
-    assert_non_null(strstr(why, "another worker"));
+    assert_null(code_cache_open(test_dir, 1, err));
+    assert_non_null(strstr(err, "another worker"));
     fetched = 0;
-    struct code *a = taken(c, 1, "12345678", why), *same = taken(c, 1, "12345678", why);
+    struct code *a = acquire_code(c, 1, "12345678", err),
+                *same = acquire_code(c, 1, "12345678", err);
     assert_ptr_equal(a, same);
     assert_int_equal(fetched, 1);
-    struct code *b = taken(c, 2, "12345678", why);
+    struct code *b = acquire_code(c, 2, "12345678", err);
     assert_non_null(b);
-    assert_null(taken(c, 3, "x", why)); /* both are in use */
-    assert_non_null(strstr(why, "running functions"));
-    code_return(c, a);
-    assert_null(taken(c, 3, "x", why));
-    code_return(c, same);
-    struct code *d = taken(c, 3, "x", why);
+    assert_null(acquire_code(c, 3, "x", err)); /* both cached archives are in use */
+    assert_non_null(strstr(err, "running functions"));
+    code_release(c, a);
+    assert_null(acquire_code(c, 3, "x", err));
+    code_release(c, same);
+    struct code *d = acquire_code(c, 3, "x", err);
     assert_non_null(d);
-    assert_int_equal(access(code_folder(b), F_OK), 0);
-    code_return(c, b);
-    code_return(c, d);
-    assert_null(taken(c, 4, NULL, why));
-    assert_string_equal(why, "nobody has it");
-    assert_non_null(a = taken(c, 4, "x", why)); /* it is tried again */
-    code_return(c, a);
-    codes_close(c);
+    assert_int_equal(access(code_directory(b), F_OK), 0);
+    code_release(c, b);
+    code_release(c, d);
+    assert_null(acquire_code(c, 4, NULL, err));
+    assert_string_equal(err, "nobody has it");
+    assert_non_null(a = acquire_code(c, 4, "x", err)); /* a failed fetch is retried */
+    code_release(c, a);
+    code_cache_close(c);
 }
 
 int main(void)
 {
     umask(077);
-    snprintf(folder, sizeof folder, "/tmp/worker-code-%d", getpid());
+    snprintf(test_dir, sizeof test_dir, "/tmp/worker-code-%d", getpid());
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_unpacks),
         cmocka_unit_test(test_stays_inside),
@@ -207,6 +212,6 @@ int main(void)
         cmocka_unit_test(test_folder),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    code_remove(folder);
+    code_remove(test_dir);
     return failed;
 }

@@ -1,4 +1,5 @@
-/* What a mapping says to a function, and what it makes of the answer: Lambda's JSON, field by field. */
+/* Tests the events that a mapping sends to a function and the parsing of its responses, field by
+ * field against Lambda's JSON formats. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -40,7 +41,7 @@ static int setup(void **state)
     return 0;
 }
 
-static json_t *event(size_t n, const struct event_window *w)
+static json_t *make_event(size_t n, const struct event_window *w)
 {
     size_t len;
     char *text = event_write(&source, list, n, w, &len);
@@ -86,7 +87,7 @@ static void test_any_key(void **state)
     records[0].key = "a\"\\\n\x01\xc3\xa9";
     records[0].key_len = 7;
     records[1].key = "\xff";
-    json_t *o = event(N, NULL), *all = json_object_get(o, "Records");
+    json_t *o = make_event(N, NULL), *all = json_object_get(o, "Records");
     assert_int_equal(json_array_size(all), N);
     assert_string_equal(text_at(json_object_get(json_array_get(all, 0), "kinesis"), "partitionKey"),
                         "a\"\\\n\x01\xc3\xa9");
@@ -103,7 +104,7 @@ static void test_a_window(void **state)
                              .end_ms = 1607497560000,
                              .state = counts,
                              .state_len = strlen(counts)};
-    json_t *o = event(1, &w), *window = json_object_get(o, "window");
+    json_t *o = make_event(1, &w), *window = json_object_get(o, "window");
     assert_string_equal(text_at(window, "start"), "2020-12-09T07:04:00Z");
     assert_string_equal(text_at(window, "end"), "2020-12-09T07:06:00Z");
     assert_int_equal(json_integer_value(json_object_get(json_object_get(o, "state"), "2")), 715);
@@ -114,21 +115,21 @@ static void test_a_window(void **state)
     assert_true(json_is_false(json_object_get(o, "isWindowTerminatedEarly")));
     json_decref(o);
     w = (struct event_window){.end_ms = 1000, .final = true};
-    o = event(0, &w);
+    o = make_event(0, &w);
     assert_int_equal(json_array_size(json_object_get(o, "Records")), 0);
     assert_true(json_is_object(json_object_get(o, "state")));
     assert_true(json_is_true(json_object_get(o, "isFinalInvokeForWindow")));
     json_decref(o);
 }
 
-/* ---- answers ------------------------------------------------------------------------------------- */
+/* ---- responses ---- */
 
-static struct event_answer answer(const char *payload, bool partial, bool window)
+static struct event_result parse_response(const char *payload, bool partial, bool window)
 {
-    const struct event_question q = {
+    const struct event_batch q = {
         .source = &source, .v = list, .n = N, .partial = partial, .window = window};
-    struct event_answer a;
-    event_answer_read(&q, payload, strlen(payload), &a);
+    struct event_result a;
+    event_result_parse(&q, payload, strlen(payload), &a);
     return a;
 }
 
@@ -138,7 +139,7 @@ static void test_partial_answers(void **state)
     static const char *const good[] = {
         "", "null", "{}", "{\"batchItemFailures\":[]}", "\"done\"", "{\"batchItemFailures\":null}"};
     for (size_t i = 0; i < ARRAY_LEN(good); i++) {
-        assert_int_equal(answer(good[i], true, false).failed, N);
+        assert_int_equal(parse_response(good[i], true, false).failed, N);
     }
     static const char *const bad[] = {"{\"batchItemFailures\":[{\"itemIdentifier\":\"\"}]}",
                                       "{\"batchItemFailures\":[{\"itemIdentifier\":null}]}",
@@ -147,9 +148,10 @@ static void test_partial_answers(void **state)
                                       "{\"batchItemFailures\":\"all\"}",
                                       "{\"batchItemFailures\":"};
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-        struct event_answer a = answer(bad[i], true, false);
-        assert_true(a.failed == 0 && !a.named && a.why[0] != '\0');
-        assert_int_equal(answer(bad[i], false, false).failed, N); /* it was not asked */
+        struct event_result a = parse_response(bad[i], true, false);
+        assert_true(a.failed == 0 && !a.named && a.err[0] != '\0');
+        /* ignored unless partial batch responses are enabled */
+        assert_int_equal(parse_response(bad[i], false, false).failed, N);
     }
 }
 
@@ -162,33 +164,34 @@ static void test_the_first_that_failed_counts(void **state)
     snprintf(text, sizeof text,
              "{\"batchItemFailures\":[{\"itemIdentifier\":\"%s\"},{\"itemIdentifier\":\"%s\"}]}",
              third, second);
-    struct event_answer a = answer(text, true, false);
+    struct event_result a = parse_response(text, true, false);
     assert_true(a.failed == 1 && a.named);
     snprintf(text, sizeof text,
              "{\"batchItemFailures\":[{\"itemIdentifier\":\"%s\"},{\"itemIdentifier\":\"x\"}]}",
              second);
-    a = answer(text, true, false);
+    a = parse_response(text, true, false);
     assert_true(a.failed == 0 && !a.named);
 }
 
 static void test_states(void **state)
 {
     (void)state;
-    struct event_answer a = answer(" { \"batchItemFailures\" : [ ] , \"state\" : {\"a\\\"}\": "
-                                   "[1.10, {\"state\": 98765432109876543210}]} }",
-                                   true, true);
+    struct event_result a =
+        parse_response(" { \"batchItemFailures\" : [ ] , \"state\" : {\"a\\\"}\": "
+                       "[1.10, {\"state\": 98765432109876543210}]} }",
+                       true, true);
     assert_int_equal(a.failed, N);
-    assert_string_equal(
-        a.state, "{\"a\\\"}\": [1.10, {\"state\": 98765432109876543210}]}"); /* as it was written */
+    /* the state is preserved byte for byte */
+    assert_string_equal(a.state, "{\"a\\\"}\": [1.10, {\"state\": 98765432109876543210}]}");
     assert_int_equal(a.state_len, strlen(a.state));
     free(a.state);
-    a = answer("{\"state\":5,\"x\":\"\\\\\"}", false, true);
+    a = parse_response("{\"state\":5,\"x\":\"\\\\\"}", false, true);
     assert_string_equal(a.state, "5");
     free(a.state);
     static const char *const none[] = {"", "null", "{}", "[]", "{\"states\":1}", "\"state\""};
     for (size_t i = 0; i < ARRAY_LEN(none); i++) {
-        a = answer(none[i], false, true);
-        assert_true(a.failed == 0 && a.state == NULL && strstr(a.why, "state") != NULL);
+        a = parse_response(none[i], false, true);
+        assert_true(a.failed == 0 && a.state == NULL && strstr(a.err, "state") != NULL);
     }
 }
 
@@ -205,7 +208,7 @@ static void test_a_message_about_failures(void **state)
                               .now_ms = 1573691886021};
     char *text = event_failure_write(&source, job, &f),
          *again = event_failure_write(&source, job, &f);
-    assert_string_equal(text, again); /* also its id */
+    assert_string_equal(text, again); /* even the request id is deterministic */
     free(again);
     json_t *o = json_loads(text, 0, NULL), *request = json_object_get(o, "requestContext"),
            *response = json_object_get(o, "responseContext"),

@@ -1,4 +1,5 @@
-/* A mapping's filters mean what Lambda's and EventBridge's patterns mean, and what is wrong with one is told. */
+/* Tests that a mapping's filters have the semantics of Lambda and EventBridge patterns, and that
+ * invalid patterns are reported. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,17 +11,17 @@
 #include "proto/filter/filter.h"
 #include "proto/util/err.h"
 
-static bool fits(const char *pattern, const char *data)
+static bool pattern_matches(const char *pattern, const char *data)
 {
-    char why[ERR_MAX] = "";
-    struct filter *f = filter_open((char *[]){(char *)(uintptr_t)pattern}, 1, why);
-    assert_string_equal(why, "");
-    bool result = filter_fits(f, &(struct filter_record){.key = "east-1",
-                                                         .key_len = 6,
-                                                         .data = data,
-                                                         .data_len = strlen(data),
-                                                         .sequence = "4959",
-                                                         .time_ms = 1545084650987});
+    char err[ERR_MAX] = "";
+    struct filter *f = filter_open((char *[]){(char *)(uintptr_t)pattern}, 1, err);
+    assert_string_equal(err, "");
+    bool result = filter_matches(f, &(struct filter_record){.key = "east-1",
+                                                            .key_len = 6,
+                                                            .data = data,
+                                                            .data_len = strlen(data),
+                                                            .sequence = "4959",
+                                                            .time_ms = 1545084650987});
     filter_close(f);
     return result;
 }
@@ -30,8 +31,8 @@ static bool fits(const char *pattern, const char *data)
     "\"big\": 98765432109876543210," \
     " \"tags\": [\"red\", \"blue\"], \"file\": \"/lib/a*b.png\", \"order\": {\"type\": \"buy\", " \
     "\"lines\": [{\"n\": 1}, {\"n\": 2}]}}"
-#define FITS(rules) assert_true(fits("{\"data\":{" rules "}}", EVENT))
-#define FAILS(rules) assert_false(fits("{\"data\":{" rules "}}", EVENT))
+#define FITS(rules) assert_true(pattern_matches("{\"data\":{" rules "}}", EVENT))
+#define FAILS(rules) assert_false(pattern_matches("{\"data\":{" rules "}}", EVENT))
 
 static void test_rules(void **state)
 {
@@ -82,13 +83,13 @@ static void test_negations_and_absence(void **state)
     FAILS("\"city\":[{\"anything-but\":{\"prefix\":\"Sea\"}}]");
     FITS("\"city\":[{\"anything-but\":{\"suffix\":[\"a\",\"b\"]}}]");
     FAILS("\"file\":[{\"anything-but\":{\"wildcard\":\"*/lib/*\"}}]");
-    FAILS(
-        "\"missing\":[{\"anything-but\":\"x\"}]"); /* a field that is not there fits nothing else */
+    /* a missing field matches only {"exists":false} */
+    FAILS("\"missing\":[{\"anything-but\":\"x\"}]");
     FITS("\"missing\":[{\"exists\":false}]");
     FITS("\"missing\":[\"x\",{\"exists\":false}]");
     FITS("\"city\":[{\"exists\":true}]");
     FAILS("\"city\":[{\"exists\":false}]");
-    FITS("\"order\":[{\"exists\":false}]"); /* it is no leaf */
+    FITS("\"order\":[{\"exists\":false}]"); /* "exists" applies to leaf fields only */
 }
 
 static void test_nesting(void **state)
@@ -107,24 +108,25 @@ static void test_nesting(void **state)
 static void test_metadata_and_data_that_are_no_json(void **state)
 {
     (void)state;
-    assert_true(fits("{\"partitionKey\":[{\"prefix\":\"east\"}]}", "no json"));
-    assert_false(fits("{\"partitionKey\":[\"west\"]}", "no json"));
-    assert_true(fits(
+    assert_true(pattern_matches("{\"partitionKey\":[{\"prefix\":\"east\"}]}", "no json"));
+    assert_false(pattern_matches("{\"partitionKey\":[\"west\"]}", "no json"));
+    assert_true(pattern_matches(
         "{\"approximateArrivalTimestamp\":[{\"numeric\":[\">\",1545084650,\"<\",1545084651]}]}",
         ""));
-    assert_false(fits("{\"data\":{\"a\":[{\"exists\":false}]}}", "no json"));
-    assert_true(fits("{\"data\":{\"a\":[{\"exists\":false}]}}", "{}"));
-    assert_true(
-        fits("{\"$or\":[{\"partitionKey\":[\"east-1\"]},{\"data\":{\"a\":[1]}}]}", "no json"));
-    assert_true(fits("{\"data\":[\"text\"]}", "\"text\""));
-    assert_true(fits("{\"a\":[1],\"a\":[{\"exists\":false}]}", "{}")); /* the last of two counts */
+    assert_false(pattern_matches("{\"data\":{\"a\":[{\"exists\":false}]}}", "no json"));
+    assert_true(pattern_matches("{\"data\":{\"a\":[{\"exists\":false}]}}", "{}"));
+    assert_true(pattern_matches(
+        "{\"$or\":[{\"partitionKey\":[\"east-1\"]},{\"data\":{\"a\":[1]}}]}", "no json"));
+    assert_true(pattern_matches("{\"data\":[\"text\"]}", "\"text\""));
+    /* the last duplicate key wins */
+    assert_true(pattern_matches("{\"a\":[1],\"a\":[{\"exists\":false}]}", "{}"));
 }
 
-static void test_what_is_wrong_is_told(void **state)
+static void test_invalid_patterns_are_reported(void **state)
 {
     (void)state;
     static const struct {
-        const char *pattern, *why;
+        const char *pattern, *err;
     } wrong[] = {
         {"{\"a\":", "filter 1: it is no JSON: "},
         {"[1]", "filter 1: a pattern is an object with at least one field"},
@@ -141,10 +143,10 @@ static void test_what_is_wrong_is_told(void **state)
          "filter 1: a rule is a value or an object with one key"},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
-        char why[ERR_MAX] = "";
-        assert_null(filter_open((char *[]){(char *)(uintptr_t)wrong[i].pattern}, 1, why));
-        if (strncmp(why, wrong[i].why, strlen(wrong[i].why)) != 0) {
-            assert_string_equal(why, wrong[i].why);
+        char err[ERR_MAX] = "";
+        assert_null(filter_open((char *[]){(char *)(uintptr_t)wrong[i].pattern}, 1, err));
+        if (strncmp(err, wrong[i].err, strlen(wrong[i].err)) != 0) {
+            assert_string_equal(err, wrong[i].err);
         }
     }
 }
@@ -157,7 +159,7 @@ int main(void)
         cmocka_unit_test(test_negations_and_absence),
         cmocka_unit_test(test_nesting),
         cmocka_unit_test(test_metadata_and_data_that_are_no_json),
-        cmocka_unit_test(test_what_is_wrong_is_told),
+        cmocka_unit_test(test_invalid_patterns_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

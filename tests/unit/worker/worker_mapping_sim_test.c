@@ -1,6 +1,8 @@
-/* A mapping's shards with a function, a clock and a cluster that a seed plays: workers die at any moment, calls fail, answers name
- * failed records or nonsense, saves are refused, and the shard splits. Each record reaches the function or the place for failures,
- * those of a key in their order; little comes again; windows count each record once. SEEDS=n plays more, SEED=n one. */
+/* Seeded simulation of a mapping's shards, with a fake function, clock and cluster. Workers crash
+ * at any moment, calls fail, responses list failed records, saves fail, and the shard splits.
+ *
+ * Each record must reach the function or the failure destination, in per-key order and with few
+ * repeats. Windows must count each record once. SEEDS=n runs n seeds, and SEED=n runs one. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -15,16 +17,16 @@
 
 enum { RECORDS = 600, KEYS = 17, SHARDS = 3, PENDING_MAX = 32, STATES = 4, WINDOWS = 100 };
 
-struct record {
-    unsigned key, place; /* number `place` of its key */
+struct mapping_sim_record {
+    unsigned key, key_seq; /* record's key, and its index among the records of that key */
     uint64_t time_ms;
-    bool poison; /* the function always fails with it */
+    bool poison; /* the function always fails on this record */
     bool filtered;
     unsigned done, given_up, counted, failed;
 };
 
-/* What began and has not ended. */
-struct pending {
+/* An asynchronous operation in flight: a function call, a failure report or a save. */
+struct mapping_sim_op {
     enum { CALL = 1, FAIL, SAVE } what;
     uint32_t lane;
     uint64_t due_ms;
@@ -37,40 +39,43 @@ struct pending {
     uint64_t state_id;
 };
 
-struct state {
+struct mapping_sim_state {
     uint64_t id;
     char *text;
 };
 
-/* A shard of the stream, and what the cluster has saved of it. */
-struct shard {
-    struct record v[RECORDS];
+/* A shard's records, and the checkpoint, note and window states that the cluster has saved for
+ * it. */
+struct mapping_sim_shard {
+    struct mapping_sim_record v[RECORDS];
     size_t n;
     struct sluice_consumer_position saved;
     uint8_t note[4096];
     size_t note_len;
-    struct state states[STATES];
+    struct mapping_sim_state states[STATES];
     bool over;
 };
 
-struct scene {
+struct mapping_sim {
     uint64_t random, ms;
     struct mapping mapping;
     struct memory memory;
     struct filter *filter;
-    struct mapping_world world;
-    struct shard shards[SHARDS];
-    unsigned at; /* the shard that is processed */
+    struct mapping_ops world;
+    struct mapping_sim_shard shards[SHARDS];
+    unsigned at; /* index of the shard being processed */
     struct mapping_shard *s;
     size_t given;
-    struct pending pending[PENDING_MAX];
+    struct mapping_sim_op pending[PENDING_MAX];
     unsigned crashes, saves_failed;
-    bool trouble; /* transient ones: not at the end */
+    /* transient faults are injected; turned off eventually so that the run finishes */
+    bool faults_enabled;
     unsigned last[KEYS];
-    uint64_t window_sum, windows[WINDOWS]; /* what each counted in its last call */
+    /* record counts: total of the finished shards, and per window as of its final call */
+    uint64_t window_sum, windows[WINDOWS];
 };
 
-static uint64_t roll(struct scene *g, uint64_t n)
+static uint64_t random_below(struct mapping_sim *g, uint64_t n)
 {
     g->random ^= g->random << 13;
     g->random ^= g->random >> 7;
@@ -78,18 +83,19 @@ static uint64_t roll(struct scene *g, uint64_t n)
     return (g->random >> 11) % n;
 }
 
-static bool happens(struct scene *g, unsigned percent)
+static bool fault_occurs(struct mapping_sim *g, unsigned percent)
 {
-    return g->trouble && roll(g, 100) < percent;
+    return g->faults_enabled && random_below(g, 100) < percent;
 }
 
-/* ---- the world ----------------------------------------------------------------------------------- */
+/* ---- callbacks of the mapping ---- */
 
-static struct pending *begin(struct scene *g, int what)
+static struct mapping_sim_op *start_op(struct mapping_sim *g, int what)
 {
     for (unsigned i = 0; i < PENDING_MAX; i++) {
         if (g->pending[i].what == 0) {
-            g->pending[i] = (struct pending){.what = what, .due_ms = g->ms + 1 + roll(g, 300)};
+            g->pending[i] =
+                (struct mapping_sim_op){.what = what, .due_ms = g->ms + 1 + random_below(g, 300)};
             return &g->pending[i];
         }
     }
@@ -99,7 +105,7 @@ static struct pending *begin(struct scene *g, int what)
 
 static void call(void *user, const struct mapping_call *c)
 {
-    struct pending *p = begin(user, CALL);
+    struct mapping_sim_op *p = start_op(user, CALL);
     p->lane = c->lane;
     p->call = *c;
 }
@@ -107,12 +113,12 @@ static void call(void *user, const struct mapping_call *c)
 static void fail_batch(void *user, uint32_t lane, const char *message)
 {
     assert_non_null(strstr(message, "KinesisBatchInfo"));
-    begin(user, FAIL)->lane = lane;
+    start_op(user, FAIL)->lane = lane;
 }
 
-static void save(void *user, const struct mapping_save *m)
+static void start_save(void *user, const struct mapping_save *m)
 {
-    struct pending *p = begin(user, SAVE);
+    struct mapping_sim_op *p = start_op(user, SAVE);
     p->moves = m->checkpoint != NULL;
     p->checkpoint = p->moves ? *m->checkpoint : p->checkpoint;
     assert_true(m->note_len <= sizeof p->note);
@@ -124,11 +130,11 @@ static void save(void *user, const struct mapping_save *m)
 
 static uint64_t now_ms(void *user)
 {
-    return ((struct scene *)user)->ms;
+    return ((struct mapping_sim *)user)->ms;
 }
 static uint64_t wall_ms(void *user)
 {
-    return 1700000000000 + ((struct scene *)user)->ms;
+    return 1700000000000 + ((struct mapping_sim *)user)->ms;
 }
 static uint64_t retention_ms(void *user)
 {
@@ -137,7 +143,7 @@ static uint64_t retention_ms(void *user)
 }
 static uint64_t random_number(void *user)
 {
-    return roll(user, UINT64_MAX);
+    return random_below(user, UINT64_MAX);
 }
 static void log_line(void *user, const char *line)
 {
@@ -147,27 +153,30 @@ static void log_line(void *user, const char *line)
     }
 }
 
-/* ---- the function ---------------------------------------------------------------------------------- */
+/* ---- the function
+ * ---------------------------------------------------------------------------------- */
 
-static struct record *record_at(struct scene *g, const struct sluice_consumer_record *r)
+static struct mapping_sim_record *record_at(struct mapping_sim *g,
+                                            const struct sluice_consumer_record *r)
 {
     return &g->shards[g->at].v[r->offset];
 }
 
-/* The first time in the order of its key. */
-static void process(struct scene *g, const struct sluice_consumer_record *r)
+/* Marks a record as processed, and checks that first deliveries are in per-key order. */
+static void process_record(struct mapping_sim *g, const struct sluice_consumer_record *r)
 {
-    struct record *one = record_at(g, r);
+    struct mapping_sim_record *one = record_at(g, r);
     assert_false(one->filtered);
     if (one->done++ == 0 && one->given_up == 0) {
-        /* What was given up silently may yet be done after its successors, if the worker dies then. */
-        assert_true(one->place >= g->last[one->key] ||
+        /* A record that was discarded without a failure destination may be processed after its
+         * successors, if the worker crashes at that point. */
+        assert_true(one->key_seq >= g->last[one->key] ||
                     (g->mapping.gives_up && !g->mapping.failures));
-        g->last[one->key] = one->place;
+        g->last[one->key] = one->key_seq;
     }
 }
 
-static size_t first_poison(struct scene *g, const struct mapping_call *c)
+static size_t first_poison(struct mapping_sim *g, const struct mapping_call *c)
 {
     size_t i = 0;
     while (i < c->n && !record_at(g, c->v[i])->poison) {
@@ -176,66 +185,70 @@ static size_t first_poison(struct scene *g, const struct mapping_call *c)
     return i;
 }
 
-/* Of a window: how many records its state has. The padding makes some states too long for a note. */
-static size_t state_after(const struct mapping_call *c, size_t n, char *out, size_t room)
+/* Writes the window's "state" member after n more records: a record count, plus padding that makes
+ * some states too large for a note. Returns its length. */
+static size_t state_after(const struct mapping_call *c, size_t n, char *out, size_t capacity)
 {
     unsigned long long sum = 0;
     if (c->window->state != NULL) {
         assert_int_equal(sscanf(c->window->state, "{\"n\":%llu", &sum), 1);
     }
     sum += n;
-    return (size_t)snprintf(out, room, "\"state\":{\"n\":%llu,\"pad\":\"%*s\"}", sum,
+    return (size_t)snprintf(out, capacity, "\"state\":{\"n\":%llu,\"pad\":\"%*s\"}", sum,
                             (int)(sum * 7 % 400), "");
 }
 
-/* It may come again when a worker died: what it says last counts. */
-static void last_call(struct scene *g, const struct event_window *w)
+/* Records the count in a window's final call. The call may repeat after a worker crash, and the
+ * last one wins. */
+static void last_call(struct mapping_sim *g, const struct event_window *w)
 {
     unsigned long long n = 0;
     sscanf(w->state != NULL ? w->state : "", "{\"n\":%llu", &n);
     g->windows[(w->start_ms - 1700000000000) / g->mapping.tumbling_ms] = n;
 }
 
-static void function(struct scene *g, const struct mapping_call *c, struct mapping_answer *a,
-                     char *text, size_t room)
+static void run_function(struct mapping_sim *g, const struct mapping_call *c,
+                         struct mapping_call_result *a, char *text, size_t capacity)
 {
     size_t poison = first_poison(g, c), done = c->n;
-    *a = (struct mapping_answer){.outcome = FUNCTION_ANSWERED, .why = "", .payload = text};
-    if (happens(g, 5)) {
-        *a = (struct mapping_answer){.outcome = FUNCTION_AWAY, .why = "no process is free"};
+    *a = (struct mapping_call_result){.outcome = FUNCTION_RETURNED, .err = "", .payload = text};
+    if (fault_occurs(g, 5)) {
+        *a = (struct mapping_call_result){.outcome = FUNCTION_UNAVAILABLE,
+                                          .err = "no process is free"};
         return;
     }
-    if (happens(g, 10) || (poison < c->n && !g->mapping.partial)) {
-        *a = (struct mapping_answer){.outcome = FUNCTION_FAILED, .why = "an exception"};
+    if (fault_occurs(g, 10) || (poison < c->n && !g->mapping.partial)) {
+        *a = (struct mapping_call_result){.outcome = FUNCTION_FAILED, .err = "an exception"};
         for (size_t i = 0; i < c->n && c->n == 1; i++) {
             record_at(g, c->v[i])->failed++;
         }
         return;
     }
-    size_t n = (size_t)snprintf(text, room, "{");
+    size_t n = (size_t)snprintf(text, capacity, "{");
     if (poison < c->n) {
         char sequence[SEQNO_TEXT_MAX];
         done = poison;
         record_at(g, c->v[poison])->failed++;
         event_sequence(c->source, c->v[poison], sequence);
-        n += (size_t)snprintf(text + n, room - n,
+        n += (size_t)snprintf(text + n, capacity - n,
                               "\"batchItemFailures\":[{\"itemIdentifier\":\"%s\"}]", sequence);
     }
     for (size_t i = 0; i < done; i++) {
-        process(g, c->v[i]);
+        process_record(g, c->v[i]);
     }
     if (c->window != NULL && c->window->final) {
         last_call(g, c->window);
     } else if (c->window != NULL) {
-        n += (size_t)snprintf(text + n, room - n, "%s", poison < c->n ? "," : "");
-        n += state_after(c, done, text + n, room - n);
+        n += (size_t)snprintf(text + n, capacity - n, "%s", poison < c->n ? "," : "");
+        n += state_after(c, done, text + n, capacity - n);
     }
-    a->len = n + (size_t)snprintf(text + n, room - n, "}");
+    a->len = n + (size_t)snprintf(text + n, capacity - n, "}");
 }
 
-/* ---- the cluster ------------------------------------------------------------------------------------- */
+/* ---- the cluster
+ * ------------------------------------------------------------------------------------- */
 
-static void store(struct shard *sh, struct pending *p)
+static void apply_save(struct mapping_sim_shard *sh, struct mapping_sim_op *p)
 {
     if (p->moves) {
         assert_true(position_compare(p->checkpoint, sh->saved) >= 0);
@@ -244,31 +257,32 @@ static void store(struct shard *sh, struct pending *p)
     memcpy(sh->note, p->note, p->note_len);
     sh->note_len = p->note_len;
     if (p->state != NULL) {
-        struct state *slot = &sh->states[p->state_id % STATES];
+        struct mapping_sim_state *slot = &sh->states[p->state_id % STATES];
         free(slot->text);
-        *slot = (struct state){.id = p->state_id, .text = p->state};
+        *slot = (struct mapping_sim_state){.id = p->state_id, .text = p->state};
         p->state = NULL;
     }
 }
 
-static void give_up(struct scene *g, const struct lane *l)
+static void give_up(struct mapping_sim *g, const struct key_group *l)
 {
     for (size_t i = 0; i < l->n_batch; i++) {
         record_at(g, l->batch[i])->given_up++;
     }
 }
 
-/* alive: the worker hears of it. */
-static void ends(struct scene *g, struct pending *p, bool alive)
+/* Completes a pending operation, which may fail at random. The worker is notified only if `alive`
+ * is true. */
+static void complete_op(struct mapping_sim *g, struct mapping_sim_op *p, bool alive)
 {
     static char text[8192];
-    struct mapping_answer a;
-    bool works = !happens(g, 10);
-    struct pending ended = *p;
-    *p = (struct pending){0};
+    struct mapping_call_result a;
+    bool works = !fault_occurs(g, 10);
+    struct mapping_sim_op ended = *p;
+    *p = (struct mapping_sim_op){0};
     switch (ended.what) {
     case CALL:
-        function(g, &ended.call, &a, text, sizeof text);
+        run_function(g, &ended.call, &a, text, sizeof text);
         if (alive) {
             mapping_shard_called(g->s, ended.lane, &a);
         }
@@ -283,7 +297,7 @@ static void ends(struct scene *g, struct pending *p, bool alive)
         break;
     case SAVE:
         if (works) {
-            store(&g->shards[g->at], &ended);
+            apply_save(&g->shards[g->at], &ended);
         }
         free(ended.state);
         if (alive) {
@@ -293,33 +307,35 @@ static void ends(struct scene *g, struct pending *p, bool alive)
     }
 }
 
-/* ---- workers --------------------------------------------------------------------------------------------- */
+/* ---- workers
+ * --------------------------------------------------------------------------------------------- */
 
-static void worker_starts(struct scene *g)
+static void worker_starts(struct mapping_sim *g)
 {
-    struct shard *sh = &g->shards[g->at];
-    struct mapping_past past = {
+    struct mapping_sim_shard *sh = &g->shards[g->at];
+    struct mapping_saved_state past = {
         .checkpoint = sh->saved, .note = sh->note, .note_len = sh->note_len};
-    uint64_t id = mapping_note_state(sh->note, sh->note_len);
+    uint64_t id = mapping_note_state_id(sh->note, sh->note_len);
     if (id != 0) {
         assert_int_equal(sh->states[id % STATES].id, id);
         past.state = sh->states[id % STATES].text;
         past.state_len = strlen(past.state);
     }
     g->s = mapping_shard_open(&g->mapping, &g->world, g->at, &past);
-    mapping_shard_created(g->s, 1600000000);
+    mapping_shard_set_created(g->s, 1600000000);
     g->given = sh->saved.offset;
 }
 
-/* What was under way happens nonetheless, or not. */
-static void worker_dies(struct scene *g)
+/* Crashes and restarts the worker. Each operation in flight takes effect with a probability of 50
+ * %. */
+static void worker_dies(struct mapping_sim *g)
 {
     for (unsigned i = 0; i < PENDING_MAX; i++) {
-        if (g->pending[i].what != 0 && roll(g, 2) == 0) {
-            ends(g, &g->pending[i], false);
+        if (g->pending[i].what != 0 && random_below(g, 2) == 0) {
+            complete_op(g, &g->pending[i], false);
         }
         free(g->pending[i].state);
-        g->pending[i] = (struct pending){0};
+        g->pending[i] = (struct mapping_sim_op){0};
     }
     mapping_shard_close(g->s);
     assert_int_equal(atomic_load(&g->memory.used), 0);
@@ -327,15 +343,16 @@ static void worker_dies(struct scene *g)
     worker_starts(g);
 }
 
-/* Some of the next records. */
-static void give(struct scene *g)
+/* Passes up to 50 further records to the mapping, or signals the end of the shard if none are
+ * left. */
+static void feed_records(struct mapping_sim *g)
 {
-    const struct shard *sh = &g->shards[g->at];
+    const struct mapping_sim_shard *sh = &g->shards[g->at];
     struct sluice_consumer_record v[50];
     char keys[50][8], data[50][48];
-    size_t n = min_u64(sh->n - g->given, 1 + roll(g, 50));
+    size_t n = min_u64(sh->n - g->given, 1 + random_below(g, 50));
     for (size_t i = 0; i < n; i++) {
-        const struct record *r = &sh->v[g->given + i];
+        const struct mapping_sim_record *r = &sh->v[g->given + i];
         v[i] = (struct sluice_consumer_record){
             .key = keys[i],
             .key_len = (size_t)snprintf(keys[i], sizeof keys[i], "k%u", r->key),
@@ -347,39 +364,40 @@ static void give(struct scene *g)
             .subs = 1};
     }
     if (n > 0) {
-        g->given += mapping_shard_take(g->s, &(struct sluice_consumer_records){.n = n, .v = v}, 0);
+        g->given +=
+            mapping_shard_accept(g->s, &(struct sluice_consumer_records){.n = n, .v = v}, 0);
     } else {
         mapping_shard_idle(g->s, 0);
         mapping_shard_end(g->s);
     }
 }
 
-static void run_shard(struct scene *g)
+static void run_shard(struct mapping_sim *g)
 {
-    struct shard *sh = &g->shards[g->at];
+    struct mapping_sim_shard *sh = &g->shards[g->at];
     worker_starts(g);
     for (unsigned turns = 0; g->given < sh->n || !mapping_shard_done(g->s); turns++) {
         assert_true(turns < 2000000);
-        g->trouble = turns < 20000;
-        if (happens(g, 3) && happens(g, 30)) {
+        g->faults_enabled = turns < 20000;
+        if (fault_occurs(g, 3) && fault_occurs(g, 30)) {
             worker_dies(g);
         }
-        if (mapping_shard_wants_anew(g->s) && mapping_shard_settled(g->s)) {
+        if (mapping_shard_needs_restart(g->s) && mapping_shard_settled(g->s)) {
             mapping_shard_close(g->s);
             worker_starts(g);
         }
-        give(g);
+        feed_records(g);
         uint64_t wait = mapping_shard_step(g->s);
-        struct pending *next = NULL;
+        struct mapping_sim_op *next = NULL;
         for (unsigned i = 0; i < PENDING_MAX; i++) {
-            struct pending *p = &g->pending[i];
+            struct mapping_sim_op *p = &g->pending[i];
             next = p->what != 0 && (next == NULL || p->due_ms < next->due_ms) ? p : next;
         }
-        if (next != NULL && (g->given == sh->n || roll(g, 2) == 0)) {
+        if (next != NULL && (g->given == sh->n || random_below(g, 2) == 0)) {
             g->ms = max_u64(g->ms, next->due_ms);
-            ends(g, next, true);
+            complete_op(g, next, true);
         } else {
-            g->ms += min_u64(wait, 1 + roll(g, 50));
+            g->ms += min_u64(wait, 1 + random_below(g, 50));
         }
     }
     mapping_shard_close(g->s);
@@ -388,61 +406,63 @@ static void run_shard(struct scene *g)
     sh->over = true;
 }
 
-/* ---- a seed -------------------------------------------------------------------------------------------------- */
+/* ---- running one seed ---- */
 
-static void make_records(struct scene *g)
+static void make_records(struct mapping_sim *g)
 {
-    unsigned places[KEYS] = {0};
+    unsigned key_seqs[KEYS] = {0};
     uint64_t ms = 1700000000000;
-    bool poison = g->mapping.gives_up && roll(g, 2) == 0;
+    bool poison = g->mapping.gives_up && random_below(g, 2) == 0;
     for (size_t i = 0; i < RECORDS; i++) {
-        unsigned key = (unsigned)roll(g, KEYS);
-        struct shard *sh = &g->shards[i < RECORDS / 2 ? 0 : 1 + key % 2];
-        ms += roll(g, 40);
-        sh->v[sh->n++] = (struct record){.key = key,
-                                         .place = places[key]++,
-                                         .time_ms = ms,
-                                         .poison = poison && roll(g, 60) == 0,
-                                         .filtered = g->filter != NULL && roll(g, 3) == 0};
+        unsigned key = (unsigned)random_below(g, KEYS);
+        struct mapping_sim_shard *sh = &g->shards[i < RECORDS / 2 ? 0 : 1 + key % 2];
+        ms += random_below(g, 40);
+        sh->v[sh->n++] =
+            (struct mapping_sim_record){.key = key,
+                                        .key_seq = key_seqs[key]++,
+                                        .time_ms = ms,
+                                        .poison = poison && random_below(g, 60) == 0,
+                                        .filtered = g->filter != NULL && random_below(g, 3) == 0};
     }
 }
 
-static void settings(struct scene *g)
+static void randomize_settings(struct mapping_sim *g)
 {
-    char pattern[] = "{\"data\":{\"wanted\":[true]}}", *patterns[] = {pattern}, why[ERR_MAX];
-    g->filter = roll(g, 3) == 0 ? filter_open(patterns, 1, why) : NULL;
-    bool tumbling = roll(g, 3) == 0;
-    g->mapping = (struct mapping){.source = {.account = "123456789012",
-                                             .region = "us-east-1",
-                                             .stream = "orders",
-                                             .function = "count"},
-                                  .batch_records = 1 + (uint32_t)roll(g, 40),
-                                  .window_ms = roll(g, 2) * roll(g, 500),
-                                  .lanes = tumbling ? 1 : 1 + (uint32_t)roll(g, MAPPING_LANES_MAX),
-                                  .bisect = roll(g, 2) == 0,
-                                  .partial = roll(g, 2) == 0,
-                                  .gives_up = roll(g, 3) > 0,
-                                  .retries = (uint32_t)roll(g, 5),
-                                  .tumbling_ms = tumbling ? 1000 : 0,
-                                  .filter = g->filter,
-                                  .failures = roll(g, 2) == 0,
-                                  .memory = &g->memory};
-    g->memory.max = roll(g, 4) == 0 ? 20000 : 1 << 20;
-    g->world = (struct mapping_world){call,         fail_batch,    save,     now_ms, wall_ms,
-                                      retention_ms, random_number, log_line, g};
+    char pattern[] = "{\"data\":{\"wanted\":[true]}}", *patterns[] = {pattern}, err[ERR_MAX];
+    g->filter = random_below(g, 3) == 0 ? filter_open(patterns, 1, err) : NULL;
+    bool tumbling = random_below(g, 3) == 0;
+    g->mapping =
+        (struct mapping){.source = {.account = "123456789012",
+                                    .region = "us-east-1",
+                                    .stream = "orders",
+                                    .function = "count"},
+                         .batch_records = 1 + (uint32_t)random_below(g, 40),
+                         .window_ms = random_below(g, 2) * random_below(g, 500),
+                         .lanes = tumbling ? 1 : 1 + (uint32_t)random_below(g, MAPPING_GROUPS_MAX),
+                         .bisect = random_below(g, 2) == 0,
+                         .partial = random_below(g, 2) == 0,
+                         .gives_up = random_below(g, 3) > 0,
+                         .retries = (uint32_t)random_below(g, 5),
+                         .tumbling_ms = tumbling ? 1000 : 0,
+                         .filter = g->filter,
+                         .failures = random_below(g, 2) == 0,
+                         .memory = &g->memory};
+    g->memory.max = random_below(g, 4) == 0 ? 20000 : 1 << 20;
+    g->world = (struct mapping_ops){call,         fail_batch,    start_save, now_ms, wall_ms,
+                                    retention_ms, random_number, log_line,   g};
 }
 
-static void judge(const struct scene *g)
+static void check_invariants(const struct mapping_sim *g)
 {
     const struct mapping *m = &g->mapping;
     uint64_t repeated = 0, wanted = 0;
     for (unsigned k = 0; k < SHARDS; k++) {
         for (size_t i = 0; i < g->shards[k].n; i++) {
-            const struct record *r = &g->shards[k].v[i];
+            const struct mapping_sim_record *r = &g->shards[k].v[i];
             assert_true(r->filtered || r->done > 0 || r->given_up > 0 ||
                         (m->gives_up && !m->failures));
             assert_true(!r->poison || r->done == 0);
-            /* Retries are not had anew with each worker. */
+            /* The retry count is not reset when a worker restarts. */
             assert_true(!m->gives_up || !m->bisect || r->failed <= m->retries + 2 + 2 * g->crashes);
             repeated += r->done > 1 ? r->done - 1 : 0;
             wanted += !r->filtered;
@@ -457,24 +477,24 @@ static void judge(const struct scene *g)
     }
 }
 
-static void play(uint64_t seed)
+static void run_seed(uint64_t seed)
 {
-    struct scene *g = xcalloc(1, sizeof *g);
+    struct mapping_sim *g = xcalloc(1, sizeof *g);
     g->random = seed * 0x9e3779b97f4a7c15 + 1;
     g->ms = 1000;
     for (unsigned i = 0; i < 10; i++) {
-        roll(g, 2);
+        random_below(g, 2);
     }
-    settings(g);
+    randomize_settings(g);
     make_records(g);
-    for (g->at = 0; g->at < SHARDS; g->at++) { /* parents first */
+    for (g->at = 0; g->at < SHARDS; g->at++) { /* parent shard first */
         run_shard(g);
         for (unsigned i = 0; i < WINDOWS; i++) {
             g->window_sum += g->windows[i];
             g->windows[i] = 0;
         }
     }
-    judge(g);
+    check_invariants(g);
     for (unsigned k = 0; k < SHARDS; k++) {
         for (unsigned i = 0; i < STATES; i++) {
             free(g->shards[k].states[i].text);
@@ -493,7 +513,7 @@ static void test_seeds(void **state)
                                                                         ? strtoull(many, NULL, 10)
                                                                         : 300;
     for (uint64_t seed = first; seed < first + n; seed++) {
-        play(seed);
+        run_seed(seed);
     }
 }
 

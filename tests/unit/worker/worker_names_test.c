@@ -1,4 +1,5 @@
-/* Names of a delivery's objects: what Firehose documents of prefixes, and the same name whenever a batch is written again. */
+/* Tests the names of a delivery's objects: prefixes behave as Firehose documents, and a rewritten
+ * batch gets the same name. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -7,22 +8,22 @@
 
 #include <cmocka.h>
 
-#include "client/worker/delivery/names.h"
+#include "client/worker/delivery/object_names.h"
 #include "proto/util/err.h"
 
 static const uint64_t morning = 1535365800000; /* 2018-08-27 10:30:00 UTC */
 
-static char *made(const char *prefix, const char *failures, const char *zone, const char *failure,
-                  const char *const *values)
+static char *make_object_name(const char *prefix, const char *failures, const char *zone,
+                              const char *failure, const char *const *values)
 {
     Sluice__DeliveryObjects o = SLUICE__DELIVERY_OBJECTS__INIT;
     o.prefix = (char *)prefix;
     o.error_prefix = (char *)failures;
     o.time_zone = (char *)zone;
-    char why[ERR_MAX] = "";
-    struct names *n = names_open(&o, why);
+    char err[ERR_MAX] = "";
+    struct object_names *n = object_names_open(&o, err);
     if (n == NULL) {
-        return strdup(why);
+        return strdup(err);
     }
     struct sink_batch b = {.job = "logs",
                            .version = 3,
@@ -31,12 +32,13 @@ static char *made(const char *prefix, const char *failures, const char *zone, co
                            .planned_ms = morning + 62000,
                            .failure = failure};
     struct sink_record first = {.offset = 12, .time_ms = morning};
-    char *name = names_make(n, &(struct names_object){&b, &first, morning, values, false}, why);
-    names_close(n);
-    return name != NULL ? name : strdup(why);
+    char *name = object_names_make_key(
+        n, &(struct object_name_input){&b, &first, morning, values, false}, err);
+    object_names_close(n);
+    return name != NULL ? name : strdup(err);
 }
 
-static void begins(char *name, const char *expected)
+static void assert_prefix_and_free(char *name, const char *expected)
 {
     if (strncmp(name, expected, strlen(expected)) != 0) {
         fail_msg("'%s' does not begin with '%s'", name, expected);
@@ -44,27 +46,33 @@ static void begins(char *name, const char *expected)
     free(name);
 }
 
-/* The examples of Firehose's manual. */
+/* Checks the prefix examples from the Firehose manual. */
 static void test_prefixes(void **state)
 {
     (void)state;
-    begins(made("", "", "", NULL, NULL), "2018/08/27/10/logs-3-2018-08-27-10-31-02-7-4");
-    begins(made("my/", "", "", NULL, NULL), "my/2018/08/27/10/logs-3-");
-    begins(made("my/", "", "", "processing-failed", NULL),
-           "my/processing-failed/2018/08/27/10/logs-3-");
-    begins(made("", "bad/!{firehose:error-output-type}/", "", "processing-failed", NULL),
-           "bad/processing-failed/logs-3-");
-    begins(made("year=!{timestamp:yyyy}/month=!{timestamp:MM}/day=!{timestamp:dd}/"
-                "hour=!{timestamp:HH}/",
-                "!{firehose:error-output-type}/!{timestamp:yyyy/MM/dd}/", "", NULL, NULL),
-           "year=2018/month=08/day=27/hour=10/logs-3-");
-    begins(made("!{timestamp:yyyy'-T-'DDD EEE}/", "", "", NULL, NULL), "2018-T-239 Mon/logs");
-    begins(made("", "", "Asia/Tokyo", NULL, NULL), "2018/08/27/19/logs-3-2018-08-27-19-31-02-7-4");
+    assert_prefix_and_free(make_object_name("", "", "", NULL, NULL),
+                           "2018/08/27/10/logs-3-2018-08-27-10-31-02-7-4");
+    assert_prefix_and_free(make_object_name("my/", "", "", NULL, NULL), "my/2018/08/27/10/logs-3-");
+    assert_prefix_and_free(make_object_name("my/", "", "", "processing-failed", NULL),
+                           "my/processing-failed/2018/08/27/10/logs-3-");
+    assert_prefix_and_free(
+        make_object_name("", "bad/!{firehose:error-output-type}/", "", "processing-failed", NULL),
+        "bad/processing-failed/logs-3-");
+    assert_prefix_and_free(
+        make_object_name("year=!{timestamp:yyyy}/month=!{timestamp:MM}/day=!{timestamp:dd}/"
+                         "hour=!{timestamp:HH}/",
+                         "!{firehose:error-output-type}/!{timestamp:yyyy/MM/dd}/", "", NULL, NULL),
+        "year=2018/month=08/day=27/hour=10/logs-3-");
+    assert_prefix_and_free(make_object_name("!{timestamp:yyyy'-T-'DDD EEE}/", "", "", NULL, NULL),
+                           "2018-T-239 Mon/logs");
+    assert_prefix_and_free(make_object_name("", "", "Asia/Tokyo", NULL, NULL),
+                           "2018/08/27/19/logs-3-2018-08-27-19-31-02-7-4");
     const char *const values[] = {"eu", "77"};
-    begins(made("r=!{partitionKeyFromQuery:region}/c=!{partitionKeyFromLambda:customer}/"
-                "again=!{partitionKeyFromQuery:region}/",
-                "", "", NULL, values),
-           "r=eu/c=77/again=eu/logs-3-");
+    assert_prefix_and_free(
+        make_object_name("r=!{partitionKeyFromQuery:region}/c=!{partitionKeyFromLambda:customer}/"
+                         "again=!{partitionKeyFromQuery:region}/",
+                         "", "", NULL, values),
+        "r=eu/c=77/again=eu/logs-3-");
 }
 
 /* Whether a slash or a dot is escaped depends on the path segments that it makes in the key. */
@@ -92,16 +100,20 @@ static void test_unsafe_values_are_escaped(void **state)
         {"p//" A "/", {"a/b"}, "p//a/b/logs-"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        begins(made(cases[i].prefix, "", "", NULL, cases[i].values), cases[i].key);
+        assert_prefix_and_free(make_object_name(cases[i].prefix, "", "", NULL, cases[i].values),
+                               cases[i].key);
     }
 }
 
-/* Two expressions differ; the same object has the same ones again. */
+/* Two random-string expressions in a prefix yield different values, but the same object always gets
+ * the same values. */
 static void test_random_strings(void **state)
 {
     (void)state;
-    char *a = made("!{firehose:random-string}/!{firehose:random-string}/", "", "", NULL, NULL),
-         *b = made("!{firehose:random-string}/!{firehose:random-string}/", "", "", NULL, NULL);
+    char *a = make_object_name("!{firehose:random-string}/!{firehose:random-string}/", "", "", NULL,
+                               NULL),
+         *b = make_object_name("!{firehose:random-string}/!{firehose:random-string}/", "", "", NULL,
+                               NULL);
     assert_string_equal(a, b);
     assert_int_equal(a[11], '/');
     assert_int_equal(a[23], '/');
@@ -113,16 +125,21 @@ static void test_random_strings(void **state)
 static void test_mistakes_are_named(void **state)
 {
     (void)state;
-    begins(made("a/!{timestamp:yyyy", "", "", NULL, NULL), "the prefix: a } is missing");
-    begins(made("!{firehose:error-output-type}/", "", "", NULL, NULL),
-           "the prefix: !{firehose:error");
-    begins(made("!{timestamp:yyyyT}/", "", "", NULL, NULL), "the prefix: !{timestamp:yyyyT} is");
-    begins(made("", "bad/!{timestamp:yyyy}/", "", NULL, NULL), "the prefix of failures lacks");
-    begins(made("", "", "Mars/Olympus", NULL, NULL), "there is no time zone 'Mars/Olympus'");
+    assert_prefix_and_free(make_object_name("a/!{timestamp:yyyy", "", "", NULL, NULL),
+                           "the prefix: a } is missing");
+    assert_prefix_and_free(make_object_name("!{firehose:error-output-type}/", "", "", NULL, NULL),
+                           "the prefix: !{firehose:error");
+    assert_prefix_and_free(make_object_name("!{timestamp:yyyyT}/", "", "", NULL, NULL),
+                           "the prefix: !{timestamp:yyyyT} is");
+    assert_prefix_and_free(make_object_name("", "bad/!{timestamp:yyyy}/", "", NULL, NULL),
+                           "the prefix of failures lacks");
+    assert_prefix_and_free(make_object_name("", "", "Mars/Olympus", NULL, NULL),
+                           "there is no time zone 'Mars/Olympus'");
     char large[520];
     memset(large, 'x', sizeof large);
     large[519] = '\0';
-    begins(made(large, "", "", NULL, NULL), "the object's prefix would have 533 bytes");
+    assert_prefix_and_free(make_object_name(large, "", "", NULL, NULL),
+                           "the object's prefix would have 533 bytes");
 }
 
 int main(void)

@@ -1,4 +1,5 @@
-/* Compressed objects hold what was put in, are read by other programs, and are the same bytes each time. */
+/* Tests object compression: the data round-trips, other programs can read it, and the output is
+ * deterministic. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -10,33 +11,34 @@
 #include <cmocka.h>
 #include <snappy-c.h>
 
-#include "client/worker/delivery/pack.h"
+#include "client/worker/delivery/compress.h"
 #include "proto/base.h"
 #include "proto/crc32c.h"
 
 enum { LINES = 20000 };
 
-static uint8_t *packed(Sluice__DeliveryObjects__Compression c, size_t *len)
+static uint8_t *compress_lines(Sluice__DeliveryObjects__Compression c, size_t *len)
 {
     char line[64];
     size_t total = 0;
     for (int i = 0; i < LINES; i++) {
         total += (size_t)snprintf(line, sizeof line, "{\"n\":%d}\n", i);
     }
-    struct pack *p = pack_open(c, total, "logs-1");
+    struct compressor *p = compressor_open(c, total, "logs-1");
     for (int i = 0; i < LINES; i++) {
-        pack_add(p, line, (size_t)snprintf(line, sizeof line, "{\"n\":%d}\n", i));
+        compressor_add(p, line, (size_t)snprintf(line, sizeof line, "{\"n\":%d}\n", i));
     }
     uint8_t *data;
-    pack_close(p, &data, len);
+    compressor_close(p, &data, len);
     return data;
 }
 
-/* The reader gets the object as its standard input, or its name as $1. */
-static void read_by(Sluice__DeliveryObjects__Compression c, const char *reader)
+/* Asserts that compression is deterministic and that the shell command `reader` prints the original
+ * lines. The command gets the object on standard input, and its path as $1. */
+static void assert_readable_by(Sluice__DeliveryObjects__Compression c, const char *reader)
 {
     size_t len, again_len;
-    uint8_t *data = packed(c, &len), *again = packed(c, &again_len);
+    uint8_t *data = compress_lines(c, &len), *again = compress_lines(c, &again_len);
     assert_int_equal(len, again_len);
     assert_memory_equal(data, again, len);
     char path[] = "/tmp/sluice-pack-XXXXXX", command[512], line[64], expected[64];
@@ -59,15 +61,16 @@ static void read_by(Sluice__DeliveryObjects__Compression c, const char *reader)
 static void test_other_programs_read_it(void **state)
 {
     (void)state;
-    read_by(SLUICE__DELIVERY_OBJECTS__COMPRESSION__NONE, "cat");
-    read_by(SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP, "gzip -dc");
-    read_by(SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZSTD, "zstd -dcq");
-    read_by(SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZIP,
-            "python3 -c 'import sys, zipfile; z = zipfile.ZipFile(sys.argv[1]); "
-            "sys.stdout.buffer.write(z.read(z.namelist()[0]))' $1");
+    assert_readable_by(SLUICE__DELIVERY_OBJECTS__COMPRESSION__NONE, "cat");
+    assert_readable_by(SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP, "gzip -dc");
+    assert_readable_by(SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZSTD, "zstd -dcq");
+    assert_readable_by(SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZIP,
+                       "python3 -c 'import sys, zipfile; z = zipfile.ZipFile(sys.argv[1]); "
+                       "sys.stdout.buffer.write(z.read(z.namelist()[0]))' $1");
 }
 
-/* Snappy's own framing, and Hadoop's: lengths in other places and of another byte order. */
+/* Decompresses and verifies an object in Snappy's framing format or in Hadoop's. They differ in the
+ * position and byte order of the lengths. */
 static void unpack_snappy(Sluice__DeliveryObjects__Compression c, const uint8_t *at, size_t len)
 {
     bool hadoop = c == SLUICE__DELIVERY_OBJECTS__COMPRESSION__HADOOP_SNAPPY;
@@ -80,17 +83,18 @@ static void unpack_snappy(Sluice__DeliveryObjects__Compression c, const uint8_t 
     size_t total = 0;
     while (len > 0) {
         size_t n = hadoop ? __builtin_bswap32(get_u32(at + 4)) : (get_u32(at) >> 8) - 4,
-               room = (1 << 20) - total;
+               out_len = (1 << 20) - total;
         assert_true(hadoop || at[0] == 0);
-        assert_int_equal(snappy_uncompress((const char *)at + 8, n, all + total, &room), SNAPPY_OK);
+        assert_int_equal(snappy_uncompress((const char *)at + 8, n, all + total, &out_len),
+                         SNAPPY_OK);
         if (hadoop) {
-            assert_int_equal(__builtin_bswap32(get_u32(at)), room);
+            assert_int_equal(__builtin_bswap32(get_u32(at)), out_len);
         } else {
-            uint32_t crc = crc32c_portable(0, all + total, room);
+            uint32_t crc = crc32c_portable(0, all + total, out_len);
             assert_int_equal(get_u32(at + 4),
                              (uint32_t)(((crc >> 15) | (crc << 17)) + 0xa282ead8u));
         }
-        total += room;
+        total += out_len;
         at += 8 + n;
         len -= 8 + n;
     }
@@ -112,7 +116,7 @@ static void test_snappy(void **state)
         SLUICE__DELIVERY_OBJECTS__COMPRESSION__HADOOP_SNAPPY};
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         size_t len;
-        uint8_t *data = packed(kinds[i], &len);
+        uint8_t *data = compress_lines(kinds[i], &len);
         unpack_snappy(kinds[i], data, len);
         free(data);
     }

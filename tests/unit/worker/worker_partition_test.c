@@ -1,4 +1,5 @@
-/* Values of records by jq's queries: what they give, and queries that never end, take all memory, or look for files and variables. */
+/* Tests the extraction of partition values with jq queries, including queries that never end,
+ * exhaust memory, or try to read files and environment variables. */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -12,7 +13,7 @@
 #include "client/worker/delivery/partition.h"
 #include "proto/base.h"
 
-static struct partition *opened(const char *a, const char *b)
+static struct partition_evaluator *open_queries(const char *a, const char *b)
 {
     char program[512];
     ssize_t n = readlink("/proc/self/exe", program, sizeof program - 32);
@@ -22,17 +23,19 @@ static struct partition *opened(const char *a, const char *b)
     return partition_open(queries, b != NULL ? 2 : 1, program);
 }
 
-/* "value|value", or why there is none. */
-static void asked(struct partition *p, size_t queries, const char *record, const char *expected)
+/* Runs the queries on a record. Asserts that the result, either "value|value" or the error message,
+ * starts with `expected`. */
+static void assert_values(struct partition_evaluator *p, size_t queries, const char *record,
+                          const char *expected)
 {
     struct partition_values v;
     char text[512];
-    partition_ask(p, &(struct partition_text){record, strlen(record)}, 1, &v);
+    partition_evaluate(p, &(struct partition_input){record, strlen(record)}, 1, &v);
     if (v.v != NULL) {
         snprintf(text, sizeof text, "%s%s%s", v.v[0], queries > 1 ? "|" : "",
                  queries > 1 ? v.v[1] : "");
     } else {
-        snprintf(text, sizeof text, "%s", v.why);
+        snprintf(text, sizeof text, "%s", v.err);
     }
     if (strncmp(text, expected, strlen(expected)) != 0) {
         fail_msg("%s: '%s', not '%s'", record, text, expected);
@@ -43,47 +46,49 @@ static void asked(struct partition *p, size_t queries, const char *record, const
 static void test_values(void **state)
 {
     (void)state;
-    struct partition *p = opened(".type.device # where", ".at | strftime(\"%Y/%m\")");
-    asked(p, 2, "{\"type\":{\"device\":\"mobile\"},\"at\":1565382027}", "mobile|2019/08");
-    asked(p, 2, "{\"type\":{\"device\":17},\"at\":0}", "17|1970/01");
-    asked(p, 2, "{\"at\":0}", "a partition's value is empty");
-    asked(p, 2, "{\"type\":{\"device\":\"a\\nb\"},\"at\":0}",
-          "a partition's value has control characters");
-    asked(p, 2, "{\"type\":3}", "Cannot index number");
-    asked(p, 2, "plain text", "the record is not JSON");
-    asked(p, 2, "", "the record is not JSON");
+    struct partition_evaluator *p =
+        open_queries(".type.device # where", ".at | strftime(\"%Y/%m\")");
+    assert_values(p, 2, "{\"type\":{\"device\":\"mobile\"},\"at\":1565382027}", "mobile|2019/08");
+    assert_values(p, 2, "{\"type\":{\"device\":17},\"at\":0}", "17|1970/01");
+    assert_values(p, 2, "{\"at\":0}", "a partition's value is empty");
+    assert_values(p, 2, "{\"type\":{\"device\":\"a\\nb\"},\"at\":0}",
+                  "a partition's value has control characters");
+    assert_values(p, 2, "{\"type\":3}", "Cannot index number");
+    assert_values(p, 2, "plain text", "the record is not JSON");
+    assert_values(p, 2, "", "the record is not JSON");
     partition_close(p);
-    p = opened(".a[]", NULL);
-    asked(p, 1, "{\"a\":[1,2]}", "a partition's query does not give exactly one value");
-    asked(p, 1, "{\"a\":[\"x\"]}", "x");
+    p = open_queries(".a[]", NULL);
+    assert_values(p, 1, "{\"a\":[1,2]}", "a partition's query does not give exactly one value");
+    assert_values(p, 1, "{\"a\":[\"x\"]}", "x");
     partition_close(p);
-    p = opened(".a * 2000", NULL); /* 2 MB */
+    p = open_queries(".a * 2000", NULL); /* produces a 2 MB string */
     char record[1100];
     snprintf(record, sizeof record, "{\"a\":\"%01000d\"}", 0);
-    asked(p, 1, record, "a partition's value is too long");
+    assert_values(p, 1, record, "a partition's value is too long");
     partition_close(p);
-    p = opened(".a |", NULL);
-    asked(p, 1, "{}", "a partition's query cannot be read: .a |: ");
+    p = open_queries(".a |", NULL);
+    assert_values(p, 1, "{}", "a partition's query cannot be read: .a |: ");
     partition_close(p);
-    p = opened(".a", "nothing");
-    asked(p, 2, "{}", "a partition's query cannot be read: nothing: ");
+    p = open_queries(".a", "nothing");
+    assert_values(p, 2, "{}", "a partition's query cannot be read: nothing: ");
     partition_close(p);
 }
 
 static void test_bad_queries_end(void **state)
 {
     (void)state;
-    struct partition *p = opened("if .n == 2 then last(repeat(1)) else .n end", NULL);
-    const struct partition_text v[] = {{"{\"n\":1}", 7}, {"{\"n\":2}", 7}, {"{\"n\":3}", 7}};
+    struct partition_evaluator *p =
+        open_queries("if .n == 2 then last(repeat(1)) else .n end", NULL);
+    const struct partition_input v[] = {{"{\"n\":1}", 7}, {"{\"n\":2}", 7}, {"{\"n\":3}", 7}};
     struct partition_values out[3];
-    partition_ask(p, v, 3, out);
+    partition_evaluate(p, v, 3, out);
     assert_string_equal(out[0].v[0], "1");
-    assert_non_null(strstr(out[1].why, "more than a second"));
+    assert_non_null(strstr(out[1].err, "more than a second"));
     assert_string_equal(out[2].v[0], "3");
     partition_values_free(out, 3, 1);
     partition_close(p);
-    p = opened("[range(1e9)] | length", NULL);
-    asked(p, 1, "{}", "the queries took more than");
+    p = open_queries("[range(1e9)] | length", NULL);
+    assert_values(p, 1, "{}", "the queries took more than");
     partition_close(p);
 }
 
@@ -91,11 +96,11 @@ static void test_nothing_of_the_worker_is_there(void **state)
 {
     (void)state;
     setenv("SECRET", "hunter2", 1);
-    struct partition *p = opened("env.SECRET // \"none\"", NULL);
-    asked(p, 1, "{}", "none");
+    struct partition_evaluator *p = open_queries("env.SECRET // \"none\"", NULL);
+    assert_values(p, 1, "{}", "none");
     partition_close(p);
-    p = opened("import \"/etc/hostname\" as $x; $x", NULL);
-    asked(p, 1, "{}", "a partition's query cannot be read");
+    p = open_queries("import \"/etc/hostname\" as $x; $x", NULL);
+    assert_values(p, 1, "{}", "a partition's query cannot be read");
     partition_close(p);
 }
 
@@ -103,17 +108,17 @@ static void test_many_records(void **state)
 {
     (void)state;
     enum { N = 20000 };
-    struct partition *p = opened(".n % 7", NULL);
-    struct partition_text *v = xcalloc(N, sizeof *v);
+    struct partition_evaluator *p = open_queries(".n % 7", NULL);
+    struct partition_input *v = xcalloc(N, sizeof *v);
     struct partition_values *out = xcalloc(N, sizeof *out);
     char *large = xmalloc(300000);
     memset(large, ' ', 300000);
     memcpy(large, "{\"n\":8}", 7);
     for (int i = 0; i < N; i++) {
-        v[i] = i % 5000 == 4 ? (struct partition_text){large, 300000}
-                             : (struct partition_text){"{\"n\":15}", 8};
+        v[i] = i % 5000 == 4 ? (struct partition_input){large, 300000}
+                             : (struct partition_input){"{\"n\":15}", 8};
     }
-    partition_ask(p, v, N, out);
+    partition_evaluate(p, v, N, out);
     for (int i = 0; i < N; i++) {
         assert_string_equal(out[i].v[0], "1");
     }

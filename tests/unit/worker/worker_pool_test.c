@@ -1,4 +1,6 @@
-/* Warm processes of functions: who gets one, when they end, and what becomes of calls. The runtime client is this program itself, which speaks the runtime API in the plainest way. */
+/* Tests the pool of warm function processes: allocation, termination and the outcomes of calls.
+ * This program also acts as the runtime client, with a minimal implementation of the Lambda runtime
+ * API. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <pthread.h>
@@ -19,11 +21,13 @@
 #include "client/worker/functions/pool.h"
 #include "proto/base.h"
 
-/* ---- the runtime client ----------------------------------------------------------------------------------- */
+/* ---- the runtime client
+ * ----------------------------------------------------------------------------------- */
 
-/* Sends a request and reads the answer's head and body. */
-static size_t ask(int fd, const char *method, const char *path, const char *body, char *head,
-                  char *data)
+/* Sends a runtime API request, and reads the response into `head` and its body into `data`. Returns
+ * the body's length. */
+static size_t send_request(int fd, const char *method, const char *path, const char *body,
+                           char *head, char *data)
 {
     char text[4096];
     int n =
@@ -53,8 +57,9 @@ static size_t ask(int fd, const char *method, const char *path, const char *body
     return len;
 }
 
-/* "exit": ends; "wait": never answers; "fail": an error; else the event comes back with this process's number. */
-static int client(const char *address)
+/* Main loop of the runtime client. The event "exit" ends the process, "wait" never gets a response,
+ * and "fail" gets an error. Any other event is echoed with the process id. */
+static int run_runtime_client(const char *address)
 {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     to.sin_port = htons((uint16_t)atoi(strchr(address, ':') + 1));
@@ -63,8 +68,8 @@ static int client(const char *address)
         return 1;
     }
     for (;;) {
-        char head[4096], event[4096], path[200], answer[4200], id[64] = "", none[4096];
-        ask(fd, "GET", "invocation/next", "", head, event);
+        char head[4096], event[4096], path[200], response[4200], id[64] = "", none[4096];
+        send_request(fd, "GET", "invocation/next", "", head, event);
         sscanf(strcasestr(head, "request-id:") + 11, " %63s", id);
         printf("got %s\n", event);
         fflush(stdout);
@@ -76,15 +81,17 @@ static int client(const char *address)
         }
         snprintf(path, sizeof path, "invocation/%s/%s", id,
                  strcmp(event, "fail") == 0 ? "error" : "response");
-        snprintf(answer, sizeof answer, "%s %d", event, getpid());
-        ask(fd, "POST", path, answer, head, none);
+        snprintf(response, sizeof response, "%s %d", event, getpid());
+        send_request(fd, "POST", path, response, head, none);
     }
 }
 
-/* ---- the pool ------------------------------------------------------------------------------------------------ */
+/* ---- the pool
+ * ------------------------------------------------------------------------------------------------
+ */
 
-static char folder[64], printed[4096];
-static struct pool pool;
+static char code_dir[64], printed[4096];
+static struct runner_pool pool;
 enum { NEED_KIB = 64 << 10 };
 
 static pthread_mutex_t printing = PTHREAD_MUTEX_INITIALIZER;
@@ -97,23 +104,24 @@ static void print(void *user, const char *line)
     pthread_mutex_unlock(&printing);
 }
 
-/* Gets a process, calls it and gives it back. Returns its number, or 0 and `out`. */
+/* Acquires a process from the pool, invokes it and releases it. Stores the result in `out`. Returns
+ * the process id, or 0 if the call did not succeed. */
 static int call_with(struct pool_share *s, const char *event, const struct function_call *how,
-                     uint32_t timeout_ms, struct function_answer *out)
+                     uint32_t timeout_ms, struct function_result *out)
 {
     struct function_call c = *how;
     struct runner *r = NULL;
     static char *const env[] = {NULL};
     c.event = event;
     c.len = strlen(event);
-    *out = (struct function_answer){.outcome = FUNCTION_AWAY};
-    enum pool_grant g = runners_take(&pool, s, &c, &r, out->why);
+    *out = (struct function_result){.outcome = FUNCTION_UNAVAILABLE};
+    enum pool_grant g = runner_pool_acquire(&pool, s, &c, &r, out->err);
     if (g == POOL_NONE) {
         return 0;
     }
     if (g == POOL_START) {
         const struct runner_options o = {.box = {.open = true,
-                                                 .code = folder,
+                                                 .code = code_dir,
                                                  .own = true,
                                                  .memory_kib = NEED_KIB,
                                                  .files_kib = 1024,
@@ -121,66 +129,68 @@ static int call_with(struct pool_share *s, const char *event, const struct funct
                                          .print = print};
         r = runner_open(&o, &c, out);
         if (r == NULL) {
-            runners_lost(&pool, s);
+            runner_pool_cancel_start(&pool, s);
             return 0;
         }
     }
     const struct runner_event e = {"0123", "arn", timeout_ms};
     assert_int_equal(runner_call(r, &e, &c, out), RUNNER_DONE);
-    runners_return(&pool, s, r);
+    runner_pool_release(&pool, s, r);
     const char *number =
-        out->outcome == FUNCTION_ANSWERED ? strrchr((char *)out->payload, ' ') : NULL;
+        out->outcome == FUNCTION_RETURNED ? strrchr((char *)out->payload, ' ') : NULL;
     return number != NULL ? atoi(number) : 0;
 }
 
-static int called(struct pool_share *s, const char *event, struct function_answer *out)
+static int call_function(struct pool_share *s, const char *event, struct function_result *out)
 {
     const struct function_call c = {.wait_ms = 60000, .tail = true};
     return call_with(s, event, &c, 60000, out);
 }
 
-static void failed(struct pool_share *s, const char *event, uint32_t timeout_ms, const char *why)
+static void assert_call_fails(struct pool_share *s, const char *event, uint32_t timeout_ms,
+                              const char *err)
 {
-    struct function_answer a;
+    struct function_result a;
     const struct function_call c = {.wait_ms = 60000};
     assert_int_equal(call_with(s, event, &c, timeout_ms, &a), 0);
     assert_int_equal(a.outcome, FUNCTION_FAILED);
-    if (strstr((char *)a.payload, why) == NULL) {
-        fail_msg("'%s' lacks '%s'", (char *)a.payload, why);
+    if (strstr((char *)a.payload, err) == NULL) {
+        fail_msg("'%s' lacks '%s'", (char *)a.payload, err);
     }
-    function_answer_free(&a);
+    function_result_free(&a);
 }
 
 static void test_warm(void **state)
 {
     (void)state;
     struct pool_share s;
-    struct function_answer a;
-    share_open(&s, NEED_KIB, 0);
-    int first = called(&s, "one", &a);
+    struct function_result a;
+    pool_share_open(&s, NEED_KIB, 0);
+    int first = call_function(&s, "one", &a);
     assert_true(first > 0);
     assert_string_equal(a.tail, "got one\n");
-    function_answer_free(&a);
-    assert_int_equal(called(&s, "two", &a), first);
+    function_result_free(&a);
+    assert_int_equal(call_function(&s, "two", &a), first);
     assert_string_equal(a.tail, "got two\n");
-    function_answer_free(&a);
-    failed(&s, "fail", 60000, "fail");
-    assert_int_equal(called(&s, "three", &a), first); /* an error is the function's affair */
-    function_answer_free(&a);
-    failed(&s, "exit", 60000, "exit status 7");
-    int second = called(&s, "four", &a);
+    function_result_free(&a);
+    assert_call_fails(&s, "fail", 60000, "fail");
+    /* a function error does not end the process */
+    assert_int_equal(call_function(&s, "three", &a), first);
+    function_result_free(&a);
+    assert_call_fails(&s, "exit", 60000, "exit status 7");
+    int second = call_function(&s, "four", &a);
     assert_true(second > 0 && second != first);
-    function_answer_free(&a);
-    failed(&s, "wait", 50, "timed out after 0.05 seconds");
-    while (kill(second, 0) == 0) { /* it is ended */
+    function_result_free(&a);
+    assert_call_fails(&s, "wait", 50, "timed out after 0.05 seconds");
+    while (kill(second, 0) == 0) { /* wait until the timed-out process has been killed */
         usleep(1000);
     }
-    int third = called(&s, "five", &a);
-    function_answer_free(&a);
-    share_close(&pool, &s);
+    int third = call_function(&s, "five", &a);
+    function_result_free(&a);
+    pool_share_close(&pool, &s);
     assert_int_not_equal(kill(third, 0), 0);
-    assert_int_equal(called(&s, "six", &a), 0);
-    assert_non_null(strstr(a.why, "changes or was deleted"));
+    assert_int_equal(call_function(&s, "six", &a), 0);
+    assert_non_null(strstr(a.err, "changes or was deleted"));
     assert_int_equal(pool.used_kib, 0);
 }
 
@@ -188,34 +198,34 @@ static void test_room(void **state)
 {
     (void)state;
     struct pool_share a, b, large;
-    struct function_answer out;
-    share_open(&a, NEED_KIB, 0);
-    share_open(&b, NEED_KIB, 0);
-    share_open(&large, 3 * NEED_KIB, 0);
-    int one = called(&a, "1", &out);
-    function_answer_free(&out);
-    int two = called(&b, "2", &out);
-    function_answer_free(&out);
-    assert_int_equal(called(&a, "3", &out), one); /* there is room for both */
-    function_answer_free(&out);
-    assert_int_equal(called(&large, "x", &out), 0);
-    assert_non_null(strstr(out.why, "function-memory allows"));
+    struct function_result out;
+    pool_share_open(&a, NEED_KIB, 0);
+    pool_share_open(&b, NEED_KIB, 0);
+    pool_share_open(&large, 3 * NEED_KIB, 0);
+    int one = call_function(&a, "1", &out);
+    function_result_free(&out);
+    int two = call_function(&b, "2", &out);
+    function_result_free(&out);
+    assert_int_equal(call_function(&a, "3", &out), one); /* both processes fit in the pool */
+    function_result_free(&out);
+    assert_int_equal(call_function(&large, "x", &out), 0);
+    assert_non_null(strstr(out.err, "function-memory allows"));
     struct pool_share c;
-    share_open(&c, NEED_KIB, 0);
-    assert_true(called(&c, "4", &out) > 0); /* in the place of the longest unused */
-    function_answer_free(&out);
-    assert_int_equal(called(&a, "5", &out), one);
-    function_answer_free(&out);
-    int again = called(&b, "6", &out);
-    function_answer_free(&out);
+    pool_share_open(&c, NEED_KIB, 0);
+    assert_true(call_function(&c, "4", &out) > 0); /* evicts the least recently used process */
+    function_result_free(&out);
+    assert_int_equal(call_function(&a, "5", &out), one);
+    function_result_free(&out);
+    int again = call_function(&b, "6", &out);
+    function_result_free(&out);
     assert_true(again > 0 && again != two);
-    share_close(&pool, &a);
-    share_close(&pool, &b);
-    share_close(&pool, &c);
+    pool_share_close(&pool, &a);
+    pool_share_close(&pool, &b);
+    pool_share_close(&pool, &c);
     assert_int_equal(pool.used_kib, 0);
 }
 
-/* ---- callers side by side ---------------------------------------------------------------------------------------- */
+/* ---- concurrent callers ---- */
 
 static atomic_bool give_up;
 
@@ -227,11 +237,12 @@ static bool is_cancelled(void *user)
 
 static void *wait_for_ever(void *arg)
 {
-    struct function_answer a;
+    struct function_result a;
     const struct function_call c = {.wait_ms = 60000, .cancelled = is_cancelled};
     call_with(arg, "wait", &c, 600000, &a);
-    assert_int_not_equal(a.outcome, FUNCTION_ANSWERED); /* it may have ended before it began */
-    function_answer_free(&a);
+    /* the exact outcome varies, because the call may be canceled before it starts */
+    assert_int_not_equal(a.outcome, FUNCTION_RETURNED);
+    function_result_free(&a);
     return NULL;
 }
 
@@ -239,9 +250,9 @@ static void test_cancelled(void **state)
 {
     (void)state;
     struct pool_share s;
-    struct function_answer a;
+    struct function_result a;
     pthread_t thread;
-    share_open(&s, NEED_KIB, 1);
+    pool_share_open(&s, NEED_KIB, 1);
     assert_int_equal(pthread_create(&thread, NULL, wait_for_ever, &s), 0);
     for (bool there = false; !there; usleep(1000)) {
         pthread_mutex_lock(&pool.lock);
@@ -250,12 +261,12 @@ static void test_cancelled(void **state)
     }
     const struct function_call hurried = {.wait_ms = 0};
     assert_int_equal(call_with(&s, "x", &hurried, 1000, &a), 0);
-    assert_non_null(strstr(a.why, "all of its processes are in use"));
+    assert_non_null(strstr(a.err, "all of its processes are in use"));
     atomic_store(&give_up, true);
     pthread_join(thread, NULL);
-    assert_true(called(&s, "y", &a) > 0);
-    function_answer_free(&a);
-    share_close(&pool, &s);
+    assert_true(call_function(&s, "y", &a) > 0);
+    function_result_free(&a);
+    pool_share_close(&pool, &s);
 }
 
 enum { CALLERS = 6, CALLS = 8 };
@@ -263,12 +274,12 @@ enum { CALLERS = 6, CALLS = 8 };
 static void *call_often(void *arg)
 {
     for (int i = 0; i < CALLS; i++) {
-        struct function_answer a;
+        struct function_result a;
         char event[32];
         int n = snprintf(event, sizeof event, "%p-%d ", (void *)&a, i);
-        assert_true(called(arg, event, &a) > 0);
-        assert_memory_equal(a.payload, event, n); /* its own answer */
-        function_answer_free(&a);
+        assert_true(call_function(arg, event, &a) > 0);
+        assert_memory_equal(a.payload, event, n); /* each caller gets its own response */
+        function_result_free(&a);
     }
     return NULL;
 }
@@ -279,7 +290,7 @@ static void test_side_by_side(void **state)
     struct pool_share v[3];
     pthread_t threads[CALLERS];
     for (size_t i = 0; i < ARRAY_LEN(v); i++) {
-        share_open(&v[i], NEED_KIB, 0);
+        pool_share_open(&v[i], NEED_KIB, 0);
     }
     for (size_t i = 0; i < CALLERS; i++) {
         assert_int_equal(pthread_create(&threads[i], NULL, call_often, &v[i % 3]), 0);
@@ -288,13 +299,13 @@ static void test_side_by_side(void **state)
         pthread_join(threads[i], NULL);
     }
     for (size_t i = 0; i < ARRAY_LEN(v); i++) {
-        share_close(&pool, &v[i]);
+        pool_share_close(&pool, &v[i]);
     }
     assert_int_equal(pool.used_kib, 0);
 }
 
-/* A port speaks with its own process alone. */
-static void test_strangers(void **state)
+/* A runtime API port accepts only connections from the user id of its own process. */
+static void test_other_users_are_refused(void **state)
 {
     (void)state;
     struct runtime *r = runtime_open();
@@ -303,7 +314,7 @@ static void test_strangers(void **state)
     for (int mine = 0; mine < 2; mine++) {
         static const char ask_next[] =
             "GET /2018-06-01/runtime/invocation/next HTTP/1.1\r\nHost: x\r\n\r\n";
-        char answer[16];
+        char response[16];
         runtime_allow(r, getuid() + 1 - (uid_t)mine);
         int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
         connect(fd, (struct sockaddr *)&to, sizeof to);
@@ -312,8 +323,8 @@ static void test_strangers(void **state)
         ssize_t n = -1;
         errno = EAGAIN;
         while (n < 0 && errno == EAGAIN && !runtime_is_ready(r)) {
-            runtime_turn(r);
-            n = read(fd, answer, sizeof answer);
+            runtime_poll(r);
+            n = read(fd, response, sizeof response);
         }
         assert_int_equal(runtime_is_ready(r), mine == 1);
         close(fd);
@@ -325,29 +336,31 @@ int main(int argc, char **argv)
 {
     const char *address = getenv("AWS_LAMBDA_RUNTIME_API");
     if (address != NULL) {
-        return client(address);
+        return run_runtime_client(address);
     }
     (void)argc;
     (void)argv;
     signal(SIGPIPE, SIG_IGN);
     char path[300], self[256], *here = realpath("/proc/self/exe", NULL);
     snprintf(self, sizeof self, "%s", here);
-    snprintf(folder, sizeof folder, "/tmp/worker-pool-%d", getpid());
-    snprintf(path, sizeof path, "%s/bootstrap", folder);
-    assert_int_equal(mkdir(folder, 0755), 0);
+    snprintf(code_dir, sizeof code_dir, "/tmp/worker-pool-%d", getpid());
+    snprintf(path, sizeof path, "%s/bootstrap", code_dir);
+    assert_int_equal(mkdir(code_dir, 0755), 0);
     assert_int_equal(symlink(self, path), 0);
     *strrchr(self, '/') = '\0'; /* build/unit */
     snprintf(path, sizeof path, "%s/..:%s", self, getenv("PATH"));
-    setenv("PATH", path, 1); /* for sluice-function */
+    setenv("PATH", path, 1); /* so that sluice-function is found */
     free(here);
-    runners_open(&pool, 2 * NEED_KIB, 600000);
+    runner_pool_open(&pool, 2 * NEED_KIB, 600000);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_warm),      cmocka_unit_test(test_room),
-        cmocka_unit_test(test_cancelled), cmocka_unit_test(test_side_by_side),
-        cmocka_unit_test(test_strangers),
+        cmocka_unit_test(test_warm),
+        cmocka_unit_test(test_room),
+        cmocka_unit_test(test_cancelled),
+        cmocka_unit_test(test_side_by_side),
+        cmocka_unit_test(test_other_users_are_refused),
     };
     int result = cmocka_run_group_tests(tests, NULL, NULL);
-    runners_close(&pool);
-    code_remove(folder);
+    runner_pool_close(&pool);
+    code_remove(code_dir);
     return result;
 }

@@ -1,4 +1,5 @@
-/* Programs as children: they get what is named and nothing else, keep limits, end with all that they started, and start beside busy threads. */
+/* Tests child processes: they inherit only what is specified, obey resource limits, are terminated
+ * together with their descendants, and can be started while other threads are busy. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -18,7 +19,7 @@
 #include "client/worker/process.h"
 #include "proto/base.h"
 
-/* ThreadSanitizer takes clone() for a fork(), after which it forbids new threads. */
+/* ThreadSanitizer treats clone() as fork(), after which it forbids new threads by default. */
 const char *__tsan_default_options(void);
 const char *__tsan_default_options(void)
 {
@@ -28,14 +29,17 @@ const char *__tsan_default_options(void)
 static struct process_options shell(char *const argv[4])
 {
     static char *const env[] = {(char *)"PATH=/usr/bin:/bin", (char *)"GIVEN=yes", NULL};
-    return (struct process_options){
-        .program = "/bin/sh", .argv = argv, .env = env, .out = PROCESS_PIPE, .err = PROCESS_OURS};
+    return (struct process_options){.program = "/bin/sh",
+                                    .argv = argv,
+                                    .env = env,
+                                    .out = PROCESS_PIPE,
+                                    .err = PROCESS_INHERIT};
 }
 
 #define SHELL(text) ((char *const[4]){(char *)"sh", (char *)"-c", (char *)(text), NULL})
 
-/* All that comes until its end. */
-static char *heard(int fd)
+/* Reads `fd` until EOF. Returns the data as a string in a static buffer. */
+static char *read_to_eof(int fd)
 {
     static char text[4096];
     size_t n = 0;
@@ -52,27 +56,28 @@ static void test_a_program_gets_what_is_named(void **state)
     setenv("SECRET", "hunter2", 1);
     signal(SIGPIPE, SIG_IGN);
     int leaked = open("/dev/null", O_RDONLY);
-    int high = dup2(leaked, 200); /* neither closes by itself */
+    int high = dup2(leaked, 200); /* neither descriptor is close-on-exec */
     struct process_options o = shell(
         SHELL("pwd; echo \"$GIVEN$SECRET\"; grep SigIgn /proc/$$/status; cat; echo problem >&2;"
               "i=3; while [ $i -le 200 ]; do [ ! -e /proc/$$/fd/$i ] || echo has $i; i=$((i + 1)); "
               "done"));
-    o.folder = "/usr/bin";
+    o.directory = "/usr/bin";
     o.in = PROCESS_PIPE;
-    o.err = PROCESS_OUTPUT;
+    o.err = PROCESS_TO_STDOUT;
     struct process p;
     assert_int_equal(process_start(&p, &o), 0);
     assert_int_equal(p.err, -1);
     assert_int_equal(write(p.in, "input\n", 6), 6);
     close(p.in);
     p.in = -1;
-    assert_string_equal(heard(p.out), "/usr/bin\nyes\nSigIgn:\t0000000000000000\ninput\nproblem\n");
+    assert_string_equal(read_to_eof(p.out),
+                        "/usr/bin\nyes\nSigIgn:\t0000000000000000\ninput\nproblem\n");
     assert_int_equal(process_end(&p, 0, 60000), 0);
     close(leaked);
     close(high);
 }
 
-static void test_what_cannot_start_is_told(void **state)
+static void test_start_errors_are_reported(void **state)
 {
     (void)state;
     struct process p;
@@ -82,9 +87,9 @@ static void test_what_cannot_start_is_told(void **state)
     o.program = "/etc/passwd";
     assert_int_equal(process_start(&p, &o), -EACCES);
     o.program = "/bin/sh";
-    o.folder = "/there-is-none";
+    o.directory = "/there-is-none";
     assert_int_equal(process_start(&p, &o), -ENOENT);
-    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* nothing is left */
+    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* no child process remains */
     assert_int_equal(errno, ECHILD);
     char path[PROCESS_PATH_MAX];
     assert_true(process_find("sh", path));
@@ -113,10 +118,10 @@ static void test_limits(void **state)
     o.user = &files;
     struct process p;
     assert_int_equal(process_start(&p, &o), 0);
-    assert_string_equal(heard(p.out), "17\n");
+    assert_string_equal(read_to_eof(p.out), "17\n");
     process_end(&p, 0, 60000);
     getrlimit(RLIMIT_NOFILE, &after);
-    assert_int_equal(before.rlim_cur, after.rlim_cur); /* of the child alone */
+    assert_int_equal(before.rlim_cur, after.rlim_cur); /* the limit applied only to the child */
     o.prepare = refuse;
     assert_int_equal(process_start(&p, &o), -EPERM);
 }
@@ -127,7 +132,7 @@ static void test_the_end(void **state)
     struct process p;
     struct process_options o =
         shell(SHELL("trap 'exit 7' TERM; echo ready; while :; do sleep 0.01; done"));
-    o.err = PROCESS_NOTHING;
+    o.err = PROCESS_DEV_NULL;
     assert_int_equal(process_start(&p, &o), 0);
     char ready[6];
     assert_int_equal(read(p.out, ready, 6), 6);
@@ -140,7 +145,7 @@ static void test_the_end(void **state)
     int out = dup(p.out);
     status = process_end(&p, SIGTERM, 10);
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
-    assert_string_equal(heard(out), ""); /* the end comes when its child is gone, too */
+    assert_string_equal(read_to_eof(out), ""); /* EOF shows that the grandchild was killed too */
     close(out);
 }
 
@@ -163,8 +168,8 @@ static void *start_many(void *arg)
         char expected[32];
         sluice_assert(process_start(&p, &o) == 0);
         snprintf(expected, sizeof expected, "%d\n", (int)p.pid);
-        char said[32] = "";
-        sluice_assert(read(p.out, said, sizeof said - 1) > 0 && strcmp(said, expected) == 0);
+        char output[32] = "";
+        sluice_assert(read(p.out, output, sizeof output - 1) > 0 && strcmp(output, expected) == 0);
         sluice_assert(process_end(&p, 0, 60000) == 0);
     }
     return arg;
@@ -192,7 +197,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_program_gets_what_is_named),
-        cmocka_unit_test(test_what_cannot_start_is_told),
+        cmocka_unit_test(test_start_errors_are_reported),
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_the_end),
         cmocka_unit_test(test_beside_busy_threads),

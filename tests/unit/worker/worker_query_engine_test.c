@@ -1,5 +1,6 @@
-/* A query's engine as a process: it starts when it is needed and ends with the last task; whatever it does (dies, hangs, talks
- * nonsense, refuses) is told in words, and the next task has another one. The engine is played by this program. */
+/* Tests the management of a query's engine process, which starts on demand and exits with the last
+ * task. A crash, hang, invalid reply or error is reported with a message, and a failed process is
+ * replaced for the next task. This program also acts as the engine. */
 #include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -12,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "client/worker/queries/answer.h"
+#include "client/worker/queries/outputs.h"
 #include "client/worker/queries/engine.h"
 #include "client/worker/queries/state.h"
 #include "proto/base.h"
@@ -24,9 +25,9 @@ const char *__tsan_default_options(void)
     return "die_after_fork=0";
 }
 
-/* ---- the engine that is played -------------------------------------------------------------------- */
+/* ---- fake engine ---- */
 
-static void reads(void *data, size_t len)
+static void read_exact(void *data, size_t len)
 {
     for (uint8_t *at = data; len > 0;) {
         ssize_t n = read(0, at, len);
@@ -38,7 +39,7 @@ static void reads(void *data, size_t len)
     }
 }
 
-static void answers(struct wire_head head, const void *body, size_t len)
+static void write_reply(struct wire_head head, const void *body, size_t len)
 {
     head.len = len;
     if (write(1, &head, sizeof head) != sizeof head) {
@@ -51,8 +52,9 @@ static void answers(struct wire_head head, const void *body, size_t len)
     }
 }
 
-/* The records come back as outputs of the first target, but for those that tell it to do something else. */
-static void runs(struct wire_head h, const uint8_t *body)
+/* Handles WIRE_RUN by echoing the records as outputs of target 0. The records "die", "hang",
+ * "refuse" and "nonsense" trigger those faults instead. */
+static void handle_run(struct wire_head h, const uint8_t *body)
 {
     uint8_t *out = xmalloc(h.len * 2 + 64);
     size_t n = 0;
@@ -67,11 +69,11 @@ static void runs(struct wire_head h, const uint8_t *body)
         } else if (strncmp(data, "hang", 4) == 0) {
             poll(NULL, 0, -1);
         } else if (strncmp(data, "refuse", 6) == 0) {
-            answers((struct wire_head){.kind = WIRE_FAILED}, "line 1: no", 10);
+            write_reply((struct wire_head){.kind = WIRE_FAILED}, "line 1: no", 10);
             free(out);
             return;
         } else if (strncmp(data, "nonsense", 8) == 0) {
-            answers((struct wire_head){.kind = 77}, "", 0);
+            write_reply((struct wire_head){.kind = 77}, "", 0);
         }
         const struct wire_output o = {
             .record = i, .target = 0, .key_len = r.key_len, .data_len = r.data_len};
@@ -80,108 +82,108 @@ static void runs(struct wire_head h, const uint8_t *body)
         n += sizeof o + r.key_len + r.data_len;
         body += sizeof r + r.key_len + r.data_len;
     }
-    answers((struct wire_head){.kind = WIRE_RUN, .n = h.n, .a = h.n, .d = h.a}, out, n);
+    write_reply((struct wire_head){.kind = WIRE_RUN, .n = h.n, .a = h.n, .d = h.a}, out, n);
     free(out);
 }
 
-static _Noreturn void played(void)
+static _Noreturn void run_fake_engine(void)
 {
     static uint8_t kept[1000];
     uint32_t kept_len = 0;
     for (;;) {
         struct wire_head h;
-        reads(&h, sizeof h);
+        read_exact(&h, sizeof h);
         uint8_t *body = xcalloc(1, h.len + 1);
-        reads(body, h.len);
+        read_exact(body, h.len);
         if (h.kind == WIRE_OPEN) {
             Sluice__Query *q = sluice__query__unpack(NULL, h.len, body);
             if (strcmp(q->text, "wrong") == 0) {
-                answers((struct wire_head){.kind = WIRE_FAILED}, "line 1: wrong", 13);
+                write_reply((struct wire_head){.kind = WIRE_FAILED}, "line 1: wrong", 13);
             } else {
-                answers(h, "stream a\ndelivery b\n", 20);
+                write_reply(h, "stream a\ndelivery b\n", 20);
             }
         } else if (h.kind == WIRE_RUN) {
-            runs(h, body);
+            handle_run(h, body);
         } else if (h.kind == WIRE_RESTORE) {
             memcpy(kept, body, h.len);
             kept_len = (uint32_t)h.len;
-            answers(h, "", 0);
+            write_reply(h, "", 0);
         } else if (h.kind == WIRE_SAVE) {
             uint8_t out[sizeof kept + 8] = {0};
             memcpy(out, &kept_len, 4);
             memcpy(out + 4, kept, kept_len);
-            answers((struct wire_head){.kind = WIRE_SAVE, .n = 2}, out, kept_len + 8);
+            write_reply((struct wire_head){.kind = WIRE_SAVE, .n = 2}, out, kept_len + 8);
         } else {
-            answers(h, "", 0);
+            write_reply(h, "", 0);
         }
         free(body);
     }
 }
 
-/* ---- stories ---------------------------------------------------------------------------------------- */
+/* ---- test cases ---- */
 
-static char said[ERR_MAX];
+static char message[ERR_MAX];
 static struct memory memory = {.max = 64 << 20};
 
-static void hears(void *user, const char *text)
+static void record_message(void *user, const char *text)
 {
     (void)user;
-    snprintf(said, sizeof said, "%s", text);
+    snprintf(message, sizeof message, "%s", text);
 }
 
-static struct query_engine *engine(const char *text)
+static struct query_engine *open_engine(const char *text)
 {
     static Sluice__Query query;
     sluice__query__init(&query);
     query.text = (char *)(uintptr_t)text;
-    said[0] = '\0';
+    message[0] = '\0';
     return query_engine_open(&(struct query_engine_options){.query = &query,
                                                             .partitions = 2,
                                                             .memory_max = 64 << 20,
-                                                            .answer_ms = 1000,
+                                                            .reply_timeout_ms = 1000,
                                                             .memory = &memory,
                                                             .program = "/proc/self/exe",
-                                                            .say = hears});
+                                                            .log_error = record_message});
 }
 
-static struct query_task task(struct query_engine *e)
+static struct query_task open_task(struct query_engine *e)
 {
     static const struct wire_task t = {.shard = 3};
     struct query_task out = {0};
-    char why[ERR_MAX] = "";
-    while (!query_task_open(e, &t, "orders", &out, why)) {
-        poll(NULL, 0, 20); /* it pauses after an end that nobody wanted */
+    char err[ERR_MAX] = "";
+    while (!query_task_open(e, &t, "orders", &out, err)) {
+        poll(NULL, 0, 20); /* the engine backs off after an unexpected exit */
     }
     return out;
 }
 
-static struct sluice_consumer_record record(const char *data)
+static struct sluice_consumer_record make_record(const char *data)
 {
     return (struct sluice_consumer_record){
         .key = "k", .key_len = 1, .data = data, .data_len = strlen(data), .subs = 1};
 }
 
-static bool runs_one(struct query_engine *e, const struct query_task *t, const char *data,
-                     struct query_answer *a, char why[ERR_MAX])
+static bool run_one_record(struct query_engine *e, const struct query_task *t, const char *data,
+                           struct query_reply *a, char err[ERR_MAX])
 {
-    const struct sluice_consumer_record one = record(data);
-    return query_task_run(e, t, &(struct query_input){.v = &one, .n = 1}, a, why);
+    const struct sluice_consumer_record one = make_record(data);
+    return query_task_run(e, t, &(struct query_input){.v = &one, .n = 1}, a, err);
 }
 
-static void test_targets_are_told_or_what_is_wrong(void **state)
+static void test_targets_or_error_are_reported(void **state)
 {
     (void)state;
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     uint32_t plan = 0;
-    struct query_engine *e = engine("right");
-    char *targets = query_engine_targets(e, &plan, why);
+    struct query_engine *e = open_engine("right");
+    char *targets = query_engine_targets(e, &plan, err);
     assert_int_equal(plan, 2);
     assert_string_equal(targets, "stream a\ndelivery b\n");
     free(targets);
     query_engine_close(e);
-    e = engine("wrong");
-    assert_null(query_engine_targets(e, &plan, why));
-    assert_string_equal(why, "line 1: wrong");
+    e = open_engine("wrong");
+    assert_null(query_engine_targets(e, &plan, err));
+    assert_string_equal(err, "line 1: wrong");
     query_engine_close(e);
 }
 
@@ -189,24 +191,24 @@ static void test_records_go_there_and_outputs_come_back(void **state)
 {
     (void)state;
     enum { N = 20000 };
-    struct query_engine *e = engine("");
-    struct query_task t = task(e);
-    char *large = xcalloc(1, (1 << 20) + 1), why[ERR_MAX];
+    struct query_engine *e = open_engine("");
+    struct query_task t = open_task(e);
+    char *large = xcalloc(1, (1 << 20) + 1), err[ERR_MAX];
     memset(large, 'x', 1 << 20);
     struct sluice_consumer_record *v = xcalloc(N, sizeof *v);
     for (size_t i = 0; i < N; i++) {
-        v[i] = record(i % 1000 == 7 ? large : "small");
+        v[i] = make_record(i % 1000 == 7 ? large : "small");
     }
     const uint64_t cuts[] = {3, 5};
-    struct query_answer a;
+    struct query_reply a;
     assert_true(query_task_run(
         e, &t, &(struct query_input){.v = v, .n = N, .tip_ms = 9, .cuts = cuts, .n_cuts = 2}, &a,
-        why));
+        err));
     assert_int_equal(a.head.a, N);
     assert_int_equal(a.head.d, 9);
     struct query_outputs o;
     assert_true(query_outputs_read(a.body, a.head.len, a.head.n,
-                                   &(struct query_bounds){.records = N, .targets = 1}, &o));
+                                   &(struct query_output_limits){.records = N, .targets = 1}, &o));
     assert_int_equal(o.n, N);
     for (size_t i = 0; i < N; i++) {
         assert_int_equal(o.v[i].record, i);
@@ -215,7 +217,7 @@ static void test_records_go_there_and_outputs_come_back(void **state)
     assert_memory_equal(o.v[7].data, large, 1 << 20);
     query_outputs_free(&o);
     assert_int_equal(atomic_load(&memory.used), a.head.len);
-    query_answer_free(e, &a);
+    query_reply_free(e, &a);
     assert_int_equal(atomic_load(&memory.used), 0);
     free(v);
     free(large);
@@ -223,42 +225,42 @@ static void test_records_go_there_and_outputs_come_back(void **state)
     query_engine_close(e);
 }
 
-static void test_whatever_it_does_is_told_and_it_begins_anew(void **state)
+static void test_failures_are_reported_and_the_engine_restarts(void **state)
 {
     (void)state;
     static const struct {
-        const char *data, *said;
+        const char *data, *message;
         bool goes_on;
     } cases[] = {{"refuse", "line 1: no", true},
                  {"die", "the engine has ended: it gave up (out of luck)", false},
                  {"hang", "a statement took more than 1 s", false},
                  {"nonsense", "the engine's answers make no sense", false}};
-    struct query_engine *e = engine("");
+    struct query_engine *e = open_engine("");
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct query_task t = task(e), other = task(e);
-        struct query_answer a;
-        char why[ERR_MAX] = "";
-        assert_true(runs_one(e, &t, "fine", &a, why));
-        query_answer_free(e, &a);
-        assert_false(runs_one(e, &t, cases[i].data, &a, why));
-        assert_non_null(strstr(why, cases[i].said));
-        assert_non_null(strstr(said, cases[i].said));
-        assert_int_equal(runs_one(e, &other, "fine", &a, why), cases[i].goes_on);
-        query_answer_free(e, &a);
+        struct query_task t = open_task(e), other = open_task(e);
+        struct query_reply a;
+        char err[ERR_MAX] = "";
+        assert_true(run_one_record(e, &t, "fine", &a, err));
+        query_reply_free(e, &a);
+        assert_false(run_one_record(e, &t, cases[i].data, &a, err));
+        assert_non_null(strstr(err, cases[i].message));
+        assert_non_null(strstr(message, cases[i].message));
+        assert_int_equal(run_one_record(e, &other, "fine", &a, err), cases[i].goes_on);
+        query_reply_free(e, &a);
         query_task_close(e, &t);
         query_task_close(e, &other);
     }
     query_engine_close(e);
 }
 
-struct pieces {
+struct saved_pieces {
     unsigned n;
     char first[16];
 };
 
-static bool takes_piece(void *user, const void *data, size_t len, uint32_t number, uint32_t of)
+static bool on_state_piece(void *user, const void *data, size_t len, uint32_t number, uint32_t of)
 {
-    struct pieces *p = user;
+    struct saved_pieces *p = user;
     assert_int_equal(number, p->n++);
     assert_int_equal(of, 2);
     if (number == 0) {
@@ -270,12 +272,12 @@ static bool takes_piece(void *user, const void *data, size_t len, uint32_t numbe
 static void test_a_state_is_saved_and_comes_back(void **state)
 {
     (void)state;
-    struct query_engine *e = engine("");
-    struct query_task t = task(e);
-    char why[ERR_MAX] = "";
-    struct pieces p = {0};
-    assert_true(query_task_restore(e, &t, "windows", 7, why));
-    assert_true(query_task_save(e, &t, takes_piece, &p, why));
+    struct query_engine *e = open_engine("");
+    struct query_task t = open_task(e);
+    char err[ERR_MAX] = "";
+    struct saved_pieces p = {0};
+    assert_true(query_task_restore(e, &t, "windows", 7, err));
+    assert_true(query_task_save(e, &t, on_state_piece, &p, err));
     assert_string_equal(p.first, "windows");
     assert_int_equal(p.n, 2);
     query_task_close(e, &t);
@@ -285,22 +287,23 @@ static void test_a_state_is_saved_and_comes_back(void **state)
 static void test_a_query_that_stops_does_not_wait(void **state)
 {
     (void)state;
-    struct query_engine *e = engine("");
-    struct query_task t = task(e);
-    struct query_answer a;
-    char why[ERR_MAX] = "";
+    struct query_engine *e = open_engine("");
+    struct query_task t = open_task(e);
+    struct query_reply a;
+    char err[ERR_MAX] = "";
     query_engine_cancel(e);
-    assert_false(runs_one(e, &t, "hang", &a, why));
-    assert_string_equal(said, "");
+    assert_false(run_one_record(e, &t, "hang", &a, err));
+    assert_string_equal(message, "");
     query_task_close(e, &t);
     query_engine_close(e);
 }
 
-/* ---- what comes out of the pipe, and what is stored --------------------------------------------------- */
+/* ---- engine outputs and stored formats ---- */
 
-static size_t add(uint8_t *to, uint64_t record, int target, uint32_t partition, const char *data)
+static size_t add_output(uint8_t *to, uint64_t make_record, int target, uint32_t partition,
+                         const char *data)
 {
-    const struct wire_output o = {.record = record,
+    const struct wire_output o = {.record = make_record,
                                   .target = target,
                                   .partition = partition,
                                   .data_len = (uint32_t)strlen(data)};
@@ -312,13 +315,13 @@ static size_t add(uint8_t *to, uint64_t record, int target, uint32_t partition, 
 static void test_outputs_are_looked_at_and_put_in_order(void **state)
 {
     (void)state;
-    const struct query_bounds b = {.records = 3, .targets = 1, .partitions = 2};
+    const struct query_output_limits b = {.records = 3, .targets = 1, .partitions = 2};
     uint8_t body[1000];
     struct query_outputs o;
-    size_t n = add(body, UINT64_MAX, -1, 1, "a");
-    n += add(body + n, 2, 0, 0, "b");
-    n += add(body + n, 0, -2, 0, "c");
-    n += add(body + n, 2, WIRE_LOG, 0, "d");
+    size_t n = add_output(body, UINT64_MAX, -1, 1, "a");
+    n += add_output(body + n, 2, 0, 0, "b");
+    n += add_output(body + n, 0, -2, 0, "c");
+    n += add_output(body + n, 2, WIRE_LOG, 0, "d");
     assert_true(query_outputs_read(body, n, 4, &b, &o));
     assert_int_equal(o.n, 4);
     assert_true(*(const char *)o.v[0].data == 'c' && *(const char *)o.v[1].data == 'b' &&
@@ -329,15 +332,16 @@ static void test_outputs_are_looked_at_and_put_in_order(void **state)
     }
     assert_false(query_outputs_read(body, n, 3, &b, &o));
     assert_false(query_outputs_read(body, n, UINT32_MAX, &b, &o));
-    assert_false(query_outputs_read(body, add(body, 3, 0, 0, ""), 1, &b, &o));
-    assert_false(query_outputs_read(body, add(body, 0, 1, 0, ""), 1, &b, &o));
-    assert_false(query_outputs_read(body, add(body, 0, -1, 2, ""), 1, &b, &o));
-    assert_false(query_outputs_read(body, add(body, 0, -4, 0, ""), 1, &b, &o));
+    assert_false(query_outputs_read(body, add_output(body, 3, 0, 0, ""), 1, &b, &o));
+    assert_false(query_outputs_read(body, add_output(body, 0, 1, 0, ""), 1, &b, &o));
+    assert_false(query_outputs_read(body, add_output(body, 0, -1, 2, ""), 1, &b, &o));
+    assert_false(query_outputs_read(body, add_output(body, 0, -4, 0, ""), 1, &b, &o));
     assert_true(query_outputs_read(NULL, 0, 0, &b, &o));
     query_outputs_free(&o);
 }
 
-/* The bytes are written out here, since other versions read them. */
+/* Compares the encoding of state pieces and notes with literal bytes, because other versions must
+ * read it. */
 static void test_pieces_and_notes_lie_as_they_always_did(void **state)
 {
     (void)state;
@@ -370,13 +374,13 @@ static void test_pieces_and_notes_lie_as_they_always_did(void **state)
 int main(int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], "engine") == 0) {
-        played();
+        run_fake_engine();
     }
     signal(SIGPIPE, SIG_IGN);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_targets_are_told_or_what_is_wrong),
+        cmocka_unit_test(test_targets_or_error_are_reported),
         cmocka_unit_test(test_records_go_there_and_outputs_come_back),
-        cmocka_unit_test(test_whatever_it_does_is_told_and_it_begins_anew),
+        cmocka_unit_test(test_failures_are_reported_and_the_engine_restarts),
         cmocka_unit_test(test_a_state_is_saved_and_comes_back),
         cmocka_unit_test(test_a_query_that_stops_does_not_wait),
         cmocka_unit_test(test_outputs_are_looked_at_and_put_in_order),

@@ -1,4 +1,5 @@
-/* The worker's settings from flags, environment and file, as people write that file: any line ends, marks, quotes, remarks. What cannot be read is named. */
+/* Tests the worker's settings from flags, the environment and a file. The file may have any line
+ * endings, a byte order mark, quotes and comments. Errors identify the invalid input. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,26 +14,26 @@
 #include "proto/util/err.h"
 
 static struct worker_settings s;
-static char why[ERR_MAX];
+static char err[ERR_MAX];
 
-static int load(const char *file, size_t len, const char *flag, const char *value)
+static int load_settings(const char *file, size_t len, const char *flag, const char *value)
 {
     char path[] = "/tmp/sluice-settings-XXXXXX";
     int fd = mkstemp(path);
     assert_true(fd >= 0 && write(fd, file, len) == (ssize_t)len && close(fd) == 0);
     char *argv[] = {
         (char *)"sluice-worker", (char *)"--config", path, (char *)flag, (char *)value, NULL};
-    why[0] = '\0';
-    int code = worker_settings_load(&s, flag != NULL ? (value != NULL ? 5 : 4) : 3, argv, why);
+    err[0] = '\0';
+    int code = worker_settings_load(&s, flag != NULL ? (value != NULL ? 5 : 4) : 3, argv, err);
     unlink(path);
     return code;
 }
 
-static void refused(const char *file, size_t len, const char *expected)
+static void assert_rejected(const char *file, size_t len, const char *expected)
 {
-    assert_int_equal(load(file, len, NULL, NULL), -1);
-    if (strstr(why, expected) == NULL) {
-        fail_msg("'%s' does not say '%s'", why, expected);
+    assert_int_equal(load_settings(file, len, NULL, NULL), -1);
+    if (strstr(err, expected) == NULL) {
+        fail_msg("'%s' does not say '%s'", err, expected);
     }
 }
 
@@ -46,49 +47,53 @@ static void test_files_as_people_write_them(void **state)
         "name = a b\rmemory = 1GiB\r",
     };
     for (size_t i = 0; i < ARRAY_LEN(same); i++) {
-        assert_int_equal(load(same[i], strlen(same[i]), NULL, NULL), 0);
+        assert_int_equal(load_settings(same[i], strlen(same[i]), NULL, NULL), 0);
         assert_string_equal(s.name, "a b");
         assert_int_equal(s.memory_bytes, 1 << 30);
         assert_string_equal(s.endpoints, "127.0.0.1:4570");
     }
-    refused("name\n", 5, "line 1: it is not of the form key = value");
-    refused("\n\nnames = x", 11, "line 3: there is no setting 'names'");
-    refused("memory = 5\n", 11, "memory: '5' is no size");
-    refused("memory = 5GB\n", 13, "memory: '5GB' is no size");
-    refused("cert = a.pem\n", 13, "cert and key belong together");
-    refused("\xff\xfen\0a\0", 6, "it is in UTF-16: save it as UTF-8");
-    refused("name = \"a\n", 10, "the quote is not closed");
+    assert_rejected("name\n", 5, "line 1: it is not of the form key = value");
+    assert_rejected("\n\nnames = x", 11, "line 3: there is no setting 'names'");
+    assert_rejected("memory = 5\n", 11, "memory: '5' is no size");
+    assert_rejected("memory = 5GB\n", 13, "memory: '5GB' is no size");
+    assert_rejected("cert = a.pem\n", 13, "cert and key belong together");
+    assert_rejected("\xff\xfen\0a\0", 6, "it is in UTF-16: save it as UTF-8");
+    assert_rejected("name = \"a\n", 10, "the quote is not closed");
 }
 
 static void test_flags_win_over_environment_and_file(void **state)
 {
     (void)state;
     setenv("SLUICE_WORKER_NAME", "environment", 1);
-    assert_int_equal(load("name = file\n", 12, NULL, NULL), 0);
+    assert_int_equal(load_settings("name = file\n", 12, NULL, NULL), 0);
     assert_string_equal(s.name, "environment");
-    assert_int_equal(load("name = file\n", 12, "--name", "flag"), 0);
+    assert_int_equal(load_settings("name = file\n", 12, "--name", "flag"), 0);
     assert_string_equal(s.name, "flag");
-    assert_int_equal(load("name = file\n", 12, "--name=flag=2", NULL), 0);
+    assert_int_equal(load_settings("name = file\n", 12, "--name=flag=2", NULL), 0);
     assert_string_equal(s.name, "flag=2");
     unsetenv("SLUICE_WORKER_NAME");
-    assert_int_equal(load("", 0, "--name", NULL), -1);
-    assert_string_equal(why, "--name: a value is missing");
-    assert_int_equal(load("", 0, "name", "x"), -1);
-    assert_string_equal(why, "'name' is no flag: --help lists them");
+    assert_int_equal(load_settings("", 0, "--name", NULL), -1);
+    assert_string_equal(err, "--name: a value is missing");
+    assert_int_equal(load_settings("", 0, "name", "x"), -1);
+    assert_string_equal(err, "'name' is no flag: --help lists them");
 }
 
 static void test_queries(void **state)
 {
     (void)state;
-    assert_int_equal(load("", 0, NULL, NULL), 0);
-    assert_true(!s.query.off && !s.sql.unprotected && s.query.answer_ms == 120000);
+    assert_int_equal(load_settings("", 0, NULL, NULL), 0);
+    assert_true(!s.query.off && !s.sql.unprotected && s.query.reply_timeout_ms == 120000);
     assert_int_equal(
-        load("queries = unprotected\nquery-memory = 1GiB\nquery-seconds = 5\n", 60, NULL, NULL), 0);
-    assert_true(s.sql.unprotected && s.query.memory_kib == 1 << 20 && s.query.answer_ms == 5000);
-    refused("queries = on\n", 13, "queries: 'on' is neither protected, unprotected nor off");
-    refused("query-seconds = 0\n", 18, "query-seconds: '0' is no number from 1 to 3600");
-    refused("query-seconds = 5s\n", 19, "query-seconds: '5s' is no number");
-    refused("query-memory = 5\n", 17, "query-memory: '5' is no size");
+        load_settings("queries = unprotected\nquery-memory = 1GiB\nquery-seconds = 5\n", 60, NULL,
+                      NULL),
+        0);
+    assert_true(s.sql.unprotected && s.query.memory_kib == 1 << 20 &&
+                s.query.reply_timeout_ms == 5000);
+    assert_rejected("queries = on\n", 13,
+                    "queries: 'on' is neither protected, unprotected nor off");
+    assert_rejected("query-seconds = 0\n", 18, "query-seconds: '0' is no number from 1 to 3600");
+    assert_rejected("query-seconds = 5s\n", 19, "query-seconds: '5s' is no number");
+    assert_rejected("query-memory = 5\n", 17, "query-memory: '5' is no size");
 }
 
 int main(void)

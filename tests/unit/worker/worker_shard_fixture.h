@@ -1,4 +1,5 @@
-/* worker_shard_fixture.h: a store, a clock and a cluster that a test plays for the way of a shard's records. */
+/* worker_shard_fixture.h: a fake object store, clock and cluster for testing the delivery of one
+ * shard's records. */
 #ifndef WORKER_SHARD_FIXTURE_H
 #define WORKER_SHARD_FIXTURE_H
 
@@ -15,54 +16,63 @@
 
 enum { RECORDS = 1000, OBJECTS = 200 };
 
-/* What survives a worker: the stream, the store, the checkpoint with its note. */
-struct object {
+/* An object in the fake store. Like the stream, the checkpoint and its note, it survives a worker's
+ * crash. */
+struct stored_object {
     char name[128];
     char *data;
     size_t records;
 };
 
-struct scene {
+struct delivery_fixture {
     struct delivery delivery;
-    const struct delivery *earlier; /* as it was before it was changed; NULL: not known */
-    const char *prefix;             /* of the objects that are written now */
+    /* delivery's settings before the last change; NULL if unknown */
+    const struct delivery *earlier;
+    const char *prefix; /* prefix for the names of new objects */
     struct sink sink, other;
     struct memory memory;
     atomic_bool cancel;
-    struct shard_world world;
+    struct delivery_shard_ops world;
     struct delivery_shard *shard;
 
-    size_t n; /* records in the stream */
+    size_t n; /* number of records in the stream */
     uint64_t first_kept;
     uint64_t ms;
-    size_t given;  /* up to here the worker was given records */
-    size_t failed; /* a call did not end, and comes again with as many */
+    size_t given; /* offset of the next record to pass to the worker */
+    /* record count of the last call if it returned SHARD_RETRY, else 0; the retry passes at least
+     * as many */
+    size_t failed;
     struct sluice_consumer_position saved;
     bool ended;
     uint8_t note[64];
     size_t note_len;
 
-    struct object store[OBJECTS], backup[OBJECTS];
+    struct stored_object store[OBJECTS], backup[OBJECTS];
     size_t n_store, n_backup;
     unsigned rewritten, writes;
-    unsigned verbatim_writes; /* of batches with verbatim_values */
+    unsigned verbatim_writes; /* number of writes of batches that have verbatim_values set */
 
-    bool away;             /* the store takes nothing */
-    bool other_away;       /* nor does the place for failures */
-    size_t reason_bytes;   /* what the store says of each record that it refuses */
-    size_t uncounted;      /* the most that lines and their object took beyond the bound's count */
-    unsigned refuse_every; /* never takes each n-th record */
-    unsigned again_every;  /* takes each n-th record only the second time */
-    bool fail_note, fail_save; /* the cluster cannot be reached */
-    bool lease_over;           /* another worker may have the shard */
+    bool store_down;  /* the store fails every write */
+    bool backup_down; /* the backup or failure destination fails every write */
+    /* length of the store's error message for each rejected record; 0 for a short default */
+    size_t reason_bytes;
+    /* peak bytes that error lines and their object used beyond what was charged to the memory
+     * limit */
+    size_t uncounted;
+    /* the store always rejects offsets that are multiples of this; 0 for none */
+    unsigned refuse_every;
+    /* offsets that are multiples of this fail on every other write; 0 for none */
+    unsigned again_every;
+    bool fail_note, fail_save; /* saving a note or a checkpoint times out */
+    bool lease_over;           /* the lease has expired, so another worker may own the shard */
     char log[4096];
 };
 
-/* ---- the world --------------------------------------------------------------------------------- */
+/* ---- callbacks of the delivery ---- */
 
-static inline int note(void *user, const void *data, size_t len)
+static inline int save_note(void *user, const void *data, size_t len)
 {
-    struct scene *g = user;
+    struct delivery_fixture *g = user;
     if (g->fail_note) {
         return SLUICE_E_TIMEOUT;
     }
@@ -72,9 +82,9 @@ static inline int note(void *user, const void *data, size_t len)
     return 0;
 }
 
-static inline int checkpoint(void *user, const struct sluice_consumer_record *last)
+static inline int save_checkpoint(void *user, const struct sluice_consumer_record *last)
 {
-    struct scene *g = user;
+    struct delivery_fixture *g = user;
     if (g->fail_save) {
         return SLUICE_E_TIMEOUT;
     }
@@ -93,16 +103,16 @@ static inline int checkpoint(void *user, const struct sluice_consumer_record *la
 
 static inline bool holds(void *user)
 {
-    return !((struct scene *)user)->lease_over;
+    return !((struct delivery_fixture *)user)->lease_over;
 }
 
 static inline uint64_t now_ms(void *user)
 {
-    return ((struct scene *)user)->ms;
+    return ((struct delivery_fixture *)user)->ms;
 }
 static inline uint64_t wall_ms(void *user)
 {
-    return 1700000000000 + ((struct scene *)user)->ms;
+    return 1700000000000 + ((struct delivery_fixture *)user)->ms;
 }
 static inline uint64_t retention_ms(void *user)
 {
@@ -111,25 +121,27 @@ static inline uint64_t retention_ms(void *user)
 }
 static inline const struct delivery *earlier(void *user, uint64_t version)
 {
-    const struct scene *g = user;
+    const struct delivery_fixture *g = user;
     return g->earlier != NULL && g->earlier->version == version ? g->earlier : NULL;
 }
 static inline void log_line(void *user, const char *line)
 {
-    struct scene *g = user;
+    struct delivery_fixture *g = user;
     size_t n = strlen(g->log);
     snprintf(g->log + n, sizeof g->log - n, "%s\n", line);
 }
 
-/* ---- the store ----------------------------------------------------------------------------------- */
+/* ---- the store
+ * ----------------------------------------------------------------------------------- */
 
-static inline void put(struct scene *g, struct object *v, size_t *n, const struct sink_batch *b)
+static inline void put_object(struct delivery_fixture *g, struct stored_object *v, size_t *n,
+                              const struct sink_batch *b)
 {
-    struct object o = {0};
+    struct stored_object o = {0};
     size_t len = 0;
     FILE *out = open_memstream(&o.data, &len);
     for (size_t i = 0; i < b->n; i++) {
-        if (b->v[i].fate == SINK_WRITTEN) {
+        if (b->v[i].outcome == SINK_WRITTEN) {
             if (o.records++ == 0) {
                 snprintf(o.name, sizeof o.name, "%s%s%llu-%llu-%llu", g->prefix,
                          b->failure != NULL ? b->failure : "", (unsigned long long)b->version,
@@ -141,7 +153,8 @@ static inline void put(struct scene *g, struct object *v, size_t *n, const struc
     fclose(out);
     for (size_t i = 0; i < *n; i++) {
         if (strcmp(v[i].name, o.name) == 0) {
-            assert_string_equal(v[i].data, o.data); /* the same bytes under the same name */
+            /* a rewritten object must have the same bytes */
+            assert_string_equal(v[i].data, o.data);
             g->rewritten++;
             free(o.data);
             return;
@@ -153,35 +166,35 @@ static inline void put(struct scene *g, struct object *v, size_t *n, const struc
 
 static inline void write_store(void *sink, struct sink_batch *b)
 {
-    struct scene *g = sink;
+    struct delivery_fixture *g = sink;
     g->writes++;
     g->verbatim_writes += b->verbatim_values;
     for (size_t i = 0; i < b->n; i++) {
         struct sink_record *r = &b->v[i];
-        if (g->away ||
+        if (g->store_down ||
             (g->again_every != 0 && r->offset % g->again_every == 0 && g->writes % 2 == 1)) {
-            r->fate = SINK_AGAIN;
-            snprintf(b->trouble, sizeof b->trouble, "the store is away");
+            r->outcome = SINK_RETRY;
+            snprintf(b->error, sizeof b->error, "the store is away");
         } else if (g->refuse_every != 0 && r->offset % g->refuse_every == 0) {
-            r->fate = SINK_REFUSED;
+            r->outcome = SINK_REFUSED;
             r->code = "400";
             r->message = "no \"such\" field";
             if (g->reason_bytes > 0) {
-                char *why = b->keep(b, g->reason_bytes + 1);
-                memset(why, 'w', g->reason_bytes);
-                why[g->reason_bytes] = '\0';
-                r->message = why;
+                char *err = b->alloc_memory(b, g->reason_bytes + 1);
+                memset(err, 'w', g->reason_bytes);
+                err[g->reason_bytes] = '\0';
+                r->message = err;
             }
         }
     }
-    if (!g->away) {
-        put(g, g->store, &g->n_store, b);
+    if (!g->store_down) {
+        put_object(g, g->store, &g->n_store, b);
     }
 }
 
 static inline void write_elsewhere(void *sink, struct sink_batch *b)
 {
-    struct scene *g = sink;
+    struct delivery_fixture *g = sink;
     g->prefix = "elsewhere/";
     write_store(sink, b);
     g->prefix = "";
@@ -189,26 +202,27 @@ static inline void write_elsewhere(void *sink, struct sink_batch *b)
 
 static inline void write_backup(void *sink, struct sink_batch *b)
 {
-    struct scene *g = sink;
+    struct delivery_fixture *g = sink;
     size_t lines = 0, counted = atomic_load(&g->memory.used);
     for (size_t i = 0; i < b->n; i++) {
         lines += b->v[i].len;
-        if (g->other_away) {
-            b->v[i].fate = SINK_AGAIN;
-            snprintf(b->trouble, sizeof b->trouble, "this one is away, too");
+        if (g->backup_down) {
+            b->v[i].outcome = SINK_RETRY;
+            snprintf(b->error, sizeof b->error, "this one is away, too");
         }
     }
     g->uncounted = max_u64(g->uncounted, 2 * lines > counted ? 2 * lines - counted : 0);
-    if (!g->other_away) {
-        put(g, g->backup, &g->n_backup, b);
+    if (!g->backup_down) {
+        put_object(g, g->backup, &g->n_backup, b);
     }
 }
 
-/* ---- the worker ----------------------------------------------------------------------------------- */
+/* ---- the worker
+ * ----------------------------------------------------------------------------------- */
 
-static inline struct scene *scene_open(void)
+static inline struct delivery_fixture *scene_open(void)
 {
-    struct scene *g = xcalloc(1, sizeof *g);
+    struct delivery_fixture *g = xcalloc(1, sizeof *g);
     g->ms = 1000;
     g->prefix = "";
     g->memory.max = 1 << 20;
@@ -223,27 +237,27 @@ static inline struct scene *scene_open(void)
                                     .to = {&g->sink, g},
                                     .memory = &g->memory,
                                     .cancel = &g->cancel};
-    g->world = (struct shard_world){note,         checkpoint, holds,    now_ms, wall_ms,
-                                    retention_ms, earlier,    log_line, g};
+    g->world = (struct delivery_shard_ops){save_note,    save_checkpoint, holds,    now_ms, wall_ms,
+                                           retention_ms, earlier,         log_line, g};
     return g;
 }
 
-static inline void worker_start(struct scene *g)
+static inline void worker_start(struct delivery_fixture *g)
 {
     g->shard = delivery_shard_open(&g->delivery, &g->world, 0, g->note, g->note_len);
-    delivery_shard_created(g->shard, 1600000000);
+    delivery_shard_set_created(g->shard, 1600000000);
     g->given = max_u64(g->saved.offset, g->first_kept);
     g->failed = 0;
 }
 
-static inline void worker_dies(struct scene *g)
+static inline void worker_dies(struct delivery_fixture *g)
 {
     delivery_shard_close(g->shard, NULL);
     assert_int_equal(atomic_load(&g->memory.used), 0);
     worker_start(g);
 }
 
-static inline enum shard_answer give(struct scene *g, size_t n)
+static inline enum shard_result feed_records(struct delivery_fixture *g, size_t n)
 {
     struct sluice_consumer_record v[RECORDS];
     char data[RECORDS][24];
@@ -260,11 +274,11 @@ static inline enum shard_answer give(struct scene *g, size_t n)
                                                .subs = 1};
     }
     g->given = from + n;
-    enum shard_answer a = delivery_shard_take(
+    enum shard_result a = delivery_shard_process(
         g->shard,
         &(struct sluice_consumer_records){
             .n = n, .v = v, .expired = from == g->first_kept ? from - g->saved.offset : 0});
-    g->failed = a == SHARD_AGAIN ? n : 0;
+    g->failed = a == SHARD_RETRY ? n : 0;
     if (a != SHARD_DONE) {
         g->given = from;
         g->ms += 1000;
@@ -272,17 +286,17 @@ static inline enum shard_answer give(struct scene *g, size_t n)
     return a;
 }
 
-static inline void run(struct scene *g)
+static inline void run_to_end(struct delivery_fixture *g)
 {
     while (g->saved.offset < g->n) {
-        if (give(g, 70) == SHARD_ANEW) {
+        if (feed_records(g, 70) == SHARD_RESTART) {
             worker_dies(g);
         }
         g->ms += g->given == g->n ? g->delivery.buffer_ms : 10;
     }
 }
 
-static inline void count(const struct object *v, size_t n, unsigned *seen)
+static inline void count_records(const struct stored_object *v, size_t n, unsigned *seen)
 {
     for (size_t i = 0; i < n; i++) {
         for (char *at = v[i].data; *at != '\0'; at = strchr(at, ',') + 1) {
@@ -291,16 +305,16 @@ static inline void count(const struct object *v, size_t n, unsigned *seen)
     }
 }
 
-static inline void all_there_once(struct scene *g)
+static inline void assert_stored_once(struct delivery_fixture *g)
 {
     unsigned seen[RECORDS] = {0};
-    count(g->store, g->n_store, seen);
+    count_records(g->store, g->n_store, seen);
     for (size_t i = 0; i < g->n; i++) {
         assert_int_equal(seen[i], 1);
     }
 }
 
-static inline void scene_close(struct scene *g)
+static inline void scene_close(struct delivery_fixture *g)
 {
     delivery_shard_close(g->shard, NULL);
     assert_int_equal(atomic_load(&g->memory.used), 0);

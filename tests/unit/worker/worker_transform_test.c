@@ -1,4 +1,5 @@
-/* What a transformation's function is sent, and what its answers do to the records: those of Firehose's manual, and wrong ones. */
+/* Tests the request that a transformation function receives, and how its response changes the
+ * records. Covers the responses in the Firehose manual, and invalid ones. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,7 +14,7 @@
 
 static char memory[4096];
 static size_t used;
-static void *keep(struct sink_batch *b, size_t n)
+static void *alloc_in_batch(struct sink_batch *b, size_t n)
 {
     (void)b;
     void *p = memory + used;
@@ -24,7 +25,7 @@ static void *keep(struct sink_batch *b, size_t n)
 
 enum { N = 5 };
 static struct sink_record records[N];
-static struct sink_batch batch(void)
+static struct sink_batch make_batch(void)
 {
     used = 0;
     for (uint32_t i = 0; i < N; i++) {
@@ -42,14 +43,14 @@ static struct sink_batch batch(void)
                                .created_s = 1510000000,
                                .n = N,
                                .v = records,
-                               .keep = keep};
+                               .alloc_memory = alloc_in_batch};
 }
 
 static void test_request(void **state)
 {
     (void)state;
-    struct sink_batch b = batch();
-    char *text = transform_request(&b, "123456789012", "cn-north-1", true);
+    struct sink_batch b = make_batch();
+    char *text = transform_format_event(&b, "123456789012", "cn-north-1", true);
     json_t *o = json_loads(text, 0, NULL), *r = json_array_get(json_object_get(o, "records"), 1),
            *m = json_object_get(r, "kinesisRecordMetadata");
     assert_string_equal(json_string_value(json_object_get(o, "deliveryStreamArn")),
@@ -66,10 +67,11 @@ static void test_request(void **state)
     free(text);
 }
 
-/* The records' ids in an answer: %1 to %5. */
-static const char *answered(struct sink_batch *b, const char *template)
+/* Applies a response to the batch. In `template`, %1 to %5 stand for the record ids and ' for a
+ * double quote. Returns NULL, or an error message if the response is unusable. */
+static const char *apply_response(struct sink_batch *b, const char *template)
 {
-    char *text = transform_request(b, "1", "r", false), body[4096];
+    char *text = transform_format_event(b, "1", "r", false), body[4096];
     json_t *o = json_loads(text, 0, NULL), *v = json_object_get(o, "records");
     size_t n = 0;
     for (const char *at = template; *at != '\0'; at++) {
@@ -83,44 +85,45 @@ static const char *answered(struct sink_batch *b, const char *template)
     }
     json_decref(o);
     free(text);
-    return transform_answer(b, body, n);
+    return transform_apply_response(b, body, n);
 }
 
 static void test_answers(void **state)
 {
     (void)state;
-    struct sink_batch b = batch();
-    assert_null(
-        answered(&b, "{'records':[{'recordId':'%4','result':'Ok','data':'!'},{'recordId':'%1','"
-                     "result':'Ok','data':'Ynll','metadata':{'partitionKeys':{'c':'eu','n':7}}},"
-                     "{'recordId':'%2','result':'Dropped'},{'recordId':'%3','result':'"
-                     "ProcessingFailed','data':''},{'recordId':'unknown','result':'Ok'}]}"));
-    assert_int_equal(records[0].fate, SINK_WRITTEN);
+    struct sink_batch b = make_batch();
+    assert_null(apply_response(
+        &b, "{'records':[{'recordId':'%4','result':'Ok','data':'!'},{'recordId':'%1','"
+            "result':'Ok','data':'Ynll','metadata':{'partitionKeys':{'c':'eu','n':7}}},"
+            "{'recordId':'%2','result':'Dropped'},{'recordId':'%3','result':'"
+            "ProcessingFailed','data':''},{'recordId':'unknown','result':'Ok'}]}"));
+    assert_int_equal(records[0].outcome, SINK_WRITTEN);
     assert_int_equal(records[0].len, 3);
     assert_memory_equal(records[0].data, "bye", 3);
     assert_int_equal(records[0].n_keys, 2);
     assert_string_equal(records[0].keys[0].name, "c");
     assert_string_equal(records[0].keys[0].value, "eu");
     assert_string_equal(records[0].keys[1].value, "7");
-    assert_int_equal(records[1].fate, SINK_DROPPED);
-    assert_int_equal(records[2].fate, SINK_REFUSED);
+    assert_int_equal(records[1].outcome, SINK_DROPPED);
+    assert_int_equal(records[2].outcome, SINK_REFUSED);
     assert_string_equal(records[2].code, "Lambda.ProcessingFailedStatus");
     assert_string_equal(records[3].code, "Lambda.JsonProcessingException");
     assert_string_equal(records[4].code, "Lambda.MissingRecordId");
 
-    b = batch();
-    assert_null(answered(&b, "{'records':[{'recordId':'%1','result':'Ok','data':'Ynll'},{'recordId'"
-                             ":'%1','result':'Ok','data':'Ynll'},{'recordId':'%2','result':'ok','"
-                             "data':''},{'recordId':'%3','result':'Ok'}]}"));
+    b = make_batch();
+    assert_null(
+        apply_response(&b, "{'records':[{'recordId':'%1','result':'Ok','data':'Ynll'},{'recordId'"
+                           ":'%1','result':'Ok','data':'Ynll'},{'recordId':'%2','result':'ok','"
+                           "data':''},{'recordId':'%3','result':'Ok'}]}"));
     assert_string_equal(records[0].code, "Lambda.DuplicatedRecordId");
-    assert_int_equal(records[1].fate, SINK_REFUSED);
-    assert_int_equal(records[2].fate, SINK_REFUSED);
+    assert_int_equal(records[1].outcome, SINK_REFUSED);
+    assert_int_equal(records[2].outcome, SINK_REFUSED);
 
     static const char *const useless[] = {
         "", "null", "{}", "[1]", "{'records':{}}", "{'records':[", "<html>"};
     for (size_t i = 0; i < ARRAY_LEN(useless); i++) {
-        b = batch();
-        assert_non_null(answered(&b, useless[i]));
+        b = make_batch();
+        assert_non_null(apply_response(&b, useless[i]));
     }
 }
 

@@ -1,4 +1,5 @@
-/* Kinesis Data Analytics on the Kinesis port: which columns records have, and how AWS's types and changes are understood. */
+/* Tests the Kinesis Data Analytics API: schema inference, the mapping of AWS types, and application
+ * updates. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,9 +12,10 @@
 #include "server/aws/analytics/analytics_impl.h"
 #include "server/aws/analytics/analytics_schema.h"
 
-/* The columns as "name type mapping, ..."; the rows go to *rows. */
-static void expect(const char *const *records, size_t n, const char *format, const char *columns,
-                   const char *first_row)
+/* Infers a schema from the records and checks its format, its columns (as "name type mapping, ...")
+ * and the first parsed row. */
+static void expect_schema(const char *const *records, size_t n, const char *format,
+                          const char *columns, const char *first_row)
 {
     struct schema_sample samples[8];
     json_t *rows = NULL, *column;
@@ -49,20 +51,22 @@ static void test_columns_of_json_are_its_members(void **state)
                                    "{\"id\":3000000000,\"price\":2.5,\"who\":{\"name\":\"barbara\"}"
                                    ",\"at\":\"2026-01-31 12:00:00.5\","
                                    "\"ok\":null,\"a b\":[1]}"};
-    expect(records, 2, "JSON",
-           "id BIGINT $.id, price DOUBLE $.price, name VARCHAR(8) $.who.name, id_2 VARCHAR(4) "
-           "$.who.id, "
-           "at TIMESTAMP $.at, ok BOOLEAN $.ok, a b VARCHAR(4) $.\"a b\"",
-           "[\"1\",\"2\",\"ann\",\"x7\",\"2026-01-31T12:00:00Z\",\"true\",\"\"]");
+    expect_schema(
+        records, 2, "JSON",
+        "id BIGINT $.id, price DOUBLE $.price, name VARCHAR(8) $.who.name, id_2 VARCHAR(4) "
+        "$.who.id, "
+        "at TIMESTAMP $.at, ok BOOLEAN $.ok, a b VARCHAR(4) $.\"a b\"",
+        "[\"1\",\"2\",\"ann\",\"x7\",\"2026-01-31T12:00:00Z\",\"true\",\"\"]");
 }
 
 static void test_columns_of_csv_have_numbers(void **state)
 {
     (void)state;
     const char *const records[] = {"7|0123|\"a|\"\"b\"\"\"|1.5|", "-8|0456|c|2|"};
-    expect(records, 2, "CSV",
-           "COL1 INTEGER , COL2 VARCHAR(4) , COL3 VARCHAR(8) , COL4 DOUBLE , COL5 VARCHAR(4) ",
-           "[\"7\",\"0123\",\"a|\\\"b\\\"\",\"1.5\",\"\"]");
+    expect_schema(
+        records, 2, "CSV",
+        "COL1 INTEGER , COL2 VARCHAR(4) , COL3 VARCHAR(8) , COL4 DOUBLE , COL5 VARCHAR(4) ",
+        "[\"7\",\"0123\",\"a|\\\"b\\\"\",\"1.5\",\"\"]");
 }
 
 static void test_other_records_have_none(void **state)

@@ -1,4 +1,5 @@
-/* Requests of REST services: operations by method and path, and inputs out of path, query, headers and body. */
+/* Tests AWS REST requests: routing by method and path, and decoding the input from the path, query
+ * string, headers and body. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,7 +13,7 @@
 
 #define TEXT(s) ((struct aws_text){s, strlen(s)})
 
-struct asked {
+struct decoded_request {
     struct arena arena;
     struct aws_request r;
     struct aws_header headers[2];
@@ -23,12 +24,13 @@ struct asked {
     const char *message;
 };
 
-static int find(const char *method, const char *target)
+static int find_operation(const char *method, const char *target)
 {
     return aws_rest_find(&(struct aws_request){.method = TEXT(method), .target = TEXT(target)});
 }
 
-static void ask(struct asked *a, const char *method, const char *target, const char *body)
+static void decode_request(struct decoded_request *a, const char *method, const char *target,
+                           const char *body)
 {
     arena_init(&a->arena, AWS_DECODE_MEMORY);
     a->headers[0] = (struct aws_header){TEXT("x-amz-invocation-type"), TEXT("DryRun")};
@@ -41,7 +43,7 @@ static void ask(struct asked *a, const char *method, const char *target, const c
         aws_rest_decode(&a->r, (enum aws_op)a->op, a->body, n, &a->arena, &a->input, &a->message);
 }
 
-static void expect_text(const struct asked *a, enum aws_member_id id, const char *wanted)
+static void expect_text(const struct decoded_request *a, enum aws_member_id id, const char *wanted)
 {
     struct aws_text t = aws_member_text(a->input, id);
     assert_int_equal(t.n, strlen(wanted));
@@ -56,16 +58,17 @@ static void test_each_operation_is_found_by_its_own_path(void **state)
         char target[256];
         snprintf(target, sizeof target, "%s%s%s", route->path, route->query[0] != '\0' ? "?" : "",
                  route->query);
-        assert_int_equal(find(route->method, target), aws_lambda.first + i);
+        assert_int_equal(find_operation(route->method, target), aws_lambda.first + i);
     }
 }
 
 static void test_other_paths_are_none(void **state)
 {
     (void)state;
-    assert_int_equal(find("GET", "/2015-03-31/functions"), AWS_LAMBDA_ListFunctions);
-    assert_int_equal(find("GET", "/2015-03-31/functions/?Marker=a"), AWS_LAMBDA_ListFunctions);
-    assert_int_equal(find("GET", "/2015-03-31/functions/f"), AWS_LAMBDA_GetFunction);
+    assert_int_equal(find_operation("GET", "/2015-03-31/functions"), AWS_LAMBDA_ListFunctions);
+    assert_int_equal(find_operation("GET", "/2015-03-31/functions/?Marker=a"),
+                     AWS_LAMBDA_ListFunctions);
+    assert_int_equal(find_operation("GET", "/2015-03-31/functions/f"), AWS_LAMBDA_GetFunction);
     static const char *const others[] = {"/",
                                          "",
                                          "/2015-03-31",
@@ -75,33 +78,36 @@ static void test_other_paths_are_none(void **state)
                                          "/2015-03-31/functions//code",
                                          "/2015-03-31/functions/f/code/more"};
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-        assert_int_equal(find("PUT", others[i]), -1);
+        assert_int_equal(find_operation("PUT", others[i]), -1);
     }
-    assert_int_equal(find("get", "/2015-03-31/functions"), -1);
+    assert_int_equal(find_operation("get", "/2015-03-31/functions"), -1);
 }
 
 static void test_members_come_from_where_they_belong(void **state)
 {
     (void)state;
-    struct asked a;
-    ask(&a, "PUT",
+    struct decoded_request a;
+    decode_request(
+        &a, "PUT",
         "/2015-03-31/functions/arn%3Aaws%3Alambda%3Ax%3A000000000000%3Afunction%3Af/configuration",
         "{\"FunctionName\": \"other\", \"Timeout\": 7, \"unknown\": [1]}");
     assert_int_equal(a.outcome, AWS_DECODED);
-    expect_text(&a, AWS_M_FunctionName,
-                "arn:aws:lambda:x:000000000000:function:f"); /* what the body says does not count */
+    /* the path overrides the body */
+    expect_text(&a, AWS_M_FunctionName, "arn:aws:lambda:x:000000000000:function:f");
     assert_int_equal(aws_member_integer(a.input, AWS_M_Timeout, 0), 7);
     arena_deinit(&a.arena);
 
-    ask(&a, "POST", "/2015-03-31/functions/f/invocations?Qualifier=%24LATEST", "not \\u0041 JSON");
+    decode_request(&a, "POST", "/2015-03-31/functions/f/invocations?Qualifier=%24LATEST",
+                   "not \\u0041 JSON");
     assert_int_equal(a.outcome, AWS_DECODED);
-    expect_text(&a, AWS_M_Payload, "not \\u0041 JSON"); /* as it came */
+    expect_text(&a, AWS_M_Payload, "not \\u0041 JSON"); /* passed through unchanged */
     expect_text(&a, AWS_M_Qualifier, "$LATEST");
     expect_text(&a, AWS_M_InvocationType, "DryRun");
     assert_null(aws_member(a.input, AWS_M_LogType));
     arena_deinit(&a.arena);
 
-    ask(&a, "DELETE",
+    decode_request(
+        &a, "DELETE",
         "/2017-03-31/tags/arn%3Aaws%3Alambda%3Ax%3A1%3Afunction%3Af?tagKeys=a&tagKeys=b%20c", "");
     assert_int_equal(a.outcome, AWS_DECODED);
     const struct aws_value *keys = aws_member(a.input, AWS_M_TagKeys);
@@ -110,26 +116,26 @@ static void test_members_come_from_where_they_belong(void **state)
     arena_deinit(&a.arena);
 }
 
-static void test_what_is_wrong_is_told(void **state)
+static void test_errors_are_reported(void **state)
 {
     (void)state;
-    struct asked a;
-    ask(&a, "GET", "/2015-03-31/functions?MaxItems=0", "");
+    struct decoded_request a;
+    decode_request(&a, "GET", "/2015-03-31/functions?MaxItems=0", "");
     assert_int_equal(a.outcome, AWS_INVALID);
     assert_string_equal(a.message,
                         "1 validation error detected: Value '0' at 'maxItems' failed to satisfy "
                         "constraint: Member must have value greater than or equal to 1");
     arena_deinit(&a.arena);
-    ask(&a, "GET", "/2015-03-31/functions?MaxItems=ten", "");
+    decode_request(&a, "GET", "/2015-03-31/functions?MaxItems=ten", "");
     assert_int_equal(a.outcome, AWS_WRONG_TYPE);
     arena_deinit(&a.arena);
-    ask(&a, "GET", "/2015-03-31/functions/%ff%fe", "");
+    decode_request(&a, "GET", "/2015-03-31/functions/%ff%fe", "");
     assert_int_equal(a.outcome, AWS_UNPARSABLE);
     arena_deinit(&a.arena);
-    ask(&a, "GET", "/2015-03-31/functions/f%2", "");
+    decode_request(&a, "GET", "/2015-03-31/functions/f%2", "");
     assert_int_equal(a.outcome, AWS_UNPARSABLE);
     arena_deinit(&a.arena);
-    ask(&a, "POST", "/2015-03-31/functions", "{\"FunctionName\": ");
+    decode_request(&a, "POST", "/2015-03-31/functions", "{\"FunctionName\": ");
     assert_int_equal(a.outcome, AWS_UNPARSABLE);
     arena_deinit(&a.arena);
 }
@@ -173,7 +179,7 @@ int main(void)
         cmocka_unit_test(test_each_operation_is_found_by_its_own_path),
         cmocka_unit_test(test_other_paths_are_none),
         cmocka_unit_test(test_members_come_from_where_they_belong),
-        cmocka_unit_test(test_what_is_wrong_is_told),
+        cmocka_unit_test(test_errors_are_reported),
         cmocka_unit_test(test_functions_have_many_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
-/* Conditions, updates and values of the tables for AWS's KCL: what holds of an item, what an item becomes, and what is refused. */
+/* Tests the DynamoDB conditions, updates and attribute values that the KCL uses, including invalid
+ * ones. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -27,10 +28,10 @@ static const char values_text[] =
 
 static int holds(const char *text)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     json_t *item = json(item_text), *names = json(names_text), *values = json(values_text);
-    const struct expression_words w = {names, values};
-    int r = expression_holds(text, &w, item, why);
+    const struct expression_placeholders w = {names, values};
+    int r = expression_holds(text, &w, item, err);
     json_decref(item);
     json_decref(names);
     json_decref(values);
@@ -88,14 +89,15 @@ static void conditions(void **state)
     assert_int_equal(holds(deep), -1);
 }
 
-/* What the item becomes; NULL: refused. */
-static void becomes(bool old, const char *update, const char *wanted)
+/* Applies an update (legacy AttributeUpdates if `old`) and checks that the item equals `wanted`.
+ * NULL means that the update must be rejected. */
+static void expect_update(bool old, const char *update, const char *wanted)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     json_t *item = json(item_text), *names = json(names_text), *values = json(values_text),
            *older = old ? json(update) : NULL;
-    const struct expression_words w = {names, values};
-    int r = old ? updates_apply(older, item, why) : expression_update(update, &w, item, why);
+    const struct expression_placeholders w = {names, values};
+    int r = old ? updates_apply(older, item, err) : expression_update(update, &w, item, err);
     assert_int_equal(r, wanted != NULL ? 0 : -1);
     if (wanted != NULL) {
         json_t *v = json(wanted);
@@ -113,20 +115,21 @@ static void becomes(bool old, const char *update, const char *wanted)
 static void updates(void **state)
 {
     (void)state;
-    becomes(false, "SET #none = :b, n = :10 REMOVE set",
-            "{\"k\":{\"S\":\"a\"},\"n\":{\"N\":\"10\"},\"none\":{\"S\":\"b\"}}");
-    becomes(false, "ADD n :10 REMOVE set, none SET k = n",
-            "{\"k\":{\"N\":\"5\"},\"n\":{\"N\":\"15\"}}");
-    becomes(false, "SET k = none", NULL);
-    becomes(false, "SET k :a", NULL);
-    becomes(false, "ADD k :10", NULL);
-    becomes(false, "DROP k", NULL);
-    becomes(true,
-            "{\"set\":{\"Action\":\"DELETE\"},\"n\":{\"Action\":\"ADD\",\"Value\":{\"N\":\"-6\"}},"
-            "\"k\":{\"Value\":{\"S\":\"b\"}}}",
-            "{\"k\":{\"S\":\"b\"},\"n\":{\"N\":\"-1\"}}");
-    becomes(true, "{\"k\":{\"Action\":\"PUT\"}}", NULL);
-    becomes(true, "{\"set\":{\"Action\":\"DELETE\",\"Value\":{\"SS\":[\"x\"]}}}", NULL);
+    expect_update(false, "SET #none = :b, n = :10 REMOVE set",
+                  "{\"k\":{\"S\":\"a\"},\"n\":{\"N\":\"10\"},\"none\":{\"S\":\"b\"}}");
+    expect_update(false, "ADD n :10 REMOVE set, none SET k = n",
+                  "{\"k\":{\"N\":\"5\"},\"n\":{\"N\":\"15\"}}");
+    expect_update(false, "SET k = none", NULL);
+    expect_update(false, "SET k :a", NULL);
+    expect_update(false, "ADD k :10", NULL);
+    expect_update(false, "DROP k", NULL);
+    expect_update(
+        true,
+        "{\"set\":{\"Action\":\"DELETE\"},\"n\":{\"Action\":\"ADD\",\"Value\":{\"N\":\"-6\"}},"
+        "\"k\":{\"Value\":{\"S\":\"b\"}}}",
+        "{\"k\":{\"S\":\"b\"},\"n\":{\"N\":\"-1\"}}");
+    expect_update(true, "{\"k\":{\"Action\":\"PUT\"}}", NULL);
+    expect_update(true, "{\"set\":{\"Action\":\"DELETE\",\"Value\":{\"SS\":[\"x\"]}}}", NULL);
 }
 
 static void expected(void **state)
@@ -149,9 +152,9 @@ static void expected(void **state)
         {"{\"k\":{\"ComparisonOperator\":\"BETWEEN\",\"Value\":{\"S\":\"a\"}}}", -1},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char why[ERR_MAX];
+        char err[ERR_MAX];
         json_t *e = json(cases[i].text), *item = json(item_text);
-        if (expected_holds(e, item, why) != cases[i].holds) {
+        if (expected_holds(e, item, err) != cases[i].holds) {
             fail_msg("%s", cases[i].text);
         }
         json_decref(e);

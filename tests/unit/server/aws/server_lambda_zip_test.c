@@ -1,4 +1,5 @@
-/* Lambda's API refuses an archive for the names that a worker would refuse when it unpacks it. */
+/* Tests that the Lambda API rejects the same archive entry names that a worker rejects when
+ * unpacking. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,8 +12,9 @@
 #include "proto/base.h"
 #include "server/aws/lambda/lambda_impl.h"
 
-/* The directory of an archive with one empty file, and the record behind it. */
-static const char *wrong(const char *name)
+/* Validates a ZIP directory that lists one empty file called `name`. Returns the error message, or
+ * NULL. */
+static const char *validate_archive_with(const char *name)
 {
     uint8_t zip[200] = "PK\1\2";
     size_t n = strlen(name), directory = 46 + n;
@@ -21,7 +23,7 @@ static const char *wrong(const char *name)
     memcpy(zip + directory, "PK\5\6", 4);
     zip[directory + 10] = 1;
     zip[directory + 12] = (uint8_t)directory;
-    return lambda_zip_wrong(zip, directory + 22);
+    return lambda_zip_check(zip, directory + 22);
 }
 
 static void names(void **state)
@@ -30,12 +32,12 @@ static void names(void **state)
     static const char *const good[] = {"a", "a/b", "a/", "..a", "a../b", "a//b"},
                              *const bad[] = {"", "/a", "..", "../a", "a/..", "a/../../b"};
     for (size_t i = 0; i < ARRAY_LEN(good); i++) {
-        assert_null(wrong(good[i]));
+        assert_null(validate_archive_with(good[i]));
     }
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-        const char *why = wrong(bad[i]);
-        if (why == NULL || strcmp(why, "The archive has a path that leaves its folder.") != 0) {
-            fail_msg("'%s': %s", bad[i], why != NULL ? why : "taken");
+        const char *err = validate_archive_with(bad[i]);
+        if (err == NULL || strcmp(err, "The archive has a path that leaves its folder.") != 0) {
+            fail_msg("'%s': %s", bad[i], err != NULL ? err : "taken");
         }
     }
 }

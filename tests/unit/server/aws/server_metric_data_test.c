@@ -1,4 +1,5 @@
-/* Metrics that programs send as to CloudWatch: a form, CBOR and JSON mean the same, what is no metric is refused, and a bounded number of series is kept. */
+/* Tests CloudWatch PutMetricData. Form, CBOR and JSON bodies are equivalent, invalid metrics are
+ * rejected, and the number of series is limited. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +13,7 @@
 #include "server/aws/aws_gunzip.h"
 #include "server/aws/query/metric_series.h"
 
-/* The first metric's labels and sums as a line, or what is wrong. */
+/* Parses a body. Returns a line with the first metric's labels and sums, or "! " and the error. */
 static const char *read_as(const char *(*reader)(struct metric_data *, char *, size_t),
                            const void *body, size_t n)
 {
@@ -35,12 +36,12 @@ static const char *read_as(const char *(*reader)(struct metric_data *, char *, s
     return line;
 }
 
-static const char *in_tree(struct metric_data *m, char *body, size_t n)
+static const char *parse_tree(struct metric_data *m, char *body, size_t n)
 {
     return metric_data_tree(m, body[0] == '{' ? AWS_JSON : AWS_CBOR, body, n);
 }
 
-static const char *form(const char *text)
+static const char *parse_form(const char *text)
 {
     return read_as(metric_data_form, text, strlen(text));
 }
@@ -51,17 +52,19 @@ static void forms(void **state)
 {
     (void)state;
     assert_string_equal(
-        form("Action=PutMetricData&" ONE "MetricName=a%22b+c&MetricData.member.1.Value=-1.5e1&"
-             "MetricData.member.1.Timestamp=2026-01-01T00%3A00%3A00Z"),
+        parse_form("Action=PutMetricData&" ONE
+                   "MetricName=a%22b+c&MetricData.member.1.Value=-1.5e1&"
+                   "MetricData.member.1.Timestamp=2026-01-01T00%3A00%3A00Z"),
         "1 {namespace=\"n\",metric=\"a\\\"b c\",dimensions=\"\",unit=\"\",account=\"1\"} 1 -15 "
         "-15");
     assert_string_equal(
-        form(ONE
-             "MetricName=m&MetricData.member.1.Values.member.1=2&MetricData.member.1.Values.member."
-             "2=5&MetricData.member.1.Counts.member.1=3&MetricData.member.1.Counts.member.2=1"
-             "&MetricData.member.1.Dimensions.member.1.Name=z&MetricData.member.1.Dimensions."
-             "member.1.Value=1&MetricData.member.1.Dimensions.member.2.Name=a&MetricData.member.1."
-             "Dimensions.member.2.Value=2"),
+        parse_form(
+            ONE
+            "MetricName=m&MetricData.member.1.Values.member.1=2&MetricData.member.1.Values.member."
+            "2=5&MetricData.member.1.Counts.member.1=3&MetricData.member.1.Counts.member.2=1"
+            "&MetricData.member.1.Dimensions.member.1.Name=z&MetricData.member.1.Dimensions."
+            "member.1.Value=1&MetricData.member.1.Dimensions.member.2.Name=a&MetricData.member.1."
+            "Dimensions.member.2.Value=2"),
         "1 {namespace=\"n\",metric=\"m\",dimensions=\"a=2,z=1\",unit=\"\",account=\"1\"} 4 11 5");
     static const char *const refused[] = {
         "",
@@ -93,13 +96,14 @@ static void forms(void **state)
         "Namespace=n&EntityMetricData.member.1.Entity=a",
     };
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
-        if (form(refused[i])[0] != '!') {
+        if (parse_form(refused[i])[0] != '!') {
             fail_msg("%s", refused[i]);
         }
     }
 }
 
-/* {"Namespace": "n", "MetricData": [{"MetricName": "m", "StatisticValues": {"SampleCount": 2, "Sum": 3.0, "Minimum": 1, "Maximum": 2}}]}, maps and lists without lengths */
+/* CBOR, with indefinite-length maps and lists, for {"Namespace": "n", "MetricData": [{"MetricName":
+ * "m", "StatisticValues": {"SampleCount": 2, "Sum": 3.0, "Minimum": 1, "Maximum": 2}}]} */
 static const char cbor[] =
     "\xbf\x69Namespace\x61n\x6aMetricData\x9f\xbf\x6aMetricName\x61m\x6fStatisticValues\xbf\x6bSamp"
     "leCount\x02\x63Sum\xfb\x40\x08\0\0\0\0\0\0\x67Minimum\x01\x67Maximum\x02\xff\xff\xff\xff";
@@ -108,19 +112,19 @@ static void in_cbor(void **state)
 {
     (void)state;
     assert_string_equal(
-        read_as(in_tree, cbor, sizeof cbor - 1),
+        read_as(parse_tree, cbor, sizeof cbor - 1),
         "1 {namespace=\"n\",metric=\"m\",dimensions=\"\",unit=\"\",account=\"1\"} 2 3 2");
     for (size_t n = 0; n < sizeof cbor - 1; n++) {
-        assert_int_equal(read_as(in_tree, cbor, n)[0], '!');
+        assert_int_equal(read_as(parse_tree, cbor, n)[0], '!');
     }
     static const char json[] = "{\"Namespace\":\"n\",\"MetricData\":[{\"MetricName\":\"a\\u0062\","
                                "\"Values\":[1,2.5],\"Unit\":\"Count\",\"Timestamp\":1e9}]}";
     assert_string_equal(
-        read_as(in_tree, json, sizeof json - 1),
+        read_as(parse_tree, json, sizeof json - 1),
         "1 {namespace=\"n\",metric=\"ab\",dimensions=\"\",unit=\"Count\",account=\"1\"} 2 3.5 2.5");
     char deep[4096];
-    memset(deep, 0x9f, sizeof deep); /* lists in lists */
-    assert_int_equal(read_as(in_tree, deep, sizeof deep)[0], '!');
+    memset(deep, 0x9f, sizeof deep); /* deeply nested lists */
+    assert_int_equal(read_as(parse_tree, deep, sizeof deep)[0], '!');
 }
 
 static void series(void **state)
@@ -152,7 +156,7 @@ static void series(void **state)
     assert_string_equal(all[1].labels, "s0");
     assert_true(all[1].samples == 3 && all[1].sum == 6 && all[1].last_maximum == 7);
     assert_string_equal(all[2].labels, "s1");
-    assert_true(all[2].samples == 1); /* what was dropped is gone */
+    assert_true(all[2].samples == 1); /* the evicted series' samples are lost */
     metric_sums_free(all, n);
     metric_series_free(a);
     metric_series_free(b);

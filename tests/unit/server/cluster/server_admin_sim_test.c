@@ -35,8 +35,8 @@ static void gather(void *arg, void (*done)(void *darg, const struct node_metrics
     memset(&sum, 0, sizeof sum);
     struct lane_metrics lane = {0};
     metrics_request(&lane, FRAME_PUT);
-    metrics_answer(&lane, 0);
-    metrics_answer(&lane, SLUICE_E_NOT_LEADER);
+    metrics_reply(&lane, 0);
+    metrics_reply(&lane, SLUICE_E_NOT_LEADER);
     metrics_observe(&lane.put_latency, 60000);
     metrics_observe(&lane.put_latency, 1);
     metrics_add(&sum, &lane, NULL, NULL, NULL);

@@ -1,43 +1,47 @@
-/* Workers of an application in whole clusters, by frames of their own making. Nodes die, workers die, fall asleep, join and leave, shards split and merge. By true time no shard has two holders, nobody's
- * checkpoint counts after another one got the lease, children come after their parents, and 10 s after the last change every shard is held. */
+/* Tests an application's workers against simulated clusters, using raw frames. Nodes die; workers
+ * die, pause, join and leave; shards split and merge.
+ * In true time no shard has two holders, no checkpoint is accepted after the lease has moved,
+ * children follow their parents, and every shard is held 10 s after the last change. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 enum { SHARDS = 64, WORKERS = 12, START = 4 };
 
-struct hold {
-    uint64_t counter, offset, over; /* over: counters up to it were given back or lost */
-    uint64_t until;                 /* ms, by the worker's own count */
+struct raw_hold {
+    /* lease counter, read position, and highest counter that was released or lost */
+    uint64_t counter, offset, released;
+    uint64_t until; /* lease expiry as the worker computes it, in ms */
     bool ended;
 };
-struct worker {
+struct raw_worker {
     bool alive;
     struct client *conn;
     unsigned node;
-    uint64_t asleep_until, next, sent_ms, run, sync,
-        checkpoint; /* sync, checkpoint: what is not answered yet; 0: nothing */
-    struct hold holds[SHARDS];
-    struct told {
+    /* `sync` and `checkpoint` are correlation ids of pending requests, or 0 */
+    uint64_t asleep_until, next, sent_ms, run, sync, checkpoint;
+    struct raw_hold holds[SHARDS];
+    struct sent_checkpoint {
         uint32_t shard;
-        struct hold hold;
+        struct raw_hold lease;
         uint64_t newest, read;
-    } told
-        [SHARDS]; /* the checkpoints that are on their way; the highest counter and checkpoint that anybody knew when it was sent */
-    size_t n_told;
+        /* checkpoints in flight, each with the highest counter and checkpoint known when it was
+         * sent */
+    } in_flight[SHARDS];
+    size_t n_in_flight;
 };
-struct play {
+struct application_run {
     struct world *w;
     uint8_t stream_id[16];
     uint64_t random;
-    struct worker workers[WORKERS];
+    struct raw_worker workers[WORKERS];
     unsigned n_workers;
-    uint64_t counter[SHARDS]; /* the highest that anybody holds or held */
+    uint64_t counter[SHARDS]; /* per shard, the highest lease counter granted so far */
     uint64_t read[SHARDS];
     bool done[SHARDS];
     unsigned grants, refused;
-    bool mute; /* nobody tells how far he is */
+    bool mute; /* workers send no checkpoints */
 };
 
-static uint64_t below(struct play *p, uint64_t n)
+static uint64_t random_below(struct application_run *p, uint64_t n)
 {
     p->random = p->random * 6364136223846793005u + 1442695040888963407u;
     return (p->random >> 33) % n;
@@ -45,7 +49,7 @@ static uint64_t below(struct play *p, uint64_t n)
 
 /* ---- shards ---- */
 
-static const struct map_stream *stream_of(const struct play *p)
+static const struct map_stream *stream_of(const struct application_run *p)
 {
     const struct map_stream *best = NULL;
     uint64_t version = 0;
@@ -59,19 +63,19 @@ static const struct map_stream *stream_of(const struct play *p)
     return best;
 }
 
-static void change_shards(struct play *p)
+static void change_shards(struct application_run *p)
 {
     struct world *w = p->w;
     const struct map_stream *s = stream_of(p);
     if (s == NULL || s->n_open == 0 || s->next_shard + 2 > SHARDS) {
         return;
     }
-    unsigned at = (unsigned)below(p, s->n_open);
+    unsigned at = (unsigned)random_below(p, s->n_open);
     Sluice__StreamReshard m = SLUICE__STREAM_RESHARD__INIT;
     uint8_t id[16] = {9, (uint8_t)p->random, (uint8_t)(p->random >> 8), (uint8_t)(p->random >> 16)};
     m.name = (char *)(uintptr_t) "orders";
     m.request_id = (ProtobufCBinaryData){16, id};
-    m.kind = at + 1 < s->n_open && s->n_open > START && below(p, 2) == 0
+    m.kind = at + 1 < s->n_open && s->n_open > START && random_below(p, 2) == 0
                  ? SLUICE__STREAM_RESHARD__KIND__MERGE
                  : SLUICE__STREAM_RESHARD__KIND__SPLIT;
     m.shard = s->open[at]->shard;
@@ -79,17 +83,17 @@ static void change_shards(struct play *p)
     for (unsigned i = 0; i < w->first; i++) {
         if (w->nodes[i].node != NULL) {
             struct client *c = dial(w, i);
-            client_send(c, FRAME_STREAM_RESHARD, &m, NULL, 0); /* whatever becomes of it */
+            client_send(c, FRAME_STREAM_RESHARD, &m, NULL, 0); /* the outcome does not matter */
             return;
         }
     }
 }
 
-/* ---- what is sent ---- */
+/* ---- requests ---- */
 
-static void ask(struct play *p, unsigned at)
+static void send_sync(struct application_run *p, unsigned at)
 {
-    struct worker *k = &p->workers[at];
+    struct raw_worker *k = &p->workers[at];
     Sluice__ApplicationSync m = SLUICE__APPLICATION_SYNC__INIT;
     Sluice__ApplicationSync__Held held[SHARDS], *list[SHARDS];
     Sluice__LeaseId ids[SHARDS];
@@ -101,14 +105,14 @@ static void ask(struct play *p, unsigned at)
     m.streams = streams;
     m.n_streams = 1;
     for (uint32_t i = 0; i < SHARDS; i++) {
-        if (k->holds[i].over != 0) {
+        if (k->holds[i].released != 0) {
             size_t n = m.n_held++;
             sluice__application_sync__held__init(&held[n]);
             sluice__lease_id__init(&ids[n]);
             ids[n].stream_id = (ProtobufCBinaryData){16, p->stream_id};
             ids[n].shard = i;
             held[n].id = &ids[n];
-            held[n].counter = k->holds[i].over;
+            held[n].counter = k->holds[i].released;
             held[n].released = true;
             list[n] = &held[n];
         }
@@ -119,9 +123,9 @@ static void ask(struct play *p, unsigned at)
     k->sync = client_send(k->conn, FRAME_APPLICATION_SYNC, &m, NULL, 0);
 }
 
-static void tell(struct play *p, unsigned at)
+static void send_checkpoints(struct application_run *p, unsigned at)
 {
-    struct worker *k = &p->workers[at];
+    struct raw_worker *k = &p->workers[at];
     Sluice__ApplicationCheckpoint m = SLUICE__APPLICATION_CHECKPOINT__INIT;
     Sluice__ApplicationCheckpoint__One ones[SHARDS], *list[SHARDS];
     Sluice__LeaseId ids[SHARDS];
@@ -132,8 +136,8 @@ static void tell(struct play *p, unsigned at)
     m.worker = name;
     m.run = k->run;
     for (uint32_t i = 0; i < SHARDS; i++) {
-        const struct hold *h = &k->holds[i];
-        if (h->counter != 0) { /* those that it has lost as well: they must be refused */
+        const struct raw_hold *h = &k->holds[i];
+        if (h->counter != 0) { /* includes lost leases, whose checkpoints must be refused */
             size_t n = m.n_checkpoints++;
             sluice__application_checkpoint__one__init(&ones[n]);
             sluice__lease_id__init(&ids[n]);
@@ -146,35 +150,36 @@ static void tell(struct play *p, unsigned at)
             ones[n].counter = h->counter;
             ones[n].checkpoint = &points[n];
             list[n] = &ones[n];
-            p->done[i] |= h->ended; /* its answer may be lost */
-            k->told[n] =
-                (struct told){.shard = i, .hold = *h, .newest = p->counter[i], .read = p->read[i]};
+            p->done[i] |= h->ended; /* set now, because the reply may be lost */
+            k->in_flight[n] = (struct sent_checkpoint){
+                .shard = i, .lease = *h, .newest = p->counter[i], .read = p->read[i]};
         }
     }
     m.checkpoints = list;
-    k->n_told = m.n_checkpoints;
+    k->n_in_flight = m.n_checkpoints;
     if (m.n_checkpoints > 0) {
         k->checkpoint = client_send(k->conn, FRAME_APPLICATION_CHECKPOINT, &m, NULL, 0);
     }
 }
 
-/* ---- what comes back ---- */
+/* ---- replies ---- */
 
-static void hold(struct play *p, unsigned at, const Sluice__Lease *l, uint64_t until)
+static void accept_lease(struct application_run *p, unsigned at, const Sluice__Lease *l,
+                         uint64_t until)
 {
-    struct worker *k = &p->workers[at];
+    struct raw_worker *k = &p->workers[at];
     uint32_t shard = l->id->shard;
-    struct hold *h = &k->holds[shard];
-    if (l->counter <= h->over) {
+    struct raw_hold *h = &k->holds[shard];
+    if (l->counter <= h->released) {
         return;
     }
     if (h->counter != l->counter) {
-        CHECK(l->counter > p->counter[shard]); /* one worker for each */
+        CHECK(l->counter > p->counter[shard]); /* each counter is granted to one worker only */
         p->counter[shard] = l->counter;
         p->grants++;
-        *h = (struct hold){.counter = l->counter,
-                           .offset = l->checkpoint != NULL ? l->checkpoint->offset : 0,
-                           .over = h->over};
+        *h = (struct raw_hold){.counter = l->counter,
+                               .offset = l->checkpoint != NULL ? l->checkpoint->offset : 0,
+                               .released = h->released};
         CHECK(h->offset >= p->read[shard]);
         const struct map_stream *s = stream_of(p);
         const struct map_shard *m = s != NULL ? cluster_map_shard(s, shard) : NULL;
@@ -184,19 +189,19 @@ static void hold(struct play *p, unsigned at, const Sluice__Lease *l, uint64_t u
     }
     h->until = until;
     for (unsigned i = 0; i < p->n_workers && until > now_ms(p->w);
-         i++) { /* else the answer came too late */
+         i++) { /* skipped if the reply came after the lease expired */
         CHECK(i == at || !p->workers[i].alive || p->workers[i].holds[shard].until <= now_ms(p->w));
     }
     if (l->wanted) {
-        h->over = l->counter;
+        h->released = l->counter;
         h->until = 0;
         k->next = 0;
     }
 }
 
-static void synced(struct play *p, unsigned at, const struct got *g)
+static void handle_sync_reply(struct application_run *p, unsigned at, const struct got *g)
 {
-    struct worker *k = &p->workers[at];
+    struct raw_worker *k = &p->workers[at];
     Sluice__ApplicationSyncReply *r =
         sluice__application_sync_reply__unpack(NULL, g->len, g->message);
     bool has[SHARDS] = {false};
@@ -204,41 +209,41 @@ static void synced(struct play *p, unsigned at, const struct got *g)
     k->next = now_ms(p->w) + r->sync_ms;
     for (size_t i = 0; i < r->n_leases; i++) {
         has[r->leases[i]->id->shard] = true;
-        hold(p, at, r->leases[i], k->sent_ms + r->lease_ms * 9 / 10);
+        accept_lease(p, at, r->leases[i], k->sent_ms + r->lease_ms * 9 / 10);
     }
     for (uint32_t i = 0; i < SHARDS; i++) {
-        struct hold *h = &k->holds[i];
+        struct raw_hold *h = &k->holds[i];
         if (!has[i] && h->until != 0) {
-            h->over = h->counter;
+            h->released = h->counter;
             h->until = 0;
         }
     }
     sluice__application_sync_reply__free_unpacked(r, NULL);
 }
 
-static void checkpointed(struct play *p, unsigned at, const struct got *g)
+static void handle_checkpoint_reply(struct application_run *p, unsigned at, const struct got *g)
 {
-    struct worker *k = &p->workers[at];
+    struct raw_worker *k = &p->workers[at];
     Sluice__ApplicationCheckpointReply *r =
         sluice__application_checkpoint_reply__unpack(NULL, g->len, g->message);
-    CHECK(r->n_codes == k->n_told);
+    CHECK(r->n_codes == k->n_in_flight);
     for (size_t i = 0; i < r->n_codes; i++) {
-        uint32_t shard = k->told[i].shard;
-        const struct hold *h = &k->told[i].hold;
+        uint32_t shard = k->in_flight[i].shard;
+        const struct raw_hold *h = &k->in_flight[i].lease;
         CHECK(r->codes[i] == 0 || r->codes[i] == SLUICE_E_SUPERSEDED);
-        CHECK(r->codes[i] != 0 || h->counter >= k->told[i].newest);
+        CHECK(r->codes[i] != 0 || h->counter >= k->in_flight[i].newest);
         p->refused += r->codes[i] != 0;
         if (r->codes[i] == 0) {
-            CHECK(h->offset >= k->told[i].read);
+            CHECK(h->offset >= k->in_flight[i].read);
             p->read[shard] = max_u64(p->read[shard], h->offset);
         }
     }
     sluice__application_checkpoint_reply__free_unpacked(r, NULL);
 }
 
-/* ---- a worker's turn ---- */
+/* ---- one step of a worker ---- */
 
-static void hang_up(struct worker *k)
+static void hang_up(struct raw_worker *k)
 {
     if (k->conn != NULL) {
         env_conn_close(&k->conn->conn);
@@ -247,9 +252,9 @@ static void hang_up(struct worker *k)
     k->sync = k->checkpoint = 0;
 }
 
-static void answers(struct play *p, unsigned at)
+static void handle_replies(struct application_run *p, unsigned at)
 {
-    struct worker *k = &p->workers[at];
+    struct raw_worker *k = &p->workers[at];
     struct client *c = k->conn;
     unsigned n = c->n_got;
     bool elsewhere = c->ended;
@@ -260,10 +265,10 @@ static void answers(struct play *p, unsigned at)
             CHECK(sluice_error_retry(code) != SLUICE_RETRY_NEVER);
             elsewhere = true;
         } else if (g->correlation == k->sync && g->kind == FRAME_APPLICATION_SYNC_REPLY) {
-            synced(p, at, g);
+            handle_sync_reply(p, at, g);
         } else if (g->correlation == k->checkpoint &&
                    g->kind == FRAME_APPLICATION_CHECKPOINT_REPLY) {
-            checkpointed(p, at, g);
+            handle_checkpoint_reply(p, at, g);
         }
         k->sync = g->correlation == k->sync ? 0 : k->sync;
         k->checkpoint = g->correlation == k->checkpoint ? 0 : k->checkpoint;
@@ -290,12 +295,13 @@ static void connected(struct env_conn *conn, int status)
 static const struct env_conn_ops worker_ops = {
     .connected = connected, .buffer = client_buffer, .read = client_read, .closed = client_closed};
 
-/* At the leader, or at any node: as dial(), but it does not wait. */
-static void connect_to(struct play *p, struct worker *k)
+/* Connects the worker to the leader, or to a random node if there is none. Unlike dial(), it does
+ * not wait. */
+static void connect_to(struct application_run *p, struct raw_worker *k)
 {
     struct world *w = p->w;
     unsigned to = leader(w);
-    to = to != NO_NODE ? to : (unsigned)below(p, w->first);
+    to = to != NO_NODE ? to : (unsigned)random_below(p, w->first);
     struct client *c = xcalloc(1, sizeof *c);
     char name[8];
     snprintf(name, sizeof name, "n%u", to + 1);
@@ -306,12 +312,12 @@ static void connect_to(struct play *p, struct worker *k)
     k->next = 0;
 }
 
-/* Reads a bit of each shard that it may read. */
-static void work(struct play *p, struct worker *k)
+/* Advances the worker by one record in each shard that it holds. */
+static void read_shards(struct application_run *p, struct raw_worker *k)
 {
     const struct map_stream *s = stream_of(p);
     for (uint32_t i = 0; i < SHARDS; i++) {
-        struct hold *h = &k->holds[i];
+        struct raw_hold *h = &k->holds[i];
         const struct map_shard *m = s != NULL ? cluster_map_shard(s, i) : NULL;
         if (h->until > now_ms(p->w) && !h->ended) {
             h->offset++;
@@ -320,9 +326,9 @@ static void work(struct play *p, struct worker *k)
     }
 }
 
-static void act(struct play *p, unsigned at)
+static void step_worker(struct application_run *p, unsigned at)
 {
-    struct worker *k = &p->workers[at];
+    struct raw_worker *k = &p->workers[at];
     uint64_t now = now_ms(p->w);
     if (!k->alive || now < k->asleep_until) {
         return;
@@ -331,40 +337,40 @@ static void act(struct play *p, unsigned at)
         connect_to(p, k);
         return;
     }
-    answers(p, at);
-    work(p, k);
+    handle_replies(p, at);
+    read_shards(p, k);
     if (k->conn == NULL || !k->conn->connected) {
         return;
     }
-    if (k->sync != 0 && now > k->sent_ms + 1500) { /* a node that is dead or cut off */
+    if (k->sync != 0 && now > k->sent_ms + 1500) { /* the node is dead or partitioned */
         hang_up(k);
         return;
     }
     if (k->sync == 0 && now >= k->next) {
-        ask(p, at);
+        send_sync(p, at);
     }
-    if (k->checkpoint == 0 && !p->mute && below(p, 20) == 0) {
-        tell(p, at);
+    if (k->checkpoint == 0 && !p->mute && random_below(p, 20) == 0) {
+        send_checkpoints(p, at);
     }
 }
 
-static void go_on(struct play *p, uint64_t ms)
+static void run_workers(struct application_run *p, uint64_t ms)
 {
     for (uint64_t until = now_ms(p->w) + ms; now_ms(p->w) < until;) {
         for (unsigned i = 0; i < p->n_workers; i++) {
-            act(p, i);
+            step_worker(p, i);
         }
         run_ms(p->w, 10);
     }
 }
 
-/* ---- stories ---- */
+/* ---- test cases ---- */
 
 static bool one_replica;
 
-static struct play *begin(struct world *w, unsigned workers)
+static struct application_run *start_application(struct world *w, unsigned workers)
 {
-    struct play *p = xcalloc(1, sizeof *p);
+    struct application_run *p = xcalloc(1, sizeof *p);
     world_open(w, 3);
     p->w = w;
     p->random = w->seed * 7919;
@@ -388,7 +394,7 @@ static struct play *begin(struct world *w, unsigned workers)
     return p;
 }
 
-static void all_is_held(const struct play *p)
+static void check_all_held(const struct application_run *p)
 {
     const struct map_stream *s = stream_of(p);
     unsigned least = SHARDS, most = 0;
@@ -416,27 +422,27 @@ static void all_is_held(const struct play *p)
 
 STORY(workers_share_the_shards_and_take_over_from_the_dead)
 {
-    struct play *p = begin(w, 1);
-    go_on(p, 1000);
-    all_is_held(p);
+    struct application_run *p = start_application(w, 1);
+    run_workers(p, 1000);
+    check_all_held(p);
     p->workers[1].alive = p->workers[2].alive = true;
     p->n_workers = 3;
-    go_on(p, 5000);
-    all_is_held(p);
+    run_workers(p, 5000);
+    check_all_held(p);
     p->workers[0].alive = false;
     node_down(w, leader(w), SIM_CRASH_KILL);
-    go_on(p, 10000);
-    all_is_held(p);
+    run_workers(p, 10000);
+    check_all_held(p);
 }
 
 STORY(shards_that_split_go_on_with_their_children)
 {
-    struct play *p = begin(w, 2);
-    go_on(p, 3000);
+    struct application_run *p = start_application(w, 2);
+    run_workers(p, 3000);
     for (unsigned i = 0; i < 4; i++) {
         change_shards(p);
-        go_on(p, 8000);
-        all_is_held(p);
+        run_workers(p, 8000);
+        check_all_held(p);
     }
     unsigned done = 0;
     for (uint32_t i = 0; i < SHARDS; i++) {
@@ -445,31 +451,33 @@ STORY(shards_that_split_go_on_with_their_children)
     CHECK(done >= 4);
 }
 
-/* A worker still reaches the leader, whom no other node does: for a while there are two of them. Then the worker is cut off, too, and goes on with what it has. */
+/* One worker can still reach a leader that is partitioned from the other nodes, so there are
+ * briefly two leaders. The worker then loses contact too and keeps the leases it has. */
 STORY(a_leader_that_was_replaced_renews_no_lease)
 {
-    struct play *p = begin(w, 2);
-    go_on(p, 5000);
+    struct application_run *p = start_application(w, 2);
+    run_workers(p, 5000);
     unsigned old = leader(w);
-    struct worker *late = &p->workers[0];
+    struct raw_worker *late = &p->workers[0];
     hang_up(&p->workers[1]);
-    p->mute = true; /* a checkpoint could not be written, and other calls would wait for it */
+    p->mute = true; /* a checkpoint could not commit and would block other calls */
     cut_off(w, old, true);
     for (unsigned i = 0; i < 500 && late->conn != NULL && late->conn->node == old; i++) {
         late->next = 0;
-        go_on(p, 10);
+        run_workers(p, 10);
     }
     late->asleep_until = UINT64_MAX;
-    go_on(p, 12000); /* hold() looks whether it is alone */
+    run_workers(p, 12000); /* accept_lease() checks that there is only one holder */
     for (uint32_t i = 0; i < START; i++) {
         CHECK(p->workers[1].holds[i].until > now_ms(w));
     }
 }
 
-/* ---- for people ---- */
+/* ---- describing and resetting an application ---- */
 
-/* What a node says of the application: the leader of its group. */
-static Sluice__ApplicationReply *look(struct world *w, uint8_t kind, const void *message)
+/* Sends a request to the leader of the application's group, with retries. Returns the reply. */
+static Sluice__ApplicationReply *call_application_leader(struct world *w, uint8_t kind,
+                                                         const void *message)
 {
     for (unsigned i = 0; i < 200; i++) {
         struct client *c = dial(w, await_leader(w, NO_NODE));
@@ -485,7 +493,7 @@ static Sluice__ApplicationReply *look(struct world *w, uint8_t kind, const void 
     return NULL;
 }
 
-static void puts_to(struct play *p, unsigned n)
+static void put_records(struct application_run *p, unsigned n)
 {
     struct world *w = p->w;
     uint8_t application[16];
@@ -498,21 +506,21 @@ static void puts_to(struct play *p, unsigned n)
     w->group = group;
 }
 
-/* Shards have one replica each, so that the application's leader must ask other nodes. */
+/* Shards have one replica each, so the application's leader must query other nodes for the lag. */
 STORY(the_lag_is_known_also_while_nobody_reads)
 {
     one_replica = true;
-    struct play *p = begin(w, 1);
+    struct application_run *p = start_application(w, 1);
     one_replica = false;
     Sluice__Application m = SLUICE__APPLICATION__INIT;
     m.stream_id = (ProtobufCBinaryData){16, w->stream_id};
-    Sluice__ApplicationReply *r = look(w, FRAME_APPLICATION, &m);
+    Sluice__ApplicationReply *r = call_application_leader(w, FRAME_APPLICATION, &m);
     CHECK(r->application->run == 0 && r->application->n_leases == 0 &&
           strcmp(r->application->name, "billing") == 0);
     p->mute = true;
-    go_on(p, 2000);
+    run_workers(p, 2000);
     p->workers[0].alive = false;
-    puts_to(p, 7);
+    put_records(p, 7);
     node_down(w, leader(w), SIM_CRASH_KILL);
     run_ms(w, 20000);
     for (unsigned i = 0; i < 3; i++) {
@@ -520,8 +528,8 @@ STORY(the_lag_is_known_also_while_nobody_reads)
             node_up(w, i);
         }
     }
-    run_ms(w, 10000); /* to a new leader the lease was just renewed */
-    r = look(w, FRAME_APPLICATION, &m);
+    run_ms(w, 10000); /* a new leader treats each lease as just renewed */
+    r = call_application_leader(w, FRAME_APPLICATION, &m);
     uint64_t records = 0, millis = 0;
     CHECK(r->application->n_leases == START && r->application->n_workers == 0);
     for (unsigned i = 0; i < START; i++) {
@@ -534,59 +542,59 @@ STORY(the_lag_is_known_also_while_nobody_reads)
     CHECK(millis >= 25000);
 }
 
-STORY(a_reset_lets_all_begin_anew)
+STORY(a_reset_restarts_all_shards)
 {
-    struct play *p = begin(w, 2);
-    go_on(p, 5000);
+    struct application_run *p = start_application(w, 2);
+    run_workers(p, 5000);
     Sluice__ApplicationReset m = SLUICE__APPLICATION_RESET__INIT;
     Sluice__Position start = SLUICE__POSITION__INIT;
     m.stream_id = (ProtobufCBinaryData){16, w->stream_id};
     m.start = &start;
-    Sluice__ApplicationReply *r = look(w, FRAME_APPLICATION_RESET, &m);
+    Sluice__ApplicationReply *r = call_application_leader(w, FRAME_APPLICATION_RESET, &m);
     CHECK(r->application->run == 2);
     for (unsigned i = 0; i < START; i++) {
         CHECK(r->application->leases[i]->checkpoint == NULL && p->read[i] > 0);
         p->read[i] = 0;
     }
-    go_on(p, 8000);
-    all_is_held(p);
+    run_workers(p, 8000);
+    check_all_held(p);
     for (unsigned i = 0; i < START; i++) {
         CHECK(p->read[i] > 0);
     }
 }
 
-/* ---- a storm ---- */
+/* ---- random faults ---- */
 
-static void something_happens(struct play *p)
+static void inject_random_event(struct application_run *p)
 {
     struct world *w = p->w;
-    unsigned node = (unsigned)below(p, w->first);
-    unsigned who = (unsigned)below(p, p->n_workers);
-    switch (below(p, 9)) {
+    unsigned node = (unsigned)random_below(p, w->first);
+    unsigned who = (unsigned)random_below(p, p->n_workers);
+    switch (random_below(p, 9)) {
     case 0:
     case 1:
-        node = below(p, 2) == 0 && leader(w) != NO_NODE ? leader(w) : node;
+        node = random_below(p, 2) == 0 && leader(w) != NO_NODE ? leader(w) : node;
         node_down(w, node, SIM_CRASH_KILL);
-        go_on(p, below(p, 3000));
+        run_workers(p, random_below(p, 3000));
         node_up(w, node);
         break;
     case 2:
         node = leader(w) != NO_NODE ? leader(w) : node;
         cut_off(w, node, true);
-        go_on(p, below(p, 8000));
+        run_workers(p, random_below(p, 8000));
         cut_off(w, node, false);
         break;
-    case 7: /* it wakes up, and still takes itself for the leader */
+    case 7: /* a paused leader resumes and still believes that it leads */
         node = leader(w) != NO_NODE ? leader(w) : node;
         sim_process_pause(w->nodes[node].host, true);
-        go_on(p, below(p, 12000));
+        run_workers(p, random_below(p, 12000));
         sim_process_pause(w->nodes[node].host, false);
         break;
     case 3:
         change_shards(p);
         break;
     case 4:
-        p->workers[who].asleep_until = now_ms(w) + below(p, 15000);
+        p->workers[who].asleep_until = now_ms(w) + random_below(p, 15000);
         break;
     case 5:
         p->workers[who].alive = who == 0;
@@ -597,20 +605,20 @@ static void something_happens(struct play *p)
         }
         break;
     }
-    go_on(p, below(p, 3000));
+    run_workers(p, random_below(p, 3000));
 }
 
 static void storm(struct world *w)
 {
-    struct play *p = begin(w, 3);
+    struct application_run *p = start_application(w, 3);
     for (unsigned i = 0; i < 25; i++) {
-        something_happens(p);
+        inject_random_event(p);
     }
     for (unsigned i = 0; i < p->n_workers; i++) {
         p->workers[i].asleep_until = 0;
     }
-    go_on(p, 20000); /* nodes come back first, and lineages are read one generation after another */
-    all_is_held(p);
+    run_workers(p, 20000); /* nodes must recover, and generations of shards are read in sequence */
+    check_all_held(p);
     CHECK(p->grants > START);
     printf("seed %llu: %u grants, %u checkpoints of former holders refused\n",
            (unsigned long long)w->seed, p->grants, p->refused);
@@ -620,8 +628,8 @@ static void a_storm_never_makes_two_holders(void **state)
 {
     (void)state;
     uint64_t seeds = getenv("SEEDS") != NULL ? strtoull(getenv("SEEDS"), NULL, 10) : 6;
-    uint64_t first = getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10)
-                                            : 1; /* with VERBOSE=1 the nodes' logs are shown */
+    /* VERBOSE=1 shows the nodes' logs */
+    uint64_t first = getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10) : 1;
     for (uint64_t seed = first; seed <= (getenv("SEED") != NULL ? first : seeds); seed++) {
         if (!story_holds(storm, seed)) {
             fail_msg("seed %llu", (unsigned long long)seed);
@@ -636,7 +644,7 @@ int main(void)
         cmocka_unit_test(shards_that_split_go_on_with_their_children),
         cmocka_unit_test(a_leader_that_was_replaced_renews_no_lease),
         cmocka_unit_test(the_lag_is_known_also_while_nobody_reads),
-        cmocka_unit_test(a_reset_lets_all_begin_anew),
+        cmocka_unit_test(a_reset_restarts_all_shards),
         cmocka_unit_test(a_storm_never_makes_two_holders),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
-/* Nodes share the work by themselves: whole nodes, of which one comes later, one is drained meanwhile,
- * and writers that like some shards better than others. SEEDS=n plays n seeds of each story. */
+/* Tests automatic rebalancing in simulated clusters: a node joins, a node is drained meanwhile, and
+ * the load is skewed. SEEDS=n runs n seeds of each test case. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include "server/control/controller.h"
@@ -47,7 +47,7 @@ static void create(struct world *w)
     env_conn_close(&c->conn);
 }
 
-static int change(struct world *w, Sluice__NodeChange__Kind kind, uint32_t node)
+static int change_node(struct world *w, Sluice__NodeChange__Kind kind, uint32_t node)
 {
     struct client *c = dial(w, 0);
     Sluice__NodeChange m = SLUICE__NODE_CHANGE__INIT;
@@ -58,14 +58,14 @@ static int change(struct world *w, Sluice__NodeChange__Kind kind, uint32_t node)
     return code;
 }
 
-struct share {
+struct node_shares {
     unsigned replicas[NODES], leaders[NODES];
-    unsigned changing; /* shards whose replicas are on their way */
+    unsigned changing; /* number of shards with a replica move in progress */
 };
 
-static struct share share(const struct world *w)
+static struct node_shares count_shares(const struct world *w)
 {
-    struct share x = {0};
+    struct node_shares x = {0};
     const struct map_stream *s = stream_now(w);
     for (unsigned i = 0; i < s->n_shards; i++) {
         bool changes = false;
@@ -80,13 +80,13 @@ static struct share share(const struct world *w)
     return x;
 }
 
-/* Until nothing has moved for half a minute. At most two replicas are on their way at a time. */
-static void await_rest(struct world *w)
+/* Runs until nothing has moved for 30 s. Checks that at most two replicas move at a time. */
+static void await_stable(struct world *w)
 {
-    struct share last = share(w);
+    struct node_shares last = count_shares(w);
     for (unsigned quiet = 0; quiet < 300; quiet++) {
         run_ms(w, 100);
-        struct share x = share(w);
+        struct node_shares x = count_shares(w);
         CHECK(x.changing <= 2);
         quiet = x.changing > 0 || memcmp(&last, &x, sizeof x) != 0 ? 0 : quiet;
         last = x;
@@ -102,64 +102,67 @@ static void open_with_a_fourth(struct world *w)
     node_up(w, 3);
 }
 
-static void play(void (*story)(struct world *w))
+static void run_seeds(void (*test_case)(struct world *w))
 {
     const char *more = getenv("SEEDS");
     uint64_t seeds = more != NULL ? strtoull(more, NULL, 10) : 3;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
-        if (!story_holds(story, seed)) {
+        if (!story_holds(test_case, seed)) {
             fail_msg("seed %llu", (unsigned long long)seed);
         }
     }
 }
 
-/* 24 replicas on three nodes become six on each of four, and then nothing moves any more. */
-static void share_story(struct world *w)
+/* 24 replicas on three nodes become about six on each of four nodes, and then stay there. */
+static void share_case(struct world *w)
 {
     w->tune = tune;
     open_with_a_fourth(w);
-    await_rest(w);
-    struct share x = share(w);
+    await_stable(w);
+    struct node_shares x = count_shares(w);
     for (unsigned i = 0; i < NODES; i++) {
         CHECK(x.replicas[i] >= 5 && x.replicas[i] <= 7);
         CHECK(x.leaders[i] >= 1 && x.leaders[i] <= 3);
     }
     uint64_t version = newest_map(w)->version;
     run_ms(w, 120000);
-    struct share later = share(w);
+    struct node_shares later = count_shares(w);
     CHECK(memcmp(&later, &x, sizeof x) == 0);
-    CHECK(newest_map(w)->version <= version + 2); /* which may be the controller's own business */
+    /* the controller may change the map for other reasons */
+    CHECK(newest_map(w)->version <= version + 2);
 }
 
 static void a_new_node_gets_its_share_and_all_come_to_rest(void **state)
 {
     (void)state;
-    play(share_story);
+    run_seeds(share_case);
 }
 
-/* While replicas move to the new node, an old one is drained. Later it comes back and gets its share. */
-static void drain_story(struct world *w)
+/* An old node is drained while replicas move to the new one. It is later undrained and gets its
+ * share again. */
+static void drain_case(struct world *w)
 {
     w->tune = tune;
     open_with_a_fourth(w);
     unsigned leaves = (unsigned)(w->seed % 3);
-    for (unsigned t = 0; t < 1200 && share(w).changing == 0; t++) {
+    for (unsigned t = 0; t < 1200 && count_shares(w).changing == 0; t++) {
         run_ms(w, 50);
     }
-    CHECK(share(w).changing > 0);
+    CHECK(count_shares(w).changing > 0);
     run_ms(w, sim_random(w->sim) % 5000);
-    CHECK(change(w, SLUICE__NODE_CHANGE__KIND__DRAIN, leaves + 1) == 0);
-    for (unsigned t = 0; t < 600 && (share(w).replicas[leaves] > 0 || share(w).changing > 0); t++) {
+    CHECK(change_node(w, SLUICE__NODE_CHANGE__KIND__DRAIN, leaves + 1) == 0);
+    for (unsigned t = 0;
+         t < 600 && (count_shares(w).replicas[leaves] > 0 || count_shares(w).changing > 0); t++) {
         run_ms(w, 100);
     }
-    struct share x = share(w);
+    struct node_shares x = count_shares(w);
     for (unsigned i = 0; i < NODES; i++) {
         CHECK(x.replicas[i] == (i == leaves ? 0 : SHARDS));
     }
-    CHECK(change(w, SLUICE__NODE_CHANGE__KIND__UNDRAIN, leaves + 1) == 0);
+    CHECK(change_node(w, SLUICE__NODE_CHANGE__KIND__UNDRAIN, leaves + 1) == 0);
     run_ms(w, 25000);
-    await_rest(w);
-    x = share(w);
+    await_stable(w);
+    x = count_shares(w);
     for (unsigned i = 0; i < NODES; i++) {
         CHECK(x.replicas[i] >= 5 && x.replicas[i] <= 7);
         CHECK(w->nodes[i].exits == 0);
@@ -169,29 +172,29 @@ static void drain_story(struct world *w)
 static void a_drain_goes_first(void **state)
 {
     (void)state;
-    play(drain_story);
+    run_seeds(drain_case);
 }
 
-static void off_story(struct world *w)
+static void off_case(struct world *w)
 {
     w->tune = tune_off;
     open_with_a_fourth(w);
     run_ms(w, 60000);
-    struct share x = share(w);
+    struct node_shares x = count_shares(w);
     CHECK(x.replicas[3] == 0 && x.changing == 0);
 }
 
 static void switched_off_nothing_moves(void **state)
 {
     (void)state;
-    play(off_story);
+    run_seeds(off_case);
 }
 
-/* ---- asked for ---- */
+/* ---- rebalancing on request ---- */
 
-static Sluice__RebalanceReply *ask_for_balance(struct world *w, bool dry_run)
+static Sluice__RebalanceReply *request_rebalance(struct world *w, bool dry_run)
 {
-    struct client *c = dial(w, (unsigned)(now_ms(w) % 3)); /* whichever leads */
+    struct client *c = dial(w, (unsigned)(now_ms(w) % 3)); /* any node, leader or not */
     Sluice__Rebalance m = SLUICE__REBALANCE__INIT;
     m.dry_run = dry_run;
     const struct got *g = client_await(c, client_send(c, FRAME_REBALANCE, &m, NULL, 0), 20000);
@@ -201,41 +204,43 @@ static Sluice__RebalanceReply *ask_for_balance(struct world *w, bool dry_run)
     return r;
 }
 
-/* Switched off, the cluster tells what it would move, and moves it when somebody asks, but never while a node drains. */
-static void asked_story(struct world *w)
+/* With automatic rebalancing off, the cluster reports the moves it would make and makes them on
+ * request, but never while a node drains. */
+static void requested_case(struct world *w)
 {
     w->tune = tune_off;
     open_with_a_fourth(w);
     run_ms(w, 30000);
-    Sluice__RebalanceReply *r = ask_for_balance(w, true);
+    Sluice__RebalanceReply *r = request_rebalance(w, true);
     CHECK(r->replicas == SLUICE__REBALANCE_REPLY__HOLD__OFF && r->n_moves >= 5);
     CHECK(r->moves[0]->to == 4 && strcmp(r->moves[0]->stream, "s") == 0);
     sluice__rebalance_reply__free_unpacked(r, NULL);
     run_ms(w, 30000);
-    CHECK(share(w).replicas[3] == 0); /* who only looks changes nothing */
+    CHECK(count_shares(w).replicas[3] == 0); /* a dry run changes nothing */
 
     unsigned leaves = (unsigned)(w->seed % 3);
-    CHECK(change(w, SLUICE__NODE_CHANGE__KIND__DRAIN, leaves + 1) == 0);
-    r = ask_for_balance(w, true);
+    CHECK(change_node(w, SLUICE__NODE_CHANGE__KIND__DRAIN, leaves + 1) == 0);
+    r = request_rebalance(w, true);
     CHECK(r->replicas == SLUICE__REBALANCE_REPLY__HOLD__DRAINS && r->node == leaves + 1);
     sluice__rebalance_reply__free_unpacked(r, NULL);
-    for (unsigned t = 0; t < 600 && (share(w).replicas[leaves] > 0 || share(w).changing > 0); t++) {
+    for (unsigned t = 0;
+         t < 600 && (count_shares(w).replicas[leaves] > 0 || count_shares(w).changing > 0); t++) {
         run_ms(w, 100);
     }
-    CHECK(share(w).replicas[leaves] == 0);
-    CHECK(change(w, SLUICE__NODE_CHANGE__KIND__UNDRAIN, leaves + 1) == 0);
+    CHECK(count_shares(w).replicas[leaves] == 0);
+    CHECK(change_node(w, SLUICE__NODE_CHANGE__KIND__UNDRAIN, leaves + 1) == 0);
     run_ms(w, 30000);
-    CHECK(share(w).replicas[leaves] == 0);
+    CHECK(count_shares(w).replicas[leaves] == 0);
 
-    r = ask_for_balance(w, false);
+    r = request_rebalance(w, false);
     CHECK(r->replicas == SLUICE__REBALANCE_REPLY__HOLD__FREE && r->n_moves >= 5);
     sluice__rebalance_reply__free_unpacked(r, NULL);
-    await_rest(w);
-    struct share x = share(w);
+    await_stable(w);
+    struct node_shares x = count_shares(w);
     for (unsigned i = 0; i < NODES; i++) {
         CHECK(x.replicas[i] >= 5 && x.replicas[i] <= 7);
     }
-    r = ask_for_balance(w, true);
+    r = request_rebalance(w, true);
     CHECK(r->replicas == SLUICE__REBALANCE_REPLY__HOLD__EVEN && r->n_moves == 0);
     sluice__rebalance_reply__free_unpacked(r, NULL);
 }
@@ -243,12 +248,13 @@ static void asked_story(struct world *w)
 static void who_asks_for_balance_gets_it(void **state)
 {
     (void)state;
-    play(asked_story);
+    run_seeds(requested_case);
 }
 
 /* ---- load ---- */
 
-/* Half a record of 64 KiB a second and shard, but 4 for those of `hot`. */
+/* Writes 64 KiB records for `ms`: one every 2 s to each shard, and 4 a second to the shards in the
+ * bit mask `hot`. */
 static void write_for(struct world *w, unsigned hot, uint64_t ms)
 {
     struct client *clients[NODES] = {0};
@@ -273,7 +279,7 @@ static void write_for(struct world *w, unsigned hot, uint64_t ms)
             Sluice__Put m = SLUICE__PUT__INIT;
             m.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
             m.shard = shard->shard;
-            for (unsigned k = 0; k < w->first; k++) { /* those that do not lead refuse it */
+            for (unsigned k = 0; k < w->first; k++) { /* followers refuse the put */
                 client_send(clients[k], FRAME_PUT, &m, batch, (uint32_t)len);
             }
             free(batch);
@@ -293,8 +299,9 @@ static void write_for(struct world *w, unsigned hot, uint64_t ms)
     free(data);
 }
 
-/* Two busy shards have one preferred leader. One of them gets another, and stays there. */
-static void load_story(struct world *w)
+/* When two busy shards have the same preferred leader, one of them moves to another node and stays
+ * there. */
+static void load_case(struct world *w)
 {
     world_open(w, 3);
     create(w);
@@ -320,16 +327,16 @@ static void load_story(struct world *w)
         }
     }
     CHECK(leaders[0] != leaders[1]);
-    struct share x = share(w);
+    struct node_shares x = count_shares(w);
     write_for(w, hot, 100000);
-    struct share later = share(w);
+    struct node_shares later = count_shares(w);
     CHECK(memcmp(&later, &x, sizeof x) == 0);
 }
 
 static void busy_shards_get_leaders_of_their_own(void **state)
 {
     (void)state;
-    play(load_story);
+    run_seeds(load_case);
 }
 
 int main(void)

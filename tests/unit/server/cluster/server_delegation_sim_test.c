@@ -1,5 +1,5 @@
-/* Requests of a front: the serving node authorizes the user that they name, whatever the front has
- * or has not checked. The test plays a front that checks nothing. */
+/* Tests delegated requests: the serving node authorizes the named user, whatever the front end has
+ * checked. The test acts as a front end that checks nothing. */
 #include "server/access/delegation.h"
 #include "server/node/node_impl.h"
 #include "tests/unit/server/cluster/server_users_fixture.h"
@@ -65,7 +65,7 @@ static int request_for(struct client *c, const struct delegation *d, uint8_t kin
     return decode(client_await(c, send_for(c, d, kind, m), 15000)).code;
 }
 
-/* Creates a stream or an application, and leaves its id in the world. */
+/* Creates a stream or an application and stores its id in the world. Returns the id. */
 static ProtobufCBinaryData create(struct client *admin, const char *name)
 {
     struct world *w = admin->w;
@@ -88,7 +88,7 @@ static struct client *open_cluster(struct world *w)
     struct user admin;
     w->tune = auth_on;
     world_open(w, 1);
-    return admin_in(w, &admin);
+    return sign_in_admin(w, &admin);
 }
 
 STORY(a_front_has_no_permissions_of_its_own)
@@ -98,8 +98,8 @@ STORY(a_front_has_no_permissions_of_its_own)
     Sluice__StreamDescribe describe = SLUICE__STREAM_DESCRIBE__INIT;
     Sluice__StreamDelete delete = SLUICE__STREAM_DELETE__INIT;
     describe.name = delete.name = TEXT("orders");
-    CHECK(ask(front, FRAME_STREAM_DESCRIBE, &describe) == 0);
-    CHECK(ask(front, FRAME_STREAM_DELETE, &delete) == SLUICE_E_DENIED);
+    CHECK(request_code(front, FRAME_STREAM_DESCRIBE, &describe) == 0);
+    CHECK(request_code(front, FRAME_STREAM_DELETE, &delete) == SLUICE_E_DENIED);
     CHECK(put(front, NULL, 0, 1).code == SLUICE_E_DENIED);
     CHECK(fetch(front, 0, 0).code == SLUICE_E_DENIED);
     const struct delegation node = {.caller = {.kind = CALLER_NODE, .node = 1}};
@@ -110,14 +110,14 @@ STORY(a_user_cannot_act_for_another)
 {
     struct client *admin = open_cluster(w);
     struct user bob = make_user(admin, "bob"), ann = make_user(admin, "ann");
-    policy(admin, "all", ALLOW("*", "*"), "ann");
+    set_policy(admin, "all", ALLOW("*", "*"), "ann");
     Sluice__Fetch read = SLUICE__FETCH__INIT;
     read.stream_id = create(admin, "orders");
     int code;
     connect_front(w, &bob, &code);
     CHECK(code == SLUICE_E_DENIED);
     const struct delegation as_ann = for_user("ann", &ann, "", "");
-    CHECK(request_for(user_in(w, &bob), &as_ann, FRAME_FETCH, &read) == SLUICE_E_DENIED);
+    CHECK(request_for(sign_in_user(w, &bob), &as_ann, FRAME_FETCH, &read) == SLUICE_E_DENIED);
     CHECK(request_for(node_front(w), &as_ann, FRAME_FETCH, &read) == 0);
 }
 
@@ -125,8 +125,8 @@ STORY(each_request_is_decided_for_its_user_and_its_id)
 {
     struct client *admin = open_cluster(w), *front = node_front(w);
     struct user bob = make_user(admin, "bob"), ann = make_user(admin, "ann");
-    policy(admin, "bob", ALLOW("kinesis:*", "arn:aws:kinesis:*:*:stream/bob"), "bob");
-    policy(admin, "ann", ALLOW("kinesis:*", "arn:aws:kinesis:*:*:stream/ann"), "ann");
+    set_policy(admin, "bob", ALLOW("kinesis:*", "arn:aws:kinesis:*:*:stream/bob"), "bob");
+    set_policy(admin, "ann", ALLOW("kinesis:*", "arn:aws:kinesis:*:*:stream/ann"), "ann");
     Sluice__Fetch of_bob = SLUICE__FETCH__INIT, of_ann = SLUICE__FETCH__INIT;
     of_bob.stream_id = create(admin, "bob");
     of_ann.stream_id = create(admin, "ann");
@@ -151,11 +151,11 @@ STORY(each_request_is_decided_for_its_user_and_its_id)
     disable.kind = SLUICE__ACCESS_CHANGE__KIND__KEY_DISABLE;
     disable.user = TEXT("ann");
     disable.access_key = ann.id;
-    CHECK(ask(admin, FRAME_ACCESS_CHANGE, &disable) == 0);
+    CHECK(request_code(admin, FRAME_ACCESS_CHANGE, &disable) == 0);
     run_ms(w, 100);
     CHECK(put(admin, NULL, 0, 1).code == 0);
     CHECK(decode(client_await(front, waiting, 5000)).code == SLUICE_E_DENIED);
-    CHECK(request_for(front, &as_bob, FRAME_FETCH, &of_bob) == 0); /* the connection stays */
+    CHECK(request_for(front, &as_bob, FRAME_FETCH, &of_bob) == 0); /* the connection stays open */
 }
 
 static int use_item(struct client *front, const struct delegation *d, ProtobufCBinaryData id,
@@ -177,7 +177,7 @@ STORY(a_table_action_reaches_only_the_tables_of_its_application)
 {
     struct client *admin = open_cluster(w), *front = node_front(w);
     struct user bob = make_user(admin, "bob");
-    policy(admin, "bob", ALLOW("dynamodb:*", TABLE "bob*"), "bob");
+    set_policy(admin, "bob", ALLOW("dynamodb:*", TABLE "bob*"), "bob");
     ProtobufCBinaryData own = create(admin, "@bob"), other = create(admin, "@ann");
     const struct delegation get = for_user("bob", &bob, "dynamodb:GetItem", TABLE "bob"),
                             put_item = for_user("bob", &bob, "dynamodb:PutItem",

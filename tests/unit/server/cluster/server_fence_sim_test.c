@@ -1,25 +1,27 @@
-/* Exactly once from stream to stream, as the cluster keeps it: fenced producers while leaders die, epochs race and the target splits. */
+/* Tests the cluster's side of exactly-once processing between streams: fenced producers while
+ * leaders die, epochs race and the target splits. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include "server/state/controller_entry.h"
 
-/* A worker's lease of a source shard, and what it knows of the target shard. */
-struct source {
+/* A worker's lease on a source shard, with its producer id in the target shard. */
+struct fenced_source {
     uint8_t application[16], stream[16];
-    uint32_t shard, epoch, to; /* to: the target shard */
+    uint32_t shard, epoch, to; /* source shard, lease epoch and target shard */
     uint64_t run;
     uint8_t id[16];
 };
-struct fence_answer {
+struct fence_result {
     int code;
     uint64_t sequence;
     bool closed;
 };
 
-/* Three nodes, an application, the stream "in" and the stream "out", which the world's requests are for. */
-static struct source open_all(struct world *w)
+/* Starts three nodes with an application and the streams "in" and "out". The fixture's requests go
+ * to "out". */
+static struct fenced_source open_all(struct world *w)
 {
-    struct source s = {.epoch = 1, .run = 1};
+    struct fenced_source s = {.epoch = 1, .run = 1};
     world_open(w, 3);
     create_stream(w, 0, "@app", 3);
     memcpy(s.application, w->stream_id, 16);
@@ -29,7 +31,7 @@ static struct source open_all(struct world *w)
     return s;
 }
 
-static uint64_t fence_send(struct client *c, const struct source *s)
+static uint64_t fence_send(struct client *c, const struct fenced_source *s)
 {
     Sluice__Fence m = SLUICE__FENCE__INIT;
     m.stream_id = (ProtobufCBinaryData){16, c->w->stream_id};
@@ -42,9 +44,9 @@ static uint64_t fence_send(struct client *c, const struct source *s)
     return client_send(c, FRAME_FENCE, &m, NULL, 0);
 }
 
-static struct fence_answer fence_told(struct source *s, const struct got *g)
+static struct fence_result decode_fence_reply(struct fenced_source *s, const struct got *g)
 {
-    struct fence_answer a = {.code = decode(g).code};
+    struct fence_result a = {.code = decode(g).code};
     if (a.code == 0) {
         Sluice__FenceReply *r = sluice__fence_reply__unpack(NULL, g->len, g->message);
         CHECK(r != NULL && r->producer_id.len == 16);
@@ -56,13 +58,13 @@ static struct fence_answer fence_told(struct source *s, const struct got *g)
     return a;
 }
 
-static struct fence_answer fence(struct client *c, struct source *s)
+static struct fence_result fence(struct client *c, struct fenced_source *s)
 {
-    return fence_told(s, client_await(c, fence_send(c, s), 5000));
+    return decode_fence_reply(s, client_await(c, fence_send(c, s), 5000));
 }
 
-/* One record whose hash key is all `fill`. */
-static uint64_t write_send(struct client *c, const struct source *s, uint64_t sequence,
+/* Sends a batch of one record whose hash key bytes are all `fill`. Returns the correlation id. */
+static uint64_t write_send(struct client *c, const struct fenced_source *s, uint64_t sequence,
                            uint64_t from, uint8_t fill)
 {
     struct batch_builder b;
@@ -88,7 +90,7 @@ static uint64_t write_send(struct client *c, const struct source *s, uint64_t se
     return sent;
 }
 
-static struct answer write_one(struct client *c, const struct source *s, uint64_t sequence,
+static struct answer write_one(struct client *c, const struct fenced_source *s, uint64_t sequence,
                                uint64_t from)
 {
     return decode(client_await(c, write_send(c, s, sequence, from, 0), 5000));
@@ -106,9 +108,9 @@ static void slow_disks(struct world *w, uint64_t sync_ms)
 
 STORY(a_batch_goes_on_where_the_last_one_ended)
 {
-    struct source s = open_all(w);
+    struct fenced_source s = open_all(w);
     struct client *c = dial(w, leader(w));
-    struct fence_answer f = fence(c, &s);
+    struct fence_result f = fence(c, &s);
     CHECK(f.code == 0 && f.sequence == 0 && !f.closed);
     CHECK(write_one(c, &s, 100, 7).code == SLUICE_E_SEQUENCE_GAP);
     CHECK(write_one(c, &s, 100, 0).code == 0);
@@ -117,12 +119,12 @@ STORY(a_batch_goes_on_where_the_last_one_ended)
     CHECK(write_one(c, &s, 200, 0).code == SLUICE_E_SEQUENCE_GAP);
     CHECK(write_one(c, &s, 50, 100).code == SLUICE_E_SEQUENCE_OLD);
     CHECK(write_one(c, &s, 200, 100).offset == 1);
-    CHECK(fence(c, &s).sequence == 200); /* the same epoch again changes nothing */
+    CHECK(fence(c, &s).sequence == 200); /* repeating an epoch changes nothing */
     again = write_one(c, &s, 200, 100);
     CHECK(again.duplicate && again.offset == 1);
 
     /* Another worker takes over. */
-    struct source next = s;
+    struct fenced_source next = s;
     next.epoch = 5;
     CHECK(write_one(c, &next, 300, 200).code == SLUICE_E_PRODUCER_UNKNOWN);
     f = fence(c, &next);
@@ -132,10 +134,11 @@ STORY(a_batch_goes_on_where_the_last_one_ended)
     CHECK(fence(c, &s).code == SLUICE_E_PRODUCER_FENCED);
     CHECK(write_one(c, &next, 300, 200).offset == 2);
 
-    /* The application was reset: its new run begins anew, and the old one is over. */
-    struct source run = next;
+    /* After a reset of the application, the new run starts at sequence 0 and the old run is
+     * fenced. */
+    struct fenced_source run = next;
     run.run = 2;
-    CHECK(fence(c, &run).code == SLUICE_E_PRODUCER_FENCED); /* counters rise over all runs */
+    CHECK(fence(c, &run).code == SLUICE_E_PRODUCER_FENCED); /* epochs must increase across runs */
     run.epoch = 6;
     f = fence(c, &run);
     CHECK(f.code == 0 && f.sequence == 0);
@@ -143,17 +146,18 @@ STORY(a_batch_goes_on_where_the_last_one_ended)
     next.epoch = 7;
     CHECK(fence(c, &next).code == SLUICE_E_PRODUCER_FENCED);
 
-    /* Each source shard has its own. */
-    struct source other = s;
+    /* Each source shard has its own producer. */
+    struct fenced_source other = s;
     memcpy(other.stream, w->stream_id, 16);
     CHECK(fence(c, &other).sequence == 0 && memcmp(other.id, s.id, 16) != 0);
     CHECK(await_agreement(w, 5000));
 }
 
-/* A batch of the old epoch is on its way when the new one begins: the new holder is told of it. What comes later is refused, though nothing is committed yet. */
+/* A new epoch's reply includes old-epoch batches that are still in flight. Later old-epoch batches
+ * are refused even before the fence commits. */
 STORY(a_new_epoch_counts_what_is_in_flight)
 {
-    struct source old = open_all(w), next = old;
+    struct fenced_source old = open_all(w), next = old;
     struct client *c = dial(w, leader(w)), *c2 = dial(w, leader(w));
     next.epoch = 2;
     CHECK(fence(c, &old).code == 0 && write_one(c, &old, 100, 0).code == 0);
@@ -162,14 +166,14 @@ STORY(a_new_epoch_counts_what_is_in_flight)
     uint64_t before = write_send(c, &old, 200, 100, 0);
     run_ms(w, 20);
     uint64_t begins = fence_send(c2, &next);
-    uint64_t early = write_send(c2, &next, 300, 200, 0); /* as if it knew */
+    uint64_t early = write_send(c2, &next, 300, 200, 0); /* sent before the fence reply arrives */
     run_ms(w, 20);
     uint64_t late = write_send(c, &old, 250, 200, 0), repeated = write_send(c, &old, 200, 100, 0);
     run_ms(w, 20);
     CHECK(client_got(c2, begins) == NULL && client_got(c, before) == NULL);
     CHECK(decode(client_got(c, late)).code == SLUICE_E_PRODUCER_FENCED);
     CHECK(decode(client_got(c, repeated)).code == SLUICE_E_PRODUCER_FENCED);
-    struct fence_answer f = fence_told(&next, client_await(c2, begins, 5000));
+    struct fence_result f = decode_fence_reply(&next, client_await(c2, begins, 5000));
     CHECK(f.code == 0 && f.sequence >= 200);
     CHECK(decode(client_await(c, before, 5000)).offset == 1);
     CHECK(decode(client_await(c2, early, 5000)).offset == 2);
@@ -177,10 +181,11 @@ STORY(a_new_epoch_counts_what_is_in_flight)
     CHECK(await_agreement(w, 5000));
 }
 
-/* The leader is lost between a batch and its answer. Sent again to the next one, it is there once, whatever became of the first. */
+/* The leader is lost between a batch and its reply. A retry at the next leader stores the batch
+ * exactly once, whether or not the first attempt committed. */
 static void leader_is_lost(struct world *w)
 {
-    struct source s = open_all(w);
+    struct fenced_source s = open_all(w);
     unsigned old = leader(w);
     struct client *c = dial(w, old);
     CHECK(fence(c, &s).code == 0 && write_one(c, &s, 100, 0).code == 0);
@@ -189,15 +194,15 @@ static void leader_is_lost(struct world *w)
         run_ms(w, 1);
     }
     cut_off(w, old, true);
-    bool told = client_got(c, sent) != NULL;
+    bool replied = client_got(c, sent) != NULL;
     struct client *f = dial(w, await_leader(w, old));
     struct answer a = write_one(f, &s, 200, 100);
-    CHECK(a.code == 0 && a.offset == 1 && (a.duplicate || !told));
-    struct source next = s;
+    CHECK(a.code == 0 && a.offset == 1 && (a.duplicate || !replied));
+    struct fenced_source next = s;
     next.epoch = 2;
     CHECK(fence(f, &next).sequence == 200);
     CHECK(write_one(f, &next, 300, 200).offset == 2);
-    /* The old leader knows nothing of it, and can do no harm. */
+    /* The old leader is unaware of the change but cannot commit anything. */
     CHECK(decode(client_await(c, write_send(c, &s, 300, 200, 0), 10000)).code != 0);
     cut_off(w, old, false);
     CHECK(await_agreement(w, 10000));
@@ -218,10 +223,11 @@ static const struct map_stream *stream_now(struct world *w, const uint8_t id[16]
     return cluster_map_stream_by_id(m, id);
 }
 
-/* The children know nothing; the closed parent goes on to tell, and nobody who lost his lease goes on in the children. */
-STORY(a_split_target_tells_how_far_it_came)
+/* After a split the closed parent still reports the last sequence. The children start without
+ * producers, so a worker that lost its lease cannot continue there. */
+STORY(a_split_target_reports_its_last_sequence)
 {
-    struct source old = open_all(w), next = old;
+    struct fenced_source old = open_all(w), next = old;
     struct client *c = dial(w, leader(w));
     next.epoch = 2;
     CHECK(fence(c, &old).code == 0 && write_one(c, &old, 100, 0).code == 0);
@@ -238,13 +244,13 @@ STORY(a_split_target_tells_how_far_it_came)
     CHECK(write_one(c, &next, 200, 100).duplicate);
     CHECK(write_one(c, &old, 300, 200).code == SLUICE_E_PRODUCER_FENCED);
     CHECK(fence(c, &old).code == SLUICE_E_PRODUCER_FENCED);
-    struct source later = next;
+    struct fenced_source later = next;
     later.epoch = 9;
-    for (unsigned i = 0; i < 3; i++) { /* any replica knows it */
-        struct fence_answer f = fence(dial(w, i), &later);
+    for (unsigned i = 0; i < 3; i++) { /* any replica of a closed shard can reply */
+        struct fence_result f = fence(dial(w, i), &later);
         CHECK(f.code == 0 && f.closed && f.sequence == 200);
     }
-    CHECK(fence(c, &next).sequence == 200); /* it changed nothing */
+    CHECK(fence(c, &next).sequence == 200); /* the later epoch changed nothing */
     later.run = 2;
     CHECK(fence(c, &later).sequence == 0);
 
@@ -254,12 +260,12 @@ STORY(a_split_target_tells_how_far_it_came)
     c = dial(w, await_leader(w, NO_NODE));
     CHECK(write_one(c, &next, 300, 200).code == SLUICE_E_PRODUCER_UNKNOWN);
     CHECK(write_one(c, &next, 300, 0).code == SLUICE_E_PRODUCER_UNKNOWN);
-    struct fence_answer f = fence(c, &next);
+    struct fence_result f = fence(c, &next);
     CHECK(f.code == 0 && !f.closed && f.sequence == 0);
     CHECK(write_one(c, &next, 300, 0).code == 0);
 }
 
-static uint32_t remembered(struct world *w)
+static uint32_t count_fences(struct world *w)
 {
     uint32_t n = 0;
     for (unsigned i = 0; i < w->first; i++) {
@@ -279,23 +285,25 @@ static void drop_stream(struct world *w, const char *name)
           0);
 }
 
-/* Producers outlive any number of others and restarts, and go with their application or source. */
+/* Fenced producers survive restarts and are removed only with their application or source
+ * stream. */
 STORY(producers_go_with_their_source)
 {
-    struct source s = open_all(w), other = s;
+    struct fenced_source s = open_all(w), other = s;
     memcpy(other.stream, w->stream_id, 16);
     struct client *c = dial(w, leader(w));
     CHECK(fence(c, &s).code == 0 && write_one(c, &s, 100, 0).code == 0);
     CHECK(fence(c, &other).code == 0 && write_one(c, &other, 70, 0).code == 0);
-    struct source strange = s;
-    strange.application[3]++;
-    CHECK(fence(c, &strange).code == SLUICE_E_NOT_READY); /* perhaps this node's map is old */
-    strange = s;
-    strange.shard = 7;
-    CHECK(fence(c, &strange).code == SLUICE_E_NOT_READY);
-    strange = s;
-    memcpy(strange.application, s.stream, 16);
-    CHECK(fence(c, &strange).code == SLUICE_E_INVALID);
+    struct fenced_source unknown = s;
+    unknown.application[3]++;
+    /* retryable: the node's map may be stale */
+    CHECK(fence(c, &unknown).code == SLUICE_E_NOT_READY);
+    unknown = s;
+    unknown.shard = 7;
+    CHECK(fence(c, &unknown).code == SLUICE_E_NOT_READY);
+    unknown = s;
+    memcpy(unknown.application, s.stream, 16);
+    CHECK(fence(c, &unknown).code == SLUICE_E_INVALID);
     for (unsigned i = 0; i < 3; i++) {
         node_down(w, i, SIM_CRASH_KILL);
     }
@@ -306,24 +314,24 @@ STORY(producers_go_with_their_source)
     c = dial(w, await_leader(w, NO_NODE));
     CHECK(fence(c, &s).sequence == 100);
     run_ms(w, 20000);
-    CHECK(remembered(w) == 6);
+    CHECK(count_fences(w) == 6);
     drop_stream(w, "in");
     run_ms(w, 20000);
-    CHECK(remembered(w) == 3);
+    CHECK(count_fences(w) == 3);
     CHECK(fence(c, &other).sequence == 70);
     CHECK(write_one(c, &s, 200, 100).code == SLUICE_E_PRODUCER_UNKNOWN);
     drop_stream(w, "@app");
     run_ms(w, 20000);
-    CHECK(remembered(w) == 0);
+    CHECK(count_fences(w) == 0);
     CHECK(write_one(c, &other, 80, 70).code == SLUICE_E_PRODUCER_UNKNOWN);
     CHECK(put(c, &(struct producer){.id = {7}}, 0, 1).code == 0);
     CHECK(await_agreement(w, 5000));
 }
 
-/* As if as many others were written into it: there is room for one more. */
+/* The number of fenced producers per shard is limited. The test fills all but one slot directly. */
 STORY(their_number_is_bounded)
 {
-    struct source s = open_all(w), other = s;
+    struct fenced_source s = open_all(w), other = s;
     memcpy(other.stream, w->stream_id, 16);
     for (unsigned i = 0; i < 3; i++) {
         for (uint32_t k = 1; k < FENCES_MAX; k++) {
@@ -338,7 +346,8 @@ STORY(their_number_is_bounded)
     s.epoch = 2;
     CHECK(fence(c, &s).code == 0 && write_one(c, &s, 100, 0).code == 0);
     run_ms(w, 10000);
-    CHECK(remembered(w) == 3 * FENCES_MAX); /* their map is newer than the leader's */
+    /* kept, as their map version is newer than the leader's */
+    CHECK(count_fences(w) == 3 * FENCES_MAX);
     CHECK(await_agreement(w, 5000));
 }
 
@@ -348,11 +357,11 @@ static void old_nodes(struct settings *s, unsigned node)
     s->test_features = SHARD_FENCE_LEVEL - 1;
 }
 
-/* F37: no node meets an entry that it does not know. */
+/* F37: FENCE is refused until all nodes support it, so that no node meets an unknown entry. */
 STORY(every_node_must_know_it)
 {
     w->tune = old_nodes;
-    struct source s = open_all(w);
+    struct fenced_source s = open_all(w);
     w->tune = NULL;
     for (unsigned i = 0; i < 3; i++) {
         CHECK(fence(dial(w, leader(w)), &s).code == SLUICE_E_NOT_SUPPORTED);
@@ -369,7 +378,7 @@ int main(void)
         cmocka_unit_test(a_batch_goes_on_where_the_last_one_ended),
         cmocka_unit_test(a_new_epoch_counts_what_is_in_flight),
         cmocka_unit_test(a_lost_leader_loses_and_doubles_nothing),
-        cmocka_unit_test(a_split_target_tells_how_far_it_came),
+        cmocka_unit_test(a_split_target_reports_its_last_sequence),
         cmocka_unit_test(producers_go_with_their_source),
         cmocka_unit_test(their_number_is_bounded),
         cmocka_unit_test(every_node_must_know_it),

@@ -1,9 +1,10 @@
-/* Disks that are full of the cluster's own records: they are read, deleted and expire as ever, and then there is room again; nodes start and go on with no byte free. */
+/* Tests disks that the cluster's own records have filled. Records can still be read, deleted and
+ * expired, which frees space again. Nodes start and run with no free bytes. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 enum { CAPACITY = 40 << 20, RESERVE = 8 << 20, HOUR_MS = 3600000 };
 
-static void small(struct settings *s, unsigned node)
+static void tune_small(struct settings *s, unsigned node)
 {
     (void)node;
     s->disk_reserve = RESERVE;
@@ -12,7 +13,11 @@ static void small(struct settings *s, unsigned node)
 
 static void set_disk(struct world *w, unsigned node, uint64_t capacity, uint64_t denied)
 {
-    sim_host_set_disk(w->nodes[node].host, &(struct sim_disk){.sync_ns = {100000, 200000}, .write_ns = {10000, 50000}, .read_ns = {10000, 50000}, .capacity = capacity, .denied = denied});
+    sim_host_set_disk(w->nodes[node].host, &(struct sim_disk){.sync_ns = {100000, 200000},
+                                                              .write_ns = {10000, 50000},
+                                                              .read_ns = {10000, 50000},
+                                                              .capacity = capacity,
+                                                              .denied = denied});
 }
 
 static void set_disks(struct world *w, uint64_t capacity, uint64_t denied)
@@ -22,26 +27,28 @@ static void set_disks(struct world *w, uint64_t capacity, uint64_t denied)
     }
 }
 
-/* Somebody else's file takes all but so many bytes of the node's disk. */
-static void crowd(struct world *w, unsigned node, uint64_t left)
+/* Shrinks the node's disk so that only `left` bytes are free, as if another program had filled
+ * it. */
+static void leave_free_bytes(struct world *w, unsigned node, uint64_t left)
 {
-    uint64_t room;
+    uint64_t free_bytes;
     set_disk(w, node, CAPACITY, 0);
-    CHECK(env_disk_free(w->nodes[node].node->shared.env, "data", &room) == 0);
-    set_disk(w, node, CAPACITY - room + left, 0);
+    CHECK(env_disk_free(w->nodes[node].node->shared.env, "data", &free_bytes) == 0);
+    set_disk(w, node, CAPACITY - free_bytes + left, 0);
 }
 
 static void open_small(struct world *w, unsigned nodes)
 {
-    w->tune = small;
+    w->tune = tune_small;
     world_open(w, nodes);
     set_disks(w, CAPACITY, 0);
     create_stream(w, 0, "orders", nodes);
-    run_ms(w, 5000); /* what is kept for bad days is there */
+    run_ms(w, 5000); /* let the nodes allocate their reserve */
 }
 
-/* Records of 100 kB until one is refused. */
-static unsigned fill(struct world *w)
+/* Puts 100 kB records until one is refused for lack of space. Returns the number of puts before
+ * that. */
+static unsigned fill_disks(struct world *w)
 {
     struct client *c = dial(w, await_leader(w, NO_NODE));
     for (unsigned n = 0;; n++) {
@@ -62,7 +69,7 @@ static int put_code(struct world *w)
     return put(c, NULL, 0, 1).code;
 }
 
-/* So long until records are taken again; false: longer than `ms`. */
+/* Retries a put until one is accepted. Returns false if that takes longer than `ms`. */
 static bool takes_records_within(struct world *w, uint64_t ms)
 {
     for (uint64_t end = now_ms(w) + ms; now_ms(w) < end; run_ms(w, 500)) {
@@ -73,7 +80,7 @@ static bool takes_records_within(struct world *w, uint64_t ms)
     return false;
 }
 
-static void later(struct world *w, int64_t ms)
+static void advance_clocks(struct world *w, int64_t ms)
 {
     for (unsigned i = 0; i < w->first; i++) {
         sim_host_set_clock(w->nodes[i].host, ms, 0);
@@ -108,11 +115,12 @@ static int delete_stream(struct world *w, const char *name)
     return decode(client_await(c, client_send(c, FRAME_STREAM_DELETE, &m, NULL, 0), 30000)).code;
 }
 
-/* The disks of all nodes are full. What is there is read, by whoever leads and after restarts; settings change; and when the records have expired there is room. */
+/* With all disks full, records stay readable across leader changes and restarts, and settings can
+ * be changed. Expiry frees space. */
 STORY(expired_records_make_room)
 {
     open_small(w, 3);
-    CHECK(fill(w) > 100);
+    CHECK(fill_disks(w) > 100);
     run_ms(w, 20000);
     CHECK(all_up(w) && put_code(w) == SLUICE_E_NO_SPACE);
     for (unsigned i = 0; i < 3; i++) {
@@ -128,30 +136,30 @@ STORY(expired_records_make_room)
         run_ms(w, 8000);
     }
     CHECK(update_retention(w, "orders", 25) == 0);
-    later(w, 26 * HOUR_MS);
+    advance_clocks(w, 26 * HOUR_MS);
     CHECK(takes_records_within(w, 120000) && all_up(w));
-    CHECK(fill(w) > 100); /* and not only for one */
+    CHECK(fill_disks(w) > 100); /* a lot of space was freed */
 }
 
-/* A stream that is not wanted any more is deleted, which makes room for the others. */
+/* Deleting a stream frees space for the other streams. */
 STORY(a_deleted_stream_makes_room)
 {
     open_small(w, 3);
-    CHECK(fill(w) > 100);
+    CHECK(fill_disks(w) > 100);
     run_ms(w, 5000);
-    create_stream(w, 0, "new", 3); /* so small a thing goes, too */
+    create_stream(w, 0, "new", 3); /* small metadata changes still succeed */
     CHECK(put_code(w) == SLUICE_E_NO_SPACE);
     CHECK(delete_stream(w, "orders") == 0);
     CHECK(takes_records_within(w, 120000) && all_up(w));
 }
 
-/* No byte is free, since others filled the disks: nodes start all the same, and what expires makes room. */
+/* Nodes restart even if other programs have used every free byte, and expiry frees space. */
 STORY(with_no_byte_free)
 {
     open_small(w, 3);
-    CHECK(fill(w) > 100);
+    CHECK(fill_disks(w) > 100);
     for (unsigned i = 0; i < 3; i++) {
-        crowd(w, i, 0);
+        leave_free_bytes(w, i, 0);
     }
     run_ms(w, 10000);
     CHECK(all_up(w));
@@ -168,26 +176,28 @@ STORY(with_no_byte_free)
         CHECK(fetch(c, 0, 0).code == 0);
     }
     CHECK(put_code(w) == SLUICE_E_NO_SPACE);
-    later(w, 26 * HOUR_MS);
+    advance_clocks(w, 26 * HOUR_MS);
     CHECK(takes_records_within(w, 120000) && all_up(w));
 }
 
-/* Nor does it keep a stream from being deleted, with its line in the audit log; what frees nothing has to wait. */
+/* With no free bytes a stream can still be deleted, including its audit log entry. Creating a
+ * stream is refused. */
 STORY(deletion_with_no_byte_free)
 {
     open_small(w, 3);
-    CHECK(fill(w) > 100);
+    CHECK(fill_disks(w) > 100);
     for (unsigned i = 0; i < 3; i++) {
-        crowd(w, i, 0);
+        leave_free_bytes(w, i, 0);
     }
     run_ms(w, 5000);
     CHECK(update_retention(w, "orders", 48) == 0);
     run_ms(w, 2000);
     Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
-    m.name = (char *)(uintptr_t)"new";
+    m.name = (char *)(uintptr_t) "new";
     m.shards = 1;
     struct client *c = dial(w, 0);
-    CHECK(decode(client_await(c, client_send(c, FRAME_STREAM_CREATE, &m, NULL, 0), 20000)).code == SLUICE_E_NO_SPACE);
+    CHECK(decode(client_await(c, client_send(c, FRAME_STREAM_CREATE, &m, NULL, 0), 20000)).code ==
+          SLUICE_E_NO_SPACE);
     CHECK(delete_stream(w, "orders") == 0 && all_up(w));
     for (unsigned i = 0; i < 3; i++) {
         set_disk(w, i, CAPACITY, 0);
@@ -197,31 +207,33 @@ STORY(deletion_with_no_byte_free)
     CHECK(takes_records_within(w, 60000) && all_up(w));
 }
 
-/* The same on a node that is alone, whose replicas must write before they lead. It trims nothing in the first minutes after its clock stepped. */
+/* A single node, whose replicas must write before they lead, also restarts with no free bytes. It
+ * trims nothing in the first minutes after a clock step. */
 STORY(alone_with_no_byte_free)
 {
     open_small(w, 1);
-    CHECK(fill(w) > 100);
-    crowd(w, 0, 0);
+    CHECK(fill_disks(w) > 100);
+    leave_free_bytes(w, 0, 0);
     node_down(w, 0, SIM_CRASH_KILL);
     node_up(w, 0);
     run_ms(w, 5000);
     CHECK(all_up(w));
     CHECK(fetch(dial(w, await_leader(w, NO_NODE)), 0, 0).code == 0);
-    later(w, 26 * HOUR_MS);
+    advance_clocks(w, 26 * HOUR_MS);
     CHECK(takes_records_within(w, 600000) && all_up(w));
 }
 
-/* A quota, or a file system that copies what is overwritten: the disk tells of room that it does not give. Records are refused as on any full disk, and nobody ends. */
-STORY(room_that_is_told_and_not_given)
+/* With a quota or a copy-on-write file system, a disk reports free space that it cannot provide.
+ * Puts are refused as on any full disk, and no node exits. */
+STORY(reported_free_space_is_denied)
 {
     open_small(w, 3);
     set_disks(w, CAPACITY, 14 << 20);
-    CHECK(fill(w) > 50);
+    CHECK(fill_disks(w) > 50);
     run_ms(w, 20000);
     CHECK(all_up(w));
     CHECK(fetch(dial(w, await_leader(w, NO_NODE)), 0, 0).code == 0);
-    later(w, 26 * HOUR_MS);
+    advance_clocks(w, 26 * HOUR_MS);
     CHECK(takes_records_within(w, 120000) && all_up(w));
 }
 
@@ -229,7 +241,7 @@ STORY(room_that_is_told_and_not_given)
 
 enum { SHARED_MAX = 5, SHARED_CAPACITY = 81 << 20, SHARED_RESERVE = 4 << 20 };
 
-/* A quarter of a segment is kept in reserve, as by default. */
+/* Uses large segments with a reserve of a quarter segment, the default ratio. */
 static void large_segments(struct settings *s, unsigned node)
 {
     (void)node;
@@ -237,7 +249,8 @@ static void large_segments(struct settings *s, unsigned node)
     s->segment_first = s->segment_max = 16 << 20;
 }
 
-/* So many streams fill the disks in turns, and the first `deleted` are deleted: the last one takes records again, and has all that it had. */
+/* Fills the disks with `streams` interleaved streams and deletes the first `deleted`. The last
+ * stream must accept puts again and still have all its records. */
 static void shared_disks(struct world *w, unsigned nodes, unsigned streams, unsigned deleted)
 {
     static const char *const names[SHARED_MAX] = {"amber", "birch", "cedar", "dune", "ember"};
@@ -270,7 +283,7 @@ static void shared_disks(struct world *w, unsigned nodes, unsigned streams, unsi
     w->group = groups[streams - 1];
     CHECK(takes_records_within(w, 120000) && all_up(w));
     run_ms(w, 60000);
-    CHECK(fill(w) > 50);
+    CHECK(fill_disks(w) > 50);
     for (uint64_t at = 0; at < taken[streams - 1];) {
         struct answer a = fetch(dial(w, await_leader(w, NO_NODE)), at, 0);
         CHECK(a.code == 0 && a.first == 0 && a.next > at);
@@ -278,14 +291,24 @@ static void shared_disks(struct world *w, unsigned nodes, unsigned streams, unsi
     }
 }
 
-STORY(three_of_five_streams_deleted) { shared_disks(w, 1, 5, 3); }
-STORY(one_of_three_streams_deleted) { shared_disks(w, 3, 3, 1); }
+STORY(three_of_five_streams_deleted)
+{
+    shared_disks(w, 1, 5, 3);
+}
+STORY(one_of_three_streams_deleted)
+{
+    shared_disks(w, 3, 3, 1);
+}
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(expired_records_make_room), cmocka_unit_test(a_deleted_stream_makes_room), cmocka_unit_test(with_no_byte_free),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(expired_records_make_room),
+                                       cmocka_unit_test(a_deleted_stream_makes_room),
+                                       cmocka_unit_test(with_no_byte_free),
                                        cmocka_unit_test(deletion_with_no_byte_free),
-                                       cmocka_unit_test(alone_with_no_byte_free), cmocka_unit_test(room_that_is_told_and_not_given),
-                                       cmocka_unit_test(three_of_five_streams_deleted), cmocka_unit_test(one_of_three_streams_deleted)};
+                                       cmocka_unit_test(alone_with_no_byte_free),
+                                       cmocka_unit_test(reported_free_space_is_denied),
+                                       cmocka_unit_test(three_of_five_streams_deleted),
+                                       cmocka_unit_test(one_of_three_streams_deleted)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

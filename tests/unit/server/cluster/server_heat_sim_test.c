@@ -1,4 +1,5 @@
-/* Whole nodes: a shard's leader knows what is written to it, refused load included, each batch once. */
+/* Tests on simulated nodes that a shard's leader measures its write load, including throttled
+ * batches and excluding duplicates. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include <math.h>
@@ -21,7 +22,8 @@ static struct heat_rates load_on(struct world *w, unsigned node)
     return r;
 }
 
-/* 10 records of 53 bytes every 100 ms, and each batch again: the duplicates are no load. */
+/* Puts 10 records of 53 bytes every 100 ms, each batch twice. The duplicates do not count as
+ * load. */
 STORY(leader_knows_the_load)
 {
     world_open(w, 3);
@@ -29,8 +31,7 @@ STORY(leader_knows_the_load)
     unsigned l = leader(w);
     CHECK(shard_on(w, l)->heat == NULL && load_on(w, l).records_per_s == 0);
     run_ms(w, 1000);
-    CHECK(load_on(w, l).observed_ms >=
-          1000); /* nothing is known to be written: that is not unknown */
+    CHECK(load_on(w, l).observed_ms >= 1000); /* an idle shard has a known load of zero */
 
     struct client *c = dial(w, l);
     struct producer p = {.id = {1}};
@@ -41,15 +42,16 @@ STORY(leader_knows_the_load)
         run_ms(w, begin + (i + 1) * 100 - now_ms(w));
     }
     struct heat_rates r = load_on(w, l);
+    /* correct for the idle time at the start */
     double part = (1 - exp2(-20000.0 / HEAT_HALF_LIFE_MS)) /
-                  (1 - exp2(-(double)r.observed_ms / HEAT_HALF_LIFE_MS)); /* silence came first */
+                  (1 - exp2(-(double)r.observed_ms / HEAT_HALF_LIFE_MS));
     CHECK(near(r.records_per_s, 100 * part) && near(r.bytes_per_s, 5300 * part));
     CHECK(r.refused_records_per_s == 0);
     struct heat_key key[HEAT_KEYS];
     CHECK(heat_keys(shard_on(w, l)->heat, 0.5, key) == 1);
     CHECK(strcmp(key[0].name, "key") == 0 && near(key[0].share, 1));
 
-    /* Followers have no say, and the next leader begins anew. */
+    /* Followers report no load, and a new leader starts from zero. */
     CHECK(!shard_load(shard_on(w, (l + 1) % 3), &r));
     node_down(w, l, SIM_CRASH_KILL);
     l = await_leader(w, l);
@@ -65,7 +67,7 @@ static void few_records(struct settings *s, unsigned node)
     s->hot_key_names = false;
 }
 
-/* Twice what the limit lets in: half is refused, and all of it is load. */
+/* At twice the limit, half of the batches are throttled and all of them count as load. */
 STORY(refused_batches_are_load)
 {
     w->tune = few_records;

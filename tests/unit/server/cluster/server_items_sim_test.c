@@ -1,5 +1,6 @@
-/* Items of an application, in whole clusters: conditional writes of several clients while leaders die are a register for each key, in which no update is lost; what an
- * application's group is and is not to those who know streams alone. */
+/* Tests an application's items in simulated clusters. Under concurrent conditional writes and
+ * leader failures each key is a register that loses no update. An application is hidden from stream
+ * operations. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include "server/state/controller_entry.h"
@@ -15,14 +16,15 @@ static ProtobufCBinaryData text_of(const char *text)
     return bytes_of(text, strlen(text));
 }
 
-static uint64_t items_send(struct client *c, Sluice__Items *m)
+static uint64_t send_items(struct client *c, Sluice__Items *m)
 {
     m->stream_id = bytes_of(c->w->stream_id, 16);
     return client_send(c, FRAME_ITEMS, m, NULL, 0);
 }
 
-/* NULL with *code: it was refused, or no answer came (-1). */
-static Sluice__ItemsReply *items_told(const struct got *g, int *code)
+/* Decodes an items reply. On failure returns NULL with *code set to the error, or to -1 if no reply
+ * came. */
+static Sluice__ItemsReply *decode_items_reply(const struct got *g, int *code)
 {
     *code = decode(g).code;
     return *code == 0 ? sluice__items_reply__unpack(NULL, g->len, g->message) : NULL;
@@ -30,10 +32,10 @@ static Sluice__ItemsReply *items_told(const struct got *g, int *code)
 
 static Sluice__ItemsReply *items(struct client *c, Sluice__Items *m, int *code)
 {
-    return items_told(client_await(c, items_send(c, m), 5000), code);
+    return decode_items_reply(client_await(c, send_items(c, m), 5000), code);
 }
 
-struct wish {
+struct test_write {
     const char *key, *value;
     uint64_t expected;
     bool any, remove, check;
@@ -44,20 +46,20 @@ struct wish {
         .key = (name), .value = (text), .expected = (version) \
     }
 
-/* One request with those writes; -1: a conflict; else the error's code, or 0. */
-static int write_items(struct client *c, const struct wish *wishes, size_t n)
+/* Sends the writes in one request. Returns 0, -1 for a conflict, or an error code. */
+static int write_items(struct client *c, const struct test_write *test_writes, size_t n)
 {
     Sluice__Items m = SLUICE__ITEMS__INIT;
     Sluice__Items__Write writes[4], *list[4];
     CHECK(n <= ARRAY_LEN(writes));
     for (size_t i = 0; i < n; i++) {
         sluice__items__write__init(&writes[i]);
-        writes[i].key = text_of(wishes[i].key);
-        writes[i].value = text_of(wishes[i].value != NULL ? wishes[i].value : "");
-        writes[i].expected = wishes[i].expected;
-        writes[i].any = wishes[i].any;
-        writes[i].remove = wishes[i].remove;
-        writes[i].check = wishes[i].check;
+        writes[i].key = text_of(test_writes[i].key);
+        writes[i].value = text_of(test_writes[i].value != NULL ? test_writes[i].value : "");
+        writes[i].expected = test_writes[i].expected;
+        writes[i].any = test_writes[i].any;
+        writes[i].remove = test_writes[i].remove;
+        writes[i].check = test_writes[i].check;
         list[i] = &writes[i];
     }
     m.writes = list;
@@ -71,8 +73,9 @@ static int write_items(struct client *c, const struct wish *wishes, size_t n)
     return code;
 }
 
-/* "a=1 b=2", by prefix. */
-static const char *listed(struct client *c, const char *prefix, const char *after, uint32_t limit)
+/* Lists the items with a prefix as "a=1 b=2", followed by " ..." if there are more. */
+static const char *list_items(struct client *c, const char *prefix, const char *after,
+                              uint32_t limit)
 {
     static char text[256];
     Sluice__Items m = SLUICE__ITEMS__INIT;
@@ -110,41 +113,46 @@ static uint64_t version_of(struct client *c, const char *key)
     return version;
 }
 
-/* ---- stories ---- */
+/* ---- test cases ---- */
 
 STORY(all_writes_happen_or_none)
 {
     world_open(w, 3);
     create_stream(w, 0, "@app", 3);
     struct client *c = dial(w, leader(w));
-    CHECK(write_items(c, (struct wish[]){PUT("b", "2", 0), PUT("a", "1", 0), PUT("c", "3", 0)},
+    CHECK(write_items(c,
+                      (struct test_write[]){PUT("b", "2", 0), PUT("a", "1", 0), PUT("c", "3", 0)},
                       3) == 0);
-    CHECK(strcmp(listed(c, "", "", 10), "a=1 b=2 c=3") == 0);
+    CHECK(strcmp(list_items(c, "", "", 10), "a=1 b=2 c=3") == 0);
     uint64_t a = version_of(c, "a"), b = version_of(c, "b");
     CHECK(a != 0 && b != 0);
-    CHECK(write_items(c, (struct wish[]){PUT("a", "x", a), PUT("b", "x", b + 100)}, 2) == -1);
-    CHECK(write_items(c,
-                      (struct wish[]){PUT("a", "x", a), {.key = "c", .expected = 0, .check = true}},
-                      2) == -1); /* it is there */
-    CHECK(strcmp(listed(c, "", "", 10), "a=1 b=2 c=3") == 0);
-    CHECK(write_items(c,
-                      (struct wish[]){PUT("a", "5", a),
-                                      {.key = "b", .expected = b, .check = true},
-                                      {.key = "c", .expected = 0, .any = true, .remove = true}},
-                      3) == 0);
+    CHECK(write_items(c, (struct test_write[]){PUT("a", "x", a), PUT("b", "x", b + 100)}, 2) == -1);
+    /* "c" exists */
+    CHECK(write_items(
+              c,
+              (struct test_write[]){PUT("a", "x", a), {.key = "c", .expected = 0, .check = true}},
+              2) == -1);
+    CHECK(strcmp(list_items(c, "", "", 10), "a=1 b=2 c=3") == 0);
+    CHECK(
+        write_items(c,
+                    (struct test_write[]){PUT("a", "5", a),
+                                          {.key = "b", .expected = b, .check = true},
+                                          {.key = "c", .expected = 0, .any = true, .remove = true}},
+                    3) == 0);
     CHECK(version_of(c, "a") > a && version_of(c, "b") == b && version_of(c, "c") == 0);
-    CHECK(strcmp(listed(c, "", "", 1), "a=5 ...") == 0);
-    CHECK(strcmp(listed(c, "", "a", 1), "b=2") == 0);
-    CHECK(strcmp(listed(c, "x", "", 1), "") == 0);
-    /* Twice the same key, none, two things at once: nothing of it is taken. */
-    CHECK(write_items(c, (struct wish[]){PUT("d", "1", 0), PUT("d", "2", 0)}, 2) ==
+    CHECK(strcmp(list_items(c, "", "", 1), "a=5 ...") == 0);
+    CHECK(strcmp(list_items(c, "", "a", 1), "b=2") == 0);
+    CHECK(strcmp(list_items(c, "x", "", 1), "") == 0);
+    /* A duplicate key, an empty key or two operations in one write make the whole request
+     * invalid. */
+    CHECK(write_items(c, (struct test_write[]){PUT("d", "1", 0), PUT("d", "2", 0)}, 2) ==
           SLUICE_E_INVALID);
-    CHECK(write_items(c, (struct wish[]){PUT("", "1", 0)}, 1) == SLUICE_E_INVALID);
+    CHECK(write_items(c, (struct test_write[]){PUT("", "1", 0)}, 1) == SLUICE_E_INVALID);
     CHECK(write_items(c,
-                      (struct wish[]){
+                      (struct test_write[]){
                           {.key = "a", .expected = 0, .any = true, .remove = true, .check = true}},
                       1) == SLUICE_E_INVALID);
-    CHECK(write_items(dial(w, (leader(w) + 1) % 3), (struct wish[]){PUT("d", "1", 0)}, 1) ==
+    CHECK(write_items(dial(w, (leader(w) + 1) % 3), (struct test_write[]){PUT("d", "1", 0)}, 1) ==
           SLUICE_E_NOT_LEADER);
     CHECK(await_agreement(w, 5000));
 }
@@ -158,7 +166,7 @@ static unsigned streams_listed(struct client *c)
     return (unsigned)r->n_streams;
 }
 
-static int ask(struct client *c, uint8_t kind, const void *m)
+static int send_request(struct client *c, uint8_t kind, const void *m)
 {
     return decode(client_await(c, client_send(c, kind, m, NULL, 0), 15000)).code;
 }
@@ -169,10 +177,10 @@ STORY(an_application_is_no_stream)
     create_stream(w, 0, "same", 1);
     struct client *c = dial(w, 0);
     CHECK(put(c, NULL, 0, 1).code == 0);
-    CHECK(write_items(c, (struct wish[]){PUT("a", "1", 0)}, 1) ==
-          SLUICE_E_INVALID); /* nor is a stream an application */
+    /* a stream has no items */
+    CHECK(write_items(c, (struct test_write[]){PUT("a", "1", 0)}, 1) == SLUICE_E_INVALID);
     create_stream(w, 0, "@same", 1);
-    CHECK(write_items(c, (struct wish[]){PUT("a", "1", 0)}, 1) == 0);
+    CHECK(write_items(c, (struct test_write[]){PUT("a", "1", 0)}, 1) == 0);
     CHECK(put(c, NULL, 0, 1).code == SLUICE_E_INVALID);
     CHECK(streams_listed(c) == 1);
     Sluice__StreamUpdate update = SLUICE__STREAM_UPDATE__INIT;
@@ -185,66 +193,70 @@ STORY(an_application_is_no_stream)
     Sluice__StreamCreate create = SLUICE__STREAM_CREATE__INIT;
     create.shards = 2;
     update.name = reshard.name = enrol.stream = create.name = (char *)(uintptr_t) "@same";
-    CHECK(ask(c, FRAME_STREAM_UPDATE, &update) == SLUICE_E_NOT_FOUND);
-    CHECK(ask(c, FRAME_STREAM_RESHARD, &reshard) == SLUICE_E_NOT_FOUND);
-    CHECK(ask(c, FRAME_CONSUMER_REGISTER, &enrol) == SLUICE_E_NOT_FOUND);
-    CHECK(ask(c, FRAME_STREAM_CREATE, &create) == SLUICE_E_INVALID);
+    CHECK(send_request(c, FRAME_STREAM_UPDATE, &update) == SLUICE_E_NOT_FOUND);
+    CHECK(send_request(c, FRAME_STREAM_RESHARD, &reshard) == SLUICE_E_NOT_FOUND);
+    CHECK(send_request(c, FRAME_CONSUMER_REGISTER, &enrol) == SLUICE_E_NOT_FOUND);
+    CHECK(send_request(c, FRAME_STREAM_CREATE, &create) == SLUICE_E_INVALID);
     Sluice__StreamDelete delete = SLUICE__STREAM_DELETE__INIT;
     delete.name = (char *)(uintptr_t) "@same";
-    CHECK(ask(c, FRAME_STREAM_DELETE, &delete) == 0);
+    CHECK(send_request(c, FRAME_STREAM_DELETE, &delete) == 0);
     CHECK(streams_listed(c) == 1);
 }
 
 /* ---- a register for each key ---- */
 
-/* A value is the list of its updates, each with a number of its own. Every client reads a list, appends to it, and writes it if nobody else did. So whatever was
- * read or acknowledged is a beginning of the last list, and a read shows at least what was acknowledged before it began. */
-enum { CLIENTS = 6, READERS = 3, KEYS = 2, UPDATES_MAX = 4000, PATIENCE_MS = 500 };
+/* Each value is the list of its updates, each a unique number. A client reads a list, appends to
+ * it, and writes it back if the version is unchanged. Every list that was read or acknowledged must
+ * therefore be a prefix of the final one, and a read must include everything acknowledged before it
+ * began. */
+enum { CLIENTS = 6, READERS = 3, KEYS = 2, UPDATES_MAX = 4000, TIMEOUT_MS = 500 };
 
-struct list {
+struct register_list {
     uint32_t at[UPDATES_MAX];
     size_t n;
 };
-struct registers {
-    struct list longest[KEYS];
+struct register_history {
+    struct register_list longest[KEYS];
     size_t acknowledged[KEYS];
     unsigned writes, conflicts, unknown;
     uint32_t next;
 };
 
-enum writer_state { AWAY, HELLO, READING, WRITING };
-struct writer {
-    bool reads; /* and no more */
+enum writer_state { DISCONNECTED, HELLO, READING, WRITING };
+struct register_client {
+    bool read_only; /* the client never writes */
     struct client *c;
     enum writer_state state;
     unsigned node, key;
     uint64_t correlation, since_ms;
-    size_t least;
-    struct list list;
+    size_t acknowledged_before;
+    struct register_list list;
 };
 
-static void seen(struct registers *r, unsigned key, const struct list *l)
+static void check_list_prefix(struct register_history *r, unsigned key,
+                              const struct register_list *l)
 {
-    struct list *longest = &r->longest[key];
+    struct register_list *longest = &r->longest[key];
     size_t both = l->n < longest->n ? l->n : longest->n;
-    CHECK(memcmp(l->at, longest->at, both * sizeof l->at[0]) == 0); /* else an update was lost */
+    /* otherwise an update was lost */
+    CHECK(memcmp(l->at, longest->at, both * sizeof l->at[0]) == 0);
     if (l->n > longest->n) {
         *longest = *l;
     }
 }
 
-static void go_away(struct writer *x)
+static void disconnect_writer(struct register_client *x)
 {
     if (x->c != NULL && !x->c->ended) {
         x->c->ended = true;
         env_conn_close(&x->c->conn);
     }
     x->c = NULL;
-    x->state = AWAY;
+    x->state = DISCONNECTED;
     x->node = (x->node + 1) % 3;
 }
 
-static void come(struct world *w, struct writer *x)
+static void connect_writer(struct world *w, struct register_client *x)
 {
     struct client *c = xcalloc(1, sizeof *c);
     *c = (struct client){.w = w, .node = x->node, .conn = {.ops = &client_ops, .user = c}};
@@ -252,15 +264,15 @@ static void come(struct world *w, struct writer *x)
     char name[8];
     snprintf(name, sizeof name, "n%u", x->node + 1);
     CHECK(env_connect(w->env, &c->conn, name, 4570) == 0);
-    *x = (struct writer){.reads = x->reads,
-                         .c = c,
-                         .state = HELLO,
-                         .node = x->node,
-                         .key = x->key,
-                         .since_ms = now_ms(w)};
+    *x = (struct register_client){.read_only = x->read_only,
+                                  .c = c,
+                                  .state = HELLO,
+                                  .node = x->node,
+                                  .key = x->key,
+                                  .since_ms = now_ms(w)};
 }
 
-static void read_key(struct world *w, struct writer *x, const struct registers *r)
+static void read_key(struct world *w, struct register_client *x, const struct register_history *r)
 {
     char key[] = {'k', (char)('0' + x->key)};
     ProtobufCBinaryData keys[] = {bytes_of(key, sizeof key)};
@@ -268,13 +280,14 @@ static void read_key(struct world *w, struct writer *x, const struct registers *
     m.get = keys;
     m.n_get = 1;
     m.fresh = true;
-    x->least = r->acknowledged[x->key];
-    x->correlation = items_send(x->c, &m);
+    x->acknowledged_before = r->acknowledged[x->key];
+    x->correlation = send_items(x->c, &m);
     x->state = READING;
     x->since_ms = now_ms(w);
 }
 
-static void append(struct world *w, struct writer *x, struct registers *r, uint64_t version)
+static void append(struct world *w, struct register_client *x, struct register_history *r,
+                   uint64_t version)
 {
     char key[] = {'k', (char)('0' + x->key)};
     CHECK(x->list.n < UPDATES_MAX);
@@ -286,12 +299,12 @@ static void append(struct world *w, struct writer *x, struct registers *r, uint6
     Sluice__Items m = SLUICE__ITEMS__INIT;
     m.writes = &list;
     m.n_writes = 1;
-    x->correlation = items_send(x->c, &m);
+    x->correlation = send_items(x->c, &m);
     x->state = WRITING;
     x->since_ms = now_ms(w);
 }
 
-static void take_list(struct list *l, const Sluice__Item *it)
+static void decode_list(struct register_list *l, const Sluice__Item *it)
 {
     l->n = it->value.len / sizeof l->at[0];
     if (l->n > 0) {
@@ -299,21 +312,22 @@ static void take_list(struct list *l, const Sluice__Item *it)
     }
 }
 
-static void answered(struct world *w, struct writer *x, struct registers *r, const struct got *g)
+static void handle_reply(struct world *w, struct register_client *x, struct register_history *r,
+                         const struct got *g)
 {
     int code;
-    Sluice__ItemsReply *reply = items_told(g, &code);
+    Sluice__ItemsReply *reply = decode_items_reply(g, &code);
     if (reply == NULL) {
         r->unknown += code == SLUICE_E_UNKNOWN_OUTCOME;
-        go_away(x);
+        disconnect_writer(x);
         return;
     }
     if (x->state == READING) {
         CHECK(reply->n_items == 1);
-        take_list(&x->list, reply->items[0]);
-        CHECK(x->list.n >= x->least); /* fresh */
-        seen(r, x->key, &x->list);
-        if (x->reads) {
+        decode_list(&x->list, reply->items[0]);
+        CHECK(x->list.n >= x->acknowledged_before); /* the read is not stale */
+        check_list_prefix(r, x->key, &x->list);
+        if (x->read_only) {
             x->key = (x->key + 1) % KEYS;
             read_key(w, x, r);
         } else {
@@ -324,7 +338,7 @@ static void answered(struct world *w, struct writer *x, struct registers *r, con
         read_key(w, x, r);
     } else {
         r->writes++;
-        seen(r, x->key, &x->list);
+        check_list_prefix(r, x->key, &x->list);
         r->acknowledged[x->key] =
             x->list.n > r->acknowledged[x->key] ? x->list.n : r->acknowledged[x->key];
         x->key = (x->key + 1) % KEYS;
@@ -333,15 +347,15 @@ static void answered(struct world *w, struct writer *x, struct registers *r, con
     sluice__items_reply__free_unpacked(reply, NULL);
 }
 
-static void writer_step(struct world *w, struct writer *x, struct registers *r)
+static void writer_step(struct world *w, struct register_client *x, struct register_history *r)
 {
-    if (x->state == AWAY) {
-        come(w, x);
+    if (x->state == DISCONNECTED) {
+        connect_writer(w, x);
         return;
     }
-    if (x->c->ended || now_ms(w) - x->since_ms > PATIENCE_MS) {
+    if (x->c->ended || now_ms(w) - x->since_ms > TIMEOUT_MS) {
         r->unknown += x->state == WRITING;
-        go_away(x);
+        disconnect_writer(x);
         return;
     }
     if (x->state == HELLO && x->c->connected && x->correlation == 0) {
@@ -353,8 +367,8 @@ static void writer_step(struct world *w, struct writer *x, struct registers *r)
     if (g != NULL && x->state == HELLO) {
         read_key(w, x, r);
     } else if (g != NULL) {
-        answered(w, x, r, g);
-        if (x->c != NULL) { /* so that its answers always find room */
+        handle_reply(w, x, r, g);
+        if (x->c != NULL) { /* keep the reply buffer from filling up */
             for (unsigned i = 0; i < x->c->n_got; i++) {
                 free(x->c->got[i].message);
             }
@@ -369,24 +383,25 @@ static void small_snapshots(struct settings *s, unsigned node)
     s->snapshot_bytes = s->trailing_bytes = 16 << 10;
 }
 
-/* Leaders die, lose power, or are cut off from the others but not from clients. */
-static void no_update_is_lost_story(struct world *w)
+/* Runs the clients while leaders die, lose power, or are partitioned from other nodes but not from
+ * clients. */
+static void no_update_is_lost_case(struct world *w)
 {
     w->tune = w->tune != NULL ? w->tune : small_snapshots;
     world_open(w, 3);
     create_stream(w, 0, "@app", 3);
-    struct writer *writers = xcalloc(CLIENTS, sizeof *writers);
-    struct registers *r = xcalloc(1, sizeof *r);
+    struct register_client *writers = xcalloc(CLIENTS, sizeof *writers);
+    struct register_history *r = xcalloc(1, sizeof *r);
     for (unsigned i = 0; i < CLIENTS; i++) {
         writers[i].node = i % 3;
         writers[i].key = i % KEYS;
-        writers[i].reads = i < READERS;
+        writers[i].read_only = i < READERS;
     }
-    unsigned hurt = NO_NODE;
+    unsigned faulty = NO_NODE;
     for (unsigned turn = 0; turn < 8000; turn++) { /* 40 s */
         unsigned l = turn % 800 == 400 ? leader(w) : NO_NODE;
         if (l != NO_NODE) {
-            hurt = l;
+            faulty = l;
             switch ((turn / 800 + w->seed) % 3) {
             case 0:
                 node_down(w, l, SIM_CRASH_KILL);
@@ -399,12 +414,12 @@ static void no_update_is_lost_story(struct world *w)
                 break;
             }
         }
-        if (turn % 800 == 700 && hurt != NO_NODE) {
-            cut_off(w, hurt, false);
-            if (!sim_process_up(w->nodes[hurt].host)) {
-                node_up(w, hurt);
+        if (turn % 800 == 700 && faulty != NO_NODE) {
+            cut_off(w, faulty, false);
+            if (!sim_process_up(w->nodes[faulty].host)) {
+                node_up(w, faulty);
             }
-            hurt = NO_NODE;
+            faulty = NO_NODE;
         }
         for (unsigned i = 0; i < CLIENTS; i++) {
             writer_step(w, &writers[i], r);
@@ -417,14 +432,14 @@ static void no_update_is_lost_story(struct world *w)
     for (unsigned k = 0; k < KEYS; k++) {
         char key[] = {'k', (char)('0' + k)};
         struct item it;
-        struct list last;
+        struct register_list last;
         void *opened;
-        const char *why;
-        CHECK(shard_item(s, key, sizeof key, &it) && shard_item_open(s, &it, &opened, &why) == 0);
-        take_list(&last, &(Sluice__Item){.value = bytes_of(it.value, it.value_len)});
+        const char *err;
+        CHECK(shard_item(s, key, sizeof key, &it) && shard_item_open(s, &it, &opened, &err) == 0);
+        decode_list(&last, &(Sluice__Item){.value = bytes_of(it.value, it.value_len)});
         free(opened);
         CHECK(last.n >= r->longest[k].n);
-        seen(r, k, &last);
+        check_list_prefix(r, k, &last);
     }
 }
 
@@ -433,13 +448,14 @@ static void no_update_is_lost(void **state)
     (void)state;
     const char *text = getenv("SEEDS");
     for (uint64_t seed = 1; seed <= (text != NULL ? strtoull(text, NULL, 10) : 6); seed++) {
-        if (!story_holds(no_update_is_lost_story, seed)) {
+        if (!story_holds(no_update_is_lost_case, seed)) {
             fail_msg("seed %llu", (unsigned long long)seed);
         }
     }
 }
 
-/* The reads ask a quorum, and the story shows what is seen if they don't (F39). */
+/* Disables the quorum check of fresh reads (F39), so that the test can show that it detects stale
+ * reads. */
 static void no_quorum(struct settings *s, unsigned node)
 {
     small_snapshots(s, node);
@@ -449,7 +465,7 @@ static void no_quorum(struct settings *s, unsigned node)
 static void reads_without_a_quorum(struct world *w)
 {
     w->tune = no_quorum;
-    no_update_is_lost_story(w);
+    no_update_is_lost_case(w);
 }
 
 static void reads_ask_a_quorum(void **state)
@@ -458,7 +474,8 @@ static void reads_ask_a_quorum(void **state)
     assert_false(story_holds(reads_without_a_quorum, 1));
 }
 
-/* As many items as there may be, of the largest size: the next one is refused, and a replica that was away gets them all in one snapshot. */
+/* Fills an application with items of the maximum size. The next write is refused, and a replica
+ * that was down receives all items in one snapshot. */
 STORY(a_full_application_is_copied)
 {
     w->tune = small_snapshots;
@@ -474,21 +491,21 @@ STORY(a_full_application_is_copied)
     for (unsigned n = 0; code == 0; n++) {
         CHECK(n <= ITEMS_BYTES_MAX / ITEM_VALUE_MAX);
         key[0]++;
-        code = write_items(c, (struct wish[]){PUT(key, value, 0)}, 1);
+        code = write_items(c, (struct test_write[]){PUT(key, value, 0)}, 1);
     }
     CHECK(code == SLUICE_E_LIMIT);
     CHECK(items_bytes(shard_on(w, l)->state.items) >
           ITEMS_BYTES_MAX - ITEM_VALUE_MAX - ITEM_COST - 1);
-    CHECK(write_items(c, (struct wish[]){{.key = "b", .any = true, .remove = true}}, 1) ==
-          0); /* makes room */
-    CHECK(write_items(c, (struct wish[]){PUT(key, value, 0)}, 1) == 0);
+    /* frees space */
+    CHECK(write_items(c, (struct test_write[]){{.key = "b", .any = true, .remove = true}}, 1) == 0);
+    CHECK(write_items(c, (struct test_write[]){PUT(key, value, 0)}, 1) == 0);
     node_up(w, away);
     await_leader(w, NO_NODE);
     for (unsigned k = 0; k < 200 && shard_on(w, away) == NULL; k++) {
         run_ms(w, 100);
     }
     CHECK(shard_on(w, away) != NULL && await_agreement(w, 30000));
-    /* What does not fit into one answer is told in parts, or refused. */
+    /* A listing that exceeds one reply is paginated. A get that exceeds it is refused. */
     Sluice__Items m = SLUICE__ITEMS__INIT;
     m.limit = 100;
     struct client *again = dial(w, leader(w));
@@ -506,7 +523,8 @@ STORY(a_full_application_is_copied)
     CHECK(items(again, &all, &code) == NULL && code == SLUICE_E_TOO_LARGE);
 }
 
-/* A cluster with an older node makes no application: that node would stop at its first entry. */
+/* Makes one node an older version. The cluster must then refuse to create an application, because
+ * that node would stop at its first entry. */
 static void one_is_old(struct settings *s, unsigned node)
 {
     s->test_features = node == 2 ? FEATURE_LEVEL_APPLICATIONS - 1 : 0;
@@ -519,13 +537,13 @@ STORY(every_node_must_know_it)
     Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
     m.name = (char *)(uintptr_t) "@app";
     m.shards = 1;
-    CHECK(ask(dial(w, 0), FRAME_STREAM_CREATE, &m) == SLUICE_E_NOT_SUPPORTED);
+    CHECK(send_request(dial(w, 0), FRAME_STREAM_CREATE, &m) == SLUICE_E_NOT_SUPPORTED);
     node_down(w, 2, SIM_CRASH_KILL);
     w->tune = NULL;
     node_up(w, 2);
     run_ms(w, 5000);
     create_stream(w, 0, "@app", 3);
-    CHECK(write_items(dial(w, leader(w)), (struct wish[]){PUT("a", "1", 0)}, 1) == 0);
+    CHECK(write_items(dial(w, leader(w)), (struct test_write[]){PUT("a", "1", 0)}, 1) == 0);
 }
 
 int main(void)

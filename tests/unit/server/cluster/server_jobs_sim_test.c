@@ -1,5 +1,5 @@
-/* Jobs and connections on simulated nodes: whose rights a job has, who is told its secrets, and that its
- * hidden streams come and go with it, whoever dies on the way. */
+/* Tests jobs and connections on simulated nodes: whose permissions a job has, who receives its
+ * secrets, and that its hidden streams are created and deleted with it despite node failures. */
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #include "proto/job.h"
@@ -16,8 +16,8 @@ static const char workers[] = "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effe
 
 /* ---- requests ---- */
 
-static int change_why(struct client *c, Sluice__JobChange__Change what, const char *name,
-                      const char *stream, char why[ERR_MAX])
+static int change_delivery_err(struct client *c, Sluice__JobChange__Change what, const char *name,
+                               const char *source, char err[ERR_MAX])
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
@@ -28,21 +28,21 @@ static int change_why(struct client *c, Sluice__JobChange__Change what, const ch
     d.objects = &objects;
     job.kind = SLUICE__JOB_KIND__DELIVERY;
     job.name = TEXT(name);
-    job.stream = TEXT(stream);
+    job.stream = TEXT(source);
     job.delivery = &d;
     m.change = what;
     m.job = &job;
-    return ask_why(c, FRAME_JOB_CHANGE, &m, why);
+    return request_with_error(c, FRAME_JOB_CHANGE, &m, err);
 }
 
-static int change(struct client *c, Sluice__JobChange__Change what, const char *name,
-                  const char *stream)
+static int change_delivery(struct client *c, Sluice__JobChange__Change what, const char *name,
+                           const char *source)
 {
-    return change_why(c, what, name, stream, NULL);
+    return change_delivery_err(c, what, name, source, NULL);
 }
 
-static int connection(struct client *c, Sluice__ConnectionChange__Change what, const char *name,
-                      const char *secret)
+static int change_connection(struct client *c, Sluice__ConnectionChange__Change what,
+                             const char *name, const char *secret)
 {
     Sluice__ConnectionChange m = SLUICE__CONNECTION_CHANGE__INIT;
     Sluice__Connection x = SLUICE__CONNECTION__INIT;
@@ -53,10 +53,10 @@ static int connection(struct client *c, Sluice__ConnectionChange__Change what, c
     x.secret = TEXT(secret);
     m.change = what;
     m.connection = &x;
-    return ask(c, FRAME_CONNECTION_CHANGE, &m);
+    return request_code(c, FRAME_CONNECTION_CHANGE, &m);
 }
 
-static uint64_t delivery_ask(struct client *c, const char *name)
+static uint64_t send_describe_delivery(struct client *c, const char *name)
 {
     Sluice__JobList m = SLUICE__JOB_LIST__INIT;
     m.kind = SLUICE__JOB_KIND__DELIVERY;
@@ -64,17 +64,17 @@ static uint64_t delivery_ask(struct client *c, const char *name)
     return client_send(c, FRAME_JOB_LIST, &m, NULL, 0);
 }
 
-static Sluice__JobListReply *delivery_told(struct client *c, uint64_t asked)
+static Sluice__JobListReply *await_delivery(struct client *c, uint64_t correlation)
 {
-    const struct got *g = client_await(c, asked, 5000);
+    const struct got *g = client_await(c, correlation, 5000);
     Sluice__JobListReply *r = sluice__job_list_reply__unpack(NULL, g->len, g->message);
     CHECK(r != NULL && r->n_jobs == 1);
     return r;
 }
 
-static Sluice__JobListReply *delivery(struct client *c, const char *name)
+static Sluice__JobListReply *describe_delivery(struct client *c, const char *name)
 {
-    return delivery_told(c, delivery_ask(c, name));
+    return await_delivery(c, send_describe_delivery(c, name));
 }
 
 static void create_as(struct client *c, const char *name)
@@ -82,11 +82,12 @@ static void create_as(struct client *c, const char *name)
     Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
     m.name = TEXT(name);
     m.shards = 1;
-    CHECK(ask(c, FRAME_STREAM_CREATE, &m) == 0);
+    CHECK(request_code(c, FRAME_STREAM_CREATE, &m) == 0);
 }
 
-/* The task, or NULL with the code. */
-static Sluice__JobTaskReply *task(struct client *c, const char *name, int *code)
+/* Requests a delivery's task, retrying while the node is not ready. Returns NULL with the error in
+ * *code on failure. */
+static Sluice__JobTaskReply *request_task(struct client *c, const char *name, int *code)
 {
     Sluice__JobTask m = SLUICE__JOB_TASK__INIT;
     m.kind = SLUICE__JOB_KIND__DELIVERY;
@@ -103,37 +104,38 @@ static Sluice__JobTaskReply *task(struct client *c, const char *name, int *code)
     return NULL;
 }
 
-/* A connection of this user that acts for the job. */
-static struct client *act(struct world *w, const struct user *u, const char *job, int *code,
-                          char why[ERR_MAX])
+/* Opens a connection on which user `u` acts for the job. *code and `err` receive the result of the
+ * handshake. */
+static struct client *connect_as_job(struct world *w, const struct user *u, const char *job,
+                                     int *code, char err[ERR_MAX])
 {
     uint8_t proof[HELLO_PROOF];
     Sluice__Hello h = hello_of(u, env_wall_ms(w->env), proof);
-    const struct got *told;
+    const struct got *reply;
     h.job = TEXT(job);
-    struct client *c = dial_as(w, 0, &h, &told);
-    *code = decode(told).code;
-    if (told->kind == FRAME_ERROR && why != NULL) {
-        Sluice__Error *e = sluice__error__unpack(NULL, told->len, told->message);
-        err_set(why, "%s", e->message);
+    struct client *c = dial_as(w, 0, &h, &reply);
+    *code = decode(reply).code;
+    if (reply->kind == FRAME_ERROR && err != NULL) {
+        Sluice__Error *e = sluice__error__unpack(NULL, reply->len, reply->message);
+        err_set(err, "%s", e->message);
         sluice__error__free_unpacked(e, NULL);
     }
     return c;
 }
 
-static const struct map_stream *stream(struct world *w, unsigned node, const char *name)
+static const struct map_stream *find_stream(struct world *w, unsigned node, const char *name)
 {
     return cluster_map_stream(w->nodes[node].node->map, "000000000000", name);
 }
 
-static bool await_streams(struct world *w, unsigned node, bool there)
+static bool await_streams(struct world *w, unsigned node, bool exist)
 {
     for (unsigned i = 0; i < 300; i++) {
-        const struct map_stream *a = stream(w, node, "@delivery:logs"),
-                                *d = stream(w, node, ">logs");
+        const struct map_stream *a = find_stream(w, node, "@delivery:logs"),
+                                *d = find_stream(w, node, ">logs");
         bool active =
             a != NULL && d != NULL && a->status == STREAM_ACTIVE && d->status == STREAM_ACTIVE;
-        if (there ? active : a == NULL && d == NULL) {
+        if (exist ? active : a == NULL && d == NULL) {
             return true;
         }
         run_ms(w, 100);
@@ -141,114 +143,122 @@ static bool await_streams(struct world *w, unsigned node, bool there)
     return false;
 }
 
-/* ---- stories ---- */
+/* ---- test cases ---- */
 
 STORY(a_job_has_the_rights_of_its_owner)
 {
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     create_as(a, "orders");
     create_as(a, "other");
     struct user owner = make_user(a, "owner"), worker = make_user(a, "worker");
-    policy(a, "creators", creators, "owner");
-    policy(a, "workers", workers, "worker");
-    CHECK(connection(a, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "s3cret") == 0);
-    struct client *o = user_in(w, &owner), *plain = user_in(w, &worker);
-    CHECK(connection(o, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "mine", "x") == SLUICE_E_DENIED);
-    CHECK(change(plain, CHANGE(CREATE), "logs", "orders") == SLUICE_E_DENIED);
-    CHECK(change(o, CHANGE(CREATE), "logs", "never") == SLUICE_E_NOT_FOUND);
-    CHECK(change(o, CHANGE(CREATE), "logs", "orders") == 0);
+    set_policy(a, "creators", creators, "owner");
+    set_policy(a, "workers", workers, "worker");
+    CHECK(change_connection(a, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "s3cret") == 0);
+    struct client *o = sign_in_user(w, &owner), *plain = sign_in_user(w, &worker);
+    CHECK(change_connection(o, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "mine", "x") ==
+          SLUICE_E_DENIED);
+    CHECK(change_delivery(plain, CHANGE(CREATE), "logs", "orders") == SLUICE_E_DENIED);
+    CHECK(change_delivery(o, CHANGE(CREATE), "logs", "never") == SLUICE_E_NOT_FOUND);
+    CHECK(change_delivery(o, CHANGE(CREATE), "logs", "orders") == 0);
 
-    /* Secrets are for who acts for the job: not for its owner, an administrator or a worker as such. */
+    /* Only a connection that acts for the job gets its secrets. The owner, an administrator and a
+     * plain worker do not. */
     int code;
-    char why[ERR_MAX];
-    CHECK(task(o, "logs", &code) == NULL && code == SLUICE_E_DENIED);
-    CHECK(task(a, "logs", &code) == NULL && code == SLUICE_E_DENIED);
-    CHECK(task(plain, "logs", &code) == NULL && code == SLUICE_E_DENIED);
-    act(w, &owner, "delivery/logs", &code, why); /* he may not run jobs */
-    CHECK(code == SLUICE_E_DENIED && strstr(why, "sluice:RunJobs") != NULL);
-    struct client *c = act(w, &worker, "delivery/logs", &code, NULL);
+    char err[ERR_MAX];
+    CHECK(request_task(o, "logs", &code) == NULL && code == SLUICE_E_DENIED);
+    CHECK(request_task(a, "logs", &code) == NULL && code == SLUICE_E_DENIED);
+    CHECK(request_task(plain, "logs", &code) == NULL && code == SLUICE_E_DENIED);
+    connect_as_job(w, &owner, "delivery/logs", &code, err); /* the owner may not run jobs */
+    CHECK(code == SLUICE_E_DENIED && strstr(err, "sluice:RunJobs") != NULL);
+    struct client *c = connect_as_job(w, &worker, "delivery/logs", &code, NULL);
     CHECK(code == 0);
-    Sluice__JobTaskReply *t = task(c, "logs", &code);
+    Sluice__JobTaskReply *t = request_task(c, "logs", &code);
     CHECK(t != NULL && t->n_connections == 1 && strcmp(t->connections[0]->secret, "s3cret") == 0);
-    CHECK(strcmp(t->region, "us-east-1") == 0); /* the cluster's, for ARNs */
+    CHECK(strcmp(t->region, "us-east-1") == 0); /* the cluster's region, for ARNs */
     CHECK(strcmp(t->job->delivery->connection, "store") == 0 && t->connections[0]->sealed.len == 0);
     sluice__job_task_reply__free_unpacked(t, NULL);
 
-    /* The owner's rights, those to its own application, and nothing of the worker's. */
+    /* A job has its owner's permissions and access to its own application, but none of the worker's
+     * permissions. */
     Sluice__StreamDescribe d = SLUICE__STREAM_DESCRIBE__INIT;
     d.name = TEXT("orders");
-    CHECK(ask(c, FRAME_STREAM_DESCRIBE, &d) == 0 &&
-          ask(plain, FRAME_STREAM_DESCRIBE, &d) == SLUICE_E_DENIED);
+    CHECK(request_code(c, FRAME_STREAM_DESCRIBE, &d) == 0 &&
+          request_code(plain, FRAME_STREAM_DESCRIBE, &d) == SLUICE_E_DENIED);
     d.name = TEXT("other");
-    CHECK(ask(c, FRAME_STREAM_DESCRIBE, &d) == SLUICE_E_DENIED);
+    CHECK(request_code(c, FRAME_STREAM_DESCRIBE, &d) == SLUICE_E_DENIED);
     d.name = TEXT("@delivery:logs");
-    CHECK(ask(c, FRAME_STREAM_DESCRIBE, &d) == 0 &&
-          ask(o, FRAME_STREAM_DESCRIBE, &d) == 0 && /* he may look at his delivery */
-          ask(plain, FRAME_STREAM_DESCRIBE, &d) == SLUICE_E_DENIED);
+    /* the owner may describe the delivery */
+    CHECK(request_code(c, FRAME_STREAM_DESCRIBE, &d) == 0 &&
+          request_code(o, FRAME_STREAM_DESCRIBE, &d) == 0 &&
+          request_code(plain, FRAME_STREAM_DESCRIBE, &d) == SLUICE_E_DENIED);
     Sluice__JobList all = SLUICE__JOB_LIST__INIT;
     all.all_accounts = true;
-    CHECK(ask(plain, FRAME_JOB_LIST, &all) == 0 && ask(c, FRAME_JOB_LIST, &all) == SLUICE_E_DENIED);
+    CHECK(request_code(plain, FRAME_JOB_LIST, &all) == 0 &&
+          request_code(c, FRAME_JOB_LIST, &all) == SLUICE_E_DENIED);
 
-    /* By today's policies; and with the owner the job loses all. */
+    /* The current policies apply, and disabling the owner removes all of the job's permissions. */
     Sluice__AccessChange off = SLUICE__ACCESS_CHANGE__INIT;
     off.kind = SLUICE__ACCESS_CHANGE__KIND__DETACH;
     off.user = TEXT("owner");
     off.policy = TEXT("creators");
-    CHECK(ask(a, FRAME_ACCESS_CHANGE, &off) == 0);
+    CHECK(request_code(a, FRAME_ACCESS_CHANGE, &off) == 0);
     run_ms(w, 200);
     d.name = TEXT("orders");
-    CHECK(ask(c, FRAME_STREAM_DESCRIBE, &d) == SLUICE_E_DENIED && !c->ended);
+    CHECK(request_code(c, FRAME_STREAM_DESCRIBE, &d) == SLUICE_E_DENIED && !c->ended);
     user_change(a, SLUICE__ACCESS_CHANGE__KIND__USER_DISABLE, "owner");
     run_ms(w, 2000);
     CHECK(c->ended);
-    act(w, &worker, "delivery/logs", &code, why);
-    CHECK(code == SLUICE_E_DENIED && strstr(why, "owner") != NULL);
-    Sluice__JobListReply *r = delivery(a, "logs");
+    connect_as_job(w, &worker, "delivery/logs", &code, err);
+    CHECK(code == SLUICE_E_DENIED && strstr(err, "owner") != NULL);
+    Sluice__JobListReply *r = describe_delivery(a, "logs");
     CHECK(strstr(r->jobs[0]->trouble, "user owner, was deleted or disabled") != NULL);
     sluice__job_list_reply__free_unpacked(r, NULL);
 
-    /* Another user who updates it becomes its owner. */
-    CHECK(change(a, CHANGE(UPDATE), "logs", "") == 0);
+    /* A user who updates the job becomes its owner. */
+    CHECK(change_delivery(a, CHANGE(UPDATE), "logs", "") == 0);
     run_ms(w, 200);
-    c = act(w, &worker, "delivery/logs", &code, NULL);
+    c = connect_as_job(w, &worker, "delivery/logs", &code, NULL);
     CHECK(code == 0);
     user_change(a, SLUICE__ACCESS_CHANGE__KIND__USER_DISABLE, "worker");
     run_ms(w, 2000);
     CHECK(c->ended);
 }
 
-/* No answer but a task has a secret, and neither has the log. */
+/* Secrets appear in no reply other than a task, and are encrypted in the log. */
 STORY(secrets_stay_in_the_cluster)
 {
     world_open(w, 1);
     struct client *c = dial(w, 0);
-    CHECK(connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "do-not-tell") == 0);
-    CHECK(connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__UPDATE, "store", "") ==
-          0); /* keeps it */
+    CHECK(change_connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "do-not-tell") ==
+          0);
+    /* an empty secret keeps the old one */
+    CHECK(change_connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__UPDATE, "store", "") == 0);
     Sluice__ConnectionList list = SLUICE__CONNECTION_LIST__INIT;
-    CHECK(ask(c, FRAME_CONNECTION_LIST, &list) == 0);
+    CHECK(request_code(c, FRAME_CONNECTION_LIST, &list) == 0);
     for (unsigned i = 0; i < c->n_got; i++) {
         CHECK(memmem(c->got[i].message, c->got[i].len, "do-not-tell", 11) == NULL);
     }
     const struct access_object *o =
         access_state_find(w->nodes[0].node->map->jobs, ACCESS_CONNECTION, "000000000000", "store");
     CHECK(o != NULL && memmem(o->body, o->n, "do-not-tell", 11) == NULL);
-    CHECK(change(c, CHANGE(CREATE), "logs", "") == 0);
-    CHECK(connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__DELETE, "store", "") == SLUICE_E_IN_USE);
-    CHECK(change(c, CHANGE(DELETE), "logs", "") == 0);
-    CHECK(connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__DELETE, "store", "") == 0);
+    CHECK(change_delivery(c, CHANGE(CREATE), "logs", "") == 0);
+    CHECK(change_connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__DELETE, "store", "") ==
+          SLUICE_E_IN_USE);
+    CHECK(change_delivery(c, CHANGE(DELETE), "logs", "") == 0);
+    CHECK(change_connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__DELETE, "store", "") == 0);
 }
 
-/* Whoever leads the controller makes and deletes what a job needs; a repeated request does one thing. */
+/* The controller's leader creates and deletes a job's hidden streams, also after a failover.
+ * Repeated requests are idempotent. */
 STORY(hidden_streams_come_and_go)
 {
     world_open(w, 3);
     struct client *c = dial(w, 0);
-    CHECK(connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "x") == 0);
-    CHECK(change(c, CHANGE(CREATE), "logs", "") == 0);
+    CHECK(change_connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "x") == 0);
+    CHECK(change_delivery(c, CHANGE(CREATE), "logs", "") == 0);
     unsigned leads = controller_leader_node(w->nodes[0].node->controller) - 1;
     node_down(w, leads, SIM_CRASH_KILL);
     unsigned other = (leads + 1) % 3;
@@ -256,16 +266,17 @@ STORY(hidden_streams_come_and_go)
     node_up(w, leads);
     run_ms(w, 3000);
     c = dial(w, other);
-    Sluice__StreamDelete gone = SLUICE__STREAM_DELETE__INIT;
-    gone.name = TEXT(">logs"); /* not by hand */
-    CHECK(ask(c, FRAME_STREAM_DELETE, &gone) == SLUICE_E_NOT_FOUND);
+    Sluice__StreamDelete request = SLUICE__STREAM_DELETE__INIT;
+    request.name = TEXT(">logs"); /* hidden streams cannot be deleted directly */
+    CHECK(request_code(c, FRAME_STREAM_DELETE, &request) == SLUICE_E_NOT_FOUND);
     Sluice__StreamList list = SLUICE__STREAM_LIST__INIT;
     const struct got *g = client_await(c, client_send(c, FRAME_STREAM_LIST, &list, NULL, 0), 5000);
     Sluice__StreamListReply *r = sluice__stream_list_reply__unpack(NULL, g->len, g->message);
     CHECK(r != NULL && r->n_streams == 0);
     sluice__stream_list_reply__free_unpacked(r, NULL);
-    CHECK(change(c, CHANGE(PAUSE), "logs", "") == 0 && change(c, CHANGE(PAUSE), "logs", "") == 0);
-    CHECK(change(c, CHANGE(DELETE), "logs", "") == 0);
+    CHECK(change_delivery(c, CHANGE(PAUSE), "logs", "") == 0 &&
+          change_delivery(c, CHANGE(PAUSE), "logs", "") == 0);
+    CHECK(change_delivery(c, CHANGE(DELETE), "logs", "") == 0);
     leads = controller_leader_node(w->nodes[other].node->controller) - 1;
     node_down(w, leads, SIM_CRASH_KILL);
     other = (leads + 1) % 3;
@@ -275,10 +286,10 @@ STORY(hidden_streams_come_and_go)
          i++) {
         run_ms(w, 100);
     }
-    CHECK(change(dial(w, other), CHANGE(UPDATE), "logs", "") == SLUICE_E_NOT_FOUND);
+    CHECK(change_delivery(dial(w, other), CHANGE(UPDATE), "logs", "") == SLUICE_E_NOT_FOUND);
 }
 
-/* Who changes a job reads it first, perhaps from a node that has not heard of the last change yet. */
+/* Any node returns the latest version of a job, because clients read a job before changing it. */
 STORY(whoever_is_asked_knows_the_last_change)
 {
     world_open(w, 3);
@@ -286,31 +297,32 @@ STORY(whoever_is_asked_knows_the_last_change)
     for (unsigned i = 0; i < 3; i++) {
         all[i] = dial(w, i);
     }
-    CHECK(connection(all[0], SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "x") == 0);
-    CHECK(change(all[0], CHANGE(CREATE), "logs", "") == 0 && await_streams(w, 0, true));
+    CHECK(change_connection(all[0], SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "x") == 0);
+    CHECK(change_delivery(all[0], CHANGE(CREATE), "logs", "") == 0 && await_streams(w, 0, true));
     for (unsigned i = 0; i < 12; i++) {
         bool paused = i % 2 == 0;
-        CHECK(change(all[i % 3], paused ? CHANGE(PAUSE) : CHANGE(RESUME), "logs", "") == 0);
-        Sluice__JobListReply *r = delivery(all[(i + 1 + i / 3 % 2) % 3], "logs");
+        CHECK(change_delivery(all[i % 3], paused ? CHANGE(PAUSE) : CHANGE(RESUME), "logs", "") ==
+              0);
+        Sluice__JobListReply *r = describe_delivery(all[(i + 1 + i / 3 % 2) % 3], "logs");
         CHECK(r->jobs[0]->paused == paused);
         sluice__job_list_reply__free_unpacked(r, NULL);
     }
 
-    /* Not even one that still takes itself for the leader tells what is over. */
+    /* A deposed leader that is unaware of it does not return a stale version either. */
     unsigned was = controller_leader_node(w->nodes[0].node->controller) - 1;
     cut_off(w, was, true);
-    CHECK(change(all[(was + 1) % 3], CHANGE(PAUSE), "logs", "") == 0);
-    uint64_t asked = delivery_ask(all[was], "logs");
+    CHECK(change_delivery(all[(was + 1) % 3], CHANGE(PAUSE), "logs", "") == 0);
+    uint64_t correlation = send_describe_delivery(all[was], "logs");
     run_ms(w, 200);
     cut_off(w, was, false);
-    Sluice__JobListReply *r = delivery_told(all[was], asked);
+    Sluice__JobListReply *r = await_delivery(all[was], correlation);
     CHECK(r->jobs[0]->paused);
     sluice__job_list_reply__free_unpacked(r, NULL);
 
-    /* Without a leader it is told what was heard. */
+    /* Without a leader, a node returns the last version that it received. */
     node_down(w, (was + 1) % 3, SIM_CRASH_KILL);
     node_down(w, (was + 2) % 3, SIM_CRASH_KILL);
-    r = delivery(all[was], "logs");
+    r = describe_delivery(all[was], "logs");
     CHECK(r->jobs[0]->paused);
     sluice__job_list_reply__free_unpacked(r, NULL);
 }
@@ -318,7 +330,7 @@ STORY(whoever_is_asked_knows_the_last_change)
 static void short_year(struct settings *s, unsigned node)
 {
     (void)node;
-    s->time_scale = 100000; /* the longest retention is over in 316 s */
+    s->time_scale = 100000; /* the maximum retention passes in 316 s */
     s->direct_bytes = 1 << 20;
     snprintf(s->limits, sizeof s->limits, "off");
 }
@@ -328,19 +340,19 @@ static int trim_to(struct client *c, uint64_t offset)
     Sluice__DirectTrim m = SLUICE__DIRECT_TRIM__INIT;
     m.stream_id = (ProtobufCBinaryData){.len = 16, .data = c->w->stream_id};
     m.offset = offset;
-    return ask(c, FRAME_DIRECT_TRIM, &m);
+    return request_code(c, FRAME_DIRECT_TRIM, &m);
 }
 
-/* Nothing acknowledged goes before it is delivered, however long that takes; so at a bound there
- * is no more room. */
+/* Records put directly into a delivery never expire before they are delivered. When the size limit
+ * is reached, puts are refused. */
 STORY(direct_puts_wait_for_their_delivery)
 {
     w->tune = short_year;
     world_open(w, 1);
     struct client *c = dial(w, 0);
-    CHECK(connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "x") == 0);
-    CHECK(change(c, CHANGE(CREATE), "logs", "") == 0 && await_streams(w, 0, true));
-    const struct map_stream *s = stream(w, 0, ">logs");
+    CHECK(change_connection(c, SLUICE__CONNECTION_CHANGE__CHANGE__CREATE, "store", "x") == 0);
+    CHECK(change_delivery(c, CHANGE(CREATE), "logs", "") == 0 && await_streams(w, 0, true));
+    const struct map_stream *s = find_stream(w, 0, ">logs");
     memcpy(w->stream_id, s->id, 16);
     w->group = s->shards[0].group;
     await_leader(w, NO_NODE);
@@ -348,7 +360,7 @@ STORY(direct_puts_wait_for_their_delivery)
     CHECK(put(c, NULL, 0, 5).code == 0);
     run_ms(w, 700000);
     c = dial(w, 0);
-    CHECK(put(c, NULL, 0, 1).code == 0); /* the log's time goes on */
+    CHECK(put(c, NULL, 0, 1).code == 0); /* advances the log's time */
     run_ms(w, 10000);
     CHECK(position(c, SLUICE__POSITION__KIND__TRIM_HORIZON, "").offset == 0);
 
@@ -357,13 +369,13 @@ STORY(direct_puts_wait_for_their_delivery)
         a = decode(client_await(c, put_send_as(c, NULL, 0, 1, 100000, false), 5000));
     }
     CHECK(a.code == SLUICE_E_NO_SPACE);
-    CHECK(trim_to(c, 6) == SLUICE_E_DENIED); /* nobody but the delivery's worker knows */
+    CHECK(trim_to(c, 6) == SLUICE_E_DENIED); /* only the delivery's worker may trim */
     Sluice__Hello h = SLUICE__HELLO__INIT;
-    const struct got *told;
+    const struct got *reply;
     h.version_min = h.version_max = 1;
     h.job = TEXT("delivery/logs");
-    struct client *worker = dial_as(w, 0, &h, &told);
-    CHECK(decode(told).code == 0 && trim_to(worker, 3) == 0);
+    struct client *worker = dial_as(w, 0, &h, &reply);
+    CHECK(decode(reply).code == 0 && trim_to(worker, 3) == 0);
     run_ms(w, 1000);
     CHECK(position(c, SLUICE__POSITION__KIND__TRIM_HORIZON, "").offset == 3);
     CHECK(trim_to(worker, UINT64_MAX) == 0);

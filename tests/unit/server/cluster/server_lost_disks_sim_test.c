@@ -1,6 +1,6 @@
-/* One disk of a shard's three is lost while something else goes on: a replica moves, or has not
- * begun yet. The other two have all that was acknowledged, so the shard is served again. */
-#define node_up controller_node_up /* the fixture has one of its own */
+/* Tests the loss of one of a shard's three disks while a replica is moving or has not started yet.
+ * The other two have all acknowledged records, so the shard must become available again. */
+#define node_up controller_node_up /* the fixture has a function of this name */
 #include "server/control/controller_impl.h"
 #undef node_up
 #define CLUSTER_NODES 5
@@ -8,8 +8,9 @@
 
 enum { RECORDS = 10 };
 
-/* Who holds the shard: its leader, two others, and the nodes without a replica. */
-struct roles {
+/* Node indexes by role. `leader`, `follower` and `leaves` hold the shard; `comes` and `other` do
+ * not. */
+struct shard_roles {
     unsigned leader, follower, leaves, comes, other;
 };
 
@@ -18,7 +19,7 @@ static void tune(struct settings *s, unsigned node)
     (void)node;
     s->controller_nodes = CLUSTER_NODES;
     s->rebalance = false;
-    s->snapshot_bytes = 1; /* who comes late gets no old maps */
+    s->snapshot_bytes = 1; /* a node that catches up gets a snapshot, not old maps */
     s->trailing_bytes = 1;
     s->replica_lag = 0;
 }
@@ -44,7 +45,7 @@ static unsigned controller_on(const struct world *w)
     return NO_NODE;
 }
 
-static struct roles roles(struct world *w)
+static struct shard_roles find_roles(struct world *w)
 {
     unsigned with[NODES], n_with = 0, without[NODES], n_without = 0, l = await_leader(w, NO_NODE);
     for (unsigned i = 0; i < NODES; i++) {
@@ -55,17 +56,18 @@ static struct roles roles(struct world *w)
         }
     }
     CHECK(n_with == 2 && n_without == 2);
-    return (struct roles){l, with[0], with[1], without[0], without[1]};
+    return (struct shard_roles){l, with[0], with[1], without[0], without[1]};
 }
 
-/* A stream with records whose replicas are not where the controller's leader is: that is `other`. */
-static struct roles away_from_controller(struct world *w)
+/* Creates a stream with records and no replica on the controller's leader, which is returned as
+ * `other`. */
+static struct shard_roles away_from_controller(struct world *w)
 {
     w->tune = tune;
     world_open(w, NODES);
     for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
         create_stream(w, 0, name, 3);
-        struct roles r = roles(w);
+        struct shard_roles r = find_roles(w);
         if (r.comes == controller_on(w)) {
             r.comes = r.other;
             r.other = controller_on(w);
@@ -77,7 +79,7 @@ static struct roles away_from_controller(struct world *w)
         }
     }
     CHECK(!"some stream lies elsewhere");
-    return (struct roles){0};
+    return (struct shard_roles){0};
 }
 
 static void lose_disk(struct world *w, unsigned i)
@@ -98,27 +100,27 @@ static void check_served(struct world *w)
     CHECK(a.code == 0 && a.offset >= RECORDS);
 }
 
-struct move {
+struct move_proposal {
     struct controller *c;
     struct controller_entry entry;
 };
 
 static void propose_move(void *arg)
 {
-    struct move *m = arg;
+    struct move_proposal *m = arg;
     CHECK(reconciler_propose(m->c, &m->entry));
 }
 
-/* Until the successor votes. The old replica has not been told to go yet. */
-static void move_until_joined(struct world *w, const struct roles *r)
+/* Moves a replica and runs until its successor is a voter, before the old replica is removed. */
+static void move_until_joined(struct world *w, const struct shard_roles *r)
 {
-    struct move m = {.c = w->nodes[r->other].node->controller,
-                     .entry = {.kind = CONTROLLER_REPLICA,
-                               .op = REPLICA_OP_MOVE,
-                               .group = w->group,
-                               .replica_node = r->leaves + 1,
-                               .replica_generation = 1,
-                               .to_node = r->comes + 1}};
+    struct move_proposal m = {.c = w->nodes[r->other].node->controller,
+                              .entry = {.kind = CONTROLLER_REPLICA,
+                                        .op = REPLICA_OP_MOVE,
+                                        .group = w->group,
+                                        .replica_node = r->leaves + 1,
+                                        .replica_generation = 1,
+                                        .to_node = r->comes + 1}};
     sim_call(m.c->o.node->env, sim_now_ns(w->sim), propose_move, &m);
     for (unsigned i = 0; i < 20000; i++) {
         run_ms(w, 1);
@@ -155,7 +157,7 @@ static void hand_controller_over(struct world *w, unsigned from, unsigned to)
     }
 }
 
-/* ---- stories ---- */
+/* ---- test cases ---- */
 
 static void drain(struct world *w, unsigned by, unsigned node)
 {
@@ -166,10 +168,10 @@ static void drain(struct world *w, unsigned by, unsigned node)
     CHECK(decode(client_await(c, client_send(c, FRAME_NODE_CHANGE, &m, NULL, 0), 20000)).code == 0);
 }
 
-/* A draining node is out of reach. Its successor has nothing yet when another disk is lost. */
+/* A draining node is unreachable, and its successor is still empty when another disk is lost. */
 STORY(a_node_out_of_reach_keeps_its_replica)
 {
-    struct roles r = away_from_controller(w);
+    struct shard_roles r = away_from_controller(w);
     cut_off(w, r.leaves, true);
     run_ms(w, 10000);
     drain(w, r.leader, r.leaves);
@@ -189,7 +191,8 @@ STORY(a_node_out_of_reach_keeps_its_replica)
     check_served(w);
 }
 
-/* A stream is created while one node is cut off. Of the two that began one loses its disk. */
+/* A stream is created while one of its nodes is partitioned. One of the other two then loses its
+ * disk. */
 STORY(a_first_member_may_come_late)
 {
     w->tune = tune;
@@ -209,7 +212,7 @@ STORY(a_first_member_may_come_late)
     }
     put_some(w, RECORDS);
     run_ms(w, 1000);
-    struct roles r = roles(w);
+    struct shard_roles r = find_roles(w);
     unsigned lost = r.follower == late ? r.leaves : r.follower;
     lose_disk(w, lost);
     node_up(w, lost);
@@ -217,17 +220,17 @@ STORY(a_first_member_may_come_late)
         run_ms(w, 100);
     }
     CHECK(replica_on(w, r.leader, lost)->generation > 1);
-    run_ms(w, 10000);                   /* nobody leads any more */
-    node_down(w, late, SIM_CRASH_KILL); /* what was on its way to it is gone */
+    run_ms(w, 10000);                   /* the shard has no leader now */
+    node_down(w, late, SIM_CRASH_KILL); /* drops the messages in flight to it */
     cut_off(w, late, false);
     node_up(w, late);
     check_served(w);
 }
 
-/* The leader has removed a member, but nobody else has heard of it, and its disk is lost. */
+/* The leader has removed a member but not replicated the change when its disk is lost. */
 STORY(what_a_lost_leader_removed_is_still_there)
 {
-    struct roles r = away_from_controller(w);
+    struct shard_roles r = away_from_controller(w);
     move_until_joined(w, &r);
     cut(w, r.leader, r.follower, true);
     cut(w, r.leader, r.comes, true);
@@ -237,7 +240,7 @@ STORY(what_a_lost_leader_removed_is_still_there)
         CHECK(i < 2000);
         run_ms(w, 1);
     }
-    put_send(dial(w, r.leader), NULL, 0, 1, 50); /* a shard at work is reported each second */
+    put_send(dial(w, r.leader), NULL, 0, 1, 50); /* an active shard is reported every second */
     run_ms(w, 1000);
     hand_controller_over(w, r.other, r.leaves);
     run_ms(w, 700);
@@ -245,12 +248,12 @@ STORY(what_a_lost_leader_removed_is_still_there)
     check_served(w);
 }
 
-/* The successor loses its disk as soon as it votes, and later another one does. */
+/* The successor loses its disk as soon as it is a voter, and later another replica does too. */
 STORY(a_replica_stays_when_its_successor_is_lost)
 {
-    struct roles r = away_from_controller(w);
+    struct shard_roles r = away_from_controller(w);
     move_until_joined(w, &r);
-    cut(w, r.leader, r.other, true); /* so the old one is not told to go */
+    cut(w, r.leader, r.other, true); /* keeps the old replica from being removed */
     lose_disk(w, r.comes);
     node_up(w, r.comes);
     uint32_t generation = replica_on(w, r.other, r.comes)->generation;

@@ -1,16 +1,18 @@
-/* F43, two nodes hurt at once: the newest part of one journal is gone, and the node that has those records is away. */
+/* Tests F43, two simultaneous faults: one node loses the end of its journal, and the other node
+ * that has those records is down. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include "proto/util/err.h"
 #include "tests/unit/storage/journal_walk.h"
 
-static uint64_t stays; /* so many bytes of the first block that lose_tail() takes */
+static uint64_t intact_bytes; /* bytes that lose_tail() leaves intact in the first erased block */
 
-/* Zeros from the first block on that holds an entry of the stream's group from `index` on. */
+/* Zeroes node i's journal from the first block that holds an entry of the stream's group at or
+ * after `index`. */
 static void lose_tail(struct world *w, unsigned i, uint64_t index)
 {
     bool found = false;
-    uint64_t left = stays;
+    uint64_t left = intact_bytes;
     for (unsigned number = 1; number < WALK_SEGMENTS; number++) {
         struct walk_segment s = {0};
         snprintf(s.path, sizeof s.path, "data/lane-0/seg-%016x", number);
@@ -19,7 +21,9 @@ static void lose_tail(struct world *w, unsigned i, uint64_t index)
             continue;
         }
         s.bytes = xmalloc((size_t)s.size);
-        CHECK(sim_disk_read(w->nodes[i].host, s.path, s.bytes, (size_t)s.size, 0) == (ssize_t)s.size && jf_segment_header_decode(s.bytes, (size_t)s.size, &s.h));
+        CHECK(sim_disk_read(w->nodes[i].host, s.path, s.bytes, (size_t)s.size, 0) ==
+                  (ssize_t)s.size &&
+              jf_segment_header_decode(s.bytes, (size_t)s.size, &s.h));
         struct jf_block_header b;
         uint64_t pos = JF_DATA, begin = JF_DATA;
         for (const uint8_t *p; !found && (p = walk_block(&s, &pos, &b)) != NULL; begin = pos) {
@@ -42,19 +46,21 @@ static void lose_tail(struct world *w, unsigned i, uint64_t index)
     CHECK(found);
 }
 
-static char accept[64], told[64]; /* the setting of the nodes 1 and 2; what one named as missing */
+/* accept-loss setting of nodes 1 and 2; the loss that node 1 reported */
+static char accept[64], reported_loss[64];
 
-static void decided(struct settings *s, unsigned node)
+static void tune_accept_loss(struct settings *s, unsigned node)
 {
     if (node < 2) {
         snprintf(s->accept_loss, sizeof s->accept_loss, "%s", accept);
     }
 }
 
-/* Node 3 has 10 records, node 2 all 22, and node 1 has lost the last 6 of them, `after_ms` after they were acknowledged. 1 and 3 are up. */
-static void hurt_two(struct world *w, unsigned after_ms)
+/* Leaves node 3 with 10 records and node 2 with all 22. Node 1 loses the last 6, `after_ms` after
+ * their acknowledgement. Nodes 1 and 3 are then running. */
+static void damage_two_nodes(struct world *w, unsigned after_ms)
 {
-    w->tune = decided;
+    w->tune = tune_accept_loss;
     world_open(w, 3);
     create_stream(w, 0, "s", 3);
     put_some(w, 10);
@@ -73,59 +79,67 @@ static void hurt_two(struct world *w, unsigned after_ms)
 
 static void expect_waiting(struct world *w, unsigned ms)
 {
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     for (unsigned t = 0; t < ms; t += 100) {
         run_ms(w, 100);
-        CHECK(leader(w) == NO_NODE && w->nodes[0].node != NULL && !node_ready(w->nodes[0].node, why));
+        CHECK(leader(w) == NO_NODE && w->nodes[0].node != NULL &&
+              !node_ready(w->nodes[0].node, err));
     }
-    CHECK(strstr(why, "--accept-loss 0:") != NULL);
-    snprintf(told, sizeof told, "%s", strstr(why, "0:"));
+    CHECK(strstr(err, "--accept-loss 0:") != NULL);
+    snprintf(reported_loss, sizeof reported_loss, "%s", strstr(err, "0:"));
 }
 
-/* Nothing is acknowledged on top before the node is back that has the records; then nobody is asked. */
+/* No put is acknowledged until the node with the missing records returns. Recovery then needs no
+ * operator. */
 STORY(the_missing_records_are_waited_for)
 {
-    hurt_two(w, 200);
+    damage_two_nodes(w, 200);
     expect_waiting(w, 5000);
-    for (unsigned how = SIM_CRASH_KILL; how <= SIM_CRASH_POWER; how++) { /* a restart does not make it forget */
+    for (unsigned how = SIM_CRASH_KILL; how <= SIM_CRASH_POWER; how++) {
+        /* the loss is remembered across restarts */
         node_down(w, 0, how);
         node_up(w, 0);
         expect_waiting(w, 5000);
     }
     node_up(w, 1);
     put_some(w, 5);
-    for (unsigned k = 0; k < 200 && (shard_on(w, 0) == NULL || shard_on(w, 0)->state.next != 27); k++) {
+    for (unsigned k = 0; k < 200 && (shard_on(w, 0) == NULL || shard_on(w, 0)->state.next != 27);
+         k++) {
         run_ms(w, 100);
     }
-    CHECK(await_agreement(w, 20000) && shard_on(w, 0)->state.next == 27 && (uint32_t)shard_on(w, 0)->raft_id > 1);
-    /* It is whole again, and counts: with node 3 away, and after a restart. */
+    CHECK(await_agreement(w, 20000) && shard_on(w, 0)->state.next == 27 &&
+          (uint32_t)shard_on(w, 0)->raft_id > 1);
+    /* Node 1 is repaired and counts for the quorum again, with node 3 down and after a restart. */
     run_ms(w, 6000);
     node_down(w, 2, SIM_CRASH_POWER);
     node_down(w, 0, SIM_CRASH_POWER);
     node_up(w, 0);
     put_some(w, 5);
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     run_ms(w, 3000);
-    CHECK(w->nodes[0].exits == 0 && node_ready(w->nodes[0].node, why) && w->nodes[0].node->shared.lanes[0]->recovered->missing_to == 0);
+    CHECK(w->nodes[0].exits == 0 && node_ready(w->nodes[0].node, err) &&
+          w->nodes[0].node->shared.lanes[0]->recovered->missing_to == 0);
 }
 
-/* The operator decides to go on without them; who comes back with them later does as all others do. */
-static void give_up(struct world *w)
+/* The operator accepts the loss. The node that later returns with the missing records converges
+ * with the others. */
+static void accept_the_loss(struct world *w)
 {
-    hurt_two(w, 200);
+    damage_two_nodes(w, 200);
     expect_waiting(w, 5000);
-    snprintf(accept, sizeof accept, "0:%llu", strtoull(told + 2, NULL, 10) - 4096);
+    snprintf(accept, sizeof accept, "0:%llu", strtoull(reported_loss + 2, NULL, 10) - 4096);
     node_down(w, 0, SIM_CRASH_KILL);
     node_up(w, 0);
-    expect_waiting(w, 5000); /* that was another loss */
-    snprintf(accept, sizeof accept, "%s", told);
-    char why[ERR_MAX];
-    for (unsigned k = 0; k < 2; k++) { /* the setting may stay */
+    expect_waiting(w, 5000); /* the setting named a different loss */
+    snprintf(accept, sizeof accept, "%s", reported_loss);
+    char err[ERR_MAX];
+    for (unsigned k = 0; k < 2; k++) { /* the setting can stay in place */
         node_down(w, 0, SIM_CRASH_KILL);
         node_up(w, 0);
         put_some(w, 5);
         run_ms(w, 3000);
-        CHECK(node_ready(w->nodes[0].node, why) && node_ready(w->nodes[2].node, why)); /* the controller's replica, too */
+        /* includes the controller's replica */
+        CHECK(node_ready(w->nodes[0].node, err) && node_ready(w->nodes[2].node, err));
     }
     CHECK(shard_on(w, 0)->state.next == 26 && (uint32_t)shard_on(w, 0)->raft_id == 1);
     node_up(w, 1);
@@ -137,23 +151,25 @@ static void give_up(struct world *w)
 
 STORY(an_operator_gives_the_missing_records_up)
 {
-    give_up(w);
+    accept_the_loss(w);
 }
 
-/* Of the first missing record there are some bytes left, or only the header of its block: that is no damage for which the shard waits. */
+/* A remnant of the first missing record, or just its block header, is not treated as separate
+ * damage that blocks the shard. */
 STORY(the_loss_begins_within_a_record)
 {
-    stays = JF_BLOCK_HEADER_SIZE + JF_RECORD_HEADER_SIZE + 8;
-    give_up(w);
+    intact_bytes = JF_BLOCK_HEADER_SIZE + JF_RECORD_HEADER_SIZE + 8;
+    accept_the_loss(w);
 }
 
 STORY(the_loss_begins_behind_a_header)
 {
-    stays = JF_BLOCK_HEADER_SIZE;
-    give_up(w);
+    intact_bytes = JF_BLOCK_HEADER_SIZE;
+    accept_the_loss(w);
 }
 
-/* One disk hurt, all nodes there: the cluster goes on, and that node comes back by itself. */
+/* With one damaged disk and all nodes up, the cluster continues and the damaged node recovers by
+ * itself. */
 STORY(one_lost_tail_stops_nobody)
 {
     world_open(w, 3);
@@ -166,24 +182,30 @@ STORY(one_lost_tail_stops_nobody)
     lose_tail(w, i, last - 9);
     node_up(w, i);
     put_some(w, 5);
-    for (unsigned k = 0; k < 200 && (shard_on(w, i) == NULL || shard_on(w, i)->state.next != 35); k++) {
+    for (unsigned k = 0; k < 200 && (shard_on(w, i) == NULL || shard_on(w, i)->state.next != 35);
+         k++) {
         run_ms(w, 100);
     }
-    CHECK(await_agreement(w, 20000) && (uint32_t)shard_on(w, i)->raft_id > 1 && w->nodes[i].exits == 0);
+    CHECK(await_agreement(w, 20000) && (uint32_t)shard_on(w, i)->raft_id > 1 &&
+          w->nodes[i].exits == 0);
 }
 
-/* What is lost was acknowledged a moment before, too late for the witness. So the others do go on; but who has the last copies, and comes back, neither drops them nor ends anybody else. */
+/* The lost records were acknowledged too recently for the witness file, so the other nodes
+ * continue. The node with the last copies then refuses to discard them, and makes no other node
+ * exit. */
 STORY(who_has_the_last_copies_keeps_them)
 {
-    hurt_two(w, 0);
+    damage_two_nodes(w, 0);
     put_some(w, 5);
-    CHECK(w->nodes[0].node->shared.lanes[0]->recovered->missing_to == 0 && shard_on(w, 0)->state.next < 27);
+    CHECK(w->nodes[0].node->shared.lanes[0]->recovered->missing_to == 0 &&
+          shard_on(w, 0)->state.next < 27);
     for (unsigned k = 1; k <= 3; k++) {
         node_up(w, 1);
         run_ms(w, 3000);
-        CHECK(w->nodes[1].exits == k && w->nodes[1].exit_code == ENV_EXIT_DAMAGE && w->nodes[0].exits + w->nodes[2].exits == 0);
+        CHECK(w->nodes[1].exits == k && w->nodes[1].exit_code == ENV_EXIT_DAMAGE &&
+              w->nodes[0].exits + w->nodes[2].exits == 0);
         put_some(w, 5);
-        node_down(w, 0, SIM_CRASH_KILL); /* whose journal goes beyond the loss by now */
+        node_down(w, 0, SIM_CRASH_KILL); /* its journal now extends past the loss */
         node_up(w, 0);
     }
     const char *flag = strstr(w->nodes[1].why, "--accept-loss 0:");
@@ -192,13 +214,14 @@ STORY(who_has_the_last_copies_keeps_them)
     node_up(w, 1);
     run_ms(w, 3000);
     put_some(w, 5);
-    CHECK(await_agreement(w, 20000) && shard_on(w, 1) != NULL && w->nodes[0].exits + w->nodes[2].exits == 0 && w->nodes[1].exits == 3);
+    CHECK(await_agreement(w, 20000) && shard_on(w, 1) != NULL &&
+          w->nodes[0].exits + w->nodes[2].exits == 0 && w->nodes[1].exits == 3);
 }
 
-/* A node alone asks its operator at once. */
+/* A single node exits at once and asks the operator to accept the loss. */
 STORY(a_node_alone_asks)
 {
-    w->tune = decided;
+    w->tune = tune_accept_loss;
     world_open(w, 1);
     create_stream(w, 0, "s", 1);
     put_some(w, 30);
@@ -209,7 +232,8 @@ STORY(a_node_alone_asks)
     for (unsigned k = 1; k <= 2; k++) {
         node_up(w, 0);
         run_ms(w, 1000);
-        CHECK(w->nodes[0].exits == k && w->nodes[0].exit_code == ENV_EXIT_DAMAGE && strstr(w->nodes[0].why, "--accept-loss 0:") != NULL);
+        CHECK(w->nodes[0].exits == k && w->nodes[0].exit_code == ENV_EXIT_DAMAGE &&
+              strstr(w->nodes[0].why, "--accept-loss 0:") != NULL);
     }
     snprintf(accept, sizeof accept, "%s", strstr(w->nodes[0].why, "0:"));
     node_up(w, 0);
@@ -220,9 +244,13 @@ STORY(a_node_alone_asks)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_missing_records_are_waited_for), cmocka_unit_test(an_operator_gives_the_missing_records_up),
-        cmocka_unit_test(the_loss_begins_within_a_record), cmocka_unit_test(the_loss_begins_behind_a_header), cmocka_unit_test(one_lost_tail_stops_nobody),
-        cmocka_unit_test(a_node_alone_asks), cmocka_unit_test(who_has_the_last_copies_keeps_them),
+        cmocka_unit_test(the_missing_records_are_waited_for),
+        cmocka_unit_test(an_operator_gives_the_missing_records_up),
+        cmocka_unit_test(the_loss_begins_within_a_record),
+        cmocka_unit_test(the_loss_begins_behind_a_header),
+        cmocka_unit_test(one_lost_tail_stops_nobody),
+        cmocka_unit_test(a_node_alone_asks),
+        cmocka_unit_test(who_has_the_last_copies_keeps_them),
     };
     if (argc > 1) {
         cmocka_set_test_filter(argv[1]);

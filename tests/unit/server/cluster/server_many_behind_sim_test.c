@@ -1,4 +1,5 @@
-/* A node comes back that was away for long: hundreds of its replicas ask for what they lack at once. A few are answered at a time, and all get it. */
+/* Tests a node that returns after a long outage, so that hundreds of its replicas request missing
+ * data at once. Only a few are served at a time, and all catch up. */
 #include "client/sluice.h"
 #include "raft/group_impl.h"
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
@@ -41,8 +42,9 @@ static void put_all(struct world *w, struct sluice_producer *p)
     CHECK(n_acked == RECORDS);
 }
 
-/* Does node 3 still lack records? Notes the most answers under way at the others, and when some waited. */
-static bool behind(struct world *w, unsigned *most, unsigned *waited)
+/* Returns whether node 3 still lacks records. Tracks the peak number of replies in flight on the
+ * other nodes in *most, and how often replies were queued in *waited. */
+static bool still_lagging(struct world *w, unsigned *most, unsigned *waited)
 {
     struct groups_stats s;
     for (unsigned i = 0; i < 2; i++) {
@@ -75,7 +77,7 @@ STORY(many_ask_and_some_are_answered)
         run_ms(w, 1);
     } while (ms++ < 60000 &&
              (w->nodes[2].node == NULL || w->nodes[2].node->shared.lanes[0] == NULL ||
-              behind(w, &most, &waited)));
+              still_lagging(w, &most, &waited)));
     CHECK(ms < 60000);
     CHECK(waited > 0 && most <= 16);
 }

@@ -1,4 +1,5 @@
-/* Clusters of more nodes than a shard could ever have replicas: every node is in the controller's group. */
+/* Tests a cluster with more nodes than a shard can have replicas. Every node is a member of the
+ * controller's group. */
 #define CLUSTER_NODES 21
 #include "proto/util/err.h"
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
@@ -18,13 +19,13 @@ STORY(twenty_nodes_form_a_cluster_and_another_one_joins)
     put_some(w, 10);
     node_up(w, NODES - 1);
     w->first = NODES;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     for (unsigned k = 0; k < 100 && (w->nodes[NODES - 1].node == NULL ||
-                                     !node_ready(w->nodes[NODES - 1].node, why));
+                                     !node_ready(w->nodes[NODES - 1].node, err));
          k++) {
         run_ms(w, 100);
     }
-    CHECK(node_ready(w->nodes[NODES - 1].node, why));
+    CHECK(node_ready(w->nodes[NODES - 1].node, err));
     create_stream(w, NODES - 1, "t", 3);
     put_some(w, 10);
 }

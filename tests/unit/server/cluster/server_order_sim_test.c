@@ -1,5 +1,5 @@
-/* Not twice, and not before: what is asked for several times is done once; what others rely on
- * comes first. On whole simulated nodes. */
+/* Tests idempotence and ordering on simulated nodes: a repeated request takes effect once, and a
+ * step happens only after the steps that it depends on. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include "tests/unit/storage/journal_walk.h"
@@ -9,14 +9,15 @@
 
 static uint64_t send_create(struct client *c, uint8_t request)
 {
-    Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT; /* CREATE: makes something new each time */
+    /* the default kind, CREATE, is not idempotent by itself */
+    Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     uint8_t id[16];
     memset(id, request, sizeof id);
     m.request_id = (ProtobufCBinaryData){.len = 16, .data = id};
     return client_send(c, FRAME_KEY_CHANGE, &m, NULL, 0);
 }
 
-static void made(struct client *c, uint64_t correlation, uint8_t key[16])
+static void await_created_key(struct client *c, uint64_t correlation, uint8_t key[16])
 {
     const struct got *g = client_await(c, correlation, 20000);
     CHECK(g != NULL && g->kind == FRAME_KEY_CHANGE_REPLY);
@@ -26,14 +27,14 @@ static void made(struct client *c, uint64_t correlation, uint8_t key[16])
     sluice__key_reply__free_unpacked(r, NULL);
 }
 
-static unsigned keys(struct world *w) /* beside the cluster's own */
+static unsigned count_keys(struct world *w) /* excludes the cluster's own key */
 {
     run_ms(w, 1000);
     return w->nodes[0].node->map->keys->n_keys - 1;
 }
 
-/* A client that gets no answer asks another node while the first one still has the request: then
- * two entries of it are on their way. */
+/* A client that retries at another node while the first still has the request causes two log
+ * entries. Only one takes effect. */
 STORY(asked_at_two_nodes_at_once)
 {
     uint8_t key[2][16];
@@ -41,31 +42,31 @@ STORY(asked_at_two_nodes_at_once)
     create_stream(w, 0, "s", 3);
     struct client *c[2] = {dial(w, 0), dial(w, 1)};
     for (uint8_t i = 1; i <= 20; i++) {
-        uint64_t asked[2] = {send_create(c[0], i), send_create(c[1], i)};
-        made(c[0], asked[0], key[0]);
-        made(c[1], asked[1], key[1]);
+        uint64_t correlations[2] = {send_create(c[0], i), send_create(c[1], i)};
+        await_created_key(c[0], correlations[0], key[0]);
+        await_created_key(c[1], correlations[1], key[1]);
         CHECK(memcmp(key[0], key[1], 16) == 0);
     }
-    CHECK(keys(w) == 20);
+    CHECK(count_keys(w) == 20);
 }
 
-static void often(struct settings *s, unsigned node)
+static void snapshot_often(struct settings *s, unsigned node)
 {
     (void)node;
     s->snapshot_bytes = s->trailing_bytes = 1;
 }
 
-/* What was carried out is in the snapshot, too: the log that had it is gone. */
+/* Completed requests are remembered in the snapshot, after the log has been truncated. */
 STORY(asked_again_after_a_restart)
 {
     uint8_t first[16], again[16];
-    w->tune = often;
+    w->tune = snapshot_often;
     world_open(w, 3);
     create_stream(w, 0, "s", 3);
     struct client *c = dial(w, 0);
-    made(c, send_create(c, 1), first);
+    await_created_key(c, send_create(c, 1), first);
     for (uint8_t i = 2; i <= 10; i++) {
-        made(c, send_create(c, i), again);
+        await_created_key(c, send_create(c, i), again);
     }
     run_ms(w, 2000);
     for (unsigned i = 0; i < 3; i++) {
@@ -76,19 +77,19 @@ STORY(asked_again_after_a_restart)
     }
     run_ms(w, 5000);
     c = dial(w, 1);
-    made(c, send_create(c, 1), again);
-    CHECK(memcmp(first, again, 16) == 0 && keys(w) == 10);
+    await_created_key(c, send_create(c, 1), again);
+    CHECK(memcmp(first, again, 16) == 0 && count_keys(w) == 10);
 }
 
-/* Vaults get new pairs while a node cannot write down the cluster's keys as they are for the new
- * one: it keeps the old pair, which opens what it has, and starts alone by that. */
+/* Vaults get new key pairs while one node cannot save the cluster's keys for its new pair. That
+ * node keeps its old pair too, so it can still start alone. */
 STORY(a_vault_opens_what_is_on_the_disk)
 {
     enum { AT = 1 };
     uint8_t pairs[VAULT_PAIRS][CRYPT_PUBLIC];
     world_open(w, 3);
     create_stream(w, 0, "s", 3);
-    /* In the way of the file that would take the place of data/keys. */
+    /* A directory blocks the temporary file that would replace data/keys. */
     CHECK(env_mkdir(w->nodes[AT].node->shared.env, "data/keys.new") == 0);
     Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
     m.kind = SLUICE__KEY_CHANGE__KIND__RENEW;
@@ -109,12 +110,12 @@ STORY(a_vault_opens_what_is_on_the_disk)
     CHECK(ring != NULL && keyring_usable(ring, keyring_keys(ring)->own->id, NULL) == 0);
 }
 
-/* A change that was made from what another one has changed meanwhile is made anew, within the same
- * request: its id does not stand for the refusal. */
-STORY(made_anew_after_a_conflict)
+/* A change that conflicts with a concurrent one is rebuilt and retried within the same request. The
+ * conflict is not recorded as the result of its request id. */
+STORY(retried_after_a_conflict)
 {
     enum { MANY = 250 };
-    uint64_t asked[MANY], renewed;
+    uint64_t correlations[MANY], renewed;
     uint8_t key[16];
     world_open(w, 3);
     create_stream(w, 0, "s", 3);
@@ -124,14 +125,14 @@ STORY(made_anew_after_a_conflict)
     m.key = TEXT(KEY_OWN_ALIAS);
     renewed = client_send(c[0], FRAME_KEY_CHANGE, &m, NULL, 0);
     for (unsigned i = 0; i < MANY; i++) {
-        asked[i] = send_create(c[i % 3], (uint8_t)(i + 1));
+        correlations[i] = send_create(c[i % 3], (uint8_t)(i + 1));
         run_ms(w, 2);
     }
     for (unsigned i = 0; i < MANY; i++) {
-        made(c[i % 3], asked[i], key);
+        await_created_key(c[i % 3], correlations[i], key);
     }
     CHECK(client_await(c[0], renewed, 20000)->kind == FRAME_KEY_CHANGE_REPLY);
-    CHECK(keys(w) == MANY && w->nodes[0].node->map->keys->root == 2);
+    CHECK(count_keys(w) == MANY && w->nodes[0].node->map->keys->root == 2);
 }
 
 /* ---- voters ---- */
@@ -142,8 +143,9 @@ static const struct group *controller_group(struct world *w, unsigned i)
     return n != NULL ? groups_find(n->shared.lanes[0]->groups, CONTROLLER_GROUP) : NULL;
 }
 
-/* Of the controller group, as its leader has them: how many, and is this node one? 0: no leader. */
-static unsigned voters(struct world *w, unsigned node, bool *votes)
+/* Returns the number of controller voters according to the leader, or 0 without a leader. Sets
+ * *votes to whether `node` is one. */
+static unsigned count_voters(struct world *w, unsigned node, bool *votes)
 {
     for (unsigned i = 0; i < w->first; i++) {
         const struct group *g = controller_group(w, i);
@@ -162,29 +164,29 @@ static unsigned voters(struct world *w, unsigned node, bool *votes)
     return 0;
 }
 
-/* A voter of the controller stays dead. The fourth node votes before the dead one ceases to: there
- * are never fewer than three. */
+/* When a controller voter stays dead, the fourth node is promoted before the dead one is demoted,
+ * so there are never fewer than three voters. */
 STORY(another_votes_first)
 {
     world_open(w, 4);
     create_stream(w, 0, "s", 3);
     bool votes;
     unsigned dead = 0;
-    while (voters(w, dead, &votes) != 3 || !votes || group_ready(controller_group(w, dead))) {
+    while (count_voters(w, dead, &votes) != 3 || !votes || group_ready(controller_group(w, dead))) {
         dead++;
     }
     unsigned next = 0;
     for (bool standby = false; !standby; next += !standby) {
         bool one;
-        standby = voters(w, next, &one) == 3 && !one;
+        standby = count_voters(w, next, &one) == 3 && !one;
     }
     struct client *c = dial(w, (dead + 1) % 4);
     node_down(w, dead, SIM_CRASH_POWER);
-    const struct sim_disk slow = {.sync_ns = {1000 * MS, 1500 * MS}, .write_ns = {10000, 50000},
-                                  .read_ns = {10000, 50000}};
+    const struct sim_disk slow = {
+        .sync_ns = {1000 * MS, 1500 * MS}, .write_ns = {10000, 50000}, .read_ns = {10000, 50000}};
     sim_host_set_disk(w->nodes[next].host, &slow);
     for (unsigned t = 0; t < 60000 && votes; t += 5) {
-        if (t % 10 == 0 && t < 20000) { /* it lags behind */
+        if (t % 10 == 0 && t < 20000) { /* keep the standby lagging */
             Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
             m.name = TEXT("s");
             m.retention_hours = 24 + t / 10 % 2;
@@ -192,15 +194,18 @@ STORY(another_votes_first)
             c->n_got = 0;
         }
         run_ms(w, 5);
-        CHECK(voters(w, dead, &votes) >= 3);
+        CHECK(count_voters(w, dead, &votes) >= 3);
     }
     CHECK(!votes);
 }
 
 /* ---- sealed from the first record on ---- */
 
-/* Batches of the stream in the journal of a node, by whether they are sealed. */
-struct batches { struct world *w; unsigned sealed, clear; };
+/* Counts of the stream's sealed and clear batches in a node's journal. */
+struct batches {
+    struct world *w;
+    unsigned sealed, clear;
+};
 
 static bool count_batch(void *arg, struct sim_host *h, const char *path, const struct jf_dirent *d)
 {
@@ -230,8 +235,8 @@ static void one_voter(struct settings *s, unsigned node)
     s->lanes = 2;
 }
 
-/* Two nodes have lost their copies of the keys, and the controller's only voter is down: what they
- * lead takes nothing, since they cannot know that it would have to be sealed. */
+/* Two nodes have lost their copies of the keys, and the controller's only voter is down. Their
+ * shards refuse puts, because they cannot determine whether to encrypt. */
 STORY(no_record_before_it_is_known_whether_to_seal)
 {
     w->tune = one_voter;
@@ -249,7 +254,7 @@ STORY(no_record_before_it_is_known_whether_to_seal)
     CHECK(put(dial(w, l), NULL, 0, 1).code == SLUICE_E_NOT_READY);
     node_up(w, voter);
     struct client *c = dial(w, l);
-    for (unsigned i = 0; i < 300; i++) { /* while the map and the keys come */
+    for (unsigned i = 0; i < 300; i++) { /* while the map and the keys arrive */
         put_send(c, NULL, 0, 1, 50);
         run_ms(w, 5);
     }
@@ -265,7 +270,7 @@ int main(void)
         cmocka_unit_test(asked_at_two_nodes_at_once),
         cmocka_unit_test(asked_again_after_a_restart),
         cmocka_unit_test(a_vault_opens_what_is_on_the_disk),
-        cmocka_unit_test(made_anew_after_a_conflict),
+        cmocka_unit_test(retried_after_a_conflict),
         cmocka_unit_test(another_votes_first),
         cmocka_unit_test(no_record_before_it_is_known_whether_to_seal),
     };

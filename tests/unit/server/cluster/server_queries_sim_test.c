@@ -1,5 +1,5 @@
-/* Continuous queries on simulated nodes: their hidden streams, who may do what with them, how long their settings may be, and
- * older nodes. */
+/* Tests continuous queries on simulated nodes: hidden streams, authorization, size limits of their
+ * settings, and older nodes. */
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #include "proto/job.h"
@@ -21,8 +21,8 @@ static const char workers[] = "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effe
 
 /* ---- requests ---- */
 
-static int query_of(struct client *c, Sluice__JobChange__Change what, const char *text,
-                    uint32_t partitions, char why[ERR_MAX])
+static int change_query(struct client *c, Sluice__JobChange__Change what, const char *text,
+                        uint32_t partitions, char err[ERR_MAX])
 {
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
@@ -38,10 +38,10 @@ static int query_of(struct client *c, Sluice__JobChange__Change what, const char
     job.query = &q;
     m.change = what;
     m.job = &job;
-    return ask_why(c, FRAME_JOB_CHANGE, &m, why);
+    return request_with_error(c, FRAME_JOB_CHANGE, &m, err);
 }
 
-static int delivery(struct client *c, const char *name)
+static int create_delivery(struct client *c, const char *name)
 {
     Sluice__ConnectionChange store = SLUICE__CONNECTION_CHANGE__INIT;
     Sluice__Connection x = SLUICE__CONNECTION__INIT;
@@ -49,7 +49,7 @@ static int delivery(struct client *c, const char *name)
     x.kind = SLUICE__CONNECTION__KIND__S3;
     x.address = TEXT("https://store:9000");
     store.connection = &x;
-    CHECK(ask(c, FRAME_CONNECTION_CHANGE, &store) == 0);
+    CHECK(request_code(c, FRAME_CONNECTION_CHANGE, &store) == 0);
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
     Sluice__Delivery d = SLUICE__DELIVERY__INIT;
@@ -61,28 +61,28 @@ static int delivery(struct client *c, const char *name)
     job.name = TEXT(name);
     job.delivery = &d;
     m.job = &job;
-    return ask(c, FRAME_JOB_CHANGE, &m);
+    return request_code(c, FRAME_JOB_CHANGE, &m);
 }
 
-static const struct map_stream *stream(struct world *w, const char *name)
+static const struct map_stream *find_stream(struct world *w, const char *name)
 {
     return cluster_map_stream(w->nodes[0].node->map, "000000000000", name);
 }
 
-static const struct map_stream *await_stream(struct world *w, const char *name, bool there)
+static const struct map_stream *await_stream(struct world *w, const char *name, bool exists)
 {
-    const struct map_stream *s = stream(w, name);
-    for (unsigned i = 0; i < 300 && (there ? s == NULL || s->status != STREAM_ACTIVE : s != NULL);
+    const struct map_stream *s = find_stream(w, name);
+    for (unsigned i = 0; i < 300 && (exists ? s == NULL || s->status != STREAM_ACTIVE : s != NULL);
          i++) {
         run_ms(w, 100);
-        s = stream(w, name);
+        s = find_stream(w, name);
     }
-    CHECK((s != NULL) == there);
+    CHECK((s != NULL) == exists);
     return s;
 }
 
-/* The world's requests are for its first shard. */
-static void use(struct world *w, const char *name)
+/* Directs the fixture's requests to the first shard of the named stream. */
+static void select_stream(struct world *w, const char *name)
 {
     const struct map_stream *s = await_stream(w, name, true);
     memcpy(w->stream_id, s->id, 16);
@@ -90,29 +90,30 @@ static void use(struct world *w, const char *name)
     await_leader(w, NO_NODE);
 }
 
-static struct client *act(struct world *w, const struct user *u, int *code)
+static struct client *connect_as_job(struct world *w, const struct user *u, int *code)
 {
     uint8_t proof[HELLO_PROOF];
     Sluice__Hello h = SLUICE__HELLO__INIT;
-    const struct got *told;
+    const struct got *reply;
     h.version_min = h.version_max = 1;
     if (u != NULL) {
         h = hello_of(u, env_wall_ms(w->env), proof);
     }
     h.job = TEXT("query/counts");
-    struct client *c = dial_as(w, 0, &h, &told);
-    *code = decode(told).code;
+    struct client *c = dial_as(w, 0, &h, &reply);
+    *code = decode(reply).code;
     return c;
 }
 
-/* From a shard of `from`, as the query's worker. */
+/* Sends FENCE as the query's worker, for shard 0 of the source stream `from`. Returns the result
+ * code and fills in the producer id. */
 static int fence(struct client *c, const char *from, uint8_t producer[16])
 {
     Sluice__Fence m = SLUICE__FENCE__INIT;
     m.stream_id = (ProtobufCBinaryData){16, c->w->stream_id};
     m.application_id =
-        (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)stream(c->w, "@query:counts")->id};
-    m.source_id = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)stream(c->w, from)->id};
+        (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)find_stream(c->w, "@query:counts")->id};
+    m.source_id = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)find_stream(c->w, from)->id};
     m.run = m.epoch = 1;
     const struct got *g = client_await(c, client_send(c, FRAME_FENCE, &m, NULL, 0), 5000);
     int code = decode(g).code;
@@ -124,7 +125,7 @@ static int fence(struct client *c, const char *from, uint8_t producer[16])
     return code;
 }
 
-/* A record of a fenced producer, behind its batch `from`. */
+/* Puts one large record as a fenced producer, following batch `from`. Returns the result code. */
 static int write_rows(struct client *c, const struct producer *p, uint64_t sequence, uint64_t from)
 {
     static const char data[100000];
@@ -153,48 +154,48 @@ static int trim_to(struct client *c, uint64_t offset)
     Sluice__DirectTrim m = SLUICE__DIRECT_TRIM__INIT;
     m.stream_id = (ProtobufCBinaryData){.len = 16, .data = c->w->stream_id};
     m.offset = offset;
-    return ask(c, FRAME_DIRECT_TRIM, &m);
+    return request_code(c, FRAME_DIRECT_TRIM, &m);
 }
 
-/* ---- stories ---- */
+/* ---- test cases ---- */
 
 STORY(a_query_has_its_streams)
 {
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     world_open(w, 1);
     struct client *c = dial(w, 0);
-    CHECK(query_of(c, CHANGE(CREATE), "x", 3, why) == SLUICE_E_NOT_FOUND);
-    CHECK(strcmp(why, "there is no stream orders") == 0);
+    CHECK(change_query(c, CHANGE(CREATE), "x", 3, err) == SLUICE_E_NOT_FOUND);
+    CHECK(strcmp(err, "there is no stream orders") == 0);
     create_stream(w, 0, "orders", 1);
-    CHECK(query_of(c, CHANGE(CREATE), "x", 3, NULL) == 0);
+    CHECK(change_query(c, CHANGE(CREATE), "x", 3, NULL) == 0);
     const struct map_stream *rows = await_stream(w, ">query:counts", true);
     CHECK(rows->n_shards == 3 && rows->settings.limits_off && !rows->on_demand);
     CHECK(await_stream(w, "@query:counts", true)->n_shards == 1);
-    CHECK(query_of(c, CHANGE(UPDATE), "y", 4, why) == SLUICE_E_INVALID);
-    CHECK(strstr(why, "has 3 partitions, which never change") != NULL);
-    CHECK(query_of(c, CHANGE(UPDATE), "y", 0, NULL) == 0);
+    CHECK(change_query(c, CHANGE(UPDATE), "y", 4, err) == SLUICE_E_INVALID);
+    CHECK(strstr(err, "has 3 partitions, which never change") != NULL);
+    CHECK(change_query(c, CHANGE(UPDATE), "y", 0, NULL) == 0);
     CHECK(await_stream(w, ">query:counts", true)->n_shards == 3);
-    CHECK(query_of(c, CHANGE(DELETE), "", 0, NULL) == 0);
+    CHECK(change_query(c, CHANGE(DELETE), "", 0, NULL) == 0);
     await_stream(w, ">query:counts", false);
     await_stream(w, "@query:counts", false);
     for (unsigned i = 0; i < 100 && w->nodes[0].node->map->jobs->n > 0; i++) {
         run_ms(w, 100);
     }
-    CHECK(query_of(c, CHANGE(CREATE), "x", 0, NULL) == 0);
+    CHECK(change_query(c, CHANGE(CREATE), "x", 0, NULL) == 0);
     await_stream(w, "@query:counts", true);
     run_ms(w, 2000);
-    CHECK(stream(w, ">query:counts") == NULL); /* no statement needs it */
+    CHECK(find_stream(w, ">query:counts") == NULL); /* a query without partitions needs none */
 }
 
 STORY(long_texts_have_a_bound)
 {
-    char why[ERR_MAX] = "", *text = xmalloc(100001);
+    char err[ERR_MAX] = "", *text = xmalloc(100001);
     world_open(w, 1);
     struct client *c = dial(w, 0);
     create_stream(w, 0, "orders", 1);
     memset(text, 'x', 100000);
     text[100000] = '\0';
-    CHECK(query_of(c, CHANGE(CREATE), text, 0, NULL) == 0);
+    CHECK(change_query(c, CHANGE(CREATE), text, 0, NULL) == 0);
     node_down(w, 0, SIM_CRASH_KILL);
     node_up(w, 0);
     run_ms(w, 3000);
@@ -219,17 +220,17 @@ STORY(long_texts_have_a_bound)
     change.job = r->jobs[0];
     change.job->query->tables = tables;
     change.job->query->n_tables = 2;
-    CHECK(ask_why(c, FRAME_JOB_CHANGE, &change, why) == 0);
+    CHECK(request_with_error(c, FRAME_JOB_CHANGE, &change, err) == 0);
     change.job->query->n_tables = 3;
-    CHECK(ask_why(c, FRAME_JOB_CHANGE, &change, why) == SLUICE_E_TOO_LARGE);
-    CHECK(strstr(why, "245760 are taken") != NULL);
+    CHECK(request_with_error(c, FRAME_JOB_CHANGE, &change, err) == SLUICE_E_TOO_LARGE);
+    CHECK(strstr(err, "245760 are taken") != NULL);
     change.job->query->n_tables = 0;
     change.job->query->tables = NULL;
     sluice__job_list_reply__free_unpacked(r, NULL);
     free(text);
 }
 
-static void little_room(struct settings *s, unsigned node)
+static void tune_small_direct_limit(struct settings *s, unsigned node)
 {
     auth_on(s, node);
     s->direct_bytes = 1 << 20;
@@ -240,37 +241,39 @@ STORY(its_workers_write_for_its_owner)
 {
     uint8_t rows[16], steps[16], others[16];
     int code;
-    w->tune = little_room;
+    w->tune = tune_small_direct_limit;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     Sluice__StreamCreate create = SLUICE__STREAM_CREATE__INIT;
     create.shards = 1;
     create.name = TEXT("orders");
-    CHECK(ask(a, FRAME_STREAM_CREATE, &create) == 0);
+    CHECK(request_code(a, FRAME_STREAM_CREATE, &create) == 0);
     create.name = TEXT("other");
-    CHECK(ask(a, FRAME_STREAM_CREATE, &create) == 0 && delivery(a, "logs") == 0);
+    CHECK(request_code(a, FRAME_STREAM_CREATE, &create) == 0 && create_delivery(a, "logs") == 0);
     struct user owner = make_user(a, "owner"), worker = make_user(a, "worker"),
                 reader = make_user(a, "reader");
-    policy(a, "analysts", analysts, "owner");
-    policy(a, "workers", workers, "worker");
-    policy(a, "readers", readers, "reader");
-    CHECK(query_of(user_in(w, &worker), CHANGE(CREATE), "x", 1, NULL) == SLUICE_E_DENIED);
-    CHECK(query_of(user_in(w, &owner), CHANGE(CREATE), "x", 1, NULL) == 0);
+    set_policy(a, "analysts", analysts, "owner");
+    set_policy(a, "workers", workers, "worker");
+    set_policy(a, "readers", readers, "reader");
+    CHECK(change_query(sign_in_user(w, &worker), CHANGE(CREATE), "x", 1, NULL) == SLUICE_E_DENIED);
+    CHECK(change_query(sign_in_user(w, &owner), CHANGE(CREATE), "x", 1, NULL) == 0);
 
-    /* Its own stream: also where its owner, or whoever may read all streams, is refused. */
-    use(w, ">query:counts");
-    struct client *c = act(w, &worker, &code);
+    /* The job can use its own hidden stream. Its owner cannot, nor can a user who may read all
+     * streams. */
+    select_stream(w, ">query:counts");
+    struct client *c = connect_as_job(w, &worker, &code);
     CHECK(code == 0 && fence(c, "orders", rows) == 0 && fence(c, ">query:counts", steps) == 0);
     struct producer from_orders = {.epoch = 1}, from_itself = {.epoch = 1};
     memcpy(from_orders.id, rows, 16);
     memcpy(from_itself.id, steps, 16);
     CHECK(write_rows(c, &from_orders, 1, 0) == 0 && fetch(c, 0, 100).code == 0);
-    struct client *r = user_in(w, &reader);
+    struct client *r = sign_in_user(w, &reader);
     CHECK(fetch(r, 0, 100).code == SLUICE_E_DENIED && put(r, NULL, 0, 1).code == SLUICE_E_DENIED);
-    CHECK(fetch(user_in(w, &owner), 0, 100).code == SLUICE_E_DENIED);
+    CHECK(fetch(sign_in_user(w, &owner), 0, 100).code == SLUICE_E_DENIED);
 
-    /* Rows wait for room, and what makes room does not. */
+    /* At the size limit, rows from the input are refused. The query's own writes, which lead to
+     * trimming, are not. */
     int full = 0;
     for (unsigned i = 2; i < 40 && full == 0; i++) {
         full = write_rows(c, &from_orders, i, i - 1);
@@ -280,32 +283,33 @@ STORY(its_workers_write_for_its_owner)
     run_ms(w, 1000);
     CHECK(position(c, SLUICE__POSITION__KIND__TRIM_HORIZON, "").offset == 5);
 
-    /* What the owner may write to. */
-    use(w, ">logs");
-    c = act(w, &worker, &code);
+    /* The job can write to exactly those streams that its owner may write to. */
+    select_stream(w, ">logs");
+    c = connect_as_job(w, &worker, &code);
     CHECK(fence(c, "orders", others) == 0);
-    use(w, "orders");
+    select_stream(w, "orders");
     CHECK(fence(c, ">query:counts", others) == 0 && put(c, NULL, 0, 1).code == 0);
-    use(w, "other");
+    select_stream(w, "other");
     CHECK(fence(c, "orders", others) == SLUICE_E_DENIED &&
           fetch(c, 0, 100).code == SLUICE_E_DENIED);
 }
 
-static int declare(struct client *c, Sluice__StreamColumns *columns, char why[ERR_MAX])
+static int declare_columns(struct client *c, Sluice__StreamColumns *columns, char err[ERR_MAX])
 {
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = TEXT("orders");
     m.columns = columns;
-    return ask_why(c, FRAME_STREAM_UPDATE, &m, why);
+    return request_with_error(c, FRAME_STREAM_UPDATE, &m, err);
 }
 
-/* What the stream's description says of them; "": nothing. */
-static const char *declared(struct client *c, bool ask_for_them, int *code)
+/* Describes the stream and returns the type of its first declared column, or "" if the reply has
+ * none. */
+static const char *declared_type(struct client *c, bool with_columns, int *code)
 {
     static char type[32];
     Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
     m.name = TEXT("orders");
-    m.columns = ask_for_them;
+    m.columns = with_columns;
     type[0] = '\0';
     const struct got *g = client_await(c, client_send(c, FRAME_STREAM_DESCRIBE, &m, NULL, 0), 5000);
     *code = decode(g).code;
@@ -321,43 +325,44 @@ static const char *declared(struct client *c, bool ask_for_them, int *code)
 
 STORY(columns_are_declared_once)
 {
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     int code;
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     Sluice__StreamCreate create = SLUICE__STREAM_CREATE__INIT;
     create.shards = 1;
     create.name = TEXT("orders");
-    CHECK(ask(a, FRAME_STREAM_CREATE, &create) == 0);
+    CHECK(request_code(a, FRAME_STREAM_CREATE, &create) == 0);
     Sluice__StreamColumns all = SLUICE__STREAM_COLUMNS__INIT;
     Sluice__QueryColumn id = SLUICE__QUERY_COLUMN__INIT, *columns[] = {&id};
     id.name = TEXT("id");
     all.columns = columns;
     all.n_columns = 1;
-    CHECK(declare(a, &all, why) == SLUICE_E_INVALID && strstr(why, "needs a type") != NULL);
+    CHECK(declare_columns(a, &all, err) == SLUICE_E_INVALID && strstr(err, "needs a type") != NULL);
     id.type = TEXT("BIGINT");
-    CHECK(declare(a, &all, NULL) == 0);
+    CHECK(declare_columns(a, &all, NULL) == 0);
     node_down(w, 0, SIM_CRASH_KILL);
     node_up(w, 0);
     run_ms(w, 3000);
-    a = user_in(w, &admin);
-    CHECK(strcmp(declared(a, true, &code), "BIGINT") == 0 && declared(a, false, &code)[0] == '\0');
+    a = sign_in_user(w, &admin);
+    CHECK(strcmp(declared_type(a, true, &code), "BIGINT") == 0 &&
+          declared_type(a, false, &code)[0] == '\0');
 
-    /* Producers need the stream's shards, and no more. */
+    /* A producer may describe the stream's shards, but not its columns. */
     struct user writer = make_user(a, "writer");
-    policy(a, "write",
-           "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":"
-           "\"kinesis:PutRecord\",\"Resource\":\"*\"}}",
-           "writer");
-    struct client *p = user_in(w, &writer);
-    declared(p, false, &code);
+    set_policy(a, "write",
+               "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":"
+               "\"kinesis:PutRecord\",\"Resource\":\"*\"}}",
+               "writer");
+    struct client *p = sign_in_user(w, &writer);
+    declared_type(p, false, &code);
     CHECK(code == 0);
-    declared(p, true, &code);
-    CHECK(code == SLUICE_E_DENIED && declare(p, &all, NULL) == SLUICE_E_DENIED);
+    declared_type(p, true, &code);
+    CHECK(code == SLUICE_E_DENIED && declare_columns(p, &all, NULL) == SLUICE_E_DENIED);
     all.n_columns = 0;
-    CHECK(declare(a, &all, NULL) == 0 && declared(a, true, &code)[0] == '\0');
+    CHECK(declare_columns(a, &all, NULL) == 0 && declared_type(a, true, &code)[0] == '\0');
 }
 
 static void old_nodes(struct settings *s, unsigned node)
@@ -366,22 +371,22 @@ static void old_nodes(struct settings *s, unsigned node)
     s->test_features = FEATURE_LEVEL_QUERIES - 1;
 }
 
-/* While one node is old, it could be the one that leads next. */
+/* Queries are refused while any node is old, because that node could become the leader. */
 STORY(every_node_must_know_it)
 {
-    char why[ERR_MAX] = "";
+    char err[ERR_MAX] = "";
     w->tune = old_nodes;
     world_open(w, 3);
     create_stream(w, 0, "orders", 3);
     w->tune = NULL;
     for (unsigned i = 0; i < 3; i++) {
-        CHECK(query_of(dial(w, 0), CHANGE(CREATE), "x", 2, why) == SLUICE_E_NOT_SUPPORTED);
-        CHECK(strstr(why, "all nodes must be upgraded first") != NULL);
+        CHECK(change_query(dial(w, 0), CHANGE(CREATE), "x", 2, err) == SLUICE_E_NOT_SUPPORTED);
+        CHECK(strstr(err, "all nodes must be upgraded first") != NULL);
         node_down(w, i, SIM_CRASH_KILL);
         node_up(w, i);
         run_ms(w, 5000);
     }
-    CHECK(query_of(dial(w, 0), CHANGE(CREATE), "x", 2, NULL) == 0);
+    CHECK(change_query(dial(w, 0), CHANGE(CREATE), "x", 2, NULL) == 0);
     await_stream(w, ">query:counts", true);
 }
 

@@ -1,19 +1,20 @@
-/* /health/ready tells of the node itself: streams that are made and a controller that changes its leader turn no healthy node away; being cut off does. */
+/* Tests that /health/ready reflects the node itself. Creating streams and controller elections
+ * leave a healthy node ready; isolation does not. */
 #include "proto/util/err.h"
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 static void all_ready(struct world *w, unsigned but)
 {
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     for (unsigned i = 0; i < w->first; i++) {
-        if (i != but && !node_ready(w->nodes[i].node, why)) {
-            print_error("node %u: %s\n", i + 1, why);
+        if (i != but && !node_ready(w->nodes[i].node, err)) {
+            print_error("node %u: %s\n", i + 1, err);
             CHECK(!"a healthy node is ready");
         }
     }
 }
 
-/* Ten streams a second, of three replicas each. */
+/* Nodes stay ready while ten streams of three replicas are created per second. */
 STORY(streams_are_made)
 {
     world_open(w, 3);
@@ -37,7 +38,8 @@ STORY(streams_are_made)
     }
 }
 
-/* A node that was started anew gets replicas before anybody asks whether it is ready. They have no leader, as their other copies are cut off, but its own are all there. */
+/* A restarted node gets new replicas before its first readiness check. They have no leader because
+ * their peers are partitioned, but the node is ready, as its earlier replicas have caught up. */
 STORY(replicas_that_come_after_a_start_are_not_waited_for)
 {
     world_open(w, 4);
@@ -62,13 +64,14 @@ STORY(replicas_that_come_after_a_start_are_not_waited_for)
     run_ms(w, 2000);
     unsigned behind = 0;
     const struct shard *s;
-    LIST_FOREACH (s, &w->nodes[2].node->shared.lanes[0]->shards, others) {
+    LIST_FOREACH(s, &w->nodes[2].node->shared.lanes[0]->shards, others)
+    {
         behind += !s->caught_up;
     }
     CHECK(behind > 0);
-    char why[ERR_MAX];
-    if (!node_ready(w->nodes[2].node, why)) {
-        print_error("%s\n", why);
+    char err[ERR_MAX];
+    if (!node_ready(w->nodes[2].node, err)) {
+        print_error("%s\n", err);
         CHECK(!"it is ready");
     }
 }
@@ -86,11 +89,11 @@ STORY(the_controller_changes_its_leader)
     }
     CHECK(changes > 0 && controller_leader_node(w->nodes[other].node->controller) != 0);
 
-    /* Then the other one goes, too: who is left can take no record. */
-    char why[ERR_MAX];
+    /* When a second node fails, the remaining one cannot accept records and is not ready. */
+    char err[ERR_MAX];
     node_down(w, (led + 2) % 3, SIM_CRASH_KILL);
     run_ms(w, 15000);
-    CHECK(!node_ready(w->nodes[other].node, why) && strstr(why, "cut off") != NULL);
+    CHECK(!node_ready(w->nodes[other].node, err) && strstr(err, "cut off") != NULL);
     node_up(w, led);
     run_ms(w, 10000);
     all_ready(w, (led + 2) % 3);
@@ -98,6 +101,9 @@ STORY(the_controller_changes_its_leader)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(streams_are_made), cmocka_unit_test(replicas_that_come_after_a_start_are_not_waited_for), cmocka_unit_test(the_controller_changes_its_leader)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(streams_are_made),
+        cmocka_unit_test(replicas_that_come_after_a_start_are_not_waited_for),
+        cmocka_unit_test(the_controller_changes_its_leader)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,20 +49,20 @@ STORY(only_who_proves_it_gets_in)
     world_open(w, 1);
     CHECK(sim_disk_size(w->nodes[0].host, "data/administrator") > 0); /* a node that is ready lets somebody in */
     struct user admin, wrong;
-    struct client *c = admin_in(w, &admin);
-    CHECK(ask(c, FRAME_CLUSTER_STATUS, &(Sluice__Empty)SLUICE__EMPTY__INIT) == 0);
+    struct client *c = sign_in_admin(w, &admin);
+    CHECK(request_code(c, FRAME_CLUSTER_STATUS, &(Sluice__Empty)SLUICE__EMPTY__INIT) == 0);
     int code;
-    enter(w, &(struct user){0}, &code); /* says nothing of himself */
+    try_sign_in(w, &(struct user){0}, &code); /* says nothing of himself */
     CHECK(code == SLUICE_E_UNAUTHENTICATED);
     wrong = admin;
     wrong.secret[0] ^= 1;
-    struct client *refused = enter(w, &wrong, &code);
+    struct client *refused = try_sign_in(w, &wrong, &code);
     CHECK(code == SLUICE_E_UNAUTHENTICATED);
     run_ms(w, 100);
     CHECK(refused->ended);
     wrong = admin;
     wrong.id[5] ^= 1;
-    enter(w, &wrong, &code);
+    try_sign_in(w, &wrong, &code);
     CHECK(code == SLUICE_E_UNAUTHENTICATED);
     uint8_t proof[HELLO_PROOF];
     Sluice__Hello h = hello_of(&admin, env_wall_ms(w->env) - HELLO_SKEW_MS - 2000, proof); /* heard on the wire, and said again later */
@@ -82,12 +82,12 @@ STORY(whatever_he_sends)
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     make_stream(a, "mine");
     uint64_t consumer = make_stream(a, "other"), correlation;
     struct user narrow = make_user(a, "narrow");
-    policy(a, "mine", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"*\",\"Resource\":\"arn:aws:kinesis:us-east-1:000000000000:stream/mine*\"}}", "narrow");
-    struct client *c = user_in(w, &narrow);
+    set_policy(a, "mine", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"*\",\"Resource\":\"arn:aws:kinesis:us-east-1:000000000000:stream/mine*\"}}", "narrow");
+    struct client *c = sign_in_user(w, &narrow);
 
     Sluice__StreamCreate create = SLUICE__STREAM_CREATE__INIT;
     create.name = TEXT("third");
@@ -172,10 +172,10 @@ STORY(whatever_he_sends)
             continue;
         }
         for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
-            code = requests[i].kind == kind ? ask(c, kind, requests[i].message) : code;
+            code = requests[i].kind == kind ? request_code(c, kind, requests[i].message) : code;
         }
         switch (kind) {
-        case FRAME_PING: code = ask(c, kind, &empty) == 0 ? SLUICE_E_DENIED : -3; break; /* the only one */
+        case FRAME_PING: code = request_code(c, kind, &empty) == 0 ? SLUICE_E_DENIED : -3; break; /* the only one */
         case FRAME_PUT: code = put(c, NULL, 0, 1).code; break;
         case FRAME_FETCH: code = fetch(c, 0, 0).code; break;
         case FRAME_POSITION: code = position(c, SLUICE__POSITION__KIND__LATEST, "").code; break;
@@ -191,11 +191,11 @@ STORY(whatever_he_sends)
     /* What is his he may do; and what is not there is denied in the same words. */
     char there[ERR_MAX], not_there[ERR_MAX];
     describe.name = TEXT("mine");
-    CHECK(ask(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
+    CHECK(request_code(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
     describe.name = TEXT("other");
-    CHECK(ask_why(c, FRAME_STREAM_DESCRIBE, &describe, there) == SLUICE_E_DENIED);
+    CHECK(request_with_error(c, FRAME_STREAM_DESCRIBE, &describe, there) == SLUICE_E_DENIED);
     describe.name = TEXT("never");
-    CHECK(ask_why(c, FRAME_STREAM_DESCRIBE, &describe, not_there) == SLUICE_E_DENIED);
+    CHECK(request_with_error(c, FRAME_STREAM_DESCRIBE, &describe, not_there) == SLUICE_E_DENIED);
     CHECK(strcmp(there, "User: " ADMIN "narrow is not authorized to perform: kinesis:DescribeStream on resource: arn:aws:kinesis:us-east-1:000000000000:stream/other because no identity-based "
                         "policy allows the kinesis:DescribeStream action") == 0);
     CHECK(strlen(there) == strlen(not_there));
@@ -207,16 +207,16 @@ STORY(rights_come_and_go)
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     uint64_t consumer = make_stream(a, "s"), correlation;
     struct user writer = make_user(a, "writer"), reader = make_user(a, "reader");
     static const char none[] = "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:Nothing\",\"Resource\":\"*\"}}";
-    policy(a, "write", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:PutRecords\",\"Resource\":\"arn:aws:kinesis:*:*:stream/s\"}}", "writer");
-    policy(a, "read", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:SubscribeToShard\",\"Resource\":\"arn:aws:kinesis:*:*:stream/s/consumer/app:*\"}}", "reader");
-    struct client *p = user_in(w, &writer), *r = user_in(w, &reader);
+    set_policy(a, "write", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:PutRecords\",\"Resource\":\"arn:aws:kinesis:*:*:stream/s\"}}", "writer");
+    set_policy(a, "read", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:SubscribeToShard\",\"Resource\":\"arn:aws:kinesis:*:*:stream/s/consumer/app:*\"}}", "reader");
+    struct client *p = sign_in_user(w, &writer), *r = sign_in_user(w, &reader);
     Sluice__StreamDescribe describe = SLUICE__STREAM_DESCRIBE__INIT;
     describe.name = TEXT("s");
-    CHECK(ask(p, FRAME_STREAM_DESCRIBE, &describe) == 0 && ask(r, FRAME_STREAM_DESCRIBE, &describe) == 0);
+    CHECK(request_code(p, FRAME_STREAM_DESCRIBE, &describe) == 0 && request_code(r, FRAME_STREAM_DESCRIBE, &describe) == 0);
     for (unsigned i = 0; i < 3; i++) {
         CHECK(put(p, NULL, 0, 1).code == 0 && put(r, NULL, 0, 1).code == SLUICE_E_DENIED && fetch(p, 0, 0).code == SLUICE_E_DENIED);
     }
@@ -227,17 +227,17 @@ STORY(rights_come_and_go)
     CHECK(r->got[pushes - 1].kind == FRAME_PUSH);
 
     /* A read that waited while the right went gets no records. */
-    policy(a, "fetch", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:GetRecords\",\"Resource\":\"*\"}}", "writer");
+    set_policy(a, "fetch", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:GetRecords\",\"Resource\":\"*\"}}", "writer");
     uint64_t waits = fetch_send(p, 3, 20000), waits_too = fetch_send(a, 3, 20000);
     run_ms(w, 500);
-    policy(a, "fetch", none, NULL);
+    set_policy(a, "fetch", none, NULL);
     CHECK(put(p, NULL, 0, 1).code == 0);
     struct answer kept = decode(client_await(p, waits, 5000)), told = decode(client_await(a, waits_too, 5000));
     CHECK(kept.code == SLUICE_E_DENIED && told.code == 0);
 
-    policy(a, "write", none, NULL);
+    set_policy(a, "write", none, NULL);
     CHECK(put(p, NULL, 0, 1).code == SLUICE_E_DENIED); /* although it was allowed, and remembered, a moment ago */
-    policy(a, "read", none, NULL);
+    set_policy(a, "read", none, NULL);
     run_ms(w, 100);
     const struct got *last = &r->got[r->n_got - 1];
     CHECK(last->kind == FRAME_PUSH && last->correlation == correlation);
@@ -250,7 +250,7 @@ STORY(rights_come_and_go)
     user_change(a, SLUICE__ACCESS_CHANGE__KIND__USER_DISABLE, "writer");
     CHECK(p->ended && !r->ended);
     int code;
-    enter(w, &writer, &code);
+    try_sign_in(w, &writer, &code);
     CHECK(code == SLUICE_E_UNAUTHENTICATED);
 }
 
@@ -263,7 +263,7 @@ static void stream_policy(struct client *admin, const char *stream, const char *
     Sluice__ResourceChange m = SLUICE__RESOURCE_CHANGE__INIT;
     m.stream = TEXT(stream);
     m.policy = text;
-    CHECK(ask(admin, FRAME_RESOURCE_CHANGE, &m) == 0);
+    CHECK(request_code(admin, FRAME_RESOURCE_CHANGE, &m) == 0);
     run_ms(admin->w, 100);
 }
 
@@ -273,24 +273,24 @@ STORY(no_way_around_a_deny)
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     make_stream(a, "s");
     struct user eve = make_user(a, "eve");
-    policy(a, "all", ALLOW_ALL, "eve");
-    struct client *c = user_in(w, &eve);
+    set_policy(a, "all", ALLOW_ALL, "eve");
+    struct client *c = sign_in_user(w, &eve);
     Sluice__ConsumerRegister enrol = SLUICE__CONSUMER_REGISTER__INIT;
     Sluice__ConsumerRemove leave = SLUICE__CONSUMER_REMOVE__INIT;
     enrol.stream = leave.stream = TEXT("s");
     enrol.name = TEXT("eve");
     leave.name = TEXT("app");
     stream_policy(a, "s", "\"Effect\":\"Deny\",\"Principal\":{\"AWS\":\"" ADMIN "eve\"},\"Action\":\"kinesis:*\"");
-    CHECK(ask(c, FRAME_CONSUMER_REGISTER, &enrol) == SLUICE_E_DENIED);
-    policy(a, "no", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"*\",\"Resource\":\"arn:aws:kinesis:*:*:stream/*/consumer/*\"}}", "eve");
+    CHECK(request_code(c, FRAME_CONSUMER_REGISTER, &enrol) == SLUICE_E_DENIED);
+    set_policy(a, "no", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"*\",\"Resource\":\"arn:aws:kinesis:*:*:stream/*/consumer/*\"}}", "eve");
     stream_policy(a, "s", "\"Effect\":\"Allow\",\"Principal\":\"*\",\"Action\":\"kinesis:*\"");
     char why[ERR_MAX];
-    CHECK(ask_why(c, FRAME_CONSUMER_REMOVE, &leave, why) == SLUICE_E_DENIED);
+    CHECK(request_with_error(c, FRAME_CONSUMER_REMOVE, &leave, why) == SLUICE_E_DENIED);
     CHECK(strstr(why, "stream/s/consumer/app with an explicit deny") != NULL); /* not when it was registered */
-    CHECK(ask(c, FRAME_CONSUMER_REGISTER, &enrol) == 0);
+    CHECK(request_code(c, FRAME_CONSUMER_REGISTER, &enrol) == 0);
 }
 
 /* Owners let others use their streams, whatever their policies say not change them. */
@@ -299,7 +299,7 @@ STORY(other_accounts)
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin, ann = {0};
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     make_stream(a, "s");
     stream_policy(a, "s", "\"Effect\":\"Allow\",\"Principal\":\"*\",\"Action\":\"*\"");
     Sluice__AccessChange m = SLUICE__ACCESS_CHANGE__INIT;
@@ -324,7 +324,7 @@ STORY(other_accounts)
         }
     }
     run_ms(w, 100);
-    struct client *c = user_in(w, &ann);
+    struct client *c = sign_in_user(w, &ann);
     CHECK(put(c, NULL, 0, 1).code == 0 && fetch(c, 0, 0).code == 0);
     Sluice__StreamDescribe describe = SLUICE__STREAM_DESCRIBE__INIT;
     Sluice__StreamDelete delete = SLUICE__STREAM_DELETE__INIT;
@@ -333,9 +333,9 @@ STORY(other_accounts)
     describe.name = delete.name = change.stream = TEXT("s");
     change.drop_policy = true;
     char why[ERR_MAX];
-    CHECK(ask(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
-    CHECK(ask(c, FRAME_RESOURCE_CHANGE, &change) == SLUICE_E_DENIED);
-    CHECK(ask_why(c, FRAME_STREAM_DELETE, &delete, why) == SLUICE_E_DENIED && strstr(why, "because it belongs to another account") != NULL);
+    CHECK(request_code(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
+    CHECK(request_code(c, FRAME_RESOURCE_CHANGE, &change) == SLUICE_E_DENIED);
+    CHECK(request_with_error(c, FRAME_STREAM_DELETE, &delete, why) == SLUICE_E_DENIED && strstr(why, "because it belongs to another account") != NULL);
 }
 
 static unsigned keys_listed(struct client *c)
@@ -355,13 +355,13 @@ STORY(answers_tell_no_more)
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     make_stream(a, "s");
     stream_policy(a, "s", "\"Effect\":\"Allow\",\"Principal\":\"*\",\"Action\":\"kinesis:PutRecord\"");
     struct user ann = make_user(a, "ann");
-    policy(a, "tag", "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\",\"Action\":[\"kinesis:AddTagsToStream\",\"kms:ListKeys\",\"kms:DescribeKey\"],\"Resource\":\"*\"},"
+    set_policy(a, "tag", "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\",\"Action\":[\"kinesis:AddTagsToStream\",\"kms:ListKeys\",\"kms:DescribeKey\"],\"Resource\":\"*\"},"
                      "{\"Effect\":\"Deny\",\"Action\":\"*\",\"Resource\":\"*\",\"Condition\":{\"StringEquals\":{\"aws:ResourceTag/hidden\":\"yes\"}}}]}", "ann");
-    struct client *c = user_in(w, &ann);
+    struct client *c = sign_in_user(w, &ann);
     Sluice__Tag tag = SLUICE__TAG__INIT, *tags[] = {&tag};
     tag.key = TEXT("hidden");
     tag.value = TEXT("no");
@@ -380,9 +380,9 @@ STORY(answers_tell_no_more)
     Sluice__KeyChange key = SLUICE__KEY_CHANGE__INIT;
     key.tags = tags;
     key.n_tags = 1;
-    CHECK(ask(a, FRAME_KEY_CHANGE, &key) == 0);
+    CHECK(request_code(a, FRAME_KEY_CHANGE, &key) == 0);
     tag.value = TEXT("yes");
-    CHECK(ask(a, FRAME_KEY_CHANGE, &key) == 0);
+    CHECK(request_code(a, FRAME_KEY_CHANGE, &key) == 0);
     CHECK(keys_listed(a) == 3 && keys_listed(c) == 2); /* with the cluster's own */
 }
 
@@ -400,7 +400,7 @@ static bool there_is(struct client *c, const char *user)
 {
     Sluice__AccessList m = SLUICE__ACCESS_LIST__INIT;
     m.user = TEXT(user);
-    return ask(c, FRAME_ACCESS_LIST, &m) == 0;
+    return request_code(c, FRAME_ACCESS_LIST, &m) == 0;
 }
 
 /* Changes are made about in the order in which they came, one user's are not more than his share, and what somebody had sent who is disabled before its turn does not happen. */
@@ -409,11 +409,11 @@ STORY(changes_wait_their_turn)
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     struct user ann = make_user(a, "ann"), bob = make_user(a, "bob");
-    policy(a, "users", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"iam:*\",\"Resource\":\"*\"}}", "ann");
-    policy(a, "users", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"iam:*\",\"Resource\":\"*\"}}", "bob");
-    struct client *c = user_in(w, &ann), *b = user_in(w, &bob);
+    set_policy(a, "users", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"iam:*\",\"Resource\":\"*\"}}", "ann");
+    set_policy(a, "users", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"iam:*\",\"Resource\":\"*\"}}", "bob");
+    struct client *c = sign_in_user(w, &ann), *b = sign_in_user(w, &bob);
     char name[16];
     uint64_t first = a->correlation + 1, last = 0, gone = 0;
     for (unsigned i = 0; i < 20; i++) {
@@ -497,7 +497,7 @@ STORY(the_leader_decides_again)
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     struct user narrow = make_user(a, "narrow");
     Sluice__Caller who = SLUICE__CALLER__INIT;
     who.kind = CALLER_USER;
@@ -505,7 +505,7 @@ STORY(the_leader_decides_again)
     who.user = TEXT("narrow");
     CHECK(pass_on(w, &who, "", true) == SLUICE_E_DENIED);
     CHECK(pass_on(w, &who, "kinesis:DeleteStream", true) == SLUICE_E_DENIED);
-    policy(a, "delete", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:DeleteStream\",\"Resource\":\"*\"}}", "narrow");
+    set_policy(a, "delete", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:DeleteStream\",\"Resource\":\"*\"}}", "narrow");
     CHECK(pass_on(w, &who, "", true) == SLUICE_E_NOT_FOUND);
     CHECK(pass_on(w, &who, "kinesis:DeleteStream", true) == SLUICE_E_NOT_FOUND);
     who.access_key = TEXT(narrow.id);
@@ -514,7 +514,7 @@ STORY(the_leader_decides_again)
     gone.kind = SLUICE__ACCESS_CHANGE__KIND__KEY_DELETE;
     gone.user = who.user;
     gone.access_key = who.access_key;
-    CHECK(ask(a, FRAME_ACCESS_CHANGE, &gone) == 0);
+    CHECK(request_code(a, FRAME_ACCESS_CHANGE, &gone) == 0);
     CHECK(pass_on(w, &who, "", true) == SLUICE_E_DENIED); /* the node may be one that has not heard of it */
     who.kind = CALLER_NOBODY;
     CHECK(pass_on(w, &who, "", true) == SLUICE_E_DENIED);
@@ -547,7 +547,7 @@ STORY(the_library_proves_it)
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin, wrong;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     make_stream(a, "s");
     struct user nobody = make_user(a, "nobody");
     CHECK(describe_by(w, &admin, 5000) == 0);
@@ -563,40 +563,40 @@ STORY(workers_of_an_application)
     w->tune = auth_on;
     world_open(w, 1);
     struct user admin;
-    struct client *a = admin_in(w, &admin);
+    struct client *a = sign_in_admin(w, &admin);
     struct user worker = make_user(a, "worker"), other = make_user(a, "other");
-    policy(a, "work", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"sluice:UseApplication\",\"Resource\":\"arn:aws:sluice:*:*:application/app\"}}", "worker");
-    policy(a, "streams", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"*\",\"Resource\":\"arn:aws:kinesis:*:*:stream/*\"}}", "other");
-    struct client *c = user_in(w, &worker), *o = user_in(w, &other);
+    set_policy(a, "work", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"sluice:UseApplication\",\"Resource\":\"arn:aws:sluice:*:*:application/app\"}}", "worker");
+    set_policy(a, "streams", "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"*\",\"Resource\":\"arn:aws:kinesis:*:*:stream/*\"}}", "other");
+    struct client *c = sign_in_user(w, &worker), *o = sign_in_user(w, &other);
     Sluice__StreamCreate create = SLUICE__STREAM_CREATE__INIT;
     Sluice__StreamDescribe describe = SLUICE__STREAM_DESCRIBE__INIT;
     Sluice__StreamDelete delete = SLUICE__STREAM_DELETE__INIT;
     char why[ERR_MAX];
     create.shards = 1;
     create.name = TEXT("@another");
-    CHECK(ask_why(c, FRAME_STREAM_CREATE, &create, why) == SLUICE_E_DENIED);
+    CHECK(request_with_error(c, FRAME_STREAM_CREATE, &create, why) == SLUICE_E_DENIED);
     CHECK(strstr(why, "sluice:UseApplication on resource: arn:aws:sluice:us-east-1:000000000000:application/another ") != NULL);
     create.name = describe.name = delete.name = TEXT("@app");
-    CHECK(ask(o, FRAME_STREAM_CREATE, &create) == SLUICE_E_DENIED);
-    CHECK(ask(c, FRAME_STREAM_CREATE, &create) == 0);
+    CHECK(request_code(o, FRAME_STREAM_CREATE, &create) == SLUICE_E_DENIED);
+    CHECK(request_code(c, FRAME_STREAM_CREATE, &create) == 0);
     const struct got *g = client_await(c, client_send(c, FRAME_STREAM_DESCRIBE, &describe, NULL, 0), 5000);
     CHECK(decode(g).code == 0);
     Sluice__StreamReply *r = sluice__stream_reply__unpack(NULL, g->len, g->message);
     Sluice__Items items = SLUICE__ITEMS__INIT;
     items.stream_id = describe.stream_id = r->stream->id;
     run_ms(w, 200);
-    CHECK(ask(c, FRAME_ITEMS, &items) == 0 && ask(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
-    CHECK(ask(o, FRAME_ITEMS, &items) == SLUICE_E_DENIED && ask(o, FRAME_STREAM_DESCRIBE, &describe) == SLUICE_E_DENIED);
+    CHECK(request_code(c, FRAME_ITEMS, &items) == 0 && request_code(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
+    CHECK(request_code(o, FRAME_ITEMS, &items) == SLUICE_E_DENIED && request_code(o, FRAME_STREAM_DESCRIBE, &describe) == SLUICE_E_DENIED);
     /* Nor may he who writes to a stream stop the application's own producer there. */
     make_stream(a, "s");
     Sluice__Fence fence = SLUICE__FENCE__INIT;
     fence.stream_id = fence.source_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
     fence.application_id = items.stream_id;
     fence.run = fence.epoch = 1;
-    CHECK(ask_why(o, FRAME_FENCE, &fence, why) == SLUICE_E_DENIED);
+    CHECK(request_with_error(o, FRAME_FENCE, &fence, why) == SLUICE_E_DENIED);
     CHECK(strstr(why, "sluice:UseApplication") != NULL);
-    CHECK(ask(a, FRAME_FENCE, &fence) == 0);
-    CHECK(ask(c, FRAME_STREAM_DELETE, &delete) == SLUICE_E_DENIED && ask(a, FRAME_STREAM_DELETE, &delete) == 0);
+    CHECK(request_code(a, FRAME_FENCE, &fence) == 0);
+    CHECK(request_code(c, FRAME_STREAM_DELETE, &delete) == SLUICE_E_DENIED && request_code(a, FRAME_STREAM_DELETE, &delete) == 0);
 }
 
 int main(int argc, char **argv)

@@ -1,4 +1,5 @@
-/* Streams on demand follow their load: whole nodes, real limits, writers that put what a shard's range gets. */
+/* Tests that on-demand streams scale with their load, on simulated nodes with real limits. Writers
+ * send each shard the keys in its range. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include "server/control/controller.h"
@@ -62,8 +63,8 @@ static void create_on_demand(struct world *w)
     create(w, 4, true);
 }
 
-/* The node that leads a group; NO_NODE. */
-static unsigned leads(struct world *w, uint64_t group)
+/* Returns the node that leads a group, or NO_NODE. */
+static unsigned leader_of(struct world *w, uint64_t group)
 {
     for (unsigned i = 0; i < w->first; i++) {
         struct node *n = w->nodes[i].node;
@@ -76,8 +77,9 @@ static unsigned leads(struct world *w, uint64_t group)
     return NO_NODE;
 }
 
-/* A load: so many records/s over evenly spread keys, and so many of a single key. */
-struct load {
+/* A write load in records per second, over evenly spread keys and on a single key, with counts of
+ * accepted and throttled batches. */
+struct scaling_load {
     unsigned even, single;
     uint64_t put, throttled;
 };
@@ -88,7 +90,7 @@ static int in_order(const void *a, const void *b)
     return hash_compare(a, b);
 }
 
-static const struct hash128 *keys(void)
+static const struct hash128 *sorted_keys(void)
 {
     static struct hash128 all[KEYS];
     static bool made;
@@ -102,10 +104,10 @@ static const struct hash128 *keys(void)
     return all;
 }
 
-static void put_round(struct world *w, struct client **clients, const struct load *load,
+static void put_round(struct world *w, struct client **clients, const struct scaling_load *load,
                       const struct map_shard *s, unsigned round)
 {
-    unsigned to = leads(w, s->group);
+    unsigned to = leader_of(w, s->group);
     if (to == NO_NODE) {
         return;
     }
@@ -114,14 +116,14 @@ static void put_round(struct world *w, struct client **clients, const struct loa
     unsigned n = 0;
     unsigned every = load->even > 0 ? KEYS * 1000 / ROUND_MS / load->even : 0;
     for (unsigned i = 0; i < KEYS && every > 0; i++) {
-        const struct hash128 *key = &keys()[i];
+        const struct hash128 *key = &sorted_keys()[i];
         if ((i + round) % every == 0 && hash_compare(key, &s->first) >= 0 &&
             hash_compare(key, &s->last) <= 0) {
             CHECK(batch_builder_add(&b, "k", 1, "data", 4, key, true) == 0);
             n++;
         }
     }
-    const struct hash128 *single = &keys()[KEYS / 3];
+    const struct hash128 *single = &sorted_keys()[KEYS / 3];
     bool has_single = hash_compare(single, &s->first) >= 0 && hash_compare(single, &s->last) <= 0;
     for (unsigned i = 0; has_single && i < load->single * ROUND_MS / 1000; i++) {
         CHECK(batch_builder_add(&b, "noisy", 5, "data", 4, single, true) == 0);
@@ -141,7 +143,7 @@ static void put_round(struct world *w, struct client **clients, const struct loa
     batch_builder_deinit(&b);
 }
 
-static void count_answers(struct client *c, struct load *load)
+static void count_replies(struct client *c, struct scaling_load *load)
 {
     for (unsigned i = 0; i < c->n_got; i++) {
         int code = decode(&c->got[i]).code;
@@ -152,14 +154,14 @@ static void count_answers(struct client *c, struct load *load)
     c->n_got = 0;
 }
 
-static void write_for(struct world *w, struct load *load, uint64_t ms)
+static void write_for(struct world *w, struct scaling_load *load, uint64_t ms)
 {
     static unsigned round;
     struct client *clients[NODES];
     load->put = load->throttled = 0;
     for (unsigned i = 0; i < w->first; i++) {
         clients[i] = dial(w, i);
-        count_answers(clients[i], load);
+        count_replies(clients[i], load);
     }
     for (uint64_t t = 0; t < ms; t += ROUND_MS) {
         const struct map_stream *s = stream_now(w);
@@ -169,7 +171,7 @@ static void write_for(struct world *w, struct load *load, uint64_t ms)
         }
         run_ms(w, ROUND_MS);
         for (unsigned i = 0; i < w->first; i++) {
-            count_answers(clients[i], load);
+            count_replies(clients[i], load);
         }
     }
     for (unsigned i = 0; i < w->first; i++) {
@@ -177,9 +179,9 @@ static void write_for(struct world *w, struct load *load, uint64_t ms)
     }
 }
 
-/* ---- what is told of it ---- */
+/* ---- load reports and metrics ---- */
 
-static Sluice__StreamLoadReply *explain(struct world *w)
+static Sluice__StreamLoadReply *describe_load(struct world *w)
 {
     struct client *c = dial(w, 0);
     Sluice__StreamLoad m = SLUICE__STREAM_LOAD__INIT;
@@ -200,15 +202,15 @@ static unsigned events_of(const Sluice__StreamLoadReply *r, Sluice__StreamEvent_
     return n;
 }
 
-struct told_metrics {
+struct gathered_metrics {
     unsigned nodes;
     struct stream_stats stats;
     char *text;
 };
 
-static void take_metrics(void *arg, const struct node_metrics *sum)
+static void collect_metrics(void *arg, const struct node_metrics *sum)
 {
-    struct told_metrics *m = arg;
+    struct gathered_metrics *m = arg;
     CHECK((sum->n_by_stream > 0) == sum->controller_leader);
     if (sum->controller_leader) {
         size_t len;
@@ -218,25 +220,25 @@ static void take_metrics(void *arg, const struct node_metrics *sum)
     m->nodes++;
 }
 
-static struct told_metrics metrics(struct world *w)
+static struct gathered_metrics gather_metrics(struct world *w)
 {
-    struct told_metrics m = {0};
+    struct gathered_metrics m = {0};
     for (unsigned i = 0; i < w->first; i++) {
-        node_metrics_gather(w->nodes[i].node, take_metrics, &m);
+        node_metrics_gather(w->nodes[i].node, collect_metrics, &m);
     }
     run_ms(w, 100);
     CHECK(m.nodes == w->first && m.text != NULL);
     return m;
 }
 
-/* Twice what four shards take: there are more soon, and nobody is throttled any more. */
+/* At twice the capacity of four shards, the stream soon has more shards and throttling stops. */
 STORY(a_growing_load_gets_shards)
 {
     w->tune = tune;
     world_open(w, 3);
     create_on_demand(w);
     CHECK(stream_now(w)->n_open == 4);
-    struct load load = {.even = 8000};
+    struct scaling_load load = {.even = 8000};
     write_for(w, &load, 30000);
     CHECK(load.throttled > 0);
     write_for(w, &load, 5000);
@@ -244,10 +246,10 @@ STORY(a_growing_load_gets_shards)
     CHECK(stream_now(w)->n_open >= 16);
     CHECK(stream_now(w)->status == STREAM_ACTIVE);
 
-    Sluice__StreamLoadReply *r = explain(w);
+    Sluice__StreamLoadReply *r = describe_load(w);
     CHECK(events_of(r, SLUICE__STREAM_EVENT__KIND__CAPACITY) > 0);
     CHECK(r->events[r->n_events - 1]->to == r->capacity_mibps);
-    struct told_metrics m = metrics(w);
+    struct gathered_metrics m = gather_metrics(w);
     CHECK(m.stats.capacity == (uint64_t)r->capacity_mibps << 20 && m.stats.capacity >= 16 << 20);
     CHECK(m.stats.open == stream_now(w)->n_open);
     CHECK(m.stats.closed == stream_now(w)->n_shards - m.stats.open && m.stats.closed > 0);
@@ -261,74 +263,75 @@ STORY(a_growing_load_gets_shards)
     sluice__stream_load_reply__free_unpacked(r, NULL);
 }
 
-/* Shards that take a quarter of the usual are full much sooner, and there are more of them then. */
+/* With a quarter of the usual limit, shards fill up sooner and the stream gets more of them. */
 STORY(a_lower_limit_gets_more_shards)
 {
     w->tune = tune_low;
     world_open(w, 3);
     create_on_demand(w);
-    struct load load = {.even = 2000};
+    struct scaling_load load = {.even = 2000};
     write_for(w, &load, 30000);
     CHECK(load.throttled > 0);
     write_for(w, &load, 5000);
     CHECK(load.throttled == 0 && load.put > 0);
     CHECK(stream_now(w)->n_open >= 16);
-    Sluice__StreamLoadReply *r = explain(w);
+    Sluice__StreamLoadReply *r = describe_load(w);
     CHECK(r->wanted_shards >= 16 && r->wanted_shards <= 20);
     sluice__stream_load_reply__free_unpacked(r, NULL);
 }
 
-/* One key with three times what a shard takes: no number of shards helps, so none is made for it. */
+/* A single key at three times a shard's limit causes no split, because none would help. */
 STORY(a_single_key_is_not_split_in_vain)
 {
     w->tune = tune;
     world_open(w, 3);
     create_on_demand(w);
-    struct load load = {.single = 3000};
+    struct scaling_load load = {.single = 3000};
     write_for(w, &load, 40000);
     CHECK(load.throttled > 0);
     CHECK(stream_now(w)->n_shards == 4);
-    Sluice__StreamLoadReply *r = explain(w);
+    Sluice__StreamLoadReply *r = describe_load(w);
     CHECK(events_of(r, SLUICE__STREAM_EVENT__KIND__HOT_KEY) > 0);
     sluice__stream_load_reply__free_unpacked(r, NULL);
-    struct told_metrics m = metrics(w);
+    struct gathered_metrics m = gather_metrics(w);
     CHECK(m.stats.hot_keys == 1 && m.stats.throttled_per_s > 500);
 }
 
-/* Other keys in the shard of the single one. */
+/* Returns the number of other keys in the hot key's shard. */
 static unsigned neighbours(struct world *w)
 {
-    const struct map_shard *s = cluster_map_route(stream_now(w), &keys()[KEYS / 3]);
+    const struct map_shard *s = cluster_map_route(stream_now(w), &sorted_keys()[KEYS / 3]);
     unsigned n = 0;
     for (unsigned i = 0; i < KEYS; i++) {
-        n += i != KEYS / 3 && hash_compare(&keys()[i], &s->first) >= 0 &&
-             hash_compare(&keys()[i], &s->last) <= 0;
+        n += i != KEYS / 3 && hash_compare(&sorted_keys()[i], &s->first) >= 0 &&
+             hash_compare(&sorted_keys()[i], &s->last) <= 0;
     }
     return n;
 }
 
-/* After a quiet minute a key writes a little more than its shard takes. That has its neighbours throttled, but not until the load of a minute says so. */
+/* After a quiet minute one key slightly exceeds its shard's limit. Its neighbors are split off
+ * without waiting for the one-minute average to rise. */
 STORY(a_hot_key_is_soon_parted_from_its_neighbours)
 {
     w->tune = tune;
     world_open(w, 3);
     create_on_demand(w);
-    struct load quiet = {.even = 400};
+    struct scaling_load quiet = {.even = 400};
     write_for(w, &quiet, 60000);
     CHECK(neighbours(w) > 0);
-    struct load load = {.even = 400, .single = 1200};
+    struct scaling_load load = {.even = 400, .single = 1200};
     write_for(w, &load, 20000);
     CHECK(load.throttled > 0 && neighbours(w) == 0);
 }
 
-/* A burst of three seconds now and then is throttled, and passes. */
+/* Occasional three-second bursts are throttled but cause no split. */
 STORY(short_bursts_split_nothing)
 {
     w->tune = tune;
     world_open(w, 3);
     create_on_demand(w);
-    struct load quiet = {.even = 400};
-    struct load burst = {.even = 400, .single = 3000};
+    struct scaling_load quiet = {.even = 400};
+    struct scaling_load burst = {.even = 400, .single = 3000};
     for (unsigned i = 0; i < 5; i++) {
         write_for(w, &quiet, 27000);
         write_for(w, &burst, 3000);
@@ -338,13 +341,13 @@ STORY(short_bursts_split_nothing)
     CHECK(stream_now(w)->n_shards == 4);
 }
 
-/* After 30 days without load there are four shards again. Days pass quickly here. */
+/* After 30 days without load, in accelerated time, the stream has four shards again. */
 STORY(an_idle_stream_shrinks)
 {
     w->tune = tune_fast;
     world_open(w, 3);
     create_on_demand(w);
-    struct load load = {.even = 6000};
+    struct scaling_load load = {.even = 6000};
     write_for(w, &load, 15000);
     CHECK(stream_now(w)->n_open > 8);
     for (unsigned t = 0; t < 600 && stream_now(w)->n_open > 4; t++) {
@@ -359,14 +362,14 @@ static void tune_quick(struct settings *s, unsigned node)
     s->time_scale = 100; /* a cool-down in 9 s, a day in a quarter of an hour */
 }
 
-/* A provisioned stream that becomes on demand keeps its shards for the cool-down. Then it has the
- * capacity that its load of the last 30 days asks for, though nothing is written now. */
+/* A provisioned stream that becomes on-demand keeps its shards during the cool-down. It then
+ * shrinks to the capacity for its 30-day peak, although it is idle now. */
 STORY(a_provisioned_stream_becomes_on_demand)
 {
     w->tune = tune_quick;
     world_open(w, 3);
     create(w, 12, false);
-    struct load load = {.even = 2600};
+    struct scaling_load load = {.even = 2600};
     write_for(w, &load, 20000);
     run_ms(w, 200000);
     CHECK(stream_now(w)->n_open == 12);
@@ -383,13 +386,13 @@ STORY(a_provisioned_stream_becomes_on_demand)
     CHECK(stream_now(w)->n_open == 6);
 }
 
-/* The controller's leader dies while shards are being split: the next one goes on. */
+/* If the controller's leader dies during splits, the next leader continues them. */
 STORY(a_new_leader_goes_on)
 {
     w->tune = tune;
     world_open(w, 3);
     create_on_demand(w);
-    struct load load = {.even = 8000};
+    struct scaling_load load = {.even = 8000};
     write_for(w, &load, 4000);
     unsigned first = controller_leader_node(w->nodes[0].node->controller) - 1;
     node_down(w, first, SIM_CRASH_KILL);

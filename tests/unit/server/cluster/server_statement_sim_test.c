@@ -1,5 +1,6 @@
-/* Statements that a node hands to workers: with the caller's rights to read streams, by a ticket that is good for nothing
- * else and not for long. Checks of continuous queries go the same way. */
+/* Tests SQL statements that a node hands to workers. A worker reads streams with the caller's
+ * permissions, using a short-lived ticket that allows nothing else. Validation of continuous
+ * queries takes the same path. */
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #include "proto/util/err.h"
@@ -8,7 +9,7 @@
 
 /* ---- requests ---- */
 
-static uint64_t ask_statement(struct client *c, const char *text, uint32_t time_ms)
+static uint64_t send_statement(struct client *c, const char *text, uint32_t time_ms)
 {
     Sluice__Statement m = SLUICE__STATEMENT__INIT;
     m.text = TEXT(text);
@@ -16,7 +17,7 @@ static uint64_t ask_statement(struct client *c, const char *text, uint32_t time_
     return client_send(c, FRAME_STATEMENT, &m, NULL, 0);
 }
 
-static int outcome(struct client *c, uint64_t call, uint64_t ms, const char *reason)
+static int await_outcome(struct client *c, uint64_t call, uint64_t ms, const char *reason)
 {
     const struct got *g = client_await(c, call, ms);
     CHECK(g != NULL);
@@ -33,21 +34,21 @@ static int outcome(struct client *c, uint64_t call, uint64_t ms, const char *rea
     return code;
 }
 
-static uint64_t take(struct client *worker, bool statements)
+static uint64_t poll_work(struct client *worker, bool statements)
 {
     Sluice__WorkTake m = SLUICE__WORK_TAKE__INIT;
     m.statements = statements;
     return client_send(worker, FRAME_WORK_TAKE, &m, NULL, 0);
 }
 
-static Sluice__Work *taken(struct client *worker, uint64_t wait)
+static Sluice__Work *await_work(struct client *worker, uint64_t wait)
 {
     const struct got *g = client_await(worker, wait, 7000);
     CHECK(g != NULL && g->kind == FRAME_WORK_TAKE_REPLY);
     return sluice__work__unpack(NULL, g->len, g->message);
 }
 
-static void finish(struct client *worker, uint64_t id, const char *rows)
+static void finish_work(struct client *worker, uint64_t id, const char *rows)
 {
     Sluice__WorkDone m = SLUICE__WORK_DONE__INIT;
     Sluice__StatementReply reply = SLUICE__STATEMENT_REPLY__INIT;
@@ -59,24 +60,24 @@ static void finish(struct client *worker, uint64_t id, const char *rows)
                        1000) != NULL);
 }
 
-/* ---- stories ---- */
+/* ---- test cases ---- */
 
-/* Only who says that he runs statements gets one, and he is told its bounds. */
+/* Only a worker that offers to run statements gets one, together with the statement's limits. */
 STORY(a_statement_meets_a_worker)
 {
     world_open(w, 1);
     struct client *c = dial(w, 0), *calls = dial(w, 0), *worker = dial(w, 0);
-    take(calls, false);
-    CHECK(outcome(c, ask_statement(c, "SELECT 1", 0), 3100, "no worker runs statements") ==
+    poll_work(calls, false);
+    CHECK(await_outcome(c, send_statement(c, "SELECT 1", 0), 3100, "no worker runs statements") ==
           SLUICE_E_REFUSED);
-    uint64_t wait = take(worker, true), call = ask_statement(c, "SELECT 1", 0);
-    Sluice__Work *m = taken(worker, wait);
+    uint64_t wait = poll_work(worker, true), call = send_statement(c, "SELECT 1", 0);
+    Sluice__Work *m = await_work(worker, wait);
     CHECK(m->statement != NULL && strcmp(m->statement->text, "SELECT 1") == 0 && m->n_nodes == 1);
     CHECK(m->statement->time_ms == 30000 && m->statement->rows == 10000 &&
           m->statement->bytes == 6 << 20 && m->statement->memory_mib == 256);
-    CHECK(m->access_key[0] == '\0'); /* nobody has to prove anything here */
-    finish(worker, m->id, "rows");
-    CHECK(outcome(c, call, 1000, "") == 0 && client_got(c, call)->payload_len == 4);
+    CHECK(m->access_key[0] == '\0'); /* no ticket, because authentication is off */
+    finish_work(worker, m->id, "rows");
+    CHECK(await_outcome(c, call, 1000, "") == 0 && client_got(c, call)->payload_len == 4);
     sluice__work__free_unpacked(m, NULL);
 }
 
@@ -86,125 +87,126 @@ STORY(bounds_of_statements)
     struct client *c = dial(w, 0);
     char *long_text = xcalloc(1, WORK_TEXT_MAX + 2);
     memset(long_text, ' ', WORK_TEXT_MAX + 1);
-    CHECK(outcome(c, ask_statement(c, "", 0), 1000, "no statement") == SLUICE_E_INVALID);
-    CHECK(outcome(c, ask_statement(c, long_text, 0), 1000, "at most 100000") == SLUICE_E_TOO_LARGE);
-    CHECK(outcome(c, ask_statement(c, "SELECT 1", 300001), 1000, "up to 300 s") ==
+    CHECK(await_outcome(c, send_statement(c, "", 0), 1000, "no statement") == SLUICE_E_INVALID);
+    CHECK(await_outcome(c, send_statement(c, long_text, 0), 1000, "at most 100000") ==
+          SLUICE_E_TOO_LARGE);
+    CHECK(await_outcome(c, send_statement(c, "SELECT 1", 300001), 1000, "up to 300 s") ==
           SLUICE_E_INVALID);
     Sluice__Statement m = SLUICE__STATEMENT__INIT;
     m.text = TEXT("SELECT 1");
     m.memory_mib = 2000;
-    CHECK(outcome(c, client_send(c, FRAME_STATEMENT, &m, NULL, 0), 1000, "64 to 1024 MiB") ==
+    CHECK(await_outcome(c, client_send(c, FRAME_STATEMENT, &m, NULL, 0), 1000, "64 to 1024 MiB") ==
           SLUICE_E_INVALID);
     m.memory_mib = 0;
     m.bytes = (6 << 20) + 1;
-    CHECK(outcome(c, client_send(c, FRAME_STATEMENT, &m, NULL, 0), 1000, "bytes") ==
+    CHECK(await_outcome(c, client_send(c, FRAME_STATEMENT, &m, NULL, 0), 1000, "bytes") ==
           SLUICE_E_INVALID);
     free(long_text);
 }
 
-/* A worker hears that nobody waits; a caller hears that his worker is lost. */
+/* A worker is notified when its caller disconnects, and a caller when its worker is lost. */
 STORY(callers_and_workers_go)
 {
     world_open(w, 1);
-    struct client *c = dial(w, 0), *gone = dial(w, 0), *worker = dial(w, 0);
-    uint64_t wait = take(worker, true);
-    ask_statement(gone, "SELECT 1", 0);
-    Sluice__Work *m = taken(worker, wait);
-    wait = take(worker, true);
-    env_conn_close(&gone->conn);
-    Sluice__Work *end = taken(worker, wait);
+    struct client *c = dial(w, 0), *leaving = dial(w, 0), *worker = dial(w, 0);
+    uint64_t wait = poll_work(worker, true);
+    send_statement(leaving, "SELECT 1", 0);
+    Sluice__Work *m = await_work(worker, wait);
+    wait = poll_work(worker, true);
+    env_conn_close(&leaving->conn);
+    Sluice__Work *end = await_work(worker, wait);
     CHECK(m->id != 0 && end->id == 0 && end->ended == m->id);
     sluice__work__free_unpacked(m, NULL);
     sluice__work__free_unpacked(end, NULL);
-    wait = take(worker, true);
-    uint64_t call = ask_statement(c, "SELECT 2", 0);
-    m = taken(worker, wait);
+    wait = poll_work(worker, true);
+    uint64_t call = send_statement(c, "SELECT 2", 0);
+    m = await_work(worker, wait);
     CHECK(m->id != 0);
     env_conn_close(&worker->conn);
-    CHECK(outcome(c, call, 1000, "the worker was lost while the statement ran") ==
+    CHECK(await_outcome(c, call, 1000, "the worker was lost while the statement ran") ==
           SLUICE_E_REFUSED);
     sluice__work__free_unpacked(m, NULL);
 }
 
-/* One that says nothing is given up soon after the statement's time. */
+/* A statement whose worker never replies fails soon after its time limit. */
 STORY(a_silent_worker)
 {
     world_open(w, 1);
     struct client *c = dial(w, 0), *worker = dial(w, 0);
-    uint64_t wait = take(worker, true), call = ask_statement(c, "SELECT 1", 1000);
-    Sluice__Work *m = taken(worker, wait);
+    uint64_t wait = poll_work(worker, true), call = send_statement(c, "SELECT 1", 1000);
+    Sluice__Work *m = await_work(worker, wait);
     CHECK(m->deadline_ms == 1000);
-    CHECK(outcome(c, call, 13000, "not answered in time") == SLUICE_E_REFUSED);
+    CHECK(await_outcome(c, call, 13000, "not answered in time") == SLUICE_E_REFUSED);
     sluice__work__free_unpacked(m, NULL);
 }
 
-struct checked {
+struct check_outcome {
     int code;
     size_t len;
-    char why[ERR_MAX];
+    char err[ERR_MAX];
     bool done;
 };
 
-static void checked(void *arg, struct work_result *r)
+static void check_done(void *arg, struct work_result *r)
 {
-    struct checked *x = arg;
+    struct check_outcome *x = arg;
     x->code = r->code;
     x->len = r->len;
-    err_set(x->why, "%s", r->why);
+    err_set(x->err, "%s", r->err);
     x->done = true;
 }
 
-struct checking {
-    struct checked *result;
+struct check_call {
+    struct check_outcome *result;
     struct work_call *call;
 };
 
 static void check_here(struct lane *l, void *arg)
 {
-    struct checking *x = arg;
-    x->call = work_check_query(l, "query", 5, checked, x->result);
+    struct check_call *x = arg;
+    x->call = work_check_query(l, "query", 5, check_done, x->result);
 }
 
 static void forget_here(struct lane *l, void *arg)
 {
     (void)l;
-    work_forget(((struct checking *)arg)->call);
+    work_cancel(((struct check_call *)arg)->call);
 }
 
 STORY(a_query_is_checked)
 {
     world_open(w, 1);
     struct lane *lane = w->nodes[0].node->shared.lanes[0];
-    struct checked nobody = {0}, good = {0}, bad = {0}, unwanted = {0};
-    lane_run(lane, check_here, &(struct checking){&nobody, NULL});
+    struct check_outcome nobody = {0}, good = {0}, bad = {0}, unwanted = {0};
+    lane_run(lane, check_here, &(struct check_call){&nobody, NULL});
     run_ms(w, 3000);
     CHECK(nobody.done && nobody.code == SLUICE_E_REFUSED &&
-          strstr(nobody.why, "no worker") != NULL);
+          strstr(nobody.err, "no worker") != NULL);
     struct client *worker = dial(w, 0);
-    uint64_t wait = take(worker, true);
-    lane_run(lane, check_here, &(struct checking){&good, NULL});
-    Sluice__Work *m = taken(worker, wait);
+    uint64_t wait = poll_work(worker, true);
+    lane_run(lane, check_here, &(struct check_call){&good, NULL});
+    Sluice__Work *m = await_work(worker, wait);
     CHECK(m->check && client_got(worker, wait)->payload_len == 5);
-    finish(worker, m->id, "{}");
+    finish_work(worker, m->id, "{}");
     CHECK(good.done && good.code == 0 && good.len == 2);
     sluice__work__free_unpacked(m, NULL);
-    wait = take(worker, true);
-    lane_run(lane, check_here, &(struct checking){&bad, NULL});
-    m = taken(worker, wait);
+    wait = poll_work(worker, true);
+    lane_run(lane, check_here, &(struct check_call){&bad, NULL});
+    m = await_work(worker, wait);
     Sluice__WorkDone done = SLUICE__WORK_DONE__INIT;
     done.id = m->id;
     done.code = SLUICE_E_INVALID;
     done.why = TEXT("there is no stream x");
     CHECK(client_await(worker, client_send(worker, FRAME_WORK_DONE, &done, NULL, 0), 1000) != NULL);
-    CHECK(bad.done && bad.code == SLUICE_E_INVALID && strcmp(bad.why, done.why) == 0);
+    CHECK(bad.done && bad.code == SLUICE_E_INVALID && strcmp(bad.err, done.why) == 0);
     sluice__work__free_unpacked(m, NULL);
-    struct checking x = {&unwanted, NULL};
-    wait = take(worker, true);
+    struct check_call x = {&unwanted, NULL};
+    wait = poll_work(worker, true);
     lane_run(lane, check_here, &x);
-    m = taken(worker, wait);
-    wait = take(worker, true);
+    m = await_work(worker, wait);
+    wait = poll_work(worker, true);
     lane_run(lane, forget_here, &x);
-    Sluice__Work *end = taken(worker, wait);
+    Sluice__Work *end = await_work(worker, wait);
     CHECK(end->ended == m->id && !unwanted.done);
     sluice__work__free_unpacked(m, NULL);
     sluice__work__free_unpacked(end, NULL);
@@ -229,22 +231,23 @@ static void make_stream(struct client *admin, const char *name)
     run_ms(w, 200);
 }
 
-/* Comes by a ticket; *code: what he is told. */
-static struct client *by_ticket(struct world *w, const char *id, const char *secret,
-                                const char *job, int *code)
+/* Opens a connection that authenticates with a ticket. *code receives the result of the
+ * handshake. */
+static struct client *connect_with_ticket(struct world *w, const char *id, const char *secret,
+                                          const char *job, int *code)
 {
     static const uint8_t no_tls[HELLO_BINDING];
     uint8_t proof[HELLO_PROOF];
     Sluice__Hello h = SLUICE__HELLO__INIT;
-    const struct got *told;
+    const struct got *reply;
     h.version_min = h.version_max = 1;
     h.access_key = TEXT(id);
     h.time_ms = env_wall_ms(w->env);
     h.job = TEXT(job);
     hello_proof(id, secret, h.time_ms, no_tls, proof);
     h.proof = (ProtobufCBinaryData){.len = HELLO_PROOF, .data = proof};
-    struct client *c = dial_as(w, 0, &h, &told);
-    *code = decode(told).code;
+    struct client *c = dial_as(w, 0, &h, &reply);
+    *code = decode(reply).code;
     return c;
 }
 
@@ -252,73 +255,75 @@ static struct client *by_ticket(struct world *w, const char *id, const char *sec
     "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":" what \
     ",\"Resource\":\"" on "\"}}"
 
-/* A world with two streams, "other" and "mine"; the user may do everything to "mine", and has sent a statement that a worker
- * has now. */
-struct ticketed {
+/* Clients of a world with the streams "other" and "mine". The user has full access to "mine" and
+ * has sent a statement, which the worker has received as `m`. */
+struct ticket_setup {
     struct client *admin, *user, *worker;
     Sluice__Work *m;
 };
 
-static struct ticketed ticket_given(struct world *w)
+static struct ticket_setup open_with_ticket(struct world *w)
 {
     struct user admin;
-    struct ticketed t;
+    struct ticket_setup t;
     w->tune = auth_on;
     world_open(w, 1);
-    t.admin = admin_in(w, &admin);
+    t.admin = sign_in_admin(w, &admin);
     make_stream(t.admin, "other");
     make_stream(t.admin, "mine");
     struct user user = make_user(t.admin, "user");
-    policy(t.admin, "mine", ALLOW("\"*\"", "arn:aws:kinesis:*:*:stream/mine"), "user");
-    policy(t.admin, "run", ALLOW("\"kinesisanalytics:RunStatement\"", "*"), "user");
-    t.user = user_in(w, &user);
-    t.worker = user_in(w, &admin);
-    uint64_t wait = take(t.worker, true);
-    ask_statement(t.user, "SELECT 1", 20000);
-    t.m = taken(t.worker, wait);
-    CHECK(t.m->statement != NULL && ticket_is(t.m->access_key));
+    set_policy(t.admin, "mine", ALLOW("\"*\"", "arn:aws:kinesis:*:*:stream/mine"), "user");
+    set_policy(t.admin, "run", ALLOW("\"kinesisanalytics:RunStatement\"", "*"), "user");
+    t.user = sign_in_user(w, &user);
+    t.worker = sign_in_user(w, &admin);
+    uint64_t wait = poll_work(t.worker, true);
+    send_statement(t.user, "SELECT 1", 20000);
+    t.m = await_work(t.worker, wait);
+    CHECK(t.m->statement != NULL && ticket_has_prefix(t.m->access_key));
     return t;
 }
 
 STORY(a_ticket_reads_what_its_user_may_read)
 {
-    struct ticketed t = ticket_given(w);
+    struct ticket_setup t = open_with_ticket(w);
     int code;
     CHECK(put(t.user, NULL, 0, 3).code == 0);
-    struct client *c = by_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
+    struct client *c = connect_with_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
     CHECK(code == 0 && fetch(c, 0, 0).code == 0 &&
           position(c, SLUICE__POSITION__KIND__LATEST, "").code == 0);
     Sluice__StreamDescribe describe = SLUICE__STREAM_DESCRIBE__INIT;
     describe.name = TEXT("mine");
-    CHECK(ask(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
+    CHECK(request_code(c, FRAME_STREAM_DESCRIBE, &describe) == 0);
     describe.name = TEXT("other");
-    CHECK(ask(c, FRAME_STREAM_DESCRIBE, &describe) == SLUICE_E_DENIED);
-    policy(t.admin, "mine", ALLOW("\"kinesis:PutRecords\"", "*"), NULL); /* today's count */
+    CHECK(request_code(c, FRAME_STREAM_DESCRIBE, &describe) == SLUICE_E_DENIED);
+    /* the current policies apply */
+    set_policy(t.admin, "mine", ALLOW("\"kinesis:PutRecords\"", "*"), NULL);
     CHECK(fetch(c, 0, 0).code == SLUICE_E_DENIED);
     sluice__work__free_unpacked(t.m, NULL);
 }
 
-/* Whatever its user may do, and he may do everything to his stream. */
+/* A ticket allows only reading, even though its user has full access to the stream. */
 STORY(a_ticket_is_good_for_nothing_else)
 {
-    struct ticketed t = ticket_given(w);
+    struct ticket_setup t = open_with_ticket(w);
     int code;
-    char why[ERR_MAX];
-    struct client *c = by_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
+    char err[ERR_MAX];
+    struct client *c = connect_with_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
     CHECK(code == 0 && put(c, NULL, 0, 1).code == SLUICE_E_DENIED);
     for (uint8_t kind = FRAME_HELLO + 2; kind <= FRAME_CLIENT_LAST; kind += 2) {
         if (request_of_clients(kind) && !ticket_allows(kind)) {
-            CHECK(ask_why(c, kind, &(Sluice__Empty)SLUICE__EMPTY__INIT, why) == SLUICE_E_DENIED &&
-                  strstr(why, "and nothing else") != NULL);
+            CHECK(request_with_error(c, kind, &(Sluice__Empty)SLUICE__EMPTY__INIT, err) ==
+                      SLUICE_E_DENIED &&
+                  strstr(err, "and nothing else") != NULL);
         }
     }
-    by_ticket(w, t.m->access_key, t.m->secret_key, "delivery/logs", &code);
-    CHECK(code == SLUICE_E_DENIED); /* nor for a job */
-    by_ticket(w, t.m->access_key, "", "", &code);
-    CHECK(code == SLUICE_E_UNAUTHENTICATED); /* nor for who has seen its id alone */
+    connect_with_ticket(w, t.m->access_key, t.m->secret_key, "delivery/logs", &code);
+    CHECK(code == SLUICE_E_DENIED); /* a ticket cannot act for a job */
+    connect_with_ticket(w, t.m->access_key, "", "", &code);
+    CHECK(code == SLUICE_E_UNAUTHENTICATED); /* the ticket's id without its secret is useless */
     for (size_t i = 7; i < strlen(t.m->access_key); i += 40) {
         t.m->access_key[i] = t.m->access_key[i] == 'A' ? 'B' : 'A';
-        by_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
+        connect_with_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
         CHECK(code == SLUICE_E_UNAUTHENTICATED);
     }
     sluice__work__free_unpacked(t.m, NULL);
@@ -326,26 +331,26 @@ STORY(a_ticket_is_good_for_nothing_else)
 
 STORY(a_ticket_ends)
 {
-    struct ticketed t = ticket_given(w);
+    struct ticket_setup t = open_with_ticket(w);
     int code;
-    struct client *c = by_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
+    struct client *c = connect_with_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
     CHECK(code == 0);
-    run_ms(w, 32000); /* the statement's 20 s, and what a worker may need besides */
+    run_ms(w, 32000); /* the statement's 20 s plus the worker's grace period */
     CHECK(c->ended);
-    by_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
+    connect_with_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
     CHECK(code == SLUICE_E_UNAUTHENTICATED);
     sluice__work__free_unpacked(t.m, NULL);
 }
 
 STORY(a_ticket_ends_with_its_user)
 {
-    struct ticketed t = ticket_given(w);
+    struct ticket_setup t = open_with_ticket(w);
     int code;
-    struct client *c = by_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
+    struct client *c = connect_with_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
     CHECK(code == 0);
     user_change(t.admin, SLUICE__ACCESS_CHANGE__KIND__USER_DISABLE, "user");
     CHECK(c->ended);
-    by_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
+    connect_with_ticket(w, t.m->access_key, t.m->secret_key, "", &code);
     CHECK(code == SLUICE_E_UNAUTHENTICATED);
     sluice__work__free_unpacked(t.m, NULL);
 }

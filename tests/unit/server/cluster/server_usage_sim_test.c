@@ -1,9 +1,11 @@
-/* The ledger of usage on whole nodes: each record counts once, whoever leads, dies or stops; hours and days; deleted streams; a ledger from a snapshot. */
+/* Tests the usage ledger on simulated nodes. Each record counts once across leader changes, crashes
+ * and shutdowns. Also covers hourly and daily rows, deleted streams, and restoring from a
+ * snapshot. */
 #include "tests/unit/server/cluster/server_cluster_fixture.h"
 
 #include "server/state/usage_ledger.h"
 
-enum { RECORD = 53, TOLD_MS = 62000 /* by then every node has told what it counted */ };
+enum { RECORD = 53, REPORTED_MS = 62000 /* time within which every node reports its counts */ };
 
 static void stopped(void *arg)
 {
@@ -26,8 +28,8 @@ static unsigned controller_of(struct world *w)
     return NO_NODE;
 }
 
-static Sluice__UsageReply *usage(struct world *w, unsigned node, const char *name,
-                                 Sluice__Usage__By by)
+static Sluice__UsageReply *query_usage(struct world *w, unsigned node, const char *name,
+                                       Sluice__Usage__By by)
 {
     struct client *c = dial(w, node);
     Sluice__Usage m = SLUICE__USAGE__INIT;
@@ -40,10 +42,10 @@ static Sluice__UsageReply *usage(struct world *w, unsigned node, const char *nam
     return r;
 }
 
-/* All that the ledger has of the stream (of all of that name), as one row. */
-static Sluice__UsageRow total(struct world *w, unsigned node, const char *name)
+/* Returns the total usage of all streams with this name, as one row. */
+static Sluice__UsageRow total_usage(struct world *w, unsigned node, const char *name)
 {
-    Sluice__UsageReply *r = usage(w, node, name, SLUICE__USAGE__BY__TOTAL);
+    Sluice__UsageReply *r = query_usage(w, node, name, SLUICE__USAGE__BY__TOTAL);
     Sluice__UsageRow sum = SLUICE__USAGE_ROW__INIT;
     for (size_t i = 0; i < r->n_subjects; i++) {
         for (size_t k = 0; k < r->subjects[i]->n_rows; k++) {
@@ -60,7 +62,7 @@ static Sluice__UsageRow total(struct world *w, unsigned node, const char *name)
 
 static void expect_in(struct world *w, unsigned node, uint64_t least, uint64_t most)
 {
-    Sluice__UsageRow r = total(w, node, "s");
+    Sluice__UsageRow r = total_usage(w, node, "s");
     if (r.records_in < least || r.records_in > most || r.bytes_in != r.records_in * RECORD) {
         fprintf(stderr, "%llu records, %llu bytes; expected %llu to %llu\n",
                 (unsigned long long)r.records_in, (unsigned long long)r.bytes_in,
@@ -69,7 +71,8 @@ static void expect_in(struct world *w, unsigned node, uint64_t least, uint64_t m
     }
 }
 
-/* Batches that come twice, a leader that reads and one that dies, another controller, nodes that count anew. */
+/* Records count once despite duplicate batches, reads from several replicas, leader and controller
+ * failures, and restarted counters. */
 STORY(each_record_counts_once)
 {
     world_open(w, 3);
@@ -81,11 +84,11 @@ STORY(each_record_counts_once)
         CHECK(put(c, &p, i, 10).duplicate);
     }
     CHECK(fetch(c, 0, 0).next == 500 && fetch(dial(w, (leader(w) + 1) % 3), 490, 100).next == 500);
-    run_ms(w, TOLD_MS);
+    run_ms(w, REPORTED_MS);
     expect_in(w, 0, 500, 500);
-    Sluice__UsageRow r = total(w, 1, "s");
+    Sluice__UsageRow r = total_usage(w, 1, "s");
     CHECK(r.records_out == 510 && r.bytes_out == 510 * RECORD);
-    run_ms(w, TOLD_MS); /* told again and again */
+    run_ms(w, REPORTED_MS); /* reports are repeated */
     expect_in(w, 1, 500, 500);
 
     unsigned first = leader(w);
@@ -93,11 +96,11 @@ STORY(each_record_counts_once)
     await_leader(w, first);
     put_some(w, 30);
     node_up(w, first);
-    run_ms(w, TOLD_MS);
+    run_ms(w, REPORTED_MS);
     expect_in(w, first, 530, 530);
 
-    unsigned controller =
-        controller_of(w); /* it has heard the last reports, and they may not be in the log */
+    /* its latest received reports may not be in the log yet */
+    unsigned controller = controller_of(w);
     put_some(w, 7);
     run_ms(w, 100);
     if (leader(w) != controller) {
@@ -105,31 +108,31 @@ STORY(each_record_counts_once)
         run_ms(w, 5000);
         node_up(w, controller);
     }
-    run_ms(w, TOLD_MS);
+    run_ms(w, REPORTED_MS);
     expect_in(w, 0, 537, 537);
 }
 
-/* What is lost is what it counted since its last report, and nothing comes twice. */
+/* A node that crashes loses only the counts since its last report, and nothing is counted twice. */
 STORY(a_node_that_dies_loses_a_minute)
 {
     world_open(w, 3);
     create_stream(w, 0, "s", 3);
     put_some(w, 100);
-    run_ms(w, TOLD_MS);
+    run_ms(w, REPORTED_MS);
     put_some(w, 20);
     unsigned l = leader(w);
     node_down(w, l, SIM_CRASH_POWER);
     await_leader(w, l);
     node_up(w, l);
-    run_ms(w, TOLD_MS);
+    run_ms(w, REPORTED_MS);
     expect_in(w, l, 100, 120);
-    uint64_t had = total(w, l, "s").records_in;
+    uint64_t had = total_usage(w, l, "s").records_in;
     put_some(w, 5);
-    run_ms(w, TOLD_MS);
+    run_ms(w, REPORTED_MS);
     expect_in(w, l, had + 5, had + 5);
 }
 
-/* Nobody waits a minute for it: the last report goes before the node does. */
+/* A node that shuts down cleanly sends a final report first, without waiting for the interval. */
 STORY(a_node_that_stops_loses_nothing)
 {
     world_open(w, 3);
@@ -159,7 +162,7 @@ STORY(a_single_node_that_stops_loses_nothing)
 
 /* ---- history: an hour in 0.36 s ---- */
 
-static void fast(struct settings *s, unsigned node)
+static void tune_fast(struct settings *s, unsigned node)
 {
     (void)node;
     s->time_scale = 10000;
@@ -174,11 +177,12 @@ static void delete_stream(struct world *w)
           FRAME_STREAM_DELETE_REPLY);
 }
 
-/* 50 days: the first are kept as days, with all their numbers. All nodes go by a snapshot then. A stream of the same name is another one. */
+/* After 50 days the oldest usage is kept as daily rows, with no counts lost, and survives a restart
+ * from snapshots. A recreated stream is accounted separately. */
 STORY(hours_and_days_go_by)
 {
     enum { HOUR_MS = 360, DAY_MS = 24 * HOUR_MS, DAYS = 50 };
-    w->tune = fast;
+    w->tune = tune_fast;
     world_open(w, 3);
     create_stream(w, 0, "s", 3);
     uint64_t begin = now_ms(w);
@@ -187,9 +191,9 @@ STORY(hours_and_days_go_by)
         run_ms(w, begin + (i + 1) * DAY_MS - now_ms(w));
     }
     expect_in(w, 0, 3 * DAYS, 3 * DAYS);
-    uint64_t shard_ms = total(w, 0, "s").shard_ms;
+    uint64_t shard_ms = total_usage(w, 0, "s").shard_ms;
     CHECK(shard_ms + 1000 > now_ms(w) - begin && shard_ms < now_ms(w) - begin + 1000);
-    Sluice__UsageReply *r = usage(w, 0, "s", SLUICE__USAGE__BY__HOUR);
+    Sluice__UsageReply *r = query_usage(w, 0, "s", SLUICE__USAGE__BY__HOUR);
     CHECK(r->hour_ms == HOUR_MS && r->n_subjects == 1);
     Sluice__UsageSubject *s = r->subjects[0];
     unsigned days = 0;
@@ -205,7 +209,7 @@ STORY(hours_and_days_go_by)
             groups_find(w->nodes[i].node->shared.lanes[0]->groups, CONTROLLER_GROUP));
     }
     put_some(w, 1);
-    run_ms(w, 5000); /* the report of it brings the snapshot */
+    run_ms(w, 5000); /* the next usage report triggers the snapshot */
     for (unsigned i = 0; i < 3; i++) {
         CHECK(group_snapshot_index(
                   groups_find(w->nodes[i].node->shared.lanes[0]->groups, CONTROLLER_GROUP)) > 0);
@@ -220,13 +224,13 @@ STORY(hours_and_days_go_by)
 
     delete_stream(w);
     run_ms(w, 2000);
-    shard_ms = total(w, 0, "s").shard_ms;
+    shard_ms = total_usage(w, 0, "s").shard_ms;
     run_ms(w, 2000);
-    CHECK(total(w, 0, "s").shard_ms == shard_ms);
+    CHECK(total_usage(w, 0, "s").shard_ms == shard_ms);
     create_stream(w, 0, "s", 3);
     put_some(w, 10);
     run_ms(w, 2000);
-    r = usage(w, 0, "", SLUICE__USAGE__BY__TOTAL);
+    r = query_usage(w, 0, "", SLUICE__USAGE__BY__TOTAL);
     CHECK(r->n_subjects == 2);
     unsigned old = r->subjects[0]->ended_ms != 0 ? 0 : 1;
     CHECK(r->subjects[old]->ended_ms != 0 && r->subjects[old]->rows[0]->records_in == 3 * DAYS + 1);

@@ -1,4 +1,4 @@
-/* Simulated nodes with auth = on: users, their policies, and clients that prove who they are. */
+/* Fixture for simulated nodes with auth = on: users, policies and authenticated clients. */
 #ifndef SLUICE_SERVER_USERS_FIXTURE_H
 #define SLUICE_SERVER_USERS_FIXTURE_H
 
@@ -21,7 +21,7 @@ static inline void auth_on(struct settings *s, unsigned node)
     s->lanes = 2;
 }
 
-/* ---- who gets in ---- */
+/* ---- authentication ---- */
 
 static inline Sluice__Hello hello_of(const struct user *u, uint64_t time_ms,
                                      uint8_t proof[HELLO_PROOF])
@@ -36,15 +36,16 @@ static inline Sluice__Hello hello_of(const struct user *u, uint64_t time_ms,
     return h;
 }
 
-/* Until the node knows users, it says that it is not ready. */
-static inline struct client *enter(struct world *w, const struct user *u, int *code)
+/* Connects as `u`, retrying while the node has not loaded its users. *code receives the result of
+ * the handshake. */
+static inline struct client *try_sign_in(struct world *w, const struct user *u, int *code)
 {
     for (unsigned i = 0; i < 100; i++) {
         uint8_t proof[HELLO_PROOF];
         Sluice__Hello h = hello_of(u, env_wall_ms(w->env), proof);
-        const struct got *told;
-        struct client *c = dial_as(w, 0, &h, &told);
-        *code = decode(told).code;
+        const struct got *reply;
+        struct client *c = dial_as(w, 0, &h, &reply);
+        *code = decode(reply).code;
         if (*code != SLUICE_E_NOT_READY) {
             return c;
         }
@@ -54,16 +55,17 @@ static inline struct client *enter(struct world *w, const struct user *u, int *c
     return NULL;
 }
 
-static inline struct client *user_in(struct world *w, const struct user *u)
+static inline struct client *sign_in_user(struct world *w, const struct user *u)
 {
     int code;
-    struct client *c = enter(w, u, &code);
+    struct client *c = try_sign_in(w, u, &code);
     CHECK(code == 0);
     return c;
 }
 
-/* As its node wrote it down. */
-static inline struct client *admin_in(struct world *w, struct user *u)
+/* Reads the administrator's credentials from the first node's data directory into `u`, and connects
+ * with them. */
+static inline struct client *sign_in_admin(struct world *w, struct user *u)
 {
     char line[300] = "";
     for (unsigned i = 0; i < 200 && sim_disk_size(w->nodes[0].host, "data/administrator") <= 0;
@@ -73,26 +75,28 @@ static inline struct client *admin_in(struct world *w, struct user *u)
     CHECK(sim_disk_read(w->nodes[0].host, "data/administrator", line, sizeof line - 1, 0) > 0);
     CHECK(sscanf(line, "%128s %128s", u->id, u->secret) == 2);
     run_ms(w, 1000);
-    return user_in(w, u);
+    return sign_in_user(w, u);
 }
 
 /* ---- requests ---- */
 
-/* The answer's code; *why (may be NULL): its text. */
-static inline int ask_why(struct client *c, uint8_t kind, const void *message, char why[ERR_MAX])
+/* Sends a request and returns the reply's code. Copies an error's message to `err` unless that is
+ * NULL. */
+static inline int request_with_error(struct client *c, uint8_t kind, const void *message,
+                                     char err[ERR_MAX])
 {
     const struct got *g = client_await(c, client_send(c, kind, message, NULL, 0), 15000);
-    if (g != NULL && g->kind == FRAME_ERROR && why != NULL) {
+    if (g != NULL && g->kind == FRAME_ERROR && err != NULL) {
         Sluice__Error *e = sluice__error__unpack(NULL, g->len, g->message);
-        err_set(why, "%s", e->message);
+        err_set(err, "%s", e->message);
         sluice__error__free_unpacked(e, NULL);
     }
     return decode(g).code;
 }
 
-static inline int ask(struct client *c, uint8_t kind, const void *message)
+static inline int request_code(struct client *c, uint8_t kind, const void *message)
 {
-    return ask_why(c, kind, message, NULL);
+    return request_with_error(c, kind, message, NULL);
 }
 
 static inline struct user make_user(struct client *admin, const char *name)
@@ -101,7 +105,7 @@ static inline struct user make_user(struct client *admin, const char *name)
     Sluice__AccessChange m = SLUICE__ACCESS_CHANGE__INIT;
     m.kind = SLUICE__ACCESS_CHANGE__KIND__USER_CREATE;
     m.user = TEXT(name);
-    CHECK(ask(admin, FRAME_ACCESS_CHANGE, &m) == 0);
+    CHECK(request_code(admin, FRAME_ACCESS_CHANGE, &m) == 0);
     m.kind = SLUICE__ACCESS_CHANGE__KIND__KEY_CREATE;
     const struct got *g =
         client_await(admin, client_send(admin, FRAME_ACCESS_CHANGE, &m, NULL, 0), 15000);
@@ -113,22 +117,22 @@ static inline struct user make_user(struct client *admin, const char *name)
     return u;
 }
 
-static inline void policy(struct client *admin, const char *name, const char *document,
-                          const char *user)
+static inline void set_policy(struct client *admin, const char *name, const char *document,
+                              const char *user)
 {
     Sluice__AccessChange m = SLUICE__ACCESS_CHANGE__INIT;
     m.kind = SLUICE__ACCESS_CHANGE__KIND__POLICY_SET;
     m.policy = TEXT(name);
     m.document = TEXT(document);
-    CHECK(ask(admin, FRAME_ACCESS_CHANGE, &m) == 0);
+    CHECK(request_code(admin, FRAME_ACCESS_CHANGE, &m) == 0);
     if (user != NULL) {
         Sluice__AccessChange attach = SLUICE__ACCESS_CHANGE__INIT;
         attach.kind = SLUICE__ACCESS_CHANGE__KIND__ATTACH;
         attach.policy = TEXT(name);
         attach.user = TEXT(user);
-        CHECK(ask(admin, FRAME_ACCESS_CHANGE, &attach) == 0);
+        CHECK(request_code(admin, FRAME_ACCESS_CHANGE, &attach) == 0);
     }
-    run_ms(admin->w, 100); /* to the lanes */
+    run_ms(admin->w, 100); /* let the change reach the lanes */
 }
 
 static inline void user_change(struct client *admin, Sluice__AccessChange__Kind kind,
@@ -137,7 +141,7 @@ static inline void user_change(struct client *admin, Sluice__AccessChange__Kind 
     Sluice__AccessChange m = SLUICE__ACCESS_CHANGE__INIT;
     m.kind = kind;
     m.user = TEXT(user);
-    CHECK(ask(admin, FRAME_ACCESS_CHANGE, &m) == 0);
+    CHECK(request_code(admin, FRAME_ACCESS_CHANGE, &m) == 0);
     run_ms(admin->w, 100);
 }
 

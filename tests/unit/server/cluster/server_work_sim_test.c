@@ -1,5 +1,5 @@
-/* Calls of functions on simulated nodes: a node hands them to workers, and tells the caller truly what came of
- * them, whoever dies on the way. */
+/* Tests function invocations on simulated nodes. A node hands them to workers and reports the true
+ * outcome, even if a worker or caller disconnects. */
 #include "tests/unit/server/cluster/server_users_fixture.h"
 
 #include "proto/job.h"
@@ -8,7 +8,7 @@
 
 /* ---- requests ---- */
 
-static void change(struct client *c, Sluice__JobChange__Change what)
+static void change_function(struct client *c, Sluice__JobChange__Change what)
 {
     static uint8_t hash[32];
     Sluice__JobChange m = SLUICE__JOB_CHANGE__INIT;
@@ -25,7 +25,7 @@ static void change(struct client *c, Sluice__JobChange__Change what)
     job.function = &f;
     m.change = what;
     m.job = &job;
-    CHECK(ask(c, FRAME_JOB_CHANGE, &m) == 0);
+    CHECK(request_code(c, FRAME_JOB_CHANGE, &m) == 0);
 }
 
 static uint64_t invoke(struct client *c, const char *function, const char *event)
@@ -35,7 +35,7 @@ static uint64_t invoke(struct client *c, const char *function, const char *event
     return client_send(c, FRAME_INVOKE, &m, event, (uint32_t)strlen(event));
 }
 
-static int outcome(struct client *c, uint64_t call, uint64_t ms, const char *reason)
+static int await_outcome(struct client *c, uint64_t call, uint64_t ms, const char *reason)
 {
     const struct got *g = client_await(c, call, ms);
     CHECK(g != NULL);
@@ -52,14 +52,15 @@ static int outcome(struct client *c, uint64_t call, uint64_t ms, const char *rea
     return code;
 }
 
-static uint64_t take(struct client *worker)
+static uint64_t poll_work(struct client *worker)
 {
     Sluice__WorkTake m = SLUICE__WORK_TAKE__INIT;
     return client_send(worker, FRAME_WORK_TAKE, &m, NULL, 0);
 }
 
-/* The number of what it got; 0: nothing. */
-static uint64_t taken(struct client *worker, uint64_t wait, uint32_t *event)
+/* Waits for the reply to a work poll. Returns the work's id, or 0 if there is none, and the event's
+ * size in *event. */
+static uint64_t await_work(struct client *worker, uint64_t wait, uint32_t *event)
 {
     const struct got *g = client_await(worker, wait, 7000);
     CHECK(g != NULL && g->kind == FRAME_WORK_TAKE_REPLY);
@@ -72,82 +73,87 @@ static uint64_t taken(struct client *worker, uint64_t wait, uint32_t *event)
     return id;
 }
 
-static void finish(struct client *worker, uint64_t id, const char *answer)
+static void finish_work(struct client *worker, uint64_t id, const char *response)
 {
     Sluice__WorkDone m = SLUICE__WORK_DONE__INIT;
     Sluice__InvokeReply reply = SLUICE__INVOKE_REPLY__INIT;
     m.id = id;
     m.invoke = &reply;
     const struct got *g = client_await(
-        worker, client_send(worker, FRAME_WORK_DONE, &m, answer, (uint32_t)strlen(answer)), 1000);
+        worker, client_send(worker, FRAME_WORK_DONE, &m, response, (uint32_t)strlen(response)),
+        1000);
     CHECK(g != NULL && g->kind == FRAME_WORK_DONE_REPLY);
 }
 
-/* ---- stories ---- */
+/* ---- test cases ---- */
 
 STORY(a_call_meets_a_worker)
 {
     world_open(w, 3);
     struct client *c = dial(w, 0), *worker = dial(w, 0);
     uint32_t event;
-    change(c, CHANGE(CREATE));
-    change(c, CHANGE(CODE));
-    for (unsigned first = 0; first < 2; first++) { /* whoever is there first waits */
-        uint64_t call = first == 0 ? invoke(c, "f", "12345") : 0, wait = take(worker);
+    change_function(c, CHANGE(CREATE));
+    change_function(c, CHANGE(CODE));
+    for (unsigned first = 0; first < 2; first++) { /* either the call or the worker arrives first */
+        uint64_t call = first == 0 ? invoke(c, "f", "12345") : 0, wait = poll_work(worker);
         call = first == 0 ? call : invoke(c, "f", "12345");
-        uint64_t id = taken(worker, wait, &event);
+        uint64_t id = await_work(worker, wait, &event);
         CHECK(id != 0 && event == 5 && client_got(c, call) == NULL);
-        finish(worker, id, "123");
-        CHECK(outcome(c, call, 1000, "") == 0 && client_got(c, call)->payload_len == 3);
-        finish(worker, id, "late"); /* nobody waits for it any more */
+        finish_work(worker, id, "123");
+        CHECK(await_outcome(c, call, 1000, "") == 0 && client_got(c, call)->payload_len == 3);
+        finish_work(worker, id, "late"); /* a repeated result is ignored */
     }
-    CHECK(taken(worker, take(worker), &event) == 0); /* nothing to do for some seconds */
+    /* an idle poll returns empty after a few seconds */
+    CHECK(await_work(worker, poll_work(worker), &event) == 0);
 }
 
-/* Each cause has its own words. */
+/* Each reason why a function cannot be invoked has its own message. */
 STORY(what_cannot_be_called)
 {
     world_open(w, 1);
     struct client *c = dial(w, 0);
-    CHECK(outcome(c, invoke(c, "f", ""), 5000, "there is no function f") == SLUICE_E_NOT_FOUND);
-    change(c, CHANGE(CREATE));
-    CHECK(outcome(c, invoke(c, "f", ""), 5000, "has no code yet") == SLUICE_E_NOT_FOUND);
-    change(c, CHANGE(CODE));
-    CHECK(outcome(c, invoke(c, "f", ""), 5000, "does sluice-worker run?") == SLUICE_E_REFUSED);
-    change(c, CHANGE(PAUSE));
-    CHECK(outcome(c, invoke(c, "f", ""), 5000, "function f is paused") == SLUICE_E_REFUSED);
-    change(c, CHANGE(RESUME));
+    CHECK(await_outcome(c, invoke(c, "f", ""), 5000, "there is no function f") ==
+          SLUICE_E_NOT_FOUND);
+    change_function(c, CHANGE(CREATE));
+    CHECK(await_outcome(c, invoke(c, "f", ""), 5000, "has no code yet") == SLUICE_E_NOT_FOUND);
+    change_function(c, CHANGE(CODE));
+    CHECK(await_outcome(c, invoke(c, "f", ""), 5000, "does sluice-worker run?") ==
+          SLUICE_E_REFUSED);
+    change_function(c, CHANGE(PAUSE));
+    CHECK(await_outcome(c, invoke(c, "f", ""), 5000, "function f is paused") == SLUICE_E_REFUSED);
+    change_function(c, CHANGE(RESUME));
     Sluice__Invoke m = SLUICE__INVOKE__INIT;
     m.function = TEXT("f");
     m.dry_run = true; /* needs no worker */
-    CHECK(outcome(c, client_send(c, FRAME_INVOKE, &m, NULL, 0), 1000, "") == 0);
+    CHECK(await_outcome(c, client_send(c, FRAME_INVOKE, &m, NULL, 0), 1000, "") == 0);
 }
 
-/* A call that a lost worker had is never tried again; one that waits goes to the next worker. */
+/* An invocation whose worker is lost is never retried. A queued invocation goes to the next
+ * worker. */
 STORY(workers_and_callers_die)
 {
     world_open(w, 1);
-    struct client *c = dial(w, 0), *lost = dial(w, 0), *worker = dial(w, 0), *gone = dial(w, 0);
+    struct client *c = dial(w, 0), *lost = dial(w, 0), *worker = dial(w, 0), *leaving = dial(w, 0);
     uint32_t event;
-    change(c, CHANGE(CREATE));
-    change(c, CHANGE(CODE));
-    uint64_t wait = take(lost), call = invoke(c, "f", "x");
-    CHECK(taken(lost, wait, &event) != 0);
-    take(lost);
+    change_function(c, CHANGE(CREATE));
+    change_function(c, CHANGE(CODE));
+    uint64_t wait = poll_work(lost), call = invoke(c, "f", "x");
+    CHECK(await_work(lost, wait, &event) != 0);
+    poll_work(lost);
     env_conn_close(&lost->conn);
-    CHECK(outcome(c, call, 1000, "was lost") == SLUICE_E_TIMEOUT);
+    CHECK(await_outcome(c, call, 1000, "was lost") == SLUICE_E_TIMEOUT);
     run_ms(w, 100);
-    invoke(gone, "f", "nobody wants it");
-    env_conn_close(&gone->conn);
+    invoke(leaving, "f", "nobody wants it");
+    env_conn_close(&leaving->conn);
     run_ms(w, 100);
     call = invoke(c, "f", "xy");
-    uint64_t id = taken(worker, take(worker), &event);
+    uint64_t id = await_work(worker, poll_work(worker), &event);
     CHECK(id != 0 && event == 2);
-    finish(worker, id, "");
-    CHECK(outcome(c, call, 1000, "") == 0);
+    finish_work(worker, id, "");
+    CHECK(await_outcome(c, call, 1000, "") == 0);
     invoke(c, "f", "the node stops meanwhile");
-    take(worker);
-    take(worker);
+    poll_work(worker);
+    poll_work(worker);
     run_ms(w, 100);
 }
 

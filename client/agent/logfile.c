@@ -1,0 +1,267 @@
+#include "client/agent/logfile.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "client/agent/unzip.h"
+#include "proto/base.h"
+#include "proto/md5.h"
+
+struct fingerprint fingerprint_make(const void *p, size_t n)
+{
+    uint8_t sum[16];
+    md5(p, n, sum);
+    return (struct fingerprint){.n = (uint32_t)n, .hash = get_u64(sum)};
+}
+
+static bool fingerprint_equal(struct fingerprint a, struct fingerprint b)
+{
+    return a.n == b.n && a.hash == b.hash;
+}
+
+static uint64_t stat_mtime_ns(const struct stat *st)
+{
+    return (uint64_t)st->st_mtim.tv_sec * 1000000000u + (uint64_t)st->st_mtim.tv_nsec;
+}
+
+struct logfile *logfile_new(const char *path, const struct stat *st)
+{
+    struct logfile *c = xcalloc(1, sizeof *c);
+    c->name = xstrdup(path);
+    c->fd = -1;
+    c->rotation_scan_due_ms = UINT64_MAX;
+    logfile_set_path(c, path, st);
+    return c;
+}
+
+void logfile_set_path(struct logfile *c, const char *path, const struct stat *st)
+{
+    char *copy = xstrdup(path);
+    free(c->path);
+    c->path = copy;
+    c->dev = st->st_dev;
+    c->ino = st->st_ino;
+    c->size = is_compressed(c->path) ? c->size : (uint64_t)st->st_size;
+    c->mtime_ns = stat_mtime_ns(st);
+}
+
+void logfile_free(struct logfile *c)
+{
+    logfile_close(c);
+    free(c->name);
+    free(c->path);
+    free(c->real_path);
+    free(c);
+}
+
+static bool ends_with(const char *s, const char *end)
+{
+    size_t n = strlen(s), m = strlen(end);
+    return n > m && strcasecmp(s + n - m, end) == 0;
+}
+
+bool is_compressed(const char *path)
+{
+    static const char *const ends[] = {".gz", ".bz2", ".zip", ".xz", ".zst", ".lz4", ".z"};
+    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
+        if (ends_with(path, ends[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Detects UTF-16 without a byte order mark, as in a log that continues after truncation, from up to
+ * two leading ASCII characters. Returns ENCODING_BYTES if they do not look like UTF-16. */
+static enum encoding_kind guess_unmarked_utf16(const char *p, size_t n)
+{
+    bool little = n > 1, big = n > 1;
+    for (size_t i = 0; i < min_u64(n, 4); i++) {
+        bool text = (p[i] >= ' ' && p[i] < 0x7f) || (p[i] >= '\t' && p[i] <= '\r');
+        little = little && (i % 2 == 0 ? text : p[i] == '\0');
+        big = big && (i % 2 == 1 ? text : p[i] == '\0');
+    }
+    return little ? ENCODING_UTF16_LE : big ? ENCODING_UTF16_BE : ENCODING_BYTES;
+}
+
+bool logfile_detect_encoding(struct logfile *c, const char *first, size_t n, size_t *mark)
+{
+    enum encoding_kind guess = guess_unmarked_utf16(first, n);
+    c->encoding = encoding_detect(first, n, mark);
+    if (c->encoding == ENCODING_BYTES && n >= 4) {
+        c->encoding = guess;
+    }
+    return !encoding_undecided(first, n) && (n >= 4 || guess == ENCODING_BYTES);
+}
+
+int logfile_open(struct logfile *c)
+{
+    char first[4];
+    size_t mark;
+    if (c->fd >= 0) {
+        return 0;
+    }
+    c->fd = open(c->path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
+    if (c->fd < 0) {
+        return -errno;
+    }
+    if (ends_with(c->path, ".gz") && (c->unzip = unzip_open(c->fd)) == NULL) {
+        logfile_close(c);
+        return -EIO;
+    }
+    logfile_resolve_path(c);
+    long n = logfile_read(c, 0, first, sizeof first);
+    logfile_detect_encoding(c, first, n > 0 ? (size_t)n : 0, &mark);
+    return 0;
+}
+
+void logfile_close(struct logfile *c)
+{
+    unzip_close(c->unzip);
+    if (c->fd >= 0) {
+        close(c->fd);
+    }
+    c->unzip = NULL;
+    c->fd = -1;
+}
+
+long logfile_read(struct logfile *c, uint64_t from, char *p, size_t n)
+{
+    size_t done = 0;
+    if (c->unzip != NULL) {
+        return unzip_read(c->unzip, from, p, n);
+    }
+    while (done < n) {
+        ssize_t got = pread(c->fd, p + done, n - done, (off_t)(from + done));
+        if (got < 0 && errno != EINTR) {
+            return -errno;
+        }
+        if (got == 0) {
+            break;
+        }
+        done += got > 0 ? (size_t)got : 0;
+    }
+    return (long)done;
+}
+
+static bool range_matches(struct logfile *c, uint64_t from, struct fingerprint wanted)
+{
+    char p[LOGFILE_HEAD_BYTES];
+    return wanted.n == 0 || (logfile_read(c, from, p, wanted.n) == (long)wanted.n &&
+                             fingerprint_equal(fingerprint_make(p, wanted.n), wanted));
+}
+
+bool logfile_is_intact(struct logfile *c)
+{
+    const struct read_position *at = &c->read;
+    struct stat st;
+    if (c->unzip != NULL) {
+        return true; /* a compressed file is never rewritten */
+    }
+    return fstat(c->fd, &st) == 0 && (uint64_t)st.st_size >= at->position &&
+           range_matches(c, 0, c->head) &&
+           range_matches(c, at->position - at->before.n, at->before);
+}
+
+void logfile_fingerprint_head(struct logfile *c)
+{
+    char p[LOGFILE_HEAD_BYTES];
+    long n = logfile_read(c, 0, p, sizeof p);
+    c->head = fingerprint_make(p, n > 0 ? (size_t)n : 0);
+}
+
+/* Adds the marks that the read position has passed, and drops the oldest. The highest marks
+ * suffice, because a copy of a log is rarely much shorter than the part already read. */
+static void set_marks(struct logfile *c)
+{
+    char p[LOGFILE_BEFORE_BYTES];
+    uint64_t at = c->marks[0].position > 0 ? c->marks[0].position * 4 : 4096;
+    for (; at <= c->read.position; at *= 4) {
+        if (logfile_read(c, at - sizeof p, p, sizeof p) != (long)sizeof p) {
+            return;
+        }
+        memmove(c->marks + 1, c->marks, sizeof c->marks - sizeof c->marks[0]);
+        c->marks[0] =
+            (struct logfile_mark){.position = at, .before = fingerprint_make(p, sizeof p)};
+    }
+}
+
+void logfile_update_fingerprints(struct logfile *c)
+{
+    char p[LOGFILE_HEAD_BYTES];
+    if (c->unzip == NULL) {
+        set_marks(c);
+    }
+    size_t n = min_u64(c->read.position, sizeof p);
+    if (c->unzip != NULL || n <= c->head.n || logfile_read(c, 0, p, n) != (long)n ||
+        (c->head.n > 0 && !fingerprint_equal(fingerprint_make(p, c->head.n), c->head))) {
+        return;
+    }
+    c->head = fingerprint_make(p, n);
+}
+
+static bool ends_before(struct logfile *c, uint64_t position)
+{
+    char byte;
+    return logfile_read(c, position - 1, &byte, 1) == 0;
+}
+
+static enum logfile_match match_other_file(const struct logfile *c, struct logfile *other)
+{
+    if (c->head.n == 0 || logfile_open(other) != 0 || !range_matches(other, 0, c->head)) {
+        return LOGFILE_MATCH_NONE;
+    }
+    if (range_matches(other, c->read.position - c->read.before.n, c->read.before)) {
+        return LOGFILE_MATCH_ALL;
+    }
+    for (size_t i = 0; i < LOGFILE_MARKS; i++) { /* highest offset first */
+        const struct logfile_mark *m = &c->marks[i];
+        if (m->position > 0 && !ends_before(other, m->position)) {
+            return range_matches(other, m->position - m->before.n, m->before) &&
+                           ends_before(other, c->read.position)
+                       ? LOGFILE_MATCH_PREFIX
+                       : LOGFILE_MATCH_NONE;
+        }
+    }
+    return c->marks[LOGFILE_MARKS - 1].position == 0 && c->head.n == LOGFILE_HEAD_BYTES &&
+                   ends_before(other, c->read.position)
+               ? LOGFILE_MATCH_PREFIX
+               : LOGFILE_MATCH_NONE;
+}
+
+enum logfile_match logfile_match_path(const struct logfile *c, const char *path)
+{
+    struct logfile other = {.path = (char *)path, .fd = -1};
+    enum logfile_match part = match_other_file(c, &other);
+    logfile_close(&other);
+    free(other.real_path);
+    return part;
+}
+
+bool logfile_vanished_empty(const struct logfile *c)
+{
+    return c->ino == 0 && c->head.n == 0 && c->read.position == 0;
+}
+
+bool logfile_resolve_path(struct logfile *c)
+{
+    char link[40], path[4096];
+    struct stat there, open;
+    snprintf(link, sizeof link, "/proc/self/fd/%d", c->fd);
+    ssize_t n = c->fd >= 0 ? readlink(link, path, sizeof path - 1) : -1;
+    if (n <= 0) {
+        return false;
+    }
+    path[n] = '\0';
+    if (stat(path, &there) != 0 || fstat(c->fd, &open) != 0 || there.st_ino != open.st_ino ||
+        there.st_dev != open.st_dev) {
+        return false;
+    }
+    free(c->real_path);
+    c->real_path = xstrdup(path);
+    return true;
+}

@@ -1,0 +1,93 @@
+/* response.c: see response.h. */
+#include "client/remote/response.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "proto/base.h"
+
+enum { HEADERS_MAX = 64 * 1024 };
+
+bool response_add_body(struct response_builder *g, const void *data, size_t n)
+{
+    struct remote_response *a = g->a;
+    if (n > g->max - a->body_len) {
+        g->too_large = true;
+        return false;
+    }
+    if (a->body_len + n + 1 > g->body_capacity) {
+        g->body_capacity = max_u64(2 * g->body_capacity, a->body_len + n + 1);
+        a->body = xrealloc(a->body, g->body_capacity);
+    }
+    memcpy(a->body + a->body_len, data, n);
+    a->body_len += n;
+    a->body[a->body_len] = '\0';
+    return true;
+}
+
+/* Stores "Name: value\r\n" as "name: value\n". A status line discards the earlier headers, which
+ * belong to an interim response such as 100. */
+bool response_add_header(struct response_builder *g, const char *line, size_t n)
+{
+    if (n >= 5 && memcmp(line, "HTTP/", 5) == 0) {
+        g->headers_len = 0;
+        if (g->a->headers != NULL) {
+            g->a->headers[0] = '\0';
+        }
+        return true;
+    }
+    while (n > 0 && (line[n - 1] == '\r' || line[n - 1] == '\n')) {
+        n--;
+    }
+    const char *colon = n > 0 ? memchr(line, ':', n) : NULL;
+    if (colon == NULL) {
+        return true;
+    }
+    size_t needed = g->headers_len + n + 3;
+    if (needed > HEADERS_MAX) {
+        g->too_large = true;
+        return false;
+    }
+    if (needed > g->headers_capacity) {
+        g->headers_capacity = max_u64(2 * g->headers_capacity, needed);
+        g->a->headers = xrealloc(g->a->headers, g->headers_capacity);
+    }
+    char *out = g->a->headers + g->headers_len;
+    size_t name = (size_t)(colon - line), from = name + 1;
+    while (from < n && (line[from] == ' ' || line[from] == '\t')) {
+        from++;
+    }
+    for (size_t i = 0; i < name; i++) {
+        *out++ = line[i] != '\0' && line[i] != '\n' ? (char)tolower((unsigned char)line[i]) : '?';
+    }
+    *out++ = ':';
+    *out++ = ' ';
+    for (; from < n; from++) {
+        *out++ = line[from] != '\0' && line[from] != '\n' ? line[from] : ' ';
+    }
+    *out++ = '\n';
+    *out = '\0';
+    g->headers_len = (size_t)(out - g->a->headers);
+    return true;
+}
+const char *remote_response_header(const struct remote_response *a, const char *name, size_t *len)
+{
+    size_t n = strlen(name);
+    for (const char *line = a->headers; line != NULL && *line != '\0';) {
+        const char *end = strchr(line, '\n');
+        if (strncmp(line, name, n) == 0 && line[n] == ':') {
+            *len = (size_t)(end - (line + n + 2));
+            return line + n + 2;
+        }
+        line = end + 1;
+    }
+    return NULL;
+}
+
+void remote_response_free(struct remote_response *a)
+{
+    free(a->body);
+    free(a->headers);
+    a->body = NULL;
+    a->headers = NULL;
+}

@@ -1,0 +1,28 @@
+/* bulk_response.h: parses the response of OpenSearch or Elasticsearch to _bulk, which has an
+ * outcome for each document. */
+#ifndef SLUICE_DELIVERY_BULK_RESPONSE_H
+#define SLUICE_DELIVERY_BULK_RESPONSE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct bulk_item {
+    int status;         /* HTTP status of this document */
+    const char *type;   /* error type, such as "mapper_parsing_exception"; "": none */
+    const char *reason; /* error message; "": none */
+    const char *cause;  /* message of the underlying error (`caused_by`); "": none */
+};
+
+/* Parses a _bulk response and calls `each` for documents 0 to n-1. The item's strings are valid
+ * only during that call. Returns false, without calling `each`, if this is not a valid response for
+ * n documents. */
+bool bulk_response_parse(const void *p, size_t len, size_t n,
+                         void (*each)(void *user, size_t i, const struct bulk_item *item),
+                         void *user);
+
+/* Parses the error that rejects a whole request, {"error":{...}} or {"error":"..."}, and calls
+ * `each` once with it. Returns false if the body has neither form. */
+bool bulk_error_parse(const void *p, size_t len,
+                      void (*each)(void *user, size_t i, const struct bulk_item *item), void *user);
+
+#endif

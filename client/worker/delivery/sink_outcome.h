@@ -1,0 +1,38 @@
+/* sink_outcome.h: helpers with which sinks send a batch and report the outcome of each record. */
+#ifndef SLUICE_DELIVERY_SINK_OUTCOME_H
+#define SLUICE_DELIVERY_SINK_OUTCOME_H
+
+#include "client/remote/http.h"
+#include "client/worker/delivery/sink.h"
+
+/* Formats a message in the batch's memory. The result is one line of valid UTF-8 of at most 1,023
+ * bytes, whatever the arguments contain. */
+const char *sink_format_message(struct sink_batch *b, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Sets the outcome of `n` records, starting at index `from`. `code` is a static string with the
+ * destination's or Firehose's error code; `message` must be in the batch's memory. With SINK_RETRY,
+ * the message also becomes the batch's error. */
+void sink_set_outcome(struct sink_batch *b, size_t from, size_t n, enum sink_outcome outcome,
+                      const char *code, const char *message);
+
+enum sink_send_result {
+    SINK_SEND_DONE,
+    /* the request was too large and must be split; not allowed for a single record */
+    SINK_SEND_TOO_LARGE,
+    /* the destination is unavailable; send() has set the records' outcome to SINK_RETRY */
+    SINK_SEND_STOP
+};
+/* Parameters of sink_send_in_chunks(), which sends a batch in requests of up to `max` bytes, and in
+ * smaller ones if the destination rejects that size. A record counts as `thirds` / 3 times its data
+ * (4 for base64), plus `more` bytes. */
+struct sink_chunking {
+    size_t max, more, thirds;
+    enum sink_send_result (*send)(void *sink, struct sink_batch *b, size_t from, size_t n);
+};
+void sink_send_in_chunks(const struct sink_chunking *p, void *sink, struct sink_batch *b);
+
+/* Returns the HTTP client options for a connection. */
+struct remote_options sink_remote_options(const Sluice__Connection *c);
+
+#endif

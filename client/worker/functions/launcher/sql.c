@@ -1,0 +1,73 @@
+/* sql.c: turns a child of the launcher into `sluice-query`.
+ *
+ * The launcher provides what needs root: a user of its own, and a limit of threads for that user.
+ * `sluice-query` adds Landlock and seccomp itself, once it has loaded DuckDB and before it runs any
+ * SQL (client/query/engine/lockdown.h). No argument, variable or path comes from the request. */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "client/worker/functions/launcher/launcher_impl.h"
+#include "proto/base.h"
+
+enum { THREADS_MAX = 64 };
+
+static int sql_fail(const char *what, int code)
+{
+    dprintf(CHILD_FD_ERROR, "the launcher cannot %s: %s", what, strerror(code));
+    return 1;
+}
+
+/* Finds sluice-query in the launcher's own directory. PATH is not searched. */
+static void sql_locate(char path[PATH_MAX])
+{
+    static const char name[] = "/sluice-query";
+    ssize_t n = readlink("/proc/self/exe", path, PATH_MAX - sizeof name);
+    path[n > 0 ? n : 0] = '\0';
+    char *slash = strrchr(path, '/');
+    memcpy(slash != NULL ? slash : path, name, sizeof name);
+}
+
+int sql_exec(const struct launch_request *r, uid_t user, bool with_ca)
+{
+    char path[PATH_MAX], duckdb[PATH_MAX + 16], ca[64];
+    char *env[] = {(char *)"TZ=UTC0", NULL, NULL, NULL};
+    size_t n = 1;
+    /* from the launcher's environment, not the worker's */
+    const char *library = getenv("SLUICE_DUCKDB");
+    if (library != NULL) {
+        snprintf(duckdb, sizeof duckdb, "SLUICE_DUCKDB=%s", library);
+        env[n++] = duckdb;
+    }
+    if (with_ca) {
+        snprintf(ca, sizeof ca, "SLUICE_CA=/proc/self/fd/%d", CHILD_FD_CA);
+        env[n] = ca;
+    } else {
+        close(CHILD_FD_CA);
+    }
+    sql_locate(path);
+    fcntl(CHILD_FD_ERROR, F_SETFD, FD_CLOEXEC);
+    signal(SIGPIPE, SIG_DFL);
+    const pid_t launcher = getppid();
+    const struct rlimit threads = {THREADS_MAX, THREADS_MAX};
+    int code = sql_program_set_limits(r->sql, r->memory_kib);
+    if (code != 0 || setrlimit(RLIMIT_NPROC, &threads) != 0 || setsid() < 0 || chdir("/") != 0) {
+        return sql_fail("set the limits of sluice-query", code != 0 ? code : errno);
+    }
+    /* Changing the user clears the parent-death signal, so that is set afterwards. */
+    if (!sandbox_become_user(user) || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 ||
+        getppid() != launcher) {
+        return sql_fail("change the user", errno);
+    }
+    char *argv[] = {(char *)"sluice-query", (char *)(uintptr_t)r->sql->command,
+                    (char *)(uintptr_t)r->sql->confined, NULL};
+    execve(path, argv, env);
+    return sql_fail(errno == ENOENT ? "find sluice-query; install the package of that name"
+                                    : "execute sluice-query",
+                    errno);
+}

@@ -1,0 +1,70 @@
+/* outputs.c: see outputs.h. */
+#include "client/worker/queries/outputs.h"
+
+#include <stdlib.h>
+
+#include "client/query/engine/engine.h"
+#include "client/query/engine/wire.h"
+#include "proto/base.h"
+
+static int compare_by_record(const void *a, const void *b)
+{
+    const struct query_output *x = a, *y = b;
+    return x->record != y->record ? (x->record < y->record ? -1 : 1)
+                                  : (x->order > y->order) - (x->order < y->order);
+}
+
+static bool output_is_valid(const struct wire_output *o, const struct query_output_limits *b)
+{
+    bool target = o->target == ENGINE_HIDDEN   ? o->partition < b->partitions
+                  : o->target == ENGINE_ERRORS ? true
+                  : o->target == WIRE_LOG      ? true
+                                               : o->target >= 0 && (unsigned)o->target < b->targets;
+    return target && (o->record == UINT64_MAX || o->record < b->records) &&
+           o->key_len <= BATCH_KEY_MAX && o->data_len <= BATCH_RECORD_BYTES_MAX;
+}
+
+bool query_outputs_read(const uint8_t *body, size_t len, uint32_t n,
+                        const struct query_output_limits *b, struct query_outputs *out)
+{
+    *out = (struct query_outputs){.v = NULL};
+    if (n > len / sizeof(struct wire_output)) {
+        return false;
+    }
+    struct query_output *v = xcalloc(n + 1u, sizeof *v);
+    bool ordered = true;
+    size_t at = 0;
+    uint32_t i = 0;
+    for (struct wire_output o; i < n && len - at >= sizeof o; i++) {
+        memcpy(&o, body + at, sizeof o);
+        at += sizeof o;
+        if (!output_is_valid(&o, b) || (uint64_t)o.key_len + o.data_len > len - at) {
+            break;
+        }
+        v[i] = (struct query_output){.record = o.record == UINT64_MAX ? SIZE_MAX : (size_t)o.record,
+                                     .key = body + at,
+                                     .data = body + at + o.key_len,
+                                     .key_len = o.key_len,
+                                     .data_len = o.data_len,
+                                     .partition = o.partition,
+                                     .order = i,
+                                     .target = o.target};
+        ordered = ordered && (i == 0 || v[i - 1].record <= v[i].record);
+        at += o.key_len + (size_t)o.data_len;
+    }
+    if (i < n || at != len) {
+        free(v);
+        return false;
+    }
+    if (!ordered) {
+        qsort(v, n, sizeof *v, compare_by_record);
+    }
+    *out = (struct query_outputs){.v = v, .n = n};
+    return true;
+}
+
+void query_outputs_free(struct query_outputs *o)
+{
+    free(o->v);
+    *o = (struct query_outputs){.v = NULL};
+}
