@@ -14,7 +14,7 @@ enum { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
 enum { KEY_TABLE = 1, HASH_TABLE = 2, RECORDS = 3 };
 enum { KEY_INDEX = 1, HASH_INDEX = 2, DATA = 3, TAGS = 4 };
 
-/* ---- fields of a message ------------------------------------------------------------------ */
+/* ---- fields of a message ---- */
 
 struct wire_field {
     uint32_t number, wire;
@@ -88,7 +88,7 @@ static bool field_is(const struct wire_field *f, uint32_t number, uint32_t wire)
     return f->number == number && f->wire == wire;
 }
 
-/* ---- reading ------------------------------------------------------------------------------ */
+/* ---- reading ---- */
 
 /* Grows the array, if needed, to hold one more element. Returns the possibly moved array. */
 static void *grow_array(void *array, size_t n, size_t *cap, size_t size)
@@ -231,7 +231,7 @@ void aggregate_reader_deinit(struct aggregate_reader *r)
     *r = (struct aggregate_reader){0};
 }
 
-/* ---- building ----------------------------------------------------------------------------- */
+/* ---- building ---- */
 
 static size_t varint_size(uint64_t value)
 {

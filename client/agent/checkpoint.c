@@ -16,8 +16,7 @@
 
 enum { VERSION = 1, RESERVE = 64 << 10 };
 
-/* ---- writing
- * ------------------------------------------------------------------------------------------ */
+/* ---- writing ---- */
 
 static void add_string_member(struct strbuf *out, const char *key, const char *value)
 {
@@ -91,8 +90,7 @@ void checkpoint_print(struct flow *flows, size_t n, struct strbuf *out)
     strbuf_puts(out, "]}\n");
 }
 
-/* ---- reading
- * ------------------------------------------------------------------------------------------ */
+/* ---- reading ---- */
 
 /* Parses the member `key` of o as a fingerprint, "BYTES:HASH". Returns an empty fingerprint if it
  * is missing or invalid. */
@@ -241,8 +239,7 @@ int checkpoint_load(struct flow *flows, size_t n, const char *text, size_t len, 
     return code;
 }
 
-/* ---- files
- * --------------------------------------------------------------------------------------------- */
+/* ---- files ---- */
 
 static int write_all(int fd, const char *p, size_t n)
 {

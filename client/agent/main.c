@@ -153,8 +153,7 @@ static int read_settings(const struct agent_args *w, struct agent_settings *s)
     return code != 0 ? EXIT_USAGE : 0;
 }
 
-/* ---- checkpoints
- * ---------------------------------------------------------------------------------------- */
+/* ---- checkpoints ---- */
 
 /* Returns the path of the checkpoint file. Sets *kinesis_db to the path of a Kinesis Agent database
  * to import, if there is one. A database at the chosen path is left untouched, and ".sluice" is

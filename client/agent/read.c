@@ -20,8 +20,7 @@ enum {
     KEY_BYTES = 32
 };
 
-/* ---- single records
- * ------------------------------------------------------------------------------- */
+/* ---- single records ---- */
 
 /* Adds a record to the batch, truncated to the destination's size limit. */
 static void add_record(struct flow *f, struct send_batch *p, struct strbuf *t)

@@ -61,8 +61,7 @@ static bool fail_at(const struct settings_parser *r, const struct json_file_path
     return false;
 }
 
-/* ---- single values
- * ----------------------------------------------------------------------------- */
+/* ---- single values ---- */
 
 /* Parses an integer, which may be quoted as the Kinesis Agent allows, and checks its range. Returns
  * false on error. */
@@ -229,8 +228,7 @@ static bool read_patterns(const struct settings_parser *r, const struct json_fil
     return f->n_patterns > 0 || fail_at(r, &at, "the list is empty");
 }
 
-/* ---- flows
- * --------------------------------------------------------------------------------------- */
+/* ---- flows ---- */
 
 static bool read_destination(const struct settings_parser *r, const struct json_file_path *flow,
                              const json_t *o, struct flow_settings *f)
@@ -361,8 +359,7 @@ static bool read_short_form(const struct settings_parser *r, json_t *files)
     return true;
 }
 
-/* ---- the whole file
- * ------------------------------------------------------------------------------- */
+/* ---- the whole file ---- */
 
 /* Sets the agent's endpoints from a list of addresses or URLs, which may be NULL. Returns false if
  * it names an AWS host or conflicts with an earlier endpoint setting. */

@@ -19,8 +19,7 @@ struct step_kind {
     const char *unsupported;
 };
 
-/* ---- reading an option
- * ------------------------------------------------------------------------- */
+/* ---- reading an option ---- */
 
 static bool option_error(struct convert_error *e, const char *name, const char *err)
 {
@@ -92,8 +91,7 @@ static bool read_pattern(struct convert_step *s, const json_t *option, enum patt
     return s->pattern != NULL;
 }
 
-/* ---- objects
- * ------------------------------------------------------------------------------------- */
+/* ---- objects ---- */
 
 static void add_field(struct strbuf *out, const struct strbuf *name, const char *p, size_t n)
 {
@@ -132,8 +130,7 @@ static json_t *parse_object(const char *p, size_t n)
     return json_loadb(p, n, JSON_ALLOW_NUL, NULL);
 }
 
-/* ---- SINGLELINE
- * ---------------------------------------------------------------------------------- */
+/* ---- SINGLELINE ---- */
 
 static bool list_contains(const json_t *list, const char *word)
 {
@@ -182,8 +179,7 @@ static enum convert_result single_line(struct convert_step *s, const struct reco
     return CONVERT_DONE;
 }
 
-/* ---- CSVTOJSON
- * ----------------------------------------------------------------------------------- */
+/* ---- CSVTOJSON ---- */
 
 static bool csv_step_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
@@ -228,8 +224,7 @@ static enum convert_result csv_to_json(struct convert_step *s, const struct reco
     return filled > 0 ? CONVERT_DONE : CONVERT_DROPPED;
 }
 
-/* ---- LOGTOJSON
- * ----------------------------------------------------------------------------------- */
+/* ---- LOGTOJSON ---- */
 
 static bool log_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {
@@ -293,8 +288,7 @@ static enum convert_result log_to_json(struct convert_step *s, const struct reco
     return CONVERT_DONE;
 }
 
-/* ---- ADDMETADATA, ADDBRACKETS
- * ---------------------------------------------------------------------- */
+/* ---- ADDMETADATA, ADDBRACKETS ---- */
 
 static bool metadata_open(struct convert_step *s, const json_t *option, struct convert_error *e)
 {

@@ -174,8 +174,7 @@ int sluice_consumer_note_begin(struct sluice_consumer_shard *shard, const void *
     return 0;
 }
 
-/* ---- requests
- * ------------------------------------------------------------------------------------ */
+/* ---- requests ---- */
 
 static void apply_result(struct sluice_consumer *c, struct lease *l, int code)
 {

@@ -70,8 +70,7 @@ static void add_chunk(struct lease *l, uint8_t *data, size_t len, uint64_t from,
     s->failures = 0;
 }
 
-/* ---- fetched
- * ------------------------------------------------------------------------------------- */
+/* ---- fetched ---- */
 
 static void on_fetched(struct sluice_fetched *f, void *user)
 {
@@ -106,8 +105,7 @@ static void start_fetch(struct lease *l)
     sluice_assert(code == 0);
 }
 
-/* ---- pushed
- * -------------------------------------------------------------------------------------- */
+/* ---- pushed ---- */
 
 static void on_pushed(struct sluice_subscription *u, struct sluice_pushed *p, void *user)
 {

@@ -63,8 +63,7 @@ static void word_set(uint32_t *word)
     env_uv_word_wake(word); /* the waiter may already have freed the word */
 }
 
-/* ---- the pool
- * ----------------------------------------------------------------------------------- */
+/* ---- the pool ---- */
 
 static void on_callback_done(struct env_msg *m);
 
@@ -182,8 +181,7 @@ int sluice_consumer_note(struct sluice_consumer_shard *shard, const void *note, 
         (struct checkpoint_request){.shard = shard, .is_note = true, .note = note, .len = len});
 }
 
-/* ---- the loop
- * ------------------------------------------------------------------------------------ */
+/* ---- the loop ---- */
 
 static void thread_end(struct env_msg *m)
 {
@@ -285,8 +283,7 @@ static void loop_stop(struct env_msg *m)
     }
 }
 
-/* ---- the program's thread
- * ------------------------------------------------------------------------ */
+/* ---- the program's thread ---- */
 
 static void thread_main(struct env *env, void *arg)
 {

@@ -34,7 +34,7 @@ static struct sluice_publisher_stream *stream_of(struct producer_hooks *h)
     return container_of(h, struct sluice_publisher_stream, hooks);
 }
 
-/* ---- outcomes ----------------------------------------------------------------------------- */
+/* ---- outcomes ---- */
 
 static void on_batch_ended(struct producer_hooks *h, const struct out_batch *b, int code,
                            enum sluice_outcome outcome)
@@ -81,7 +81,7 @@ static void refuse_first(struct sluice_publisher_stream *s, int code, const char
     core_refuse(s->core, code, message, cb, user);
 }
 
-/* ---- a stream's producer ------------------------------------------------------------------ */
+/* ---- a stream's producer ---- */
 
 static void flush_ended(void *user)
 {
@@ -334,7 +334,7 @@ static void core_tick(struct env_timer *t)
     core_schedule(c);
 }
 
-/* ---- opening, flushing, closing ------------------------------------------------------------ */
+/* ---- opening, flushing, closing ---- */
 
 struct publisher_core *core_open(struct sluice_client *client,
                                  const struct publisher_core_options *o, struct core_counts *counts)

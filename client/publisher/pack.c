@@ -12,7 +12,7 @@
 
 enum { SPARE_MAX = 64, AGGREGATE_OVERHEAD = 20 /* size of an empty aggregate: magic and MD5 */ };
 
-/* ---- memory -------------------------------------------------------------------------------- */
+/* ---- memory ---- */
 
 static struct pack *pack_acquire(struct sluice_publisher_stream *s, struct queue *q)
 {
@@ -76,7 +76,7 @@ static void pack_finish(struct pack *pack)
     }
 }
 
-/* ---- outcomes ------------------------------------------------------------------------------ */
+/* ---- outcomes ---- */
 
 static void pack_done(const struct sluice_put_result *r, void *user)
 {
@@ -119,7 +119,7 @@ void pack_refuse_all(struct sluice_publisher_stream *s, int code, const char *me
     }
 }
 
-/* ---- sending ------------------------------------------------------------------------------- */
+/* ---- sending ---- */
 
 static uint8_t *reserve_scratch(struct publisher_core *c, size_t n)
 {
@@ -179,7 +179,7 @@ void pack_send(struct sluice_publisher_stream *s, bool all)
     }
 }
 
-/* ---- gathering ----------------------------------------------------------------------------- */
+/* ---- gathering ---- */
 
 static uint32_t pack_limit(const struct sluice_publisher_stream *s)
 {
@@ -268,7 +268,7 @@ int pack_put(struct sluice_publisher_stream *s, const struct batch_record *r,
     return put_unaggregated(s, r, own, cb, user, created_ns);
 }
 
-/* ---- after a reshard ----------------------------------------------------------------------- */
+/* ---- after a reshard ---- */
 
 /* Adds each user record of `reader` to the aggregate of the shard that now covers its key. */
 static void reroute_records(struct sluice_publisher_stream *s, struct aggregate_reader *reader,

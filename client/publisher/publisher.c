@@ -13,7 +13,7 @@ enum {
     GATHER_NS = 100000 /* delay after draining the backlog, so that new records accumulate */
 };
 
-/* ---- putting ------------------------------------------------------------------------------- */
+/* ---- putting ---- */
 
 static bool is_full(const struct sluice_publisher *p, size_t cost)
 {
@@ -197,7 +197,7 @@ static void on_core_buffered_bytes(void *arg, size_t bytes)
     }
 }
 
-/* ---- streams and counts -------------------------------------------------------------------- */
+/* ---- streams and counts ---- */
 
 struct sluice_publisher_stream *sluice_publisher_stream(struct sluice_publisher *p,
                                                         const char *name)
@@ -254,7 +254,7 @@ size_t sluice_publisher_metrics(struct sluice_publisher *p, char *text, size_t s
     return counts_text(&p->counts, &s, text, size);
 }
 
-/* ---- flushing ------------------------------------------------------------------------------ */
+/* ---- flushing ---- */
 
 /* State of one flush. It is reference-counted by the loop and the waiting thread, which may time
  * out first. */
@@ -309,7 +309,7 @@ int sluice_publisher_flush(struct sluice_publisher *p, uint64_t timeout_ms)
     return done ? 0 : SLUICE_E_TIMEOUT;
 }
 
-/* ---- opening and closing ------------------------------------------------------------------- */
+/* ---- opening and closing ---- */
 
 static void loop_main(struct env *env, void *arg)
 {

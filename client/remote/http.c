@@ -39,8 +39,7 @@ struct remote {
     CURL **idle; /* stack of idle handles, with the most recently used on top */
 };
 
-/* ---- opening
- * ------------------------------------------------------------------------------------ */
+/* ---- opening ---- */
 
 static pthread_once_t curl_once = PTHREAD_ONCE_INIT;
 static CURLcode curl_init_result;
@@ -178,8 +177,7 @@ void remote_close(struct remote *r)
     free(r);
 }
 
-/* ---- connections
- * -------------------------------------------------------------------------------- */
+/* ---- connections ---- */
 
 struct remote_transfer {
     const struct remote_request *q;
@@ -265,8 +263,7 @@ static int on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl
     return cancelled(((struct remote_transfer *)arg)->q);
 }
 
-/* ---- calls
- * ---------------------------------------------------------------------------------------- */
+/* ---- calls ---- */
 
 static bool is_single_line(const char *s)
 {

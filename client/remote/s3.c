@@ -45,8 +45,7 @@ void s3_close(struct s3 *s)
     }
 }
 
-/* ---- calls
- * -------------------------------------------------------------------------------------- */
+/* ---- calls ---- */
 
 /* Returns the URL-encoded path "/bucket/key", which the caller frees, or NULL if S3 does not allow
  * these names. */
@@ -131,8 +130,7 @@ static int s3_call(struct s3 *s, const char *bucket, const char *key, struct rem
     return e;
 }
 
-/* ---- writing
- * ------------------------------------------------------------------------------------ */
+/* ---- writing ---- */
 
 static size_t content_headers(const struct s3_object *o, struct remote_header headers[2])
 {

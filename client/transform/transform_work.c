@@ -11,8 +11,7 @@ enum {
     SHARE_MAX = 8 << 20
 };
 
-/* ---- outputs
- * ----------------------------------------------------------------------------------- */
+/* ---- outputs ---- */
 
 static void count_buffered(struct transform_work *w)
 {

@@ -142,8 +142,7 @@ static bool on_stall(uint64_t waited_ms, const char *err, void *user)
     return !(l->consumer->ending && waited_ms >= ENDING_MS);
 }
 
-/* ---- leases
- * ------------------------------------------------------------------------------------ */
+/* ---- leases ---- */
 
 static void on_leased(struct lease *l)
 {

@@ -56,8 +56,7 @@ void writer_abort(struct transform_writer *w)
     }
 }
 
-/* ---- steps
- * ------------------------------------------------------------------------------------- */
+/* ---- steps ---- */
 
 static void schedule_step(struct transform_writer *w)
 {

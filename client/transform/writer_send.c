@@ -157,8 +157,7 @@ static void on_reply(struct request *r, const struct answer *a)
     }
 }
 
-/* ---- requests
- * ---------------------------------------------------------------------------------- */
+/* ---- requests ---- */
 
 static void request(struct writer_part *p)
 {

@@ -87,8 +87,7 @@ static bool string_rule_matches(const char *name, const json_t *operand, const j
     return len >= n && same(strcmp(name, "suffix") == 0 ? text + len - n : text, wanted, n);
 }
 
-/* ---- rules
- * --------------------------------------------------------------------------------------- */
+/* ---- rules ---- */
 
 static bool comparison_holds(const char *op, double value, double with)
 {
@@ -187,8 +186,7 @@ static bool leaf_matches(const json_t *rules, const json_t *value)
     return matches;
 }
 
-/* ---- fields
- * ---------------------------------------------------------------------------------------- */
+/* ---- fields ---- */
 
 static const char *const text_rules[] = {"prefix", "suffix", "equals-ignore-case", "wildcard"},
                          *const value_rules[] = {"anything-but", "numeric", "exists", "cidr"};

@@ -58,8 +58,7 @@ static int print_records(struct sluice_consumer_shard *s, const struct sluice_co
     return 0;
 }
 
-/* ---- the command
- * -------------------------------------------------------------------------------------- */
+/* ---- the command ---- */
 
 bool consume_parse_start(struct cli *c, struct sluice_position *start)
 {

@@ -28,8 +28,7 @@ struct multilang_session {
     unsigned refused; /* consecutive refused checkpoints during the current action */
 };
 
-/* ---- lines
- * ---------------------------------------------------------------------------------------- */
+/* ---- lines ---- */
 
 static bool send_message(struct multilang_session *t, json_t *j)
 {
@@ -63,8 +62,7 @@ static json_t *receive_message(struct multilang_session *t)
     return j;
 }
 
-/* ---- checkpoints
- * ----------------------------------------------------------------------------------- */
+/* ---- checkpoints ---- */
 
 /* Returns KCL's exception name for an error code (programs compare these names), or JSON null for
  * 0. */
@@ -120,8 +118,7 @@ static bool handle_checkpoint(struct multilang_session *t, struct sluice_consume
                                      error_name(code)));
 }
 
-/* ---- one action
- * -------------------------------------------------------------------------------------- */
+/* ---- one action ---- */
 
 static struct multilang_session *end_session(struct multilang_session *t)
 {

@@ -46,8 +46,7 @@ static uint64_t now_ms(void)
     return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
 }
 
-/* ---- one program
- * -------------------------------------------------------------------------------- */
+/* ---- one program ---- */
 
 static struct filter_process *start_filter(struct filter_pool *all)
 {
@@ -91,8 +90,7 @@ static int stop_filter(struct filter_process *f, bool at_once)
     return status;
 }
 
-/* ---- a call
- * -------------------------------------------------------------------------------------- */
+/* ---- a call ---- */
 
 struct filter_call {
     struct filter_pool *all;

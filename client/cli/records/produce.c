@@ -54,7 +54,7 @@ struct produce_context {
     uint64_t rejected, unknown;
 };
 
-/* ---- outcomes ------------------------------------------------------------------------------ */
+/* ---- outcomes ---- */
 
 static void on_task(struct env_task *t);
 
@@ -137,7 +137,7 @@ static void flush_outcomes(struct produce_context *p)
     }
 }
 
-/* ---- records ------------------------------------------------------------------------------- */
+/* ---- records ---- */
 
 struct produce_record {
     const char *key, *data;
@@ -241,7 +241,7 @@ static void put_record(struct produce_context *p, const struct produce_record *r
     core_put(p->stream, &r, NULL, on_put_done, s, env_now_ns(p->cli->env));
 }
 
-/* ---- the loop ------------------------------------------------------------------------------ */
+/* ---- the loop ---- */
 
 static void input_ready(struct cli_input *i)
 {

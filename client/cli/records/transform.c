@@ -15,8 +15,7 @@ struct transform_command {
     struct filter_pool *filters;
 };
 
-/* ---- copies
- * -------------------------------------------------------------------------------------- */
+/* ---- copies ---- */
 
 static int copy_record(struct sluice_consumer_shard *s, const struct sluice_consumer_record *r)
 {
@@ -161,8 +160,7 @@ static bool on_response(void *arg, size_t i, const char *line, size_t len)
                : put_output(p, i, &(struct sluice_record){.data = line, .data_len = len});
 }
 
-/* ---- lines
- * --------------------------------------------------------------------------------------- */
+/* ---- lines ---- */
 
 static void add_line(struct strbuf *b, const void *data, size_t n)
 {
@@ -211,8 +209,7 @@ static int filter_records(struct sluice_consumer_shard *s, const struct sluice_c
     return good ? 0 : 1;
 }
 
-/* ---- the command
- * --------------------------------------------------------------------------------- */
+/* ---- the command ---- */
 
 static void on_error(const char *text, void *user)
 {

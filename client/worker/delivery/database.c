@@ -46,8 +46,7 @@ struct database {
     unsigned n_idle;
 };
 
-/* ---- opening
- * ------------------------------------------------------------------------------------ */
+/* ---- opening ---- */
 
 void database_close(struct database *d)
 {
@@ -126,8 +125,7 @@ struct database *database_open(const Sluice__Connection *c, char reason[ERR_MAX]
     return d;
 }
 
-/* ---- waiting
- * ------------------------------------------------------------------------------------ */
+/* ---- waiting ---- */
 
 static void set_error(struct database_session *u, const char *what)
 {
@@ -277,8 +275,7 @@ void database_end(struct database_session *u)
     PQfinish(u->c);
 }
 
-/* ---- statements
- * --------------------------------------------------------------------------------- */
+/* ---- statements ---- */
 
 static bool flush_output(struct database_session *u, unsigned *left_ms)
 {

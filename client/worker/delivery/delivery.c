@@ -373,8 +373,7 @@ static void delivery_close(void *running)
     free(r);
 }
 
-/* ---- start and stop
- * -------------------------------------------------------------------------------------------- */
+/* ---- start and stop ---- */
 
 static uint64_t or_default(uint64_t value, uint64_t def)
 {

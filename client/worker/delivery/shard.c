@@ -4,8 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/worker/delivery/batch.h"
-#include "client/worker/delivery/write_intent.h"
+#include "client/worker/delivery/shard_impl.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
 
@@ -18,45 +17,9 @@ enum {
     TRANSFORM_RECORDS_MAX = 10000
 };
 
-enum step { GATHER, SAVE_INTENT, BACK_UP, TRANSFORM, WRITE, FAILURES, CHECKPOINT };
-
-struct delivery_shard {
-    /* settings for the current batch: `latest`, or the version under which it was planned */
-    const struct delivery *delivery;
-    const struct delivery *latest;
-    struct delivery_shard_ops ops;
-    uint32_t shard;
-    uint64_t created_s;
-
-    enum step step;
-    struct batch batch;
-    struct write_intent intent;
-    bool planned; /* the write intent is saved, and fixes where the batch ends */
-    /* bytes reserved from the worker's budget; the part of them that records use */
-    size_t memory, memory_used;
-    uint64_t gather_ms; /* time at which the batch got its first record; 0: the batch is empty */
-    /* position of the next record that has not been added to a batch */
-    struct sluice_consumer_position next;
-    uint64_t expired_to; /* expired records before this offset have already been reported */
-
-    size_t transformed;
-    uint32_t attempts; /* number of attempts at the current step */
-    uint64_t began_ms; /* time of the first attempt at the current step */
-    uint64_t not_before_ms;
-
-    Sluice__JobState state;
-    char error[512], reason[640];
-    uint64_t behind_ms;
-};
-
 static uint64_t now(const struct delivery_shard *s)
 {
     return s->ops.now_ms(s->ops.user);
-}
-
-static uint64_t wall_now(const struct delivery_shard *s)
-{
-    return s->ops.wall_ms(s->ops.user);
 }
 
 static void log_shard(const struct delivery_shard *s, const char *format, ...)
@@ -194,8 +157,7 @@ static void count_memory(struct delivery_shard *s, size_t lines)
     }
 }
 
-/* ---- steps
- * ------------------------------------------------------------------------------------------- */
+/* ---- steps ---- */
 
 static enum shard_result save_intent(struct delivery_shard *s)
 {
@@ -482,8 +444,7 @@ static enum shard_result deliver(struct delivery_shard *s)
     return a;
 }
 
-/* ---- gathering
- * ----------------------------------------------------------------------------------------- */
+/* ---- gathering ---- */
 
 static int compare_positions(struct sluice_consumer_position a, struct sluice_consumer_position b)
 {
@@ -625,7 +586,7 @@ enum shard_result delivery_shard_finish(struct delivery_shard *s)
     return a;
 }
 
-/* ---- opening, status and closing ---- */
+/* ---- opening and closing ---- */
 
 struct delivery_shard *delivery_shard_open(const struct delivery *d,
                                            const struct delivery_shard_ops *w, uint32_t shard,
@@ -653,40 +614,6 @@ void delivery_shard_set_created(struct delivery_shard *s, uint64_t created_s)
 bool delivery_shard_is_idle(const struct delivery_shard *s)
 {
     return s->step == GATHER && s->batch.n == 0;
-}
-
-/* Writes a warning to `text` if the oldest undelivered record is older than half of the stream's
- * retention, and otherwise an empty string. */
-static void warn_of_expiry(struct delivery_shard *s, char *text, size_t len)
-{
-    uint64_t retention_ms = s->ops.retention_ms(s->ops.user), at = wall_now(s),
-             age = s->batch.last.subs > 0 && at > s->batch.first.time_ms
-                       ? at - s->batch.first.time_ms
-                       : s->behind_ms;
-    text[0] = '\0';
-    if (retention_ms != 0 && age > retention_ms / 2) {
-        uint64_t left = age < retention_ms ? (retention_ms - age) / 60000 : 0;
-        snprintf(text, len, "%sthe oldest record that waits expires in %llu minutes",
-                 s->error[0] != '\0' ? "; " : "", (unsigned long long)left);
-    }
-}
-
-void delivery_shard_get_state(struct delivery_shard *s, Sluice__JobState *out)
-{
-    Sluice__JobState__State state = s->error[0] != '\0' ? SLUICE__JOB_STATE__STATE__STUCK
-                                    : s->behind_ms > s->delivery->buffer_ms
-                                        ? SLUICE__JOB_STATE__STATE__RUNNING
-                                        : SLUICE__JOB_STATE__STATE__WAITING;
-    if (state != s->state.state) {
-        s->state.state = state;
-        s->state.since_ms = wall_now(s);
-    }
-    char expiry[128];
-    warn_of_expiry(s, expiry, sizeof expiry);
-    snprintf(s->reason, sizeof s->reason, "%s%s", s->error, expiry);
-    *out = s->state;
-    out->reason = s->reason;
-    out->told_ms = wall_now(s);
 }
 
 void delivery_shard_close(struct delivery_shard *s, Sluice__JobState *last)

@@ -38,8 +38,7 @@ struct http_sink {
     bool gzip;
 };
 
-/* ---- opening
- * ------------------------------------------------------------------------------------ */
+/* ---- opening ---- */
 
 static void http_close(void *sink)
 {
@@ -100,8 +99,7 @@ static void *http_open(const struct sink_options *o, char err[ERR_MAX])
     return NULL;
 }
 
-/* ---- a request
- * ---------------------------------------------------------------------------------- */
+/* ---- a request ---- */
 
 /* Derives the request id, a version 8 UUID (RFC 9562), from everything that identifies these
  * records. */

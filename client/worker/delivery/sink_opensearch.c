@@ -40,8 +40,7 @@ struct opensearch {
     Sluice__DeliveryIndex__Rotation rotation;
 };
 
-/* ---- opening
- * ------------------------------------------------------------------------------------ */
+/* ---- opening ---- */
 
 static void opensearch_close(void *sink)
 {
@@ -95,8 +94,7 @@ static void *opensearch_open(const struct sink_options *o, char err[ERR_MAX])
     return s;
 }
 
-/* ---- names
- * -------------------------------------------------------------------------------------- */
+/* ---- names ---- */
 
 static void format_index_name(const struct opensearch *s, const struct sink_record *r,
                               char out[INDEX_SIZE])
@@ -149,8 +147,7 @@ static char *format_user_id(const json_t *field)
                : NULL;
 }
 
-/* ---- a request
- * ---------------------------------------------------------------------------------- */
+/* ---- a request ---- */
 
 struct bulk_request {
     struct opensearch *s;

@@ -187,8 +187,7 @@ static bool marker_save(struct database_session *u, const struct pg_table *t,
     return r != NULL;
 }
 
-/* ---- rows
- * --------------------------------------------------------------------------------------- */
+/* ---- rows ---- */
 
 /* Returns true if the SQLSTATE blames a row's values, a constraint or a trigger, so that retrying
  * the row cannot help. */
@@ -368,8 +367,7 @@ static bool insert_all(struct postgres_batch *w)
     return ok && read_refusals(w);
 }
 
-/* ---- a batch
- * ------------------------------------------------------------------------------------ */
+/* ---- a batch ---- */
 
 static bool write_batch(struct postgres_sink *p, struct database_session *u, struct sink_batch *b,
                         const struct pg_table *t)

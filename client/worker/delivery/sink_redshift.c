@@ -41,8 +41,7 @@ struct redshift_sink {
     char job_id[33];
 };
 
-/* ---- settings
- * ----------------------------------------------------------------------------------- */
+/* ---- settings ---- */
 
 /* Parses the SQL identifier at `p` and appends it to `out` in quotes. As in SQL, an unquoted
  * identifier is folded to lower case. Returns the position after it, or NULL if it is invalid. */
@@ -254,8 +253,7 @@ static char *stage_object(struct redshift_sink *r, struct sink_batch *b)
     return key;
 }
 
-/* ---- loading
- * ------------------------------------------------------------------------------------ */
+/* ---- loading ---- */
 
 /* Runs a statement on the table of progress markers, whose name replaces the %s in `format`.
  * Returns the result, or NULL on failure. */

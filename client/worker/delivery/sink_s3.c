@@ -37,8 +37,7 @@ struct s3_sink {
     struct idle_evaluator *idle; /* idle query evaluators; each writing thread uses its own */
 };
 
-/* ---- settings
- * --------------------------------------------------------------------------------------- */
+/* ---- settings ---- */
 
 static int queries_open(struct s3_sink *p, const Sluice__DeliveryObjects *o, char err[ERR_MAX])
 {
@@ -242,8 +241,7 @@ static int compare_records(const void *a, const void *b)
     return d != 0 ? d : (x->order > y->order) - (x->order < y->order);
 }
 
-/* ---- one object
- * ------------------------------------------------------------------------------------------- */
+/* ---- one object ---- */
 
 static bool ends_with_newline(const struct sink_record *r)
 {

@@ -9,8 +9,7 @@
 #include "proto/base.h"
 #include "proto/util/strbuf.h"
 
-/* ---- the table's columns
- * ------------------------------------------------------------------------ */
+/* ---- the table's columns ---- */
 
 void table_free(struct pg_table *t)
 {
@@ -82,8 +81,7 @@ bool pg_table_describe(struct database_session *u, const Sluice__DeliveryTable *
     return true;
 }
 
-/* ---- rows
- * --------------------------------------------------------------------------------------- */
+/* ---- rows ---- */
 
 static int compare_rows(const void *a, const void *b, void *arg)
 {
@@ -97,8 +95,7 @@ void table_sort(const struct pg_table *t, struct pg_row *rows, size_t n)
     qsort_r(rows, n, sizeof *rows, compare_rows, (void *)(uintptr_t)t);
 }
 
-/* ---- the statement
- * ------------------------------------------------------------------------------ */
+/* ---- the statement ---- */
 
 static void add_literal(struct strbuf *s, PGconn *c, const char *text, size_t n)
 {

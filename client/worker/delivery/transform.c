@@ -27,8 +27,7 @@ struct transform_function {
     bool source;
 };
 
-/* ---- the request
- * ------------------------------------------------------------------------------------ */
+/* ---- the request ---- */
 
 static struct seqno record_seqno(const struct sink_batch *b, const struct sink_record *r)
 {
@@ -228,8 +227,7 @@ const char *transform_apply_response(struct sink_batch *b, const char *body, siz
     return NULL;
 }
 
-/* ---- the call
- * -------------------------------------------------------------------------------------------- */
+/* ---- the call ---- */
 
 static void call_failed(struct sink_batch *b, const char *name, const char *code, const char *err)
 {

@@ -32,8 +32,7 @@ void event_sequence(const struct event_source *s, const struct sluice_consumer_r
     seqno_format(&q, text);
 }
 
-/* ---- writing
- * ----------------------------------------------------------------------------------- */
+/* ---- writing ---- */
 
 static size_t names_size(const struct event_source *s)
 {
@@ -122,8 +121,7 @@ char *event_write(const struct event_source *s, const struct sluice_consumer_rec
     return text;
 }
 
-/* ---- reading
- * ------------------------------------------------------------------------------------- */
+/* ---- reading ---- */
 
 /* Returns the index of the record with the sequence number `id`, or q->n if it is not in the
  * batch. */

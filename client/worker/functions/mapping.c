@@ -67,8 +67,7 @@ static int mapping_drain_on_loop(void *arg)
     return r->posting == 0;
 }
 
-/* ---- start and stop
- * ------------------------------------------------------------------------------ */
+/* ---- start and stop ---- */
 
 static char *hidden_stream_name(const struct job *j)
 {

@@ -75,8 +75,7 @@ static void on_report_posted(struct env_msg *m)
     r->posting--;
 }
 
-/* ---- into a stream
- * --------------------------------------------------------------------------------- */
+/* ---- into a stream ---- */
 
 static void on_put_done(const struct sluice_put_result *r, void *user)
 {

@@ -39,8 +39,7 @@ struct sluice_consumer_position mapping_checkpoint(const struct mapping_shard *s
     return first;
 }
 
-/* ---- writing
- * ----------------------------------------------------------------------------------- */
+/* ---- writing ---- */
 
 /* Adds key group `i` to the note. Returns true if the checkpoint alone does not describe the
  * group's state. */
@@ -148,8 +147,7 @@ void mapping_shard_saved(struct mapping_shard *s, int code)
     }
 }
 
-/* ---- reading
- * --------------------------------------------------------------------------------------- */
+/* ---- reading ---- */
 
 static Sluice__MappingNote *unpack_note(const void *note, size_t len)
 {

@@ -161,8 +161,7 @@ void mapping_shard_stop(struct mapping_shard *s)
     s->stopping = true;
 }
 
-/* ---- batches
- * ------------------------------------------------------------------------------------- */
+/* ---- batches ---- */
 
 /* Returns how many of the key group's first records form its next batch. Sets *wait to the ms for
  * which the batch may still grow, or to 0 if it is ready. */

@@ -76,8 +76,7 @@ static void state_remove(const struct mapping_lease *h, uint64_t id, size_t len)
     }
 }
 
-/* ---- saving
- * ------------------------------------------------------------------------------------------ */
+/* ---- saving ---- */
 
 struct progress_save {
     struct mapping_lease *held; /* the shard to notify; NULL: it has been released */

@@ -94,9 +94,7 @@ static enum MHD_Result respond_with_event(struct runtime *r, struct MHD_Connecti
     return result;
 }
 
-/* ---- requests
- * -------------------------------------------------------------------------------------------------
- */
+/* ---- requests ---- */
 
 static enum MHD_Result handle_next(struct runtime *r, struct MHD_Connection *c)
 {

@@ -25,8 +25,7 @@ const char *sandbox_runtime(const struct sandbox_options *o)
     return o->open ? o->runtime : SANDBOX_RUNTIME_PATH;
 }
 
-/* ---- the request
- * ------------------------------------------------------------------------------------------ */
+/* ---- the request ---- */
 
 static bool add_field(struct strbuf *t, const char *name, const char *value)
 {

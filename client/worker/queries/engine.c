@@ -84,8 +84,7 @@ char *query_engine_targets(struct query_engine *e, uint32_t *plan, char err[ERR_
     return targets;
 }
 
-/* ---- tasks
- * -------------------------------------------------------------------------------------- */
+/* ---- tasks ---- */
 
 /* Takes the engine's lock and returns true if the task's process is still running. Otherwise fills
  * `err` and returns false, without the lock. */
@@ -171,8 +170,7 @@ bool query_task_restore(struct query_engine *e, const struct query_task *t, cons
     return finish_call(e, ok, err);
 }
 
-/* ---- records
- * ------------------------------------------------------------------------------------ */
+/* ---- records ---- */
 
 static bool put_input(struct query_engine *e, uint32_t task, const struct query_input *in)
 {

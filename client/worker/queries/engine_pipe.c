@@ -68,8 +68,7 @@ bool query_pipe_broken(struct query_engine *e, const char *err)
     return false;
 }
 
-/* ---- pipes
- * -------------------------------------------------------------------------------------- */
+/* ---- pipes ---- */
 
 static bool wait_for_pipe(struct query_engine *e, int fd, short events)
 {

@@ -55,8 +55,7 @@ void query_link_close(struct query_link *l)
     free(l);
 }
 
-/* ---- puts
- * --------------------------------------------------------------------------------------- */
+/* ---- puts ---- */
 
 static void stop_task(struct env_task *t)
 {
@@ -176,8 +175,7 @@ bool query_link_flush(struct query_link *l, uint64_t *first, uint64_t *last, cha
     return code == 0;
 }
 
-/* ---- reading
- * ------------------------------------------------------------------------------------ */
+/* ---- reading ---- */
 
 struct link_read {
     bool (*each)(void *user, uint64_t offset, const struct batch_record *r);

@@ -13,8 +13,7 @@ enum {
         8 << 20 /* bytes of pieces that are buffered before they are passed to the engine */
 };
 
-/* ---- saving
- * ------------------------------------------------------------------------------------- */
+/* ---- saving ---- */
 
 struct partition_save {
     struct query_shard *shard;

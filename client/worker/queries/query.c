@@ -170,8 +170,7 @@ bool query_describe_shard(struct query_run *q, const struct sluice_consumer_shar
     return found;
 }
 
-/* ---- streams that are read and written
- * ------------------------------------------------------------ */
+/* ---- streams that are read and written ---- */
 
 /* Searches a comma-separated list and sets *number to the name's index. Returns false, with *number
  * set to the list's length, if it is absent. */
@@ -267,8 +266,7 @@ static bool load_partitions(struct query_run *q, char err[ERR_MAX])
     return found == q->partitions;
 }
 
-/* ---- start and stop
- * ------------------------------------------------------------------------------ */
+/* ---- start and stop ---- */
 
 static void log_line(void *user, const char *text)
 {

@@ -100,8 +100,7 @@ static int restart_shard(struct query_shard *h, const char *err)
     return SLUICE_CONSUMER_RESTART;
 }
 
-/* ---- outputs
- * ------------------------------------------------------------------------------------ */
+/* ---- outputs ---- */
 
 /* Returns the transformation's target number for an output, or -1 if it has no destination. */
 static int target_of(const struct query_run *q, const struct query_output *o)
@@ -187,8 +186,7 @@ static int put_outputs(struct query_shard *h, const struct sluice_consumer_recor
     return code;
 }
 
-/* ---- records
- * ------------------------------------------------------------------------------------ */
+/* ---- records ---- */
 
 /* Runs the engine on a batch, and writes its outputs to their targets. Returns false and fills
  * `err` on failure. */
@@ -276,8 +274,7 @@ static size_t cuts_from(const struct query_shard *h, uint64_t offset, const uint
     return h->n_cuts - i;
 }
 
-/* ---- checkpoints
- * -------------------------------------------------------------------------------- */
+/* ---- checkpoints ---- */
 
 static int save_checkpoint(struct query_shard *h)
 {

@@ -23,8 +23,7 @@ enum {
 
 static const char too_large[] = "it has more than 64 MiB, which is the most for a table";
 
-/* ---- gzip
- * --------------------------------------------------------------------------------------- */
+/* ---- gzip ---- */
 
 static bool decompress(struct archive *a, uint8_t *out, size_t *len)
 {
@@ -68,8 +67,7 @@ bool table_unpack(uint8_t **data, size_t *len, char err[ERR_MAX])
     return true;
 }
 
-/* ---- S3
- * ----------------------------------------------------------------------------------------- */
+/* ---- S3 ---- */
 
 static bool load_object(const Sluice__QueryTable *t, const Sluice__Connection *c, uint8_t **data,
                         size_t *len, char err[ERR_MAX])
@@ -92,8 +90,7 @@ static bool load_object(const Sluice__QueryTable *t, const Sluice__Connection *c
     return code == 0;
 }
 
-/* ---- PostgreSQL
- * --------------------------------------------------------------------------------- */
+/* ---- PostgreSQL ---- */
 
 static void put_field(FILE *to, const char *text, bool quoted)
 {

@@ -48,8 +48,7 @@ struct query_tables {
     bool loading;         /* `loader` is submitted or running */
 };
 
-/* ---- one table
- * ---------------------------------------------------------------------------------- */
+/* ---- one table ---- */
 
 static bool write_part(struct query_tables *t, struct query_link *link,
                        const struct block_table_part *p)

@@ -590,7 +590,7 @@ static void test_records_that_were_deleted_unread_are_counted(void **state)
     scene_close(g);
 }
 
-/* ---- errors ---- */
+/* ---- errors and pushed records ---- */
 
 static bool upgrade_error_is_reported(struct scene *g)
 {
@@ -649,8 +649,6 @@ static void test_errors(void **state)
     await(g, has_a_shard);
     scene_close(g); /* closes a running consumer */
 }
-
-/* ---- push ---- */
 
 static void test_pushed_records(void **state)
 {

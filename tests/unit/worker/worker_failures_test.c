@@ -79,8 +79,7 @@ static void test_failures_count_as_memory(void **state)
     scene_close(g);
 }
 
-/* ---- transformation
- * ------------------------------------------------------------------------------- */
+/* ---- transformation ---- */
 
 static unsigned failing_calls;
 

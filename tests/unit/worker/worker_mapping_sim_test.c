@@ -153,8 +153,7 @@ static void log_line(void *user, const char *line)
     }
 }
 
-/* ---- the function
- * ---------------------------------------------------------------------------------- */
+/* ---- the function ---- */
 
 static struct mapping_sim_record *record_at(struct mapping_sim *g,
                                             const struct sluice_consumer_record *r)
@@ -245,8 +244,7 @@ static void run_function(struct mapping_sim *g, const struct mapping_call *c,
     a->len = n + (size_t)snprintf(text + n, capacity - n, "}");
 }
 
-/* ---- the cluster
- * ------------------------------------------------------------------------------------- */
+/* ---- the cluster ---- */
 
 static void apply_save(struct mapping_sim_shard *sh, struct mapping_sim_op *p)
 {
@@ -307,8 +305,7 @@ static void complete_op(struct mapping_sim *g, struct mapping_sim_op *p, bool al
     }
 }
 
-/* ---- workers
- * --------------------------------------------------------------------------------------------- */
+/* ---- workers ---- */
 
 static void worker_starts(struct mapping_sim *g)
 {

@@ -21,8 +21,7 @@
 #include "client/worker/functions/pool.h"
 #include "proto/base.h"
 
-/* ---- the runtime client
- * ----------------------------------------------------------------------------------- */
+/* ---- the runtime client ---- */
 
 /* Sends a runtime API request, and reads the response into `head` and its body into `data`. Returns
  * the body's length. */
@@ -86,9 +85,7 @@ static int run_runtime_client(const char *address)
     }
 }
 
-/* ---- the pool
- * ------------------------------------------------------------------------------------------------
- */
+/* ---- the pool ---- */
 
 static char code_dir[64], printed[4096];
 static struct runner_pool pool;

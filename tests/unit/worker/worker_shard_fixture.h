@@ -131,8 +131,7 @@ static inline void log_line(void *user, const char *line)
     snprintf(g->log + n, sizeof g->log - n, "%s\n", line);
 }
 
-/* ---- the store
- * ----------------------------------------------------------------------------------- */
+/* ---- the store ---- */
 
 static inline void put_object(struct delivery_fixture *g, struct stored_object *v, size_t *n,
                               const struct sink_batch *b)
@@ -217,8 +216,7 @@ static inline void write_backup(void *sink, struct sink_batch *b)
     }
 }
 
-/* ---- the worker
- * ----------------------------------------------------------------------------------- */
+/* ---- the worker ---- */
 
 static inline struct delivery_fixture *scene_open(void)
 {

@@ -31,9 +31,7 @@ enum {
     OOM_SCORE = 500
 };
 
-/* ---- files
- * ------------------------------------------------------------------------------------------------
- */
+/* ---- files ---- */
 
 void sandbox_format_inode(const struct stat *st, char inode[SANDBOX_INODE_MAX])
 {
@@ -100,8 +98,7 @@ static bool apply_landlock(void)
            syscall(SYS_landlock_restrict_self, rules, 0) == 0;
 }
 
-/* ---- system calls
- * ------------------------------------------------------------------------------------------- */
+/* ---- system calls ---- */
 
 /* System calls that fail with EPERM. A function does not need them, and they are common ways out of
  * a sandbox. shmget, like memfd_create, would allocate memory that the process's usage does not

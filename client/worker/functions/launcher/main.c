@@ -42,8 +42,7 @@ static _Noreturn void refuse_request(const char *text)
     exit(1);
 }
 
-/* ---- the request
- * ---------------------------------------------------------------------------------------- */
+/* ---- the request ---- */
 
 /* One process to start. */
 struct launch {
