@@ -23,7 +23,7 @@ enum front_use {
     FRONT_USE_RESET        /* an APPLICATION_RESET request */
 };
 
-/* Key prefix of the items that store DynamoDB tables in an application. */
+/* Key prefix of the items that hold DynamoDB data: t/TABLE is a definition, t/TABLE/KEY a row. */
 #define FRONT_TABLE_KEYS "t/"
 
 struct front_request {

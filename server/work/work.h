@@ -75,7 +75,7 @@ struct work_call *work_submit(struct lane *l, const struct work_request *w,
                               void (*done)(void *arg, struct work_result *r), void *arg);
 /* Submits a task that validates a continuous query and reports what it needs. The packed `query` is
  * copied. `done` receives 0 with a JSON payload; INVALID with the query's error in `err`; REFUSED
- * after 3 s if there is no worker; or BUSY. */
+ * if no worker connects in time; or BUSY. */
 struct work_call *work_check_query(struct lane *l, const void *query, size_t n,
                                    void (*done)(void *arg, struct work_result *r), void *arg);
 /* Cancels the task's `done` callback; it must not have run yet. A function that has started

@@ -277,7 +277,7 @@ static void build_each(struct planner_stmt *s, struct sql_wrapper *f)
         bool alone = json_object_get(s->node, "from_table") == m->from &&
                      table_ref_relation(s, m)->kind == PLAN_SOURCE &&
                      tree_find(json_object_get(s->node, "select_list"), is_unnest, NULL) == NULL;
-        /* each record yields at most one row */
+        /* if `alone`, each record yields at most one row, so __at orders the output fully */
         f->order = alone && !arrived ? " ORDER BY __at" : f->order;
         return;
     }

@@ -117,7 +117,7 @@ void firehose_write(struct aws_writer *w, const struct aws_value *v, enum fireho
     case AWS_MAP:
         aws_write_object(w);
         for (uint32_t i = 0; i < v->list.n; i++) {
-            char key[128]; /* the keys are column names */
+            char key[128]; /* keys are column names; a longer one is truncated */
             struct aws_text t = v->list.v[2 * i].text;
             size_t n = min_u64(t.n, sizeof key - 1);
             memcpy(key, t.p, n);
