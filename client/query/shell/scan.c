@@ -12,7 +12,7 @@
 
 enum { BATCH_BYTES = 1 << 20, TIMEOUT_MS = 60000 };
 
-struct shard_scan {
+struct shard_reader {
     struct sluice *s;
     struct sluice_reader *reader;
     struct env_task wake;
@@ -28,7 +28,7 @@ struct shard_scan {
     char err[ERR_MAX];
 };
 
-static size_t append_bytes(struct shard_scan *x, const void *p, size_t n)
+static size_t append_bytes(struct shard_reader *x, const void *p, size_t n)
 {
     if (x->n_bytes + n > x->cap_bytes) {
         x->cap_bytes = (x->n_bytes + n) * 2;
@@ -39,7 +39,7 @@ static size_t append_bytes(struct shard_scan *x, const void *p, size_t n)
     return x->n_bytes - n;
 }
 
-static void add_row(struct shard_scan *x, const struct batch_record *r, uint64_t offset,
+static void add_row(struct shard_reader *x, const struct batch_record *r, uint64_t offset,
                     uint64_t time_ms)
 {
     if (x->n == x->cap) {
@@ -54,7 +54,7 @@ static void add_row(struct shard_scan *x, const struct batch_record *r, uint64_t
 
 static void on_records(struct sluice_reader *r, const struct sluice_records *b, void *user)
 {
-    struct shard_scan *x = user;
+    struct shard_reader *x = user;
     x->created_s = b->shard_created_s;
     if (b->time_ms > x->until_ms) { /* arrival times within a shard never decrease */
         x->ended = true;
@@ -79,7 +79,7 @@ static void on_records(struct sluice_reader *r, const struct sluice_records *b, 
 static void on_ended(struct sluice_reader *r, const struct sluice_read_end *end, void *user)
 {
     (void)r;
-    struct shard_scan *x = user;
+    struct shard_reader *x = user;
     x->ended = true;
     x->code = end->code;
     err_set(x->err, "%s", end->message[0] != '\0' ? end->message : sluice_error_text(end->code));
@@ -88,21 +88,21 @@ static void on_ended(struct sluice_reader *r, const struct sluice_read_end *end,
 
 static void stop_loop(struct env_task *t)
 {
-    struct shard_scan *x = container_of(t, struct shard_scan, wake);
+    struct shard_reader *x = container_of(t, struct shard_reader, wake);
     env_stop(sluice_env(x->s));
 }
 
 /* Runs one empty iteration of the event loop to update its cached time, which does not advance
  * between calls. */
-static void refresh_loop_time(struct shard_scan *x)
+static void refresh_loop_time(struct shard_reader *x)
 {
     env_defer(sluice_env(x->s), &x->wake, stop_loop);
     env_uv_run(sluice_env(x->s));
 }
 
-int scan_open(struct sluice *s, const struct scan_options *o, struct shard_scan **out)
+int scan_open(struct sluice *s, const struct scan_options *o, struct shard_reader **out)
 {
-    struct shard_scan *x = xcalloc(1, sizeof *x);
+    struct shard_reader *x = xcalloc(1, sizeof *x);
     x->s = s;
     x->until_ms = o->until_ms;
     const struct sluice_reader_options options = {.no_follow = o->open,
@@ -124,7 +124,7 @@ int scan_open(struct sluice *s, const struct scan_options *o, struct shard_scan 
     return 0;
 }
 
-int64_t scan_next(struct shard_scan *x, const struct scan_row **rows, const char **err)
+int64_t scan_next(struct shard_reader *x, const struct scan_row **rows, const char **err)
 {
     x->n = x->n_bytes = 0;
     if (!x->ended) {
@@ -149,17 +149,17 @@ int64_t scan_next(struct shard_scan *x, const struct scan_row **rows, const char
     return (int64_t)x->n;
 }
 
-uint64_t scan_shard_created_s(const struct shard_scan *x)
+uint64_t scan_shard_created_s(const struct shard_reader *x)
 {
     return x->created_s;
 }
 
-uint64_t scan_next_offset(const struct shard_scan *x)
+uint64_t scan_next_offset(const struct shard_reader *x)
 {
     return x->next_offset;
 }
 
-void scan_close(struct shard_scan *x)
+void scan_close(struct shard_reader *x)
 {
     sluice_reader_close(x->reader);
     aggregate_reader_deinit(&x->aggregate);

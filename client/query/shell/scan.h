@@ -5,7 +5,7 @@
 
 #include "client/sluice.h"
 
-struct shard_scan;
+struct shard_reader;
 
 struct scan_row {
     uint64_t offset, time_ms;
@@ -24,14 +24,14 @@ struct scan_options {
 
 /* Starts a scan, which has exclusive use of `s` until scan_close(). Successive calls may come from
  * different threads. Returns 0 or a SLUICE_E_ code. */
-int scan_open(struct sluice *s, const struct scan_options *o, struct shard_scan **out);
+int scan_open(struct sluice *s, const struct scan_options *o, struct shard_reader **out);
 /* Waits for the next batch of rows, which are valid until the next call. Returns their number, 0 at
  * the end, or -1 on failure; *err is then valid until scan_close(). */
-int64_t scan_next(struct shard_scan *x, const struct scan_row **rows, const char **err);
+int64_t scan_next(struct shard_reader *x, const struct scan_row **rows, const char **err);
 /* for sequence numbers; valid after the first batch */
-uint64_t scan_shard_created_s(const struct shard_scan *x);
+uint64_t scan_shard_created_s(const struct shard_reader *x);
 /* Returns the offset after the last record read. Call it after the scan has ended. */
-uint64_t scan_next_offset(const struct shard_scan *x);
-void scan_close(struct shard_scan *x);
+uint64_t scan_next_offset(const struct shard_reader *x);
+void scan_close(struct shard_reader *x);
 
 #endif

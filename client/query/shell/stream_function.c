@@ -41,7 +41,7 @@ struct stream_scan_global {
 struct stream_scan_local {
     const struct stream_bind_data *bind_data;
     struct sluice *handle;
-    struct shard_scan *scan;
+    struct shard_reader *scan;
     struct stream_shard *shard;
     const struct scan_row *rows;
     int64_t n, at;

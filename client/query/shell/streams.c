@@ -156,7 +156,7 @@ static int sample_records(struct sluice *handle, struct stream_table *t, char er
                                  .open = t->shards[i].open,
                                  .until_ms = UINT64_MAX,
                                  .from = {.kind = SLUICE_AT_OFFSET}};
-        struct shard_scan *x;
+        struct shard_reader *x;
         const struct scan_row *rows;
         const char *scan_err;
         int code = find_sample_offset(handle, t->name, o.shard, each, &o.from.offset);
