@@ -39,7 +39,7 @@ check "no statement changes a stream, and the reason is told" not_changed
 between=$("$sluice" sql --format csv "SELECT max(approximate_arrival_time) FROM orders" | sed -n 2p | tr -d '\r')
 check "conditions on times and shards leave out nothing" asks 'same true' \
     "SELECT (SELECT count(*) FROM orders WHERE approximate_arrival_time <= '$between' AND shard_id = 'shardId-000000000000') + (SELECT count(*) FROM orders WHERE shard_id = 'shardId-000000000001') = 6002 AS same"
-check "a user's table takes precedence over a stream of the same name" asks 'n 1' \
+check "a user's table takes precedence over a stream of the same name" asks 'Count 1 n 1' \
     'CREATE TABLE orders AS SELECT 7 AS id; SELECT count(*) AS n FROM orders'
 check "CSV keeps what is in a text" asks 'a,b "x,""y""",' "SELECT 'x,\"y\"' AS a, NULL AS b"
 check "JSON" [ "$("$sluice" sql --format json "SELECT 1 AS a, 'ü' AS b")" = '{"a":1,"b":"ü"}' ]
