@@ -12,8 +12,8 @@ static const char *const default_messages[TROUBLES] = {
     [TROUBLE_TLS] = NULL,
     [TROUBLE_WANTS_TLS] = "the node closed the connection at once: it may want TLS (ca, SLUICE_CA)",
     [TROUBLE_NO_NODE] = "what answers there is no node: is this the port of its setting listen?",
-    [TROUBLE_NO_HELLO] = "something takes the connection, but does not answer as a node: is this "
-                         "the port of its setting listen?",
+    [TROUBLE_NO_HELLO] = ("something takes the connection, but does not answer as a node: is this "
+                          "the port of its setting listen?"),
     [TROUBLE_MALFORMED] = "the node sent something that is not this protocol",
     [TROUBLE_SILENT] = "the node has fallen silent",
     [TROUBLE_UNANSWERING] = "the node answers nothing",

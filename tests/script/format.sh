@@ -5,12 +5,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 files=$(tests/lint/new-files)
 mapfile -t sources < <(grep '\.[ch]$' <<<"$files")
-failed=0
-for file in "${sources[@]}"; do
-    if ! clang-format --dry-run --Werror "$file" 2>/dev/null; then
-        echo "FAIL: not formatted; run clang-format -i $file"
-        failed=1
-    fi
-done
+if ! printf '%s\n' "${sources[@]}" | xargs clang-format --dry-run --Werror --ferror-limit=1; then
+    echo "FAIL: run clang-format -i on the files above"
+    exit 1
+fi
 echo "checked ${#sources[@]} files"
-exit "$failed"
