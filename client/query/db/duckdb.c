@@ -140,14 +140,21 @@ struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char err[ERR_
     return NULL;
 }
 
-void duckdb_end(struct duckdb *d)
+void duckdb_close_database(struct duckdb *d)
 {
     if (d->connection != NULL) {
         d->disconnect(&d->connection);
+        d->connection = NULL;
     }
     if (d->database != NULL) {
         d->close(&d->database);
+        d->database = NULL;
     }
+}
+
+void duckdb_end(struct duckdb *d)
+{
+    duckdb_close_database(d);
     free(d); /* the library stays loaded, because its threads may still be running */
 }
 

@@ -22,6 +22,8 @@ bool duckdb_load(char err[ERR_MAX]);
  * least 1. Returns NULL and fills err on failure. */
 struct duckdb *duckdb_start(uint64_t memory_max, unsigned threads, char err[ERR_MAX]);
 void duckdb_end(struct duckdb *d);
+/* Closes the connection and the database. The function table stays valid until duckdb_end(). */
+void duckdb_close_database(struct duckdb *d);
 
 /* Runs SQL and discards the result. Returns false on failure, with DuckDB's message in err. */
 bool duckdb_run(struct duckdb *d, const char *sql, char err[ERR_MAX]);

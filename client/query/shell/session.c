@@ -36,8 +36,9 @@ bool session_open(struct sql_session *s, const struct session_options *o, char e
 void session_close(struct sql_session *s)
 {
     s->duckdb->disconnect(&s->parse_connection);
-    duckdb_end(s->duckdb); /* before streams_close(), because DuckDB may still hold scans */
-    streams_close(&s->streams);
+    duckdb_close_database(s->duckdb); /* first, because DuckDB may still hold scans */
+    streams_close(&s->streams);       /* destroys column types through the function table */
+    duckdb_end(s->duckdb);
 }
 
 /* ---- the streams of a statement ---- */
