@@ -330,7 +330,7 @@ static void job_step_housekeeping(struct job *j)
         r->changes = atomic_load(&j->worker->changes);
         r->task_ms = now;
         if (dependencies_changed(j, r->task)) {
-            job_log(j, "starts anew, since a connection or a right has changed");
+            job_log(j, "restarting because a connection or a permission changed");
             job_step_stop(j);
             return;
         }
