@@ -56,12 +56,14 @@ static const char *add_call(struct user_call *u, enum operator_function function
 }
 
 /* Returns `format` with a and b in place of its two %s, or NULL if either is NULL. */
-#define COMBINE(u, format, a, b) \
-    ((a) != NULL && (b) != NULL ? planner_text((u)->lowering->planner, format, (a), (b)) : NULL)
+static const char *combine(struct user_call *u, const char *format, const char *a, const char *b)
+{
+    return a != NULL && b != NULL ? planner_text(u->lowering->planner, format, a, b) : NULL;
+}
 
 static const char *cast_argument(struct user_call *u, const char *type)
 {
-    return COMBINE(u, "CAST(%s AS %s)", u->arguments[0], type);
+    return combine(u, "CAST(%s AS %s)", u->arguments[0], type);
 }
 
 /* ---- counts and sums ---- */
@@ -116,7 +118,7 @@ static const char *average(struct user_call *u)
                             "CAST(CAST(%s * 1%0*d AS HUGEINT) AS DOUBLE) / (%s * 1e%d)", sum, scale,
                             0, count, scale);
     }
-    return COMBINE(u, "CAST(%s AS DOUBLE) / %s", sum, count);
+    return combine(u, "CAST(%s AS DOUBLE) / %s", sum, count);
 }
 
 static const char *variance(struct user_call *u)
@@ -126,9 +128,9 @@ static const char *variance(struct user_call *u)
     const char *squares = add_call(u, OPERATOR_SQUARES, u->arguments[0], "DOUBLE");
     const char *count = count_values(u);
     const char *value = strstr(u->name, "_pop") != NULL
-                            ? COMBINE(u, "%s / %s", squares, count)
-                            : COMBINE(u, "%s / nullif(%s - 1, 0)", squares, count);
-    return COMBINE(u, "%s(%s)", strncmp(u->name, "stddev", 6) == 0 ? "sqrt" : "", value);
+                            ? combine(u, "%s / %s", squares, count)
+                            : combine(u, "%s / nullif(%s - 1, 0)", squares, count);
+    return combine(u, "%s(%s)", strncmp(u->name, "stddev", 6) == 0 ? "sqrt" : "", value);
 }
 
 /* ---- single values ---- */
@@ -155,20 +157,20 @@ static const char *value_by(struct user_call *u, const char *by, bool greatest, 
     }
     u->by_first_member = !u->calls->view->updating;
     const char *result = add_call(u, greatest ? OPERATOR_MAX : OPERATOR_MIN, pair, NULL);
-    return COMBINE(u, "%s.%s", result, "v");
+    return combine(u, "%s.%s", result, "v");
 }
 
 static const char *argument_of_extreme(struct user_call *u)
 {
-    const char *known = COMBINE(u, "%s IS NOT NULL%s", u->arguments[1], "");
-    u->filter = u->filter != NULL ? COMBINE(u, "%s AND %s", u->filter, known) : known;
+    const char *known = combine(u, "%s IS NOT NULL%s", u->arguments[1], "");
+    u->filter = u->filter != NULL ? combine(u, "%s AND %s", u->filter, known) : known;
     return value_by(u, u->arguments[1], strstr(u->name, "max") != NULL, true);
 }
 
 /* Adds a call whose argument may be NULL. Operators skip such rows, so it is wrapped. */
 static const char *add_nullable_call(struct user_call *u, enum operator_function function)
 {
-    return add_call(u, function, COMBINE(u, "struct_pack(%s := %s)", "v", u->arguments[0]), NULL);
+    return add_call(u, function, combine(u, "struct_pack(%s := %s)", "v", u->arguments[0]), NULL);
 }
 
 static const char *first_or_last(struct user_call *u)
@@ -199,7 +201,7 @@ static const char *first_or_last(struct user_call *u)
         return add_call(u, function, u->arguments[0], NULL);
     }
     const char *result = add_nullable_call(u, function);
-    return COMBINE(u, "%s.%s", result, "v");
+    return combine(u, "%s.%s", result, "v");
 }
 
 static const char *lag(struct user_call *u)
@@ -286,5 +288,5 @@ const char *calls_add(struct lowering *l, struct call_list *c, json_t *function)
         return NULL;
     }
     const char *value = f->add(&u);
-    return COMBINE(&u, "CAST(%s AS %s)", value, type);
+    return combine(&u, "CAST(%s AS %s)", value, type);
 }
