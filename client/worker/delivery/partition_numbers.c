@@ -18,7 +18,8 @@ struct long_number {
 
 bool partition_number_is_huge(double number)
 {
-    return number >= 0x1p53 || number <= -0x1p53;
+    const double limit = (double)(UINT64_C(1) << 53);
+    return number >= limit || number <= -limit;
 }
 
 /* Returns the position after the string whose opening quote is at p. */
