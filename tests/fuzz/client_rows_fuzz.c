@@ -20,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct row_schema declared = ROW_SCHEMA_INIT(COLUMN_DECLARED);
     struct row_schema inferred = ROW_SCHEMA_INIT(COLUMN_INFERRED);
     struct json_tree record = {0};
-    char *text = strndup((const char *)data, size), *rest = text, err[ERR_MAX];
+    char *text = fuzz_text(data, size), *rest = text, err[ERR_MAX];
     row_schema_declare(&declared, "v", strsep(&rest, "\n"), "");
     row_schema_declare(&declared, "t", "timestamp(9)", "a.0.b");
     for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {

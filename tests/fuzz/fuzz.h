@@ -21,4 +21,15 @@ static inline uint8_t *fuzz_copy(const uint8_t *data, size_t size)
     return copy;
 }
 
+/* Returns a NUL-terminated copy, which the caller frees. AddressSanitizer's strict string checks
+ * reject strndup() of input that has no terminator. */
+static inline char *fuzz_text(const void *data, size_t size)
+{
+    char *text = calloc(1, size + 1);
+    if (size > 0) {
+        memcpy(text, data, size);
+    }
+    return text;
+}
+
 #endif

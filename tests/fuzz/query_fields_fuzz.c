@@ -52,7 +52,7 @@ static void check_table(struct fixture *f, Sluice__QueryFormat format, const cha
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const char *text = (const char *)data;
-    char *first_line = strndup(size > 0 ? text : "", min_u64(size, 40));
+    char *first_line = fuzz_text(text, min_u64(size, 40));
     first_line[strcspn(first_line, "\n")] = '\0';
     const struct record_options formats[] = {
         {.splits_json = true, .rejects_duplicates = true},

@@ -17,7 +17,7 @@ static struct failed_letter *add_part(struct dead_letter_parts *parts, const str
 
 static void round_trip(const uint8_t *data, size_t size)
 {
-    char *message = strndup((const char *)data, size);
+    char *message = fuzz_text(data, size);
     const struct dead_letter d = {
         .stream = "s",
         .record = {.key = data, .key_len = size, .data = data, .data_len = size, .time_ms = 1000},

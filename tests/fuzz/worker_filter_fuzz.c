@@ -16,7 +16,7 @@ static void fuzz_filter(const char *text, size_t size)
     if (feed == NULL) {
         return;
     }
-    char *pattern = strndup(text, (size_t)(feed - text)), err[ERR_MAX] = "";
+    char *pattern = fuzz_text(text, (size_t)(feed - text)), err[ERR_MAX] = "";
     struct filter *f = filter_open(&pattern, 1, err);
     sluice_assert((f != NULL) == (err[0] == '\0'));
     const struct filter_record r = {.key = "k",

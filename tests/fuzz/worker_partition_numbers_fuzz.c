@@ -2,14 +2,9 @@
  * bounds. Valid JSON must keep its structure in each form: only numbers change. */
 #include "fuzz.h"
 
-#include "client/worker/delivery/partition_numbers.h"
+#include <sanitizer/lsan_interface.h>
 
-/* jq 1.6's parser leaks a value on some malformed input, such as [1"a",2"b". */
-const char *__lsan_default_suppressions(void);
-const char *__lsan_default_suppressions(void)
-{
-    return "leak:jv_mem_alloc";
-}
+#include "client/worker/delivery/partition_numbers.h"
 
 /* Checks that `changed` is `original`, except for numbers. Frees both. */
 static void assert_same_structure(jv original, jv changed)
@@ -36,20 +31,29 @@ static void assert_same_structure(jv original, jv changed)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    char *text = strndup(size > 0 ? (const char *)data : "", size);
+    char *text = fuzz_text(data, size);
+    /* jq 1.6's parser leaks a value on some malformed input, such as [1"a",2"b". Leaks are
+     * therefore detected only for valid JSON. */
+    __lsan_disable();
     jv original = jv_parse(text);
+    bool valid = jv_is_valid(original);
+    if (valid) {
+        __lsan_enable();
+    }
     bool altered = partition_numbers_altered_in(text, text);
     unsigned forms = 0;
     for (enum number_form form = 0; form < NUMBER_FORMS; form++) {
         jv changed = partition_numbers_parse(text, form);
-        if (jv_is_valid(original) && jv_is_valid(changed)) {
+        if (valid && jv_is_valid(changed)) {
             assert_same_structure(jv_copy(original), jv_copy(changed));
             forms++;
         }
         jv_free(changed);
     }
-    if (jv_is_valid(original)) {
+    if (valid) {
         sluice_assert(forms == NUMBER_FORMS || (forms == 0 && !altered));
+    } else {
+        __lsan_enable();
     }
     jv_free(original);
     free(text);
