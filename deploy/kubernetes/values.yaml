@@ -1,5 +1,5 @@
-# Number of nodes. Three tolerate the loss of one. `helm upgrade` with a lower number first drains
-# the last nodes.
+# Number of nodes. A three-node cluster tolerates the loss of one node. If you lower this value,
+# `helm upgrade` first drains the highest-numbered nodes.
 replicaCount: 3
 
 image:
@@ -8,29 +8,29 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Node settings, by their names in settings.md, for example {replicas: 3, log-format: json}.
+# Node settings, as listed in settings.md. Example: {replicas: 3, log-format: json}
 settings: {}
 
 persistence:
   size: 20Gi
   storageClass: ""     # default: the Kubernetes cluster's default class
 
-# The node's own limits (the settings memory, cache and fetch-memory) add up to 1.25 GiB.
+# The node's default limits (the memory, cache and fetch-memory settings) add up to 1.25 GiB.
 resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 2Gi}
 
 tls:
-  enabled: true        # false: no encryption, authentication or authorization
-  # A secret with ca.pem, ca.key, clients-ca.pem and clients-ca.key from `sluice cert authority`. If
-  # empty, the chart creates one.
+  enabled: true        # false disables TLS, authentication and authorization
+  # Name of a secret that contains ca.pem, ca.key, clients-ca.pem and clients-ca.key from
+  # `sluice cert authority`. If empty, the chart creates the secret.
   existingSecret: ""
   certManager:
-    enabled: false     # true: cert-manager creates the CAs
+    enabled: false     # if true, cert-manager creates the CAs
     issuerRef: {}      # issuer that signs the CAs. If empty, the chart creates a self-signed one
-  hosts: []            # additional names and addresses by which clients reach the nodes
+  hosts: []            # additional host names and addresses that clients use to reach the nodes
 
-# Spreads each shard's replicas over zones. Requires permission to read Kubernetes node labels.
+# Spreads each shard's replicas across zones. Requires permission to read Kubernetes node labels.
 rackAwareness:
   enabled: true
   nodeLabel: topology.kubernetes.io/zone
@@ -39,8 +39,8 @@ rackAwareness:
 worker:
   replicaCount: 1
   image: {repository: sluice-worker, tag: ""}
-  # Worker settings, by their names in `sluice-worker --help`. These values need 2.7 GiB, of which
-  # each statement takes 1 GiB.
+  # Worker settings, as listed by `sluice-worker --help`. These values require 2.7 GiB of memory,
+  # including 1 GiB for each concurrent statement.
   settings: {memory: 512MiB, query-memory: 1GiB, statements: 1}
   resources:
     requests: {cpu: 250m, memory: 1Gi}
@@ -51,13 +51,13 @@ service:
   annotations: {}
 
 metrics:
-  serviceMonitor: {enabled: false, labels: {}}   # requires the Prometheus operator
-  prometheusRule: {enabled: false, labels: {}}   # alerts; requires the Prometheus operator
+  serviceMonitor: {enabled: false, labels: {}}   # requires the Prometheus Operator
+  prometheusRule: {enabled: false, labels: {}}   # alerts; requires the Prometheus Operator
   # Creates a ConfigMap with the label that Grafana's sidecar selects.
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
 
 networkPolicy:
-  enabled: false       # true: only this release's pods and the peers in `from` reach the nodes
+  enabled: false       # if true, only this release's pods and the peers in `from` have access
   from: []             # for example [{podSelector: {matchLabels: {sluice-client: "true"}}}]
 
 clusterDomain: cluster.local
@@ -66,5 +66,5 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 extraEnv: []
-extraVolumes: []       # for example the secret of a vault
+extraVolumes: []       # for example, a secret that unlocks the vault
 extraVolumeMounts: []
