@@ -40,16 +40,17 @@ static int check_header(const struct batch_header *h, const uint8_t *p, size_t n
     bool sealed = h->cipher == BATCH_SEALED;
     uint32_t longer = sealed ? BATCH_SEAL_BYTES : 0;
     if (h->total_len > BATCH_BYTES_MAX + longer || h->raw_len > BATCH_RAW_MAX || h->record_count > BATCH_RECORDS_MAX) {
-        return refuse(why, "the batch is larger than its bound", SLUICE_E_TOO_LARGE);
+        return refuse(why, "the batch exceeds the size limit", SLUICE_E_TOO_LARGE);
     }
     if (h->header_crc != batch_header_crc(p)) {
-        return refuse(why, "the checksum of the batch header is wrong", SLUICE_E_CORRUPT);
+        return refuse(why, "checksum mismatch in the batch header", SLUICE_E_CORRUPT);
     }
     if (h->codec != BATCH_PLAIN && h->codec != BATCH_LZ4) {
         return refuse(why, "unknown codec", SLUICE_E_NOT_SUPPORTED);
     }
     if (sealed && fresh) {
-        return refuse(why, "the batch is sealed: only a shard's leader seals", SLUICE_E_NOT_SUPPORTED);
+        return refuse(why, "the batch is already sealed; only the shard's leader may seal batches",
+                      SLUICE_E_NOT_SUPPORTED);
     }
     if (!sealed && (h->cipher != BATCH_CLEAR || !all_zero(h->nonce, sizeof(h->nonce)))) {
         return refuse(why, "unknown cipher", SLUICE_E_NOT_SUPPORTED);
@@ -58,22 +59,22 @@ static int check_header(const struct batch_header *h, const uint8_t *p, size_t n
         return refuse(why, "a reserved field is not zero", SLUICE_E_NOT_SUPPORTED);
     }
     if (h->total_len > n || h->total_len <= BATCH_HEADER_SIZE + longer) {
-        return refuse(why, "the batch's length does not fit its bytes", SLUICE_E_INVALID);
+        return refuse(why, "the batch's length field does not match its size", SLUICE_E_INVALID);
     }
     if (h->codec == BATCH_PLAIN && h->raw_len != h->total_len - BATCH_HEADER_SIZE - longer) {
-        return refuse(why, "the length of the plain body is wrong", SLUICE_E_INVALID);
+        return refuse(why, "the uncompressed body has the wrong length", SLUICE_E_INVALID);
     }
     if (sealed && !(all_zero(h->hash_min.b, sizeof(h->hash_min.b)) && all_zero(h->hash_max.b, sizeof(h->hash_max.b)))) {
-        return refuse(why, "a sealed batch shows its hash keys", SLUICE_E_INVALID);
+        return refuse(why, "the hash key range of a sealed batch must be zero", SLUICE_E_INVALID);
     }
     if (h->record_count == 0 || h->raw_len < (uint64_t)h->record_count * (BATCH_RECORD_HEADER + 1)) {
-        return refuse(why, "the record count does not fit the body", SLUICE_E_INVALID);
+        return refuse(why, "the record count does not match the body size", SLUICE_E_INVALID);
     }
     if (hash_compare(&h->hash_min, &h->hash_max) > 0) {
         return refuse(why, "the lowest hash key is above the highest", SLUICE_E_INVALID);
     }
     if (fresh && (h->first_offset != 0 || h->time_ms != 0 || h->raft_index != 0 || h->settings_version != 0)) {
-        return refuse(why, "a field of the leader's is set", SLUICE_E_INVALID);
+        return refuse(why, "a field reserved for the leader is set", SLUICE_E_INVALID);
     }
     return SLUICE_E_OK;
 }
@@ -169,7 +170,7 @@ static int decompress(const struct batch_header *h, const uint8_t *body, size_t 
         size_t size = ALIGN_UP((size_t)h->raw_len, 64 << 10);
         void *bigger = malloc(size);
         if (bigger == NULL) {
-            return refuse(why, "no memory to decompress the batch", SLUICE_E_MEMORY);
+            return refuse(why, "out of memory while decompressing the batch", SLUICE_E_MEMORY);
         }
         free(*scratch);
         *scratch = bigger;
@@ -190,13 +191,14 @@ static int reader_open(struct batch_reader *r, const void *batch, size_t n, bool
         return code;
     }
     if (r->header.total_len != n) {
-        return refuse(why, "bytes follow the batch", SLUICE_E_INVALID);
+        return refuse(why, "unexpected data after the batch", SLUICE_E_INVALID);
     }
     if (r->header.cipher != BATCH_CLEAR) {
-        return refuse(why, "the batch is sealed: a node of its cluster opens it", SLUICE_E_NOT_SUPPORTED);
+        return refuse(why, "the batch is sealed; only a node of its cluster can decrypt it",
+                      SLUICE_E_NOT_SUPPORTED);
     }
     if (!verified && !batch_body_ok(batch, n)) {
-        return refuse(why, "the checksum of the batch's body is wrong", SLUICE_E_CORRUPT);
+        return refuse(why, "checksum mismatch in the batch body", SLUICE_E_CORRUPT);
     }
     const uint8_t *body = (const uint8_t *)batch + BATCH_HEADER_SIZE;
     if (r->header.codec == BATCH_LZ4) {
@@ -369,7 +371,8 @@ int batch_check_and_draw(const void *batch, size_t n, uint32_t record_max, void 
         return refuse(why, "the records do not fill the body exactly", -more);
     }
     if (hash_compare(&min, &r.header.hash_min) != 0 || hash_compare(&max, &r.header.hash_max) != 0) {
-        return refuse(why, "the header's hash keys are not those of the records", SLUICE_E_INVALID);
+        return refuse(why, "the header's hash key range does not match the records",
+                      SLUICE_E_INVALID);
     }
     *out = r.header;
     out->kib = kib;

@@ -117,23 +117,24 @@ const char *connection_needs_secret(const Sluice__Connection *stored,
                                     const Sluice__Connection *next)
 {
     if (strcmp(stored->address, next->address) != 0) {
-        return "another address needs the secret once more";
+        return "changing the address requires the secret again";
     }
     if (stored->kind != next->kind) { /* S3 only signs with the secret; the other kinds send it */
-        return "another kind needs the secret once more";
+        return "changing the kind requires the secret again";
     }
     if (strcmp(stored->auth, next->auth) != 0) { /* a signature does not reveal the secret */
-        return "another --auth needs the secret once more";
+        return "changing --auth requires the secret again";
     }
     enum connection_security before = connection_get_security(stored);
     if (before < CONNECTION_CHAIN_ONLY) {
         return NULL; /* any server at that address could already receive the secret */
     }
     if (connection_get_security(next) < before) {
-        return "turning verification off needs the secret once more";
+        return "turning verification off requires the secret again";
     }
-    return strcmp(stored->ca, next->ca) != 0 ? "other CA certificates need the secret once more"
-                                             : NULL;
+    return strcmp(stored->ca, next->ca) != 0
+               ? "changing the CA certificates requires the secret again"
+               : NULL;
 }
 
 bool connection_check_security(const Sluice__Connection *c, char err[ERR_MAX])
@@ -146,7 +147,7 @@ bool connection_check_security(const Sluice__Connection *c, char err[ERR_MAX])
     }
     if (c->tls == TLS(NO_VERIFY) && c->ca[0] != '\0') {
         return err_fail(err,
-                        "a connection that does not verify its server takes no CA certificates");
+                        "a connection that does not verify its server cannot have CA certificates");
     }
     if (is_database(c) && find_user_end(c->address) != NULL) {
         /* libpq takes @name for a Unix socket */
@@ -155,7 +156,7 @@ bool connection_check_security(const Sluice__Connection *c, char err[ERR_MAX])
                         "have their own settings, and Unix sockets are not supported");
     }
     if (is_database(c) && find_sslmode(c->address) == NULL) {
-        return err_fail(err, "the only option of a database address is ?sslmode= with disable, "
+        return err_fail(err, "a database address supports only the option ?sslmode= with disable, "
                              "allow, prefer, require, verify-ca or verify-full");
     }
     return true;

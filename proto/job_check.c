@@ -11,11 +11,11 @@ bool job_text_ok(const char *what, const char *text, size_t max, char err[ERR_MA
 {
     size_t n = strlen(text);
     if (n > max) {
-        return err_fail(err, "%s has %zu bytes; at most %zu are taken", what, n, max);
+        return err_fail(err, "%s has %zu bytes; the limit is %zu", what, n, max);
     }
     for (size_t i = 0; i < n; i++) {
         if ((unsigned char)text[i] < ' ' || text[i] == 0x7f) {
-            return err_fail(err, "%s has a control character", what);
+            return err_fail(err, "%s contains a control character", what);
         }
     }
     return utf8_valid(text, n) || err_fail(err, "%s is not UTF-8", what);

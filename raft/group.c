@@ -142,7 +142,9 @@ static bool watch(struct group *g)
     if (r->state == RAFT_UNAVAILABLE) {
         groups_log(g, "libraft stopped the replica: term %llu, commit %llu, last %llu", r->current_term, r->commit_index,
                    (unsigned long long)group_log_last(&g->log));
-        env_fatal(g->gs->o.env, ENV_EXIT_DAMAGE, "libraft stopped a replica: out of memory, or the log contradicts what is committed");
+        env_fatal(g->gs->o.env, ENV_EXIT_DAMAGE,
+                  "libraft stopped a replica: out of memory, or the log conflicts with committed "
+                  "entries");
         g->state = GROUP_CLOSING;
         return false;
     }

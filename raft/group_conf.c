@@ -160,7 +160,8 @@ void group_conf_before_conflict(struct group *g, uint64_t conflict)
     struct raft_configuration conf;
     raft_configuration_init(&conf);
     if (stays != NULL && group_conf_decode(stays->bytes.base, stays->bytes.len, &conf) != 0) {
-        env_fatal(g->gs->o.env, ENV_EXIT_DAMAGE, "a configuration in the log does not decode");
+        env_fatal(g->gs->o.env, ENV_EXIT_DAMAGE,
+                  "cannot decode a configuration entry in the Raft log");
         return;
     }
     raft_configuration_close(&g->raft.configuration);

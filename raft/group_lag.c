@@ -162,10 +162,10 @@ static void abandon_replica(struct group *g, struct peer *p)
     p->times_given_up++;
     p->held_ms = p->stuck_ms = 0;
     g->gs->stats.given_up++;
-    groups_log(g,
-               "replica %llx takes entries too slowly: puts do not wait for it any more, and it "
-               "goes on by snapshots",
-               (unsigned long long)p->id);
+    groups_log(
+        g,
+        "replica %llx is too slow: puts no longer wait for it, and it will catch up from snapshots",
+        (unsigned long long)p->id);
 }
 
 /* Charges the time since the last check to the replicas that puts wait for, and abandons those that

@@ -191,7 +191,8 @@ static bool put_back(struct group *g, const struct link_message *msg)
 static void drop(struct group *g)
 {
     struct mend *m = g->mend;
-    groups_log(g, "entry %llu is damaged and was never committed: the log ends before it", (unsigned long long)m->index);
+    groups_log(g, "entry %llu is damaged and was never committed: truncating the log before it",
+               (unsigned long long)m->index);
     m->rec.n_entries = m->at;
     m->writing++;
     group_write_state(g, (struct journal_record){.kind = JOURNAL_TRUNCATE, .index = m->index}, NULL, 0, state_written);
@@ -221,7 +222,8 @@ static bool adopt(struct group *g, const struct link_message *msg)
     if (bytes == NULL) {
         return false;
     }
-    groups_log(g, "snapshot %llu of %llx takes the place of what is damaged here", (unsigned long long)s.index, (unsigned long long)msg->from);
+    groups_log(g, "snapshot %llu from %llx replaces the damaged local data",
+               (unsigned long long)s.index, (unsigned long long)msg->from);
     if (!r->has_term || r->term < s.term) { /* no vote was given in that term; a log must not end in one that was never recorded */
         r->has_term = true;
         r->term = s.term;
@@ -335,8 +337,10 @@ static void end_round(struct group *g)
     m->rounds++;
     bool hopeless = answered == v.n && m->rounds >= MEND_SURE_ROUNDS;
     if (hopeless && !m->hopeless) {
-        groups_log(g, "every copy of %s %llu is damaged: this group stays closed until a good one comes back", m->snapshot ? "snapshot" : "entry",
-                   (unsigned long long)m->index);
+        groups_log(g,
+                   "every copy of %s %llu is damaged: this group stays closed until a node with an "
+                   "intact copy returns",
+                   m->snapshot ? "snapshot" : "entry", (unsigned long long)m->index);
     }
     next_question(m);
     m->hopeless = hopeless;
@@ -418,7 +422,7 @@ void group_mend_begin(struct group *g, const struct recovered_group *rec)
     m->request = env_random_u64(g->gs->o.env); /* answers to a former life are not taken for ours */
     free(g->mend);
     g->mend = m;
-    groups_log(g, "part of its log is damaged: asking the peers for it");
+    groups_log(g, "part of the log is damaged: fetching it from peers");
 }
 
 enum group_damage group_damage(const struct group *g, uint64_t *index)

@@ -57,7 +57,7 @@ static void opened(struct group *g, struct state_write *w)
     (void)w;
     env_point(g->gs->o.env, POINT_GROUP_CREATED);
     if (g->state == GROUP_OPENING && group_start(g) != 0) {
-        env_fatal(g->gs->o.env, ENV_EXIT_MEMORY, "a replica could not start");
+        env_fatal(g->gs->o.env, ENV_EXIT_MEMORY, "cannot start a replica");
     }
 }
 
@@ -170,8 +170,10 @@ static int load_snapshot(struct group *g, struct recovered_group *rec)
             next > 0 && batch_log_next(g->batches) != next) {
             uint64_t hole_from, hole_to;
             if (batch_log_recover(g->batches, rec, max_u64(first, rec->trim), next, &hole_from, &hole_to) != 0) {
-                groups_log(g, "batches [%llu, %llu) are damaged or missing here: fetching them from peers", (unsigned long long)hole_from,
-                           (unsigned long long)hole_to);
+                groups_log(g,
+                           "batches [%llu, %llu) are damaged or missing on this node: fetching "
+                           "them from peers",
+                           (unsigned long long)hole_from, (unsigned long long)hole_to);
                 group_seed_begin(g, max_u64(first, rec->trim), next);
             }
         }
@@ -365,10 +367,11 @@ void group_mended(struct group *g, const struct recovered_group *rec)
     }
     free(g->mend);
     g->mend = NULL;
-    groups_log(g, "mended: the replica runs");
+    groups_log(g, "repair complete: the replica is running");
     rv = rv == 0 ? open_recovered(g) : rv;
     if (rv != 0) {
-        env_fatal(g->gs->o.env, rv > 0 ? rv : ENV_EXIT_MEMORY, "a replica could not start with what its peers gave it");
+        env_fatal(g->gs->o.env, rv > 0 ? rv : ENV_EXIT_MEMORY,
+                  "cannot start a replica with the data fetched from its peers");
     }
 }
 

@@ -10,7 +10,8 @@ static void address_of(uint64_t raft_id, char text[24]) { snprintf(text, 24, "%l
 static bool impossible_leader(struct group *g, const struct link_message *m)
 {
     if (group_leads(g) && m->term == g->raft.current_term) {
-        groups_log(g, "two leaders in term %llu: message of %llx dropped", (unsigned long long)m->term, (unsigned long long)m->from);
+        groups_log(g, "two leaders in term %llu: dropped a message from %llx",
+                   (unsigned long long)m->term, (unsigned long long)m->from);
         return true;
     }
     return false;

@@ -41,8 +41,8 @@ bool group_keeps_tail(struct group *g, uint64_t index)
         }
         if (node == gs->doubted && gs->o.conflict != NULL) {
             groups_log(g,
-                       "node %u had acknowledged entries from %llu on and lost them; they are not "
-                       "dropped here",
+                       "node %u acknowledged entries from %llu onward and then lost them; this "
+                       "node keeps them",
                        node, (unsigned long long)index);
             gs->o.conflict(gs->o.arg, g->id, node);
             return true;

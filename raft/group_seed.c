@@ -107,7 +107,9 @@ void group_seed_tick(struct group *g)
         if (g->batches != NULL && batch_log_damaged(g->batches) > 0) { /* F4 a: found by a read, say */
             if (group_now(g) - g->gs->damage_told_ms > GROUP_DAMAGE_TOLD_MS) {
                 g->gs->damage_told_ms = group_now(g);
-                groups_log(g, "a batch is damaged here: fetching it from peers, as all that will be found");
+                groups_log(
+                    g,
+                    "found a damaged batch: fetching it, and any others found later, from peers");
             }
             group_seed_begin(g, batch_log_first(g->batches), batch_log_next(g->batches));
         }

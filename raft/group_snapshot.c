@@ -174,7 +174,7 @@ int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
             batch_log_reset(g->batches, g->put_first, g->put_next);
         }
         if (g->sink.restore(g->sink.arg, buf->base, (uint32_t)buf->len, false) != 0) {
-            env_fatal(g->gs->o.env, ENV_EXIT_FORMAT, "the snapshot of the leader does not decode");
+            env_fatal(g->gs->o.env, ENV_EXIT_FORMAT, "cannot decode the leader's snapshot");
             return RAFT_MALFORMED;
         }
     }

@@ -291,7 +291,9 @@ static void conn_hello_reply(struct links_peer *p, const struct frame *f)
         sluice__hello_reply__free_unpacked(r, NULL);
     }
     if (!ok) {
-        refused(p, SLUICE_E_WRONG_CLUSTER, other_cluster ? "the peer belongs to another cluster" : "another node answers in its place");
+        refused(p, SLUICE_E_WRONG_CLUSTER,
+                other_cluster ? "the peer belongs to another cluster"
+                              : "a different node responded at the peer's address");
         return;
     }
     env_timer_stop(&p->retry);
@@ -430,7 +432,7 @@ static void start_timer(struct links_peer *p, unsigned ms)
 {
     if (p->retry.env == NULL) {
         if (env_timer_init(p->links->o.env, &p->retry, on_retry) != 0) {
-            env_fatal(p->links->o.env, ENV_EXIT_MEMORY, "no memory for a timer");
+            env_fatal(p->links->o.env, ENV_EXIT_MEMORY, "cannot create a timer: out of memory");
             return;
         }
     }

@@ -40,16 +40,20 @@ static void print_setting(void *arg, const char *name, const char *type, const c
 static void help(void)
 {
     printf("Usage: sluiced [--config FILE] [--SETTING VALUE ...]\n\n"
-           "Runs a node of a Sluice cluster, which stores streams of records. Without arguments the node is a\n"
-           "cluster of its own, keeps its data in ./sluice-data, and serves only this machine.\n\n"
-           "Each setting is a flag (--node-id 1), a variable (SLUICE_NODE_ID=1) or a line of FILE (node-id = 1).\n"
-           "A flag wins over a variable, and a variable over the file.\n\n"
-           "  --config FILE            reads settings from FILE\n"
-           "  --help                   prints this text\n"
-           "  --version                prints the version\n"
-           "  --list-crash-points      prints the places that the setting crash-at takes\n"
-           "  --manual TABLE           prints a table of the manual: settings, metrics, alerts,"
-           " errors, exits, requests or jobs\n\n"
+           "Runs a node of a Sluice cluster, which stores streams of records. Without arguments, "
+           "it runs a\n"
+           "single-node cluster that stores its data in ./sluice-data and accepts only local "
+           "connections.\n\n"
+           "Each setting can be a flag (--node-id 1), an environment variable (SLUICE_NODE_ID=1) "
+           "or a line in\n"
+           "FILE (node-id = 1). Flags override environment variables, which override the file.\n\n"
+           "  --config FILE            read settings from FILE\n"
+           "  --help                   print this help\n"
+           "  --version                print the version\n"
+           "  --list-crash-points      list the values of the crash-at setting\n"
+           "  --manual TABLE           print a reference table: settings, metrics, alerts, errors, "
+           "exits,\n"
+           "                           requests or jobs\n\n"
            "Settings:\n");
     settings_each(print_setting, NULL);
     puts("\nExit status:");
@@ -96,7 +100,10 @@ static void check_ready(struct env_timer *t)
         const struct settings *s = node_settings(d->node);
         log_say(&d->log, LOG_INFO, "node %u is ready", node_id(d->node));
         if (!settings_auth(s)) {
-            log_say(&d->log, LOG_WARN, "%swhoever reaches its ports may do everything (settings tls, auth)", settings_tls(s) ? "" : "plain text, and ");
+            log_say(&d->log, LOG_WARN,
+                    "%sauthentication is off: anyone who can reach this node has full access "
+                    "(settings tls, auth)",
+                    settings_tls(s) ? "" : "TLS is off and ");
         }
         return;
     }
@@ -170,12 +177,15 @@ static int start(struct daemon *d, struct settings *settings, const char *warnin
         return start_status(rc);
     }
     if (secret_unlocked() > 0) {
-        log_say(&d->log, LOG_WARN, "%zu bytes of keys could not be locked in memory, so they may be swapped out: raise the limit of locked memory (ulimit -l, LimitMEMLOCK)", secret_unlocked());
+        log_say(&d->log, LOG_WARN,
+                "%zu bytes of keys could not be locked in memory, so they may be swapped out: "
+                "raise the locked memory limit (ulimit -l, LimitMEMLOCK)",
+                secret_unlocked());
     }
     if (env_signal_start(d->env, &d->term, SIGTERM, on_signal) != 0 || env_signal_start(d->env, &d->interrupt, SIGINT, on_signal) != 0 ||
         env_signal_start(d->env, &d->hangup, SIGHUP, on_hangup) != 0 ||
         env_timer_init(d->env, &d->timer, check_ready) != 0) {
-        log_say(&d->log, LOG_ERROR, "cannot watch signals");
+        log_say(&d->log, LOG_ERROR, "cannot install signal handlers");
         return 1;
     }
     return 0;

@@ -55,7 +55,7 @@ int private_endpoints_parse(const char *text, struct private_endpoint out[PRIVAT
         }
         for (int i = 0; i < n; i++) {
             if (strcmp(out[i].name, out[n].name) == 0) {
-                snprintf(err, 256, "setting private-endpoints: %s is named twice", out[n].name);
+                snprintf(err, 256, "setting private-endpoints: %s is listed twice", out[n].name);
                 return -1;
             }
         }

@@ -165,7 +165,9 @@ static int set_bare(struct settings *s, const struct setting *t, const char *val
     }
     uint64_t v;
     if (*value == 0) {
-        snprintf(err, 256, "setting %s is empty: it needs a %s, or leave it out for the default", name, t->type == TYPE_SIZE ? "size" : "number");
+        snprintf(err, 256,
+                 "setting %s is empty: specify a %s, or omit the setting to use the default", name,
+                 t->type == TYPE_SIZE ? "size" : "number");
         return SLUICE_E_INVALID;
     }
     if (!number_parse(value, t->type == TYPE_SIZE, &v)) {
@@ -173,7 +175,8 @@ static int set_bare(struct settings *s, const struct setting *t, const char *val
         return SLUICE_E_INVALID;
     }
     if (v < t->min || v > t->max) {
-        snprintf(err, 256, "setting %s: %llu is not within %llu and %llu", name, (unsigned long long)v, (unsigned long long)t->min, (unsigned long long)t->max);
+        snprintf(err, 256, "setting %s: %llu is not between %llu and %llu", name,
+                 (unsigned long long)v, (unsigned long long)t->min, (unsigned long long)t->max);
         return SLUICE_E_INVALID;
     }
     *(uint64_t *)field = v;
@@ -222,7 +225,11 @@ bool settings_loopback(const char *address)
 
 static int refuse_plain(const char *name, const char *address, char err[256])
 {
-    snprintf(err, 256, "setting %.20s: other machines can reach %.60s, and there is no certificate: give one (tls-cert, tls-key, tls-ca; `sluice cert` makes them: install.md), or say tls = off", name, address);
+    snprintf(
+        err, 256,
+        "setting %.20s: other machines can reach %.60s, but there is no certificate: set tls-cert, "
+        "tls-key and tls-ca (create them with `sluice cert`; see install.md), or set tls = off",
+        name, address);
     return SLUICE_E_INVALID;
 }
 
@@ -247,7 +254,10 @@ static int check_logins(const struct settings *s, char err[256])
     const struct { const char *name, *address; } ports[] = {{"listen", s->listen}, {"admin", s->admin}};
     for (size_t i = 0; i < ARRAY_LEN(ports) && settings_auth(s) && !settings_tls(s); i++) {
         if (ports[i].address[0] != 0 && !settings_loopback(ports[i].address)) {
-            snprintf(err, 256, "setting auth: other machines can reach %s = %.60s, and without TLS whoever hears a user log in can do it as well: tls = on is needed, or a loopback address", ports[i].name, ports[i].address);
+            snprintf(err, 256,
+                     "setting auth: other machines can reach %s = %.60s, and without TLS an "
+                     "eavesdropper could replay a login: set tls = on, or use a loopback address",
+                     ports[i].name, ports[i].address);
             return SLUICE_E_INVALID;
         }
     }
@@ -296,7 +306,10 @@ static int check_tls(const struct settings *s, char err[256])
     }
     for (size_t i = 0; wanted && i < 3; i++) { /* without the last no clients' certificates are taken */
         if (files[i].value[0] == 0) {
-            snprintf(err, 256, "setting %s is missing: for TLS a node needs its certificate (tls-cert), the key to it (tls-key) and the authorities of the nodes' certificates (tls-ca); `sluice cert` makes them: install.md",
+            snprintf(err, 256,
+                     "setting %s is missing: TLS needs the node's certificate (tls-cert), its "
+                     "private key (tls-key) and the nodes' CA certificates (tls-ca); create them "
+                     "with `sluice cert` (see install.md)",
                      files[i].name);
             return SLUICE_E_INVALID;
         }
@@ -308,7 +321,9 @@ static int check_cluster(const struct settings *s, char err[256])
 {
     if (s->cluster[0] == 0) {
         if (s->join) {
-            snprintf(err, 256, "join needs the setting cluster: the addresses of nodes of the cluster to join");
+            snprintf(err, 256,
+                     "join needs the setting cluster, with the addresses of nodes in the cluster "
+                     "to join");
             return SLUICE_E_INVALID;
         }
         return 0;
@@ -331,7 +346,8 @@ static int check_cluster(const struct settings *s, char err[256])
         }
         for (unsigned i = 0; i < n; i++) {
             if (seen[i] == id) {
-                snprintf(err, 256, "setting cluster: node %llu is named twice", (unsigned long long)id);
+                snprintf(err, 256, "setting cluster: node %llu is listed twice",
+                         (unsigned long long)id);
                 return SLUICE_E_INVALID;
             }
         }
@@ -343,7 +359,10 @@ static int check_cluster(const struct settings *s, char err[256])
         self = self || id == s->node_id;
     }
     if (!self && !s->join) {
-        snprintf(err, 256, "setting cluster does not name this node (node-id %llu); a node that joins an existing cluster needs --join", (unsigned long long)s->node_id);
+        snprintf(err, 256,
+                 "setting cluster does not list this node (node-id %llu); to join an existing "
+                 "cluster, use --join",
+                 (unsigned long long)s->node_id);
         return SLUICE_E_INVALID;
     }
     return 0;
@@ -399,9 +418,9 @@ int settings_check(const struct settings *s, char err[256])
     uint64_t passage;
     struct origin_span origin;
     if (s->data[0] == 0) {
-        snprintf(err, 256, "setting data: the folder's name is empty");
+        snprintf(err, 256, "setting data: the path is empty");
     } else if (strlen(s->data) > 900) {
-        snprintf(err, 256, "setting data: the folder's name is too long");
+        snprintf(err, 256, "setting data: the path is too long");
     } else if (!address_ok(s->listen)) {
         snprintf(err, 256, "setting listen: \"%.80s\" is not of the form host:port", s->listen);
     } else if (s->admin[0] != 0 && !address_ok(s->admin)) {
@@ -410,17 +429,24 @@ int settings_check(const struct settings *s, char err[256])
         snprintf(err, 256, "setting kinesis: \"%.80s\" is not of the form host:port", s->kinesis);
     } else if ((s->kinesis_tls_cert[0] != 0) != (s->kinesis_tls_key[0] != 0)) {
         bool cert = s->kinesis_tls_cert[0] != 0;
-        snprintf(err, 256, "setting kinesis-tls-%s needs kinesis-tls-%s too: a certificate and its key, or neither", cert ? "cert" : "key", cert ? "key" : "cert");
+        snprintf(err, 256, "setting kinesis-tls-%s needs kinesis-tls-%s too: set both or neither",
+                 cert ? "cert" : "key", cert ? "key" : "cert");
     } else if (!losses_ok(s->accept_loss)) {
-        snprintf(err, 256, "setting accept-loss: \"%.80s\" is not of the form LANE:POSITION, as the node's log names what is missing", s->accept_loss);
+        snprintf(err, 256,
+                 "setting accept-loss: \"%.80s\" is not of the form LANE:POSITION; use the value "
+                 "from the node's log",
+                 s->accept_loss);
     } else if (strlen(s->zone) > 31) {
         snprintf(err, 256, "setting zone: longer than 31 bytes");
     } else if (!region_ok(s->region)) {
-        snprintf(err, 256, "setting region: \"%.64s\" is no name of a region, as us-east-1: letters, digits, - and _, at most 63", s->region);
+        snprintf(err, 256,
+                 "setting region: \"%.64s\" is not a region name such as us-east-1: use at most 63 "
+                 "letters, digits, - and _",
+                 s->region);
     } else if (strlen(s->account) != 12 || strspn(s->account, "0123456789") != 12) {
         snprintf(err, 256, "setting account: \"%.40s\" is not 12 digits", s->account);
     } else if (strcmp(s->console, "on") != 0 && strcmp(s->console, "read-only") != 0 && strcmp(s->console, "off") != 0) {
-        snprintf(err, 256, "setting console: \"%.40s\" is neither on nor read-only nor off", s->console);
+        snprintf(err, 256, "setting console: \"%.40s\" is not on, read-only or off", s->console);
     } else if (!origin_list_check(s->allowed_origins, &origin)) {
         snprintf(err, 256,
                  "setting allowed-origins: \"%.*s\" is not an origin; write scheme://host or "
@@ -431,7 +457,9 @@ int settings_check(const struct settings *s, char err[256])
     } else if (strcmp(s->scaling_border, "load") != 0 && strcmp(s->scaling_border, "middle") != 0) {
         snprintf(err, 256, "setting scaling-border: \"%.40s\" is neither load nor middle", s->scaling_border);
     } else if (settings_auth(s) && !settings_tls(s) && (s->cluster[0] != 0 || s->join)) {
-        snprintf(err, 256, "setting auth: nodes prove by their certificates who they are: with other nodes (cluster, join) auth = on needs tls = on, or tls-cert");
+        snprintf(err, 256,
+                 "setting auth: nodes authenticate each other with certificates, so with other "
+                 "nodes (cluster, join) auth = on needs tls = on or tls-cert");
     } else if (s->controller_nodes % 2 == 0) {
         snprintf(err, 256, "setting controller-nodes: %llu; it must be 1, 3 or 5", (unsigned long long)s->controller_nodes);
     } else if (s->segment_first > s->segment_max) {
@@ -439,11 +467,14 @@ int settings_check(const struct settings *s, char err[256])
     } else if (s->election_ms < 3 * s->heartbeat_ms) {
         snprintf(err, 256, "setting election-ms must be at least three times heartbeat-ms");
     } else if (!log_level_parse(s->log_level, &level)) {
-        snprintf(err, 256, "setting log-level: \"%.40s\" is none of error, warn, info", s->log_level);
+        snprintf(err, 256, "setting log-level: \"%.40s\" is not error, warn or info", s->log_level);
     } else if (strcmp(s->log_format, "text") != 0 && strcmp(s->log_format, "json") != 0) {
         snprintf(err, 256, "setting log-format: \"%.40s\" is neither text nor json", s->log_format);
     } else if (s->crash_at[0] != 0 && !env_point_parse(s->crash_at, &point, &passage)) {
-        snprintf(err, 256, "setting crash-at: \"%.80s\" is no crash point (NAME or NAME:N); --list-crash-points lists them", s->crash_at);
+        snprintf(err, 256,
+                 "setting crash-at: \"%.80s\" is not a crash point (NAME or NAME:N); "
+                 "--list-crash-points lists them",
+                 s->crash_at);
     } else {
         int rc = check_tls(s, err);
         return rc == 0 ? check_cluster(s, err) : rc;

@@ -49,7 +49,7 @@ static int read_file(const char *path, char **text, char err[256])
         (memcmp(p, "\xff\xfe", 2) == 0 || memcmp(p, "\xfe\xff", 2) == 0)) {
         reason = "it is in UTF-16: save it as UTF-8";
     } else if (reason == NULL && memchr(p, 0, n) != NULL) {
-        reason = "it is no text (there are zero bytes in it): save it as UTF-8";
+        reason = "it is not a text file (it contains NUL bytes): save it as UTF-8";
     }
     if (reason != NULL) {
         free(p);
@@ -69,12 +69,11 @@ static int parse_line(struct settings *s, const struct ini_reader *r, enum ini_r
     switch (result) {
     case INI_SECTION:
         return err_code(SLUICE_E_INVALID, err,
-                        "sections are not used in the configuration file: %.60s", r->key);
+                        "sections are not supported in the configuration file: %.60s", r->key);
     case INI_NO_SEPARATOR:
         return err_code(SLUICE_E_INVALID, err, "\"%.60s\" is not of the form key = value", r->key);
     case INI_BAD_QUOTE:
-        return err_code(SLUICE_E_INVALID, err,
-                        "setting %.60s: the value begins with a quote, and does not end with one",
+        return err_code(SLUICE_E_INVALID, err, "setting %.60s: the value has no closing quote",
                         r->key);
     default:
         return settings_set(s, r->key, r->value, err);
@@ -87,7 +86,7 @@ int settings_load_file(struct settings *s, const char *path, char err[256])
     err[0] = 0;
     int code = read_file(path, &text, err);
     if (code == 0 && text[0] == 0) {
-        snprintf(err, 256, "the configuration file %.60s is empty, so the defaults hold", path);
+        snprintf(err, 256, "the configuration file %.60s is empty, so the defaults apply", path);
     }
     if (code != 0) {
         return code;

@@ -14,186 +14,200 @@
 #define SLUICE_SETTINGS(X) \
     /* type, field, name, default, minimum, maximum, applies, text */ \
     X(NUMBER, node_id, "node-id", 1, 1, 65535, FIRST, \
-      "Number of this node. Each node of a cluster has its own number and keeps it.") \
+      "ID of this node. It must be unique within the cluster and cannot be changed later.") \
     X(TEXT, data, "data", "./sluice-data", 0, 0, NODE, \
-      "Data folder. Only one process can use it at a time.") \
+      "Data directory. Only one process can use it at a time.") \
     X(TEXT, listen, "listen", "127.0.0.1:4570", 0, 0, NODE, \
-      "Address of the native protocol, for clients and other nodes.") \
+      "Listen address of the native protocol, used by clients and other nodes.") \
     X(TEXT, kinesis, "kinesis", "127.0.0.1:4567", 0, 0, NODE, \
-      "Address of the Kinesis and KMS endpoint. Empty: the node has none.") \
+      "Listen address of the Kinesis and KMS endpoint. An empty value disables it.") \
     X(TEXT, admin, "admin", "127.0.0.1:4571", 0, 0, NODE, \
-      "Address of the console, metrics and health checks. Empty: the node has none.") \
+      "Listen address of the console, metrics and health checks. An empty value disables them.") \
     X(TEXT, console, "console", "on", 0, 0, NODE, \
-      "The web console on the admin address: on, read-only (it can change nothing) or off.") \
+      "Mode of the web console on the admin address: on, read-only or off.") \
     X(TEXT, allowed_origins, "allowed-origins", "", 0, 0, NODE, \
-      "Web pages that may use the node while auth is off, as \"http://host:port,https://host\". " \
-      "Also list the console's URL if you open it by a host name.") \
+      "Web origins that may access the node while auth is off, as " \
+      "\"http://host:port,https://host\". Include the console's URL if you open it by host name.") \
     X(TEXT, cluster, "cluster", "", 0, 0, NODE, \
-      "Nodes that form the cluster, as \"1=host:port,2=host:port\". Each node gets the same list. " \
-      "Empty: the node is a cluster of its own.") \
+      "Nodes that form the cluster, as \"1=host:port,2=host:port\". Use the same list on every " \
+      "node. If empty, the node runs as a single-node cluster.") \
     X(BOOL, join, "join", 0, 0, 1, FIRST, \
-      "The node joins the running cluster that the setting cluster names. It does not form a new one.") \
+      "Join the running cluster listed in the cluster setting instead of forming a new one.") \
     X(NUMBER, lanes, "lanes", 0, 0, 64, NODE, \
-      "Number of event-loop threads. 0: one for each processor that the process may use, " \
-      "but never more than an existing data folder has.") \
+      "Number of event-loop threads. 0 starts one per available CPU, but no more than an " \
+      "existing data directory already has.") \
     X(TEXT, accept_loss, "accept-loss", "", 0, 0, NODE, \
-      "Loss of acknowledged records that you accept, so that the node starts without them. " \
-      "Its log names the value: \"LANE:POSITION\", several with commas.") \
+      "Start the node even though acknowledged records are missing, and accept their loss. The " \
+      "log shows the value to use: \"LANE:POSITION\". Separate multiple values with commas.") \
     X(TEXT, zone, "zone", "", 0, 0, NODE, \
-      "Failure zone of this node, for example its rack. The replicas of a shard are spread over zones.") \
+      "Failure zone of this node, such as its rack. The replicas of a shard are spread across " \
+      "zones.") \
     X(TEXT, region, "region", "us-east-1", 0, 0, NODE, \
-      "Region in ARNs. Set it the same on all nodes.") \
+      "Region used in ARNs. Must be the same on all nodes.") \
     X(TEXT, account, "account", "000000000000", 0, 0, NODE, \
-      "The cluster's own account, 12 digits. Requests that name no account belong to it.") \
+      "The cluster's own account ID (12 digits). Used for requests that do not specify an " \
+      "account.") \
     X(TEXT, tls, "tls", "", 0, 0, NODE, \
-      "on: every port and the links between nodes use TLS. off: all of them use plain text. " \
-      "Empty: on if tls-cert is set; otherwise plain text, and only on loopback addresses.") \
+      "on uses TLS on all ports and between nodes; off uses plaintext. If empty, TLS is on when " \
+      "tls-cert is set; otherwise the node uses plaintext and accepts only loopback addresses.") \
     X(TEXT, tls_cert, "tls-cert", "", 0, 0, NODE, \
-      "PEM file with this node's certificate, followed by the intermediate certificates. " \
-      "The node reads the file again when it changes.") \
+      "PEM file with this node's certificate, followed by any intermediate certificates. The " \
+      "node reloads the file when it changes.") \
     X(TEXT, tls_key, "tls-key", "", 0, 0, NODE, \
-      "PEM file with the private key of tls-cert, without a password.") \
+      "PEM file with the unencrypted private key for tls-cert.") \
     X(TEXT, tls_ca, "tls-ca", "", 0, 0, NODE, \
-      "PEM file with the certificate authorities of the nodes, and their revocation lists.") \
+      "PEM file with the CA certificates and revocation lists used to verify nodes.") \
     X(TEXT, tls_clients_ca, "tls-clients-ca", "", 0, 0, NODE, \
-      "PEM file with the certificate authorities of the users, and their revocation lists. " \
-      "Empty: nobody can log in with a certificate.") \
+      "PEM file with the CA certificates and revocation lists used to verify users. If empty, " \
+      "authentication with client certificates is disabled.") \
     X(TEXT, auth, "auth", "", 0, 0, NODE, \
-      "on: clients log in, and policies say what each may do. off: anyone can do anything. " \
-      "Empty: on if the node uses TLS.") \
+      "on requires clients to authenticate and enforces policies; off gives every client full " \
+      "access. If empty, authentication is on when the node uses TLS.") \
     X(BOOL, strict_keys, "strict-keys", 0, 0, 1, NODE, \
-      "KMS keys are protected as in AWS: the key's policy decides who may use it, and clients of an " \
-      "encrypted stream need the right to its key. Set it the same on all nodes.") \
+      "Enforce KMS key permissions as AWS does: the key policy controls who may use a key, and " \
+      "clients of an encrypted stream need permission to use its key. Must be the same on all " \
+      "nodes.") \
     X(TEXT, administrator, "administrator", "", 0, 0, FIRST, \
-      "File with the access key and the secret of a new cluster's first user, in one line. " \
-      "Empty: the node makes random ones and writes them to DATA/administrator.") \
+      "File with the access key and secret of a new cluster's first user, on one line. If " \
+      "empty, the node generates random credentials and writes them to DATA/administrator.") \
     X(TEXT, private_endpoints, "private-endpoints", "", 0, 0, NODE, \
-      "Additional ports of the Kinesis endpoint, as \"NAME=host:port,NAME=host:port\". " \
-      "Each has policies of its own.") \
+      "Additional listen addresses for the Kinesis endpoint, as " \
+      "\"NAME=host:port,NAME=host:port\". Each has its own policies.") \
     X(SIZE, audit_max, "audit-max", 1073741824, 1048576, 1099511627776, NODE, \
-      "Largest size of the audit log. The node deletes the oldest files when the log grows beyond it.") \
+      "Maximum size of the audit log. The oldest files are deleted when the log exceeds it.") \
     X(BOOL, sandbox, "sandbox", 1, 0, 1, NODE, \
-      "The process can use only the files and system calls that it needs.") \
+      "Restrict the process to the files and system calls that it needs.") \
     X(TEXT, kinesis_tls_cert, "kinesis-tls-cert", "", 0, 0, NODE, \
-      "PEM file with another certificate for the Kinesis endpoint, followed by the intermediate " \
-      "certificates. Empty: the endpoint uses tls-cert, or plain text if that is empty too.") \
+      "PEM file with a separate certificate for the Kinesis endpoint, followed by any " \
+      "intermediate certificates. If empty, the endpoint uses tls-cert, or plaintext if that is " \
+      "also empty.") \
     X(TEXT, kinesis_tls_key, "kinesis-tls-key", "", 0, 0, NODE, \
-      "PEM file with the private key of kinesis-tls-cert, without a password.") \
+      "PEM file with the unencrypted private key for kinesis-tls-cert.") \
     X(BOOL, encryption, "encryption", 1, 0, 1, NODE, \
-      "The cluster's own key encrypts the records of streams without a KMS key. " \
-      "false: shards that this node leads store and replicate such records unencrypted.") \
+      "Encrypt streams that have no KMS key with the cluster's own key. If false, shards led by " \
+      "this node store and replicate the records of those streams unencrypted.") \
     X(TEXT, vault, "vault", "file", 0, 0, NODE, \
-      "Lock of the vault, the file with this node's access to the cluster's keys: file (only the " \
-      "file's permissions), passphrase, pkcs11:URI (a token), or http(s)://HOST:PORT/KEY (another KMS).") \
+      "How to protect the vault, the file that gives this node access to the cluster's keys: " \
+      "file (file permissions only), passphrase, pkcs11:URI (a PKCS#11 token) or " \
+      "http(s)://HOST:PORT/KEY (an external KMS).") \
     X(TEXT, vault_file, "vault-file", "", 0, 0, NODE, \
-      "Path of the vault. Empty: the file vault in the data folder. " \
-      "A stolen data folder stays unreadable if the vault is on another disk.") \
+      "Path of the vault file. If empty, DATA/vault is used. Keep the vault on another disk so " \
+      "that a stolen data directory cannot be decrypted.") \
     X(TEXT, vault_secret, "vault-secret", "", 0, 0, NODE, \
-      "File with the secret that opens the vault: the passphrase, the PIN of the token, " \
-      "or access key and secret for the other KMS.") \
+      "File with the secret that unlocks the vault: the passphrase, the token's PIN, or the " \
+      "access key and secret for the external KMS.") \
     X(TEXT, vault_ca, "vault-ca", "", 0, 0, NODE, \
-      "PEM file with the certificate authorities of the other KMS. Empty: those of the system.") \
+      "PEM file with the CA certificates used to verify the external KMS. If empty, the " \
+      "system's CA certificates are used.") \
     X(NUMBER, vault_grace_s, "vault-grace-s", 3600, 10, 604800, NODE, \
-      "How long the node goes on with its open keys while the token or the other KMS does not answer.") \
+      "How long the node keeps using its unlocked keys while the token or the external KMS is " \
+      "unavailable.") \
     X(BOOL, core_dumps, "core-dumps", 0, 0, 1, NODE, \
-      "A crash may write the memory of the process to a core file. Such a file contains records and keys.") \
+      "Allow a core dump when the process crashes. Core files contain records and keys.") \
     X(TEXT, limits, "limits", "kinesis", 0, 0, BOTH, \
-      "kinesis: each shard has the throughput limits of the settings shard-... and push-bytes-per-s. " \
-      "off: shards have no throughput limits.") \
+      "kinesis enforces the per-shard throughput limits (the shard-... settings and " \
+      "push-bytes-per-s); off disables them.") \
     X(NUMBER, time_scale, "time-scale", 1, 1, 100000, NODE, \
-      "For tests: retention, the history of loads and usage, and cool-downs of scaling pass so many times faster. " \
-      "Rate limits stay as they are. Set it the same on all nodes.") \
+      "For testing: speeds up retention, load and usage history, and scaling cooldowns by this " \
+      "factor. Rate limits are not affected. Must be the same on all nodes.") \
     X(TEXT, scaling_border, "scaling-border", "load", 0, 0, NODE, \
-      "For tests: where a shard of a stream on demand is split. load: where its load halves. " \
-      "middle: in the middle of its range. Set it the same on all nodes.") \
+      "For testing: where to split a shard of an on-demand stream. load divides its load " \
+      "evenly; middle uses the midpoint of its hash key range. Must be the same on all nodes.") \
     X(NUMBER, replicas, "replicas", 3, 1, 7, STREAMS, \
-      "Replicas of each shard. A cluster with fewer nodes has one on every node.") \
+      "Number of replicas per shard (the replication factor). A cluster with fewer nodes keeps " \
+      "one replica on each node.") \
     X(NUMBER, controller_nodes, "controller-nodes", 3, 1, 5, NODE, \
-      "Voting members of the controller group: 1, 3 or 5.") \
+      "Number of voting members in the controller group: 1, 3 or 5.") \
     X(SIZE, segment_first, "segment-first", 4194304, 65536, 1073741824, NODE, \
-      "Size of a journal's first segment. Each new segment is twice as large, up to segment-max.") \
+      "Size of a journal's first segment. Each new segment doubles in size, up to segment-max.") \
     X(SIZE, segment_max, "segment-max", 268435456, 65536, 1073741824, NODE, \
-      "Largest size of a journal's segment.") \
+      "Maximum size of a journal segment.") \
     X(SIZE, pool_max, "pool-max", 1073741824, 0, 1099511627776, NODE, \
-      "Disk space per lane for files that wait to be overwritten. Writes to such files are faster.") \
+      "Maximum disk space per lane for spare segment files. Overwriting these files is faster " \
+      "than writing new ones.") \
     X(SIZE, flush_max, "flush-max", 4194304, 32768, 67108864, NODE, \
-      "Most bytes that a lane writes and flushes at once.") \
+      "Maximum number of bytes that a lane writes and flushes at once.") \
     X(SIZE, disk_reserve, "disk-reserve", 67108864, 0, 1099511627776, NODE, \
-      "The node refuses records while less disk space than this is free. It still serves reads.") \
+      "Minimum free disk space. Below it, the node rejects new records but still serves reads.") \
     X(SIZE, direct_bytes, "direct-bytes", 4294967296, 1048576, 1099511627776, NODE, \
-      "Most bytes that a shard keeps of records put to a delivery directly, until they are delivered, " \
-      "or of a query's rows, until it has worked on them. More are refused.") \
+      "Maximum backlog per shard of records put directly to a delivery, or of rows waiting to " \
+      "be processed by a query. Further writes are rejected.") \
     X(SIZE, seed_rate, "seed-rate", 268435456, 0, 1099511627776, NODE, \
-      "Most bytes per second that a lane sends to replicas that lack data while it takes new records. " \
-      "The least is 1 MiB. 0: no limit.") \
+      "Maximum bytes per second that a lane sends to replicas that are catching up while it " \
+      "also accepts new records. The minimum is 1 MiB; 0 means unlimited.") \
     X(SIZE, replica_lag, "replica-lag", 67108864, 0, 1099511627776, NODE, \
-      "Bytes that a live replica may lack before puts to its shard wait for it. 0: puts never wait.") \
+      "Maximum lag of a live replica, in bytes, before puts to its shard wait for it " \
+      "(backpressure). With 0, puts never wait.") \
     X(SIZE, scrub_rate, "scrub-rate", 4194304, 0, 1099511627776, NODE, \
-      "Bytes per second that a lane reads again to find damage on its disk. " \
-      "Other nodes have the copies that repair it. 0: the node never looks.") \
+      "Bytes per second that a lane rereads to detect damage on its disk. Damaged data is " \
+      "repaired from other nodes. 0 disables scrubbing.") \
     X(SIZE, cache, "cache", 134217728, 1048576, 1099511627776, NODE, \
-      "Memory of the node's read cache.") \
+      "Size of the node's read cache.") \
     X(SIZE, fetch_memory, "fetch-memory", 134217728, 1048576, 1099511627776, NODE, \
-      "Memory of the node for answers that readers have not taken yet. More fetches wait until some is free.") \
+      "Memory limit for fetch responses that readers have not received yet. At the limit, " \
+      "further fetches wait.") \
     X(SIZE, memory, "memory", 1073741824, 67108864, 1099511627776, NODE, \
-      "Memory of the node for Raft logs, buffers and requests. Clients are slowed down when it is full.") \
+      "Memory limit for Raft logs, buffers and requests. At the limit, the node applies " \
+      "backpressure to clients.") \
     X(NUMBER, heartbeat_ms, "heartbeat-ms", 300, 10, 60000, NODE, \
-      "Time between the Raft heartbeats of a shard.") \
+      "Interval between the Raft heartbeats of a shard.") \
     X(NUMBER, election_ms, "election-ms", 3000, 50, 600000, NODE, \
-      "Raft election timeout of a shard, at least three times heartbeat-ms. " \
-      "The setting silence-ms makes failover faster than this.") \
+      "Raft election timeout of a shard; at least three times heartbeat-ms. Failover is " \
+      "normally faster, because silence-ms expires first.") \
     X(NUMBER, silence_ms, "silence-ms", 800, 50, 60000, NODE, \
-      "A node that is silent for this long counts as down, and its shards get new leaders.") \
+      "Time without contact after which a node is considered down and its shards elect new " \
+      "leaders.") \
     X(NUMBER, replace_after_s, "replace-after-s", 300, 1, 604800, NODE, \
-      "A node that is down for this long gets its replicas replaced by new ones on other nodes.") \
+      "How long a node can be down before its replicas are rebuilt on other nodes.") \
     X(BOOL, rebalance, "rebalance", 1, 0, 1, NODE, \
-      "Replicas move by themselves from nodes with many to nodes with few, such as a new one. " \
-      "Set it the same on all nodes.") \
+      "Automatically move replicas from nodes that have many to nodes that have few, such as a " \
+      "new node. Must be the same on all nodes.") \
     X(NUMBER, connections_max, "connections-max", 10000, 1, 1000000, NODE, \
-      "Most client connections of the node.") \
+      "Maximum number of client connections to the node.") \
     X(NUMBER, requests_max, "requests-max", 1024, 1, 65536, NODE, \
-      "Most unanswered requests of a connection.") \
+      "Maximum number of in-flight requests per connection.") \
     X(SIZE, in_flight, "in-flight", 4194304, 65536, 67108864, NODE, \
-      "Most bytes of a shard that are proposed and not yet committed.") \
+      "Maximum bytes per shard that are proposed but not yet committed.") \
     X(SIZE, record_max, "record-max", 1048576, 1024, 10485760, STREAMS, \
-      "Largest record, with its partition key.") \
+      "Maximum size of a record, including its partition key.") \
     X(NUMBER, shard_bytes_per_s, "shard-bytes-per-s", 1048576, 0, 1099511627776, NODE, \
-      "Write limit of a shard in bytes. 0: no limit. Streams on demand scale by it. " \
-      "Set it the same on all nodes.") \
+      "Write limit per shard, in bytes per second; 0 means unlimited. On-demand streams scale " \
+      "based on this limit. Must be the same on all nodes.") \
     X(NUMBER, shard_records_per_s, "shard-records-per-s", 1000, 0, 1099511627776, NODE, \
-      "Write limit of a shard in records. 0: no limit. Streams on demand scale by it. " \
-      "Set it the same on all nodes.") \
+      "Write limit per shard, in records per second; 0 means unlimited. On-demand streams scale " \
+      "based on this limit. Must be the same on all nodes.") \
     X(BOOL, hot_key_names, "hot-key-names", 1, 0, 1, NODE, \
-      "Names of single keys that make much of a shard's load are shown to administrators. " \
-      "Off: only their hash keys.") \
+      "Show administrators the partition keys that account for much of a shard's load. If " \
+      "false, only their hash keys are shown.") \
     X(NUMBER, stream_metrics, "stream-metrics", 100, 0, 10000, NODE, \
-      "Most streams that have metrics of their own. The first ones by name have them. " \
-      "The same number of applications has them on each node. " \
-      "Set it the same on all nodes.") \
+      "Maximum number of streams with per-stream metrics, selected in order of name. The same " \
+      "limit applies to the applications on each node. Must be the same on all nodes.") \
     X(NUMBER, shard_read_calls_per_s, "shard-read-calls-per-s", 5, 0, 1099511627776, NODE, \
-      "Limit of a shard for GetRecords calls, and the same again for GetShardIterator calls. 0: no limit.") \
+      "Limit per shard on GetRecords calls and, separately, on GetShardIterator calls; 0 means " \
+      "unlimited.") \
     X(NUMBER, shard_read_bytes_per_s, "shard-read-bytes-per-s", 2097152, 0, 1099511627776, NODE, \
-      "Limit of a shard for the bytes that all GetRecords calls read together. 0: no limit.") \
+      "Limit per shard on the total bytes read by GetRecords calls; 0 means unlimited.") \
     X(NUMBER, push_bytes_per_s, "push-bytes-per-s", 2097152, 0, 1099511627776, NODE, \
-      "Limit of a shard for the bytes that are pushed to one registered consumer. 0: no limit.") \
+      "Limit per shard on the bytes pushed to each registered consumer; 0 means unlimited.") \
     X(NUMBER, subscriptions_max, "subscriptions-max", 20000, 1, 1000000, NODE, \
-      "Most subscriptions to shards that the node leads.") \
+      "Maximum number of subscriptions to the shards that this node leads.") \
     X(NUMBER, producers_per_shard, "producers-per-shard", 4096, 16, 1000000, NODE, \
-      "Number of idempotent producers that a shard remembers.") \
+      "Maximum number of idempotent producers that a shard tracks.") \
     X(NUMBER, producer_expiry_s, "producer-expiry-s", 604800, 60, 31536000, NODE, \
-      "A shard forgets an idempotent producer that is idle for this long.") \
+      "How long an idempotent producer can be idle before a shard discards its state.") \
     X(NUMBER, stop_timeout_ms, "stop-timeout-ms", 10000, 0, 600000, NODE, \
-      "How long a node that is stopped waits for other nodes to lead its shards.") \
+      "How long a node waits during shutdown for other nodes to take over leadership of its " \
+      "shards.") \
     X(NUMBER, spin_us, "spin-us", 0, 0, 1000, NODE, \
-      "How long an idle lane polls before it sleeps. It lowers latency where processors are spare. " \
-      "The metric sluice_lanes_busy stays 0 then.") \
+      "How long an idle lane busy-polls before it sleeps. Polling lowers latency if spare CPUs " \
+      "are available. While it is enabled, the metric sluice_lanes_busy stays at 0.") \
     X(TEXT, log_level, "log-level", "info", 0, 0, NODE, \
-      "Least important lines that the log gets: error, warn or info.") \
+      "Minimum severity of the messages to log: error, warn or info.") \
     X(TEXT, log_format, "log-format", "text", 0, 0, NODE, \
-      "Format of the log: text or json.") \
+      "Log format: text or json.") \
     X(TEXT, crash_at, "crash-at", "", 0, 0, NODE, \
-      "Only for tests: the node kills itself at the place NAME in its code, or with NAME:N at the N-th " \
-      "passage. `sluiced --list-crash-points` prints the names.")
+      "For testing: kill the node when it reaches the crash point NAME, or with NAME:N when it " \
+      "reaches it for the Nth time. `sluiced --list-crash-points` lists the names.")
 /* clang-format on */
 
 #endif

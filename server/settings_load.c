@@ -64,7 +64,7 @@ static void append_ignored_variable(const char *variable, const char *name, char
     size_t n = strlen(text);
     const char *meant = setting_meant(name);
     n += (size_t)snprintf(text + n, 256 - n, "%s%.*s",
-                          n == 0 ? "ignored, as there are no settings of these names: " : ", ",
+                          n == 0 ? "ignoring environment variables that match no setting: " : ", ",
                           (int)strcspn(variable, "="), variable);
     if (meant != NULL && n < 256) {
         snprintf(text + n, 256 - n, " (did you mean %s?)", meant);

@@ -438,7 +438,9 @@ static inline uint64_t env_conn_left_ns(const struct env_conn *c, uint64_t since
 /* Why there is no connection, or nobody can listen. */
 static inline const char *env_net_error(int status)
 {
-    return status == ENV_NO_HOST ? "there is no host of that name" : status == ENV_NO_ANSWER ? "no name server answers" : strerror(-status);
+    return status == ENV_NO_HOST     ? "host not found"
+           : status == ENV_NO_ANSWER ? "no name server responded"
+                                     : strerror(-status);
 }
 /* Ends the connection (unsent bytes are dropped); pending writes call back with -ECANCELED, then ops->closed. Idempotent. */
 static inline void env_conn_close(struct env_conn *c) { (c->layer != NULL ? c->layer->close : c->env->ops->conn_close)(c); }

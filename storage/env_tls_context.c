@@ -100,12 +100,14 @@ static int use_certificates(struct env *env, SSL_CTX *ctx, const char *path, cha
         bool taken = (n == 0 ? SSL_CTX_use_certificate(ctx, x) : SSL_CTX_add1_chain_cert(ctx, x)) == 1;
         X509_free(x);
         if (!taken) {
-            rc = refuse_file(err, path, "certificate: OpenSSL does not take it");
+            rc = refuse_file(err, path, "certificate: rejected by OpenSSL");
         }
     }
     BIO_free(bio);
     if (rc == 0 && (n == 0 || ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)) {
-        rc = refuse_file(err, path, n == 0 ? "certificate: none found" : "certificate: a later one of the chain cannot be read");
+        rc = refuse_file(err, path,
+                         n == 0 ? "certificate: none found"
+                                : "certificate: cannot read an intermediate certificate");
     }
     ERR_clear_error();
     return rc;
@@ -121,10 +123,11 @@ static int use_key(struct env *env, SSL_CTX *ctx, const char *path, char err[256
     EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, no_password, NULL);
     BIO_free(bio);
     if (key == NULL) {
-        return refuse_file(err, path, "private key: cannot be read (PEM without a password is needed)");
+        return refuse_file(err, path,
+                           "private key: cannot be read (it must be PEM without a password)");
     }
     if (SSL_CTX_use_PrivateKey(ctx, key) != 1 || SSL_CTX_check_private_key(ctx) != 1) {
-        rc = refuse_file(err, path, "private key: does not belong to the certificate");
+        rc = refuse_file(err, path, "private key: does not match the certificate");
     }
     EVP_PKEY_free(key);
     return rc;
@@ -142,7 +145,7 @@ static int read_authorities(struct env *env, X509_STORE *store, const char *path
     STACK_OF(X509_INFO) *all = PEM_X509_INFO_read_bio(bio, NULL, no_password, NULL);
     BIO_free(bio);
     if (all == NULL) {
-        return refuse_file(err, path, "certificates of authorities cannot be read");
+        return refuse_file(err, path, "cannot read the CA certificates");
     }
     for (int i = 0; i < sk_X509_INFO_num(all); i++) {
         const X509_INFO *info = sk_X509_INFO_value(all, i);
@@ -151,7 +154,7 @@ static int read_authorities(struct env *env, X509_STORE *store, const char *path
     }
     sk_X509_INFO_pop_free(all, X509_INFO_free);
     if (n == 0) {
-        return refuse_file(err, path, "no certificate of an authority found");
+        return refuse_file(err, path, "no CA certificate found");
     }
     if (lists > 0) {
         X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL); /* authorities between can be revoked, too */
@@ -267,7 +270,8 @@ static int judge_peer(struct tls *t, SSL_CTX *ctx, const struct tls_peer *who, X
     char name[100];
     describe(who, name);
     if (store == NULL) {
-        snprintf(t->error, sizeof t->error, "the certificate of %s: no authority for clients is known here", name);
+        snprintf(t->error, sizeof t->error, "the certificate of %s: no client CA is configured",
+                 name);
         return X509_V_ERR_APPLICATION_VERIFICATION;
     }
     int error = judge(store, x, between, server ? "ssl_client" : "ssl_server", SSL_get0_param(t->ssl), flags);
@@ -371,12 +375,13 @@ static void name_authorities(SSL_CTX *ctx, X509_STORE *store)
 static int use_authorities(struct env *env, SSL_CTX *ctx, const struct tls_options *o, char err[256])
 {
     if (o->system && SSL_CTX_set_default_verify_paths(ctx) != 1) {
-        return tls_refuse(err, "the system's certificates cannot be read");
+        return tls_refuse(err, "cannot read the system's CA certificates");
     }
     int rc = o->system ? 0 : read_authorities(env, SSL_CTX_get_cert_store(ctx), o->authorities, err);
     if (rc == 0 && o->users != NULL && o->users[0] != '\0') {
         X509_STORE *users = X509_STORE_new();
-        rc = users == NULL ? tls_refuse(err, "no memory") : read_authorities(env, users, o->users, err);
+        rc = users == NULL ? tls_refuse(err, "out of memory")
+                           : read_authorities(env, users, o->users, err);
         if (rc == 0) {
             SSL_CTX_set1_verify_cert_store(ctx, users);
         }
@@ -401,7 +406,7 @@ int tls_context_open(struct env *env, struct tls_context **out, const struct tls
     bool authorities = o->system || (o->authorities != NULL && o->authorities[0] != '\0');
     int rc = c->lock != NULL && c->ctx != NULL && c->method != NULL ? set_up(c->ctx, o, err) : tls_refuse(err, "TLS cannot be set up");
     if (rc == 0 && certificate != (o->key != NULL && o->key[0] != '\0')) {
-        snprintf(err, 256, "a certificate needs its private key, and a key its certificate");
+        snprintf(err, 256, "a certificate and its private key must be specified together");
         rc = -EINVAL;
     }
     if (rc == 0 && certificate) {
@@ -483,7 +488,8 @@ int tls_context_self(struct tls_context *c, struct tls_peer *who, bool ended_too
     int error = judge(SSL_CTX_get_cert_store(c->ctx), x, between, "ssl_server", NULL, flags);
     error = error == X509_V_OK ? judge(SSL_CTX_get_cert_store(c->ctx), x, between, "ssl_client", NULL, flags) : error;
     if (error != X509_V_OK) {
-        snprintf(err, 256, "the other nodes would not take the certificate: %s", X509_verify_cert_error_string(error));
+        snprintf(err, 256, "the other nodes would reject the certificate: %s",
+                 X509_verify_cert_error_string(error));
         return -EINVAL;
     }
     return 0;

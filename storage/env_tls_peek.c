@@ -57,13 +57,16 @@ int tls_peek(struct env *env, const char *address, unsigned timeout_s, char **pe
         int flags = 0;
         unsigned long code = ERR_peek_error_all(NULL, NULL, NULL, &more, &flags); /* the first one is the cause */
         if (code == 0) {
-            reason = "the server shows no certificate";
+            reason = "the server presented no certificate";
         } else if (ERR_SYSTEM_ERROR(code)) {
             reason = strerror(ERR_GET_REASON(code));
         } else { /* of names that are not found only the text beside the code tells more */
             reason = ERR_GET_REASON(code) == ERR_R_SYS_LIB && (flags & ERR_TXT_STRING) != 0 ? more : ERR_reason_error_string(code);
         }
-        snprintf(err, 256, "%.150s: %s", address, !waits ? "no answer to the TLS handshake" : reason != NULL ? reason : "TLS failed");
+        snprintf(err, 256, "%.150s: %s", address,
+                 !waits           ? "no response to the TLS handshake"
+                 : reason != NULL ? reason
+                                  : "TLS failed");
     }
     ERR_clear_error();
     BIO_free_all(conn);

@@ -36,7 +36,8 @@ void env_uv_crash_at(struct env *env, enum env_point at, uint64_t passage, const
     c->watch.passed = passed;
     c->at = at;
     atomic_init(&c->left, passage);
-    int n = snprintf(c->line, sizeof c->line, "crash-at: the process ends here, at %s, as it was told to\n", name);
+    int n = snprintf(c->line, sizeof c->line,
+                     "crash-at: killing the process at %s, as configured\n", name);
     c->line_len = (size_t)n < sizeof c->line ? (size_t)n : sizeof c->line - 1;
     env->watch = &c->watch;
 }

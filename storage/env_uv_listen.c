@@ -75,7 +75,8 @@ static void turn_away(struct door *door)
     if (ls->e->accept_log_ns == 0 || ls->e->env.now_ns - ls->e->accept_log_ns > LOG_EVERY_NS) {
         ls->e->accept_log_ns = ls->e->env.now_ns;
         char line[128];
-        snprintf(line, sizeof line, "port %u: out of file descriptors, connections are turned away", ls->l->port);
+        snprintf(line, sizeof line, "port %u: out of file descriptors, rejecting connections",
+                 ls->l->port);
         env_warn(&ls->e->env, line);
     }
     if (ls->reserve >= 0) {

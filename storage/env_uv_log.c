@@ -124,7 +124,7 @@ static void *write_lines(void *arg)
         if (report_gap) {
             char text[128];
             snprintf(text, sizeof text,
-                     "%llu lines of the log were dropped here, because nothing took them",
+                     "%llu log lines were dropped here because the log output was blocked",
                      (unsigned long long)reported);
             n = format_line(piece, sizeof piece, false, text);
         }

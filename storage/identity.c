@@ -124,7 +124,7 @@ static int identity_load(struct env *env, const char *dir, struct identity *id, 
     if (e == ENV_EXIT_FORMAT) {
         complain(err, "%s was written by a newer version", path);
     } else if (e == ENV_EXIT_DAMAGE) {
-        complain(err, "%s is damaged: wipe the folder and let the node join anew", path);
+        complain(err, "%s is damaged: empty the data directory and let the node rejoin", path);
     } else if (e != 0) {
         complain(err, "cannot read %s: %s", path, strerror(-e));
     }
@@ -165,12 +165,12 @@ int identity_open(struct env *env, const char *dir, uint32_t node_id, struct ide
 {
     err[0] = '\0';
     if (strlen(dir) >= PATH_BYTES - 32) {
-        complain(err, "the data folder's name is too long");
+        complain(err, "the path of the data directory is too long");
         return -ENAMETOOLONG;
     }
     int e = env_mkdir(env, dir);
     if (e != 0) {
-        complain(err, "cannot make %s: %s", dir, strerror(-e));
+        complain(err, "cannot create %s: %s", dir, strerror(-e));
         return e;
     }
     char path[PATH_BYTES];
@@ -190,7 +190,10 @@ int identity_open(struct env *env, const char *dir, uint32_t node_id, struct ide
     struct env_file *lock;
     e = env_lock(env, path, &lock);
     if (e != 0) {
-        complain(err, e == -EWOULDBLOCK ? "%s is locked: another process uses the data folder" : "cannot lock %s: %s", path, strerror(-e));
+        complain(err,
+                 e == -EWOULDBLOCK ? "%s is locked: another process is using the data directory"
+                                   : "cannot lock %s: %s",
+                 path, strerror(-e));
         return e == -EWOULDBLOCK ? ENV_EXIT_LOCKED : e;
     }
     e = begin_life(env, dir, node_id, out, err);

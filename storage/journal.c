@@ -35,7 +35,7 @@ int journal_open(struct journal **out, const struct journal_options *o, struct r
 {
     err[0] = '\0';
     if (strlen(o->dir) >= sizeof ((struct journal *)0)->dir) {
-        snprintf(err, 256, "the journal's folder name is too long");
+        snprintf(err, 256, "the path of the journal directory is too long");
         return -ENAMETOOLONG;
     }
     struct journal *j = xcalloc(1, sizeof *j);

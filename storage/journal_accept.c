@@ -175,7 +175,10 @@ int recover_scanned(struct journal *j, struct recovery *r, struct segment *s, ui
     uint32_t end;
     size_t n = judge(j, r, s, &sc, is_tail, &end);
     if (is_tail && sc.unreadable > end) {
-        recovery_complain(r, "segment %" PRIx64 " has a page that cannot be read where the log ends: torn tail and damage cannot be told apart", s->number);
+        recovery_complain(r,
+                          "segment %" PRIx64 " has an unreadable page at the end of the log: "
+                                             "cannot distinguish a torn write from damage",
+                          s->number);
         scan_free(&sc);
         return ENV_EXIT_DAMAGE;
     }

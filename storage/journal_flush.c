@@ -203,7 +203,9 @@ void journal_disk_error(struct journal *j, const char *what, int status)
         j->o.io_error(j->o.io_error_arg);
     }
     char why[160];
-    snprintf(why, sizeof why, "journal of lane %u: %s failed: %s; nothing more is acknowledged", j->o.lane, what, strerror(-status));
+    snprintf(why, sizeof why,
+             "journal of lane %u: %s failed: %s; no further writes are acknowledged", j->o.lane,
+             what, strerror(-status));
     env_fatal(j->env, ENV_EXIT_DISK, why);
 }
 
@@ -370,7 +372,7 @@ static void unit_write_blocking(struct journal *j, struct unit *u)
         return;
     }
     if (e != 0) {
-        journal_disk_error(j, "a write of recovery", e);
+        journal_disk_error(j, "a write during recovery", e);
         return;
     }
     j->head = u->next;

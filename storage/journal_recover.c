@@ -93,7 +93,8 @@ static int read_header(struct journal *j, struct recovery *r, struct found *f)
     f->unreadable = !f->begun && !any;
     if (!f->begun && withheld) {
         /* Not damage, which would be read, but a disk that gives nothing: the file may hold all there is, and would be overwritten as one that never began. */
-        recovery_complain(r, "the disk does not give the header of %s: nothing is changed", path);
+        recovery_complain(r, "cannot read the header of %s from the disk; nothing was changed",
+                          path);
         return -EIO;
     }
     if (!f->begun) {
@@ -102,7 +103,8 @@ static int read_header(struct journal *j, struct recovery *r, struct found *f)
     static const uint8_t none[16];
     const struct jf_segment_header *h = &f->h;
     if (h->version != JF_VERSION) {
-        recovery_complain(r, "%s has format version %u; this program knows %d", path, h->version, JF_VERSION);
+        recovery_complain(r, "%s has format version %u; this program supports version %d", path,
+                          h->version, JF_VERSION);
         return ENV_EXIT_FORMAT;
     }
     if (h->node_id != j->o.node_id || h->lane != j->o.lane) {
@@ -114,8 +116,11 @@ static int read_header(struct journal *j, struct recovery *r, struct found *f)
         return ENV_EXIT_IDENTITY;
     }
     if (h->incarnation >= j->o.incarnation) {
-        recovery_complain(r, "%s was written by life %" PRIu64 ", this is life %" PRIu64 ": the identity file is an older copy", path, h->incarnation,
-                 j->o.incarnation);
+        recovery_complain(r,
+                          "%s was written by incarnation %" PRIu64
+                          ", but this is incarnation %" PRIu64
+                          ": the identity file is an older copy",
+                          path, h->incarnation, j->o.incarnation);
         return ENV_EXIT_IDENTITY;
     }
     return 0;
@@ -147,7 +152,8 @@ static int take_holes(struct journal *j, struct recovery *r, struct segment *s, 
 {
     int e = holes_read(j, &f->h, s->allocated, &s->holes);
     if (e != 0) {
-        recovery_complain(r, "the note of holes in segment %" PRIx64 " has a newer format", s->number);
+        recovery_complain(r, "the list of holes in segment %" PRIx64 " has a newer format",
+                          s->number);
     } else if (s->holes != NULL) {
         int64_t taken = env_file_allocated(j->env, s->file);
         s->punched = taken >= 0 ? min_u64(holes_bytes(s->holes), s->size - min_u64(s->size, (uint64_t)taken)) : 0;
@@ -385,7 +391,10 @@ static int recover(struct journal *j, struct recovery *r)
     }
     e = e == 0 ? witness_open(j) : e;
     if (e == 0 && j->witness.held != 0 && j->witness.held != j->o.accept_loss) {
-        recovery_complain(r, "the cluster went on without records that are still in %s. Keep a copy of the data folder; to give them up: --accept-loss %u:%" PRIu64, j->dir, j->o.lane, j->witness.held);
+        recovery_complain(r,
+                          "the cluster continued without records that are still in %s. Keep a copy "
+                          "of the data directory; to discard them, use --accept-loss %u:%" PRIu64,
+                          j->dir, j->o.lane, j->witness.held);
         return ENV_EXIT_DAMAGE;
     }
     r->durable = begun ? witness_position(j, life) : 0;
@@ -398,7 +407,9 @@ static int recover(struct journal *j, struct recovery *r)
     }
     e = begun ? witness_judge(j, life, r->rec) : 0;
     if (e != 0) {
-        recovery_complain(r, "acknowledged records are missing in %s, and that cannot be noted: %s", j->dir, strerror(-e));
+        recovery_complain(r,
+                          "acknowledged records are missing in %s, and this cannot be recorded: %s",
+                          j->dir, strerror(-e));
         return e;
     }
     r->replay.lost_below = max_u64(r->replay.lost_below, r->rec->given_up ? 0 : j->witness.lost.below);
@@ -458,9 +469,11 @@ int journal_recover(struct journal *j, struct recovered *rec, char err[256])
         j->durable_pos = j->active->tail;
         if (rec->cut_bytes + r.damaged_records + r.damaged_blocks + r.lost_blocks + r.header_copies > 0) {
             snprintf(rec->message, sizeof rec->message,
-                     "torn tail of %" PRIu64 " bytes cut; damage: %" PRIu64 " records, %" PRIu64 " blocks in part, %" PRIu64 " blocks or segments as a whole, %" PRIu64
-                     " segment headers in one copy (repaired)",
-                     rec->cut_bytes, r.damaged_records, r.damaged_blocks, r.lost_blocks, r.header_copies);
+                     "torn tail of %" PRIu64 " bytes cut; damage: %" PRIu64 " records, %" PRIu64
+                     " partial blocks, %" PRIu64 " whole blocks or segments, %" PRIu64
+                     " segment header copies (repaired)",
+                     rec->cut_bytes, r.damaged_records, r.damaged_blocks, r.lost_blocks,
+                     r.header_copies);
         }
     }
     free(r.names.files);

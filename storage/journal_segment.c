@@ -253,8 +253,10 @@ static void spare_wait(struct journal *j, int status)
     if (!j->spare_short) {
         j->spare_short = true;
         char line[160];
-        snprintf(line, sizeof line, "journal of lane %u: %s; what does not fit into the present segment waits", j->o.lane,
-                 is_no_space(status) ? "no room for another file" : "out of file descriptors");
+        snprintf(line, sizeof line,
+                 "journal of lane %u: %s; writes that do not fit in the current segment must wait",
+                 j->o.lane,
+                 is_no_space(status) ? "no space for another file" : "out of file descriptors");
         env_warn(j->env, line);
     }
     env_timer_start_ms(&j->spare_timer, SPARE_AGAIN_MS);
@@ -271,7 +273,7 @@ static bool spare_ended(struct journal *j)
     } else if (!j->closed && (out_of_descriptors(s->status) || is_no_space(s->status))) {
         spare_wait(j, s->status);
     } else if (!j->closed) {
-        journal_disk_error(j, "making a segment file", s->status);
+        journal_disk_error(j, "creating a segment file", s->status);
     }
     return s->status == 0;
 }

@@ -303,8 +303,8 @@ void space_denied(struct journal *j)
     if (!j->denied) {
         char line[JOURNAL_PATH_MAX + 160];
         snprintf(line, sizeof line,
-                 "journal of lane %u: a write found no room in %s (disk, quota or number of "
-                 "files): records are refused until there is some",
+                 "journal of lane %u: no space left in %s (disk, quota or inodes): records are "
+                 "refused until space is freed",
                  j->o.lane, j->dir);
         env_warn(j->env, line);
     }

@@ -221,7 +221,7 @@ static void on_witness_written(struct env_io *io)
     j->witness_busy = false;
     if (io->status != 0 && !is_no_space(io->status) && !j->closed) {
         /* the disk is failing, so earlier syncs are in doubt (F3) */
-        journal_disk_error(j, "a write of the witness", io->status);
+        journal_disk_error(j, "a write to the witness file", io->status);
     } else if (!j->closed && !j->dead && io->status == 0 &&
                (j->witness.position < j->acknowledged || j->witness_again)) {
         witness_later(j);

@@ -8,8 +8,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The node does not serve."
-          description: "/health/ready gives the reason."
+          summary: "The node is not serving requests."
+          description: "Check /health/ready for the reason."
       - alert: SluiceControllerWithoutLeader
         expr: max by (job) (sluice_controller_leader) == 0
         for: 1m
@@ -22,14 +22,14 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A node is down or drains."
+          summary: "A node is down or draining."
           description: "Start it, or remove it from the cluster."
       - alert: SluiceShardsWithoutLeader
         expr: max by (job) (sluice_shards_without_leader) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Some shards take no records."
+          summary: "Some shards have no leader and cannot accept records."
           description: "Start the nodes that are down."
       - alert: SluiceShardsUnderReplicated
         expr: max by (job) (sluice_shards_under_replicated) > 0
@@ -43,63 +43,63 @@ groups:
         for: 30m
         labels: {severity: critical}
         annotations:
-          summary: "The disk of the node is nearly full. A node with a full disk refuses records."
+          summary: "The node's disk is nearly full. A node with a full disk rejects records."
           description: "Lower the retention, delete streams or enlarge the disk."
       - alert: SluiceDamageUnrepaired
         expr: sluice_damage_unrepaired > 0
         for: 30m
         labels: {severity: critical}
         annotations:
-          summary: "Data is damaged, and no live node has a good copy."
+          summary: "Data is damaged, and no live node has an intact copy."
           description: "Start the nodes that are down."
       - alert: SluicePutsSlowed
         expr: rate(sluice_put_slowed_total[5m]) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "Producers wait for a slow replica."
-          description: "Compare disks and network of the nodes, or spread the load over more nodes."
+          summary: "Producers are waiting for a slow replica (backpressure)."
+          description: "Compare the nodes' disk and network performance, or spread the load over more nodes."
       - alert: SluiceProcessorsBusy
         expr: sluice_lanes_busy > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The processors of the node are the limit."
-          description: "Add nodes. The manual's page on performance tells what else helps a busy lane."
+          summary: "The node is CPU-bound."
+          description: "Add nodes. See the performance page of the manual for other ways to relieve a busy lane."
       - alert: SluicePutsThrottled
         expr: rate(sluice_put_throttled_total[5m]) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "Producers exceed the write limits of shards."
-          description: "Add shards, or lift the limits of the stream."
+          summary: "Producers are exceeding the shards' write limits."
+          description: "Add shards, or disable the stream's limits."
       - alert: SluiceHotKey
         expr: sluice_stream_hot_keys > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "A single partition key makes most of the load of a shard, which a split cannot help."
-          description: "Spread its records over several keys. sluice stream explain names the key."
+          summary: "A single partition key accounts for most of a shard's load, so splitting the shard would not help."
+          description: "Spread its records over several keys. Run 'sluice stream explain' to identify the key."
       - alert: SluiceApplicationWithoutWorker
         expr: sluice_application_leases_free > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "An application has no worker."
+          summary: "An application has no running consumer instance."
           description: "Start one, or delete the application."
       - alert: SluiceApplicationLags
         expr: sluice_application_lag_seconds > 3600
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "An application does not keep up. Records that are older than the retention are lost to it."
-          description: "Start more workers, or add shards."
+          summary: "An application is falling behind. It will miss records that expire before it reads them."
+          description: "Start more consumer instances, or add shards."
       - alert: SluiceClockWrong
         expr: sluice_shards_time_ahead > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The clock of a node was wrong."
+          summary: "A node's clock was set incorrectly."
           description: "Check time synchronization on all nodes."
       - alert: SluiceVaultClosed
         expr: sluice_vault_open == 0
@@ -107,39 +107,39 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The node cannot open the cluster's keys, so it can neither encrypt nor decrypt."
-          description: "See whether the token or the other KMS answers."
+          description: "Check that the PKCS#11 token or external KMS is available."
       - alert: SluiceAuditLogFailed
         expr: sluice_audit_usable == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The node refuses changes of the cluster because it cannot write its audit log."
-          description: "Check the disk of the node."
+          summary: "The node is rejecting cluster changes because it cannot write its audit log."
+          description: "Check the node's disk."
       - alert: SluiceCertificateExpires
         expr: sluice_tls_certificate_left_seconds < 14 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of the node expires soon."
-          description: "Make a new one: sluice cert node."
+          summary: "The node's certificate expires soon."
+          description: "Issue a new certificate with 'sluice cert node'."
       - alert: SluiceWorkerCutOff
         expr: sluice_worker_connected == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A worker does not reach the cluster, so it does no jobs."
-          description: "Its log gives the reason."
+          summary: "A worker cannot reach the cluster, so it is not running any jobs."
+          description: "Check the worker's log for the reason."
       - alert: SluiceJobStuck
         expr: sum by (job, kind, name) (sluice_job_stuck) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Records cannot be delivered now. They wait in their stream."
-          description: "The job's state gives the reason: sluice delivery describe, sluice query describe."
+          summary: "A job cannot deliver its records. They remain in the source stream."
+          description: "Run 'sluice delivery describe' or 'sluice query describe' to see the reason."
       - alert: SluiceJobMissedRecords
         expr: sum by (job, kind, name) (increase(sluice_job_records_expired_total[10m])) > 0
         for: 0m
         labels: {severity: critical}
         annotations:
-          summary: "A stream deleted records before a job had read them."
-          description: "Start more workers, or raise the retention of the stream."
+          summary: "Records expired before a job had read them."
+          description: "Start more workers, or increase the stream's retention."

@@ -197,10 +197,10 @@ enum filter_result filter_evaluate(const struct filter *f, const struct filter_r
 static bool pattern_ok(const json_t *pattern, unsigned depth, char err[ERR_MAX])
 {
     if (!json_is_object(pattern) || json_object_size(pattern) == 0) {
-        return err_fail(err, "a pattern is an object with at least one field");
+        return err_fail(err, "a pattern must be an object with at least one field");
     }
     if (depth == DEPTH_MAX) {
-        return err_fail(err, "there are more than %d objects in each other", DEPTH_MAX);
+        return err_fail(err, "objects are nested more than %d levels deep", DEPTH_MAX);
     }
     const char *name;
     json_t *value;
@@ -210,7 +210,8 @@ static bool pattern_ok(const json_t *pattern, unsigned depth, char err[ERR_MAX])
         if (json_is_object(value)) {
             ok = pattern_ok(value, depth + 1, err);
         } else if (json_array_size(value) == 0) {
-            return err_fail(err, "field '%.60s' needs a list of values or rules, as [\"a\"]", name);
+            return err_fail(err, "field '%.60s' needs a list of values or rules, such as [\"a\"]",
+                            name);
         }
         for (size_t i = 0; ok && i < json_array_size(value); i++) {
             const json_t *one = json_array_get(value, i);
@@ -243,18 +244,18 @@ static bool refers_to_data(const json_t *pattern)
 struct filter *filter_open(char *const *patterns, size_t n, char err[ERR_MAX])
 {
     if (n == 0 || n > FILTER_PATTERNS_MAX) {
-        err_set(err, "a filter has 1 to %d patterns", FILTER_PATTERNS_MAX);
+        err_set(err, "a filter must have 1 to %d patterns", FILTER_PATTERNS_MAX);
         return NULL;
     }
     struct filter *f = xcalloc(1, sizeof *f);
     f->letters = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
     for (size_t i = 0; i < n; i++) {
-        char reason[ERR_MAX] = "it is longer than 4,096 bytes";
+        char reason[ERR_MAX] = "the pattern is longer than 4,096 bytes";
         json_error_t error;
         json_t *pattern = NULL;
         if (strlen(patterns[i]) <= FILTER_PATTERN_MAX) {
             pattern = filter_json_parse(patterns[i], strlen(patterns[i]), 0, &error);
-            snprintf(reason, sizeof reason, "it is no JSON: %.160s", error.text);
+            snprintf(reason, sizeof reason, "invalid JSON: %.160s", error.text);
         }
         if (pattern == NULL || !pattern_ok(pattern, 0, reason)) {
             err_set(err, "filter %zu: %.230s", i + 1, reason);

@@ -260,11 +260,11 @@ static bool wildcard_ok(const char *p, char err[ERR_MAX])
 {
     for (; *p != '\0'; p++) {
         if (p[0] == '*' && p[1] == '*') {
-            return err_fail(err, "a wildcard has two '*' side by side");
+            return err_fail(err, "a wildcard cannot contain two consecutive '*'");
         }
         if (*p == '\\' && *++p != '*' && *p != '\\') {
-            return err_fail(err,
-                            "in a wildcard, a backslash stands before '*' or another backslash");
+            return err_fail(
+                err, "in a wildcard, a backslash must be followed by '*' or another backslash");
         }
     }
     return true;
@@ -277,7 +277,7 @@ static bool text_operand_ok(const char *name, const json_t *operand, char err[ER
         operand = json_object_get(operand, "equals-ignore-case");
     }
     if (!json_is_string(operand)) {
-        return err_fail(err, "'%s' needs a text", name);
+        return err_fail(err, "'%s' needs a string", name);
     }
     return strcmp(name, "wildcard") != 0 || wildcard_ok(json_string_value(operand), err);
 }
@@ -293,7 +293,8 @@ static bool numeric_ok(const json_t *operand, char err[ERR_MAX])
              json_is_number(json_array_get(operand, i + 1));
     }
     return ok ? true
-              : err_fail(err, "'numeric' needs one or two comparisons, as [\">\", 10, \"<=\", 20]");
+              : err_fail(err,
+                         "'numeric' needs one or two comparisons, such as [\">\", 10, \"<=\", 20]");
 }
 
 static bool is_value(const json_t *v)
@@ -306,7 +307,7 @@ static bool anything_but_ok(const json_t *operand, char err[ERR_MAX])
     if (json_is_object(operand)) {
         const char *name = json_object_iter_key(json_object_iter((json_t *)(uintptr_t)operand));
         if (json_object_size(operand) != 1 || !is_text_rule(name)) {
-            return err_fail(err, "'anything-but' takes values, or one rule about texts");
+            return err_fail(err, "'anything-but' needs values or a single string rule");
         }
         const json_t *strings = json_object_get(operand, name);
         bool ok = !json_is_array(strings) ? text_operand_ok(name, strings, err)
@@ -331,7 +332,8 @@ bool filter_rule_check(const json_t *rule, char err[ERR_MAX])
         return true;
     }
     if (json_object_size(rule) != 1) {
-        return err_fail(err, "a rule is a value or an object with one key, as {\"prefix\": \"a\"}");
+        return err_fail(
+            err, "a rule must be a value or an object with one key, such as {\"prefix\": \"a\"}");
     }
     const char *name = json_object_iter_key(json_object_iter((json_t *)(uintptr_t)rule));
     const json_t *operand = json_object_get(rule, name);
@@ -345,12 +347,12 @@ bool filter_rule_check(const json_t *rule, char err[ERR_MAX])
         return anything_but_ok(operand, err);
     }
     if (strcmp(name, "exists") == 0) {
-        return json_is_boolean(operand) ? true : err_fail(err, "'exists' is true or false");
+        return json_is_boolean(operand) ? true : err_fail(err, "'exists' must be true or false");
     }
     if (strcmp(name, "cidr") == 0) {
         struct filter_network network;
         return parse_network(operand, &network) ||
                err_fail(err, "'cidr' needs a network, such as \"10.0.0.0/24\"");
     }
-    return err_fail(err, "there is no rule '%.40s'", name);
+    return err_fail(err, "unknown rule '%.40s'", name);
 }

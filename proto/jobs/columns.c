@@ -17,9 +17,9 @@ bool columns_check_types(const Sluice__DeliveryObjects *o, char err[ERR_MAX])
         struct column_type type;
         if (!column_type_parse(o->columns[i]->type, COLUMN_DECLARED, &type)) {
             return err_fail(err,
-                            "column '%.64s' has the unknown type '%.64s'; there are string, int, "
-                            "bigint, double, boolean, timestamp, date, json, decimal(P,S), "
-                            "array<T>, map<string,T> and struct<NAME:T,...>",
+                            "column '%.64s' has the unknown type '%.64s'; use string, int, bigint, "
+                            "double, boolean, timestamp, date, json, decimal(P,S), array<T>, "
+                            "map<string,T> or struct<NAME:T,...>",
                             o->columns[i]->name, o->columns[i]->type);
         }
         column_type_free(&type);
@@ -43,7 +43,7 @@ unsigned columns_get_feature_level(const Sluice__Delivery *d)
 bool columns_check(Sluice__DeliveryColumn *const *columns, size_t n, char err[ERR_MAX])
 {
     if (n > COLUMNS_MAX) {
-        return err_fail(err, "there are %zu columns; at most %d are taken", n, COLUMNS_MAX);
+        return err_fail(err, "there are %zu columns; the limit is %d", n, COLUMNS_MAX);
     }
     for (size_t i = 0; i < n; i++) {
         if (columns[i]->name[0] == '\0') {
@@ -56,7 +56,7 @@ bool columns_check(Sluice__DeliveryColumn *const *columns, size_t n, char err[ER
         }
         for (size_t k = 0; k < i; k++) {
             if (strcmp(columns[k]->name, columns[i]->name) == 0) {
-                return err_fail(err, "there are two columns '%.64s'", columns[i]->name);
+                return err_fail(err, "duplicate column '%.64s'", columns[i]->name);
             }
         }
     }
@@ -121,7 +121,8 @@ static bool parse_parquet_columns(const struct job_option_value *v)
 {
     const Sluice__DeliveryObjects *objects = v->field.parent;
     if (objects->format != SLUICE__DELIVERY_OBJECTS__FORMAT__PARQUET) {
-        return err_fail(v->err, "--%s is for tables and for --format parquet", v->option->name);
+        return err_fail(v->err, "--%s applies only to tables and to --format parquet",
+                        v->option->name);
     }
     return parse_columns(v, true);
 }

@@ -12,19 +12,21 @@ const struct job_option connection_options[] = {
      .type = &job_type_string, .flags = JOB_OPTION_REQUIRED},
     {"user", "NAME", "user name or access key", "user", .type = &job_type_string},
     {"secret-file", "FILE",
-     "file with the password or secret key, or - for standard input. Without it the secret is "
-     "read from SLUICE_SECRET in the environment, or from the terminal",
+     "file with the password or secret key, or - for standard input. If omitted, the secret is "
+     "read from the SLUICE_SECRET environment variable or from the terminal",
      "secret", .type = &job_type_external, .refers_to = "file"},
-    {"auth", "METHOD", "how a webhook gets the secret: authorization, signature or header:NAME",
-     "auth", .type = &job_type_string, .max = 128, .title = "the method of authentication"},
-    {"region", "REGION", "region of S3", "region", .type = &job_type_string},
-    {"ca", "FILE", "PEM file of the CA certificates that verify the server", "ca",
-     .type = &job_type_string, .default_text = "the worker's", .refers_to = "file", .file_kib = 16},
+    {"auth", "METHOD",
+     "how the secret is sent to a webhook: authorization, signature or header:NAME", "auth",
+     .type = &job_type_string, .max = 128, .title = "the authentication method"},
+    {"region", "REGION", "S3 region", "region", .type = &job_type_string},
+    {"ca", "FILE", "PEM file with the CA certificates used to verify the server", "ca",
+     .type = &job_type_string, .default_text = "the worker's CA certificates", .refers_to = "file",
+     .file_kib = 16},
     {"verify", NULL, "verify the TLS server's certificate and host name (default)", "tls",
      .type = &job_type_external},
     {"no-verify", NULL, "accept any TLS certificate; an impostor could receive the secret", "tls",
      .type = &job_type_external},
-    {"default", NULL, "use it for jobs that name no connection of this kind", "by_default",
+    {"default", NULL, "make this the default connection for jobs that need this kind", "by_default",
      .type = &job_type_flag},
     {"no-default", NULL, "stop using it as the default", "by_default",
      .type = &job_type_negated_flag, .flags = JOB_OPTION_UPDATE_ONLY},
@@ -57,8 +59,7 @@ static bool url_ok(const char *address, char err[ERR_MAX])
     }
     if (memchr(host, '@', strcspn(host, "/?#")) != NULL) {
         return err_fail(err,
-                        "the address must not have a user or password in it: they have settings of "
-                        "their own");
+                        "the address must not contain a user or password; set them separately");
     }
     return true;
 }
@@ -77,20 +78,22 @@ bool connection_ok(const Sluice__Connection *c, char err[ERR_MAX])
         return false;
     }
     if (strlen(c->address) > ADDRESS_MAX || !plain(c->address)) {
-        return err_fail(err, "the address has at most %d characters, and no blanks", ADDRESS_MAX);
+        return err_fail(err, "the address must have at most %d characters and no whitespace",
+                        ADDRESS_MAX);
     }
     if (strlen(c->user) > USER_MAX || strlen(c->region) > 64 || !plain(c->region)) {
-        return err_fail(err, "the user has at most %d characters, the region 64", USER_MAX);
+        return err_fail(err, "the user name is limited to %d characters and the region to 64",
+                        USER_MAX);
     }
     if (strlen(c->ca) > CA_MAX) {
-        return err_fail(err, "the authorities' certificates have more than %d bytes", CA_MAX);
+        return err_fail(err, "the CA certificates exceed %d bytes", CA_MAX);
     }
     if (c->ca[0] != '\0' && strstr(c->ca, "-----BEGIN CERTIFICATE-----") == NULL) {
-        return err_fail(err, "the authorities (ca) must be certificates in PEM");
+        return err_fail(err, "the CA certificates (ca) must be in PEM format");
     }
     const struct job_destination *d = destination_find(c->kind);
     if (c->auth[0] != '\0' && !d->has_auth) {
-        return err_fail(err, "a connection of kind %s has no --auth", d->noun);
+        return err_fail(err, "a connection of kind %s does not support --auth", d->noun);
     }
     return (d->address != DESTINATION_DATABASE || database_ok(c->address, err)) &&
            (d->address != DESTINATION_URL || url_ok(c->address, err)) &&

@@ -88,28 +88,29 @@ static const struct job_option_type type_backup = {.parse = parse_backup, .forma
 /* The ranges are those of Amazon Data Firehose. */
 static const struct job_option options[] = {
     {"from", "STREAM", "stream to read", "stream", .type = &job_type_string,
-     .flags = JOB_OPTION_CREATE_ONLY, .default_text = "records that are put to it directly",
-     .refers_to = "stream", .json_key = "from"},
-    {"to", "TARGET", "where to write", "delivery.to", .type = &destination_type_to,
+     .flags = JOB_OPTION_CREATE_ONLY,
+     .default_text = "accept direct puts instead of reading a stream", .refers_to = "stream",
+     .json_key = "from"},
+    {"to", "TARGET", "destination", "delivery.to", .type = &destination_type_to,
      .flags = JOB_OPTION_REQUIRED, .json_key = "to"},
     {"connection", "NAME", "connection to the destination", "delivery.connection",
-     .type = &job_type_string, .default_text = "the default of its kind",
+     .type = &job_type_string, .default_text = "the default connection of that kind",
      .refers_to = "connection"},
     JOB_OPTION_START("delivery"),
-    {"every", "TIME", "write after this time", "delivery.buffer_ms", .type = &job_type_duration,
-     .max = 900000, .title = "the buffer's time", .unit = "ms",
+    {"every", "TIME", "maximum time to buffer records before writing them", "delivery.buffer_ms",
+     .type = &job_type_duration, .max = 900000, .title = "the buffer interval", .unit = "ms",
      .default_number = DELIVERY_DEFAULT_BUFFER_MS},
-    {"buffer", "BYTES", "write as soon as a shard has this many bytes", "delivery.buffer_bytes",
-     .type = &job_type_size, .min = 1 << 20, .max = 128 << 20, .title = "the buffer",
-     .unit = "bytes", .default_number = DELIVERY_DEFAULT_BUFFER_BYTES},
+    {"buffer", "BYTES", "write as soon as a shard has buffered this many bytes",
+     "delivery.buffer_bytes", .type = &job_type_size, .min = 1 << 20, .max = 128 << 20,
+     .title = "the buffer size", .unit = "bytes", .default_number = DELIVERY_DEFAULT_BUFFER_BYTES},
     {"retry", "TIME", "how long to retry a failed write", "delivery.retry_ms",
-     .type = &job_type_duration, .max = 7200000, .title = "the time for retries", .unit = "ms",
+     .type = &job_type_duration, .max = 7200000, .title = "the retry duration", .unit = "ms",
      .default_number = DELIVERY_DEFAULT_RETRY_MS},
     JOB_OPTION_DEAD_LETTER("delivery"),
     {"backup", "STORE",
      "where to store records that cannot be written: s3://BUCKET/PREFIX, files:PREFIX or ''",
      "delivery.backup", "bucket prefix", .type = &type_backup},
-    {"backup-connection", "NAME", "connection for --backup, instead of the default of its kind",
+    {"backup-connection", "NAME", "connection for --backup, instead of the default connection",
      "delivery.backup_connection", .type = &job_type_string, .refers_to = "connection"},
     {"backup-all", NULL, "also store all other records in --backup", "delivery.backup_all",
      .type = &job_type_flag},
@@ -120,13 +121,13 @@ static const struct job_option options[] = {
      "transform the records first, with function:NAME or a connection of kind http",
      "delivery.transform", "connection function", .type = &type_transform,
      .refers_to = "connection"},
-    {"transform-buffer", "BYTES", "size of the batches for --transform",
-     "delivery.transform.buffer_bytes", .type = &job_type_size, .flags = JOB_OPTION_API_ONLY,
-     .min = 1, .max = 6 << 20, .title = "the buffer of the transformation", .unit = "bytes",
+    {"transform-buffer", "BYTES", "batch size for --transform", "delivery.transform.buffer_bytes",
+     .type = &job_type_size, .flags = JOB_OPTION_API_ONLY, .min = 1, .max = 6 << 20,
+     .title = "the transform batch size", .unit = "bytes",
      .default_number = DELIVERY_DEFAULT_TRANSFORM_BYTES},
-    {"transform-retries", "N", "retries of a failed --transform", "delivery.transform.retries",
-     .type = &job_type_number, .flags = JOB_OPTION_API_ONLY, .min = 1, .max = 300,
-     .title = "the retries of the transformation",
+    {"transform-retries", "N", "number of retries when --transform fails",
+     "delivery.transform.retries", .type = &job_type_number, .flags = JOB_OPTION_API_ONLY, .min = 1,
+     .max = 300, .title = "the number of transform retries",
      .default_number = DELIVERY_DEFAULT_TRANSFORM_RETRIES},
     {"keep-aggregates", NULL, "write aggregated records without unpacking them",
      "delivery.keep_aggregates", .type = &job_type_flag, .flags = JOB_OPTION_API_ONLY},
@@ -144,7 +145,7 @@ static bool check_delivery(const Sluice__JobInfo *job, char err[ERR_MAX])
         return objects_check_files(d->backup, "backup ", err);
     }
     if (d->backup_to != SLUICE__CONNECTION__KIND__ANY) {
-        return err_fail(err, "backup_to is FILES for a backup in files, and otherwise not set");
+        return err_fail(err, "backup_to must be FILES for a backup to files, and unset otherwise");
     }
     if (d->backup != NULL) {
         return objects_check(d->backup, "backup ", err);
@@ -166,7 +167,7 @@ static bool check_change(const Sluice__JobChange *change, char err[ERR_MAX])
     return change->change != SLUICE__JOB_CHANGE__CHANGE__ENCRYPTION ||
            change->job->encryption == SLUICE__JOB_INFO__ENCRYPTION__ENABLED ||
            change->job->encryption == SLUICE__JOB_INFO__ENCRYPTION__DISABLED ||
-           err_fail(err, "a delivery's encryption is ENABLED or DISABLED");
+           err_fail(err, "a delivery's encryption must be ENABLED or DISABLED");
 }
 
 static void list_references(const Sluice__JobInfo *job, struct job_references *out)

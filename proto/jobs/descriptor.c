@@ -114,10 +114,12 @@ bool job_ok(const Sluice__JobInfo *job, char err[ERR_MAX])
 {
     const struct job_descriptor *d = job_descriptor_find((int)job->kind);
     if (d == NULL) {
-        return err_fail(err, "this version runs deliveries, functions, mappings and queries");
+        return err_fail(
+            err,
+            "unknown job kind; this version supports deliveries, functions, mappings and queries");
     }
     if (!has_settings(d, job)) {
-        return err_fail(err, "a %s needs its settings", d->noun);
+        return err_fail(err, "the settings of the %s are missing", d->noun);
     }
     return job_options_check(d->options, &job->base, err) && d->check(job, err);
 }
@@ -137,7 +139,7 @@ static bool check_skip(const Sluice__JobInfo *job, char err[ERR_MAX])
     struct seqno number;
     return (job->n_skips == 1 && seqno_parse(job->skips[0]->sequence_number, &number) &&
             !seqno_is_place(&number)) ||
-           err_fail(err, "a request to skip needs the sequence number of one record");
+           err_fail(err, "a skip request needs the sequence number of exactly one record");
 }
 
 bool job_change_ok(const Sluice__JobChange *change, char err[ERR_MAX])
@@ -146,11 +148,11 @@ bool job_change_ok(const Sluice__JobChange *change, char err[ERR_MAX])
     const struct job_descriptor *d = job != NULL ? job_descriptor_find((int)job->kind) : NULL;
     if (d == NULL || (unsigned)change->change > CHANGE(SKIP)) {
         return err_fail(err,
-                        "a job has a kind (delivery, mapping, query, function), and is created, "
-                        "updated, paused, resumed, deleted, tagged, or given code");
+                        "unknown job kind or operation; a delivery, mapping, query or function can "
+                        "be created, updated, paused, resumed, deleted, tagged, or given code");
     }
     if (d->permissions[change->change].action == NULL) {
-        return err_fail(err, "a %s does not have the operation '%s'", d->noun,
+        return err_fail(err, "a %s does not support the operation '%s'", d->noun,
                         job_operation_name((enum job_operation)change->change));
     }
     if (change->change == CHANGE(SKIP)) {
@@ -161,7 +163,7 @@ bool job_change_ok(const Sluice__JobChange *change, char err[ERR_MAX])
         return false;
     }
     if (sets_all && has_foreign_settings(job)) {
-        return err_fail(err, "a job has only the settings of its own kind");
+        return err_fail(err, "the job has settings that belong to another kind of job");
     }
     return d->check_change == NULL || d->check_change(change, err);
 }

@@ -94,7 +94,9 @@ static bool parse_to(const struct job_option_value *v)
         return job_option_refuse(v, forms);
     }
     if (delivery->to != SLUICE__CONNECTION__KIND__ANY && delivery->to != d->kind) {
-        return err_fail(v->err, "--to: a delivery to %s stays one; create another for '%s'",
+        return err_fail(v->err,
+                        "--to: cannot change the destination type of a delivery to %s; create a "
+                        "new delivery for '%s'",
                         connection_noun(delivery->to), v->text);
     }
     delivery->to = d->kind;
@@ -171,7 +173,7 @@ static bool check_kind(const struct job_option *o, struct job_field f, char err[
 {
     char nouns[ERR_MAX];
     return destination_find((Sluice__Connection__Kind)job_field_get_number(f)) != NULL ||
-           err_fail(err, "%s is %s", o->title, list_nouns(NULL, nouns));
+           err_fail(err, "%s must be %s", o->title, list_nouns(NULL, nouns));
 }
 
 static bool format_kind(const struct job_option *o, const ProtobufCMessage *root,
@@ -197,7 +199,7 @@ bool destination_check(const Sluice__JobInfo *job, char err[ERR_MAX])
     char nouns[ERR_MAX];
     const struct job_destination *d = job_get_destination(job);
     if (d == NULL) {
-        return err_fail(err, "a delivery goes to %s", list_nouns(NULL, nouns));
+        return err_fail(err, "a delivery's destination must be %s", list_nouns(NULL, nouns));
     }
     const struct job_option target[] = {d->target, {0}};
     return job_options_check(target, &job->base, err) &&
@@ -237,7 +239,7 @@ static bool check_foreign_flags(const struct job_destination *d, bool creating,
                 continue;
             }
             char nouns[ERR_MAX];
-            err_set(err, "--%s is for deliveries to %s, not to %s", o->name,
+            err_set(err, "--%s applies to deliveries to %s, not to %s", o->name,
                     list_nouns(o->name, nouns), d->noun);
             if (!ignores_flag(d, o->name)) {
                 return false;
@@ -253,7 +255,8 @@ bool destination_apply_options(Sluice__JobInfo *job, bool creating,
 {
     const struct job_destination *d = job_get_destination(job);
     if (d == NULL) {
-        return err_fail(err, "this version does not have the delivery's destination: upgrade it");
+        return err_fail(err,
+                        "this version does not support the delivery's destination; upgrade it");
     }
     return check_foreign_flags(d, creating, input, err) &&
            job_options_apply(d->options, creating, input, &job->base, err);

@@ -21,8 +21,8 @@ static bool check_files(const Sluice__Delivery *d, char err[ERR_MAX])
     }
     if (d->backup_all && d->backup != NULL && d->backup_to == d->to &&
         strcmp(d->backup->prefix, d->objects->prefix) == 0) {
-        return err_fail(err, "--backup-all needs a prefix of its own, or its files could be "
-                             "replaced by the delivery's");
+        return err_fail(err, "--backup-all needs a separate prefix, or the delivery could "
+                             "overwrite the backup files");
     }
     return objects_check_files(d->objects, "", err);
 }
@@ -30,7 +30,7 @@ static bool check_files(const Sluice__Delivery *d, char err[ERR_MAX])
 static bool check_connection(const Sluice__Connection *c, char err[ERR_MAX])
 {
     if (c->user[0] != '\0' || c->region[0] != '\0' || c->ca[0] != '\0') {
-        return err_fail(err, "a connection to files has no user, region or CA certificates");
+        return err_fail(err, "a connection to files cannot have a user, region or CA certificates");
     }
     struct strbuf path = {0};
     strbuf_printf(&path, "%s/", c->address);

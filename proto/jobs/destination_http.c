@@ -6,9 +6,9 @@ enum { ATTRIBUTES_MAX = 50 };
 
 static const struct job_option options[] = {
     {"gzip", NULL, "compress the requests with gzip", "delivery.http.gzip", .type = &job_type_flag},
-    {"attributes", "NAME=VALUE,...", "common attributes that each request carries",
+    {"attributes", "NAME=VALUE,...", "common attributes to send with each request",
      "delivery.http.attributes", .type = &job_type_pairs},
-    {"endpoint-name", "NAME", "name of the endpoint in Firehose's API", "delivery.http.name",
+    {"endpoint-name", "NAME", "name of the endpoint in the Firehose API", "delivery.http.name",
      .type = &job_type_string, .flags = JOB_OPTION_API_ONLY},
     {0},
 };
@@ -17,8 +17,8 @@ static bool check_http(const Sluice__Delivery *d, char err[ERR_MAX])
 {
     const Sluice__DeliveryHttp *h = d->http;
     if (h != NULL && h->n_attributes > ATTRIBUTES_MAX) {
-        return err_fail(err, "there are %zu common attributes; at most %d are taken",
-                        h->n_attributes, ATTRIBUTES_MAX);
+        return err_fail(err, "there are %zu common attributes; the limit is %d", h->n_attributes,
+                        ATTRIBUTES_MAX);
     }
     for (size_t i = 0; h != NULL && i < h->n_attributes; i++) {
         if (!job_text_ok("an attribute's name", h->attributes[i]->key, 256, err) ||

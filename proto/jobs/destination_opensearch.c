@@ -8,9 +8,10 @@ static const char *const rotations[] = {"never", "hour", "day", "week", "month",
 static const struct job_option options[] = {
     {"rotate", "TIME", "how often to start a new index", "delivery.index.rotation",
      .type = &job_type_choice, .title = "rotation", .words = rotations},
-    {"id", "FIELD", "field of a record that is its document's id", "delivery.index.id_path",
-     .type = &job_type_string, .max = 512, .title = "the path of the id"},
-    {"key-as-id", NULL, "the partition key is the document's id; records replace and delete",
+    {"id", "FIELD", "record field to use as the document ID", "delivery.index.id_path",
+     .type = &job_type_string, .max = 512, .title = "the ID field"},
+    {"key-as-id", NULL,
+     "use the partition key as the document ID; records replace or delete documents",
      "delivery.index.key_as_id", .type = &job_type_flag, .feature_level = 10},
     {0},
 };
@@ -29,8 +30,10 @@ static bool check_index(const Sluice__Delivery *d, char err[ERR_MAX])
                              "documents in earlier indexes");
     }
     if (strpbrk(name, " \"*\\<|,>/?#:ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL) {
-        return err_fail(
-            err, "index '%.64s': no capitals, spaces or any of \" * \\ < | , > / ? # :", name);
+        return err_fail(err,
+                        "index '%.64s' must not contain uppercase letters, spaces or any of \" * "
+                        "\\ < | , > / ? # :",
+                        name);
     }
     return strchr("-_+.", name[0]) == NULL ||
            err_fail(err, "index '%.64s' must not begin with - _ + or .", name);
@@ -41,7 +44,7 @@ const struct job_destination destination_opensearch = {
     .noun = "opensearch",
     .title = "OpenSearch",
     .target = {"to", "opensearch:INDEX", "name of the index", "delivery.index.name",
-               .type = &destination_type_named, .max = 80, .title = "the index's name"},
+               .type = &destination_type_named, .max = 80, .title = "the index name"},
     .options = options,
     .ignored_options = "copy-options staging staging-connection",
     .check = check_index,

@@ -9,26 +9,29 @@ static const char *const inexact_actions[] = {"refuse", "round", NULL};
 static const char *const extra_field_actions[] = {"ignore", "refuse", NULL};
 
 static const struct job_option options[] = {
-    {"columns", "COLUMN=FIELD,...", "columns of the table, and the record's fields for them",
+    {"columns", "COLUMN=FIELD,...", "table columns, and the record fields that they are read from",
      "delivery.table.columns", .type = &columns_type_table},
-    {"upsert", "COLUMN,...", "columns of a unique key; a record updates the row with its key",
+    {"upsert", "COLUMN,...",
+     "columns of a unique key; a record updates the row that has the same key",
      "delivery.table.upsert_key", .type = &job_type_string, .max = 2048, .title = "the upsert key",
      .feature_level = 10},
-    {"key-column", "COLUMN", "column that receives the partition key; records upsert and delete",
+    {"key-column", "COLUMN",
+     "column that receives the partition key; records upsert or delete rows",
      "delivery.table.key_column", .type = &job_type_string, .max = 256, .title = "the key column",
      .feature_level = 10},
-    {"natural-key", "COLUMN,...", "columns encoded in the partition key; records upsert and delete",
+    {"natural-key", "COLUMN,...",
+     "columns encoded in the partition key; records upsert or delete rows",
      "delivery.table.natural_key", .type = &job_type_string, .max = 2048,
      .title = "the natural key", .feature_level = 10},
-    {"epoch", "UNIT", "unit of numbers in timestamp columns", "delivery.table.epoch",
-     .type = &job_type_choice, .title = "the epoch's unit", .words = epoch_units,
+    {"epoch", "UNIT", "unit of numeric values for timestamp columns", "delivery.table.epoch",
+     .type = &job_type_choice, .title = "the epoch unit", .words = epoch_units,
      .feature_level = 10},
-    {"inexact", "ACTION", "for a value that its column would round or truncate",
+    {"inexact", "ACTION", "how to handle a value that its column would round or truncate",
      "delivery.table.inexact", .type = &job_type_choice, .title = "the action for inexact values",
      .words = inexact_actions, .feature_level = 10},
-    {"extra-fields", "ACTION", "for a field that has no column", "delivery.table.extra_fields",
-     .type = &job_type_choice, .title = "the action for extra fields", .words = extra_field_actions,
-     .feature_level = 10},
+    {"extra-fields", "ACTION", "how to handle a field that has no column",
+     "delivery.table.extra_fields", .type = &job_type_choice,
+     .title = "the action for extra fields", .words = extra_field_actions, .feature_level = 10},
     {0},
 };
 
@@ -36,7 +39,7 @@ static bool check_column_list(const char *flag, const char *list, char err[ERR_M
 {
     if (list[0] != '\0' &&
         (list[0] == ',' || list[strlen(list) - 1] == ',' || strstr(list, ",,"))) {
-        return err_fail(err, "--%s needs names of columns, separated by commas", flag);
+        return err_fail(err, "--%s needs column names, separated by commas", flag);
     }
     return true;
 }
@@ -62,7 +65,7 @@ static bool check_postgres(const Sluice__Delivery *d, char err[ERR_MAX])
     if (d->table->n_columns > 0 &&
         d->table->extra_fields == SLUICE__DELIVERY_TABLE__EXTRA_FIELDS__REFUSE_FIELD) {
         return err_fail(err, "--extra-fields refuse cannot be combined with --columns, which "
-                             "leaves out all other fields");
+                             "ignores all other fields");
     }
     return true;
 }
@@ -72,7 +75,7 @@ const struct job_destination destination_postgres = {
     .noun = "postgres",
     .title = "PostgreSQL",
     .target = {"to", "postgres:TABLE", "name of the table", "delivery.table.name",
-               .type = &destination_type_named, .max = 512, .title = "the table's name"},
+               .type = &destination_type_named, .max = 512, .title = "the table name"},
     .options = options,
     .ignored_options = "rotate id copy-options staging staging-connection",
     .check = check_postgres,

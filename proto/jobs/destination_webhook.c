@@ -13,18 +13,18 @@ enum { HEADER_NAME_MAX = 64, HEADER_VALUE_MAX = 1024 };
 static const char *const bodies[] = {"record", "json-array", "ndjson", NULL};
 
 static const struct job_option options[] = {
-    {"body", "FORMAT", "body of a request, which holds one record or several JSON objects",
+    {"body", "FORMAT", "format of the request body, which holds one record or several JSON objects",
      "delivery.webhook.body", .type = &job_type_choice, .title = "the body", .words = bodies},
-    {"request-records", "N", "most records in a request", "delivery.webhook.request_records",
-     .type = &job_type_number, .min = 1, .max = 100000, .title = "the records of a request",
+    {"request-records", "N", "maximum number of records per request",
+     "delivery.webhook.request_records", .type = &job_type_number, .min = 1, .max = 100000,
+     .title = "the number of records per request",
      .default_number = WEBHOOK_DEFAULT_REQUEST_RECORDS},
-    {"request-size", "BYTES", "largest request with several records, before compression",
+    {"request-size", "BYTES", "maximum size of a request with several records, before compression",
      "delivery.webhook.request_bytes", .type = &job_type_size, .min = 1 << 10, .max = 64 << 20,
-     .title = "the size of a request", .unit = "bytes",
-     .default_number = WEBHOOK_DEFAULT_REQUEST_BYTES},
+     .title = "the request size", .unit = "bytes", .default_number = WEBHOOK_DEFAULT_REQUEST_BYTES},
     {"gzip", NULL, "compress the requests with gzip", "delivery.webhook.gzip",
      .type = &job_type_flag},
-    {"headers", "NAME=VALUE,...", "further headers, which must not be secret",
+    {"headers", "NAME=VALUE,...", "additional headers; do not use them for secrets",
      "delivery.webhook.headers", .type = &job_type_pairs},
     {0},
 };
@@ -68,7 +68,7 @@ static bool check_header_name(const char *name, char err[ERR_MAX])
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
     size_t len = strlen(name);
     if (len == 0 || len > HEADER_NAME_MAX || strspn(name, allowed) != len) {
-        return err_fail(err, "a header's name has 1 to %d characters of a-z A-Z 0-9 - _",
+        return err_fail(err, "a header name must have 1 to %d characters from a-z A-Z 0-9 - _",
                         HEADER_NAME_MAX);
     }
     return !is_reserved_header(name) || err_fail(err, "the header %s cannot be set", name);
@@ -78,7 +78,7 @@ static bool check_webhook(const Sluice__Delivery *d, char err[ERR_MAX])
 {
     size_t n = d->webhook != NULL ? d->webhook->n_headers : 0;
     if (n > WEBHOOK_HEADERS_MAX) {
-        return err_fail(err, "a webhook has at most %d headers", WEBHOOK_HEADERS_MAX);
+        return err_fail(err, "a webhook can have at most %d headers", WEBHOOK_HEADERS_MAX);
     }
     for (size_t i = 0; i < n; i++) {
         const Sluice__Tag *header = d->webhook->headers[i];
@@ -87,8 +87,8 @@ static bool check_webhook(const Sluice__Delivery *d, char err[ERR_MAX])
             return false;
         }
         if (strcasecmp(header->key, "Authorization") == 0) {
-            return err_fail(err, "a delivery's settings are not secret: keep the token in the "
-                                 "connection, which sends the header Authorization");
+            return err_fail(err, "a delivery's settings are not secret; store the token in the "
+                                 "connection, which sends the Authorization header");
         }
         for (size_t k = 0; k < i; k++) {
             if (strcasecmp(header->key, d->webhook->headers[k]->key) == 0) {
@@ -117,10 +117,10 @@ static bool check_connection(const Sluice__Connection *c, char err[ERR_MAX])
     const char *header;
     enum webhook_auth auth = webhook_parse_auth(c->auth, &header);
     if (auth == WEBHOOK_AUTH_UNKNOWN) {
-        return err_fail(err, "--auth is authorization, signature or header:NAME");
+        return err_fail(err, "--auth must be authorization, signature or header:NAME");
     }
     if (auth != WEBHOOK_AUTH_AUTHORIZATION && c->user[0] != '\0') {
-        return err_fail(err, "--user is only for --auth authorization");
+        return err_fail(err, "--user requires --auth authorization");
     }
     return auth != WEBHOOK_AUTH_HEADER || check_header_name(header, err);
 }

@@ -21,7 +21,7 @@ static bool parse_environment(const struct job_option_value *v)
         if (len > 0 && line[0] != '#') {
             if (key_len >= len) {
                 return err_fail(v->err,
-                                "--%s: a line has no '=': NAME=VALUE is needed, or # for a comment",
+                                "--%s: a line has no '='; expected NAME=VALUE, or # for a comment",
                                 v->option->name);
             }
             Sluice__Tag *variable = job_field_append_message(v->field);
@@ -47,10 +47,10 @@ static const char *const runtimes[] = {"python3.12", "nodejs20.x", "provided.al2
 
 /* The ranges are those of AWS Lambda. */
 static const struct job_option options[] = {
-    {"zip", "FILE", "the code, as a zip archive for AWS Lambda of up to 50 MiB", "function.code",
-     .type = &job_type_external, .refers_to = "file"},
-    {"folder", "DIR", "the code, as the files in this directory", "function.code",
-     .type = &job_type_external, .refers_to = "directory"},
+    {"zip", "FILE", "zip archive with the code, in AWS Lambda format and up to 50 MiB",
+     "function.code", .type = &job_type_external, .refers_to = "file"},
+    {"folder", "DIR", "directory with the code", "function.code", .type = &job_type_external,
+     .refers_to = "directory"},
     {"http", "CONNECTION", "call this connection of kind http instead of running code",
      "function.connection", .type = &job_type_string, .refers_to = "connection",
      .json_key = "http"},
@@ -61,12 +61,12 @@ static const struct job_option options[] = {
     {"timeout", "TIME", "time limit of a call", "function.timeout_ms", .type = &job_type_duration,
      .max = 900000, .title = "the timeout", .unit = "ms",
      .default_number = FUNCTION_DEFAULT_TIMEOUT_MS, .json_key = "timeout_ms"},
-    {"memory", "BYTES", "memory limit of a process", "function.memory_mib",
-     .type = &job_type_mebibytes, .min = 128, .max = 10240, .title = "the memory", .unit = "MiB",
-     .default_number = FUNCTION_DEFAULT_MEMORY_MIB, .json_key = "memory_mib"},
+    {"memory", "BYTES", "memory limit per process", "function.memory_mib",
+     .type = &job_type_mebibytes, .min = 128, .max = 10240, .title = "the memory limit",
+     .unit = "MiB", .default_number = FUNCTION_DEFAULT_MEMORY_MIB, .json_key = "memory_mib"},
     {"processes", "N", "concurrent processes on each worker", "function.processes",
      .type = &job_type_number, .max = FUNCTION_PROCESSES_MAX, .title = "the number of processes",
-     .default_text = "as many as are needed", .json_key = "processes"},
+     .default_text = "as many as needed", .json_key = "processes"},
     {"env-file", "FILE", "environment variables, one NAME=VALUE per line, up to 4 KiB",
      "function.environment", .type = &type_environment, .refers_to = "file", .file_kib = 16},
     {"about", "TEXT", "description of the function", "function.description",
@@ -112,34 +112,32 @@ static bool environment_ok(Sluice__Tag *const *all, size_t n, char err[ERR_MAX])
         const char *key = all[i]->key;
         bytes += strlen(key) + strlen(all[i]->value);
         if (key[0] == '\0' || strchr(letters, key[0]) == NULL || strspn(key, more) != strlen(key)) {
-            return err_fail(
-                err,
-                "variable '%.64s': its name begins with a letter and has letters, digits "
-                "and _",
-                key);
+            return err_fail(err,
+                            "variable '%.64s': a name must begin with a letter and contain only "
+                            "letters, digits and _",
+                            key);
         }
         if (reserved(key)) {
-            return err_fail(err, "variable %.64s is set by the runtime, and cannot be changed",
-                            key);
+            return err_fail(err, "variable %.64s is set by the runtime and cannot be changed", key);
         }
         if (!utf8_valid(all[i]->value, strlen(all[i]->value))) {
             return err_fail(err, "the value of variable %.64s is not UTF-8", key);
         }
         for (size_t k = 0; k < i; k++) {
             if (strcmp(all[k]->key, key) == 0) {
-                return err_fail(err, "variable %.64s is given twice", key);
+                return err_fail(err, "variable %.64s is specified twice", key);
             }
         }
     }
     return bytes <= ENVIRONMENT_MAX ||
-           err_fail(err, "the environment has %zu bytes; at most %d are taken", bytes,
-                    ENVIRONMENT_MAX);
+           err_fail(err, "the environment has %zu bytes; the limit is %d", bytes, ENVIRONMENT_MAX);
 }
 
 static bool function_code_ok(const Sluice__FunctionCode *c, char err[ERR_MAX])
 {
     return (c->sha256.len == FUNCTION_HASH && c->size > 0 && c->size <= FUNCTION_ARCHIVE_MAX) ||
-           err_fail(err, "code is a zip archive of at most %d MiB, named by its SHA-256",
+           err_fail(err,
+                    "the code must be a zip archive of at most %d MiB, identified by its SHA-256",
                     FUNCTION_ARCHIVE_MAX >> 20);
 }
 
@@ -153,10 +151,10 @@ static bool check_function(const Sluice__JobInfo *job, char err[ERR_MAX])
     const Sluice__Function *f = job->function;
     bool http = !has_records(job);
     if (job->stream[0] != '\0') {
-        return err_fail(err, "a function reads no stream");
+        return err_fail(err, "a function cannot have a source stream");
     }
     if (http && (f->runtime[0] != '\0' || f->handler[0] != '\0' || f->code != NULL)) {
-        return err_fail(err, "a function over HTTP has no runtime, handler or code");
+        return err_fail(err, "an HTTP function cannot have a runtime, handler or code");
     }
     if (!http && !runtime_ok(f->runtime, err)) {
         return false;
@@ -178,14 +176,14 @@ static bool check_change(const Sluice__JobChange *change, char err[ERR_MAX])
     const Sluice__Function *f = change->job->function;
     switch (change->change) {
     case CHANGE(CREATE):
-        return !has_code(change->job) || err_fail(err, "code is given to a function that is there");
+        return !has_code(change->job) ||
+               err_fail(err, "create the function first, then upload its code");
     case CHANGE(CODE):
-        return has_code(change->job)
-                   ? function_code_ok(f->code, err)
-                   : err_fail(err, "a change of a function's code must name the code");
+        return has_code(change->job) ? function_code_ok(f->code, err)
+                                     : err_fail(err, "a code update must specify the code");
     case CHANGE(CONCURRENCY):
         return (f != NULL && f->processes <= FUNCTION_PROCESSES_MAX) ||
-               err_fail(err, "a function's concurrency is at most %d processes",
+               err_fail(err, "a function's concurrency is limited to %d processes",
                         FUNCTION_PROCESSES_MAX);
     default:
         return true;
@@ -196,9 +194,8 @@ static bool merge_update(const Sluice__JobInfo *stored, Sluice__JobInfo *next, c
 {
     next->function->code = stored->function->code; /* has a change of its own */
     return has_records(next) == has_records(stored) ||
-           err_fail(err, "function:%s is %s. That cannot change: it needs another function",
-                    stored->name,
-                    has_records(stored) ? "code that workers run" : "called over HTTP");
+           err_fail(err, "function:%s is %s, which cannot be changed; create a new function",
+                    stored->name, has_records(stored) ? "run by workers" : "called over HTTP");
 }
 
 /* ---- the descriptor ---- */

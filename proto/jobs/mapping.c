@@ -67,7 +67,7 @@ static bool check_retries(const struct job_option *o, struct job_field f, char e
 {
     const Sluice__Mapping *m = f.parent;
     if (m->retries != 0 && !m->gives_up) {
-        return err_fail(err, "a number of retries means that the mapping gives up after them");
+        return err_fail(err, "a retry count requires gives_up to be set");
     }
     return job_type_number.check(o, f, err);
 }
@@ -121,36 +121,36 @@ static const struct job_option options[] = {
      .json_key = "from"},
     {"function", "NAME", "function to call", "mapping.function", .type = &job_type_string,
      .flags = JOB_OPTION_REQUIRED, .refers_to = "function", .json_key = "function"},
-    {"consumer", "NAME", "registered consumer of the stream, to which records are pushed",
+    {"consumer", "NAME", "registered consumer to read through (enhanced fan-out)",
      "mapping.consumer", .type = &job_type_string, .flags = JOB_OPTION_CREATE_ONLY,
      .json_key = "consumer"},
     JOB_OPTION_START("mapping"),
-    {"batch", "N", "records per call", "mapping.batch_records", .type = &job_type_number, .min = 1,
-     .max = 10000, .title = "the batch", .unit = "records",
+    {"batch", "N", "maximum number of records per call", "mapping.batch_records",
+     .type = &job_type_number, .min = 1, .max = 10000, .title = "the batch size", .unit = "records",
      .default_number = MAPPING_DEFAULT_BATCH_RECORDS, .json_key = "batch"},
     {"window", "TIME", "how long to wait for a batch to fill", "mapping.window_ms",
-     .type = &job_type_duration, .max = 300000, .title = "the window", .unit = "ms",
+     .type = &job_type_duration, .max = 300000, .title = "the batching window", .unit = "ms",
      .default_text = "no waiting", .json_key = "window_ms"},
     {"parallel", "N", "concurrent batches per shard; per-key order is preserved",
      "mapping.parallel", .type = &job_type_number, .min = 1, .max = 10,
-     .title = "the number of batches at once", .default_number = 1, .json_key = "parallel"},
-    {"bisect", NULL, "retry a failed batch in halves", "mapping.bisect", .type = &job_type_flag,
-     .json_key = "bisect"},
+     .title = "the number of concurrent batches", .default_number = 1, .json_key = "parallel"},
+    {"bisect", NULL, "split a failed batch in half and retry each half", "mapping.bisect",
+     .type = &job_type_flag, .json_key = "bisect"},
     {"retries", "N", "discard a batch after this many retries", "mapping.retries",
      .type = &type_retries, .max = 10000, .title = "the number of retries",
      .default_text = "unlimited"},
-    {"max-age", "TIME", "discard records that are older", "mapping.age_ms",
-     .type = &job_type_duration, .min = 1000, .max = 604800000, .title = "the greatest age",
+    {"max-age", "TIME", "discard records older than this", "mapping.age_ms",
+     .type = &job_type_duration, .min = 1000, .max = 604800000, .title = "the maximum record age",
      .unit = "ms", .json_key = "max_age_ms"},
-    {"partial", NULL, "the function reports the records that failed (batchItemFailures)",
+    {"partial", NULL, "let the function report which records failed (batchItemFailures)",
      "mapping.partial", .type = &job_type_flag, .json_key = "partial"},
-    {"filter", "JSON", "pass on only records that match a pattern; may be repeated",
+    {"filter", "JSON", "process only records that match this pattern; may be repeated",
      "mapping.filters", .type = &type_filter, .flags = JOB_OPTION_REPEATED},
     {"failures", "DEST", "on-failure destination for discarded batches", "mapping.failures",
-     "stream delivery connection", .type = &type_failures, .default_text = "only the log",
+     "stream delivery connection", .type = &type_failures, .default_text = "log only",
      .json_key = "failures"},
     JOB_OPTION_DEAD_LETTER("mapping"),
-    {"tumbling", "TIME", "length of windows whose state is passed from call to call",
+    {"tumbling", "TIME", "length of the tumbling windows, whose state is passed from call to call",
      "mapping.tumbling_ms", .type = &job_type_duration, .min = 1000, .max = 900000,
      .title = "the tumbling window", .unit = "ms", .json_key = "tumbling_ms"},
     JOB_OPTION_TAGS,
@@ -162,13 +162,12 @@ static const struct job_option options[] = {
 static bool filters_ok(const Sluice__Mapping *m, char err[ERR_MAX])
 {
     if (m->n_filters > FILTERS_MAX) {
-        return err_fail(err, "there are %zu filters; at most %d are taken", m->n_filters,
-                        FILTERS_MAX);
+        return err_fail(err, "there are %zu filters; the limit is %d", m->n_filters, FILTERS_MAX);
     }
     for (size_t i = 0; i < m->n_filters; i++) {
         size_t n = strlen(m->filters[i]);
         if (n == 0 || n > FILTER_MAX) {
-            return err_fail(err, "a filter is a pattern of JSON of 1 to %d bytes", FILTER_MAX);
+            return err_fail(err, "a filter must be a JSON pattern of 1 to %d bytes", FILTER_MAX);
         }
     }
     return true;
@@ -181,8 +180,8 @@ static bool check_failures(const Sluice__JobInfo *job, char err[ERR_MAX])
         n += job_field_get_string(job_field_find(&job->base, failure_targets[i].field))[0] != '\0';
     }
     return job->mapping->failures == NULL || n == 1 ||
-           err_fail(err, "failures go to a stream, to a delivery or to a connection of kind "
-                         "http: to one of them");
+           err_fail(err, "specify only one on-failure destination: a stream, a delivery or a "
+                         "connection of kind http");
 }
 
 static bool check_mapping(const Sluice__JobInfo *job, char err[ERR_MAX])
@@ -192,7 +191,7 @@ static bool check_mapping(const Sluice__JobInfo *job, char err[ERR_MAX])
         return err_fail(err, "a mapping needs the name of a function");
     }
     if (m->tumbling_ms != 0 && m->parallel > 1) {
-        return err_fail(err, "tumbling windows need one batch of a shard at a time (parallel 1)");
+        return err_fail(err, "tumbling windows require one batch per shard at a time (parallel 1)");
     }
     return filters_ok(m, err) && check_failures(job, err);
 }

@@ -22,12 +22,10 @@ static bool bucket_ok(const char *what, const char *name, char err[ERR_MAX])
     size_t n = strlen(name);
     bool ok = n >= 3 && n <= 63 && strspn(name, allowed) == n && strchr(".-", name[0]) == NULL &&
               strchr(".-", name[n - 1]) == NULL && strstr(name, "..") == NULL;
-    return ok ||
-           err_fail(
-               err,
-               "%s '%.64s' is no name of a bucket: it has 3 to 63 characters of a-z 0-9 . - and "
-               "begins and ends with a letter or digit",
-               what, name);
+    return ok || err_fail(err,
+                          "%s '%.64s' is not a valid bucket name: use 3 to 63 characters from a-z "
+                          "0-9 . - and begin and end with a letter or digit",
+                          what, name);
 }
 
 static bool named_partition(const Sluice__DeliveryObjects *o, const char *name, size_t n)
@@ -66,7 +64,7 @@ static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bo
         const char *pattern = text + strlen(time);
         size_t len = n - strlen(time);
         return delivery_time_ok(pattern, len) ||
-               err_fail(err, "%s: '%.*s' is no pattern of a time, such as yyyy/MM/dd", what,
+               err_fail(err, "%s: '%.*s' is not a valid time pattern, such as yyyy/MM/dd", what,
                         (int)(len > 64 ? 64 : len), pattern);
     }
     if (n > strlen(firehose) && strncmp(text, firehose, strlen(firehose)) == 0) {
@@ -76,15 +74,19 @@ static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bo
             left == strlen("error-output-type") && strncmp(of, "error-output-type", left) == 0;
         bool random = left == strlen("random-string") && strncmp(of, "random-string", left) == 0;
         if (type && !errors) {
-            return err_fail(err, "%s: !{firehose:error-output-type} is for the error prefix", what);
+            return err_fail(
+                err, "%s: !{firehose:error-output-type} is allowed only in the error prefix", what);
         }
         return type || random ||
-               err_fail(err, "%s: of firehose there are error-output-type and random-string", what);
+               err_fail(err,
+                        "%s: !{firehose:...} supports only error-output-type and random-string",
+                        what);
     }
     bool by_query = n > strlen(query) && strncmp(text, query, strlen(query)) == 0;
     if ((by_query || (n > strlen(lambda) && strncmp(text, lambda, strlen(lambda)) == 0)) &&
         errors) {
-        return err_fail(err, "%s cannot have partition keys: a failed record may have none", what);
+        return err_fail(
+            err, "%s cannot contain partition keys, because a failed record may have none", what);
     }
     if (by_query) {
         const char *key = text + strlen(query);
@@ -96,11 +98,10 @@ static bool expression_ok(const Sluice__DeliveryObjects *o, const char *what, bo
     if (n > strlen(lambda) && strncmp(text, lambda, strlen(lambda)) == 0) {
         return true;
     }
-    return err_fail(
-        err,
-        "%s: !{%.*s} is unknown; there are !{timestamp:...}, !{partitionKeyFromQuery:...}, "
-        "!{partitionKeyFromLambda:...} and !{firehose:...}",
-        what, (int)(n > 40 ? 40 : n), text);
+    return err_fail(err,
+                    "%s: !{%.*s} is unknown; use !{timestamp:...}, !{partitionKeyFromQuery:...}, "
+                    "!{partitionKeyFromLambda:...} or !{firehose:...}",
+                    what, (int)(n > 40 ? 40 : n), text);
 }
 
 static bool prefix_ok(const Sluice__DeliveryObjects *o, const char *what, bool errors,
@@ -121,19 +122,19 @@ static bool prefix_ok(const Sluice__DeliveryObjects *o, const char *what, bool e
     }
     return !errors || strstr(prefix, "!{timestamp:") == NULL ||
            strstr(prefix, "!{firehose:error-output-type}") != NULL ||
-           err_fail(err, "%s: a time needs !{firehose:error-output-type} beside it", what);
+           err_fail(err, "%s: a timestamp also requires !{firehose:error-output-type}", what);
 }
 
 static bool partitions_ok(const Sluice__DeliveryObjects *o, char err[ERR_MAX])
 {
     if (o->n_partitions > PARTITIONS_MAX) {
-        return err_fail(err, "there are %zu partition keys; at most %d are taken", o->n_partitions,
+        return err_fail(err, "there are %zu partition keys; the limit is %d", o->n_partitions,
                         PARTITIONS_MAX);
     }
     for (size_t i = 0; i < o->n_partitions; i++) {
         const Sluice__DeliveryObjects__Partition *p = o->partitions[i];
         if (p->name[0] == '\0' || strpbrk(p->name, "{}!:/") != NULL || p->query[0] == '\0') {
-            return err_fail(err, "a partition key has a name without { } ! : / and a query");
+            return err_fail(err, "a partition key needs a query, and a name without { } ! : /");
         }
         if (!job_text_ok("a partition key's name", p->name, 64, err) ||
             !job_text_ok("a partition key's query", p->query, 512, err)) {
@@ -150,10 +151,11 @@ static bool check_contents(const Sluice__DeliveryObjects *o, const char *role, c
     snprintf(error_prefix, sizeof error_prefix, "%serror prefix", role);
     if (o->format == SLUICE__DELIVERY_OBJECTS__FORMAT__PARQUET &&
         o->compression == SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZIP) {
-        return err_fail(err, "Parquet has no compression zip");
+        return err_fail(err, "Parquet does not support zip compression");
     }
     if (strchr(o->extension, '/') != NULL || (o->extension[0] != '\0' && o->extension[0] != '.')) {
-        return err_fail(err, "the extension begins with a dot and has no slash: .json.gz");
+        return err_fail(
+            err, "the extension must begin with a dot and contain no slash, such as .json.gz");
     }
     return partitions_ok(o, err) && prefix_ok(o, prefix, false, o->prefix, err) &&
            prefix_ok(o, error_prefix, true, o->error_prefix, err) &&
@@ -178,7 +180,7 @@ bool objects_check_directories(const char *what, const char *path, char err[ERR_
                             what);
         }
         if (len > FILE_NAME_MAX && memchr(path, '{', len) == NULL) {
-            return err_fail(err, "%s: a directory's name has at most %d bytes", what,
+            return err_fail(err, "%s: a directory name is limited to %d bytes", what,
                             FILE_NAME_MAX);
         }
     }
@@ -188,7 +190,7 @@ bool objects_check_directories(const char *what, const char *path, char err[ERR_
 bool objects_check_files(const Sluice__DeliveryObjects *o, const char *role, char err[ERR_MAX])
 {
     if (o->bucket[0] != '\0') {
-        return err_fail(err, "%sfiles have no bucket", role);
+        return err_fail(err, "%sfiles cannot have a bucket", role);
     }
     return objects_check_directories("the prefix", o->prefix, err) &&
            objects_check_directories("the error prefix", o->error_prefix, err) &&
@@ -249,7 +251,7 @@ static bool parse_gzip(const struct job_option_value *v)
 {
     const char *other = job_option_get_input(v->input, "compression");
     if (other != NULL && strcmp(other, "gzip") != 0) {
-        return err_fail(v->err, "--gzip and --compression %s exclude each other", other);
+        return err_fail(v->err, "--gzip cannot be combined with --compression %s", other);
     }
     job_field_set_number(v->field, SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP);
     return true;

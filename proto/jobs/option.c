@@ -77,7 +77,7 @@ static bool report_missing(const struct job_option *o, char err[ERR_MAX])
     char forms[ERR_MAX] = "";
     struct strbuf out = strbuf_fixed(forms, sizeof forms);
     write_forms(o, &out);
-    return err_fail(err, "--%s is needed: %s", o->name, out.len > 0 ? forms : o->help);
+    return err_fail(err, "--%s is required: %s", o->name, out.len > 0 ? forms : o->help);
 }
 
 static bool apply_option(struct job_option_value v)

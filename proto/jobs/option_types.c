@@ -120,11 +120,10 @@ static bool parse_in_range(const struct job_option_value *v, const struct unit_s
     uint64_t n, min = v->option->min * scale, max = v->option->max * scale;
     bool valid = parse_with_unit(v->text, units, &n);
     if (!valid && units == size_units) {
-        return job_option_refuse(v, "a size is needed, in bytes or like 64k, 1m or 1g");
+        return job_option_refuse(v, "expected a size in bytes or with a unit (64k, 1m, 1g)");
     }
     if (!valid || n < min || n > max) {
-        return err_fail(v->err,
-                        "--%s: a number from %" PRIu64 " to %" PRIu64 " is needed, not '%s'",
+        return err_fail(v->err, "--%s: expected a number from %" PRIu64 " to %" PRIu64 ", not '%s'",
                         v->option->name, min, max, v->text);
     }
     job_field_set_number(v->field, n / scale);
@@ -191,7 +190,7 @@ static bool parse_duration(const struct job_option_value *v)
 {
     uint64_t ms;
     if (!job_parse_duration(v->text, &ms)) {
-        return job_option_refuse(v, "a time such as 90s or 5m");
+        return job_option_refuse(v, "expected a duration such as 90s or 5m");
     }
     job_field_set_number(v->field, ms);
     return true;
@@ -225,7 +224,7 @@ static bool check_choice(const struct job_option *o, struct job_field f, char er
 {
     char words[ERR_MAX];
     return job_option_get_word(o, job_field_get_number(f)) != NULL ||
-           err_fail(err, "%s: %s", o->title, list_words(o, words));
+           err_fail(err, "%s must be %s", o->title, list_words(o, words));
 }
 
 static bool format_choice(const struct job_option *o, const ProtobufCMessage *root,
@@ -252,7 +251,7 @@ static bool parse_pairs(const struct job_option_value *v)
     for (const char *pair = v->text;; pair++) {
         size_t len = strcspn(pair, ","), key_len = strcspn(pair, "=,");
         if (key_len == 0 || key_len == len) {
-            return err_fail(v->err, "--%s: %s is needed, not '%s'", v->option->name, v->option->arg,
+            return err_fail(v->err, "--%s: expected %s, not '%s'", v->option->name, v->option->arg,
                             v->text);
         }
         Sluice__Tag *tag = job_field_append_message(v->field);
@@ -299,7 +298,8 @@ static bool check_start(const struct job_option *o, struct job_field f, char err
     const Sluice__Position *start = job_field_get_message(f);
     return start == NULL || start->kind == POSITION(TRIM_HORIZON) ||
            start->kind == POSITION(LATEST) || start->kind == POSITION(AT_TIME) ||
-           err_fail(err, "%s starts at the oldest record, after the newest, or at a time",
+           err_fail(err,
+                    "%s must start at the oldest record, after the latest record, or at a time",
                     o->title);
 }
 

@@ -35,21 +35,21 @@ static const struct job_option options[] = {
     {"file", "FILE", "read the statements from this file", "query.text", .type = &job_type_external,
      .refers_to = "file"},
     JOB_OPTION_START("query"),
-    {"partitions", "N", "how many workers can share its groups and joins", "query.partitions",
-     .type = &job_type_number, .flags = JOB_OPTION_CREATE_ONLY, .min = 1, .max = 64,
-     .title = "the number of partitions", .json_key = "partitions"},
+    {"partitions", "N", "number of workers that can share the query's aggregations and joins",
+     "query.partitions", .type = &job_type_number, .flags = JOB_OPTION_CREATE_ONLY, .min = 1,
+     .max = 64, .title = "the number of partitions", .json_key = "partitions"},
     {"errors", "STREAM", "stream for late records and invalid values, or none", "query.errors",
-     .type = &job_type_string_or_none, .default_text = "only the log", .refers_to = "stream",
+     .type = &job_type_string_or_none, .default_text = "log only", .refers_to = "stream",
      .json_key = "errors"},
     JOB_OPTION_DEAD_LETTER("query"),
     {"memory", "MIB", "memory limit on each worker, in MiB", "query.memory_mib",
-     .type = &job_type_number, .min = 64, .max = 16384, .title = "the memory", .unit = "MiB",
+     .type = &job_type_number, .min = 64, .max = 16384, .title = "the memory limit", .unit = "MiB",
      .default_number = QUERY_DEFAULT_MEMORY_MIB, .json_key = "memory_mib"},
     {"state-lifetime", "TIME",
-     "how long groups, joins and rankings without a window keep their state, or none; a change "
-     "from or to none discards the state",
+     "how long aggregations, joins and rankings without a window keep their state, or none; "
+     "changing from or to none discards the state",
      "query.state_lifetime_ms", .type = &query_type_lifetime, .min = 1000, .max = LIFETIME_MAX_MS,
-     .title = "the state's lifetime", .unit = "ms", .default_text = "none",
+     .title = "the state lifetime", .unit = "ms", .default_text = "none",
      .json_key = "state_lifetime_ms"},
     {"close-when-idle", NULL,
      "advance event time with the clock while all inputs are idle; rows after a pause may be late",
@@ -65,17 +65,17 @@ static const struct job_option options[] = {
      "NAME(COLUMNS)=postgres:SELECT...; may be repeated",
      "query.tables", "name bucket object sql data format columns", .type = &query_type_table,
      .flags = JOB_OPTION_REPEATED},
-    {"connection", "TABLE=NAME", "connection for a table, instead of the default of its kind",
+    {"connection", "TABLE=NAME", "connection for a table, instead of the default connection",
      "query.tables", "connection", .type = &query_type_connection, .flags = JOB_OPTION_REPEATED},
-    {"refresh", "TIME", "reload the tables after this time", "query.tables", "refresh_ms",
+    {"refresh", "TIME", "interval at which the tables are reloaded", "query.tables", "refresh_ms",
      .type = &query_type_refresh, .min = REFRESH_LEAST, .max = REFRESH_MOST,
      .default_number = QUERY_DEFAULT_REFRESH_MS},
-    {"dialect", "NAME", "SQL dialect; kinesis is that of Kinesis Data Analytics", "query.dialect",
-     .type = &job_type_choice, .title = "a query's dialect", .words = dialects,
+    {"dialect", "NAME", "SQL dialect; kinesis is the Kinesis Data Analytics dialect",
+     "query.dialect", .type = &job_type_choice, .title = "a query's dialect", .words = dialects,
      .json_key = "dialect"},
-    {"source", "NAME=STREAM", "the stream that --dialect kinesis calls NAME", "query.inputs",
+    {"source", "NAME=STREAM", "stream that NAME refers to in --dialect kinesis", "query.inputs",
      "name stream", .type = &query_type_source, .flags = JOB_OPTION_REPEATED},
-    {"target", "NAME=DEST", "where --dialect kinesis writes NAME: a stream, or delivery:NAME",
+    {"target", "NAME=DEST", "destination of NAME in --dialect kinesis: a stream, or delivery:NAME",
      "query.outputs", "name stream delivery", .type = &query_type_target,
      .flags = JOB_OPTION_REPEATED},
     JOB_OPTION_TAGS,
@@ -95,7 +95,7 @@ bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char err[ER
 {
     size_t bytes = 0;
     if (n > QUERY_COLUMNS_MAX) {
-        return err_fail(err, "there are %zu columns; at most %d are taken", n, QUERY_COLUMNS_MAX);
+        return err_fail(err, "there are %zu columns; the limit is %d", n, QUERY_COLUMNS_MAX);
     }
     for (size_t i = 0; i < n; i++) {
         const Sluice__QueryColumn *c = columns[i];
@@ -111,7 +111,7 @@ bool query_columns_ok(Sluice__QueryColumn *const *columns, size_t n, char err[ER
         }
         bytes += strlen(c->name) + strlen(c->type) + strlen(c->path);
         if (bytes > QUERY_COLUMNS_BYTES) {
-            return err_fail(err, "the columns' names, types and paths have more than %d KiB",
+            return err_fail(err, "the column names, types and paths exceed %d KiB",
                             QUERY_COLUMNS_BYTES >> 10);
         }
     }
@@ -124,10 +124,10 @@ static bool form_ok(const char *what, Sluice__QueryFormat format, const char *se
     bool csv = format == SLUICE__QUERY_FORMAT__QUERY_CSV;
     size_t n = strlen(separator);
     if (!csv && format != SLUICE__QUERY_FORMAT__QUERY_JSON) {
-        return err_fail(err, "%s is JSON or CSV", what);
+        return err_fail(err, "%s must be JSON or CSV", what);
     }
     return n == 0 || (csv && n <= SEPARATOR_BYTES && utf8_valid(separator, n)) ||
-           err_fail(err, "%s: a separator is for CSV, and has at most %d bytes", what,
+           err_fail(err, "%s: a separator applies only to CSV and is limited to %d bytes", what,
                     SEPARATOR_BYTES);
 }
 
@@ -140,16 +140,14 @@ static bool comes_in_parts(const Sluice__Query *q)
 static bool numbers_ok(const Sluice__Query *q, char err[ERR_MAX])
 {
     if ((q->n_inputs == 0 && !comes_in_parts(q)) || q->n_inputs > INPUTS_MAX) {
-        return err_fail(err, "a query reads 1 to %d streams; this one reads %zu", INPUTS_MAX,
+        return err_fail(err, "a query must read 1 to %d streams; this one reads %zu", INPUTS_MAX,
                         q->n_inputs);
     }
     if (q->n_outputs > OUTPUTS_MAX) {
-        return err_fail(err, "there are %zu outputs; at most %d are taken", q->n_outputs,
-                        OUTPUTS_MAX);
+        return err_fail(err, "there are %zu outputs; the limit is %d", q->n_outputs, OUTPUTS_MAX);
     }
     return q->n_tables <= QUERY_TABLES_MAX ||
-           err_fail(err, "there are %zu tables; at most %d are taken", q->n_tables,
-                    QUERY_TABLES_MAX);
+           err_fail(err, "there are %zu tables; the limit is %d", q->n_tables, QUERY_TABLES_MAX);
 }
 
 static const char *input_name(const Sluice__QueryInput *in)
@@ -168,7 +166,7 @@ static bool name_ok(const Sluice__Query *q, const char *name, char err[ERR_MAX])
         n += strcmp(q->tables[i]->name, name) == 0;
     }
     return job_text_ok("a name", name, NAME_BYTES, err) &&
-           (n == 1 || err_fail(err, "two inputs or tables are called %s", name));
+           (n == 1 || err_fail(err, "two inputs or tables are named %s", name));
 }
 
 /* Validates how the records of an input, or the file of a table, are split into rows. */
@@ -178,11 +176,11 @@ static bool check_row_splitting(const char *name, Sluice__QueryFormat format, co
     bool csv = format == SLUICE__QUERY_FORMAT__QUERY_CSV;
     size_t len = strlen(separator);
     if (csv && path[0] != '\0') {
-        return err_fail(err, "%s is CSV, but a row path is for JSON", name);
+        return err_fail(err, "%s is CSV, but a row path applies only to JSON", name);
     }
     if (len > 0 && (!csv || len > SEPARATOR_BYTES || !utf8_valid(separator, len))) {
-        return err_fail(err, "%s: a row separator is for CSV, and has at most %d bytes", name,
-                        SEPARATOR_BYTES);
+        return err_fail(err, "%s: a row separator applies only to CSV and is limited to %d bytes",
+                        name, SEPARATOR_BYTES);
     }
     return job_text_ok("a row path", path, PATH_BYTES, err);
 }
@@ -202,7 +200,9 @@ static bool inputs_ok(const Sluice__Query *q, char err[ERR_MAX])
             return false;
         }
         if (strcmp(in->stream, q->errors) == 0) {
-            return err_fail(err, "the query reads %s: its errors would come back to it", q->errors);
+            return err_fail(err,
+                            "the query reads %s, so writing its errors there would create a loop",
+                            q->errors);
         }
     }
     return true;
@@ -213,16 +213,16 @@ static bool outputs_ok(const Sluice__Query *q, char err[ERR_MAX])
     for (size_t i = 0; i < q->n_outputs; i++) {
         const Sluice__QueryOutput *out = q->outputs[i];
         if (out->name[0] == '\0' || !job_text_ok("an output's name", out->name, NAME_BYTES, err)) {
-            return err_fail(err, "an output needs the name of a stream of the query's own");
+            return err_fail(err, "an output needs the name of a stream that the query defines");
         }
         if ((out->stream[0] != '\0') == (out->delivery[0] != '\0')) {
-            return err_fail(err, "output %s goes to a stream or to a delivery: to one of them",
-                            out->name);
+            return err_fail(err, "output %s must go to either a stream or a delivery", out->name);
         }
         for (size_t k = 0; k < q->n_inputs; k++) {
             if (strcmp(q->inputs[k]->stream, out->stream) == 0) {
-                return err_fail(err, "the query reads %s: output %s would come back to it",
-                                out->stream, out->name);
+                return err_fail(
+                    err, "the query reads %s, so writing output %s there would create a loop",
+                    out->stream, out->name);
             }
         }
         if (!form_ok("an output", out->format, "", err)) {
@@ -237,30 +237,29 @@ static bool table_ok(const Sluice__QueryTable *t, char err[ERR_MAX])
     bool object = t->bucket[0] != '\0' || t->object[0] != '\0';
     if (object + (t->sql[0] != '\0') + (t->data.len > 0) != 1) {
         return err_fail(err,
-                        "table %s comes from a file, from an object in S3 or from PostgreSQL: from "
-                        "one of them",
+                        "table %s must have exactly one source: a file, an S3 object or PostgreSQL",
                         t->name);
     }
     if (object && (t->bucket[0] == '\0' || t->object[0] == '\0')) {
-        return err_fail(err, "table %s needs a bucket and an object's key", t->name);
+        return err_fail(err, "table %s needs a bucket and an object key", t->name);
     }
     if (t->data.len > DATA_BYTES) {
-        return err_fail(err, "the file of table %s has %zu bytes; at most %d are taken", t->name,
+        return err_fail(err, "the file of table %s has %zu bytes; the limit is %d", t->name,
                         t->data.len, DATA_BYTES);
     }
     if (t->data.len > 0 && t->connection[0] != '\0') {
-        return err_fail(err, "table %s is a file, and needs no connection", t->name);
+        return err_fail(err, "table %s is a file and cannot have a connection", t->name);
     }
     if (strlen(t->sql) > SQL_BYTES || !utf8_valid(t->sql, strlen(t->sql))) {
-        return err_fail(err, "the SELECT of table %s is UTF-8 of at most %d bytes", t->name,
+        return err_fail(err, "the SELECT of table %s must be UTF-8 of at most %d bytes", t->name,
                         SQL_BYTES);
     }
     return job_text_ok("a bucket", t->bucket, BUCKET_BYTES, err) &&
-           job_text_ok("an object's key", t->object, PATH_BYTES, err) &&
+           job_text_ok("an object key", t->object, PATH_BYTES, err) &&
            form_ok("a table", t->format, t->separator, err) &&
            check_row_splitting(t->name, t->format, t->row_path, t->row_separator, err) &&
-           job_range_ok("the time between two loads of a table", t->refresh_ms, REFRESH_LEAST,
-                        REFRESH_MOST, "ms", err) &&
+           job_range_ok("the table reload interval", t->refresh_ms, REFRESH_LEAST, REFRESH_MOST,
+                        "ms", err) &&
            query_columns_ok(t->columns, t->n_columns, err);
 }
 
@@ -281,10 +280,11 @@ static bool tables_ok(const Sluice__Query *q, char err[ERR_MAX])
 static bool check_engine(const Sluice__Query *q, char err[ERR_MAX])
 {
     if (q->engine != 0 && q->engine != QUERY_ENGINE_2) {
-        return err_fail(err, "a query's engine is 2, or 0 for version 1");
+        return err_fail(err, "a query's engine must be 2, or 0 for version 1");
     }
     if (q->engine == 0 && q->close_when_idle) {
-        return err_fail(err, "--close-when-idle needs --engine 2; engine 1 always does that");
+        return err_fail(err,
+                        "--close-when-idle needs --engine 2; engine 1 always closes idle windows");
     }
     return q->engine != 0 || q->state_lifetime_ms == 0 ||
            err_fail(err, "--state-lifetime needs --engine 2");
@@ -308,16 +308,17 @@ static bool check_query(const Sluice__JobInfo *job, char err[ERR_MAX])
     const Sluice__Query *q = job->query;
     size_t n = strlen(q->text);
     if (job->stream[0] != '\0') {
-        return err_fail(err, "a query's inputs name the streams that it reads");
+        return err_fail(err, "a query's source streams must be specified as its inputs");
     }
     if ((n == 0 && !comes_in_parts(q)) || n > TEXT_BYTES) {
-        return err_fail(err, "a query's text has 1 to %d bytes; this one has %zu", TEXT_BYTES, n);
+        return err_fail(err, "a query's text must have 1 to %d bytes; this one has %zu", TEXT_BYTES,
+                        n);
     }
     if (!utf8_valid(q->text, n)) {
         return err_fail(err, "the query's text is not UTF-8");
     }
     if (q->aws.len > AWS_BYTES) {
-        return err_fail(err, "the settings from AWS's API have %zu bytes; at most %d are taken",
+        return err_fail(err, "the settings from the AWS API have %zu bytes; the limit is %d",
                         q->aws.len, AWS_BYTES);
     }
     return check_engine(q, err) && numbers_ok(q, err) && inputs_ok(q, err) && outputs_ok(q, err) &&
@@ -329,8 +330,7 @@ static bool merge_update(const Sluice__JobInfo *stored, Sluice__JobInfo *next, c
     uint32_t partitions = stored->query->partitions;
     if (next->query->partitions != 0 && next->query->partitions != partitions) {
         return err_fail(err,
-                        "query:%s has %u partitions, which never change: another number needs "
-                        "another query",
+                        "query:%s has %u partitions, which cannot be changed; create a new query",
                         stored->name, partitions);
     }
     next->query->partitions = partitions;

@@ -9,7 +9,7 @@ static const char *split_pair(const struct job_option_value *v, size_t *name_len
 {
     *name_len = strcspn(v->text, "=");
     if (*name_len == 0 || v->text[*name_len] == '\0' || v->text[*name_len + 1] == '\0') {
-        job_option_refuse(v, "NAME=VALUE is needed");
+        job_option_refuse(v, "expected NAME=VALUE");
         return NULL;
     }
     return v->text + *name_len + 1;
@@ -49,7 +49,8 @@ static bool parse_lifetime(const struct job_option_value *v)
     uint64_t ms = 0;
     if (strcmp(v->text, "none") != 0 &&
         (!job_parse_duration(v->text, &ms) || ms < v->option->min || ms > v->option->max)) {
-        return job_option_refuse(v, "none, or a time from 1s to 3650d, such as 90m or 7d");
+        return job_option_refuse(
+            v, "expected none, or a duration from 1s to 3650d, such as 90m or 7d");
     }
     job_field_set_number(v->field, ms);
     return true;
@@ -123,7 +124,7 @@ static bool parse_refresh(const struct job_option_value *v)
 {
     uint64_t ms;
     if (!job_parse_duration(v->text, &ms)) {
-        return job_option_refuse(v, "a time such as 90s or 5m");
+        return job_option_refuse(v, "expected a duration such as 90s or 5m");
     }
     Sluice__QueryTable *t;
     for (size_t i = 0; ms != 0 && (t = job_field_get_item(v->field, i)) != NULL; i++) {
@@ -154,8 +155,8 @@ static const char *begin_binding(const struct job_option_value *v, size_t *name_
 {
     const Sluice__Query *q = v->field.parent;
     if (q->dialect != SLUICE__QUERY__DIALECT__KINESIS) {
-        err_set(v->err, "--source and --target are for --dialect kinesis: other statements name "
-                        "the streams themselves");
+        err_set(v->err, "--source and --target require --dialect kinesis; other statements name "
+                        "their streams directly");
         return NULL;
     }
     if (v->first) {

@@ -190,7 +190,7 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
     }
     if (q->brings != NULL && q->brings->failed) {
         if (why != NULL) {
-            err_set(why, "the request's tags or encryption context are too large to be judged");
+            err_set(why, "the request's tags or encryption context are too large to evaluate");
         }
         return SLUICE_E_DENIED;
     }
@@ -199,7 +199,7 @@ int access_allows(const struct access *a, const struct access_question *q, bool 
         if (why != NULL) {
             err_set(why, "%s",
                     c->kind == CALLER_USER ? "the user does not exist, or is disabled"
-                                           : "nobody has proved who asks");
+                                           : "the caller is not authenticated");
         }
         return SLUICE_E_DENIED;
     }

@@ -22,18 +22,16 @@ static bool resolve_job_owner(const struct rights *r, const struct access_object
     if (info != NULL && job_has_ended(info)) {
         err_set(err, "%s is being deleted", o->name);
     } else if (!ok || by->kind != CALLER_USER) {
-        err_set(
-            err,
-            "%s was made while nobody had to prove who he is (auth = off): it has no owner whose "
-            "rights it could use. Update it as a user",
-            o->name);
+        err_set(err,
+                "%s was created while authentication was off (auth = off), so it has no owner "
+                "whose permissions it can use. Update it as an authenticated user",
+                o->name);
         ok = false;
     } else if (access_by_name(r->access, by->account, by->user, owner) != 0) {
-        err_set(
-            err,
-            "%s has the rights of its owner, user %.64s, who was deleted or disabled. Another user "
-            "who updates it becomes its owner",
-            o->name, by->user);
+        err_set(err,
+                "%s runs with the permissions of its owner, user %.64s, who was deleted or "
+                "disabled. Update it as another user to transfer ownership",
+                o->name, by->user);
         ok = false;
     }
     sluice__job_info__free_unpacked(info, NULL);
@@ -58,7 +56,8 @@ int acting_begin(const struct rights *r, struct caller *caller, const char *acco
     account = account[0] != '\0' ? account : r->account;
     err[0] = '\0';
     if (noun[0] == '\0' || n < 0 || (size_t)n >= sizeof full || strlen(account) != 12) {
-        return err_code(SLUICE_E_INVALID, err, "a job is called KIND/NAME, such as delivery/logs");
+        return err_code(SLUICE_E_INVALID, err,
+                        "a job name must have the form KIND/NAME, such as delivery/logs");
     }
     int code = check_may_run_jobs(r, caller, err);
     if (code != 0) {
@@ -68,7 +67,7 @@ int acting_begin(const struct rights *r, struct caller *caller, const char *acco
         r->map != NULL ? access_state_find(r->map->jobs, ACCESS_JOB, account, full) : NULL;
     if (o == NULL) {
         /* the job may have just been created or deleted */
-        return err_code(SLUICE_E_NOT_READY, err, "this node knows no %s", full);
+        return err_code(SLUICE_E_NOT_READY, err, "%s was not found on this node", full);
     }
     struct caller next = *caller;
     if (caller->kind != CALLER_ANYONE) { /* with authentication off, there is no owner to act as */
@@ -117,7 +116,7 @@ bool acting_is_valid(const struct rights *r, const struct caller *caller, char e
         return false;
     }
     if (strcmp(owner.user, caller->user) != 0) {
-        return err_fail(err, "%s has another owner now", caller->job);
+        return err_fail(err, "the owner of %s has changed", caller->job);
     }
     return true;
 }

@@ -40,17 +40,17 @@ static const char *parse(const char *line, struct administrator *out)
     const char *secret = line + id + strspn(line + id, blank);
     size_t n = strcspn(secret, blank);
     if (secret[n + strspn(secret + n, blank)] != '\0' || n == 0) {
-        return "one line is needed: access key, blank, secret";
+        return "expected one line with the access key and the secret, separated by a space";
     }
     if (id < 4 || id > CALLER_KEY_MAX || strspn(line, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-") != id) {
-        return "an access key has 4 to 128 letters, digits, _ and -";
+        return "the access key must have 4 to 128 characters: letters, digits, _ and -";
     }
     if (n < SECRET_MIN || n > SECRET_MAX) {
-        return "a secret has 16 to 128 characters";
+        return "the secret must have 16 to 128 characters";
     }
     for (size_t i = 0; i < n; i++) {
         if (secret[i] <= ' ' || secret[i] > '~') {
-            return "a secret has only characters that can be printed";
+            return "the secret must contain only printable ASCII characters";
         }
     }
     memset(out, 0, sizeof *out);
@@ -71,7 +71,9 @@ int administrator_load(struct env *env, const char *path, struct administrator *
     char *line = secret_alloc(LINE_MAX + 1);
     ssize_t n = env_file_pread(env, file, line, LINE_MAX + 1, 0);
     env_file_close(env, file);
-    const char *wrong = n < 0 ? strerror((int)-n) : n > LINE_MAX ? "it is too long: one line is needed" : NULL;
+    const char *wrong = n < 0          ? strerror((int)-n)
+                        : n > LINE_MAX ? "the file is too long: expected one line"
+                                       : NULL;
     if (wrong == NULL) {
         wrong = parse(line, out);
     }

@@ -266,7 +266,7 @@ int rights_stream_key(const struct rights *r, const struct caller *caller, bool 
 
 static int not_ready(char why[ERR_MAX])
 {
-    return err_code(SLUICE_E_NOT_READY, why, "the node does not know yet who may do what");
+    return err_code(SLUICE_E_NOT_READY, why, "this node has not loaded the users and policies yet");
 }
 
 int rights_shard(const struct rights *r, const struct caller *caller, uint8_t kind,
@@ -335,7 +335,7 @@ int rights_message(const struct rights *r, const struct caller *caller, uint8_t 
     struct actions a;
     why[0] = '\0';
     if (!actions_read(&a, kind, message, n)) {
-        return err_code(SLUICE_E_PROTOCOL, why, "no such request, or a malformed one");
+        return err_code(SLUICE_E_PROTOCOL, why, "unknown or malformed request");
     }
     struct action_subject *m = &a.subject;
     const char **texts[] = {&m->account, &m->stream, &m->consumer, &m->key, &m->alias, &m->user, &m->policy, &m->job, &m->connection};

@@ -36,7 +36,7 @@ int ticket_issue(const struct keyring *k, struct env *env, const struct caller *
         return 0;
     }
     if (who->kind != CALLER_USER || who->job[0] != '\0' || who->ticket_until_ms != 0) {
-        *err = "only users can have streams read for them, and not by a job";
+        *err = "only a user, not a job, can have a worker read streams on their behalf";
         return SLUICE_E_REFUSED;
     }
     uint8_t random[TICKET_SECRET_MAX / 2];
@@ -65,7 +65,7 @@ int ticket_issue(const struct keyring *k, struct env *env, const struct caller *
     explicit_bzero(plain, sizeof plain);
     if (code != 0) {
         *out = (struct ticket){.id = ""};
-        *err = "this node cannot open the cluster's own key now, which seals tickets";
+        *err = "cannot issue a ticket: the cluster's own key is unavailable on this node";
         return SLUICE_E_KEY_UNAVAILABLE;
     }
     memcpy(out->id, PREFIX, sizeof PREFIX - 1);

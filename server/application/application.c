@@ -236,7 +236,7 @@ static void apply_batch(struct application *a)
             apply_request(a, q, now_ms);
         } else {
             q->code = SLUICE_E_INVALID;
-            q->err = "500 checkpoints at most";
+            q->err = "a request can contain at most 500 checkpoints";
         }
     }
     a->n_batch = n;
@@ -420,7 +420,7 @@ void application_request(struct shard *s, struct request *r)
         return;
     }
     if (!s->state.settings.items) {
-        request_error(r, SLUICE_E_INVALID, "this is a stream and no application", 0, 0);
+        request_error(r, SLUICE_E_INVALID, "this is a stream, not an application", 0, 0);
         return;
     }
     struct application *a = application_of(s);

@@ -139,10 +139,11 @@ static void fill_lease_details(const struct application *a, const struct applica
     out->lease.still_ms =
         lease_stalled_ms(t, l, now_ms, shard_time(a->shard), LEASE_STILL_MS / scale);
     if (!lease_done(t, l) && lease_waits_for_parent(t, l, &parent)) {
-        snprintf(out->waiting, sizeof out->waiting, "shard %u, its parent, is not done", parent);
+        snprintf(out->waiting, sizeof out->waiting, "parent shard %u is not finished", parent);
         out->lease.waiting = out->waiting;
     } else if (lease_held(t, l, now_ms) && l->run != t->run) {
-        snprintf(out->waiting, sizeof out->waiting, "its holder before the reset may still work");
+        snprintf(out->waiting, sizeof out->waiting,
+                 "its owner from before the reset may still be processing it");
         out->lease.waiting = out->waiting;
     }
 }

@@ -68,14 +68,16 @@ static Sluice__JobStatus *unknown_status(const struct job_gathering *g,
 {
     Sluice__JobStatus *status = job_status_new();
     if (g->result.busy) {
-        job_status_set(status, JOB_STATUS(UNKNOWN), "the node serves too many status requests");
+        job_status_set(status, JOB_STATUS(UNKNOWN),
+                       "too many status requests are in progress on this node");
     } else if (slot->old_node != 0) {
         job_status_set(status, JOB_STATUS(UNKNOWN),
                        "node %u runs an older version that cannot report it: finish the upgrade",
                        slot->old_node);
     } else if (!g->local_only) {
-        job_status_set(status, JOB_STATUS(UNKNOWN),
-                       "no leader of the job's leases replied: check 'sluice cluster status'");
+        job_status_set(
+            status, JOB_STATUS(UNKNOWN),
+            "the leader of the job's leases did not reply: check 'sluice cluster status'");
     }
     return status;
 }

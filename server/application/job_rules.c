@@ -67,7 +67,7 @@ static bool check_source(Sluice__JobStatus *status, const struct job_definition 
     const struct map_stream *s = cluster_map_stream(d->map, d->job->account, name);
     static const uint8_t cluster_key[sizeof s->key];
     if (s == NULL || s->status == STREAM_DELETING) {
-        job_status_set(status, JOB_STATUS(STUCK), "stream '%s': it does not exist", name);
+        job_status_set(status, JOB_STATUS(STUCK), "stream '%s' does not exist", name);
         return true;
     }
     if (d->map->keys == NULL || memcmp(s->key, cluster_key, sizeof s->key) == 0) {
@@ -120,17 +120,17 @@ static void set_without_worker(Sluice__JobStatus *status, const struct job_defin
     uint64_t age_ms = d->wall_ms - min_u64(d->job->updated_ms, d->wall_ms);
     const char *hint = job_can_run_on_worker(d->job, JOB_WORKER_LEVEL_UNREPORTED)
                            ? ""
-                           : " Workers of earlier releases cannot run it";
+                           : "; workers of earlier releases cannot run it";
     if (!status->started) {
         job_status_set(status,
                        age_ms < JOB_FIRST_START_MS ? JOB_STATUS(WAITING) : JOB_STATUS(STUCK),
-                       "no worker has begun yet: does sluice-worker run?%s", hint);
+                       "no worker has started it yet: check that sluice-worker is running%s", hint);
     } else if (age_ms < JOB_RESTART_MS) {
         job_status_set(status, JOB_STATUS(WAITING),
                        "no worker has started it since its last change");
     } else {
-        job_status_set(status, JOB_STATUS(STUCK), "no worker runs it: is sluice-worker up?%s",
-                       hint);
+        job_status_set(status, JOB_STATUS(STUCK),
+                       "no worker is running it: check that sluice-worker is running%s", hint);
     }
     status->shards_stuck = status->shards;
 }
@@ -139,7 +139,8 @@ static void set_function_state(Sluice__JobStatus *status, const struct job_defin
 {
     if (job_has_records(d->job) && d->job->function->code == NULL) {
         job_status_set(status, JOB_STATUS(WAITING),
-                       "it has no code yet: 'sluice function update %s --zip FILE'", d->job->name);
+                       "it has no code yet: run 'sluice function update %s --zip FILE'",
+                       d->job->name);
     } else if (!status->started || d->function_workers == JOB_CALLERS_NONE) {
         set_without_worker(status, d);
     } else if (d->function_workers == JOB_CALLERS_UNKNOWN) {
@@ -156,7 +157,7 @@ static void set_active_state(Sluice__JobStatus *status, const struct job_definit
         job_status_set(status, JOB_STATUS(STUCK), "%s", d->job->trouble);
         status->shards_stuck = status->shards;
     } else if (!d->permitted) {
-        job_status_set(status, JOB_STATUS(UNKNOWN), "you have no permission to describe it");
+        job_status_set(status, JOB_STATUS(UNKNOWN), "you do not have permission to describe it");
     } else if (check_sources(status, d)) {
         status->shards_stuck = status->shards;
     } else if (status->state == JOB_STATUS(WAITING) && d->job->function != NULL) {
@@ -165,9 +166,10 @@ static void set_active_state(Sluice__JobStatus *status, const struct job_definit
         set_without_worker(status, d);
     } else if (status->state == JOB_STATUS(RUNNING) &&
                status->stalled_ms > stall_limit_ms(d->job)) {
-        job_status_set(status, JOB_STATUS(STUCK),
-                       "records wait, but no checkpoint was saved for %llu minutes: see its log",
-                       (unsigned long long)(status->stalled_ms / 60000));
+        job_status_set(
+            status, JOB_STATUS(STUCK),
+            "records are waiting, but no checkpoint was saved for %llu minutes: see its log",
+            (unsigned long long)(status->stalled_ms / 60000));
         status->shards_stuck = status->shards_stalled;
     }
 }
@@ -180,11 +182,11 @@ void job_status_apply_definition(Sluice__JobStatus *status, const struct job_def
     } else if (d->job->draining) {
         bool stuck = status->state == JOB_STATUS(STUCK), idle = status->workers == 0;
         job_status_set(status, lifecycle,
-                       "its direct puts are written first%s%s; 'sluice delivery delete --force' "
-                       "discards them",
+                       "its remaining direct puts are written first%s%s; 'sluice delivery delete "
+                       "--force' discards them",
                        stuck || idle ? ", but " : "",
                        stuck  ? status->reason
-                       : idle ? "no worker runs it"
+                       : idle ? "no worker is running it"
                               : "");
     } else {
         job_status_set(status, lifecycle, "%s", d->job->trouble);

@@ -94,10 +94,10 @@ static int set_start_position(struct leases *t, const Sluice__Position *start, u
     if (kind != SLUICE__POSITION__KIND__TRIM_HORIZON && kind != SLUICE__POSITION__KIND__LATEST &&
         kind != SLUICE__POSITION__KIND__AT_TIME) {
         return invalid(err,
-                       "all shards begin at the trim horizon, at the latest record, or at a time");
+                       "the start position must be the trim horizon, the latest record, or a time");
     }
     if (kind == SLUICE__POSITION__KIND__AT_TIME && start->time_ms > wall_ms + CLOCK_SKEW_MAX_MS) {
-        return invalid(err, "the time to begin at lies in the future");
+        return invalid(err, "the start time is in the future");
     }
     t->from_time = kind != SLUICE__POSITION__KIND__TRIM_HORIZON;
     t->start_ms = kind == SLUICE__POSITION__KIND__LATEST    ? wall_ms
@@ -121,11 +121,11 @@ static bool has_duplicate_names(char *const *names, size_t n)
 static int check_streams(char *const *streams, size_t n, const char **err)
 {
     if (n == 0 || n > LEASE_STREAMS_MAX || has_duplicate_names(streams, n)) {
-        return invalid(err, "an application reads 1 to 100 streams, each named once");
+        return invalid(err, "an application must read 1 to 100 streams, without duplicates");
     }
     for (size_t i = 0; i < n; i++) {
         if (strlen(streams[i]) > NAME_MAX_LEN || streams[i][0] == '\0' || streams[i][0] == '@') {
-            return invalid(err, "no name of a stream");
+            return invalid(err, "invalid stream name");
         }
     }
     return 0;
@@ -141,7 +141,7 @@ static int init_application(struct leases *t, const Sluice__ApplicationSync *m, 
         return code;
     }
     if (m->lease_ms != 0 && (m->lease_ms < LEASE_MS_MIN || m->lease_ms > LEASE_MS_MAX)) {
-        return invalid(err, "a lease takes 1 to 600 seconds");
+        return invalid(err, "the lease duration must be 1 to 600 seconds");
     }
     bool latest = m->start != NULL && m->start->kind == SLUICE__POSITION__KIND__LATEST;
     uint64_t age_ms = latest ? min_u64(m->start_age_ms, wall_ms) : 0;
@@ -201,14 +201,13 @@ int leases_sync(struct leases *t, const Sluice__ApplicationSync *m, uint64_t now
 {
     size_t len = strlen(m->worker);
     if (len == 0 || len > LEASE_WORKER_MAX) {
-        return invalid(err, "a worker's name has 1 to 128 bytes");
+        return invalid(err, "a worker name must have 1 to 128 bytes");
     }
     /* Check only joining workers: a running one may have started before the streams were
      * changed. */
     if (t->run != 0 && m->run == 0 && !same_streams(t, m)) {
-        return invalid(err,
-                       "the application reads other streams: 'sluice app describe' names them, "
-                       "and 'sluice app streams' changes them");
+        return invalid(err, "the application reads different streams: 'sluice app describe' lists "
+                            "them, and 'sluice app streams' changes them");
     }
     int code = t->run == 0 ? init_application(t, m, wall_ms, err) : 0;
     if (code != 0) {
@@ -216,8 +215,8 @@ int leases_sync(struct leases *t, const Sluice__ApplicationSync *m, uint64_t now
     }
     struct lease_worker *w = leases_find_worker(t, m->worker, t->n_workers < LEASE_WORKERS_MAX);
     if (w == NULL || t->too_many) {
-        *err = w == NULL ? "the application has 1,000 workers"
-                         : "the streams of the application have more than 20,000 shards";
+        *err = w == NULL ? "the application has reached the limit of 1,000 consumer instances"
+                         : "the application's streams have more than 20,000 shards";
         return SLUICE_E_LIMIT;
     }
     t->plan_dirty =
@@ -441,8 +440,9 @@ static bool shards_fit(const struct leases *t, char *const *streams, size_t n)
 int leases_change_streams(struct leases *t, char *const *streams, size_t n, const char **err)
 {
     if (t->run == 0) {
-        return invalid(err,
-                       "the application has not begun yet: its first worker names its streams");
+        return invalid(
+            err,
+            "the application has not started yet: its first consumer instance sets its streams");
     }
     int code = check_streams(streams, n, err);
     for (size_t i = 0; i < n && code == 0; i++) {
@@ -455,7 +455,7 @@ int leases_change_streams(struct leases *t, char *const *streams, size_t n, cons
         leases_match_map(t);
         t->changed = true;
     } else if (code == 0) {
-        *err = "the streams of the application would have more than 20,000 shards";
+        *err = "the application's streams would have more than 20,000 shards";
         code = SLUICE_E_LIMIT;
     }
     return code;
@@ -465,7 +465,8 @@ int leases_reset(struct leases *t, const Sluice__Position *start, uint64_t wall_
                  const char **err)
 {
     if (t->run == 0) {
-        return invalid(err, "the application has not begun yet: its first worker says where");
+        return invalid(err, "the application has not started yet: its first consumer instance sets "
+                            "the start position");
     }
     int code = set_start_position(t, start, wall_ms, err);
     if (code == 0) {

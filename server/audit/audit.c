@@ -95,9 +95,12 @@ static void work(struct env_job *job)
 static void set_trouble(struct audit *a, int trouble)
 {
     if (trouble != 0 && a->trouble == 0) {
-        log_error(a->log, "the audit log cannot be written: changes of the cluster are refused here until it can", "reason=\"%s\"", strerror(-trouble));
+        log_error(a->log,
+                  "cannot write the audit log: this node rejects cluster changes until the log is "
+                  "writable again",
+                  "reason=\"%s\"", strerror(-trouble));
     } else if (trouble == 0 && a->trouble != 0) {
-        log_info(a->log, "the audit log is written again", NULL);
+        log_info(a->log, "the audit log is writable again", NULL);
     }
     a->trouble = trouble;
 }
@@ -121,7 +124,8 @@ static void close_now(struct audit *a)
 {
     unsigned lost = a->waiting.n;
     if (lost > 0) {
-        log_error(a->log, "the audit log could not be written before the end", "lost_lines=%u reason=\"%s\"", lost, strerror(-a->trouble));
+        log_error(a->log, "could not write the audit log before shutdown",
+                  "lost_lines=%u reason=\"%s\"", lost, strerror(-a->trouble));
     }
     while (a->waiting.first != NULL) {
         free(list_take(&a->waiting));
@@ -340,14 +344,16 @@ int audit_open(struct audit **out, const struct audit_options *o, char err[256])
         return rc;
     }
     if (audit_files_trouble(files)[0] != '\0') {
-        log_error(o->log, "the audit log was changed while the node did not run", "reason=\"%s\" todo=\"sluice audit verify %s\"", audit_files_trouble(files), o->folder);
+        log_error(o->log, "the audit log was modified while the node was stopped",
+                  "reason=\"%s\" todo=\"sluice audit verify %s\"", audit_files_trouble(files),
+                  o->folder);
     }
     struct audit *a = xcalloc(1, sizeof *a);
     *a = (struct audit){.env = o->env, .log = o->log, .node = o->node, .files = files, .spare = audit_files_spare(files), .stats = {.bytes = audit_files_bytes(files)}};
     list_init(&a->waiting);
     list_init(&a->writing);
     if (env_timer_init(a->env, &a->timer, timer_over) != 0) {
-        snprintf(err, 256, "no timer for the audit log");
+        snprintf(err, 256, "cannot create a timer for the audit log");
         audit_files_close(files);
         free(a);
         return -ENOMEM;

@@ -356,7 +356,8 @@ static int load_key(struct audit_files *f, bool *made, char err[256])
     *made = rc == 0 && !ok;
     rc = *made ? make_key(f) : rc;
     if (rc != 0) {
-        snprintf(err, 256, "cannot %s the audit log's key in %.120s: %s", *made ? "make" : "read", f->folder, strerror(-rc));
+        snprintf(err, 256, "cannot %s the audit log's key in %.120s: %s", *made ? "create" : "read",
+                 f->folder, strerror(-rc));
     }
     return rc;
 }
@@ -520,7 +521,8 @@ int audit_files_open(struct audit_files **out, const struct audit_options *o, ch
     bool made = false;
     int rc = (size_t)snprintf(f->folder, sizeof f->folder, "%s", o->folder) < sizeof f->folder ? env_mkdir(f->env, f->folder) : -ENAMETOOLONG;
     if (rc != 0) {
-        snprintf(err, 256, "cannot make the folder of the audit log %.120s: %s", o->folder, strerror(-rc));
+        snprintf(err, 256, "cannot create the audit log directory %.120s: %s", o->folder,
+                 strerror(-rc));
     } else {
         rc = load_key(f, &made, err);
     }

@@ -117,7 +117,7 @@ static enum aws_decoded decode_scalar(struct aws_text text, const struct aws_sha
     bool negative = text.n > 0 && text.p[0] == '-';
     for (size_t i = negative; i < text.n; i++) {
         if (text.p[i] < '0' || text.p[i] > '9' || i > 18) {
-            *message = "A number in the query is none.";
+            *message = "A numeric query parameter is not a valid number.";
             return AWS_WRONG_TYPE;
         }
         out->integer = out->integer * 10 + (text.p[i] - '0');

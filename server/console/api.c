@@ -107,7 +107,7 @@ static void on_controller_reply(void *arg, uint8_t kind, const void *message, si
         kind == FRAME_ERROR ? &sluice__error__descriptor : request_info(a->kind)->reply;
     ProtobufCMessage *m = protobuf_c_message_unpack(d, unpack_memory(), len, message);
     if (m == NULL) {
-        console_fail(k, SLUICE_E_INTERNAL, "the node's answer cannot be read", NULL);
+        console_fail(k, SLUICE_E_INTERNAL, "cannot decode the node's reply", NULL);
     } else if (kind == FRAME_ERROR) {
         const Sluice__Error *e = (const Sluice__Error *)m;
         console_fail(k, (int)e->code, e->message, e->hint);
@@ -275,7 +275,7 @@ static bool shard_request_allowed(struct api_call *a, const char *stream)
         console_stream(k, stream, reads_items ? FRAME_APPLICATION : a->kind);
     if (s != NULL && !stream_id_matches(a->message, s)) {
         console_fail(k, SLUICE_E_NOT_FOUND, "'stream_id' is not the id of the stream in 'stream'",
-                     "leave 'stream_id' out, or read it again with stream_describe");
+                     "omit 'stream_id', or get the current one with stream_describe");
         return false;
     }
     return s != NULL;
@@ -352,13 +352,13 @@ void api_request(struct console_call *k, const char *name)
     uint8_t kind = request_kind_by_name(name);
     const struct request_info *i = request_info(kind);
     if (i == NULL) {
-        console_fail(k, SLUICE_E_NOT_FOUND, "there is no such request",
-                     "the manual's page api.md lists them");
+        console_fail(k, SLUICE_E_NOT_FOUND, "unknown API request",
+                     "see api.md in the manual for the list of requests");
         return;
     }
     if (k->console->read_only && may_change_state(kind)) {
         console_fail(k, SLUICE_E_DENIED, "the console of this node is read-only",
-                     "the setting console says so; the command line can do it");
+                     "use the command line, or change the console setting");
         return;
     }
     /* "stream" and "payload" travel outside the message. For requests that take neither, they stay
@@ -376,7 +376,7 @@ void api_request(struct console_call *k, const char *name)
     } else if (via_client && payload != NULL) {
         json_decref(stream);
         json_decref(payload);
-        console_fail(k, SLUICE_E_INVALID, "'payload' must be a text", NULL);
+        console_fail(k, SLUICE_E_INVALID, "'payload' must be a string", NULL);
         return;
     }
     struct api_call *a = xcalloc(1, sizeof *a);

@@ -56,7 +56,7 @@ static void send_json(struct http_request *r, int status, json_t *j, const char 
     json_decref(j);
     if (text == NULL) { /* a string in the value is not valid UTF-8 */
         http_answer_text(r, 500, "text/plain; charset=utf-8",
-                         "the answer cannot be told in JSON\n");
+                         "cannot encode the response as JSON\n");
         return;
     }
     struct http_header more[] = {
@@ -219,7 +219,7 @@ static bool member_fits(const json_t *v, const struct console_member *m, char er
                            : json_is_integer(v) && json_integer_value(v) >= 0;
     switch (m->type) {
     case CONSOLE_TEXT:
-        must = s == NULL ? "a text" : NULL;
+        must = s == NULL ? "a string" : NULL;
         break;
     case CONSOLE_BOOL:
         must = !json_is_boolean(v) ? "true or false" : NULL;
@@ -257,7 +257,7 @@ bool console_check_object(const json_t *object, const struct console_member *mem
             i++;
         }
         if (i == n) {
-            return err_fail(err, "there is no '%.100s' in this request", name);
+            return err_fail(err, "unknown field '%.100s' in this request", name);
         }
         if (!json_is_null(v) && !member_fits(v, &members[i], err)) {
             return false;
@@ -292,7 +292,7 @@ static void serve_file(struct http_request *r)
     }
     if (f == NULL) {
         http_answer_text(r, 404, "text/plain; charset=utf-8",
-                         "there is no such page: the console is at /\n");
+                         "page not found: the console is at /\n");
         return;
     }
     const struct http_view *known = http_header(r, "if-none-match");
@@ -342,8 +342,8 @@ static void handle_api_request(struct console *c, struct http_request *r, const 
     snprintf(method, sizeof method, "%.*s", (int)min_u64(r->method.n, 7), r->method.p);
     if (!session && strcmp(method, "POST") != 0) {
         send_json(r, 405,
-                  error_json(SLUICE_E_INVALID, "requests of the API are sent by POST",
-                             "the manual's page api.md lists them"),
+                  error_json(SLUICE_E_INVALID, "API requests must use POST",
+                             "see api.md in the manual for the list of requests"),
                   NULL);
         return;
     }
@@ -360,8 +360,8 @@ static void handle_api_request(struct console *c, struct http_request *r, const 
     if (c->closing > 0 || c->n_calls > CONSOLE_CALLS_MAX) {
         console_fail(k, c->closing > 0 ? SLUICE_E_SHUTTING_DOWN : SLUICE_E_BUSY, NULL, NULL);
     } else if (strcmp(method, "GET") != 0 && !passes_csrf_check(r)) {
-        console_fail(k, SLUICE_E_DENIED, "the header X-Sluice is missing",
-                     "send 'X-Sluice: 1', which other sites' pages cannot do");
+        console_fail(k, SLUICE_E_DENIED, "the X-Sluice header is missing",
+                     "send 'X-Sluice: 1'; the header protects against cross-site requests");
     } else if (k->input == NULL) {
         char err[ERR_MAX];
         err_set(err, "line %d, column %d: %s", wrong.line, wrong.column, wrong.text);

@@ -252,13 +252,13 @@ static bool parse_integer_field(struct message_json_parser *r, const ProtobufCFi
     case PROTOBUF_C_TYPE_SINT32:
     case PROTOBUF_C_TYPE_SFIXED32:
         if (!parse_signed(v, &s) || s < INT32_MIN || s > INT32_MAX) {
-            return type_error(r, f->name, "a whole number of 32 bits");
+            return type_error(r, f->name, "a 32-bit integer");
         }
         *(int32_t *)at = (int32_t)s;
         return true;
     case PROTOBUF_C_TYPE_UINT64:
     case PROTOBUF_C_TYPE_FIXED64:
-        return parse_unsigned(v, at) || type_error(r, f->name, "a whole number from 0 on");
+        return parse_unsigned(v, at) || type_error(r, f->name, "a non-negative whole number");
     default:
         return parse_signed(v, at) || type_error(r, f->name, "a whole number");
     }
@@ -272,7 +272,8 @@ static bool parse_field(struct message_json_parser *r, const ProtobufCFieldDescr
         *(protobuf_c_boolean *)at = json_is_true(v);
         return json_is_boolean(v) || type_error(r, f->name, "true or false");
     case PROTOBUF_C_TYPE_ENUM:
-        return parse_enum(f, v, at) || type_error(r, f->name, "one of its names in sluice.proto");
+        return parse_enum(f, v, at) ||
+               type_error(r, f->name, "one of the values defined in sluice.proto");
     case PROTOBUF_C_TYPE_FLOAT:
         *(float *)at = (float)json_number_value(v);
         return json_is_number(v) || type_error(r, f->name, "a number");
@@ -281,12 +282,12 @@ static bool parse_field(struct message_json_parser *r, const ProtobufCFieldDescr
         return json_is_number(v) || type_error(r, f->name, "a number");
     case PROTOBUF_C_TYPE_STRING:
         if (!json_is_string(v) || strlen(json_string_value(v)) != json_string_length(v)) {
-            return type_error(r, f->name, "a text without zero bytes");
+            return type_error(r, f->name, "a string without NUL characters");
         }
         *(char **)at = xstrdup(json_string_value(v));
         return true;
     case PROTOBUF_C_TYPE_BYTES:
-        return parse_bytes(v, at) || type_error(r, f->name, "hexadecimal digits, two for a byte");
+        return parse_bytes(v, at) || type_error(r, f->name, "hexadecimal digits, two per byte");
     case PROTOBUF_C_TYPE_MESSAGE:
         if (!json_is_object(v)) {
             return type_error(r, f->name, "an object");
@@ -336,7 +337,7 @@ static ProtobufCMessage *read_message(struct message_json_parser *r,
             protobuf_c_message_descriptor_get_field_by_name(d, name);
         bool ok = f != NULL;
         if (f == NULL) {
-            err_set(r->err, "there is no '%.100s' in a %s", name, d->short_name);
+            err_set(r->err, "unknown field '%.100s' in %s", name, d->short_name);
         } else if (!json_is_null(v)) {
             ok = f->label == PROTOBUF_C_LABEL_REPEATED
                      ? parse_repeated_field(r, f, v, m)

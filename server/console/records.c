@@ -517,11 +517,10 @@ void records_request(struct console_call *k)
     k->work = l;
     k->end = record_scan_free;
     if (!select_shards(l, s, wanted)) {
-        console_fail(
-            k, SLUICE_E_INVALID,
-            "64 shards are looked at together: name some by \"shards\"; and a sequence number "
-            "must be one",
-            NULL);
+        console_fail(k, SLUICE_E_INVALID,
+                     "at most 64 shards can be read at once (select them with \"shards\"), and a "
+                     "sequence number must be valid",
+                     NULL);
         return;
     }
     l->per_shard = max_u64(l->limit / max_u64(l->n, 1), 1);

@@ -183,8 +183,9 @@ bool session_authenticate(struct console_call *k)
     if (code == SLUICE_E_THROTTLED) {
         console_fail(k, code, throttled_message, NULL);
     } else if (code != 0) {
-        console_fail(k, SLUICE_E_UNAUTHENTICATED, "nobody is signed in",
-                     "POST /api/session with access_key and secret, or HTTP's Basic scheme");
+        console_fail(
+            k, SLUICE_E_UNAUTHENTICATED, "not signed in",
+            "POST /api/session with access_key and secret, or use HTTP Basic authentication");
     }
     return code == 0;
 }
@@ -282,7 +283,8 @@ static void sign_in(struct console_call *k)
     struct caller caller;
     init_caller_source(&caller, k->http);
     if (!settings_auth(&c->lane->node->settings)) {
-        console_fail(k, SLUICE_E_INVALID, "nobody signs in here: the setting auth is off", NULL);
+        console_fail(k, SLUICE_E_INVALID, "sign-in is disabled because the auth setting is off",
+                     NULL);
         return;
     }
     const struct credentials sent = {
@@ -290,9 +292,9 @@ static void sign_in(struct console_call *k)
     int code = key[0] != '\0' ? verify_credentials(c, &sent, &caller) : SLUICE_E_INVALID;
     if (code != 0) {
         console_fail(k, code,
-                     code == SLUICE_E_UNAUTHENTICATED ? "the access key and secret do not fit"
+                     code == SLUICE_E_UNAUTHENTICATED ? "invalid access key or secret"
                      : code == SLUICE_E_THROTTLED     ? throttled_message
-                     : code == SLUICE_E_INVALID       ? "access_key and secret are needed"
+                     : code == SLUICE_E_INVALID       ? "access_key and secret are required"
                                                       : NULL,
                      NULL);
         return;

@@ -44,7 +44,7 @@ struct front_client *console_client(struct console_call *k)
                : pool != NULL    ? front_client_open(pool, &user, &k->client)
                                  : SLUICE_E_SHUTTING_DOWN;
     if (code != 0) {
-        console_fail(k, code, "the console cannot connect to the cluster now", NULL);
+        console_fail(k, code, "the console cannot connect to the cluster", NULL);
         return NULL;
     }
     return k->client;

@@ -16,7 +16,9 @@
 #include "server/keys/keys.h"
 #include "server/policy/policy.h"
 
-static const char no_room[] = "the cluster keeps at most 20000 users, policies and private endpoints, and 6 MiB of them; three quarters of that are for other accounts than its own";
+static const char no_room[] =
+    "the cluster is limited to 20000 users, policies and private endpoints, and 6 MiB in total; "
+    "accounts other than its own can use three quarters of that";
 enum { USER_KEYS_MAX = 2, ATTACHED_MAX = 20, LIST_BYTES = 2 << 20 };
 
 #define KIND(name) SLUICE__ACCESS_CHANGE__KIND__##name
@@ -227,7 +229,8 @@ static void answer_key(struct call *call, const struct access_object *o, const u
     char secret[SECRET_MAX + 1];
     int code = k != NULL ? open_secret(call->c, k, secret) : SLUICE_E_NOT_FOUND;
     if (code != SLUICE_E_OK) {
-        call_error(call, code, k == NULL ? "the access key was made, and deleted since" : NULL);
+        call_error(call, code,
+                   k == NULL ? "the access key was created, but has since been deleted" : NULL);
     } else {
         Sluice__AccessReply reply = SLUICE__ACCESS_REPLY__INIT;
         Sluice__AccessKeyInfo key = *k;
@@ -314,7 +317,7 @@ static int create_key(struct change *x, const Sluice__UserInfo *u)
     struct controller *c = x->c;
     if (u->n_keys >= USER_KEYS_MAX) {
         return err_code(SLUICE_E_LIMIT, x->why,
-                        "user %s has %d access keys already: delete one first", x->m->user,
+                        "user %s already has %d access keys: delete one first", x->m->user,
                         USER_KEYS_MAX);
     }
     char id[ACCESS_KEY_MADE + 1], secret[SECRET_MADE + 1];
@@ -326,7 +329,7 @@ static int create_key(struct change *x, const Sluice__UserInfo *u)
     explicit_bzero(secret, sizeof secret);
     if (code != SLUICE_E_OK) {
         return err_code(code, x->why,
-                        "the controller's leader cannot seal secrets now: its vault is not open");
+                        "cannot encrypt secrets: the vault of the controller's leader is not open");
     }
     Sluice__UserInfo next = *u;
     Sluice__AccessKeyInfo key = SLUICE__ACCESS_KEY_INFO__INIT, *keys[USER_KEYS_MAX];
@@ -358,7 +361,7 @@ static int attach(struct change *x, const Sluice__UserInfo *u)
         return err_code(SLUICE_E_NOT_FOUND, x->why, "there is no policy %s", m->policy);
     }
     if (m->kind == KIND(ATTACH) && at < 0 && u->n_policies >= ATTACHED_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->why, "%s has %d policies already", name, ATTACHED_MAX);
+        return err_code(SLUICE_E_LIMIT, x->why, "%s already has %d policies", name, ATTACHED_MAX);
     }
     if (u->n_policies > 0) {
         memcpy(policies, u->policies, u->n_policies * sizeof *policies);
@@ -381,7 +384,7 @@ static int change_user(struct change *x, const Sluice__UserInfo *u)
     switch (x->m->kind) {
     case KIND(USER_DELETE):
         if (u->n_keys > 0 || u->n_policies > 0) {
-            return err_code(SLUICE_E_IN_USE, x->why, "user %s still has %s: take them away first",
+            return err_code(SLUICE_E_IN_USE, x->why, "user %s still has %s: remove them first",
                             x->m->user, u->n_keys > 0 ? "access keys" : "policies");
         }
         put_user(x, NULL);
@@ -453,7 +456,7 @@ static int make_entry(struct change *x)
         put_user(x, &fresh);
         return before == NULL
                    ? SLUICE_E_OK
-                   : err_code(SLUICE_E_EXISTS, x->why, "there is a user %s already", m->user);
+                   : err_code(SLUICE_E_EXISTS, x->why, "user %s already exists", m->user);
     }
     if (before == NULL && !(endpoint && m->kind == KIND(ATTACH))) {
         return err_code(SLUICE_E_NOT_FOUND, x->why,
@@ -537,7 +540,9 @@ void lead_access(struct call *call)
     } else if (too_much(&x)) {
         call_error(call, SLUICE_E_LIMIT, no_room);
     } else if (takes_away(m->kind) && locks_out(c, &x.e.access)) {
-        call_error(call, SLUICE_E_IN_USE, "nobody would be left who may administer the cluster: give another user a policy that allows everything first");
+        call_error(call, SLUICE_E_IN_USE,
+                   "this would leave the cluster without an administrator: first give another user "
+                   "a policy that allows everything");
     } else {
         call_propose(call, &x.e, access_applied);
     }

@@ -194,13 +194,12 @@ void lead_backup(struct call *call)
     int code = m == NULL ? SLUICE_E_PROTOCOL : SLUICE_E_OK;
     if (code == SLUICE_E_OK && m->to.len != CRYPT_PUBLIC) {
         code = SLUICE_E_INVALID;
-        err =
-            "a backup needs the public half of a key (32 bytes), for which its secrets are sealed";
+        err = "a backup needs a public key (32 bytes) with which to encrypt its secrets";
     }
     code = code == SLUICE_E_OK ? controller_keys_missing(c, &err) : code;
     if (code == SLUICE_E_OK && m->from != 0 && m->version != map->version) {
         code = SLUICE_E_REFUSED; /* not CONFLICT, for which clients would retry the same page */
-        err = "the cluster's state has changed since the page before";
+        err = "the cluster's state has changed since the previous page";
     }
     code = code == SLUICE_E_OK ? keys_backup_root(c->o.keys, map->keys->root, m->to.data, box, &err)
                                : code;

@@ -57,7 +57,7 @@ void call_answer(struct call *call, uint8_t kind, const void *protobuf_message)
 {
     size_t n = protobuf_c_message_get_packed_size(protobuf_message);
     if (n > FRAME_MESSAGE_MAX - 64) {
-        call_error(call, SLUICE_E_TOO_LARGE, "the answer does not fit into a frame");
+        call_error(call, SLUICE_E_TOO_LARGE, "the reply exceeds the maximum frame size");
         return;
     }
     uint8_t *bytes = xmalloc(n + 1);
@@ -74,7 +74,8 @@ void call_error(struct call *call, int code, const char *why)
 {
     if (call->maybe && about_this_attempt(code)) {
         code = SLUICE_E_UNKNOWN_OUTCOME;
-        why = "the outcome is unknown: the change may have been made by an attempt that was not answered";
+        why = "the outcome is unknown: an earlier attempt got no reply and may have applied the "
+              "change";
     }
     Sluice__Error e = SLUICE__ERROR__INIT;
     e.code = (uint32_t)code;
@@ -121,7 +122,7 @@ void call_wait(struct call *call)
 {
     uint64_t now = controller_now(call->c);
     if (now >= call->deadline_ms) {
-        call_error(call, SLUICE_E_BUSY, "too many changes wait before this one");
+        call_error(call, SLUICE_E_BUSY, "too many changes are queued");
         return;
     }
     call->state = CALL_RETRY;
@@ -295,7 +296,9 @@ static void call_step(struct call *call)
     } else if (call->level > controller_machine_level(c->machine) && controller_leader_node(c) != 0) {
         /* The leader may run an older program that passes over what it does not know. */
         if (controller_now(c) - call->began_ms >= CALL_LEADERLESS_MS) {
-            call_error(call, SLUICE_E_NOT_SUPPORTED, "a node of the cluster runs a version that does not know this, or has not told its version yet: all nodes must be upgraded first");
+            call_error(call, SLUICE_E_NOT_SUPPORTED,
+                       "a node runs a version that does not support this, or has not reported its "
+                       "version yet: all nodes must be upgraded first");
         } else {
             call_retry(call, SLUICE_E_NOT_READY);
         }

@@ -21,7 +21,7 @@ static int invalid(const char **why, const char *text)
 static int check_record_max(uint32_t bytes, const char **why)
 {
     bool ok = bytes == 0 || (bytes >= RECORD_MAX_LEAST && bytes <= RECORD_MAX_MOST);
-    return ok ? SLUICE_E_OK : invalid(why, "the largest record must be 1 MiB to 10 MiB");
+    return ok ? SLUICE_E_OK : invalid(why, "the maximum record size must be 1 MiB to 10 MiB");
 }
 
 static bool retention_ok(uint32_t hours) { return hours == 0 || (hours >= 24 && hours <= 8760); }
@@ -29,19 +29,20 @@ static bool retention_ok(uint32_t hours) { return hours == 0 || (hours >= 24 && 
 int check_tags(Sluice__Tag *const *tags, size_t n, const char **why)
 {
     if (n > TAGS_MAX) {
-        *why = "there may be at most 50 tags";
+        *why = "at most 50 tags are allowed";
         return SLUICE_E_LIMIT;
     }
     for (size_t i = 0; i < n; i++) {
         if (tags[i]->key[0] == '\0' || strncasecmp(tags[i]->key, "aws:", 4) == 0) {
-            return invalid(why, "a tag's key has 1 to 128 characters and does not begin with aws:");
+            return invalid(why,
+                           "a tag key must have 1 to 128 characters and must not begin with aws:");
         }
         if (!tag_key_ok(tags[i]->key) || !tag_value_ok(tags[i]->value)) {
             return invalid(why, "Some tags contain invalid characters. Valid characters: Unicode letters, digits, white space, _ . / = + - % @.");
         }
         for (size_t k = 0; k < i; k++) {
             if (strcmp(tags[k]->key, tags[i]->key) == 0) {
-                return invalid(why, "a tag's key is given twice");
+                return invalid(why, "a tag key is specified twice");
             }
         }
     }
@@ -51,11 +52,11 @@ int check_tags(Sluice__Tag *const *tags, size_t n, const char **why)
 int check_untags(char *const *keys, size_t n, const char **why)
 {
     if (n > TAGS_MAX) {
-        return invalid(why, "at most 50 tags can be taken away at once");
+        return invalid(why, "at most 50 tags can be removed at once");
     }
     for (size_t i = 0; i < n; i++) {
         if (keys[i][0] == '\0' || strlen(keys[i]) > TAG_KEY_BYTES) {
-            return invalid(why, "a tag's key has 1 to 128 characters");
+            return invalid(why, "a tag key must have 1 to 128 characters");
         }
     }
     return SLUICE_E_OK;
@@ -78,10 +79,13 @@ static int check_application(struct call *call, const Sluice__StreamCreate *m, c
 {
     call->level = FEATURE_LEVEL_APPLICATIONS;
     if (!application_name_ok(m->name)) {
-        return invalid(why, "an application's name has 1 to 127 characters of a-z A-Z 0-9 _ . -");
+        return invalid(why,
+                       "an application name must have 1 to 127 characters from a-z A-Z 0-9 _ . -");
     }
     bool more = m->shards != 1 || m->on_demand || m->spread || m->record_max != 0 || m->retention_hours != 0 || m->warm_mibps != 0 || m->n_tags > 0;
-    return more ? invalid(why, "an application has one shard, and no settings of streams") : m->replicas > STREAM_REPLICAS_MAX ? invalid(why, "at most 5 replicas") : SLUICE_E_OK;
+    return more ? invalid(why, "an application must have one shard and no stream settings")
+           : m->replicas > STREAM_REPLICAS_MAX ? invalid(why, "at most 5 replicas are allowed")
+                                               : SLUICE_E_OK;
 }
 
 static int check_create(struct call *call, void *message, const char **why)
@@ -97,25 +101,25 @@ static int check_create(struct call *call, void *message, const char **why)
         call->level = controller_entry_level(CONTROLLER_STREAM_CREATE_AUTO);
     }
     if (m->spread && !m->on_demand) {
-        return invalid(why, "distribution AUTO is for streams on demand");
+        return invalid(why, "distribution AUTO requires an on-demand stream");
     }
     if (m->on_demand && m->shards == 0) {
         m->shards = ON_DEMAND_SHARDS;
     }
     if (!stream_name_ok(m->name)) {
-        return invalid(why, "a stream's name has 1 to 128 characters of a-z A-Z 0-9 _ . -");
+        return invalid(why, "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -");
     }
     if (m->shards < 1 || m->shards > STREAM_SHARDS_MAX) {
         return invalid(why, "shards must be 1 to 10000");
     }
     if (m->warm_mibps > STREAM_SHARDS_MAX) {
-        return invalid(why, "the warm throughput is at most 10000 MiB/s");
+        return invalid(why, "the warm throughput is limited to 10000 MiB/s");
     }
     if (!retention_ok(m->retention_hours)) {
         return invalid(why, "retention must be 24 to 8760 hours");
     }
     if (m->replicas > STREAM_REPLICAS_MAX) {
-        return invalid(why, "at most 5 replicas");
+        return invalid(why, "at most 5 replicas are allowed");
     }
     int code = check_record_max(m->record_max, why);
     return code != SLUICE_E_OK ? code : check_tags(m->tags, m->n_tags, why);
@@ -127,9 +131,13 @@ static int check_encryption(struct call *call, const Sluice__StreamUpdate *m, co
     bool more = m->retention_hours != 0 || m->limits != 0 || call->level > FEATURE_LEVEL_FIRST;
     call->level = 3;
     if ((unsigned)m->encryption > SLUICE__STREAM_UPDATE__ENCRYPTION__STOP || more) {
-        return invalid(why, more ? "a stream's key is changed by itself, not with other settings" : "unknown change of the encryption");
+        return invalid(why, more ? "a stream's key cannot be changed together with other settings"
+                                 : "unknown encryption change");
     }
-    return start && m->key[0] == '\0' ? invalid(why, "a key is needed: its id, ARN or alias") : strlen(m->key) > KEY_NAME_BYTES ? invalid(why, "no key has so long a name") : SLUICE_E_OK;
+    return start && m->key[0] == '\0'
+               ? invalid(why, "a key is required: specify its ID, ARN or alias")
+           : strlen(m->key) > KEY_NAME_BYTES ? invalid(why, "the key name is too long")
+                                             : SLUICE_E_OK;
 }
 
 static int check_update(struct call *call, void *message, const char **why)
@@ -151,11 +159,11 @@ static int check_update(struct call *call, void *message, const char **why)
         return invalid(why, "retention must be 24 to 8760 hours");
     }
     if (m->warm_mibps > STREAM_SHARDS_MAX) {
-        return invalid(why, "the warm throughput is at most 10000 MiB/s");
+        return invalid(why, "the warm throughput is limited to 10000 MiB/s");
     }
     if ((unsigned)m->limits > SLUICE__STREAM_UPDATE__LIMITS__OFF || (unsigned)m->mode > SLUICE__STREAM_UPDATE__MODE__ON_DEMAND
         || (unsigned)m->retention > SLUICE__STREAM_UPDATE__RETENTION__DOWN || (unsigned)m->distribution > SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO) {
-        return invalid(why, "unknown limits, mode, way of the retention or distribution");
+        return invalid(why, "unknown value for limits, mode, retention or distribution");
     }
     if (((m->metrics_on | m->metrics_off) & ~(uint32_t)METRICS_ALL) != 0) {
         return invalid(why, "unknown metrics");
@@ -170,21 +178,26 @@ static int check_reshard(struct call *call, void *message, const char **why)
     if ((unsigned)m->kind > SLUICE__STREAM_RESHARD__KIND__COUNT) {
         return invalid(why, "unknown kind of reshard");
     }
-    return m->hash.len != 0 && m->hash.len != 16 ? invalid(why, "a hash key has 16 bytes") : SLUICE_E_OK;
+    return m->hash.len != 0 && m->hash.len != 16 ? invalid(why, "a hash key must have 16 bytes")
+                                                 : SLUICE_E_OK;
 }
 
 static int check_register(struct call *call, void *message, const char **why)
 {
     const Sluice__ConsumerRegister *m = message;
     call->level = 2;
-    return stream_name_ok(m->name) ? check_tags(m->tags, m->n_tags, why) : invalid(why, "a consumer's name has 1 to 128 characters of a-z A-Z 0-9 _ . -");
+    return stream_name_ok(m->name)
+               ? check_tags(m->tags, m->n_tags, why)
+               : invalid(why,
+                         "a consumer name must have 1 to 128 characters from a-z A-Z 0-9 _ . -");
 }
 
 static int check_remove(struct call *call, void *message, const char **why)
 {
     const Sluice__ConsumerRemove *m = message;
     call->level = 2;
-    return m->name[0] == '\0' && m->id == 0 ? invalid(why, "a consumer's name or id is needed") : SLUICE_E_OK;
+    return m->name[0] == '\0' && m->id == 0 ? invalid(why, "a consumer name or ID is required")
+                                            : SLUICE_E_OK;
 }
 
 static int check_resource(struct call *call, void *message, const char **why)
@@ -196,7 +209,7 @@ static int check_resource(struct call *call, void *message, const char **why)
         return invalid(why, "nothing to change");
     }
     if (policy && m->drop_policy) {
-        return invalid(why, "a policy is either set or dropped");
+        return invalid(why, "cannot set and delete a policy in the same request");
     }
     int code = policy ? check_policy(call, m->policy, POLICY_BYTES, why) : SLUICE_E_OK;
     code = code == SLUICE_E_OK ? check_untags(m->untag, m->n_untag, why) : code;
@@ -208,18 +221,23 @@ static int check_account(struct call *call, void *message, const char **why)
     const Sluice__AccountChange *m = message;
     call->level = 2;
     call->read = m->commitment == 0;
-    return m->commitment > 2 ? invalid(why, "a commitment is 1 (on) or 2 (off)") : SLUICE_E_OK;
+    return m->commitment > 2 ? invalid(why, "commitment must be 1 (on) or 2 (off)") : SLUICE_E_OK;
 }
 
 static int check_key_days(Sluice__KeyChange *m, const char **why)
 {
     if (m->kind == SLUICE__KEY_CHANGE__KIND__SCHEDULE_DELETION) {
         m->days = m->days != 0 ? m->days : KEY_DELETE_DAYS_MAX;
-        return m->days < KEY_DELETE_DAYS_MIN || m->days > KEY_DELETE_DAYS_MAX ? invalid(why, "a key is deleted after 7 to 30 days") : SLUICE_E_OK;
+        return m->days < KEY_DELETE_DAYS_MIN || m->days > KEY_DELETE_DAYS_MAX
+                   ? invalid(why, "the waiting period for key deletion must be 7 to 30 days")
+                   : SLUICE_E_OK;
     }
     bool off = m->days == 0;
-    return m->kind == SLUICE__KEY_CHANGE__KIND__ROTATION && !off && (m->days < KEY_ROTATE_DAYS_MIN || m->days > KEY_ROTATE_DAYS_MAX)
-               ? invalid(why, "a key rotates every 90 to 2560 days, or not by itself (0)") : SLUICE_E_OK;
+    return m->kind == SLUICE__KEY_CHANGE__KIND__ROTATION && !off &&
+                   (m->days < KEY_ROTATE_DAYS_MIN || m->days > KEY_ROTATE_DAYS_MAX)
+               ? invalid(why, "the rotation period must be 90 to 2560 days, or 0 to disable "
+                              "automatic rotation")
+               : SLUICE_E_OK;
 }
 
 static int check_key(struct call *call, void *message, const char **why)
@@ -227,20 +245,22 @@ static int check_key(struct call *call, void *message, const char **why)
     Sluice__KeyChange *m = message;
     call->level = 3;
     if ((unsigned)m->kind > SLUICE__KEY_CHANGE__KIND__RENEW) {
-        return invalid(why, "unknown change of a key");
+        return invalid(why, "unknown key operation");
     }
     bool alias = m->kind >= SLUICE__KEY_CHANGE__KIND__ALIAS_CREATE && m->kind <= SLUICE__KEY_CHANGE__KIND__ALIAS_DELETE;
     if (alias && !key_alias_ok(m->alias)) {
-        return invalid(why, "an alias is \"alias/\" and 1 to 250 characters of a-z A-Z 0-9 / _ -; those that begin with alias/aws/ are not given");
+        return invalid(why, "an alias must be \"alias/\" followed by 1 to 250 characters from a-z "
+                            "A-Z 0-9 / _ -; the prefix alias/aws/ is reserved");
     }
     if (m->key[0] == '\0' && m->kind != SLUICE__KEY_CHANGE__KIND__CREATE && m->kind != SLUICE__KEY_CHANGE__KIND__ALIAS_DELETE) {
-        return invalid(why, "a key is needed: its id, ARN or alias");
+        return invalid(why, "a key is required: specify its ID, ARN or alias");
     }
     if (strlen(m->description) > KEY_DESCRIPTION_BYTES || !utf8_valid(m->description, strlen(m->description))) {
-        return invalid(why, "a description is UTF-8 and has at most 8192 bytes");
+        return invalid(why, "a description must be UTF-8 of at most 8192 bytes");
     }
     if (m->kind == SLUICE__KEY_CHANGE__KIND__IMPORT && m->material.len != CRYPT_KEY + CRYPT_BOX) {
-        return invalid(why, "material to import is 32 bytes, in a box for the cluster's import key");
+        return invalid(
+            why, "imported key material must be 32 bytes, encrypted with the cluster's import key");
     }
     if (m->kind == SLUICE__KEY_CHANGE__KIND__RESOURCE && m->n_tags == 0 && m->n_untag == 0 && m->policy[0] == '\0') {
         return invalid(why, "nothing to change");
@@ -263,27 +283,31 @@ static int check_access(struct call *call, void *message, const char **why)
     const Sluice__AccessChange *m = message;
     call->level = 4;
     if ((unsigned)m->kind > SLUICE__ACCESS_CHANGE__KIND__DETACH) {
-        return invalid(why, "unknown change of users or policies");
+        return invalid(why, "unknown user or policy operation");
     }
     bool attaches = m->kind == SLUICE__ACCESS_CHANGE__KIND__ATTACH || m->kind == SLUICE__ACCESS_CHANGE__KIND__DETACH;
     bool key = m->kind >= SLUICE__ACCESS_CHANGE__KIND__KEY_DELETE && m->kind <= SLUICE__ACCESS_CHANGE__KIND__KEY_DISABLE;
     if (attaches && (m->user[0] != '\0') == (m->endpoint[0] != '\0')) {
-        return invalid(why, "a policy is attached to a user or to a private endpoint");
+        return invalid(why, "specify either a user or a private endpoint for the policy");
     }
     if (m->endpoint[0] != '\0' && (!attaches || !access_name_ok(m->endpoint, CALLER_ENDPOINT_MAX))) {
-        return invalid(why, "a private endpoint's name has 1 to 32 characters of A-Z a-z 0-9 + = , . @ _ -");
+        return invalid(
+            why,
+            "a private endpoint name must have 1 to 32 characters from A-Z a-z 0-9 + = , . @ _ -");
     }
     if (m->endpoint[0] != '\0' && strcmp(m->account, call->c->settings->account) != 0) {
         return invalid(why, "private endpoints belong to the cluster's own account");
     }
     if (m->endpoint[0] == '\0' && (attaches || m->kind < SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) && !access_name_ok(m->user, CALLER_USER_MAX)) {
-        return invalid(why, "a user's name has 1 to 64 characters of A-Z a-z 0-9 + = , . @ _ -");
+        return invalid(why,
+                       "a user name must have 1 to 64 characters from A-Z a-z 0-9 + = , . @ _ -");
     }
     if (m->kind >= SLUICE__ACCESS_CHANGE__KIND__POLICY_SET && !access_name_ok(m->policy, ACCESS_NAME_MAX)) {
-        return invalid(why, "a policy's name has 1 to 128 characters of A-Z a-z 0-9 + = , . @ _ -");
+        return invalid(
+            why, "a policy name must have 1 to 128 characters from A-Z a-z 0-9 + = , . @ _ -");
     }
     if (key && (m->access_key[0] == '\0' || strlen(m->access_key) > CALLER_KEY_MAX)) {
-        return invalid(why, "an access key is needed");
+        return invalid(why, "an access key is required");
     }
     bool too_long = m->kind == SLUICE__ACCESS_CHANGE__KIND__POLICY_SET && strlen(m->document) > ACCESS_BODY_MAX; /* what it says is judged by the leader */
     return too_long ? invalid(why, "the policy is longer than 32 KiB") : SLUICE_E_OK;
@@ -304,7 +328,8 @@ static bool treats_application_as_stream(const struct call *call, ProtobufCMessa
     char **stream = member(m, "stream");
     stream = stream != NULL ? stream : member(m, "name");
     bool made = call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_STREAM_DELETE, of_job = stream != NULL && job_stream_name_ok(*stream);
-    *why = of_job ? "this belongs to a job, and comes and goes with it" : "no such stream: an application is none";
+    *why = of_job ? "this stream belongs to a job, and is created and deleted with it"
+                  : "no such stream: the name refers to an application";
     return stream != NULL && stream_name_hidden(*stream) && call->kind != FRAME_STREAM_DESCRIBE && (of_job || !made);
 }
 

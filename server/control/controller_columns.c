@@ -21,7 +21,7 @@ int check_columns(struct call *call, const Sluice__StreamUpdate *m, const char *
     *err = call->reason;
     if (sluice__stream_update__get_packed_size(m) !=
         sluice__stream_update__get_packed_size(&alone)) {
-        *err = "a stream's columns are declared by themselves, not with other settings";
+        *err = "a stream's columns cannot be declared together with other settings";
         return SLUICE_E_INVALID;
     }
     return query_columns_ok(m->columns->columns, m->columns->n_columns, call->reason)
@@ -34,7 +34,7 @@ static void on_applied(struct call *call, const struct controller_result *r)
     if (r->code != SLUICE_E_OK) {
         call_error(call, r->code,
                    r->code == SLUICE_E_LIMIT
-                       ? "the cluster keeps at most 64 MiB of tags, policies and columns"
+                       ? "the cluster is limited to 64 MiB of tags, policies and columns"
                        : NULL);
     } else {
         call_describe(call, cluster_map_stream_by_id(call->c->map, r->stream_id),

@@ -257,9 +257,9 @@ static int seal_secret(struct connection_change *x, const char *secret, uint8_t 
     }
     return code == SLUICE_E_OK
                ? code
-               : err_code(code, x->err,
-                          "the controller's leader cannot seal secrets now: its vault is not "
-                          "open");
+               : err_code(
+                     code, x->err,
+                     "cannot encrypt secrets: the vault of the controller's leader is not open");
 }
 
 static int check_no_other_default(struct connection_change *x, const Sluice__Connection *next)
@@ -269,11 +269,10 @@ static int check_no_other_default(struct connection_change *x, const Sluice__Con
     Sluice__Connection *other = o != NULL && o != x->before ? read_connection(o) : NULL;
     bool taken = other != NULL && other->by_default;
     sluice__connection__free_unpacked(other, NULL);
-    return taken ? err_code(
-                       SLUICE_E_EXISTS, x->err,
-                       "connection %s is the default for %s already: 'sluice connection update %s "
-                       "--no-default' first",
-                       o->name, connection_noun(next->kind), o->name)
+    return taken ? err_code(SLUICE_E_EXISTS, x->err,
+                            "connection %s is already the default for %s: run 'sluice connection "
+                            "update %s --no-default' first",
+                            o->name, connection_noun(next->kind), o->name)
                  : SLUICE_E_OK;
 }
 
@@ -377,7 +376,7 @@ static int encode_new_connection(struct connection_change *x)
 {
     return x->before == NULL && count_connections(x->c->map->jobs) >= CONNECTIONS_MAX
                ? err_code(SLUICE_E_LIMIT, x->err,
-                          "the cluster has %d connections, which is the most", CONNECTIONS_MAX)
+                          "the cluster has reached the limit of %d connections", CONNECTIONS_MAX)
                : encode_connection(x, NULL);
 }
 
@@ -413,7 +412,7 @@ static int make_entry(struct connection_change *x)
     begin_entry(x);
     if (x->m->change == CHANGE(CREATE)) {
         return x->before != NULL
-                   ? err_code(SLUICE_E_EXISTS, x->err, "there is a connection %s", name)
+                   ? err_code(SLUICE_E_EXISTS, x->err, "connection %s already exists", name)
                    : encode_new_connection(x);
     }
     if (x->before == NULL) {
@@ -445,7 +444,7 @@ static void on_applied(struct call *call, const struct controller_result *r)
     if (r->code != SLUICE_E_OK) {
         call_error(call, r->code,
                    r->code == SLUICE_E_LIMIT
-                       ? "the cluster keeps at most 6 MiB of jobs and connections"
+                       ? "the cluster is limited to 6 MiB of jobs and connections"
                        : NULL);
     } else {
         int code;
@@ -505,13 +504,13 @@ int check_connection(struct call *call, const Sluice__ConnectionChange *m, const
     call->level = (unsigned)max_u64(FEATURE_LEVEL_JOBS, d != NULL ? d->feature_level : 0);
     *err = call->reason;
     if (x == NULL || (unsigned)m->change > CHANGE(DELETE)) {
-        *err = "a connection is created, updated or deleted";
+        *err = "a connection can only be created, updated or deleted";
     } else if (!stream_name_ok(x->name) || strlen(x->name) > JOB_NAME_MAX) {
-        *err = "a connection's name has 1 to 64 characters of a-z A-Z 0-9 _ . -";
+        *err = "a connection name must have 1 to 64 characters from a-z A-Z 0-9 _ . -";
     } else if (m->change == CHANGE(DELETE)) {
         return SLUICE_E_OK;
     } else if (strlen(x->secret) > KEYRING_PLAIN_MAX) {
-        *err = "a secret has at most 4096 bytes";
+        *err = "a secret is limited to 4096 bytes";
     } else if (connection_ok(x, call->reason)) {
         return SLUICE_E_OK;
     }

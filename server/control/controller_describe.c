@@ -148,7 +148,8 @@ static bool call_wants_columns(const struct call *call)
 void call_describe(struct call *call, const struct map_stream *s, uint8_t kind)
 {
     if (s == NULL && kind == FRAME_STREAM_CREATE_REPLY) { /* "not found" would say that nothing was done */
-        call_error(call, SLUICE_E_UNKNOWN_OUTCOME, "the stream was made, and is gone again");
+        call_error(call, SLUICE_E_UNKNOWN_OUTCOME,
+                   "the stream was created, but has since been deleted");
         return;
     }
     if (s == NULL && kind != FRAME_STREAM_DELETE_REPLY) {

@@ -38,9 +38,15 @@ int controller_level_missing(struct controller *c, unsigned level, char *why, si
         return SLUICE_E_NOT_READY; /* in a moment */
     }
     if (heard) {
-        snprintf(why, size, "node %u runs version %.31s, which does not know this: all nodes must be upgraded first", n->id, n->id == c->self ? SLUICE_VERSION : a->version);
+        snprintf(why, size,
+                 "node %u runs version %.31s, which does not support this: all nodes must be "
+                 "upgraded first",
+                 n->id, n->id == c->self ? SLUICE_VERSION : a->version);
     } else {
-        snprintf(why, size, "node %u has not told what its version can do: start it, or remove it from the cluster", n->id);
+        snprintf(why, size,
+                 "node %u has not reported which features it supports: start it, or remove it from "
+                 "the cluster",
+                 n->id);
     }
     return SLUICE_E_NOT_SUPPORTED;
 }

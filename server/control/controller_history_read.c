@@ -121,8 +121,8 @@ static void reply_with_rows(struct call *call, const struct metric_history *h,
     reply.results = list;
     if (rows > ROWS_MAX) {
         call_error(call, SLUICE_E_LIMIT,
-                   "more than 100800 periods in one answer: ask for a longer period, a shorter "
-                   "time or fewer metrics");
+                   "the result exceeds 100800 periods: request a longer period, a shorter time "
+                   "range or fewer metrics");
     } else {
         call_answer(call, FRAME_METRICS_REPLY, &reply);
     }
@@ -239,10 +239,11 @@ void call_metrics(struct call *call)
         call_error(call, SLUICE_E_PROTOCOL, NULL);
     } else if (!ok) {
         call_error(call, SLUICE_E_INVALID,
-                   "at most 500 queries, each with a name, a period of whole minutes, and a time "
-                   "that begins before it ends");
+                   "specify at most 500 queries, each with a name, a period in whole minutes, and "
+                   "a start time before its end time");
     } else if (controller_machine_level(c->machine) < FEATURE_LEVEL_CHRONICLE) {
-        call_error(call, SLUICE_E_NOT_SUPPORTED, "metrics are kept when all nodes are upgraded");
+        call_error(call, SLUICE_E_NOT_SUPPORTED,
+                   "the metric history is available once all nodes are upgraded");
     } else if (m->n_queries > 0) {
         reply_with_rows(call, h, m);
     } else {

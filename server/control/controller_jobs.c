@@ -55,7 +55,7 @@ static int encode_job(struct job_change *x, Sluice__JobInfo next)
     int most = (int)job_descriptor_find((int)x->m->job->kind)->size_max;
     if (n > (size_t)most) {
         return err_code(SLUICE_E_TOO_LARGE, x->err,
-                        "the settings and tags have %zu bytes; %d are taken", n, most);
+                        "the settings and tags have %zu bytes; the limit is %d", n, most);
     }
     x->body = xmalloc(n);
     sluice__job_info__pack(&next, x->body);
@@ -80,7 +80,7 @@ static int seal_environment(struct job_change *x, Sluice__Function *f)
     f->n_environment = 0;
     return code == SLUICE_E_OK || code == SLUICE_E_NOT_READY
                ? code
-               : err_code(code, x->err, "the environment cannot be sealed now%s%s",
+               : err_code(code, x->err, "cannot encrypt the environment variables%s%s",
                           err != NULL ? ": " : "", err != NULL ? err : "");
 }
 
@@ -137,11 +137,11 @@ static int create_job(struct job_change *x)
         bool deleting = existing != NULL && existing->deleting;
         sluice__job_info__free_unpacked(existing, NULL);
         return err_code(SLUICE_E_EXISTS, x->err,
-                        deleting ? "%s %s is still being deleted" : "there is a %s %s already",
-                        noun, name);
+                        deleting ? "%s %s is still being deleted" : "%s %s already exists", noun,
+                        name);
     }
     if (count_jobs(x->call->c->map->jobs) >= JOBS_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->err, "the cluster has %d jobs, which is the most",
+        return err_code(SLUICE_E_LIMIT, x->err, "the cluster has reached the limit of %d jobs",
                         JOBS_MAX);
     }
     Sluice__JobInfo next = *x->m->job;
@@ -176,7 +176,7 @@ static int change_tags(struct job_change *x, Sluice__JobInfo *job)
         tags[n++] = x->m->job->tags[k];
     }
     if (n > TAGS_MAX) {
-        return err_code(SLUICE_E_LIMIT, x->err, "it would have %zu tags; %d are taken", n,
+        return err_code(SLUICE_E_LIMIT, x->err, "the job would have %zu tags; the limit is %d", n,
                         TAGS_MAX);
     }
     next.tags = tags;
@@ -189,8 +189,9 @@ static int update_job(struct job_change *x, const Sluice__JobInfo *job)
     const Sluice__JobInfo *m = x->m->job;
     Sluice__JobInfo next = *job;
     if (m->stream[0] != '\0' && strcmp(m->stream, job->stream) != 0) {
-        return err_code(SLUICE_E_INVALID, x->err, "%s reads %s; another source needs another job",
-                        x->before->name, job->stream[0] == '\0' ? "direct puts" : job->stream);
+        return err_code(SLUICE_E_INVALID, x->err,
+                        "%s reads %s; to read another source, create a new job", x->before->name,
+                        job->stream[0] == '\0' ? "direct puts" : job->stream);
     }
     const struct job_descriptor *d = job_descriptor_find((int)m->kind);
     for (int kind = 1; kind <= JOB_KIND_COUNT; kind++) {
@@ -279,12 +280,11 @@ static int encode_job_if_unused(struct job_change *x, Sluice__JobInfo next)
 {
     const struct access_object *user =
         job_first(x->call->c->map, x->m->account, calls_function, x->m->job->name);
-    return user == NULL
-               ? encode_job(x, next)
-               : err_code(SLUICE_E_IN_USE, x->err,
-                          "%s is called by %s, which would get stuck: delete that first, or use "
-                          "--force",
-                          x->before->name, user->name);
+    return user == NULL ? encode_job(x, next)
+                        : err_code(SLUICE_E_IN_USE, x->err,
+                                   "%s is called by %s, which would get stuck: delete that job "
+                                   "first, or use --force",
+                                   x->before->name, user->name);
 }
 
 /* Resumes a job. For a query, the request may also set the start position, as AWS's
@@ -348,9 +348,10 @@ static int change(struct job_change *x, Sluice__JobInfo *job)
                    : err_code(SLUICE_E_IN_USE, x->err, "%s is being deleted", x->before->name);
     }
     if (m->version != 0 && m->version != job->version) {
-        return err_code(SLUICE_E_REFUSED, x->err,
-                        "%s has version %llu by now: look at it again, then change it",
-                        x->before->name, (unsigned long long)job->version);
+        return err_code(
+            SLUICE_E_REFUSED, x->err,
+            "%s was changed concurrently and now has version %llu: read it again and retry",
+            x->before->name, (unsigned long long)job->version);
     }
     switch (m->change) {
     case CHANGE(UPDATE):
@@ -411,7 +412,7 @@ static void change_free(Sluice__JobChange *m)
     sluice__job_change__free_unpacked(m, NULL);
 }
 
-static const char state_is_full[] = "the cluster keeps at most 6 MiB of jobs and connections";
+static const char state_is_full[] = "the cluster is limited to 6 MiB of jobs and connections";
 
 static void on_applied(struct call *call, const struct controller_result *r)
 {
@@ -493,9 +494,10 @@ static int check_own_connection(struct call *call, const Sluice__JobChange *m, c
     bool whole = m->change == CHANGE(CREATE) || m->change == CHANGE(UPDATE);
     const Sluice__Delivery *d = m->job->delivery;
     if (!whole || m->job->kind != SLUICE__JOB_KIND__DELIVERY || d->to != m->connection->kind) {
-        *err = "only a delivery that is created or updated brings a connection, to its destination";
+        *err = "a connection can be included only when creating or updating a delivery, and must "
+               "match its destination";
     } else if (strlen(m->connection->secret) > KEYRING_PLAIN_MAX) {
-        *err = "a secret has at most 4096 bytes";
+        *err = "a secret is limited to 4096 bytes";
     } else if (connection_ok(m->connection, call->reason)) {
         return SLUICE_E_OK;
     }
@@ -514,9 +516,9 @@ int check_job(struct call *call, const Sluice__JobChange *m, const char **err)
     if (!job_change_ok(m, call->reason)) {
         return SLUICE_E_INVALID;
     } else if (!stream_name_ok(job->name) || strlen(job->name) > JOB_NAME_MAX) {
-        *err = "a job's name has 1 to 64 characters of a-z A-Z 0-9 _ . -";
+        *err = "a job name must have 1 to 64 characters from a-z A-Z 0-9 _ . -";
     } else if (job->stream[0] != '\0' && !stream_name_ok(job->stream)) {
-        *err = "a stream's name has 1 to 128 characters of a-z A-Z 0-9 _ . -";
+        *err = "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -";
     } else if (m->connection != NULL && check_own_connection(call, m, err) != SLUICE_E_OK) {
         return SLUICE_E_INVALID;
     } else if (whole && job->mapping != NULL && !filters_ok(job->mapping, call->reason)) {

@@ -30,9 +30,8 @@ static int check_delivery(const struct job_validation *x, const char *name, cons
     bool fits = delivery != NULL && job_has_records(delivery);
     job_free(delivery);
     return fits ? SLUICE_E_OK
-                : err_code(SLUICE_E_NOT_FOUND, x->err,
-                           "there is no delivery %.*s that takes direct puts, %s", JOB_NAME_MAX,
-                           name, what);
+                : err_code(SLUICE_E_NOT_FOUND, x->err, "there is no direct-put delivery %.*s %s",
+                           JOB_NAME_MAX, name, what);
 }
 
 static int check_consumer(const struct job_validation *x, const char *stream, const char *consumer)
@@ -73,9 +72,10 @@ static int check_reference(const struct job_validation *x, const Sluice__JobInfo
     case JOB_WRITES_STREAM:
         return strcmp(*r->name, job->stream) != 0
                    ? check_stream(x, *r->name, r->purpose)
-                   : err_code(SLUICE_E_INVALID, x->err,
-                              "stream %s is read by the %s: its own records would come back to it",
-                              job->stream, job_noun(job->kind));
+                   : err_code(
+                         SLUICE_E_INVALID, x->err,
+                         "stream %s is the source of the %s, so writing to it would create a loop",
+                         job->stream, job_noun(job->kind));
     case JOB_WRITES_DELIVERY:
         return check_delivery(x, *r->name, r->purpose);
     case JOB_USES_CONNECTION: /* see job_connections_open() */

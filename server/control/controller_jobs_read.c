@@ -66,7 +66,8 @@ static char *owner_error(const struct cluster_map *map, const Sluice__JobInfo *j
     sluice__user_info__free_unpacked(user, NULL);
     char err[ERR_MAX];
     err_set(err,
-            "its owner, user %.*s, was deleted or disabled. Whoever updates it is its owner then",
+            "its owner, user %.*s, was deleted or disabled. Update it as another user to transfer "
+            "ownership",
             CALLER_USER_MAX, by->user);
     return inactive ? xstrdup(err) : NULL;
 }
@@ -297,7 +298,7 @@ static void read_list(struct call *call)
         if (job == NULL) {
             reply_not_found(call, m->kind, m->name);
         } else if (code != SLUICE_E_OK) {
-            call_error(call, code, "this node cannot open the function's environment now");
+            call_error(call, code, "this node cannot decrypt the function's environment variables");
         } else {
             Sluice__JobListReply reply = SLUICE__JOB_LIST_REPLY__INIT;
             reply.jobs = &job;
@@ -391,15 +392,16 @@ static void read_task(struct call *call)
     Sluice__JobInfo *job = o != NULL ? job_read(call->c->map, o) : NULL;
     if (o != NULL &&
         (strcmp(call->caller.job, o->name) != 0 || strcmp(call->caller.account, o->account) != 0)) {
-        call_error(call, SLUICE_E_DENIED,
-                   "only a worker whose connection acts for the job is told its secrets");
+        call_error(
+            call, SLUICE_E_DENIED,
+            "a job's secrets are available only to a worker connection that acts for the job");
     } else if (job == NULL || job_has_ended(job)) {
         reply_not_found(call, m->kind, m->name);
     } else if (!job_can_run_on_worker(job, m->features)) {
         call_error(call, SLUICE_E_NOT_SUPPORTED,
                    "this worker is too old for the job's settings: upgrade it");
     } else if (!job->ready) {
-        call_error(call, SLUICE_E_NOT_READY, "the job's hidden streams are being made");
+        call_error(call, SLUICE_E_NOT_READY, "the job's hidden streams are being created");
     } else {
         reply_with_task(call, o, job);
     }
@@ -410,7 +412,7 @@ static void read_task(struct call *call)
 void read_jobs(struct call *call)
 {
     if (call->c->map == NULL) {
-        call_error(call, SLUICE_E_NOT_READY, "this node does not know the cluster yet");
+        call_error(call, SLUICE_E_NOT_READY, "this node has not received the cluster map yet");
     } else if (call->kind == FRAME_CONNECTION_LIST) {
         read_connections(call);
     } else if (call->kind == FRAME_JOB_TASK) {

@@ -132,7 +132,11 @@ void read_keys(struct call *call)
 
 static const char *state_text(const struct cluster_key *k)
 {
-    return k == NULL ? "is gone" : k->status == KEY_PENDING_DELETION ? "is to be deleted" : k->status == KEY_PENDING_IMPORT ? "waits for its material" : k->status == KEY_DISABLED ? "is disabled" : "is not to be deleted";
+    return k == NULL                           ? "no longer exists"
+           : k->status == KEY_PENDING_DELETION ? "is pending deletion"
+           : k->status == KEY_PENDING_IMPORT   ? "is waiting for its key material"
+           : k->status == KEY_DISABLED         ? "is disabled"
+                                               : "is not pending deletion";
 }
 
 /* Why not, in words that name the key. */
@@ -154,25 +158,25 @@ static void refuse(struct call *call, const Sluice__KeyChange *m, int code)
         break;
     case SLUICE_E_NOT_SUPPORTED:
         err_set(why, "key %.256s %s", m->key,
-                k != NULL && k->own ? "is the cluster's own: it rotates by itself, and nothing "
-                                      "else about it can be changed"
+                k != NULL && k->own ? "is the cluster's own key: it rotates automatically, and "
+                                      "only its rotation can be changed"
                 : k != NULL && k->external
                     ? "has imported material: it cannot be rotated"
-                    : "makes its material itself: none can be imported or dropped");
+                    : "uses generated material: material cannot be imported or deleted");
         break;
     case SLUICE_E_EXISTS:
-        err_set(why, "there is an alias %.256s already", m->alias);
+        err_set(why, "alias %.256s already exists", m->alias);
         break;
     case SLUICE_E_LIMIT:
         if (m->kind == SLUICE__KEY_CHANGE__KIND__RESOURCE) {
             err_set(why,
-                    "a key has at most %d tags, and all keys have 2 MiB of descriptions, tags and "
-                    "policies",
+                    "a key is limited to %d tags, and all keys together to 2 MiB of descriptions, "
+                    "tags and policies",
                     TAGS_MAX);
         } else {
             err_set(why,
-                    "the cluster keeps at most %d keys, %d versions of them (%d by rotations on "
-                    "demand), %d aliases, and 2 MiB of descriptions, tags and policies",
+                    "the cluster is limited to %d keys, %d key versions (%d from on-demand "
+                    "rotations), %d aliases, and 2 MiB of descriptions, tags and policies",
                     KEYS_MAX, KEY_MATERIALS_MAX, KEY_MATERIALS_MAX - KEY_MATERIALS_KEPT,
                     KEY_ALIASES_MAX);
         }
@@ -180,9 +184,9 @@ static void refuse(struct call *call, const Sluice__KeyChange *m, int code)
     case SLUICE_E_INVALID:
         err_set(why, "%s",
                 m->kind == SLUICE__KEY_CHANGE__KIND__IMPORT
-                    ? "this is not the material that the key had before, which alone opens what "
-                      "was encrypted by it; or it has expired already"
-                    : "the cluster's own key rotates every 90 to 2560 days");
+                    ? "the material has already expired, or differs from the key's original "
+                      "material, which is required to decrypt existing data"
+                    : "the rotation period of the cluster's own key must be 90 to 2560 days");
         break;
     default:
         break;
@@ -262,7 +266,8 @@ static int may_renew(struct controller *c, const char **why)
         const struct map_node *n = &c->map->nodes[i];
         const struct actual_node *a = actual_node(c, n->id);
         if (n->state != NODE_REMOVED && (a == NULL || !node_up(c, n->id) || !a->has_vault)) {
-            *why = "every node must be up, with its vault open: start those that are not, or remove them from the cluster (sluice cluster status)";
+            *why = "every node must be up with its vault open: start the other nodes, or remove "
+                   "them from the cluster (see 'sluice cluster status')";
             return SLUICE_E_KEY_STATE;
         }
     }
@@ -337,7 +342,8 @@ void lead_keys(struct call *call)
             call_error(call, code, why);
         }
     } else if (too_much(c, m)) {
-        call_error(call, SLUICE_E_LIMIT, "the keys of all accounts but the cluster's own use up their share of the room");
+        call_error(call, SLUICE_E_LIMIT,
+                   "the key storage quota for accounts other than the cluster's own is exhausted");
     } else {
         struct controller_entry e = {0};
         entry_of(m, &e.keys);
@@ -378,7 +384,10 @@ static void encryption_applied(struct call *call, const struct controller_result
     if (r->code == SLUICE_E_OK) {
         call_describe(call, cluster_map_stream_by_id(call->c->map, r->stream_id), FRAME_STREAM_UPDATE_REPLY);
     } else {
-        call_error(call, r->code, r->code == SLUICE_E_LIMIT ? "the stream got a key 25 times within 24 hours" : NULL);
+        call_error(call, r->code,
+                   r->code == SLUICE_E_LIMIT
+                       ? "the stream's key has already been changed 25 times within 24 hours"
+                       : NULL);
     }
 }
 
@@ -401,7 +410,7 @@ void lead_encryption(struct call *call, const Sluice__StreamUpdate *m, const str
     if (code == SLUICE_E_KEY_NOT_FOUND) {
         err_set(why, "there is no key %.256s", m->key);
     } else if (code == SLUICE_E_INVALID) {
-        err_set(why, "stream %.128s is not encrypted by key %.256s", s->name, m->key);
+        err_set(why, "stream %.128s is not encrypted with key %.256s", s->name, m->key);
     } else if (code != SLUICE_E_OK) {
         err_set(why, "key %.256s %s", m->key, state_text(k));
     }

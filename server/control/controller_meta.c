@@ -185,7 +185,9 @@ void entry_take_tags(struct controller_entry *e, Sluice__Tag *const *tags, size_
 
 static const char *reason(int code)
 {
-    return code == SLUICE_E_LIMIT ? "too many tags, or the cluster's room for tags and policies is used up" : NULL;
+    return code == SLUICE_E_LIMIT
+               ? "too many tags, or the cluster's storage limit for tags and policies is reached"
+               : NULL;
 }
 
 static void register_applied(struct call *call, const struct controller_result *r)
@@ -228,7 +230,7 @@ static void lead_register(struct call *call)
         err_set(why, "there is no stream %.128s", m->stream);
     } else if (cluster_map_consumer(s, m->name, strlen(m->name)) != NULL) {
         code = SLUICE_E_IN_USE;
-        err_set(why, "stream %.128s has a consumer %.128s already", m->stream, m->name);
+        err_set(why, "stream %.128s already has a consumer %.128s", m->stream, m->name);
     } else if (s->n_consumers >= most) {
         code = SLUICE_E_LIMIT;
         err_set(why, "stream %.128s has %u consumers: no more than %u can be registered", m->stream,
@@ -282,7 +284,7 @@ static void lead_remove(struct call *call)
     if (code != SLUICE_E_OK) {
         call_error(call, code, why);
     } else if (f.consumer == NULL) {
-        call_error(call, SLUICE_E_INVALID, "no consumer is named");
+        call_error(call, SLUICE_E_INVALID, "no consumer was specified");
     } else {
         struct controller_entry e = {.kind = CONTROLLER_CONSUMER_REMOVE, .consumer = f.consumer->id};
         memcpy(e.request_id, m->request_id.data, 16);
@@ -300,7 +302,8 @@ static void resource_applied(struct call *call, const struct controller_result *
     bool gone = s == NULL || (m->consumer[0] != '\0' && x == NULL);
     if (r->code != SLUICE_E_OK || gone) {
         bool no_policy = !gone && r->code == SLUICE_E_NOT_FOUND && m->drop_policy;
-        call_error(call, r->code != SLUICE_E_OK ? r->code : SLUICE_E_NOT_FOUND, no_policy ? "it has no policy" : reason(r->code));
+        call_error(call, r->code != SLUICE_E_OK ? r->code : SLUICE_E_NOT_FOUND,
+                   no_policy ? "the resource has no policy" : reason(r->code));
     } else {
         answer_resource(call, s, x, FRAME_RESOURCE_CHANGE_REPLY);
     }
@@ -343,7 +346,10 @@ static void lead_resource(struct call *call)
 static void account_applied(struct call *call, const struct controller_result *r)
 {
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code, r->code == SLUICE_E_LIMIT ? "the cluster keeps settings of at most 1024 accounts" : NULL);
+        call_error(call, r->code,
+                   r->code == SLUICE_E_LIMIT
+                       ? "the cluster can store settings for at most 1024 accounts"
+                       : NULL);
         return;
     }
     Sluice__AccountChange *m = sluice__account_change__unpack(unpack_memory(), call->len, call->message);

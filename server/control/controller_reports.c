@@ -502,7 +502,7 @@ static void learn_life(struct controller *c, const struct map_node *n, const Slu
     snprintf(e.node.kinesis, sizeof e.node.kinesis, "%s", kinesis ? m->kinesis : "");
     snprintf(e.node.admin, sizeof e.node.admin, "%s", admin ? m->admin : "");
     if (reconciler_propose(c, &e) && moved) {
-        log_info(c->o.log, "a node has moved", "peer=%u to=%s", e.node.id, m->reach);
+        log_info(c->o.log, "a node's address has changed", "peer=%u to=%s", e.node.id, m->reach);
     }
 }
 

@@ -122,7 +122,7 @@ static void lead_create(struct call *call)
     }
     if (all == 0) {
         sluice__stream_create__free_unpacked(m, NULL);
-        call_error(call, SLUICE_E_INVALID, "every node drains, so none can take a new stream");
+        call_error(call, SLUICE_E_INVALID, "cannot place a new stream: every node is draining");
         return;
     }
     uint32_t replicas = m->replicas != 0 ? m->replicas : (uint32_t)min_u64(min_u64(c->settings->replicas, STREAM_REPLICAS_MAX), all);
@@ -195,9 +195,12 @@ static void lead_update(struct call *call)
     } else if (m->columns != NULL) {
         lead_columns(call, m, s);
     } else if (m->distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO && (m->mode != 0 ? m->mode == SLUICE__STREAM_UPDATE__MODE__PROVISIONED : !s->on_demand)) {
-        call_error(call, SLUICE_E_INVALID, "distribution AUTO is for streams on demand, and this one is provisioned");
+        call_error(
+            call, SLUICE_E_INVALID,
+            "distribution AUTO requires an on-demand stream, but this stream is provisioned");
     } else if (m->warm_mibps != 0 && (m->mode != 0 ? m->mode == SLUICE__STREAM_UPDATE__MODE__PROVISIONED : !s->on_demand)) {
-        call_error(call, SLUICE_E_INVALID, "warm throughput is for streams on demand, and this one is provisioned");
+        call_error(call, SLUICE_E_INVALID,
+                   "warm throughput requires an on-demand stream, but this stream is provisioned");
     } else {
         bool provisioned = m->mode == SLUICE__STREAM_UPDATE__MODE__PROVISIONED; /* has no warm throughput, nor when it is on demand again */
         struct controller_entry e = {.kind = call->level > FEATURE_LEVEL_FIRST ? CONTROLLER_STREAM_CHANGE : CONTROLLER_STREAM_UPDATE, .retention_hours = m->retention_hours,
@@ -281,9 +284,11 @@ static int may_add(struct call *call, bool known)
         free = free == 0 && map->nodes[i].state == NODE_REMOVED ? map->nodes[i].id : free;
     }
     if (!known && map->n_nodes == NODES_MAX) {
-        int end = snprintf(call->reason, sizeof call->reason, "a cluster has up to %d nodes", NODES_MAX);
+        int end = snprintf(call->reason, sizeof call->reason, "a cluster is limited to %d nodes",
+                           NODES_MAX);
         if (free != 0) {
-            snprintf(call->reason + end, sizeof call->reason - (size_t)end, ", and the numbers of removed ones count: use such a number again, like %u", free);
+            snprintf(call->reason + end, sizeof call->reason - (size_t)end,
+                     ", including removed ones: reuse the ID of a removed node, such as %u", free);
         }
         return SLUICE_E_LIMIT;
     }
@@ -318,13 +323,17 @@ static void lead_node(struct call *call)
     case SLUICE__NODE_CHANGE__KIND__ADD:
         e.kind = CONTROLLER_NODE;
         if (m->node == 0 || m->node > 65535 || !formation_parse_address(m->address, e.node.host, &e.node.port) || e.node.port == 0) {
-            why = "a node needs a number of 1 to 65535 and an address host:port";
+            why = "a node needs an ID from 1 to 65535 and an address of the form host:port";
         } else if (strlen(m->zone) >= sizeof e.node.zone) {
-            why = "the zone's name is too long";
+            why = "the zone name is too long";
         } else if (n != NULL && (n->state == NODE_ALIVE || n->state == NODE_DRAINING) && (strcmp(n->host, e.node.host) != 0 || n->port != e.node.port)) {
-            why = "a node of this number is a member, alive, with another address"; /* a slip would cut it off from those that read the map */
+            why =
+                "a live member of the cluster already has this node ID, with another address"; /* a slip would cut it off from those that read the map */
         } else if ((other = other_at(call->c->map, &e.node)) != NULL) {
-            snprintf(call->reason, sizeof call->reason, "node %u has this address; if it is gone for good, remove it first ('sluice node remove %u')", other->id, other->id);
+            snprintf(call->reason, sizeof call->reason,
+                     "node %u has this address; if that node is permanently lost, remove it first "
+                     "('sluice node remove %u')",
+                     other->id, other->id);
             why = call->reason;
         } else {
             snprintf(e.node.zone, sizeof e.node.zone, "%s", m->zone);
@@ -352,8 +361,10 @@ static void lead_node(struct call *call)
     } else if (n == NULL && e.kind == CONTROLLER_NODE_STATE) {
         call_error(call, SLUICE_E_NOT_FOUND, "no such node");
     } else if (held > 0) {
-        snprintf(call->reason, sizeof call->reason, "node %u still holds %u replicas: 'sluice node drain %u' moves them to other nodes; when 'sluice cluster status' shows none there, remove it", e.node.id,
-                 held, e.node.id);
+        snprintf(call->reason, sizeof call->reason,
+                 "node %u still holds %u replicas: run 'sluice node drain %u' to move them to "
+                 "other nodes, and remove the node when 'sluice cluster status' shows none left",
+                 e.node.id, held, e.node.id);
         call_error(call, SLUICE_E_IN_USE, call->reason);
     } else {
         call_propose(call, &e, node_applied);
@@ -488,16 +499,17 @@ static void lead_form(struct call *call)
     if (code != SLUICE_E_OK) {
         call_error(call, code, call->reason);
     } else if (!ok) {
-        call_error(call, SLUICE_E_INVALID, "a node that joins tells its number, address and incarnation");
+        call_error(call, SLUICE_E_INVALID,
+                   "a join request must include the node's ID, address and incarnation");
     } else if (!same) {
         call_error(call, SLUICE_E_WRONG_CLUSTER, NULL);
     } else if (old) {
-        call_error(call, SLUICE_E_REFUSED, "a later life of this node is there");
+        call_error(call, SLUICE_E_REFUSED, "a later incarnation of this node has already joined");
     } else if (add) {
         e.kind = CONTROLLER_NODE;
         call_propose(call, &e, join_added);
     } else if (!admitted) {
-        call_error(call, SLUICE_E_NOT_FOUND, "the cluster does not know this node");
+        call_error(call, SLUICE_E_NOT_FOUND, "this node is not a member of the cluster");
     } else {
         call_propose(call, &e, join_applied);
     }

@@ -18,7 +18,11 @@ static const char *status_name(enum stream_status s)
 static void reshard_applied(struct call *call, const struct controller_result *r)
 {
     if (r->code != SLUICE_E_OK) {
-        call_error(call, r->code, r->code == SLUICE_E_TOO_LARGE ? "the stream or the cluster would have too many shards, or its number was changed too often today" : NULL);
+        call_error(call, r->code,
+                   r->code == SLUICE_E_TOO_LARGE
+                       ? "the stream or the cluster would have too many shards, or the shard count "
+                         "was changed too often today"
+                       : NULL);
         return;
     }
     call_describe(call, cluster_map_stream_by_id(call->c->map, r->stream_id), FRAME_STREAM_RESHARD_REPLY);
@@ -33,7 +37,9 @@ static int check_shard(const struct map_stream *s, uint32_t number, char *why, s
         return SLUICE_E_NOT_FOUND;
     }
     if (m->closed) {
-        snprintf(why, size, "shard %u of stream %.64s was split or merged before: it is closed", number, s->name);
+        snprintf(why, size,
+                 "shard %u of stream %.64s is closed: it has already been split or merged", number,
+                 s->name);
         return SLUICE_E_INVALID;
     }
     return SLUICE_E_OK;
@@ -89,7 +95,10 @@ static int check_count(const struct map_stream *s, const Sluice__StreamReshard *
 {
     uint64_t open = reshard_open_count(s);
     if (m->target < 1 || m->target > STREAM_SHARDS_MAX || m->target > 2 * open || 2ull * m->target < open) {
-        snprintf(why, size, "from %llu shards the number can go to at least half and at most twice as many, 1 to %d", (unsigned long long)open, STREAM_SHARDS_MAX);
+        snprintf(
+            why, size,
+            "the target shard count must be between half and twice the current %llu, and 1 to %d",
+            (unsigned long long)open, STREAM_SHARDS_MAX);
         return SLUICE_E_INVALID;
     }
     e->kind = CONTROLLER_RESHARD_TARGET;
@@ -100,7 +109,9 @@ static int check_count(const struct map_stream *s, const Sluice__StreamReshard *
 static int check(const struct map_stream *s, const Sluice__StreamReshard *m, struct controller_entry *e, char *why, size_t size)
 {
     if (s->on_demand) {
-        snprintf(why, size, "stream %.64s is on demand: its shards are the cluster's to choose", s->name);
+        snprintf(why, size,
+                 "stream %.64s is on demand: the cluster manages its shards automatically",
+                 s->name);
         return SLUICE_E_INVALID;
     }
     if (s->status != STREAM_ACTIVE) {

@@ -171,8 +171,8 @@ static int next_key_entry(struct restore *x, const struct cluster_keys *from, st
             e->text = (char *)(uintptr_t)name;
             *more = true;
         } else if (named != have) {
-            snprintf(x->text, sizeof x->text, "%.150s names another key: delete or move the alias",
-                     name);
+            snprintf(x->text, sizeof x->text,
+                     "%.150s refers to another key: delete or update the alias", name);
             x->err = x->text;
             return SLUICE_E_EXISTS;
         }
@@ -184,7 +184,7 @@ static int restore_key(struct restore *x)
 {
     struct cluster_keys *from = decode_backup_key(x->m->item->key->state);
     if (from == NULL) {
-        return invalid(x, "this is no key of a backup that can be brought back");
+        return invalid(x, "the backup contains a key that cannot be restored");
     }
     if (from->own != NULL) { /* the cluster keeps its own key */
         cluster_keys_unref(from);
@@ -219,13 +219,13 @@ static int reseal(struct restore *x, const struct keyring *old, struct crypt_byt
         return SLUICE_E_OK;
     }
     if (sealed->len < KEYRING_BLOB || sealed->len > sizeof plain) {
-        return invalid(x, "a secret of the backup has an impossible length");
+        return invalid(x, "a secret in the backup has an invalid length");
     }
     size_t n = sealed->len - KEYRING_BLOB;
     int code =
         keyring_decrypt_long(old, context, (struct crypt_bytes){sealed->data, sealed->len}, plain);
     if (code != SLUICE_E_OK) {
-        code = invalid(x, "a secret does not belong to the backup's own key");
+        code = invalid(x, "a secret cannot be decrypted with the backup's own key");
     } else {
         code = own == NULL ? SLUICE_E_KEY_UNAVAILABLE
                            : keyring_encrypt_long(own, c->o.env, c->map->keys->own->id, context,
@@ -317,7 +317,8 @@ static int check_access_keys(struct restore *x, const Sluice__UserInfo *u)
     for (size_t i = 0; a != NULL && i < u->n_keys; i++) {
         if (access_has_key(a, u->keys[i]->id)) {
             snprintf(x->text, sizeof x->text,
-                     "another user has the access key %.128s: delete it there", u->keys[i]->id);
+                     "another user has the access key %.128s: delete it from that user",
+                     u->keys[i]->id);
             x->err = x->text;
             return SLUICE_E_EXISTS;
         }
@@ -339,7 +340,8 @@ static int check_default_connection(struct restore *x, const Sluice__Connection 
         return SLUICE_E_OK;
     }
     snprintf(x->text, sizeof x->text,
-             "connection %s is the default of this kind: delete it, or end its use as the default",
+             "connection %s is already the default of this kind: delete it, or stop using it as "
+             "the default",
              o->name);
     x->err = x->text;
     return SLUICE_E_EXISTS;
@@ -358,7 +360,7 @@ static int make_body(struct restore *x, const struct keyring *old, ProtobufCBina
     }
     ProtobufCMessage *m = unpack_body(type, o->body.data, o->body.len);
     if (m == NULL) {
-        return invalid(x, "an object of the backup cannot be read");
+        return invalid(x, "cannot decode an object in the backup");
     }
     char name[CONNECTION_CONTEXT_MAX];
     int code = SLUICE_E_OK;
@@ -397,14 +399,14 @@ static int restore_object(struct restore *x)
     bool named = o->name[0] != '\0' && strlen(o->name) <= ACCESS_NAME_MAX && account_ok(o->account);
     if (type < ACCESS_USER || type > ACCESS_JOB || !named || o->body.len == 0 ||
         o->body.len > access_body_max(type, o->name)) {
-        return invalid(x, "this is no object of a backup");
+        return invalid(x, "invalid backup object");
     }
     bool of_jobs = access_type_of_jobs(type);
     struct controller_entry e = {.kind = of_jobs ? CONTROLLER_JOB : CONTROLLER_ACCESS};
     const struct access_object *have =
         access_state_find(of_jobs ? c->map->jobs : c->map->access, type, o->account, o->name);
     if (have != NULL && !is_restored_object(x, have)) {
-        x->err = "the cluster has a different one of this name, which was not changed: delete it";
+        x->err = "a different object with this name exists and was not changed: delete it first";
         return SLUICE_E_EXISTS;
     }
     if (have != NULL) {
@@ -448,7 +450,7 @@ static int restore_item(struct restore *x)
     const Sluice__BackupItem *item = x->m->item;
     if (item == NULL ||
         (item->key != NULL) + (item->object != NULL) + (item->stream != NULL) != 1) {
-        return invalid(x, "one key, stream or object of a backup is needed");
+        return invalid(x, "specify exactly one key, stream or object of the backup");
     }
     int code = controller_keys_missing(c, &x->err);
     code =

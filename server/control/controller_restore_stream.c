@@ -60,7 +60,7 @@ static int check_backup_stream(struct restore *x, const Sluice__BackupStream *b)
         const Sluice__ConsumerInfo *info = b->consumers[i]->consumer;
         code = info != NULL && stream_name_ok(info->name) && info->created_ms != 0
                    ? check_protection(x, info->tags, info->n_tags, b->consumers[i]->policy)
-                   : refuse_stream(x, SLUICE_E_INVALID, "a consumer lacks its name or its time");
+                   : refuse_stream(x, SLUICE_E_INVALID, "a consumer has no name or creation time");
     }
     return code;
 }
@@ -192,9 +192,10 @@ static int complete_stream(struct restore *x, const struct map_stream *s)
     if (s->columns == NULL && columns != NULL && columns->n_columns > 0) {
         propose_columns(x->call, s, columns);
     } else if (unrelated != NULL) {
-        snprintf(x->text, sizeof x->text,
-                 "it has a different consumer named %s, which was not changed: remove it",
-                 unrelated->name);
+        snprintf(
+            x->text, sizeof x->text,
+            "the stream has a different consumer named %s, which was not changed: remove it first",
+            unrelated->name);
         return refuse_stream(x, SLUICE_E_EXISTS, x->text);
     } else if (s->status == STREAM_CREATING &&
                controller_now(x->call->c) - x->call->began_ms < ACTIVE_WAIT_MS) {
@@ -221,7 +222,9 @@ int restore_stream(struct restore *x, const uint8_t old_own_key[16])
         return propose_stream(x, origin, old_own_key);
     }
     if (s->status == STREAM_DELETING) {
-        return refuse_stream(x, SLUICE_E_IN_USE, "one of this name is being deleted: wait for it");
+        return refuse_stream(
+            x, SLUICE_E_IN_USE,
+            "a stream with this name is being deleted: retry when the deletion has finished");
     }
     if (map_stream_has_items(s)) { /* a backup has only the name of an application */
         restore_reply(x->call, true);
@@ -230,7 +233,7 @@ int restore_stream(struct restore *x, const uint8_t old_own_key[16])
     if (memcmp(s->request_id, origin, sizeof s->request_id) != 0) {
         return refuse_stream(
             x, SLUICE_E_EXISTS,
-            "the cluster has a different one of this name, which was not changed: delete it");
+            "a different stream with this name exists and was not changed: delete it first");
     }
     return complete_stream(x, s);
 }

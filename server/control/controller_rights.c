@@ -59,7 +59,7 @@ static int judge(struct call *call, char why[ERR_MAX])
         code = SLUICE_E_DENIED;
     } else if (code == SLUICE_E_OK && !access_still(r.access, &call->caller)) { /* the node that let him in may be behind */
         code = SLUICE_E_DENIED;
-        err_set(why, "the access key does not exist any more, or is disabled");
+        err_set(why, "the access key was deleted or disabled");
     }
     if (call->told) {
         memcpy(call->asked.detail, found.detail, sizeof found.detail);

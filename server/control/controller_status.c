@@ -148,10 +148,14 @@ void call_status(struct call *call)
             notes[reply.n_notes++] = c->rec.notes[i];
         }
     } else if (!majority) {
-        notes[reply.n_notes++] = (char *)"the controller has no majority: this is what this node sees itself; nothing can be changed, shards with a majority of their own go on";
+        notes[reply.n_notes++] =
+            (char *)"the controller has no majority: showing this node's local view; no changes "
+                    "are possible, but shards that have a majority remain available";
     } else {
-        notes[reply.n_notes++] = (char *)(reply.controller_leader == 0 ? "the controller has no leader: this is what this node sees itself"
-                                                                       : "the controller's leader did not answer: this is what this node sees itself");
+        notes[reply.n_notes++] =
+            (char *)(reply.controller_leader == 0
+                         ? "the controller has no leader: showing this node's local view"
+                         : "the controller's leader did not reply: showing this node's local view");
     }
     reply.notes = notes;
     call_answer(call, FRAME_CLUSTER_STATUS_REPLY, &reply);

@@ -192,7 +192,7 @@ void call_usage(struct call *call)
         call_error(call, SLUICE_E_INVALID, NULL);
     } else if (l == NULL &&
                controller_machine_level(c->machine) < controller_entry_level(CONTROLLER_USAGE)) {
-        call_error(call, SLUICE_E_NOT_SUPPORTED, "usage is counted when all nodes are upgraded");
+        call_error(call, SLUICE_E_NOT_SUPPORTED, "usage is recorded once all nodes are upgraded");
     } else if (l == NULL) {
         call_error(call, SLUICE_E_NOT_READY, NULL);
     } else {

@@ -55,7 +55,9 @@ static int load(struct formation *f, char err[256])
         snprintf(err, 256, "cannot read %.100s/formation: %s", f->o.dir, strerror(-rc));
     } else if (!formation_file_decode(&f->file, data, (size_t)n)) {
         rc = ENV_EXIT_DAMAGE;
-        snprintf(err, 256, "%.100s/formation is damaged: empty the folder and let the node join anew", f->o.dir);
+        snprintf(err, 256,
+                 "%.100s/formation is damaged: empty the data directory and let the node rejoin",
+                 f->o.dir);
     }
     free(data);
     return rc;
@@ -250,7 +252,7 @@ static void decide(struct formation *f)
         if (!f->joining) {
             f->joining = f->join_all = true;
             memcpy(f->join_cluster, x->cluster_id, 16);
-            formation_note(f, "joins the cluster");
+            formation_note(f, "joining the cluster");
         }
     }
     if (f->joining) {
@@ -258,13 +260,17 @@ static void decide(struct formation *f)
         return;
     }
     if (is_proposer(f) && fresh == f->n_others) {
-        formation_note(f, "forms a new cluster");
+        formation_note(f, "forming a new cluster");
         propose(f);
         return;
     }
     char text[160];
-    snprintf(text, sizeof text, "forms a cluster: %u of %u other nodes answered", fresh, f->n_others);
-    formation_note(f, f->file.step == FORMATION_ACCEPTED ? "forms a cluster: waits for the node that proposed it" : f->o.settings->join ? "looks for a cluster to join" : text);
+    snprintf(text, sizeof text, "forming a cluster: %u of %u other nodes replied", fresh,
+             f->n_others);
+    formation_note(f, f->file.step == FORMATION_ACCEPTED
+                          ? "forming a cluster: waiting for the node that proposed it"
+                      : f->o.settings->join ? "looking for a cluster to join"
+                                            : text);
 }
 
 static void finish(struct formation *f)
@@ -379,13 +385,16 @@ static int add_others(struct formation *f, char err[256])
     }
     if (n == 0) {
         if (f->o.settings->join) {
-            snprintf(err, 256, "join needs the addresses of the cluster: set cluster");
+            snprintf(err, 256, "join needs the addresses of the cluster's nodes: set cluster");
             return SLUICE_E_INVALID;
         }
         f->first[0] = f->self;
         f->n_first = 1;
     } else if (!listed && !f->o.settings->join) {
-        snprintf(err, 256, "cluster does not list this node (%u); to join an existing cluster set join", id->node_id);
+        snprintf(
+            err, 256,
+            "setting cluster does not list this node (%u); to join an existing cluster, set join",
+            id->node_id);
         return SLUICE_E_INVALID;
     }
     return 0;
@@ -442,7 +451,7 @@ int formation_start(struct formation **out, const struct formation_options *o, c
     }
     rc = env_timer_init(o->env, &f->timer, on_tick);
     if (rc != 0) {
-        snprintf(err, 256, "cannot make a timer");
+        snprintf(err, 256, "cannot create a timer");
         goto fail;
     }
     env_timer_start_ns(&f->timer, 1);
@@ -483,7 +492,7 @@ void formation_rejoin(struct formation *f, bool all)
     if (!formation_save(f)) {
         return;
     }
-    formation_note(f, "its controller replica is lost: joins the cluster anew");
+    formation_note(f, "the controller replica was lost: rejoining the cluster");
     if (open_peers(f) == 0) {
         env_timer_start_ms(&f->timer, TICK_MS);
     }

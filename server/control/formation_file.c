@@ -118,14 +118,14 @@ int formation_parse_cluster(const char *text, struct map_node *out, unsigned max
         out[n].id = (uint32_t)id;
         for (unsigned i = 0; i < n; i++) {
             if (out[i].id == id) {
-                snprintf(err, 256, "cluster: node %lu is there twice", id);
+                snprintf(err, 256, "cluster: node %lu is listed twice", id);
                 return -SLUICE_E_INVALID;
             }
         }
         n++;
         text += len;
         if (*text == ',' && *++text == '\0') {
-            snprintf(err, 256, "cluster: it ends with a comma");
+            snprintf(err, 256, "cluster: the list ends with a comma");
             return -SLUICE_E_INVALID;
         }
     }

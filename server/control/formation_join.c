@@ -22,10 +22,12 @@ static void on_join(void *arg, int code, uint8_t kind, const void *message, size
     if (m == NULL) {
         char text[160];
         if (code == SLUICE_E_NOT_FOUND) {
-            snprintf(text, sizeof text, "waits to be admitted: the cluster does not know node %u", f->o.identity->node_id);
+            snprintf(text, sizeof text,
+                     "waiting to be admitted: node %u has not been added to the cluster",
+                     f->o.identity->node_id);
             f->join_after_ms += ADMIT_PAUSE_MS;
         } else {
-            snprintf(text, sizeof text, "joins the cluster: %s", sluice_error_text(code));
+            snprintf(text, sizeof text, "joining the cluster: %s", sluice_error_text(code));
         }
         formation_note(f, text);
         return;
@@ -48,7 +50,9 @@ static void on_join(void *arg, int code, uint8_t kind, const void *message, size
         }
         if (own == NULL || own->state == SLUICE__NODE_INFO__STATE__REMOVED) {
             char text[160];
-            snprintf(text, sizeof text, "waits to be admitted: the cluster does not know node %u", f->o.identity->node_id);
+            snprintf(text, sizeof text,
+                     "waiting to be admitted: node %u has not been added to the cluster",
+                     f->o.identity->node_id);
             formation_note(f, text);
             f->join_after_ms += ADMIT_PAUSE_MS;
         } else if (own->incarnation + BLANK_LIFE_JUMP > f->o.identity->incarnation) {

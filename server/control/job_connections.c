@@ -59,8 +59,8 @@ static int authorize_staging(const struct call *call, const Sluice__Connection *
     if (!allowed) {
         err_set(err,
                 "COPY would send the staging secret to the server of connection %.64s. User "
-                "%.64s, who can choose that server, needs " SHARE " on connection/%.64s. Or "
-                "name an IAM_ROLE in the COPY options",
+                "%.64s, who can choose that server, needs " SHARE
+                " on connection/%.64s. Or specify an IAM_ROLE in the COPY options",
                 server->name, server->author != NULL ? server->author->user : call->caller.user,
                 staging->name);
     }
@@ -72,8 +72,8 @@ static int report_missing(const struct job_need *need, char err[ERR_MAX])
     const char *noun = connection_noun(need->kind);
     if ((*need->name)[0] == '\0') {
         err_set(err,
-                "no connection is named, and none of kind %s is the default: name one, or run "
-                "'sluice connection create|update NAME --default'",
+                "no connection was specified, and there is no default connection of kind %s: "
+                "specify one, or run 'sluice connection create|update NAME --default'",
                 noun);
     } else {
         err_set(err, "there is no connection %.*s of kind %s", ACCESS_NAME_MAX, *need->name, noun);

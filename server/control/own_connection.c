@@ -107,8 +107,8 @@ static int check_name_is_free(const struct call *call, const Sluice__JobChange *
         if (!replaceable || is_shared(map, o, stored, m->job->name)) {
             code = SLUICE_E_IN_USE;
             err_set(err,
-                    "the delivery's address would be stored as connection %s, which another job "
-                    "or user has: change it with 'sluice connection update', or delete it",
+                    "the delivery's address would be stored as connection %s, which belongs to "
+                    "another job or user: change it with 'sluice connection update', or delete it",
                     name);
         }
     }

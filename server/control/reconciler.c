@@ -175,18 +175,24 @@ static void reconcile_nodes(struct controller *c, const struct cluster_map *map,
             if (up && p != NULL && (p->standby || p->voter) && p->match_index + CAUGHT_UP_ENTRIES >= group_commit_index(c->group)) {
                 propose_state(c, n->id, NODE_ALIVE);
             } else {
-                reconciler_note(c, "node %u joins: %s", n->id, m == NULL ? "it has not been seen yet" : p == NULL ? "becoming a member of the controller group" : "catching up");
+                reconciler_note(c, "node %u is joining: %s", n->id,
+                                m == NULL   ? "it has not been seen yet"
+                                : p == NULL ? "becoming a member of the controller group"
+                                            : "catching up");
             }
         } else if (n->state == NODE_DEAD) {
-            reconciler_note(c, "node %u is down for %llu s; its replicas are replaced after %llu s", n->id, (unsigned long long)(down / 1000),
-                            (unsigned long long)c->settings->replace_after_s);
+            reconciler_note(
+                c, "node %u is down (%llu s so far); its replicas are replaced after %llu s",
+                n->id, (unsigned long long)(down / 1000),
+                (unsigned long long)c->settings->replace_after_s);
         } else if (n->state == NODE_DRAINING) {
             char why[ERR_MAX];
             unsigned left = drain_look(c, map, n->id, why);
             if (left == 0) {
                 reconciler_note(c, "node %u is drained and may be removed (0 replicas)", n->id);
             } else {
-                reconciler_note(c, "node %u drains: %u replica%s left%s%s", n->id, left, left == 1 ? "" : "s", why[0] != '\0' ? "; " : "", why);
+                reconciler_note(c, "node %u is draining: %u replica%s left%s%s", n->id, left,
+                                left == 1 ? "" : "s", why[0] != '\0' ? "; " : "", why);
             }
         }
     }
@@ -279,7 +285,7 @@ bool controller_hand_over(struct controller *c, uint64_t raft_id)
 /* The leader is no wanted voter: one of those that are takes over. Any other could find that it is not wanted either, and hand over in turn for ever. */
 static void hand_over_to(struct controller *c, const struct cluster_map *map, const uint32_t *want, unsigned n)
 {
-    reconciler_note(c, "the controller's leader hands over before it stops voting");
+    reconciler_note(c, "the controller's leader is transferring leadership before it stops voting");
     if (c->rec.group_change || controller_now(c) < c->rec.group_change_after_ms) {
         return;
     }

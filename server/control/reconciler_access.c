@@ -44,7 +44,9 @@ static void settle(struct controller *c)
         char arn[80];
         snprintf(arn, sizeof arn, "arn:%s:iam::%.12s:user/" FIRST_USER, aws_partition(c->settings->region), c->settings->account);
         controller_audit(c, "iam:CreateUser", arn, "the cluster's first user, who may do everything");
-        log_info(c->o.log, "the cluster's first user was made, who may do everything", "user=" FIRST_USER " credentials=\"%s\"", c->o.administrator != NULL ? c->settings->administrator : path);
+        log_info(c->o.log, "created the cluster's first user, with full permissions",
+                 "user=" FIRST_USER " credentials=\"%s\"",
+                 c->o.administrator != NULL ? c->settings->administrator : path);
     } else if (c->o.administrator == NULL) {
         env_unlink(c->o.env, path);
     }
@@ -73,7 +75,8 @@ static bool find_credentials(struct controller *c)
     access_key_make(c->o.env, c->first->id, c->first->secret);
     int rc = administrator_store(c->o.env, c->settings->data, c->first);
     if (rc != 0) {
-        log_error(c->o.log, "the credentials of the cluster's first user cannot be written", "file=\"%s\" reason=\"%s\"", path, strerror(-rc));
+        log_error(c->o.log, "cannot write the credentials of the cluster's first user",
+                  "file=\"%s\" reason=\"%s\"", path, strerror(-rc));
         forget(c);
     }
     return rc == 0;
@@ -114,7 +117,8 @@ static void complain(struct controller *c, const char *why)
 {
     uint64_t now = controller_now(c);
     if (now - c->leading_since_ms >= AGAIN_MS && log_limit_ok(&c->access_limit, now, 1, COMPLAIN_MS)) {
-        log_warn(c->o.log, "nobody can log in yet: the cluster's first user cannot be made", "reason=\"%s\"", why);
+        log_warn(c->o.log, "nobody can log in yet: cannot create the cluster's first user",
+                 "reason=\"%s\"", why);
     }
 }
 
@@ -169,14 +173,16 @@ void controller_access_step(struct controller *c)
     if (map == NULL || administered(c)) {
         return;
     }
-    char policy[ACCESS_NAME_MAX + 1], older[320] = "not all nodes have told their versions yet";
-    const char *why = "the cluster's own key is still to be made";
+    char policy[ACCESS_NAME_MAX + 1], older[320] = "not all nodes have reported their versions yet";
+    const char *why = "the cluster's own key has not been created yet";
     if (controller_level_missing(c, controller_entry_level(CONTROLLER_ACCESS), older, sizeof older) != SLUICE_E_OK) {
         complain(c, older);
     } else if (controller_keys_missing(c, &why) != SLUICE_E_OK) {
         complain(c, why);
     } else if (access_state_find(map->access, ACCESS_USER, c->settings->account, FIRST_USER) != NULL) {
-        log_error(c->o.log, "nobody may administer the cluster, not even the user " FIRST_USER, "todo=\"start all nodes with auth = off, delete that user, and start them with auth = on: it is made anew\"");
+        log_error(c->o.log, "no user can administer the cluster, not even the user " FIRST_USER,
+                  "todo=\"start all nodes with auth = off, delete that user, then restart them "
+                  "with auth = on to recreate it\"");
         c->access_after_ms = now + 60000;
     } else if (find_policy(c, policy) == NULL) {
         propose(c, ACCESS_POLICY, policy, everything, strlen(everything));

@@ -107,18 +107,19 @@ unsigned drain_look(const struct controller *c, const struct cluster_map *map, u
                 stream, shard->stream->replicas, others, others == 1 ? "" : "s", node);
         break;
     case DRAIN_TARGET_DOWN:
-        err_set(err, "node %u, which gets a replica of %s, is down: start it", to, stream);
+        err_set(err, "node %u, the target for a replica of %s, is down: start it", to, stream);
         break;
     case DRAIN_TARGET_FULL:
-        err_set(err, "node %u, which gets a replica of %s, has a full disk: free space there", to,
-                stream);
+        err_set(err,
+                "node %u, the target for a replica of %s, has a full disk: free some space on it",
+                to, stream);
         break;
     case DRAIN_NO_LEADER:
-        err_set(err, "%s shard %u has no leader: start the nodes of its replicas", stream,
+        err_set(err, "%s shard %u has no leader: start the nodes that hold its replicas", stream,
                 shard->shard);
         break;
     case DRAIN_COPYING:
-        err_set(err, "node %u still copies %s shard %u; if that takes long, see its log", to,
+        err_set(err, "node %u is still copying %s shard %u; if this takes long, check its log", to,
                 stream, shard->shard);
         break;
     case DRAIN_NOT_BLOCKED:

@@ -43,11 +43,14 @@ static void judge_keys(struct controller *c)
         struct actual_node *a = &c->actual_nodes[i];
         bool unfit = a->keys_closed && open;
         if (unfit && !a->keys_unfit) {
-            log_warn(c->o.log, "keys are closed: their node leads nothing", "keys_of=%u", a->id);
+            log_warn(c->o.log,
+                     "a node cannot open the cluster's keys: excluding it from leadership",
+                     "keys_of=%u", a->id);
         }
         a->keys_unfit = unfit;
         if (a->keys_closed && node_up(c, a->id)) {
-            reconciler_note(c, "node %u cannot open the cluster's keys%s: see its log", a->id, unfit ? " and leads nothing" : "");
+            reconciler_note(c, "node %u cannot open the cluster's keys%s: see its log", a->id,
+                            unfit ? " and is excluded from leadership" : "");
         }
     }
 }
@@ -63,22 +66,31 @@ void fitness_judge(struct controller *c)
         bool others_have_room = usual != NULL && !usual->disk_full;
         if (others_have_room && a->disk_full) {
             if (a->disk_full_until_ms <= now) {
-                log_warn(c->o.log, "disk is full: its node leads nothing", "disk_of=%u", a->id);
+                log_warn(c->o.log, "a node's disk is full: excluding it from leadership",
+                         "disk_of=%u", a->id);
             }
             a->disk_full_until_ms = now + DISK_GRACE_MS;
         } else if (others_have_room && flush_ms >= DISK_SLOW_MS && flush_ms >= DISK_SLOW_TIMES * usual_ms) {
             if (a->disk_slow_until_ms <= now) {
-                log_warn(c->o.log, "disk is slow: its node leads nothing", "disk_of=%u flush_ms=%llu elsewhere_ms=%llu", a->id, flush_ms, usual_ms);
+                log_warn(c->o.log, "a node's disk is slow: excluding it from leadership",
+                         "disk_of=%u flush_ms=%llu elsewhere_ms=%llu", a->id, flush_ms, usual_ms);
             }
             a->disk_slow_until_ms = now + DISK_GRACE_MS;
         }
         if (a->disk_full_until_ms > now) {
-            reconciler_note(c, "node %u leads nothing: its disk %s", a->id, a->disk_full ? "is full, or it can open no files (see its log)" : "was full a moment ago");
+            reconciler_note(c, "node %u is excluded from leadership: its disk %s", a->id,
+                            a->disk_full ? "is full, or it cannot open files (see its log)"
+                                         : "was recently full");
         } else if (a->disk_full && node_up(c, a->id)) {
-            reconciler_note(c, "node %u refuses records: its disk is full%s. Delete streams, lower their retention, or free space", a->id,
-                            usual != NULL ? ", as others' are" : "");
+            reconciler_note(c,
+                            "node %u is rejecting records: its disk is full%s. Delete streams, "
+                            "lower their retention, or free space",
+                            a->id, usual != NULL ? ", as are those of other nodes" : "");
         } else if (a->disk_slow_until_ms > now) {
-            reconciler_note(c, "node %u leads nothing while its disk is slow (a flush takes %llu ms, elsewhere %llu)", a->id, flush_ms, usual_ms);
+            reconciler_note(c,
+                            "node %u is excluded from leadership while its disk is slow (a flush "
+                            "takes %llu ms, compared with %llu ms on other nodes)",
+                            a->id, flush_ms, usual_ms);
         }
     }
 }

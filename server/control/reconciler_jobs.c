@@ -39,10 +39,10 @@ static void create_hidden_stream(struct controller *c, const char *account, cons
         usable = controller_placement(c, nodes, false);
         replicas = (uint32_t)min_u64(replicas, usable);
     }
-    const char *err = "no node takes new streams";
+    const char *err = "no node can accept new streams";
     if (replicas == 0 || c->map->n_streams >= CLUSTER_STREAMS_MAX ||
         controller_keys_missing(c, &err) != SLUICE_E_OK) {
-        reconciler_note(c, "stream %.80s of a job cannot be made: %.100s", name,
+        reconciler_note(c, "cannot create stream %.80s for a job: %.100s", name,
                         c->map->n_streams >= CLUSTER_STREAMS_MAX ? "there are too many streams"
                                                                  : err);
         return;

@@ -213,7 +213,8 @@ void reconcile_stream_key(struct controller *c, const struct cluster_map *map, c
         const struct actual_node *a = actual_node(c, n->id);
         uint64_t version = n->id == c->self ? (c->map_told ? c->map->version : 0) : a != NULL ? a->map_version : 0;
         if (n->state != NODE_REMOVED && node_down_ms(c, n->id) < GONE_MS && version < s->keying) {
-            reconciler_note(c, "stream %.40s: node %u has not told yet that it knows the new key", s->name, n->id);
+            reconciler_note(c, "stream %.40s: node %u has not confirmed the new key yet", s->name,
+                            n->id);
             return;
         }
     }

@@ -72,8 +72,10 @@ static void prepare(struct controller *c, const struct map_stream *s, const stru
     } else if (out_of_patience(c, x, PATIENCE_MS)) {
         propose_step(c, s, RESHARD_STEP_UNDO, x->id, NULL);
     } else {
-        reconciler_note(c, "stream %.40s: the %s of shard %u waits for leaders of the %s shards", s->name, x->n_parents == 1 ? "split" : "merge", x->parents[0],
-                        children ? "old" : "new");
+        reconciler_note(
+            c, "stream %.40s: the %s of shard %u is waiting for the %s shards to elect leaders",
+            s->name, x->n_parents == 1 ? "split" : "merge", x->parents[0],
+            children ? "old" : "new");
     }
 }
 
@@ -97,7 +99,10 @@ static void go_forward(struct controller *c, const struct map_stream *s, const s
         }
     }
     if (steps == 0) {
-        reconciler_note(c, "stream %.40s: the %s of shard %u is decided; old shards close, then new ones open", s->name, x->n_parents == 1 ? "split" : "merge", x->parents[0]);
+        reconciler_note(c,
+                        "stream %.40s: the %s of shard %u is committed; closing the old shards, "
+                        "then opening the new ones",
+                        s->name, x->n_parents == 1 ? "split" : "merge", x->parents[0]);
     }
     if ((c->settings->test_disable_server & SERVER_RULE_DECIDE) != 0 && out_of_patience(c, x, IMPATIENCE_MS)) {
         propose_step(c, s, RESHARD_STEP_UNDO, x->id, NULL);
@@ -115,11 +120,14 @@ static void scale(struct controller *c, const struct map_stream *s, struct place
         bool begun = reshard_place(c, s, &e, nodes, n_nodes) && reconciler_propose(c, &e);
         free(e.placement);
         if (!begun) {
-            reconciler_note(c, "stream %.40s: its number of shards goes to %u when enough nodes are up for new ones", s->name, s->target);
+            reconciler_note(
+                c, "stream %.40s: resharding to %u shards will continue when enough nodes are up",
+                s->name, s->target);
             return;
         }
     }
-    reconciler_note(c, "stream %.40s: its number of shards goes to %u; it has %u now", s->name, s->target, s->n_open);
+    reconciler_note(c, "stream %.40s: resharding to %u shards; it has %u now", s->name, s->target,
+                    s->n_open);
 }
 
 void reconcile_reshards(struct controller *c, const struct map_stream *s, struct placement_node *nodes, unsigned n_nodes)

@@ -190,7 +190,7 @@ static bool propose_scaling_step(struct controller *c, const struct map_stream *
                                  unsigned n_nodes)
 {
     static const char *const reasons[] = {"a shard is near its limit", "the stream needs capacity",
-                                          "neighbours are idle"};
+                                          "adjacent shards are idle"};
     struct controller_entry e = {
         .n_parents = step->plan.n_parents, .at = step->plan.at, .reason = step->reason};
     memcpy(e.stream_id, s->id, 16);
@@ -201,7 +201,7 @@ static bool propose_scaling_step(struct controller *c, const struct map_stream *
     free(e.placement);
     if (begun) {
         stream_events_get_or_create(&c->rec.events, s)->decided[step->reason]++;
-        log_info(c->o.log, e.n_parents == 1 ? "a shard is split" : "two shards are merged",
+        log_info(c->o.log, e.n_parents == 1 ? "splitting a shard" : "merging two shards",
                  "stream=%s shard=%u reason=\"%s\"", s->name, e.parents[0], reasons[step->reason]);
     }
     return begun;
@@ -228,7 +228,8 @@ void reconcile_scaling(struct controller *c, const struct map_stream *s,
         begun++;
     }
     if (plan.n_steps > 0) {
-        reconciler_note(c, "stream %.40s: %u of its shards are to be split or merged for its load",
+        reconciler_note(c,
+                        "stream %.40s: %u of its shards will be split or merged to match its load",
                         s->name, plan.n_steps);
     }
     free((void *)(uintptr_t)in.shards);

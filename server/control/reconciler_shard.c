@@ -93,8 +93,12 @@ static bool follow_map(struct controller *c, const struct map_shard *s, struct a
                 propose_replica(c, s, REPLICA_OP_JOINED, r, 0);
                 return true;
             }
-            reconciler_note(c, "group %llu: replica on node %u %s", (unsigned long long)s->group, r->node,
-                            !node_up(c, r->node) ? "joins when its node is up" : p == NULL ? "is being added" : p->standby ? "catches up" : "is being seeded");
+            reconciler_note(c, "group %llu: replica on node %u %s", (unsigned long long)s->group,
+                            r->node,
+                            !node_up(c, r->node) ? "will join when the node is up"
+                            : p == NULL          ? "is being added"
+                            : p->standby         ? "is catching up"
+                                                 : "is being seeded");
             if (!node_up(c, r->node) && p == NULL) {
                 continue;
             }
@@ -190,7 +194,8 @@ static bool renew_replicas(struct controller *c, const struct map_shard *s, cons
             continue; /* drain_look() says so once for all shards */
         }
         if (to == 0) {
-            reconciler_note(c, "group %llu: no node can take the replica of node %u", (unsigned long long)s->group, r->node);
+            reconciler_note(c, "group %llu: no node is available to replace the replica on node %u",
+                            (unsigned long long)s->group, r->node);
             continue;
         }
         c->rec.joins++;
@@ -279,9 +284,15 @@ static bool tell_damage(struct controller *c, const struct map_shard *s)
         len += (size_t)snprintf(list + len, sizeof list - len, "%s%u", i > 0 ? ", " : "", nodes[i]);
     }
     if (damage == GROUP_ALL_COPIES_DAMAGED) {
-        reconciler_note(c, "stream %.40s shard %u is closed by damage (nodes %s): no node that is up has a good copy; start one that has", s->stream->name, s->shard, list);
+        reconciler_note(c,
+                        "stream %.40s shard %u is closed because of damage (nodes %s): no running "
+                        "node has an intact copy; start a node that has one",
+                        s->stream->name, s->shard, list);
     } else if (damage != GROUP_SOUND) {
-        reconciler_note(c, "stream %.40s shard %u waits: its log is damaged on nodes %s and is being repaired from the others; start those that are down", s->stream->name, s->shard, list);
+        reconciler_note(c,
+                        "stream %.40s shard %u is waiting for repair: its log is damaged on nodes "
+                        "%s and is being repaired from the others; start any nodes that are down",
+                        s->stream->name, s->shard, list);
     }
     return damage != GROUP_SOUND;
 }

@@ -39,26 +39,24 @@ static void log_event(const struct log *log, const struct map_stream *s,
     char name[64];
     switch (e->kind) {
     case STREAM_EVENT_CAPACITY:
-        log_info(log,
-                 e->to > e->from ? "the capacity of a stream rises"
-                                 : "the capacity of a stream falls",
+        log_info(log, e->to > e->from ? "stream capacity increased" : "stream capacity decreased",
                  "stream=%s from_mibps=%u to_mibps=%u", s->name, e->from, e->to);
         break;
     case STREAM_EVENT_HOT_KEY:
         hash_to_decimal(&e->key, hash);
         log_warn(log,
-                 "a hot shard is not split: a single partition key makes most of its load. Spread "
-                 "its records over several keys",
+                 "not splitting a hot shard: a single partition key accounts for most of its load. "
+                 "Spread its records over several keys",
                  "stream=%s shard=%u hash_key=%s key=\"%s\" percent=%u", s->name, e->shard, hash,
                  log_quoted(name, sizeof name, e->key_name), e->permille / 10);
         break;
     case STREAM_EVENT_REPLICA:
-        log_info(log, "a replica moves to a node with fewer",
+        log_info(log, "moving a replica to a node with fewer replicas",
                  "stream=%s shard=%u from=%u to=%u reason=%s", s->name, e->shard, e->from, e->to,
                  reasons[e->reason]);
         break;
     case STREAM_EVENT_LEADERSHIP:
-        log_info(log, "a leadership moves to a node with less to do",
+        log_info(log, "moving leadership to a less loaded node",
                  "stream=%s shard=%u from=%u to=%u reason=%s", s->name, e->shard, e->from, e->to,
                  reasons[e->reason]);
         break;

@@ -106,12 +106,12 @@ static const char *why_refused(int status)
 {
     switch (status) {
     case 403: return "the sender is not allowed; the server's log has the reason";
-    case 413: return "the body is larger than is taken here";
-    case 417: return "only 100-continue can be expected";
-    case 431: return "the head of the request is too large";
-    case 501: return "the only transfer encoding taken is chunked";
-    case 503: return "too much is under way, try again";
-    case 505: return "HTTP/1.1, 1.0 and 2 are spoken here";
+    case 413: return "the request body is too large";
+    case 417: return "the Expect header supports only 100-continue";
+    case 431: return "the request headers are too large";
+    case 501: return "only the chunked transfer encoding is supported";
+    case 503: return "the server is busy; try again";
+    case 505: return "only HTTP/1.0, HTTP/1.1 and HTTP/2 are supported";
     default: return "malformed request";
     }
 }
@@ -418,13 +418,13 @@ static void h1_tick(struct conn *c, uint64_t now_ms)
             c->close_after = true;
             conn_dirty(c);
         } else if (c->first_byte && now_ms >= c->since_ms + l->head_ms) {
-            refuse(c, 408, "the head of the request did not come in time");
+            refuse(c, 408, "timed out waiting for the request headers");
         }
         break;
     case H1_BODY:
     case H1_CHUNKED:
         if (request_body_slow(c->h1.req, now_ms)) {
-            refuse(c, 408, "the body came too slowly");
+            refuse(c, 408, "timed out waiting for the request body");
         }
         break;
     default:

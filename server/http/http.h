@@ -112,21 +112,24 @@ void http_server_close(struct http_server *s, uint64_t grace_ms, void (*done)(vo
 /* X(field, type, help): what a server counts. */
 #define HTTP_COUNTERS(X) \
     X(connections, "gauge", "Open connections.") \
-    X(connections_total, "counter", "Connections that were accepted.") \
-    X(connections_refused_total, "counter", "Connections that were closed at once because there were too many.") \
-    X(tls_failures_total, "counter", "TLS handshakes or records that failed.") \
-    X(requests, "gauge", "Requests without an answer yet.") \
-    X(requests_total, "counter", "Requests that arrived.") \
-    X(requests_h2_total, "counter", "Requests that arrived over HTTP/2.") \
+    X(connections_total, "counter", "Connections accepted.") \
+    X(connections_refused_total, "counter", \
+      "Connections closed immediately because the connection limit was reached.") \
+    X(tls_failures_total, "counter", "Failed TLS handshakes and records.") \
+    X(requests, "gauge", "Requests in flight.") \
+    X(requests_total, "counter", "Requests received.") \
+    X(requests_h2_total, "counter", "Requests received over HTTP/2.") \
     X(refused_bad_total, "counter", "Malformed requests and protocol errors.") \
-    X(refused_large_total, "counter", "Requests whose head or body was too large.") \
-    X(refused_memory_total, "counter", "Requests that were refused because memory was short.") \
-    X(slow_total, "counter", "Connections or streams that ended because the client sent or read too slowly.") \
-    X(floods_total, "counter", "HTTP/2 connections that ended because of too many control frames or resets.") \
-    X(gone_total, "counter", "Requests whose client left before the answer.") \
-    X(received_bytes_total, "counter", "Bytes that were received, encrypted ones with TLS.") \
-    X(sent_bytes_total, "counter", "Bytes that were sent, encrypted ones with TLS.") \
-    X(memory_bytes, "gauge", "Memory in use for requests and answers.")
+    X(refused_large_total, "counter", "Requests whose headers or body were too large.") \
+    X(refused_memory_total, "counter", "Requests rejected because memory was low.") \
+    X(slow_total, "counter", \
+      "Connections or streams closed because the client sent or read too slowly.") \
+    X(floods_total, "counter", \
+      "HTTP/2 connections closed because of too many control frames or resets.") \
+    X(gone_total, "counter", "Requests whose client disconnected before the response.") \
+    X(received_bytes_total, "counter", "Bytes received, including TLS overhead.") \
+    X(sent_bytes_total, "counter", "Bytes sent, including TLS overhead.") \
+    X(memory_bytes, "gauge", "Memory used for requests and responses.")
 
 struct http_counters {
 #define X(name, type, help) uint64_t name;

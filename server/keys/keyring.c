@@ -108,7 +108,10 @@ struct keyring *keyring_make_by(const struct cluster_keys *keys, const struct ke
 
 struct keyring *keyring_make(const struct cluster_keys *keys, const uint8_t root[CRYPT_KEY])
 {
-    return keyring_make_by(keys, &(struct keyring_options){.root = root, .why = "the material of this key does not belong to the cluster's root"});
+    return keyring_make_by(
+        keys,
+        &(struct keyring_options){
+            .root = root, .why = "cannot decrypt this key's material with the cluster's root key"});
 }
 
 struct keyring *keyring_make_closed(const struct cluster_keys *keys, const char *why) { return make(keys, why); }

@@ -38,9 +38,12 @@ static const char *access_text(enum keys_access a)
 {
     switch (a) {
     case KEYS_CLOSED: return "this node's vault is not open";
-    case KEYS_CARRIED: return "the cluster's root is not locked for this node's vault: another node sees to that; a node alone needs the vault's old file";
-    case KEYS_OWN: return "no word from the controller for too long: the key may have been disabled";
-    default: return "the material of this key does not belong to the cluster's root";
+    case KEYS_CARRIED:
+        return "the cluster's root key is not yet shared with this node's vault: another node must "
+               "share it; a single node needs its previous vault file";
+    case KEYS_OWN:
+        return "no contact with the controller for too long: the key may have been disabled";
+    default: return "cannot decrypt this key's material with the cluster's root key";
     }
 }
 
@@ -142,7 +145,8 @@ static void save_done(struct env_job *j)
         cluster_keys_unref(state);
         k->save_ms = env_now_ms(k->o.env) + SAVE_AGAIN_MS;
         if (!k->stopping) {
-            log_warn(k->o.log, "the copy of the cluster's keys cannot be written", "folder=\"%s\" reason=\"%s\"", s->folder, strerror(-s->status));
+            log_warn(k->o.log, "cannot write the local copy of the cluster's keys",
+                     "folder=\"%s\" reason=\"%s\"", s->folder, strerror(-s->status));
         }
     }
     if (!k->stopping) {
@@ -204,9 +208,15 @@ static void tell_pair(struct keys *k)
     static const uint8_t none[CRYPT_PUBLIC];
     const struct key_share *s = k->kept != NULL ? cluster_keys_share(k->kept, k->o.node) : NULL;
     if (memcmp(k->pair, none, sizeof none) != 0) {
-        log_info(k->o.log, "the vault has a new pair: copies of its file from before are worth nothing", NULL);
+        log_info(
+            k->o.log,
+            "the vault has a new key pair: earlier copies of the vault file are no longer usable",
+            NULL);
     } else if (s != NULL && memcmp(s->vault, pairs[0], CRYPT_PUBLIC) != 0 && (n == 1 || memcmp(s->vault, pairs[1], CRYPT_PUBLIC) != 0)) {
-        log_warn(k->o.log, "the vault is not the one that this node had: its file was missing, or another's is in its place", NULL);
+        log_warn(k->o.log,
+                 "the vault differs from the one this node had before: its file was missing, or "
+                 "was replaced with another node's",
+                 NULL);
     }
     memcpy(k->pair, pairs[0], CRYPT_PUBLIC);
 }
@@ -218,7 +228,8 @@ static void vault_changed(void *arg)
     tell_pair(k);
     vault_state(k->vault, &s);
     if (s.trouble[0] != '\0') {
-        log_warn(k->o.log, "the vault is in trouble", "open=%s reason=\"%s\"", s.open ? "yes" : "no", s.trouble);
+        log_warn(k->o.log, "vault error", "open=%s reason=\"%s\"", s.open ? "yes" : "no",
+                 s.trouble);
     } else if (!k->vault_open) {
         log_info(k->o.log, "the vault is open", NULL);
     }
@@ -267,7 +278,10 @@ static int load_state(struct keys *k, char err[256])
 {
     int rc = keys_file_load(k->o.env, k->o.settings->data, &k->kept);
     if (rc == ENV_EXIT_DAMAGE) {
-        log_warn(k->o.log, "the copy of the cluster's keys is damaged; the controller has it, too", "file=\"%s/keys\"", k->o.settings->data);
+        log_warn(k->o.log,
+                 "the local copy of the cluster's keys is damaged; it will be restored from the "
+                 "controller",
+                 "file=\"%s/keys\"", k->o.settings->data);
         return 0;
     }
     if (rc != 0) {
@@ -291,7 +305,10 @@ static int start_vault(struct keys *k, char err[256])
     struct env_file *left;
     if (strcmp(path, usual) != 0 && env_file_open(k->o.env, usual, ENV_OPEN_READ, &left) == 0) {
         env_file_close(k->o.env, left);
-        snprintf(err, 256, "setting vault-file: there is still %.60s, which opens the keys as well: move it to %.60s, or delete it if that is in use already", usual, path);
+        snprintf(err, 256,
+                 "setting vault-file: %.60s still exists and also unlocks the keys: move it to "
+                 "%.60s, or delete it if that file is already in use",
+                 usual, path);
         provider->close(provider);
         return SLUICE_E_INVALID;
     }
@@ -319,7 +336,10 @@ int keys_start(struct keys **out, const struct keys_options *o, char err[256])
     k->vault_open = s.open;
     tell_pair(k);
     if (!o->settings->encryption) {
-        log_warn(o->log, "encryption = false: records of streams without a KMS key are stored in the clear, by all replicas of what this node leads", NULL);
+        log_warn(o->log,
+                 "encryption = false: in shards led by this node, records of streams without a KMS "
+                 "key are stored unencrypted on all replicas",
+                 NULL);
     }
     open_root(k);
     show_keyring(k);

@@ -21,7 +21,9 @@ int keys_root_open(const struct keys *k, const char **why)
     if (!s.open) {
         return closed("the vault of the controller's leader is not open", why);
     }
-    return k->state != NULL && k->root->number == k->state->root ? 0 : closed("the controller's leader has no share of the cluster's root", why);
+    return k->state != NULL && k->root->number == k->state->root
+               ? 0
+               : closed("the controller's leader has no share of the cluster's root key", why);
 }
 
 static bool make_share(struct keys *k, const uint8_t root[CRYPT_KEY], const struct keys_vaults *v, struct key_share *out)
@@ -81,7 +83,7 @@ int keys_new_root(struct keys *k, const struct keys_vaults *vaults, unsigned n, 
     }
     if (k->state != NULL && !seal_all(k, root->key, e)) {
         key_entry_deinit(e);
-        rc = closed("a key's material does not belong to the cluster's root", why);
+        rc = closed("cannot decrypt a key's material with the cluster's root key", why);
     }
     secret_free(root);
     return rc;
@@ -96,7 +98,7 @@ int keys_share(struct keys *k, const struct keys_vaults *vault, struct key_entry
     *e = (struct key_entry){.kind = KEY_ENTRY_SHARE, .root = k->root->number, .shares = xcalloc(1, sizeof *e->shares), .n_shares = 1};
     if (!make_share(k, k->root->key, vault, e->shares)) {
         key_entry_deinit(e);
-        return closed("the node tells no usable public key of its vault", why);
+        return closed("the node did not report a usable public key for its vault", why);
     }
     return 0;
 }
@@ -133,7 +135,8 @@ int keys_new_material(struct keys *k, const uint8_t key[16], uint32_t version, c
         env_random(k->o.env, material, sizeof material);
     } else {
         if (!open_import(k, KEYS_IMPORT, *imported, material)) {
-            closed("the material is not 32 bytes in a box for the cluster's present import key", why);
+            closed("the material must be 32 bytes, encrypted with the cluster's current import key",
+                   why);
             return SLUICE_E_INVALID;
         }
     }
@@ -172,7 +175,9 @@ int keys_restored_root(const struct keys *k, struct crypt_bytes box, uint8_t roo
 {
     int rc = keys_root_open(k, why);
     if (rc == 0 && !open_import(k, KEYS_RESTORE, box, root)) {
-        closed("the backup's root is not in a box for the cluster's present import key: begin the restore again", why);
+        closed("the backup's root key is not encrypted with the cluster's current import key: "
+               "restart the restore",
+               why);
         rc = SLUICE_E_INVALID;
     }
     return rc;
@@ -183,7 +188,7 @@ int keys_restored_material(struct keys *k, const uint8_t root[CRYPT_KEY], const 
     uint8_t material[CRYPT_KEY];
     int rc = keys_root_open(k, why);
     if (rc == 0 && !key_material_open(root, key, old->version, old->sealed, material)) {
-        closed("the key's material does not belong to the backup's root", why);
+        closed("cannot decrypt the key's material with the backup's root key", why);
         rc = SLUICE_E_INVALID;
     }
     if (rc == 0) {

@@ -176,7 +176,7 @@ static int refused(struct sealer *s, const uint8_t kms[16], int code, const char
 static int changed(struct sealer *s, const char **why)
 {
     s->metrics->changed++;
-    *why = "a batch does not decrypt: it was changed on this node's disk, or put where it does not belong";
+    *why = "cannot decrypt a batch: it was modified or misplaced on this node's disk";
     return SLUICE_E_CORRUPT;
 }
 

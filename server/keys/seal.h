@@ -22,14 +22,16 @@ _Static_assert((int)BATCH_DATA_KEY == (int)CRYPT_KEY + (int)KEYRING_BLOB, "proto
 
 /* X(field, "name", "type", "help"): counters of a lane. */
 #define SEAL_METRICS(X) \
-    X(sealed, "sealed_batches_total", "counter", "Batches that were encrypted.") \
-    X(bytes_sealed, "sealed_bytes_total", "counter", "Bytes of batches that were encrypted.") \
-    X(opened, "opened_batches_total", "counter", "Batches that were decrypted for readers.") \
-    X(bytes_opened, "opened_bytes_total", "counter", "Bytes of batches that were decrypted for readers.") \
-    X(keys_made, "data_keys_made_total", "counter", "Data keys that were made.") \
-    X(keys_unwrapped, "data_keys_unwrapped_total", "counter", "Data keys that were unwrapped to read.") \
-    X(refused, "key_refusals_total", "counter", "Batches that were neither encrypted nor decrypted, because their key could not be used.") \
-    X(changed, "changed_batches_total", "counter", "Batches that did not decrypt, because their bytes or their place were changed.")
+    X(sealed, "sealed_batches_total", "counter", "Batches encrypted.") \
+    X(bytes_sealed, "sealed_bytes_total", "counter", "Bytes of batches encrypted.") \
+    X(opened, "opened_batches_total", "counter", "Batches decrypted for readers.") \
+    X(bytes_opened, "opened_bytes_total", "counter", "Bytes of batches decrypted for readers.") \
+    X(keys_made, "data_keys_made_total", "counter", "Data keys generated.") \
+    X(keys_unwrapped, "data_keys_unwrapped_total", "counter", "Data keys unwrapped for reading.") \
+    X(refused, "key_refusals_total", "counter", \
+      "Batches that could not be encrypted or decrypted because their key was unavailable.") \
+    X(changed, "changed_batches_total", "counter", \
+      "Batches that failed to decrypt because they were modified or misplaced.")
 struct seal_metrics {
 #define X(field, name, type, help) uint64_t field;
     SEAL_METRICS(X)

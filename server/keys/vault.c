@@ -62,7 +62,8 @@ static int unlock(struct work *w, const struct vault_pair *pair, uint8_t secret[
     if (rc == 0) {
         crypt_box_public(secret, public_key);
         if (memcmp(public_key, pair->public_key, CRYPT_PUBLIC) != 0) {
-            snprintf(w->why, sizeof w->why, "the vault's file was locked with another %s", w->provider->name);
+            snprintf(w->why, sizeof w->why, "the vault file was locked with another %s",
+                     w->provider->name);
             rc = SLUICE_E_INVALID;
         }
     }
@@ -226,7 +227,8 @@ static void on_time(struct env_timer *t)
     bool news = v->state.trouble[0] == '\0';
     if (news) {
         v->state.failures++;
-        snprintf(v->state.trouble, sizeof v->state.trouble, "the %s does not answer", v->provider->name);
+        snprintf(v->state.trouble, sizeof v->state.trouble, "the %s is not responding",
+                 v->provider->name);
     }
     news = give_up(v) || news;
     env_timer_start_ms(&v->timer, soon_ms(v));
@@ -286,13 +288,15 @@ int vault_start(struct vault **out, const struct vault_options *o, char err[VAUL
     int rc = strlen(o->path) < sizeof v->path ? 0 : SLUICE_E_INVALID;
     snprintf(v->path, sizeof v->path, "%s", o->path);
     if (rc != 0) {
-        snprintf(err, VAULT_TEXT, "the name of the vault's file is too long");
+        snprintf(err, VAULT_TEXT, "the path of the vault file is too long");
     } else {
         rc = vault_file_load(v->env, v->path, &v->file, err);
     }
     if (rc == 0 && v->file.n > 0 && v->file.provider != v->provider->kind && v->file.provider != VAULT_BY_FILE) {
         static const char *const kinds[] = {"an unknown provider", "file", "passphrase", "pkcs11", "kms"};
-        snprintf(err, VAULT_TEXT, "setting vault: it says %s, but the vault's file %.100s was locked by %s", v->provider->name, v->path,
+        snprintf(err, VAULT_TEXT,
+                 "setting vault: the value is %s, but the vault file %.100s was locked by %s",
+                 v->provider->name, v->path,
                  kinds[v->file.provider < ARRAY_LEN(kinds) ? v->file.provider : 0]);
         rc = SLUICE_E_INVALID;
     }

@@ -151,7 +151,7 @@ int vault_file_store(struct env *env, const char *path, struct vault_file *f, ch
     }
     secret_free(both);
     if (rc != 0) {
-        snprintf(err, VAULT_TEXT, "cannot write the vault's file %.120s: %s", path, strerror(-rc));
+        snprintf(err, VAULT_TEXT, "cannot write the vault file %.120s: %s", path, strerror(-rc));
     }
     return rc;
 }
@@ -165,11 +165,15 @@ int vault_file_load(struct env *env, const char *path, struct vault_file *f, cha
     if (rc == -ENOENT) {
         rc = 0;
     } else if (rc != 0) {
-        snprintf(err, VAULT_TEXT, "cannot read the vault's file %.120s: %s", path, strerror(-rc));
+        snprintf(err, VAULT_TEXT, "cannot read the vault file %.120s: %s", path, strerror(-rc));
     } else if (newest(f, both, &newer_format) < 0) {
         rc = newer_format ? ENV_EXIT_FORMAT : ENV_EXIT_DAMAGE;
-        snprintf(err, VAULT_TEXT, newer_format ? "the vault's file %.120s was written by a newer version"
-                                               : "the vault's file %.120s is damaged: put back a copy; or, if other nodes of the cluster run, remove it: they give this node the keys again", path);
+        snprintf(err, VAULT_TEXT,
+                 newer_format
+                     ? "the vault file %.120s was written by a newer version"
+                     : "the vault file %.120s is damaged: restore a copy or, if other nodes are "
+                       "running, remove it so that they send this node the keys again",
+                 path);
     } else if (memcmp(both, both + VAULT_COPY, VAULT_COPY) != 0) {
         rc = vault_file_store(env, path, f, err); /* a crash, or damage of one copy */
     }

@@ -117,7 +117,8 @@ static int refused(const struct service *s, long status, char err[VAULT_TEXT])
         find_text(s, "Message", message, sizeof message);
     }
     const char *name = strrchr(type, '#');
-    snprintf(err, VAULT_TEXT, "the key service answers %ld %.60s%s%.150s", status, name != NULL ? name + 1 : type, message[0] != '\0' ? ": " : "", message);
+    snprintf(err, VAULT_TEXT, "the key service returned %ld %.60s%s%.150s", status,
+             name != NULL ? name + 1 : type, message[0] != '\0' ? ": " : "", message);
     return -EACCES;
 }
 
@@ -126,7 +127,7 @@ static int call(struct service *s, const char *target, char err[VAULT_TEXT])
     CURL *c = curl_easy_init();
     struct curl_slist *headers = NULL;
     if (c == NULL || !sign(s, target, &headers)) {
-        snprintf(err, VAULT_TEXT, "the call to the key service cannot be made");
+        snprintf(err, VAULT_TEXT, "cannot create the request to the key service");
         curl_slist_free_all(headers);
         curl_easy_cleanup(c);
         return -EINVAL;
@@ -155,7 +156,8 @@ static int call(struct service *s, const char *target, char err[VAULT_TEXT])
     curl_slist_free_all(headers);
     curl_easy_cleanup(c);
     if (rc != CURLE_OK) {
-        snprintf(err, VAULT_TEXT, "the key service at %.80s does not answer: %.130s", s->host, why[0] != '\0' ? why : curl_easy_strerror(rc));
+        snprintf(err, VAULT_TEXT, "the key service at %.80s is not responding: %.130s", s->host,
+                 why[0] != '\0' ? why : curl_easy_strerror(rc));
         return -EIO;
     }
     return status == 200 ? 0 : refused(s, status, err);
@@ -170,7 +172,7 @@ static int take_bytes(struct service *s, const char *name, uint8_t *out, size_t 
     if (ok) {
         memcpy(out, text, *n);
     } else {
-        snprintf(err, VAULT_TEXT, "the key service answers without a usable %s", name);
+        snprintf(err, VAULT_TEXT, "the key service's response has no usable %s", name);
     }
     explicit_bzero(text, sizeof text);
     return ok ? 0 : -EPROTO;
@@ -199,7 +201,7 @@ static int service_lock(struct vault_provider *p, const uint8_t secret[CRYPT_KEY
     int rc = call(s, "TrentService.Encrypt", err);
     char *key = (char *)out; /* what an alias means now: it may be given to another key */
     if (rc == 0 && (!find_text(s, "KeyId", key, VAULT_LOCKED_MAX / 2) || key[strspn(key, LETTERS "/")] != '\0')) {
-        snprintf(err, VAULT_TEXT, "the key service answers without a usable KeyId");
+        snprintf(err, VAULT_TEXT, "the key service's response has no usable KeyId");
         rc = -EPROTO;
     }
     if (rc == 0) {
@@ -216,14 +218,15 @@ static int service_unlock(struct vault_provider *p, const uint8_t *locked, size_
     struct service *s = container_of(p, struct service, provider);
     size_t got = 0, head = strnlen((const char *)locked, n) + 1;
     if (head >= n) {
-        snprintf(err, VAULT_TEXT, "the vault's file does not say by which key it is locked");
+        snprintf(err, VAULT_TEXT, "the vault file does not identify the key that locked it");
         return -EINVAL;
     }
     write_body(s, (const char *)locked, "CiphertextBlob", locked + head, n - head);
     int rc = call(s, "TrentService.Decrypt", err);
     rc = rc == 0 ? take_bytes(s, "Plaintext", secret, CRYPT_KEY, &got, err) : rc;
     if (rc == 0 && got != CRYPT_KEY) {
-        snprintf(err, VAULT_TEXT, "the key service answers with something else than the vault's secret");
+        snprintf(err, VAULT_TEXT,
+                 "the key service returned something other than the vault's secret");
         rc = -EPROTO;
     }
     wipe(s);
@@ -258,7 +261,9 @@ static bool take_credentials(struct service *s, const struct vault_secret *secre
     snprintf(s->region, sizeof s->region, "%.*s", WORD_MAX, region);
     bool ok = take_word(&at, s->access_key) && take_word(&at, s->secret) && (take_word(&at, s->region) || *at == '\0') && at[strspn(at, " \t\r\n")] == '\0';
     if (!ok) {
-        snprintf(err, VAULT_TEXT, "setting vault-secret: the file must hold access key, secret and maybe a region, with blanks between them");
+        snprintf(err, VAULT_TEXT,
+                 "setting vault-secret: the file must contain the access key, the secret and "
+                 "optionally a region, separated by whitespace");
     }
     return ok;
 }
@@ -283,12 +288,17 @@ static bool take_url(struct service *s, const char *url, char err[VAULT_TEXT])
     const char *host = strstr(url, "://") + 3, *key = host + strspn(host, LETTERS "[]");
     size_t n = (size_t)(key - host), key_n = strlen(key);
     if (n == 0 || n >= sizeof s->host || key_n < 2 || key_n > KEY_MAX || key[0] != '/' || strspn(key, LETTERS "/") != key_n) {
-        snprintf(err, VAULT_TEXT, "setting vault: \"%.80s\" is not http(s)://HOST:PORT/KEY, with an id, an ARN or alias/NAME as KEY", url);
+        snprintf(err, VAULT_TEXT,
+                 "setting vault: \"%.80s\" is not http(s)://HOST:PORT/KEY, where KEY is an ID, an "
+                 "ARN or alias/NAME",
+                 url);
         return false;
     }
     memcpy(s->host, host, n);
     if (strncmp(url, "http:", 5) == 0 && !this_machine(s->host)) {
-        snprintf(err, VAULT_TEXT, "setting vault: without TLS only this machine may be asked, since the secret travels in the call: use https");
+        snprintf(err, VAULT_TEXT,
+                 "setting vault: http is allowed only for this machine, because requests contain "
+                 "the secret: use https");
         return false;
     }
     snprintf(s->key, sizeof s->key, "%s", key + 1);

@@ -22,7 +22,7 @@ static int file_unlock(struct vault_provider *p, const uint8_t *locked, size_t n
 {
     (void)p;
     if (n != CRYPT_KEY) {
-        snprintf(err, VAULT_TEXT, "the vault's file holds no key");
+        snprintf(err, VAULT_TEXT, "the vault file contains no key");
         return SLUICE_E_INVALID;
     }
     memcpy(secret, locked, CRYPT_KEY);
@@ -60,12 +60,12 @@ static int passphrase_key(struct passphrase *p, const uint8_t cost[AT_NONCE], ch
     }
     p->known = false;
     if (cost[0] == 0 || cost[0] > COST_LOG2_N_MAX || cost[1] != COST_R || cost[2] == 0 || cost[2] > COST_P_MAX) {
-        snprintf(err, VAULT_TEXT, "the vault's file asks for a cost of scrypt that is out of bounds");
+        snprintf(err, VAULT_TEXT, "the scrypt cost in the vault file is out of range");
         return SLUICE_E_INVALID;
     }
     uint64_t blocks = 1ull << cost[0];
     if (EVP_PBE_scrypt(p->secret->text, p->secret->n, cost + AT_SALT, SALT, blocks, cost[1], cost[2], 256 * blocks * cost[1], p->key, CRYPT_KEY) != 1) {
-        snprintf(err, VAULT_TEXT, "no memory for scrypt");
+        snprintf(err, VAULT_TEXT, "not enough memory for scrypt");
         return SLUICE_E_INVALID;
     }
     memcpy(p->cost, cost, AT_NONCE);
@@ -99,7 +99,7 @@ static int passphrase_unlock(struct vault_provider *provider, const uint8_t *loc
     struct passphrase *p = container_of(provider, struct passphrase, provider);
     int rc = n == LOCKED ? passphrase_key(p, locked, err) : SLUICE_E_INVALID;
     if (n != LOCKED || (rc == 0 && !crypt_open(p->key, locked + AT_NONCE, (struct crypt_bytes){locked, AT_NONCE}, (struct crypt_bytes){locked + AT_SEALED, n - AT_SEALED}, secret))) {
-        snprintf(err, VAULT_TEXT, "the vault's file was locked with another passphrase");
+        snprintf(err, VAULT_TEXT, "the vault file was locked with another passphrase");
         rc = SLUICE_E_INVALID;
     }
     return rc;
@@ -115,7 +115,8 @@ static void passphrase_close(struct vault_provider *provider)
 int vault_make_passphrase(struct vault_secret *secret, struct vault_provider **out, char err[VAULT_TEXT])
 {
     if (secret->n < 8) {
-        snprintf(err, VAULT_TEXT, "setting vault-secret: a passphrase has at least 8 characters");
+        snprintf(err, VAULT_TEXT,
+                 "setting vault-secret: the passphrase must have at least 8 characters");
         secret_free(secret);
         return SLUICE_E_INVALID;
     }

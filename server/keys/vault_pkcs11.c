@@ -42,7 +42,7 @@ struct session { CK_SESSION_HANDLE handle; CK_OBJECT_HANDLE key; uint8_t id[ID_M
 
 static int failed(CK_RV rv, const char *what, char err[VAULT_TEXT])
 {
-    snprintf(err, VAULT_TEXT, "the token: %s: %s", what, p11_kit_strerror(rv));
+    snprintf(err, VAULT_TEXT, "PKCS#11 token: %s: %s", what, p11_kit_strerror(rv));
     return -EIO;
 }
 
@@ -52,7 +52,7 @@ static int find_slot(struct token *t, CK_SLOT_ID *slot, char err[VAULT_TEXT])
     CK_ULONG n = SLOTS_MAX;
     CK_RV rv = t->module->C_GetSlotList(CK_TRUE, slots, &n);
     if (rv != CKR_OK) {
-        return failed(rv, "list of slots", err);
+        return failed(rv, "cannot list the slots", err);
     }
     for (CK_ULONG i = 0; i < n; i++) {
         CK_TOKEN_INFO info;
@@ -61,7 +61,7 @@ static int find_slot(struct token *t, CK_SLOT_ID *slot, char err[VAULT_TEXT])
             return 0;
         }
     }
-    snprintf(err, VAULT_TEXT, "the token: none that the setting vault describes is present");
+    snprintf(err, VAULT_TEXT, "no PKCS#11 token matches the vault setting");
     return -ENODEV;
 }
 
@@ -78,12 +78,14 @@ static int log_in(struct token *t, struct session *s, char err[VAULT_TEXT])
 static int open_session(struct token *t, struct session *s, char err[VAULT_TEXT])
 {
     if (t->pin_refused) {
-        snprintf(err, VAULT_TEXT, "the token refused the PIN; it is not tried again before the node is restarted, or the token might lock itself");
+        snprintf(err, VAULT_TEXT,
+                 "the token refused the PIN; to avoid locking the token, the node does not retry "
+                 "until it is restarted");
         return -EACCES;
     }
     CK_RV rv = t->ready ? CKR_OK : p11_kit_module_initialize(t->module);
     if (rv != CKR_OK) {
-        return failed(rv, "start of its module", err);
+        return failed(rv, "cannot initialize the module", err);
     }
     t->ready = true;
     CK_SLOT_ID slot;
@@ -129,7 +131,7 @@ static int find_key(struct token *t, struct session *s, char err[VAULT_TEXT])
         t->module->C_FindObjectsFinal(s->handle);
     }
     if (rv != CKR_OK) {
-        return failed(rv, "search for the key", err);
+        return failed(rv, "cannot search for the key", err);
     }
     if (n == 0) {
         s->key = CK_INVALID_HANDLE;
@@ -153,7 +155,7 @@ static int make_key(struct token *t, struct session *s, const uint8_t id[16], ch
         {CKA_DECRYPT, &yes, sizeof yes}, {CKA_VALUE_LEN, &bytes, sizeof bytes}, {CKA_LABEL, t->object, strlen(t->object)}, {CKA_ID, s->id, s->id_n},
     };
     CK_RV rv = t->module->C_GenerateKey(s->handle, &how, what, ARRAY_LEN(what), &s->key);
-    return rv == CKR_OK ? 0 : failed(rv, "making the key", err);
+    return rv == CKR_OK ? 0 : failed(rv, "cannot generate the key", err);
 }
 
 /* ---- locking ---- */
@@ -210,7 +212,7 @@ static int check_opens(struct token *t, const struct session *s, const struct no
     uint8_t opened[CRYPT_KEY];
     int rc = decrypt(t, s, &used, sealed, opened, err);
     if (rc == 0 && memcmp(opened, secret, CRYPT_KEY) != 0) {
-        snprintf(err, VAULT_TEXT, "the token does not open what it has just locked");
+        snprintf(err, VAULT_TEXT, "the token cannot decrypt data that it has just encrypted");
         rc = -EIO;
     }
     explicit_bzero(opened, sizeof opened);
@@ -260,7 +262,7 @@ static int token_unlock(struct vault_provider *provider, const uint8_t *locked, 
     struct session s = {.handle = CK_INVALID_HANDLE, .key = CK_INVALID_HANDLE, .id_n = n > 0 ? locked[0] : ID_MAX + 1};
     size_t rest = 1 + s.id_n + SEALED;
     if (s.id_n > ID_MAX || n < rest + CRYPT_NONCE || n > rest + NONCE_MAX) {
-        snprintf(err, VAULT_TEXT, "the vault's file holds nothing that a token has locked");
+        snprintf(err, VAULT_TEXT, "the vault file was not locked by a token");
         return SLUICE_E_INVALID;
     }
     struct nonce nonce = {.n = n - rest};

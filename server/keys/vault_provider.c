@@ -42,7 +42,7 @@ int vault_provider_make(struct env *env, const struct settings *s, struct vault_
         return SLUICE_E_INVALID;
     }
     if (file && s->vault_secret[0] != '\0') {
-        snprintf(err, VAULT_TEXT, "setting vault-secret: vault = file asks for none");
+        snprintf(err, VAULT_TEXT, "setting vault-secret: vault = file does not use a secret");
         return SLUICE_E_INVALID;
     }
     if (file) {
@@ -50,7 +50,11 @@ int vault_provider_make(struct env *env, const struct settings *s, struct vault_
         return 0;
     }
     if (s->vault_secret[0] == '\0') {
-        snprintf(err, VAULT_TEXT, "setting vault-secret: vault = %.80s needs the file with %s", s->vault, passphrase ? "the passphrase" : token ? "the token's PIN" : "access key and secret");
+        snprintf(err, VAULT_TEXT, "setting vault-secret: vault = %.80s needs a file with %s",
+                 s->vault,
+                 passphrase ? "the passphrase"
+                 : token    ? "the token's PIN"
+                            : "the access key and secret");
         return SLUICE_E_INVALID;
     }
     struct vault_secret *secret = read_secret(env, s->vault_secret, err);

@@ -93,7 +93,7 @@ bool lane_clock_look(struct lane *l)
     if (l->ticks == 0) {
         l->began_ms = l->clock_stepped_ms = env_now_ms(l->env);
     } else if (step > 1000 || step < -1000) {
-        log_warn(&l->log, "the wall clock stepped", "lane=%u ms=%lld", l->number, (long long)step);
+        log_warn(&l->log, "the system clock jumped", "lane=%u ms=%lld", l->number, (long long)step);
         l->clock_stepped_ms = env_now_ms(l->env);
         l->clock_ahead_ms = step > LANE_CLOCK_AHEAD_MS ? l->clock_stepped_ms : l->clock_ahead_ms;
         back = step < -LANE_CLOCK_AHEAD_MS;
@@ -125,7 +125,7 @@ bool lane_node_removed(const struct lane *l, uint32_t node)
 bool lane_removed(const struct lane *l, char why[120])
 {
     uint32_t own = l->node->identity.node_id;
-    snprintf(why, 120, "node %u was removed from the cluster: ask another of its nodes", own);
+    snprintf(why, 120, "node %u was removed from the cluster: connect to another node", own);
     return lane_node_removed(l, own) || (l->removed && l->groups != NULL && links_next_up(groups_links(l->groups), 0) == 0);
 }
 

@@ -14,39 +14,56 @@
 #define LANE_METRICS(X) \
     X(connections, "connections", "gauge", "Open client connections.") \
     X(peer_connections, "peer_connections", "gauge", "Open connections from other nodes.") \
-    X(connections_total, "connections_total", "counter", "Client connections that the node accepted.") \
-    X(connections_refused_total, "connections_refused_total", "counter", "Connections that the node refused, or closed because of a protocol error.") \
-    X(tls_failures_total, "tls_failures_total", "counter", "Connections that failed in TLS, mostly because of a refused certificate.") \
+    X(connections_total, "connections_total", "counter", "Client connections accepted.") \
+    X(connections_refused_total, "connections_refused_total", "counter", \
+      "Connections refused, or closed because of a protocol error.") \
+    X(tls_failures_total, "tls_failures_total", "counter", \
+      "Connections that failed with a TLS error, usually a rejected certificate.") \
     X(origin_refused_total, "origin_refused_total", "counter", \
-      "Requests from web pages that the node refused because allowed-origins does not list them.") \
+      "Browser requests refused because their origin is not in allowed-origins.") \
     X(bytes_received_total, "received_bytes_total", "counter", "Bytes received from clients.") \
     X(bytes_sent_total, "sent_bytes_total", "counter", "Bytes sent to clients.") \
     X(put_records_total, "put_records_total", "counter", "Acknowledged records.") \
     X(put_bytes_total, "put_bytes_total", "counter", "Bytes of acknowledged batches.") \
-    X(put_duplicates_total, "put_duplicates_total", "counter", "Batches that arrived a second time. Each was stored once.") \
-    X(put_throttled_total, "put_throttled_total", "counter", "Batches that a shard refused because of its write limit.") \
-    X(fenced_producers, "fenced_producers", "gauge", "Source shards that applications write exactly once into shards which have a replica on this node.") \
-    X(put_slowed_total, "put_slowed_total", "counter", "Batches that waited because a live replica was too far behind.") \
-    X(reads_throttled_total, "reads_throttled_total", "counter", "Reads that a shard refused because of its read limit.") \
-    X(measured_dropped_total, "measured_dropped_total", "counter", "Figures for CloudWatch's metrics that had no room until they were told.") \
-    X(fetch_records_total, "fetch_records_total", "counter", "Records that readers fetched.") \
-    X(fetch_bytes_total, "fetch_bytes_total", "counter", "Bytes of batches that readers fetched.") \
-    X(fetch_waiting, "fetch_waiting", "gauge", "Fetches that wait for new records.") \
-    X(fetch_memory_bytes, "fetch_memory_bytes", "gauge", "Memory of answers that readers have not taken yet.") \
-    X(fetch_memory_waiting, "fetch_memory_waiting", "gauge", "Fetches that wait for memory.") \
+    X(put_duplicates_total, "put_duplicates_total", "counter", \
+      "Duplicate batches received. Each batch is stored only once.") \
+    X(put_throttled_total, "put_throttled_total", "counter", \
+      "Batches rejected by a shard's write limit.") \
+    X(fenced_producers, "fenced_producers", "gauge", \
+      "Exactly-once producers (one per application and source shard) tracked by the replicas on " \
+      "this node.") \
+    X(put_slowed_total, "put_slowed_total", "counter", \
+      "Batches delayed by backpressure because a live replica was too far behind.") \
+    X(reads_throttled_total, "reads_throttled_total", "counter", \
+      "Reads rejected by a shard's read limit.") \
+    X(measured_dropped_total, "measured_dropped_total", "counter", \
+      "CloudWatch data points dropped because the buffer filled before they were reported.") \
+    X(fetch_records_total, "fetch_records_total", "counter", "Records fetched by readers.") \
+    X(fetch_bytes_total, "fetch_bytes_total", "counter", "Bytes of batches fetched by readers.") \
+    X(fetch_waiting, "fetch_waiting", "gauge", "Fetches waiting for new records.") \
+    X(fetch_memory_bytes, "fetch_memory_bytes", "gauge", \
+      "Memory used by fetch responses that readers have not received yet.") \
+    X(fetch_memory_waiting, "fetch_memory_waiting", "gauge", "Fetches waiting for memory.") \
     X(fetch_memory_waits_total, "fetch_memory_waits_total", "counter", "Fetches that had to wait for memory.") \
     X(subscriptions, "subscriptions", "gauge", "Open subscriptions to shards that this node leads.") \
-    X(subscriptions_total, "subscriptions_total", "counter", "Subscriptions that the node accepted.") \
+    X(subscriptions_total, "subscriptions_total", "counter", "Subscriptions accepted.") \
     X(push_records_total, "push_records_total", "counter", "Records pushed to subscribers.") \
     X(push_bytes_total, "push_bytes_total", "counter", "Bytes of batches pushed to subscribers.") \
-    X(connections_stalled_total, "connections_stalled_total", "counter", "Connections that the node closed because they did not read their answers while memory was short.") \
-    X(requests_in_flight, "requests_in_flight", "gauge", "Requests without an answer yet.") \
-    X(handed_over_total, "lane_hand_overs_total", "counter", "Requests that one lane handed to another.") \
-    X(busy, "lanes_busy", "gauge", "Lanes that hardly rest: more work would have to wait.") \
-    X(trims_total, "trims_total", "counter", "Times that a shard deleted expired records.") \
-    X(time_ahead, "shards_time_ahead", "gauge", "Shards led by this node that give records a time more than a minute ahead of the nodes' clocks.") \
-    X(closed_total, "shards_closed_total", "counter", "Shards led by this node that a split or merge closed.") \
-    X(memory_bytes, "memory_bytes", "gauge", "Memory in use out of the setting memory.")
+    X(connections_stalled_total, "connections_stalled_total", "counter", \
+      "Connections closed because the client did not read its responses while memory was low.") \
+    X(requests_in_flight, "requests_in_flight", "gauge", "Requests in flight.") \
+    X(handed_over_total, "lane_hand_overs_total", "counter", \
+      "Requests handed from one lane to another.") \
+    X(busy, "lanes_busy", "gauge", \
+      "Lanes that are almost never idle, so that additional work would be queued.") \
+    X(trims_total, "trims_total", "counter", \
+      "Number of times that a shard deleted expired records.") \
+    X(time_ahead, "shards_time_ahead", "gauge", \
+      "Shards led by this node whose record timestamps are more than a minute ahead of the " \
+      "nodes' clocks.") \
+    X(closed_total, "shards_closed_total", "counter", \
+      "Shards led by this node that were closed by a split or merge.") \
+    X(memory_bytes, "memory_bytes", "gauge", "Memory in use that counts toward the memory setting.")
 /* clang-format on */
 
 enum {

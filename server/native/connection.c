@@ -147,7 +147,7 @@ static void withhold(struct request *r)
 {
     Sluice__Error e = SLUICE__ERROR__INIT;
     e.code = SLUICE_E_DENIED;
-    e.message = (char *)(uintptr_t)"the right to read was withdrawn";
+    e.message = (char *)(uintptr_t)"the permission to read was revoked";
     free(r->head);
     r->head = frame_encode(FRAME_ERROR, r->correlation, &e, 0, &r->head_len);
     r->code = SLUICE_E_DENIED;
@@ -300,7 +300,10 @@ static bool takes_nothing(struct connection *c, uint64_t now)
     if (log_limit_ok(&c->lane->limit_protocol, now, 10, 10000)) {
         char peer[96];
         env_conn_peer(&c->conn, peer, sizeof peer);
-        log_warn(&c->lane->log, "connection closed", "peer=%s reason=\"it does not take its answers and memory for them is short\" unsent=%llu", peer, (unsigned long long)unsent);
+        log_warn(&c->lane->log, "connection closed",
+                 "peer=%s reason=\"the client is not reading its responses and memory is low\" "
+                 "unsent=%llu",
+                 peer, (unsigned long long)unsent);
     }
     return true;
 }
@@ -448,7 +451,8 @@ static void take_frame(struct connection *c, struct frame *f)
     }
     if (c->state == CONNECTION_PEER_LINK) {
         if (f->kind != FRAME_LINK) {
-            connection_refuse(c, SLUICE_E_PROTOCOL, f->correlation, "a link carries nothing but link frames");
+            connection_refuse(c, SLUICE_E_PROTOCOL, f->correlation,
+                              "only link frames are allowed on a link");
             return;
         }
         c->last_ms = env_now_ms(c->lane->env);
@@ -456,7 +460,8 @@ static void take_frame(struct connection *c, struct frame *f)
         return;
     }
     if (c->state == CONNECTION_PEER_CONTROL && !c->formed && f->kind != FRAME_FORM && f->kind != FRAME_PING) {
-        connection_refuse(c, SLUICE_E_WRONG_CLUSTER, f->correlation, "a node that is not in the cluster may only ask to be taken in");
+        connection_refuse(c, SLUICE_E_WRONG_CLUSTER, f->correlation,
+                          "a node that is not in the cluster may only request to join");
         return;
     }
     request_dispatch(c, f);
@@ -583,7 +588,8 @@ void connections_access(struct lane *l)
             request_subscriptions_judge(c);
         } else {
             request_subscriptions_forget(c);
-            connection_refuse(c, SLUICE_E_UNAUTHENTICATED, 0, "the user or his access key was disabled or deleted");
+            connection_refuse(c, SLUICE_E_UNAUTHENTICATED, 0,
+                              "the user or their access key was disabled or deleted");
         }
     }
 }

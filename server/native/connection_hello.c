@@ -74,7 +74,10 @@ static void check_peer(struct hello_check *h)
     uint64_t known = m != NULL ? m->incarnation : 0, position = m != NULL ? m->position : 0;
     if (known > h->incarnation) {
         h->code = SLUICE_E_OLDER_COPY;
-        snprintf(h->why, sizeof h->why, "older disk copy: life %llu of node %u, but life %llu was seen", (unsigned long long)h->incarnation, h->node, (unsigned long long)known);
+        snprintf(
+            h->why, sizeof h->why,
+            "older disk copy: incarnation %llu of node %u, but incarnation %llu was already seen",
+            (unsigned long long)h->incarnation, h->node, (unsigned long long)known);
         return;
     }
     /* A node that came back with an empty disk was given new raft ids by the controller: what its earlier lives acknowledged is void. It says so itself, as the map here may be
@@ -95,7 +98,8 @@ static void check_peer(struct hello_check *h)
     /* A folder that was put back to where it stood before its last start begins that incarnation a second time: the number alone does not tell. */
     if (known == h->incarnation && m != NULL && m->life != 0 && h->life != 0 && m->life != h->life) {
         h->code = SLUICE_E_OLDER_COPY;
-        snprintf(h->why, sizeof h->why, "older disk copy: node %u began its life %llu twice", h->node, (unsigned long long)h->incarnation);
+        snprintf(h->why, sizeof h->why, "older disk copy: node %u started incarnation %llu twice",
+                 h->node, (unsigned long long)h->incarnation);
         return;
     }
     /* The setting `cluster` may name none of today's members. Who calls is answered, or there would never be a map here to tell the addresses. */
@@ -211,8 +215,8 @@ static int by_ticket(struct connection *c, const Sluice__Hello *m, struct caller
     }
     if (code != 0) {
         err_set(why, code == SLUICE_E_UNAUTHENTICATED
-                         ? "the statement's time is over, or its user was disabled"
-                         : "this node cannot open the cluster's own key now");
+                         ? "the statement has timed out, or its user was disabled"
+                         : "the cluster's own key is unavailable on this node");
     }
     return code;
 }
@@ -239,14 +243,14 @@ static int by_proof(struct connection *c, const Sluice__Hello *m, char why[ERR_M
         err_set(why,
                 code == SLUICE_E_UNAUTHENTICATED
                     ? "there is no access key %.64s, or it or its user is disabled"
-                    : "access key %.64s: this node cannot open the secrets of access keys now",
+                    : "access key %.64s: this node currently cannot decrypt access key secrets",
                 named);
         return code;
     }
     uint8_t binding[HELLO_BINDING];
     if (!tls_conn_binding(&c->conn, binding) && tls_conn_secure(&c->conn)) { /* a proof without one would be good on any connection without TLS */
         return err_code(SLUICE_E_UNAUTHENTICATED, why,
-                        "the TLS connection has nothing that a proof could be bound to");
+                        "the TLS connection provides no channel binding for authentication");
     }
     const struct hello_claim claim = {.access_key = m->access_key, .time_ms = m->time_ms, .proof = m->proof.data, .n = m->proof.len};
     switch (hello_proof_check(&claim, secret, env_wall_ms(c->lane->env), binding)) {
@@ -275,14 +279,14 @@ static int identify(struct connection *c, const Sluice__Hello *m, char why[ERR_M
         code = by_certificate(c, peer, why);
     } else if (!access_has_users(l->access) && !is_own_key(l->node, m)) {
         code = SLUICE_E_NOT_READY;
-        err_set(why, "the node does not know the cluster's users yet");
+        err_set(why, "the node has not loaded the cluster's users yet");
     } else if (peer->kind == TLS_PEER_USER) {
         code = by_certificate(c, peer, why);
     } else if (m->access_key[0] != '\0') {
         code = by_proof(c, m, why);
     } else {
-        err_set(why, "an access key (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY) or a user's "
-                     "certificate (SLUICE_CERT, SLUICE_KEY) is needed");
+        err_set(why, "an access key (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY) or a user "
+                     "certificate (SLUICE_CERT, SLUICE_KEY) is required");
     }
     if (c->caller.ticket_until_ms == 0) { /* else policies are asked about the way that the user came, not about the worker's */
         char address[96];
@@ -321,7 +325,8 @@ static void hello_client(struct connection *c, const Sluice__Hello *m, uint64_t 
     }
     int code = lane_removed(c->lane, why) ? SLUICE_E_REFUSED : identify(c, m, why);
     if (code == 0 && (m->job[0] != '\0' || m->jobs) && c->caller.ticket_until_ms != 0) {
-        snprintf(why, sizeof why, "who reads streams for a statement acts for no job");
+        snprintf(why, sizeof why,
+                 "a connection that reads streams for a statement cannot act for a job");
         code = SLUICE_E_DENIED;
     }
     if (code == 0 && m->front && (!caller_may_all(&c->caller) || m->job[0] != '\0')) {
@@ -356,9 +361,12 @@ static bool peer_proved(struct connection *c, uint32_t node, uint64_t correlatio
     }
     char why[120];
     if (who->kind == TLS_PEER_NODE) {
-        snprintf(why, sizeof why, "who says to be node %u has the certificate of node %u", node, who->node);
+        snprintf(why, sizeof why,
+                 "the peer claims to be node %u but has the certificate of node %u", node,
+                 who->node);
     } else {
-        snprintf(why, sizeof why, "who says to be node %u has no node's certificate", node);
+        snprintf(why, sizeof why, "the peer claims to be node %u but has no node certificate",
+                 node);
     }
     connection_refuse(c, SLUICE_E_REFUSED, correlation, why);
     return false;
@@ -393,15 +401,19 @@ static void hello_peer(struct connection *c, const Sluice__Hello *m, uint64_t co
         return;
     }
     if (m->node_id == 0 || m->node_id == id->node_id) {
-        connection_refuse(c, SLUICE_E_REFUSED, correlation, "another node uses this node's number, or a node calls itself");
+        connection_refuse(c, SLUICE_E_REFUSED, correlation,
+                          "another node uses this node's ID, or the node connected to itself");
         return;
     }
     if (m->to_node != 0 && m->to_node != id->node_id) {
-        connection_refuse(c, SLUICE_E_REFUSED, correlation, "this is another node than the one called");
+        connection_refuse(c, SLUICE_E_REFUSED, correlation,
+                          "this is not the node that the peer tried to reach");
         return;
     }
     if (settings_auth(&l->node->settings) && !settings_tls(&l->node->settings)) {
-        connection_refuse(c, SLUICE_E_UNAUTHENTICATED, correlation, "this node has auth = on without TLS: no other node can prove here that it is one");
+        connection_refuse(
+            c, SLUICE_E_UNAUTHENTICATED, correlation,
+            "this node has auth = on without TLS, so it cannot authenticate other nodes");
         return;
     }
     c->caller.kind = CALLER_NODE;
@@ -457,7 +469,8 @@ void connection_hello(struct connection *c, const struct frame *f)
     }
     if (m->version_min > FRAME_VERSION || m->version_max < FRAME_VERSION) {
         char why[120];
-        snprintf(why, sizeof why, "this node speaks version %d, the caller %u to %u", FRAME_VERSION, m->version_min, m->version_max);
+        snprintf(why, sizeof why, "this node supports protocol version %d, the caller %u to %u",
+                 FRAME_VERSION, m->version_min, m->version_max);
         connection_refuse(c, SLUICE_E_VERSION, f->correlation, why);
     } else if (m->role == SLUICE__HELLO__ROLE__PEER) {
         hello_peer(c, m, f->correlation);

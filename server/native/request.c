@@ -63,11 +63,13 @@ void request_dispatch(struct connection *c, struct frame *f)
     }
     bool peers_only = f->kind >= FRAME_LINK && !request_of_clients(f->kind);
     if (peers_only && !r->from_peer) {
-        request_error(r, SLUICE_E_REFUSED, "requests of this kind are taken from nodes of the cluster only", 0, 0);
+        request_error(r, SLUICE_E_REFUSED, "only nodes of the cluster may send this request", 0, 0);
         return;
     }
     if (c->caller.ticket_until_ms != 0 && !ticket_allows(f->kind)) {
-        request_error(r, SLUICE_E_DENIED, "a worker that runs a statement may read streams for its user, and nothing else", 0, 0);
+        request_error(r, SLUICE_E_DENIED,
+                      "a worker that runs a statement may only read streams on behalf of its user",
+                      0, 0);
         return;
     }
     if (!l->serving && f->kind != FRAME_FORM && f->kind != FRAME_PING) {
@@ -103,7 +105,7 @@ static void run_here(struct request *r)
 {
     struct shard *s = shard_find(r->at, r->group);
     if (s == NULL) {
-        request_error(r, SLUICE_E_NOT_LEADER, "the shard has left this node", 0, 0);
+        request_error(r, SLUICE_E_NOT_LEADER, "the shard is no longer on this node", 0, 0);
         return;
     }
     r->run(s, r);

@@ -20,7 +20,7 @@ static const char *parse_fence(struct request *r, const Sluice__Fence *m)
     e->source.shard = m->source_shard;
     e->epoch = m->epoch;
     e->run = m->run;
-    return e->epoch == 0 || e->run == 0 ? "epochs and runs begin at 1" : NULL;
+    return e->epoch == 0 || e->run == 0 ? "epochs and runs must be at least 1" : NULL;
 }
 
 /* Authorizes the caller on the application that owns the fenced producer. Write access to the

@@ -52,7 +52,8 @@ bool request_take_delegation(struct request *r, struct frame *f)
     }
     struct delegation d;
     if (len == 0 || !delegation_decode(&d, f->message, len)) {
-        request_error(r, SLUICE_E_DENIED, "a front's request must name its user", 0, 0);
+        request_error(r, SLUICE_E_DENIED, "a request on behalf of a user must name that user", 0,
+                      0);
         return false;
     }
     f->message += len;
@@ -110,7 +111,8 @@ bool request_allowed(struct request *r)
     uint64_t consumer = r->kind == FRAME_SUBSCRIBE ? r->u.subscribe.consumer : 0;
     sluice_assert(r->at == l);
     if (l->access == NULL || l->map == NULL) {
-        request_error(r, SLUICE_E_NOT_READY, "the node does not know yet who may do what", 0, 100);
+        request_error(r, SLUICE_E_NOT_READY, "this node has not loaded the users and policies yet",
+                      0, 100);
         return false;
     }
     struct rights_memo *memo = memo_of(r->conn);
@@ -131,7 +133,10 @@ bool request_allowed(struct request *r)
     }
     if (consumer != 0 && cluster_map_consumer_by_id(s, consumer) == NULL) {
         bool old = l->map->version < r->u.subscribe.map_version;
-        request_error(r, old ? SLUICE_E_NOT_READY : SLUICE_E_NOT_FOUND, old ? "this node does not know the consumer yet" : "no such consumer", 0, old ? 50 : 0);
+        request_error(r, old ? SLUICE_E_NOT_READY : SLUICE_E_NOT_FOUND,
+                      old ? "this node has not received the consumer's registration yet"
+                          : "no such consumer",
+                      0, old ? 50 : 0);
         return false;
     }
     struct rights_asked asked;

@@ -27,7 +27,7 @@ void request_trim(struct request *r, const struct frame *f)
     } else if (s != NULL && !acting_owns_stream(r->caller, s->account, s->name)) {
         /* No policy can allow this: only the job's worker knows what has been delivered. */
         request_error(r, SLUICE_E_DENIED,
-                      "only a worker that acts for the delivery trims its records", 0, 0);
+                      "only a worker that acts for the delivery may trim its records", 0, 0);
     } else {
         request_to_shard(r, shard_direct_trim);
     }

@@ -132,7 +132,7 @@ static void forward_to_lane_zero(struct request *r, const struct frame *f,
                                  const ProtobufCMessage *m, void (*run)(struct env_msg *msg))
 {
     if (m == NULL) {
-        request_error(r, SLUICE_E_PROTOCOL, "malformed message of a worker", 0, 0);
+        request_error(r, SLUICE_E_PROTOCOL, "malformed message from a worker", 0, 0);
     } else if (request_message_allowed(r, m) && request_keep_message(r, f)) {
         r->conn->works = true;
         r->at = r->home->node->lanes[0];
@@ -157,7 +157,7 @@ void request_work_done(struct request *r, const struct frame *f)
 {
     Sluice__WorkDone *m = sluice__work_done__unpack(unpack_memory(), f->message_len, f->message);
     if (m != NULL && m->id == 0) {
-        request_error(r, SLUICE_E_INVALID, "no work has the number 0", 0, 0);
+        request_error(r, SLUICE_E_INVALID, "0 is not a valid task ID", 0, 0);
     } else {
         forward_to_lane_zero(r, f, m != NULL ? &m->base : NULL, finish_on_lane_zero);
     }

@@ -134,7 +134,8 @@ static bool may_read(struct admin *a, const struct http_request *r)
 
 static void answer_login(struct http_request *r)
 {
-    static const char text[] = "access key and secret of a user who may do sluice:GetMetrics are needed\n";
+    static const char text[] = "authentication required: use the access key and secret of a user "
+                               "with the sluice:GetMetrics permission\n";
     const struct http_header headers[] = {{http_view_of("Content-Type"), http_view_of("text/plain; charset=utf-8")}, {http_view_of("WWW-Authenticate"), http_view_of("Basic realm=\"sluice\"")}};
     const struct http_answer_head head = {.status = 401, .headers = headers, .n_headers = ARRAY_LEN(headers)};
     const struct iovec iov = {.iov_base = (void *)(uintptr_t)text, .iov_len = sizeof text - 1};
@@ -174,7 +175,7 @@ static void on_request(void *arg, struct http_request *r)
         a->n_gathering++;
         a->o.gather(a->o.arg, gathered, g);
     } else {
-        answer_text(r, 404, "there is /metrics, /health/live and /health/ready");
+        answer_text(r, 404, "not found; try /metrics, /health/live or /health/ready");
     }
 }
 

@@ -122,7 +122,8 @@ static void refused(void *arg, uint32_t node, int code, const char *message)
     struct lane *l = arg;
     if (log_limit_ok(&l->limit_refused, env_now_ms(l->env), 5, 60000)) {
         char reason[256];
-        log_error(&l->log, "a peer refuses this node", "peer=%u code=%s reason=\"%s\"", node, sluice_error_name(code), log_quoted(reason, sizeof reason, message));
+        log_error(&l->log, "a peer refused this node", "peer=%u code=%s reason=\"%s\"", node,
+                  sluice_error_name(code), log_quoted(reason, sizeof reason, message));
     }
     l->removed = l->removed || code == SLUICE_E_NOT_FOUND;
     /* F27: this disk lacks what it once acknowledged. Its votes could undo that, and it would follow without ever being counted: the node ends, and joins anew when its
@@ -137,11 +138,12 @@ static void conflict(void *arg, uint64_t group, uint32_t node)
     struct lane *l = arg;
     char why[ERR_MAX];
     int rc = journal_hold(l->journal);
-    err_set(why,
-            "the cluster went on without acknowledged records that this node has (group %llu): "
-            "node %u had lost them. Nothing is dropped here; start again to see the ways out%s",
-            (unsigned long long)group, node, rc != 0 ? " (that could not be noted)" : "");
-    log_error(&l->log, "records at stake", "lane=%u reason=\"%s\"", l->number, why);
+    err_set(
+        why,
+        "the cluster continued without acknowledged records that this node still has (group %llu), "
+        "because node %u lost them. This node keeps them; restart it to see the recovery options%s",
+        (unsigned long long)group, node, rc != 0 ? " (this state could not be saved)" : "");
+    log_error(&l->log, "acknowledged records are at risk", "lane=%u reason=\"%s\"", l->number, why);
     env_fatal(l->env, ENV_EXIT_DAMAGE, why);
 }
 
@@ -198,8 +200,8 @@ static void open_storage(struct lane *l)
     memcpy(go.cluster_id, n->shared.identity.cluster_id, 16);
     rc = groups_open(&l->groups, &go);
     if (rc != 0) {
-        log_error(&l->log, "cannot start the groups", "lane=%u code=%d", l->number, rc);
-        env_fatal(l->env, rc > 0 ? rc : ENV_EXIT_MEMORY, "cannot start the groups");
+        log_error(&l->log, "cannot start the Raft groups", "lane=%u code=%d", l->number, rc);
+        env_fatal(l->env, rc > 0 ? rc : ENV_EXIT_MEMORY, "cannot start the Raft groups");
     }
 }
 
@@ -380,11 +382,12 @@ static void serve_here(struct lane *l, void *arg)
     free(found);
     int e = l->recovered->given_up ? journal_give_up(l->journal) : 0;
     if (e != 0) {
-        env_fatal(l->env, ENV_EXIT_DISK, "cannot note that missing records are given up");
+        env_fatal(l->env, ENV_EXIT_DISK,
+                  "cannot record that the loss of the missing records was accepted");
         return;
     }
     if (env_timer_init(l->env, &l->tick, tick) != 0 || env_timer_init(l->env, &l->status_timer, status_due) != 0) {
-        env_fatal(l->env, ENV_EXIT_MEMORY, "no timers");
+        env_fatal(l->env, ENV_EXIT_MEMORY, "cannot create timers");
         return;
     }
     struct map_node nodes[NODES_MAX];

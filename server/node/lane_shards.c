@@ -50,7 +50,9 @@ void lane_open_recovered(struct lane *l)
             bool lost = g->lost || (g->raft_id == 0 && !g->removed); /* without its first record nobody knows whose votes these are */
             lane_past_add(l, g->group, g->raft_id, lost);
             if (lost && !g->removed) {
-                log_error(&l->log, "replica lost by damage; it will join anew", "group=%llu generation=%u", (unsigned long long)g->group, (uint32_t)g->raft_id);
+                log_error(&l->log, "replica lost because of damage; it will be rebuilt",
+                          "group=%llu generation=%u", (unsigned long long)g->group,
+                          (uint32_t)g->raft_id);
             }
             continue;
         }
@@ -59,7 +61,8 @@ void lane_open_recovered(struct lane *l)
         int rc = shard_open(l, &o, &s);
         if (rc == -EIO || rc == ENV_EXIT_DAMAGE) {
             /* Part of its Raft log is damaged: it must not vote with what is left. */
-            log_error(&l->log, "replica damaged; it will join anew", "group=%llu code=%d", (unsigned long long)g->group, rc);
+            log_error(&l->log, "replica damaged; it will be rebuilt", "group=%llu code=%d",
+                      (unsigned long long)g->group, rc);
             lane_past_add(l, g->group, g->raft_id, true);
             continue;
         }
@@ -132,7 +135,8 @@ static void open_wanted(struct lane *l, const struct map_shard *m, const struct 
     struct lane_past *past = past_of(l, m->group);
     if (past == NULL && perhaps_forgotten(l, m)) {
         if (l->new_groups != 0) {
-            log_error(&l->log, "replica perhaps lost by damage; it will join anew", "group=%llu generation=%u", (unsigned long long)m->group, mine->generation);
+            log_error(&l->log, "replica possibly lost because of damage; it will be rebuilt",
+                      "group=%llu generation=%u", (unsigned long long)m->group, mine->generation);
             lane_past_add(l, m->group, raft_id, true)->pinned = true;
             lane_status_changed(l);
         }

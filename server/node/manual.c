@@ -13,22 +13,22 @@ static const struct {
     int status;
     const char *meaning, *advice;
 } exits[] = {
-    {0, "The node was asked to stop, and everything is on the disk.", ""},
-    {1, "The node could not start or had to end. The log gives the reason.",
-     "Remove the cause that the log names."},
-    {2, "A setting is unknown or impossible.", "Correct the setting that the log names."},
+    {0, "The node shut down on request, and all data is on disk.", ""},
+    {1, "The node failed to start or stopped with an error. The log gives the reason.",
+     "Fix the cause reported in the log."},
+    {2, "A setting is unknown or invalid.", "Correct the setting reported in the log."},
     {ENV_EXIT_DISK, "The disk failed or is full.",
-     "Start the node again: it finds out what the disk holds. Replace the disk if it fails again."},
+     "Restart the node to recover the data on the disk. Replace the disk if it fails again."},
     {ENV_EXIT_IDENTITY,
-     "The data folder belongs to another node or cluster, or is an older copy of itself.",
-     "Never start it. Empty the folder and let the node join again."},
-    {ENV_EXIT_DAMAGE, "The data is damaged, and this node alone cannot repair it.",
-     "Keep the folder for inspection. Start with an empty one, and the other nodes fill it. "
-     "A cluster of one node needs a backup."},
-    {ENV_EXIT_LOCKED, "Another process uses the data folder.", "End that process first."},
-    {ENV_EXIT_FORMAT, "A newer version has written the data.", "Install the newer version."},
-    {ENV_EXIT_MEMORY, "Memory or threads ran out.",
-     "Raise the limits of the process, or lower the settings memory and cache."},
+     "The data directory belongs to another node or cluster, or is an outdated copy.",
+     "Do not start the node with this data. Empty the directory and let the node rejoin."},
+    {ENV_EXIT_DAMAGE, "The data is damaged, and this node cannot repair it on its own.",
+     "Keep the directory for inspection. Start the node with an empty one; it copies the data from "
+     "the other nodes. A single-node cluster must be restored from a backup."},
+    {ENV_EXIT_LOCKED, "Another process is using the data directory.", "Stop that process first."},
+    {ENV_EXIT_FORMAT, "The data was written by a newer version.", "Install the newer version."},
+    {ENV_EXIT_MEMORY, "The node ran out of memory or threads.",
+     "Raise the process's resource limits, or lower the memory and cache settings."},
 };
 
 void manual_wrap(const char *text, int indent)
@@ -58,7 +58,8 @@ void manual_print_exits(void)
 
 static void print_exits(void)
 {
-    puts("| status | meaning | what to do |\n|---|---|---|");
+    puts("| Status | Meaning | What to do |\n"
+         "|---|---|---|");
     for (size_t i = 0; i < ARRAY_LEN(exits); i++) {
         printf("| %d | %s | %s |\n", exits[i].status, exits[i].meaning, exits[i].advice);
     }
@@ -69,17 +70,17 @@ static void print_errors(void)
     static const char *const retries[] = {
         [SLUICE_RETRY_NEVER] = "no",
         [SLUICE_RETRY_SAME] = "yes, later",
-        [SLUICE_RETRY_ELSEWHERE] = "yes, at another node",
-        [SLUICE_RETRY_SAME_UNKNOWN] = "yes, but it may have been carried out",
+        [SLUICE_RETRY_ELSEWHERE] = "yes, on another node",
+        [SLUICE_RETRY_SAME_UNKNOWN] = "yes, but the request may have succeeded",
     };
-    puts("| name | number | meaning | retry | what to do | over the Kinesis endpoint "
-         "|\n|---|---|---|---|---|---|");
+    puts("| Name | Number | Message | Retry | What to do | Kinesis API error |\n"
+         "|---|---|---|---|---|---|");
     for (int code = 1;
          strcmp(sluice_error_name(code), "INTERNAL") != 0 || code <= SLUICE_E_INTERNAL; code++) {
         const char *advice = sluice_error_advice(code);
         printf("| `%s` | %d | %s | %s | %s | %s |\n", sluice_error_name(code), code,
                sluice_error_text(code), retries[sluice_error_retry(code)],
-               advice[0] != '\0' ? advice : "the message gives the reason",
+               advice[0] != '\0' ? advice : "see the message for the reason",
                kinesis_error_name(code));
     }
 }
@@ -105,8 +106,8 @@ int manual_print(const char *table)
         }
     }
     fprintf(stderr,
-            "sluiced: the manual has no table \"%s\": settings, metrics, alerts, errors, exits, "
-            "requests and jobs\n",
+            "sluiced: unknown table \"%s\"; use settings, metrics, alerts, errors, exits, requests "
+            "or jobs\n",
             table);
     return 2;
 }

@@ -24,74 +24,105 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
 
 /* The stats of the lower layers, listed once for adding and for printing. X(field, "name", "type", "help") */
 #define JOURNAL_METRICS(X) \
-    X(appends, "journal_appends_total", "counter", "Entries that were appended to journals.") \
+    X(appends, "journal_appends_total", "counter", "Entries appended to journals.") \
     X(flushes, "journal_flushes_total", "counter", "Group commits. Each is one write and one fdatasync.") \
-    X(bytes_payload, "journal_payload_bytes_total", "counter", "Bytes of data that were appended to journals.") \
-    X(bytes_written, "journal_written_bytes_total", "counter", "Bytes that journals wrote to the disk.") \
+    X(bytes_payload, "journal_payload_bytes_total", "counter", \
+      "Payload bytes appended to journals.") \
+    X(bytes_written, "journal_written_bytes_total", "counter", \
+      "Bytes written to disk by journals.") \
     X(segments, "journal_segments", "gauge", "Journal segments that hold data.") \
-    X(pool_segments, "journal_pool_segments", "gauge", "Files that wait to be overwritten by journals.") \
-    X(pool_bytes, "journal_pool_bytes", "gauge", "Size of the files that wait to be overwritten by journals.") \
-    X(pool_want, "journal_pool_wanted_bytes", "gauge", "Size that these files should have: what the busiest recent minute wrote.") \
-    X(carried_bytes, "journal_carried_bytes_total", "counter", "Bytes that journals copied to new segments to free old ones.") \
-    X(freed_segments, "journal_freed_segments_total", "counter", "Journal segments that were freed.") \
+    X(pool_segments, "journal_pool_segments", "gauge", \
+      "Spare segment files that are ready for reuse.") \
+    X(pool_bytes, "journal_pool_bytes", "gauge", "Total size of the spare segment files.") \
+    X(pool_want, "journal_pool_wanted_bytes", "gauge", \
+      "Target size of the spare segment files: the bytes written in the busiest recent minute.") \
+    X(carried_bytes, "journal_carried_bytes_total", "counter", \
+      "Bytes copied to new journal segments to free old ones.") \
+    X(freed_segments, "journal_freed_segments_total", "counter", "Journal segments freed.") \
     X(cache_bytes, "cache_bytes", "gauge", "Size of the read cache.") \
-    X(cache_hits, "cache_hits_total", "counter", "Reads that memory answered.") \
-    X(cache_misses, "cache_misses_total", "counter", "Reads that went to the disk.") \
-    X(disk_reads, "disk_reads_total", "counter", "Read requests to the disk.") \
-    X(backlog, "journal_backlog_bytes", "gauge", "Bytes that wait to be flushed to the disk.") \
-    X(pool_written, "journal_pool_written_bytes_total", "counter", "Bytes that were written to prepare files for journals.") \
-    X(scrubbed_bytes, "scrubbed_bytes_total", "counter", "Bytes that were read again to find damage.") \
-    X(scrub_rounds, "scrub_rounds_total", "counter", "Times that a lane has read again everything that it stores.") \
-    X(scrub_damaged, "scrub_damaged_total", "counter", "Damaged entries that were found by reading the disk again.")
+    X(cache_hits, "cache_hits_total", "counter", "Reads served from memory.") \
+    X(cache_misses, "cache_misses_total", "counter", "Reads served from disk.") \
+    X(disk_reads, "disk_reads_total", "counter", "Disk read requests.") \
+    X(backlog, "journal_backlog_bytes", "gauge", "Bytes waiting to be flushed to disk.") \
+    X(pool_written, "journal_pool_written_bytes_total", "counter", \
+      "Bytes written to prepare spare segment files.") \
+    X(scrubbed_bytes, "scrubbed_bytes_total", "counter", \
+      "Bytes reread by the scrubber to detect damage.") \
+    X(scrub_rounds, "scrub_rounds_total", "counter", \
+      "Completed scrubs of all the data in a lane.") \
+    X(scrub_damaged, "scrub_damaged_total", "counter", "Damaged entries found by the scrubber.")
 #define GROUPS_METRICS(X) \
     X(groups, "replicas", "gauge", "Replicas on this node.") \
     X(leaders, "shards_led", "gauge", "Shards that this node leads. The controller counts as one.") \
     X(elections, "elections_total", "counter", "Elections in which this node was a candidate.") \
-    X(term_changes, "term_changes_total", "counter", "New terms of the node's Raft groups.") \
-    X(snapshots, "snapshots_total", "counter", "Raft snapshots that were taken.") \
-    X(installs, "snapshot_installs_total", "counter", "Raft snapshots that came from a leader.") \
+    X(term_changes, "term_changes_total", "counter", "Term changes in the node's Raft groups.") \
+    X(snapshots, "snapshots_total", "counter", "Raft snapshots taken.") \
+    X(installs, "snapshot_installs_total", "counter", "Raft snapshots installed from a leader.") \
     X(seeded_bytes, "seeded_bytes_total", "counter", "Bytes of batches that replicas copied from other nodes.") \
-    X(log_bytes, "raft_log_bytes", "gauge", "Memory of Raft logs.") \
-    X(proposals, "proposals_total", "counter", "Writes that were proposed to Raft.") \
-    X(transfers, "leader_transfers_total", "counter", "Leaderships that the node handed to others.") \
-    X(mended, "damage_repaired_total", "counter", "Damaged batches, entries and snapshots that were repaired.") \
-    X(damaged, "damage_unrepaired", "gauge", "Damaged batches on this node, and replicas that wait for a damaged part of their log.") \
-    X(closed_by_damage, "replicas_closed_by_damage", "gauge", "Replicas that cannot run because every copy of a part of their log is damaged.") \
-    X(given_up, "replicas_given_up_total", "counter", "Times that puts stopped waiting for a replica because it was too slow.") \
-    X(behind, "replicas_behind", "gauge", "Replicas of shards led by this node that lack more than the leader's log still has.")
+    X(log_bytes, "raft_log_bytes", "gauge", "Memory used by Raft logs.") \
+    X(proposals, "proposals_total", "counter", "Writes proposed to Raft.") \
+    X(transfers, "leader_transfers_total", "counter", \
+      "Leadership transfers from this node to others.") \
+    X(mended, "damage_repaired_total", "counter", \
+      "Damaged batches, entries and snapshots repaired.") \
+    X(damaged, "damage_unrepaired", "gauge", \
+      "Damaged batches on this node, plus replicas waiting for part of their log to be repaired.") \
+    X(closed_by_damage, "replicas_closed_by_damage", "gauge", \
+      "Replicas that cannot run because part of their log is damaged in every copy.") \
+    X(given_up, "replicas_given_up_total", "counter", \
+      "Number of times that puts stopped waiting for a replica because it was too slow.") \
+    X(behind, "replicas_behind", "gauge", \
+      "Replicas of shards led by this node that are too far behind to catch up from the " \
+      "leader's log.")
 #define LINKS_METRICS(X) \
-    X(frames_sent, "link_frames_sent_total", "counter", "Frames that were sent to other nodes.") \
-    X(frames_received, "link_frames_received_total", "counter", "Frames that came from other nodes.") \
-    X(records_sent, "link_records_sent_total", "counter", "Messages that were sent to other nodes. A frame holds many.") \
-    X(records_received, "link_records_received_total", "counter", "Messages that came from other nodes. A frame holds many.") \
+    X(frames_sent, "link_frames_sent_total", "counter", "Frames sent to other nodes.") \
+    X(frames_received, "link_frames_received_total", "counter", \
+      "Frames received from other nodes.") \
+    X(records_sent, "link_records_sent_total", "counter", \
+      "Messages sent to other nodes. A frame can contain many messages.") \
+    X(records_received, "link_records_received_total", "counter", \
+      "Messages received from other nodes. A frame can contain many messages.") \
     X(bytes_sent, "link_sent_bytes_total", "counter", "Bytes sent to other nodes.") \
     X(bytes_received, "link_received_bytes_total", "counter", "Bytes received from other nodes.") \
-    X(reconnects, "link_reconnects_total", "counter", "Connections to other nodes that had to be made again.") \
-    X(queued, "link_queued_bytes", "gauge", "Bytes that wait to be sent to other nodes.")
+    X(reconnects, "link_reconnects_total", "counter", "Reconnections to other nodes.") \
+    X(queued, "link_queued_bytes", "gauge", "Bytes queued to be sent to other nodes.")
 #define NODE_METRICS(X) \
-    X(incarnation, "incarnation", "gauge", "Number of this life of the node. It rises with every start.") \
-    X(disk_free, "disk_free_bytes", "gauge", "Free disk space for the data folder.") \
-    X(vault_open, "vault_open", "gauge", "1 if the node can use the cluster's own key, else 0.") \
-    X(vault_calls, "vault_calls_total", "counter", "Calls to the lock of the vault: a file, a token or another KMS.") \
-    X(vault_failures, "vault_failures_total", "counter", "Calls to the lock of the vault that failed.") \
-    X(keys, "keys", "gauge", "KMS keys of the cluster. The cluster's own key counts as one.") \
-    X(own_key_age_s, "own_key_age_seconds", "gauge", "Age of the newest material of the cluster's own key.") \
-    X(unlocked_bytes, "secrets_unlocked_bytes", "gauge", "Memory with keys that the system may write to the swap space.") \
-    X(audit_usable, "audit_usable", "gauge", "1 if the node can write its audit log, else 0. Without the log it refuses changes of the cluster.") \
-    X(audit_events, "audit_events_total", "counter", "Changes and refused requests that belong in the audit log.") \
-    X(audit_denied, "audit_denied_total", "counter", "Requests that policies did not allow.") \
+    X(incarnation, "incarnation", "gauge", \
+      "Incarnation number of the node, which increases with every start.") \
+    X(disk_free, "disk_free_bytes", "gauge", "Free disk space for the data directory.") \
+    X(vault_open, "vault_open", "gauge", \
+      "1 if the node can use the cluster's own key, otherwise 0.") \
+    X(vault_calls, "vault_calls_total", "counter", \
+      "Calls to the vault's provider: a file, a PKCS#11 token or an external KMS.") \
+    X(vault_failures, "vault_failures_total", "counter", "Failed calls to the vault's provider.") \
+    X(keys, "keys", "gauge", "KMS keys in the cluster, including the cluster's own key.") \
+    X(own_key_age_s, "own_key_age_seconds", "gauge", \
+      "Age of the current material of the cluster's own key.") \
+    X(unlocked_bytes, "secrets_unlocked_bytes", "gauge", \
+      "Memory that holds keys and is not locked against swapping.") \
+    X(audit_usable, "audit_usable", "gauge", \
+      "1 if the node can write its audit log, otherwise 0. While it is 0, the node rejects " \
+      "cluster changes.") \
+    X(audit_events, "audit_events_total", "counter", \
+      "Audit events: changes and refused requests.") \
+    X(audit_denied, "audit_denied_total", "counter", "Requests denied by policies.") \
     X(audit_unauthenticated, "audit_unauthenticated_total", "counter", "Requests and connections without valid credentials.") \
-    X(audit_suppressed, "audit_suppressed_total", "counter", "Refused requests without a line in the audit log, because too many came within a second.") \
-    X(audit_failures, "audit_failures_total", "counter", "Failed writes of the audit log.") \
+    X(audit_suppressed, "audit_suppressed_total", "counter", \
+      "Refused requests omitted from the audit log because too many arrived within a second.") \
+    X(audit_failures, "audit_failures_total", "counter", "Failed writes to the audit log.") \
     X(audit_bytes, "audit_bytes", "gauge", "Size of the audit log.") \
-    X(map_version, "map_version", "gauge", "Version of the cluster's map on this node.") \
+    X(map_version, "map_version", "gauge", "Version of the cluster map on this node.") \
     X(streams, "streams", "gauge", "Streams in the cluster.") \
-    X(shards, "shards", "gauge", "Shards in the cluster. Closed shards count as long as they hold records.") \
-    X(reshards, "reshards", "gauge", "Splits and merges that are in progress.") \
-    X(chronicle_bytes, "chronicle_bytes", "gauge", "Size of the history of CloudWatch's metrics. From 16 MiB on it keeps fewer minutes.") \
-    X(usage_bytes, "usage_ledger_bytes", "gauge", "Size of the ledger of usage. From 32 MiB on it keeps fewer hours.") \
+    X(shards, "shards", "gauge", \
+      "Shards in the cluster, including closed shards that still hold records.") \
+    X(reshards, "reshards", "gauge", "Splits and merges in progress.") \
+    X(chronicle_bytes, "chronicle_bytes", "gauge", \
+      "Size of the CloudWatch metric history. Above 16 MiB, fewer minutes are retained.") \
+    X(usage_bytes, "usage_ledger_bytes", "gauge", \
+      "Size of the usage ledger. Above 32 MiB, fewer hours are retained.") \
     X(nodes, "nodes", "gauge", "Nodes in the cluster.") \
-    X(nodes_alive, "nodes_alive", "gauge", "Nodes that are up. Only the leader of the controller knows the true number.")
+    X(nodes_alive, "nodes_alive", "gauge", \
+      "Nodes that are up. Accurate only on the controller's leader.")
 
 void metrics_add(struct node_metrics *sum, const struct lane_metrics *m, const struct journal_stats *j, const struct groups_stats *g, const struct links_stats *l)
 {
@@ -178,13 +209,14 @@ static void say_histogram(struct strbuf *t, const char *name, const char *help,
 /* Under the names that every exporter uses for them, so without our prefix. */
 static void say_process(struct strbuf *t, const struct env_usage *u)
 {
-    strbuf_printf(t, "# HELP process_cpu_seconds_total Processor time of all threads.\n# TYPE "
-                     "process_cpu_seconds_total counter\n");
+    strbuf_printf(t, "# HELP process_cpu_seconds_total CPU time of all threads.\n"
+                     "# TYPE process_cpu_seconds_total counter\n");
     strbuf_printf(t, "process_cpu_seconds_total %.6f\n", (double)u->cpu_ns / 1e9);
-    strbuf_printf(t, "# HELP process_resident_memory_bytes Memory that the process holds.\n# TYPE "
-                     "process_resident_memory_bytes gauge\n");
+    strbuf_printf(t, "# HELP process_resident_memory_bytes Resident memory of the process.\n"
+                     "# TYPE process_resident_memory_bytes gauge\n");
     strbuf_printf(t, "process_resident_memory_bytes %" PRIu64 "\n", u->resident_bytes);
-    say_one(t, "log_dropped_total", "counter", "Log lines that were dropped because nothing took them.", u->log_dropped);
+    say_one(t, "log_dropped_total", "counter",
+            "Log lines dropped because the log output was blocked.", u->log_dropped);
 }
 
 static void say_requests(struct strbuf *t, const struct kinesis_metrics *k,
@@ -206,17 +238,19 @@ static void say_kinesis(struct strbuf *t, const struct kinesis_metrics *k)
 #define X(field, type, help) say_one(t, "kinesis_http_" #field, type, help, k->http.field);
     HTTP_COUNTERS(X)
 #undef X
-    say_head(t, "kinesis_requests_total", "counter", "Calls of Kinesis operations.");
+    say_head(t, "kinesis_requests_total", "counter", "Kinesis API calls.");
     say_requests(t, k, &aws_kinesis);
-    say_head(t, "kms_requests_total", "counter", "Calls of KMS operations.");
+    say_head(t, "kms_requests_total", "counter", "KMS API calls.");
     say_requests(t, k, &aws_kms);
-    say_head(t, "firehose_requests_total", "counter", "Calls of Firehose operations.");
+    say_head(t, "firehose_requests_total", "counter", "Firehose API calls.");
     say_requests(t, k, &aws_firehose);
-    say_head(t, "lambda_requests_total", "counter", "Calls of Lambda operations.");
+    say_head(t, "lambda_requests_total", "counter", "Lambda API calls.");
     say_requests(t, k, &aws_lambda);
-    say_head(t, "kinesisanalytics_requests_total", "counter", "Calls of Kinesis Data Analytics operations.");
+    say_head(t, "kinesisanalytics_requests_total", "counter", "Kinesis Data Analytics API calls.");
     say_requests(t, k, &aws_analytics);
-    say_head(t, "kinesis_errors_total", "counter", "Failed calls of Kinesis, KMS, Firehose, Lambda and Kinesis Data Analytics operations, by the name of the error.");
+    say_head(t, "kinesis_errors_total", "counter",
+             "Failed Kinesis, KMS, Firehose, Lambda and Kinesis Data Analytics API calls, by error "
+             "name.");
     for (unsigned i = AWS_E_NONE + 1; i < AWS_ERROR_COUNT; i++) {
         if (k->errors[i] > 0) {
             strbuf_printf(t, "sluice_kinesis_errors_total{error=\"%s\"} %" PRIu64 "\n",
@@ -227,10 +261,15 @@ static void say_kinesis(struct strbuf *t, const struct kinesis_metrics *k)
 
 /* X(field, "name", "type", "help"): a sample for each stream. Only the controller's leader tells them. */
 #define STREAM_METRICS(X) \
-    X(bytes_per_s, "stream_write_bytes_per_second", "gauge", "Bytes that are written to the stream in a second, averaged over about half a minute.") \
-    X(records_per_s, "stream_write_records_per_second", "gauge", "Records that are written to the stream in a second, averaged over about half a minute.") \
-    X(throttled_per_s, "stream_throttled_records_per_second", "gauge", "Records that the limits of the stream's shards refuse in a second, averaged over about half a minute.") \
-    X(hot_keys, "stream_hot_keys", "gauge", "Partition keys that make most of the load of a hot shard, so that no split helps.")
+    X(bytes_per_s, "stream_write_bytes_per_second", "gauge", \
+      "Bytes written to the stream per second, averaged over about 30 seconds.") \
+    X(records_per_s, "stream_write_records_per_second", "gauge", \
+      "Records written to the stream per second, averaged over about 30 seconds.") \
+    X(throttled_per_s, "stream_throttled_records_per_second", "gauge", \
+      "Records per second rejected by the stream's shard limits, averaged over about 30 seconds.") \
+    X(hot_keys, "stream_hot_keys", "gauge", \
+      "Partition keys that account for most of a hot shard's load, so that splitting it would " \
+      "not help.")
 
 static void say_streams(struct strbuf *t, const struct stream_stats *all, size_t n)
 {
@@ -243,7 +282,9 @@ static void say_streams(struct strbuf *t, const struct stream_stats *all, size_t
     }
     STREAM_METRICS(X)
 #undef X
-    say_head(t, "stream_capacity_bytes_per_second", "gauge", "Bytes that a stream on demand is to take in a second. The cluster makes shards for it.");
+    say_head(t, "stream_capacity_bytes_per_second", "gauge",
+             "Target write capacity of an on-demand stream, in bytes per second. The cluster "
+             "creates shards to provide it.");
     for (size_t i = 0; i < n; i++) {
         if (all[i].capacity > 0) { /* else provisioned, or not looked at yet */
             strbuf_printf(
@@ -253,7 +294,8 @@ static void say_streams(struct strbuf *t, const struct stream_stats *all, size_t
                 all[i].name, all[i].account, all[i].capacity);
         }
     }
-    say_head(t, "stream_shards", "gauge", "Shards of the stream: open ones, and closed ones that hold records.");
+    say_head(t, "stream_shards", "gauge",
+             "Shards in the stream: open shards, and closed shards that still hold records.");
     for (size_t i = 0; i < n; i++) {
         strbuf_printf(
             t, "sluice_stream_shards{stream=\"%s\",account=\"%s\",state=\"open\"} %" PRIu32 "\n",
@@ -262,7 +304,8 @@ static void say_streams(struct strbuf *t, const struct stream_stats *all, size_t
             t, "sluice_stream_shards{stream=\"%s\",account=\"%s\",state=\"closed\"} %" PRIu32 "\n",
             all[i].name, all[i].account, all[i].closed);
     }
-    say_head(t, "stream_scalings_total", "counter", "Splits (hot_shard, capacity) and merges (cold) that the cluster decided on for a stream on demand.");
+    say_head(t, "stream_scalings_total", "counter",
+             "Automatic splits (hot_shard, capacity) and merges (cold) of an on-demand stream.");
     for (size_t i = 0; i < n; i++) {
         for (unsigned r = 0; r < ARRAY_LEN(reasons) && all[i].on_demand; r++) {
             strbuf_printf(
@@ -276,15 +319,20 @@ static void say_streams(struct strbuf *t, const struct stream_stats *all, size_t
 
 /* X(field, "name", "type", "help"): a sample for each application. The node that leads its group tells them. */
 #define APPLICATION_METRICS(X) \
-    X(workers, "application_workers", "gauge", "Live workers of the application.") \
-    X(held, "application_leases", "gauge", "Shards that a worker of the application has.") \
-    X(free, "application_leases_free", "gauge", "Shards that a worker of the application could read, but none does.") \
-    X(records, "application_lag_records", "gauge", "Records that the application has not checkpointed yet, in all its shards.")
+    X(workers, "application_workers", "gauge", "Live consumer instances of the application.") \
+    X(held, "application_leases", "gauge", \
+      "Shards leased by the application's consumer instances.") \
+    X(free, "application_leases_free", "gauge", \
+      "Shards that are ready to be read but are not leased by any of the application's consumer " \
+      "instances.") \
+    X(records, "application_lag_records", "gauge", \
+      "Records that the application has not checkpointed yet, across all its shards.")
 
 static void say_applications(struct strbuf *t, const struct node_metrics *m)
 {
     size_t n = min_u64(m->n_applications, m->applications_max);
-    say_one(t, "applications", "gauge", "Applications whose group this node leads.", m->n_applications);
+    say_one(t, "applications", "gauge", "Applications whose Raft group this node leads.",
+            m->n_applications);
 #define X(field, metric, type, help) \
     say_head(t, metric, type, help); \
     for (size_t i = 0; i < n; i++) { \
@@ -320,9 +368,12 @@ static void print_jobs(struct strbuf *t, const struct node_metrics *m)
 
 /* X(field, "name", "type", "help"): a sample for each series that PutMetricData brought. */
 #define CLOUDWATCH_METRICS(X) \
-    X(samples, "cloudwatch_samples_total", "counter", "Samples that programs sent with PutMetricData to this node.") \
-    X(sum, "cloudwatch_sum", "gauge", "Sum of these samples. With their number it gives the average.") \
-    X(last_maximum, "cloudwatch_last_maximum", "gauge", "Largest sample of what came last.")
+    X(samples, "cloudwatch_samples_total", "counter", \
+      "Samples sent to this node with PutMetricData.") \
+    X(sum, "cloudwatch_sum", "gauge", \
+      "Sum of the PutMetricData samples. Divide by the sample count to get the average.") \
+    X(last_maximum, "cloudwatch_last_maximum", "gauge", \
+      "Largest sample in the most recent PutMetricData update.")
 
 static void say_cloudwatch(struct strbuf *t, const struct metric_sum *all, size_t n)
 {
@@ -344,9 +395,14 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
     say_head(&t, "uptime_seconds", "gauge", "Seconds since this node started.");
     strbuf_printf(&t, "sluice_uptime_seconds %.3f\n", (double)m->uptime_ms / 1e3);
     say_process(&t, &m->process);
-    say_one(&t, "ready", "gauge", "1 if the node serves requests (see /health/ready), else 0.", m->ready);
-    say_one(&t, "controller_leader", "gauge", "1 if this node leads the controller, else 0.", m->controller_leader);
-    say_one(&t, "lanes", "gauge", "Event loops that take connections. Journals left by an earlier, larger setting of lanes do not count.", m->n_lanes);
+    say_one(&t, "ready", "gauge",
+            "1 if the node is serving requests (see /health/ready), otherwise 0.", m->ready);
+    say_one(&t, "controller_leader", "gauge",
+            "1 if this node is the controller's leader, otherwise 0.", m->controller_leader);
+    say_one(&t, "lanes", "gauge",
+            "Event loops that accept connections. Excludes journals left over from a higher lanes "
+            "setting.",
+            m->n_lanes);
 #define X(field, name, type, help) say_one(&t, name, type, help, m->field);
     NODE_METRICS(X)
 #undef X
@@ -354,8 +410,13 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
         say_one(&t, "tls_certificate_left_seconds", "gauge", "Time until the node's certificate expires.", m->certificate_left_s);
     }
     if (m->controller_leader) { /* nobody else knows */
-        say_one(&t, "shards_without_leader", "gauge", "Shards in the cluster without a leader. Only the leader of the controller tells it.", m->leaderless);
-        say_one(&t, "shards_under_replicated", "gauge", "Shards in the cluster with too few live replicas. Only the leader of the controller tells it.", m->under_replicated);
+        say_one(&t, "shards_without_leader", "gauge",
+                "Shards in the cluster without a leader. Reported only by the controller's leader.",
+                m->leaderless);
+        say_one(&t, "shards_under_replicated", "gauge",
+                "Shards in the cluster with too few live replicas. Reported only by the "
+                "controller's leader.",
+                m->under_replicated);
     }
 #define X(field, name, type, help) say_one(&t, name, type, help, m->lanes.field);
     LANE_METRICS(X)
@@ -363,7 +424,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
 #define X(field, name, type, help) say_one(&t, name, type, help, m->lanes.seal.field);
     SEAL_METRICS(X)
 #undef X
-    say_head(&t, "requests_total", "counter", "Requests of the native protocol by kind.");
+    say_head(&t, "requests_total", "counter", "Native protocol requests, by kind.");
     for (unsigned i = 0; i < METRICS_KINDS; i++) {
         const struct request_info *kind = request_info((uint8_t)(i * 2));
         if (kind != NULL) {
@@ -371,7 +432,8 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
                           m->lanes.requests[i]);
         }
     }
-    say_head(&t, "answers_total", "counter", "Answers of the native protocol by error code. OK counts successes.");
+    say_head(&t, "answers_total", "counter",
+             "Native protocol replies, by error code. OK counts successes.");
     for (unsigned i = 0; i < METRICS_ERRORS; i++) {
         if (m->lanes.errors[i] > 0 || i == 0) {
             strbuf_printf(&t, "sluice_answers_total{code=\"%s\"} %" PRIu64 "\n",
@@ -379,20 +441,26 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
         }
     }
     say_histogram(&t, "put_seconds", "Time from the arrival of a put to its acknowledgement.", &m->lanes.put_latency);
-    say_histogram(&t, "fetch_seconds", "Time from the arrival of a fetch to its answer. It includes the wait for new records.", &m->lanes.fetch_latency);
+    say_histogram(
+        &t, "fetch_seconds",
+        "Time from the arrival of a fetch to its reply, including any wait for new records.",
+        &m->lanes.fetch_latency);
 #define X(field, name, type, help) say_one(&t, name, type, help, m->journal.field);
     JOURNAL_METRICS(X)
 #undef X
-    say_head(&t, "journal_flush_seconds_total", "counter", "Time that group commits took.");
+    say_head(&t, "journal_flush_seconds_total", "counter", "Total time spent in group commits.");
     strbuf_printf(&t, "sluice_journal_flush_seconds_total %.9f\n",
                   (double)m->journal.flush_ns_sum / 1e9);
-    say_head(&t, "journal_flush_seconds_max", "gauge", "Longest group commit since the start.");
+    say_head(&t, "journal_flush_seconds_max", "gauge",
+             "Longest group commit since the node started.");
     strbuf_printf(&t, "sluice_journal_flush_seconds_max %.9f\n",
                   (double)m->journal.flush_ns_max / 1e9);
 #define X(field, name, type, help) say_one(&t, name, type, help, m->groups.field);
     GROUPS_METRICS(X)
 #undef X
-    say_one(&t, "replica_lag_bytes", "gauge", "Bytes that the slowest live replica of a shard led by this node lacks.", m->groups.lacks_bytes);
+    say_one(&t, "replica_lag_bytes", "gauge",
+            "Lag in bytes of the slowest live replica among the shards that this node leads.",
+            m->groups.lacks_bytes);
 #define X(field, name, type, help) say_one(&t, name, type, help, m->links.field);
     LINKS_METRICS(X)
 #undef X
@@ -403,7 +471,9 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
     say_applications(&t, m);
     print_jobs(&t, m);
     if (m->controller_leader) {
-        say_one(&t, "streams_without_metrics", "gauge", "Streams that have no metrics of their own because of the setting stream-metrics.", m->streams - min_u64(m->streams, m->n_by_stream));
+        say_one(&t, "streams_without_metrics", "gauge",
+                "Streams without per-stream metrics because of the stream-metrics limit.",
+                m->streams - min_u64(m->streams, m->n_by_stream));
         say_streams(&t, m->by_stream, m->n_by_stream);
     }
     *len = t.len;

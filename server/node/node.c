@@ -161,7 +161,10 @@ static void count_lanes(struct node *n)
     n->shared.n_serving = wanted < LANES_MAX ? wanted : LANES_MAX;
     n->shared.n_lanes = n->shared.n_serving > before ? n->shared.n_serving : before;
     if (n->shared.n_lanes > n->shared.n_serving) {
-        log_info(&n->shared.log, "there are more journals than lanes: those beyond keep the replicas they have, and get no new ones", "journals=%u lanes=%u", n->shared.n_lanes, n->shared.n_serving);
+        log_info(&n->shared.log,
+                 "there are more journals than lanes: the extra journals keep their replicas but "
+                 "get no new ones",
+                 "journals=%u lanes=%u", n->shared.n_lanes, n->shared.n_serving);
     }
 }
 
@@ -170,9 +173,10 @@ static void compare_region(struct node *n)
 {
     char *before = n->shared.identity.region;
     if (before[0] != '\0' && strcmp(before, n->shared.settings.region) != 0) {
-        log_warn(&n->shared.log, "the region was changed: ARNs that name the old one match nothing",
-                 "region=%s before=%s todo=\"put the setting region back, or change the ARNs in policies "
-                 "and clients\"", n->shared.settings.region, before);
+        log_warn(&n->shared.log, "the region was changed: ARNs with the old region no longer match",
+                 "region=%s before=%s todo=\"restore the region setting, or update the ARNs in "
+                 "policies and clients\"",
+                 n->shared.settings.region, before);
     }
     snprintf(before, sizeof n->shared.identity.region, "%.63s", n->shared.settings.region); /* the clean end saves it */
 }
@@ -192,13 +196,15 @@ int node_start(struct env *env, const struct settings *settings, struct node **o
     n->started_ms = env_now_ms(env);
     rc = env_mkdir(env, settings->data);
     if (rc != 0) {
-        snprintf(err, 256, "cannot make the data folder %.150s: %s", settings->data, strerror(-rc));
+        snprintf(err, 256, "cannot create the data directory %.150s: %s", settings->data,
+                 strerror(-rc));
         free(n);
         return rc;
     }
     rc = identity_open(env, settings->data, (uint32_t)settings->node_id, &n->shared.identity, err);
     if (rc != 0) {
-        log_error(&n->shared.log, "the data folder cannot be used", "folder=\"%s\" reason=\"%s\"", settings->data, err);
+        log_error(&n->shared.log, "cannot use the data directory", "folder=\"%s\" reason=\"%s\"",
+                  settings->data, err);
         if (rc > 0) {
             env_fatal(env, rc, err);
         }
@@ -301,7 +307,11 @@ void node_lane_status(struct node *n, unsigned number, struct replica_status *st
     n->n_replicas[number] = n_status;
     n->not_caught_up[number] = not_caught_up;
     if (lost_copies > n->lost_copies[number]) {
-        log_error(&n->shared.log, "the only copy of some shards is damaged; they stay closed, the others go on", "lane=%u shards=%u todo=\"put back a copy of the whole data folder, or delete the streams concerned\"",
+        log_error(&n->shared.log,
+                  "the only copy of some shards is damaged; they stay closed, and other shards are "
+                  "unaffected",
+                  "lane=%u shards=%u todo=\"restore a copy of the whole data directory, or delete "
+                  "the affected streams\"",
                   number, lost_copies);
     }
     n->lost_copies[number] = lost_copies;
@@ -330,8 +340,8 @@ static bool is_up(const struct node *n, char why[ERR_MAX])
     }
     if (lane_removed(n->shared.lanes[0], why)) {
         return err_fail(why,
-                        "node %u was removed from the cluster: stop it. To take it in again: "
-                        "'sluice node add', then start it with an empty data folder",
+                        "node %u was removed from the cluster: stop it. To add it again, run "
+                        "'sluice node add', then start it with an empty data directory",
                         n->shared.identity.node_id);
     }
     return true;
@@ -365,8 +375,10 @@ static void tell_of_accounts(const struct node *n)
         other = n->map->streams[i].account;
     }
     if (other != NULL) {
-        log_warn(&n->shared.log, "no stream belongs to this node's account: clients see none", "account=%s streams=%u of=%s todo=\"if the setting account was changed, put it back\"", n->shared.settings.account,
-                 n->map->n_streams, other);
+        log_warn(
+            &n->shared.log, "no stream belongs to this node's account: clients see none",
+            "account=%s streams=%u of=%s todo=\"if the account setting was changed, restore it\"",
+            n->shared.settings.account, n->map->n_streams, other);
     }
 }
 
@@ -377,8 +389,12 @@ static void tell_of_cluster(const struct node *n)
     char err[256];
     int n_listed = formation_parse_cluster(n->shared.settings.cluster, listed, NODES_MAX, err);
     if (n->map->n_nodes == 1 && n_listed > 1) {
-        log_warn(&n->shared.log, "this node is a cluster of its own and does not join the others that the setting cluster names",
-                 "folder=\"%s\" todo=\"if it should join them and its records may be lost, stop it, empty the folder and start it again\"", n->shared.settings.data);
+        log_warn(&n->shared.log,
+                 "this node is a single-node cluster and will not join the other nodes in the "
+                 "cluster setting",
+                 "folder=\"%s\" todo=\"to join them and discard this node's records, stop it, "
+                 "empty the data directory and start it again\"",
+                 n->shared.settings.data);
     }
 }
 
@@ -386,13 +402,14 @@ static bool lets_users_in(const struct node *n, char why[ERR_MAX])
 {
     if (settings_auth(&n->shared.settings) && n->access == NULL) {
         return err_fail(
-            why, "nobody can log in yet: it is not known whether this node's users are up to date");
+            why,
+            "nobody can log in yet: this node has not confirmed that its users are up to date");
     }
     /* Where auth is switched on node by node, the leader may still be one that has it off and makes no user: the others wait for a while only. */
     bool leads = controller_leader_node(n->controller) == n->shared.identity.node_id;
     if (settings_auth(&n->shared.settings) && !access_has_users(n->access) && (leads || env_now_ms(n->shared.env) - n->started_ms < FIRST_USER_WAIT_MS)) {
-        return err_fail(why, "nobody can log in yet: the cluster's first user is still to be made "
-                             "(if that takes long, the log says why)");
+        return err_fail(why, "nobody can log in yet: the cluster's first user has not been created "
+                             "(if this persists, check the log)");
     }
     return true;
 }
@@ -410,8 +427,9 @@ static bool has_records(const struct node *n, char why[ERR_MAX])
     }
     if (lost > 0) {
         err_set(why,
-                "the only copy of %u shards, here, is damaged (see the log): they stay closed, the "
-                "others go on; put back a copy of the whole data folder, or delete their streams",
+                "the only copy of %u shards is damaged on this node (see the log): they stay "
+                "closed, and other shards are unaffected; restore a copy of the whole data "
+                "directory, or delete their streams",
                 lost);
     } else if (missing > 0) {
         err_set(why, "%u replicas have not caught up or do not vote yet", missing);
@@ -453,15 +471,15 @@ static bool serves(struct node *n, char why[ERR_MAX])
     }
     bool alone = controller_alone(n->controller); /* a change of its leader harms no record */
     if (alone && !has_available_shard(n)) {
-        return err_fail(why, "the controller has had no leader for seconds: this node is cut off, "
-                             "or too few others run");
+        return err_fail(why, "the controller has had no leader for several seconds: this node is "
+                             "cut off, or too few other nodes are running");
     }
     if (!keys_open(n->keys, why)) {
         return false;
     }
     if (alone) {
         err_set(why, "the controller has no leader: only shards with a majority are served, and "
-                     "nothing can be created or changed; stop no further node");
+                     "nothing can be created or changed; do not stop any more nodes");
     }
     return true;
 }
@@ -492,7 +510,8 @@ static void finish_stop(struct node *n)
     n->shared.identity.end = IDENTITY_CLEAN;
     int rc = identity_save(n->shared.env, n->shared.settings.data, &n->shared.identity);
     if (rc != 0) {
-        log_warn(&n->shared.log, "the clean end could not be noted", "reason=\"%s\"", strerror(-rc));
+        log_warn(&n->shared.log, "cannot record the clean shutdown", "reason=\"%s\"",
+                 strerror(-rc));
     }
     for (unsigned i = 0; i < n->shared.n_lanes; i++) {
         if (i > 0 && n->shared.lanes[i]->env != NULL) {
@@ -591,7 +610,7 @@ static void close_node(struct node *n)
 static void stop_late(struct env_timer *t)
 {
     struct node *n = container_of(t, struct node, stop_timer);
-    log_warn(&n->shared.log, "not all leaderships could be handed over in time", NULL);
+    log_warn(&n->shared.log, "timed out transferring shard leadership to other nodes", NULL);
     close_node(n);
 }
 

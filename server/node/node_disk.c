@@ -25,13 +25,13 @@ bool node_disk_why(const struct node *n, char err[ERR_MAX])
     enum journal_trouble error = first_disk_error(n);
     uint64_t left = 0;
     if (error == JOURNAL_NO_DESCRIPTOR) {
-        err_set(err, "this process can open no more files, nor take connections: raise its limit "
-                     "of descriptors (LimitNOFILE, ulimit -n)");
+        err_set(err, "this process cannot open more files or accept connections: raise its file "
+                     "descriptor limit (LimitNOFILE, ulimit -n)");
     } else if (error == JOURNAL_NO_SPACE) {
         env_disk_free(n->shared.env, n->shared.settings.data, &left);
         err_set(err,
-                "records are refused, as the disk of %.80s is full (%llu MiB free, disk-reserve "
-                "%llu MiB): delete streams, lower their retention, or free space",
+                "records are refused because the disk of %.80s is full (%llu MiB free, "
+                "disk-reserve %llu MiB): delete streams, lower their retention, or free space",
                 n->shared.settings.data, (unsigned long long)left >> 20,
                 (unsigned long long)n->shared.settings.disk_reserve >> 20);
     }
@@ -44,10 +44,11 @@ void node_lane_disk(struct node *n, unsigned lane, enum journal_trouble error)
     n->disk_trouble[lane] = error;
     char err[ERR_MAX], reason[256];
     if (first_disk_error(n) != before && node_disk_why(n, err)) {
-        log_warn(&n->shared.log, "this node should lead no shard", "folder=\"%s\" reason=\"%s\"",
-                 n->shared.settings.data, log_quoted(reason, sizeof reason, err));
+        log_warn(&n->shared.log, "this node cannot store records and should not lead any shard",
+                 "folder=\"%s\" reason=\"%s\"", n->shared.settings.data,
+                 log_quoted(reason, sizeof reason, err));
     } else if (first_disk_error(n) != before) {
-        log_info(&n->shared.log, "this node has room for records again", "folder=\"%s\"",
+        log_info(&n->shared.log, "this node can store records again", "folder=\"%s\"",
                  n->shared.settings.data);
     }
 }

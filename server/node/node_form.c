@@ -25,8 +25,10 @@ static void map_changed(void *arg, struct cluster_map *map)
         /* Entries were applied, so the controller group's own record is durable: an empty journal is from now on a loss, not a beginning. */
         int rc = formation_opened(n->formation);
         if (rc != 0) {
-            log_error(&n->shared.log, "cannot note that the controller runs", "reason=\"%s\"", strerror(-rc));
-            env_fatal(n->shared.env, ENV_EXIT_DISK, "cannot note that the controller runs");
+            log_error(&n->shared.log, "cannot record that the controller has started",
+                      "reason=\"%s\"", strerror(-rc));
+            env_fatal(n->shared.env, ENV_EXIT_DISK,
+                      "cannot record that the controller has started");
             return;
         }
     } else {
@@ -145,17 +147,24 @@ static void open_controller(struct node *n)
     const struct recovered_group *g = recovered_controller(n);
     if (g == NULL && n->formed.opened && formation_alone(n->formation)) {
         /* Nobody is known who could give what is missing, and going on without it would show an empty cluster in place of the old one. Nothing was changed or deleted. */
-        static const char damaged[] = "the journal in lane-0 is damaged and has lost the cluster's own records, and no other node is known that has them: this node will not begin anew "
-                                      "over its data. Put back a copy of the whole folder from before the damage; or, if the cluster has other nodes, name them in the setting "
-                                      "'cluster'; or, if the data may be given up, start with an empty folder";
+        static const char damaged[] =
+            "the journal in lane-0 is damaged and has lost the cluster's metadata, and no other "
+            "node is known to have it: this node will not form a new cluster over its data. "
+            "Restore a copy of the whole data directory from before the damage; or, if the cluster "
+            "has other nodes, list them in the setting 'cluster'; or, to discard the data, start "
+            "with an empty data directory";
         char missing[ERR_MAX];
         const char *why = node_misses_records(n, missing) ? missing : damaged;
-        log_error(&n->shared.log, "damage", "folder=\"%s\" reason=\"%s\"", n->shared.settings.data, why);
+        log_error(&n->shared.log, "data is damaged", "folder=\"%s\" reason=\"%s\"",
+                  n->shared.settings.data, why);
         env_fatal(n->shared.env, ENV_EXIT_DAMAGE, why);
         return;
     }
     if (g == NULL && n->formed.opened) {
-        log_warn(&n->shared.log, "the controller's replica is gone from this disk; asking the cluster for a new one", NULL);
+        log_warn(&n->shared.log,
+                 "the controller's replica is missing from this disk; requesting a new one from "
+                 "the cluster",
+                 NULL);
         n->phase = NODE_PHASE_FORMING;
         formation_rejoin(n->formation, n->shared.lanes[0]->recovered->blank);
         return;
@@ -209,10 +218,10 @@ static bool check_lanes(struct node *n)
         if (n->shared.lanes[i]->recovered->blank && !(n->shared.n_lanes == 1 || all_blank(n))) {
             char why[ERR_MAX];
             err_set(why,
-                    "the journal of lane %u is gone; to rejoin the cluster with what the other "
-                    "nodes have, start with an empty data folder",
+                    "the journal of lane %u is missing; to rejoin the cluster and copy the data "
+                    "from the other nodes, start with an empty data directory",
                     i);
-            log_error(&n->shared.log, "damage", "reason=\"%s\"", why);
+            log_error(&n->shared.log, "data is damaged", "reason=\"%s\"", why);
             env_fatal(n->shared.env, ENV_EXIT_DAMAGE, why);
             return false;
         }
@@ -224,8 +233,8 @@ static bool check_lanes(struct node *n)
     }
     rc = rc == 0 ? identity_recovered(n->shared.env, n->shared.settings.data, &n->shared.identity) : rc;
     if (rc != 0) {
-        log_error(&n->shared.log, "cannot save the identity", "reason=\"%s\"", strerror(-rc));
-        env_fatal(n->shared.env, ENV_EXIT_DISK, "cannot save the identity");
+        log_error(&n->shared.log, "cannot save the identity file", "reason=\"%s\"", strerror(-rc));
+        env_fatal(n->shared.env, ENV_EXIT_DISK, "cannot save the identity file");
         return false;
     }
     return true;
@@ -318,7 +327,7 @@ int node_form_start(struct node *n, char err[256])
     memcpy(po.cluster_id, n->shared.identity.cluster_id, 16);
     int rc = peer_client_open(&n->peers, &po);
     if (rc != 0) {
-        snprintf(err, 256, "cannot make the connections to peers");
+        snprintf(err, 256, "cannot set up the connections to peers");
         return rc;
     }
     struct formation_options fo = {

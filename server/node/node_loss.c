@@ -32,7 +32,7 @@ static void log_affected_shards(struct node *n, const struct lane *l)
         if (g->group != CONTROLLER_GROUP && g->group != 0 && !g->removed &&
             (g->lost || l->recovered->given_up)) {
             log_warn(&n->shared.log,
-                     l->recovered->given_up ? "records were given up" : "records may be missing",
+                     l->recovered->given_up ? "records were lost" : "records may be missing",
                      "lane=%u group=%llu from_offset=%llu", l->number, (unsigned long long)g->group,
                      (unsigned long long)known_end(g));
         }
@@ -45,7 +45,8 @@ static void log_accepted_loss(struct node *n, const struct lane *l)
     unsigned long long from = l->recovered->missing_from, to = l->recovered->missing_to;
     snprintf(lane, sizeof lane, "lane-%u", l->number);
     snprintf(detail, sizeof detail, "journal positions %llu to %llu", from, to);
-    log_warn(&n->shared.log, "acknowledged records were given up by the setting accept-loss",
+    log_warn(&n->shared.log,
+             "the loss of acknowledged records was accepted by the setting accept-loss",
              "lane=%u from=%llu to=%llu", l->number, from, to);
     audit_write(n->shared.audit,
                 &(struct audit_event){.action = "sluice:AcceptLoss",
@@ -67,9 +68,9 @@ void node_report_losses(struct node *n)
         } else if (r->missing_to != 0) {
             log_error(&n->shared.log, "acknowledged records are missing at the end of a journal",
                       "lane=%u from=%llu to=%llu todo=\"start the nodes that have the other "
-                      "copies: then the replicas of this lane join anew by themselves. If those "
-                      "copies are gone for good, start this "
-                      "node with --accept-loss %u:%llu: it goes on without the missing records\"",
+                      "copies; the replicas of this lane are then rebuilt automatically. If those "
+                      "copies are permanently lost, start this node with --accept-loss %u:%llu to "
+                      "continue without the missing records\"",
                       i, (unsigned long long)r->missing_from, (unsigned long long)r->missing_to, i,
                       (unsigned long long)r->missing_to);
             log_affected_shards(n, l);
@@ -84,7 +85,7 @@ bool node_misses_records(const struct node *n, char err[ERR_MAX])
         if (r->missing_to != 0 && !r->given_up) {
             err_set(err,
                     "acknowledged records are missing at the end of lane %u's journal: start the "
-                    "nodes that have them, or go on without them by --accept-loss %u:%llu",
+                    "nodes that have them, or continue without them with --accept-loss %u:%llu",
                     i, i, (unsigned long long)r->missing_to);
             return true;
         }

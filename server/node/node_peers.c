@@ -69,7 +69,7 @@ void node_peers_keep(struct node *n)
     memcpy(n->peers_text, text, sizeof text);
     int rc = save_peers(n);
     if (rc != 0) {
-        log_warn(&n->shared.log, "cannot note where the other nodes are",
+        log_warn(&n->shared.log, "cannot save the addresses of the other nodes",
                  "file=\"%s/peers\" reason=\"%s\"", n->shared.settings.data, strerror(-rc));
     }
 }

@@ -72,9 +72,10 @@ static int check_own(struct tls_context *c, const struct settings *s, int64_t *e
     char why[ERR_MAX];
     int rc = tls_context_self(c, &who, false, ends_s, why);
     if (who.kind != TLS_PEER_NODE || who.node != s->node_id) {
-        err_set(why,
-                "the certificate must name this node by the URI sluice:node:%llu, and names %s",
-                (unsigned long long)s->node_id, who.kind == TLS_PEER_NODE ? "another" : "none");
+        err_set(
+            why,
+            "the certificate must identify this node by the URI sluice:node:%llu, but it names %s",
+            (unsigned long long)s->node_id, who.kind == TLS_PEER_NODE ? "another" : "none");
         rc = SLUICE_E_INVALID;
     }
     return rc == 0 ? 0 : refuse(err, "setting tls-cert", why);
@@ -150,7 +151,10 @@ static void warn_of_end(struct node_tls *t)
         t->warned_days = INT64_MAX;
     } else if (days < t->warned_days) {
         t->warned_days = days;
-        log_warn(&t->node->shared.log, left_s > 0 ? "the node's certificate ends soon" : "the node's certificate has ended: no new connection to other nodes or clients is possible",
+        log_warn(&t->node->shared.log,
+                 left_s > 0 ? "the node's certificate expires soon"
+                            : "the node's certificate has expired: new connections with other "
+                              "nodes and clients will fail",
                  "days=%lld file=\"%s\"", (long long)days, t->settings.tls_cert);
     }
 }
@@ -183,9 +187,12 @@ static void take(struct node_tls *t)
         t->ends_s = t->made.ends_s != 0 ? t->made.ends_s : t->ends_s;
     }
     if (t->rc == 0) {
-        log_info(&n->shared.log, "the certificate was read again", "file=\"%s\"", t->settings.tls_cert[0] != 0 ? t->settings.tls_cert : t->settings.kinesis_tls_cert);
+        log_info(&n->shared.log, "certificate reloaded", "file=\"%s\"",
+                 t->settings.tls_cert[0] != 0 ? t->settings.tls_cert
+                                              : t->settings.kinesis_tls_cert);
     } else if ((still && !t->told) || t->asked) {
-        log_error(&n->shared.log, "the renewed certificate cannot be used, the old one stays", "reason=\"%s\"", t->why);
+        log_error(&n->shared.log, "cannot use the renewed certificate; keeping the old one",
+                  "reason=\"%s\"", t->why);
     }
     t->failed = t->rc != 0;
     t->told = t->failed && (still || t->asked);
@@ -242,7 +249,8 @@ void node_reload_tls(struct node *n)
     if (n->tls_files != NULL) {
         begin(n->tls_files, true);
     } else {
-        log_warn(&n->shared.log, "SIGHUP: there are no certificates to read again", "todo=\"to serve TLS, set tls-cert or kinesis-tls-cert and restart the node\"");
+        log_warn(&n->shared.log, "SIGHUP: there are no certificates to reload",
+                 "todo=\"to serve TLS, set tls-cert or kinesis-tls-cert and restart the node\"");
     }
 }
 

@@ -18,51 +18,52 @@ static const struct {
     uint8_t kind;
     const char *what;
 } purposes[] = {
-    {FRAME_STREAM_CREATE, "Make a stream"},
+    {FRAME_STREAM_CREATE, "Create a stream"},
     {FRAME_STREAM_UPDATE, "Change a stream's settings"},
-    {FRAME_STREAM_DELETE, "Delete a stream with its records"},
-    {FRAME_STREAM_LIST, "List streams, or applications"},
-    {FRAME_STREAM_DESCRIBE, "A stream with its shards"},
-    {FRAME_STREAM_RESHARD, "Split a shard, merge two, or ask for another number"},
-    {FRAME_STREAM_LOAD, "What is written to each shard, and how the stream scales"},
-    {FRAME_CLUSTER_STATUS, "Nodes, leaders, and what goes on"},
+    {FRAME_STREAM_DELETE, "Delete a stream and its records"},
+    {FRAME_STREAM_LIST, "List streams or applications"},
+    {FRAME_STREAM_DESCRIBE, "Describe a stream and its shards"},
+    {FRAME_STREAM_RESHARD, "Split a shard, merge two shards, or change the shard count"},
+    {FRAME_STREAM_LOAD, "Get each shard's write load and the stream's scaling state"},
+    {FRAME_CLUSTER_STATUS, "Get the status of nodes, leaders and operations in progress"},
     {FRAME_NODE_CHANGE, "Add, drain or remove a node"},
-    {FRAME_REBALANCE, "Move replicas and leaderships to nodes with less to do"},
-    {FRAME_TRANSFER, "Move the leadership of a shard"},
-    {FRAME_POSITION, "The offset of a read position"},
-    {FRAME_RESOLVE, "What became of a producer's record"},
-    {FRAME_PING, "Nothing; it only answers"},
+    {FRAME_REBALANCE, "Move replicas and leaders to less loaded nodes"},
+    {FRAME_TRANSFER, "Transfer the leadership of a shard"},
+    {FRAME_POSITION, "Resolve a read position to an offset"},
+    {FRAME_RESOLVE, "Get the outcome of a producer's put"},
+    {FRAME_PING, "Check that the node responds"},
     {FRAME_CONSUMER_REGISTER, "Register a consumer"},
     {FRAME_CONSUMER_REMOVE, "Remove a consumer"},
     {FRAME_CONSUMER_LIST, "List a stream's consumers"},
-    {FRAME_RESOURCE_CHANGE, "Change tags or the policy of a stream or consumer"},
-    {FRAME_RESOURCE_GET, "Tags and policy of a stream or consumer"},
-    {FRAME_ACCOUNT, "Settings of an account"},
-    {FRAME_KEY_CHANGE, "Make or change a KMS key"},
+    {FRAME_RESOURCE_CHANGE, "Change the tags or policy of a stream or consumer"},
+    {FRAME_RESOURCE_GET, "Get the tags and policy of a stream or consumer"},
+    {FRAME_ACCOUNT, "Get or change an account's settings"},
+    {FRAME_KEY_CHANGE, "Create or change a KMS key"},
     {FRAME_KEY_LIST, "List KMS keys"},
     {FRAME_ACCESS_CHANGE, "Change users, access keys and policies"},
     {FRAME_ACCESS_LIST, "List users and policies"},
-    {FRAME_APPLICATION, "An application's leases, workers and lag"},
-    {FRAME_APPLICATION_SYNC, "A worker's heartbeat"},
-    {FRAME_APPLICATION_CHECKPOINT, "How far a worker is"},
-    {FRAME_APPLICATION_RESET, "Let an application read from another position"},
-    {FRAME_APPLICATION_STREAMS, "Let an application read other streams"},
-    {FRAME_ITEMS, "Stored items of an application"},
-    {FRAME_FENCE, "Begin an epoch of a producer that writes exactly once"},
-    {FRAME_USAGE, "What streams and consumers used"},
-    {FRAME_METRICS, "What was measured, period by period"},
+    {FRAME_APPLICATION, "Get an application's leases, consumer instances and lag"},
+    {FRAME_APPLICATION_SYNC, "Send a consumer instance's heartbeat"},
+    {FRAME_APPLICATION_CHECKPOINT, "Save a consumer instance's checkpoints"},
+    {FRAME_APPLICATION_RESET, "Reset an application's read position"},
+    {FRAME_APPLICATION_STREAMS, "Change the streams that an application reads"},
+    {FRAME_ITEMS, "Read or write an application's items"},
+    {FRAME_FENCE, "Begin a new epoch for an exactly-once producer"},
+    {FRAME_USAGE, "Get the usage of streams and consumers"},
+    {FRAME_METRICS, "Read the metric history"},
     {FRAME_JOB_CHANGE,
-     "Make, change, pause, resume or delete a delivery, function, mapping or query"},
+     "Create, update, pause, resume or delete a delivery, function, mapping or query"},
     {FRAME_JOB_LIST, "List deliveries, functions, mappings and queries"},
-    {FRAME_JOB_STATUS, "State, lag and counts of deliveries, functions, mappings or queries"},
-    {FRAME_CONNECTION_CHANGE, "Make, change or delete a connection"},
+    {FRAME_JOB_STATUS,
+     "Get the state, lag and counters of deliveries, functions, mappings or queries"},
+    {FRAME_CONNECTION_CHANGE, "Create, update or delete a connection"},
     {FRAME_CONNECTION_LIST, "List connections"},
     {FRAME_CONNECTION_TEST, "Test a connection or a delivery's destination from a worker"},
-    {FRAME_DIRECT_TRIM, "Drop direct puts that a delivery has behind it"},
-    {FRAME_BACKUP, "A copy of the controller's state"},
-    {FRAME_RESTORE, "Restore keys, users, connections and jobs from such a copy"},
-    {FRAME_INVOKE, "Call a function"},
-    {FRAME_STATEMENT, "Answer a question in SQL"},
+    {FRAME_DIRECT_TRIM, "Discard direct puts that a delivery has already written"},
+    {FRAME_BACKUP, "Back up the controller's state"},
+    {FRAME_RESTORE, "Restore keys, users, connections and jobs from a backup"},
+    {FRAME_INVOKE, "Invoke a function"},
+    {FRAME_STATEMENT, "Run an SQL statement"},
 };
 
 static const char *purpose_of(uint8_t kind)
@@ -115,13 +116,13 @@ static void print_type(struct message_type_list *all, const ProtobufCFieldDescri
 {
     switch (f->type) {
     case PROTOBUF_C_TYPE_BOOL:
-        printf("true or false");
+        printf("boolean");
         break;
     case PROTOBUF_C_TYPE_STRING:
-        printf("text");
+        printf("string");
         break;
     case PROTOBUF_C_TYPE_BYTES:
-        printf("hexadecimal");
+        printf("hex string");
         break;
     case PROTOBUF_C_TYPE_ENUM:
         print_enum(f->descriptor);
@@ -150,7 +151,8 @@ static void print_fields(struct message_type_list *all, const ProtobufCMessageDe
 /* Prints the messages from index `first` on, including those that their fields name. */
 static void print_messages(struct message_type_list *all, unsigned first)
 {
-    puts("| message | members |\n|---|---|");
+    puts("| Message | Fields |\n"
+         "|---|---|");
     for (unsigned i = first; i < all->n; i++) {
         printf("| %s | ", all->v[i]->short_name);
         print_fields(all, all->v[i]);
@@ -170,7 +172,8 @@ void requests_manual(void)
     struct message_type_list all = {.n = 0};
     name_job_messages(&all);
     unsigned skipped = all.n;
-    puts("| request | what it does | message | answer |\n|---|---|---|---|");
+    puts("| Request | Description | Request fields | Reply fields |\n"
+         "|---|---|---|---|");
     for (unsigned kind = 2; kind < FRAME_CLIENT_LAST + 2u; kind += 2) {
         if (!console_serves((uint8_t)kind)) {
             continue;
@@ -182,7 +185,7 @@ void requests_manual(void)
         print_fields(&all, i->reply);
         puts(" |");
     }
-    puts("\nThe members of these messages. The settings of jobs and connections are in "
-         "[job-options.md](job-options.md#messages).\n");
+    puts("\nThe following table lists the fields of the nested messages. For the settings of jobs "
+         "and connections, see [job-options.md](job-options.md#messages).\n");
     print_messages(&all, skipped);
 }

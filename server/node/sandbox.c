@@ -158,7 +158,7 @@ int sandbox_enter(struct env *env, const struct settings *s, char text[256])
     }
     int rc = env_mkdir(env, s->data);
     if (rc != 0) {
-        snprintf(text, 256, "cannot make the data folder %.150s: %s", s->data, strerror(-rc));
+        snprintf(text, 256, "cannot create the data directory %.150s: %s", s->data, strerror(-rc));
         return rc;
     }
     env_random_u64(env); /* OpenSSL reads its configuration at its first use, wherever $OPENSSL_CONF says it is */
@@ -168,7 +168,10 @@ int sandbox_enter(struct env *env, const struct settings *s, char text[256])
     bool files = restrict_files(s, token);
     bool calls = sandbox_calls(token);
     if (!files || !calls) {
-        snprintf(text, 256, "the sandbox is not whole: this kernel restricts no %s", files ? "system calls (seccomp)" : calls ? "files (Landlock, Linux 5.19)" : "files (Landlock, Linux 5.19) and no system calls (seccomp)");
+        snprintf(text, 256, "the sandbox is incomplete: this kernel cannot restrict %s",
+                 files   ? "system calls (seccomp)"
+                 : calls ? "file access (Landlock, Linux 5.19)"
+                         : "file access (Landlock, Linux 5.19) or system calls (seccomp)");
     }
     return 0;
 }

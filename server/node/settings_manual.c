@@ -66,8 +66,8 @@ void settings_manual(void)
         [APPLIES_STREAMS] = "new streams",
         [APPLIES_BOTH] = "the node and new streams",
     };
-    puts("| setting | variable | default | range | counts for | meaning "
-         "|\n|---|---|---|---|---|---|");
+    puts("| Setting | Environment variable | Default | Range | Applies to | Description |\n"
+         "|---|---|---|---|---|---|");
     for (size_t i = 0; setting_at(i) != NULL; i++) {
         const struct setting *t = setting_at(i);
         printf("| `%s` | `SLUICE_", t->name);

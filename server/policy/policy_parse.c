@@ -48,7 +48,7 @@ static void *room(struct reader *r, size_t n, size_t size)
 {
     void *p = arena_alloc(r->arena, n * size + 1);
     if (p == NULL) {
-        fail(r, "the policy takes too much memory");
+        fail(r, "the policy needs too much memory");
     }
     return p;
 }
@@ -117,14 +117,14 @@ static bool read_variable(struct reader *r, const char *s, size_t n, struct poli
         char *quoted = comma + 1 + strspn(comma + 1, " ");
         size_t length = strlen(quoted);
         if (length < 2 || quoted[0] != '\'' || quoted[length - 1] != '\'') {
-            return fail(r, "the default value of variable %.80s does not stand in single quotes", text);
+            return fail(r, "the default value of variable %.80s must be in single quotes", text);
         }
         quoted[length - 1] = '\0';
         out->otherwise = quoted + 1;
     }
     out->name = text;
     *varies = *varies || !key_lasts(text);
-    return strchr(text, ':') != NULL || fail(r, "there is no variable ${%.80s}", text);
+    return strchr(text, ':') != NULL || fail(r, "unknown variable ${%.80s}", text);
 }
 
 /* *varies becomes true if a variable may have another value next time. */
@@ -147,7 +147,7 @@ static bool read_text(struct reader *r, const char *s, bool wildcards, struct po
         if (variables != NULL && s[0] == '$' && s[1] == '{') {
             const char *name = s + 2, *end = strchr(name, '}');
             if (end == NULL) {
-                return fail(r, "a variable lacks its closing brace: %.80s", s);
+                return fail(r, "a variable has no closing brace: %.80s", s);
             }
             if (end == name + 1 && strchr("*?$", *name) != NULL) {
                 *p++ = *name;
@@ -172,7 +172,7 @@ static bool action_ok(struct reader *r, const char *s)
 {
     size_t service = strcspn(s, ":"), n = strlen(s);
     bool ok = strspn(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-*?:") == n && service > 0 && service + 1 < n && strchr(s + service + 1, ':') == NULL;
-    return ok || strcmp(s, "*") == 0 || fail(r, "\"%.80s\" is no action: SERVICE:NAME, such as kinesis:PutRecord, or *", s);
+    return ok || strcmp(s, "*") == 0 || fail(r, "\"%.80s\" is not an action: use SERVICE:NAME, such as kinesis:PutRecord, or *", s);
 }
 
 /* Variables may stand behind the fifth colon only, so the account and the service are always the writer's own words. */
@@ -182,12 +182,12 @@ static bool resource_ok(struct reader *r, const char *s)
     size_t n = strlen(s);
     for (const char *p = s; *p != '\0' && colons < 5; p++) {
         if (r->variables && p[0] == '$' && p[1] == '{') {
-            return fail(r, "\"%.80s\": variables may stand only in the last part of an ARN", s);
+            return fail(r, "\"%.80s\": variables are allowed only in the last part of an ARN", s);
         }
         colons += *p == ':';
     }
     bool ok = strncmp(s, "arn:", 4) == 0 && (colons == 5 || s[n - 1] == '*');
-    return ok ? partition_ok(r, s) : strcmp(s, "*") == 0 || fail(r, "\"%.80s\" is no resource: an ARN, or *", s);
+    return ok ? partition_ok(r, s) : strcmp(s, "*") == 0 || fail(r, "\"%.80s\" is not a resource: use an ARN or *", s);
 }
 
 static bool read_texts(struct reader *r, const json_t *j, const char *element, bool (*ok)(struct reader *r, const char *s), struct policy_texts *out, bool *varies)
@@ -205,7 +205,7 @@ static bool read_texts(struct reader *r, const json_t *j, const char *element, b
     for (; out->n < n; out->n++) {
         const char *s = json_string_value(list_at(j, out->n));
         if (s == NULL) {
-            return fail(r, "%s is not made of texts", element);
+            return fail(r, "%s must contain only strings", element);
         }
         if (!ok(r, s) || !read_text(r, s, true, &v[out->n], varies)) {
             return false;
@@ -231,7 +231,7 @@ static bool read_principal(struct reader *r, const char *s, struct policy_princi
 {
     static const char arn[] = "arn:aws", iam[] = ":iam::", user[] = "user/";
     if (s == NULL) {
-        return fail(r, "a principal is not a text");
+        return fail(r, "a principal must be a string");
     }
     if (strcmp(s, "*") == 0) {
         out->kind = PRINCIPAL_ANYBODY;
@@ -243,7 +243,7 @@ static bool read_principal(struct reader *r, const char *s, struct policy_princi
     }
     const char *after = strncmp(s, arn, strlen(arn)) == 0 ? strchr(s + strlen(arn), ':') : NULL; /* the partition */
     if (after == NULL || strncmp(after, iam, strlen(iam)) != 0 || !account_at(after + strlen(iam), ':', out->account)) {
-        return fail(r, "\"%.80s\" is no principal: *, an account, arn:aws:iam::ACCOUNT:root or arn:aws:iam::ACCOUNT:user/NAME", s);
+        return fail(r, "\"%.80s\" is not a principal: use *, an account, arn:aws:iam::ACCOUNT:root or arn:aws:iam::ACCOUNT:user/NAME", s);
     }
     if (!partition_ok(r, s)) {
         return false;
@@ -254,7 +254,7 @@ static bool read_principal(struct reader *r, const char *s, struct policy_princi
         return true;
     }
     if (strncmp(name, user, strlen(user)) != 0 || name[strlen(user)] == '\0' || strpbrk(name + strlen(user), "/*?:") != NULL) {
-        return fail(r, "principal \"%.80s\": there are only users (user/NAME, without wildcards and paths) and root", s);
+        return fail(r, "principal \"%.80s\": only users (user/NAME, without wildcards or paths) and root are supported", s);
     }
     out->kind = PRINCIPAL_USER;
     out->name = copy(r, name + strlen(user));
@@ -272,7 +272,7 @@ static bool read_principals(struct reader *r, const json_t *j, const char *eleme
         json_t *value;
         json_object_foreach((json_t *)j, type, value) {
             if (strcmp(type, "AWS") != 0) {
-                return fail(r, "%s: there are no principals of type %.80s here, only AWS", element, type);
+                return fail(r, "%s: principals of type %.80s are not supported, only AWS", element, type);
             }
         }
         j = json_object_get(j, "AWS");
@@ -290,7 +290,7 @@ static bool read_principals(struct reader *r, const json_t *j, const char *eleme
             return false;
         }
         if (out->negated && v[out->n].kind == PRINCIPAL_ANYBODY) {
-            return fail(r, "NotPrincipal \"*\" is about nobody");
+            return fail(r, "NotPrincipal \"*\" matches nobody");
         }
     }
     return true;
@@ -351,7 +351,7 @@ static bool read_operator(struct reader *r, const char *name, struct policy_cond
         }
     }
     if (out->op == NULL || (out->op->compare == COMPARE_NULL && (out->if_exists || out->set != SET_NONE))) {
-        return fail(r, "there is no condition operator %.80s", name);
+        return fail(r, "unknown condition operator %.80s", name);
     }
     return true;
 }
@@ -417,7 +417,7 @@ static bool read_condition(struct reader *r, const char *key, const json_t *valu
 {
     out->key = copy(r, key);
     if (strchr(key, ':') == NULL) {
-        return fail(r, "\"%.80s\" is no condition key, such as aws:SourceIp", key);
+        return fail(r, "\"%.80s\" is not a condition key, such as aws:SourceIp", key);
     }
     *varies = *varies || !key_lasts(key);
     unsigned n = list_count(r, values, key);
@@ -430,7 +430,7 @@ static bool read_condition(struct reader *r, const char *key, const json_t *valu
         char number[32];
         const char *s = operand_text(list_at(values, out->n), number);
         if (s == NULL) {
-            return fail(r, "a value of %.80s is neither text, number nor boolean", key);
+            return fail(r, "a value of %.80s is not a string, number or boolean", key);
         }
         if (!read_operand(r, out->op, s, &v[out->n], varies)) {
             return false;
@@ -481,7 +481,7 @@ static bool read_element(struct reader *r, const char *name, const json_t *j, st
     bool varies = false; /* actions have no variables */
     if (strcmp(name, "Sid") == 0) {
         s->sid = text != NULL ? copy(r, text) : NULL;
-        return s->sid != NULL || (text == NULL && fail(r, "Sid is not a text"));
+        return s->sid != NULL || (text == NULL && fail(r, "Sid must be a string"));
     }
     if (strcmp(name, "Effect") == 0) {
         s->allow = text != NULL && strcmp(text, "Allow") == 0;
@@ -499,7 +499,7 @@ static bool read_element(struct reader *r, const char *name, const json_t *j, st
     if (strcmp(name, "Condition") == 0) {
         return read_conditions(r, j, s);
     }
-    return fail(r, "there is no element %.80s", name);
+    return fail(r, "unknown element %.80s", name);
 }
 
 static bool read_statement(struct reader *r, const json_t *j, enum policy_use use, struct policy_statement *s)
@@ -519,12 +519,12 @@ static bool read_statement(struct reader *r, const json_t *j, enum policy_use us
         return fail(r, "lacks %s", lacks);
     }
     if (use == POLICY_OF_IDENTITY && s->principals.n > 0) {
-        return fail(r, "has a principal, which only policies of resources have");
+        return fail(r, "has a principal, which is allowed only in resource policies");
     }
     if (use == POLICY_OF_RESOURCE && s->principals.n == 0) {
         return fail(r, "lacks Principal");
     }
-    return !(s->principals.negated && s->allow) || fail(r, "NotPrincipal goes with Deny only: with Allow it would let in everybody else");
+    return !(s->principals.negated && s->allow) || fail(r, "NotPrincipal is allowed only with Deny: with Allow it would grant access to everyone else");
 }
 
 static bool read_policy(struct reader *r, const json_t *root, enum policy_use use, struct policy *policy)
@@ -536,10 +536,10 @@ static bool read_policy(struct reader *r, const json_t *root, enum policy_use us
     }
     json_object_foreach((json_t *)root, name, value) {
         if (strcmp(name, "Version") != 0 && strcmp(name, "Id") != 0 && strcmp(name, "Statement") != 0) {
-            return fail(r, "there is no element %.80s", name);
+            return fail(r, "unknown element %.80s", name);
         }
         if (strcmp(name, "Statement") != 0 && !json_is_string(value)) {
-            return fail(r, "%s is not a text", name);
+            return fail(r, "%s must be a string", name);
         }
     }
     r->variables = version != NULL && strcmp(version, "2012-10-17") == 0;
@@ -564,7 +564,7 @@ static bool read_policy(struct reader *r, const json_t *root, enum policy_use us
         }
         for (unsigned i = 0; s->sid != NULL && s->sid[0] != '\0' && i < policy->n; i++) {
             if (v[i].sid != NULL && strcmp(v[i].sid, s->sid) == 0) {
-                return fail(r, "has the Sid of statement %u, %.80s", i + 1, s->sid);
+                return fail(r, "has the same Sid as statement %u, %.80s", i + 1, s->sid);
             }
         }
     }
@@ -575,14 +575,14 @@ static bool read_policy(struct reader *r, const json_t *root, enum policy_use us
 static bool fail_at(struct reader *r, const json_error_t *e)
 {
     static const struct { const char *found, *why; } usual[] = {
-        {"near '/'", "; JSON has no comments"}, {"near '#'", "; JSON has no comments"}, {"expected near '}'", "; no comma stands before a }"},
-        {"near ']'", "; no comma stands before a ]"}, {"near '\xef\xbb\xbf", "; the text begins with a byte order mark"}, {"near '''", "; texts stand in double quotes"},
+        {"near '/'", "; JSON has no comments"}, {"near '#'", "; JSON has no comments"}, {"expected near '}'", "; remove the comma before }"},
+        {"near ']'", "; remove the comma before ]"}, {"near '\xef\xbb\xbf", "; the text begins with a byte order mark"}, {"near '''", "; strings need double quotes"},
     };
     const char *why = "";
     for (size_t i = 0; i < ARRAY_LEN(usual) && why[0] == '\0'; i++) {
         why = strstr(e->text, usual[i].found) != NULL ? usual[i].why : "";
     }
-    return fail(r, "this is not JSON from line %d, column %d on: %.120s%s", e->line, e->column, e->text, why);
+    return fail(r, "invalid JSON at line %d, column %d: %.120s%s", e->line, e->column, e->text, why);
 }
 
 static struct policy *parse(const char *json, size_t n, enum policy_use use, const char *partition, char err[256])
@@ -631,7 +631,7 @@ static bool variables_known(struct reader *r, const struct policy_text *t)
 {
     for (unsigned i = 0; i < t->n_variables; i++) {
         if (t->variables[i].otherwise == NULL && !key_known(t->variables[i].name)) {
-            return fail(r, "no request here has the key %.80s, so this Deny would not do what it says", t->variables[i].name);
+            return fail(r, "the key %.80s is never set on requests, so this Deny would not work as written", t->variables[i].name);
         }
     }
     return true;
@@ -660,10 +660,10 @@ static bool keys_known(struct reader *r, const struct policy_statement *s)
     for (unsigned i = 0; i < s->n_conditions && ok; i++) {
         const struct policy_condition *c = &s->conditions[i];
         if (!key_known(c->key) && !s->allow) {
-            return fail(r, "no request here has the key %.80s, so this Deny would not do what it says", c->key);
+            return fail(r, "the key %.80s is never set on requests, so this Deny would not work as written", c->key);
         }
         if (!key_known(c->key) && holds_without(c)) {
-            return fail(r, "no request here has the key %.80s, and %s holds without it, so this Allow would grant more than it says", c->key, c->op->name);
+            return fail(r, "the key %.80s is never set on requests, and %s is true without it, so this Allow would grant more than intended", c->key, c->op->name);
         }
         for (unsigned k = 0; k < c->n && ok && !s->allow; k++) {
             ok = variables_known(r, &c->v[k].text);

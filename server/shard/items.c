@@ -131,11 +131,11 @@ int items_writes_check(struct item_write *w, size_t n, const char **err)
                                   : NULL;
     for (size_t i = 0; i < n && *err == NULL; i++) {
         if (w[i].key_len == 0 || w[i].key_len > ITEM_KEY_MAX) {
-            *err = "an item's key has 1 to 2048 bytes";
+            *err = "an item's key must have 1 to 2048 bytes";
         } else if (w[i].value_len > ITEM_VALUE_MAX) {
-            *err = "an item's value has at most 400 KiB";
+            *err = "an item's value is limited to 400 KiB";
         } else if (w[i].op != ITEM_PUT && w[i].value_len > 0) {
-            *err = "only an item that is put has a value";
+            *err = "a value is allowed only when putting an item";
         }
     }
     if (*err != NULL) {

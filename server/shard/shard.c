@@ -24,8 +24,10 @@ struct shard *shard_find(struct lane *l, uint64_t group)
 static void stop_format(struct shard *s, uint64_t index)
 {
     char why[160];
-    snprintf(why, sizeof why, "group %llu: entry %llu is of a kind or version that this program does not know; a newer version wrote it", (unsigned long long)s->group_id,
-             (unsigned long long)index);
+    snprintf(
+        why, sizeof why,
+        "group %llu: entry %llu has an unknown kind or version; it was written by a newer version",
+        (unsigned long long)s->group_id, (unsigned long long)index);
     log_error(&s->lane->log, "unknown entry", "group=%llu index=%llu", (unsigned long long)s->group_id, (unsigned long long)index);
     env_fatal(s->lane->env, ENV_EXIT_FORMAT, why);
 }
@@ -109,7 +111,9 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
         shard_fetch_wake(s);
         shard_push_wake(s);
         lane_status_changed(s->lane);
-        log_info(&s->lane->log, "closed", "group=%llu shard=%u end=%llu", (unsigned long long)s->group_id, s->state.identity.shard, (unsigned long long)s->state.next);
+        log_info(&s->lane->log, "shard closed", "group=%llu shard=%u end=%llu",
+                 (unsigned long long)s->group_id, s->state.identity.shard,
+                 (unsigned long long)s->state.next);
     }
 }
 
@@ -184,7 +188,8 @@ static void sink_role(void *arg)
         s->time_in_flight = s->state.time_ms;
         s->clocks.seen_ms = 0;
         s->close_in_flight = s->state.closed;
-        log_info(&s->lane->log, "leads", "group=%llu term=%llu next=%llu", (unsigned long long)s->group_id, (unsigned long long)term,
+        log_info(&s->lane->log, "became shard leader", "group=%llu term=%llu next=%llu",
+                 (unsigned long long)s->group_id, (unsigned long long)term,
                  (unsigned long long)s->state.next);
         shard_control_step(s);
     }
@@ -339,7 +344,10 @@ static bool answer_if_damaged(struct shard *s, struct request *r)
     if (s->phase != SHARD_RUNNING || group_damage(s->group, &index) != GROUP_ALL_COPIES_DAMAGED) {
         return false;
     }
-    request_error(r, SLUICE_E_CORRUPT, "the shard is closed: every copy of a part of its log is damaged; it opens again when a node that has a good one comes back", 0, 0);
+    request_error(r, SLUICE_E_CORRUPT,
+                  "the shard is closed: part of its log is damaged in every copy; it reopens when "
+                  "a node with an intact copy returns",
+                  0, 0);
     return true;
 }
 
@@ -396,7 +404,7 @@ bool shard_request_ok(struct shard *s, struct request *r)
 {
     shard_is_direct(s); /* looks it up, for shard_first_readable() */
     if (s->state.opened && (memcmp(s->state.identity.stream_id, r->stream_id, 16) != 0 || s->state.identity.shard != r->shard)) {
-        request_error(r, SLUICE_E_NOT_FOUND, "the stream was deleted or created anew", 0, 0);
+        request_error(r, SLUICE_E_NOT_FOUND, "the stream was deleted or recreated", 0, 0);
         return false;
     }
     return true;

@@ -73,7 +73,8 @@ void shard_batches_tick(struct lane *l)
     struct fetch_claim *c;
     while ((c = TAILQ_FIRST(&l->fetch_room.waiters)) != NULL && now - c->since_ms > SHARD_FETCH_ROOM_WAIT_MS) {
         struct shard_batches *b = container_of(c, struct shard_batches, claim);
-        b->refused(b, SLUICE_E_BUSY, "the memory for answers is taken by others that have not been read yet");
+        b->refused(b, SLUICE_E_BUSY,
+                   "the fetch memory is full of responses that other clients have not read yet");
     }
     if (fetch_room_crowded(&l->fetch_room)) {
         for (unsigned i = 0; i < l->node->n_lanes; i++) {
@@ -102,7 +103,7 @@ int shard_key_code(const struct shard *s, int code, const char **why)
     if (code != SLUICE_E_KEY_NOT_FOUND || known) {
         return code;
     }
-    *why = "this node has not heard of the key yet";
+    *why = "this node has not received the key yet";
     return SLUICE_E_KEY_UNAVAILABLE;
 }
 
@@ -114,7 +115,7 @@ static int check_opened(const struct shard *s, const void *batch, size_t n, uint
         return SLUICE_E_CORRUPT;
     }
     if (h.first_offset != offset || h.shard != s->state.identity.shard || memcmp(h.stream_id, s->state.identity.stream_id, 16) != 0) {
-        *why = "a batch lies where another one belongs";
+        *why = "a batch is stored at the wrong position";
         return SLUICE_E_CORRUPT;
     }
     return 0;
@@ -165,7 +166,8 @@ static bool took_batch(struct shard_batches_read *read, void *at, size_t len)
         return read->n_opened < r->n;
     }
     if (read->code == SLUICE_E_CORRUPT) {
-        log_error(&s->lane->log, "batch does not open", "group=%llu offset=%llu reason=\"%s\"", (unsigned long long)s->group_id, (unsigned long long)read->opened_to, read->why);
+        log_error(&s->lane->log, "cannot decrypt a batch", "group=%llu offset=%llu reason=\"%s\"",
+                  (unsigned long long)s->group_id, (unsigned long long)read->opened_to, read->why);
         batch_log_spoil(s->batches, read->opened_to, &r->reads[read->n_opened].place); /* another replica may have a good one */
     }
     return false;
@@ -369,7 +371,7 @@ int shard_batches_code(const struct shard_batches *b, const char **why)
     case -EIO:
         log_error(&b->shard->lane->log, "damaged batch", "group=%llu offset=%llu", (unsigned long long)b->shard->group_id, (unsigned long long)b->read->read.offset);
         return SLUICE_E_CORRUPT;
-    default: *why = "reading failed"; return SLUICE_E_INTERNAL;
+    default: *why = "the read failed"; return SLUICE_E_INTERNAL;
     }
 }
 

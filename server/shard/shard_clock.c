@@ -76,11 +76,14 @@ bool shard_clock_back(struct shard *s, uint64_t *to_ms)
         return false;
     }
     bool back = l->map->level >= SHARD_CLOCK_LEVEL && lane_clock_steady(l) && log_was_ahead(s, *to_ms);
-    const char *next = !lane_clock_steady(l) ? "it is looked at again when the clock has been steady for a while"
-                       : back                ? "the shard goes back to the true time"
-                                             : "the time stands still until the clocks have reached it";
+    const char *next = !lane_clock_steady(l)
+                           ? "this is checked again once the clock has been stable for a while"
+                       : back ? "the shard returns to the current time"
+                              : "timestamps do not advance until the clocks catch up";
     if (log_limit_ok(&l->limit_clock, now, 1, WARN_EVERY_MS)) {
-        log_warn(&l->log, "records get times that are ahead of the clocks, as a clock was wrong before", "group=%llu seconds=%llu next=\"%s\"", (unsigned long long)s->group_id,
+        log_warn(&l->log,
+                 "record timestamps are ahead of the clocks because a clock was wrong earlier",
+                 "group=%llu seconds=%llu next=\"%s\"", (unsigned long long)s->group_id,
                  (unsigned long long)(s->time_in_flight - *to_ms) / 1000, next);
     }
     return back;

@@ -62,7 +62,7 @@ bool shard_direct_deleting(struct shard *s)
     Sluice__JobInfo *job = o != NULL ? job_read(m, o) : NULL;
     s->direct_deleting = job != NULL ? job->deleting : s->direct_deleting;
     if (job != NULL && job_has_ended(job) && s->ready && unwritten_records(s) > 0) {
-        log_warn(&s->lane->log, "a delivery was deleted by force, which discards its direct puts",
+        log_warn(&s->lane->log, "a delivery was force-deleted; discarding its direct puts",
                  "delivery=%s shard=%u records=%llu", job->name, s->state.identity.shard,
                  (unsigned long long)unwritten_records(s));
         s->direct_done = s->state.next;
@@ -96,24 +96,24 @@ bool shard_direct_full(struct shard *s, const struct put *put, char err[200])
         return false;
     }
     if (code) {
-        snprintf(err, 200,
-                 "%llu MiB of the function's code wait to be deleted, which is the most: its "
-                 "workers do that some minutes after a change; does sluice-worker run?",
-                 (unsigned long long)limit >> 20);
+        snprintf(
+            err, 200,
+            "%llu MiB of old function code are waiting to be deleted, which is the limit; workers "
+            "delete it a few minutes after a change: check that sluice-worker is running",
+            (unsigned long long)limit >> 20);
         return true;
     }
     if (s->direct == DIRECT_ROWS) {
         snprintf(err, 200,
-                 "%llu MiB of rows wait for a partition of the query, which is the most (setting "
-                 "direct-bytes): 'sluice query describe' says why",
+                 "%llu MiB of rows are waiting for a partition of the query, which is the limit "
+                 "(setting direct-bytes): see 'sluice query describe' for the reason",
                  (unsigned long long)limit >> 20);
         return true;
     }
-    snprintf(
-        err, 200,
-        "%llu MiB of this shard wait to be delivered, which is the most (setting direct-bytes): "
-        "'sluice delivery describe' says why they are not",
-        (unsigned long long)limit >> 20);
+    snprintf(err, 200,
+             "%llu MiB in this shard are waiting to be delivered, which is the limit (setting "
+             "direct-bytes): see 'sluice delivery describe' for the reason",
+             (unsigned long long)limit >> 20);
     return true;
 }
 
@@ -127,7 +127,7 @@ void shard_direct_trim(struct shard *s, struct request *r)
         return;
     }
     if (!shard_is_direct(s)) {
-        request_error(r, SLUICE_E_INVALID, "only streams of jobs are trimmed by request", 0, 0);
+        request_error(r, SLUICE_E_INVALID, "only a job's streams can be trimmed on request", 0, 0);
         return;
     }
     s->direct_done = max_u64(s->direct_done, min_u64(r->u.trim.offset, s->state.next));

@@ -60,7 +60,8 @@ static void on_fence_applied(struct group_propose *p, int status)
     }
     const struct fence *f = producer_of(s, r);
     if (f == NULL) {
-        request_error(r, SLUICE_E_NOT_FOUND, "the application or the source shard is gone", 0, 0);
+        request_error(r, SLUICE_E_NOT_FOUND, "the application or the source shard no longer exists",
+                      0, 0);
     } else if (f->current.epoch != r->u.fence.epoch.epoch) {
         request_error(r, SLUICE_E_PRODUCER_FENCED, NULL, 0, 0);
     } else {
@@ -113,7 +114,7 @@ static int may_fence(struct shard *s, struct fence_epoch *e, const char **err)
     const struct cluster_map *m = s->lane->map;
     struct fence_source gone;
     if (s->state.settings.items) {
-        *err = "an application takes no records";
+        *err = "cannot put records to an application";
         return SLUICE_E_INVALID;
     }
     if (s->lane->stopping) {
@@ -123,17 +124,16 @@ static int may_fence(struct shard *s, struct fence_epoch *e, const char **err)
         return SLUICE_E_NOT_READY;
     }
     if (m->level < SHARD_FENCE_LEVEL) {
-        *err = "writing exactly once from stream to stream needs all nodes upgraded first";
+        *err = "exactly-once writes between streams require all nodes to be upgraded first";
         return SLUICE_E_NOT_SUPPORTED;
     }
     if (source_is_deleted(m, &e->source, &gone)) {
-        *err =
-            "this node's map does not have the application, or not the source shard: it is gone, "
-            "or new";
+        *err = "the application or the source shard is not in this node's cluster map: it was "
+               "deleted, or only just created";
         return SLUICE_E_NOT_READY;
     }
     if (!map_stream_has_items(cluster_map_stream_by_id(m, e->source.application))) {
-        *err = "application_id is that of a stream";
+        *err = "application_id refers to a stream, not an application";
         return SLUICE_E_INVALID;
     }
     e->map_version = m->version;
@@ -149,7 +149,7 @@ static int propose_fence(struct shard *s, struct request *r, const char **err)
     }
     if (dedupe_fences(s->state.dedupe)->n + s->fences_in_flight >= FENCES_MAX &&
         producer_of(s, r) == NULL) {
-        *err = "10000 source shards are written into this shard: that is the most";
+        *err = "this shard has reached the limit of 10000 source shards";
         return SLUICE_E_LIMIT;
     }
     if (!dedupe_in_flight_fence(s->in_flight, s->state.dedupe, &f->epoch, &f->pending)) {

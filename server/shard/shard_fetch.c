@@ -126,7 +126,8 @@ static void fail(struct shard *s, struct request *r, int code, const char *why, 
 static void fail_expired(struct shard *s, struct request *r)
 {
     char why[120];
-    snprintf(why, sizeof why, "offset %llu lies before the trim horizon %llu", (unsigned long long)r->u.fetch.offset, (unsigned long long)shard_first_readable(s));
+    snprintf(why, sizeof why, "offset %llu is before the trim horizon %llu",
+             (unsigned long long)r->u.fetch.offset, (unsigned long long)shard_first_readable(s));
     fail(s, r, SLUICE_E_EXPIRED, why, 0);
 }
 
@@ -213,7 +214,9 @@ static void beyond_confirmed(struct group_fresh *g, int status)
     } else if (status == 0 && r->u.fetch.offset <= s->state.next) {
         step(s, r, false);
     } else {
-        fail(s, r, status == 0 ? SLUICE_E_AHEAD : status, status == 0 ? "no such offset: it lies beyond the shard's end" : NULL, leader_node(s));
+        fail(s, r, status == 0 ? SLUICE_E_AHEAD : status,
+             status == 0 ? "no such offset: it is beyond the end of the shard" : NULL,
+             leader_node(s));
     }
 }
 

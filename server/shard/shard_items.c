@@ -56,7 +56,7 @@ static int may_write(const struct shard *s, struct item_write *writes, size_t n,
         return s->leading ? SLUICE_E_NOT_READY : SLUICE_E_NOT_LEADER;
     }
     if (!s->state.settings.items) {
-        *err = "a stream has no items: only applications do";
+        *err = "only applications have items, not streams";
         return SLUICE_E_INVALID;
     }
     return items_writes_check(writes, n, err);
@@ -198,7 +198,7 @@ static void reply_with_reads(struct shard *s, struct request *r)
         reply_send(&a, r);
     } else {
         request_error(r, SLUICE_E_TOO_LARGE,
-                      "the items take more than an answer may have: ask for fewer at once", 0, 0);
+                      "the items exceed the maximum reply size: request fewer at once", 0, 0);
     }
     reply_free(&a);
     sluice__items__free_unpacked(m, NULL);
@@ -232,11 +232,11 @@ static void on_written(struct items_proposal *p, int status)
     } else if (status == SLUICE_E_CONFLICT) {
         reply_with_conflict(p->shard, r);
     } else if (status == SLUICE_E_LIMIT) {
-        request_error(r, status, "the application's items would take more than 12 MiB", 0, 0);
+        request_error(r, status, "the application's items would exceed 12 MiB", 0, 0);
     } else {
         request_error(
             r, status,
-            "the outcome is unknown because the leader changed: the items' versions tell it", 0, 0);
+            "the outcome is unknown because the leader changed: check the items' versions", 0, 0);
     }
 }
 
@@ -264,7 +264,8 @@ static int propose_writes(struct shard *s, struct request *r, const char **err)
                                         .value_len = (uint32_t)w->value.len,
                                         .expected = w->any ? ITEM_ANY : w->expected};
     }
-    *err = "an item is either removed or checked, and a/ and l/ belong to the leases";
+    *err = "an item cannot be both removed and checked, and the prefixes a/ and l/ are reserved "
+           "for leases";
     int code = ok ? shard_items_write(s, &r->u.items, writes, m->n_writes, err, on_written)
                   : SLUICE_E_INVALID;
     free(writes);

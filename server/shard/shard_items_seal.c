@@ -75,8 +75,8 @@ int shard_item_open(const struct shard *s, struct item *it, void **opened, const
     if (code != 0) {
         free(value);
         *err = code == SLUICE_E_CORRUPT
-                   ? "an item does not decrypt: it was changed on this node's disk"
-                   : "this node cannot open the cluster's own key now";
+                   ? "cannot decrypt an item: it was modified on this node's disk"
+                   : "the cluster's own key is unavailable on this node";
         return code;
     }
     *opened = value;

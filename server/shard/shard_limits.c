@@ -24,7 +24,8 @@ bool shard_limited(const struct shard *s)
 static bool throttled(struct shard *s, struct request *r, const char *what, uint64_t rate, uint64_t wait_ms)
 {
     char why[160];
-    snprintf(why, sizeof why, "shard %u gives its shared readers at most %llu %s a second", s->state.identity.shard, (unsigned long long)rate, what);
+    snprintf(why, sizeof why, "shard %u limits its shared readers to %llu %s per second",
+             s->state.identity.shard, (unsigned long long)rate, what);
     s->lane->metrics.reads_throttled_total++;
     shard_refused(s, METER_READ_EXCEEDED, 1);
     request_error(r, SLUICE_E_THROTTLED, why, 0, (uint32_t)min_u64(wait_ms, 60000));
@@ -42,7 +43,8 @@ bool shard_shared_read_ok(struct shard *s, struct request *r, struct quota *call
     }
     uint64_t now = env_now_ms(s->lane->env), wait = quota_wait_ms(calls, 1, now);
     if (wait > 0) {
-        return throttled(s, r, calls == &s->read_calls ? "fetches" : "positions", calls->rate, wait);
+        return throttled(s, r, calls == &s->read_calls ? "fetches" : "position lookups",
+                         calls->rate, wait);
     }
     if (calls == &s->read_calls && (wait = quota_wait_ms(&s->read_payload, 1, now)) > 0) { /* a large answer is paid back first */
         return throttled(s, r, "bytes", s->read_payload.rate, wait);

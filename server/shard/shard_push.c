@@ -363,7 +363,10 @@ static void take(struct shard *s, struct request *r)
     struct lane *l = s->lane;
     if (consumer_in_map(s, q->consumer) == NULL) {
         bool old = l->map == NULL || l->map->version < q->map_version;
-        request_error(r, old ? SLUICE_E_NOT_READY : SLUICE_E_NOT_FOUND, old ? "this node does not know the consumer yet" : "no such consumer", 0, old ? 50 : 0);
+        request_error(r, old ? SLUICE_E_NOT_READY : SLUICE_E_NOT_FOUND,
+                      old ? "this node has not received the consumer's registration yet"
+                          : "no such consumer",
+                      0, old ? 50 : 0);
         return;
     }
     if (q->offset < shard_first_readable(s)) {
@@ -372,13 +375,17 @@ static void take(struct shard *s, struct request *r)
     }
     int code = may_take(place_of(s, q->consumer), q, env_now_ms(l->env));
     if (code != 0) {
-        const char *why = code == SLUICE_E_IN_USE ? "another subscription of this consumer to the shard began less than 5 s ago"
-                          : code == SLUICE_E_NOT_READY ? "another subscriber of this consumer has just come, and may have gone already" : NULL;
+        const char *why =
+            code == SLUICE_E_IN_USE
+                ? "another subscription of this consumer to the shard began less than 5 s ago"
+            : code == SLUICE_E_NOT_READY ? "another subscriber of this consumer has just "
+                                           "connected, and may already have disconnected"
+                                         : NULL;
         request_error(r, code, why, 0, code == SLUICE_E_NOT_READY ? 100 : 0);
         return;
     }
     if (l->subscriptions.n >= lane_part(l, l->node->settings.subscriptions_max) + 1) {
-        request_error(r, SLUICE_E_BUSY, "the node has as many subscriptions as it may have", 0, 1000);
+        request_error(r, SLUICE_E_BUSY, "the node has reached its subscription limit", 0, 1000);
         return;
     }
     begin(s, r);
@@ -395,7 +402,7 @@ static void beyond_confirmed(struct group_fresh *g, int status)
     } else if (shard_position_is_lost(s, r->u.subscribe.offset, r->u.subscribe.previous_ms)) {
         request_error(r, SLUICE_E_REWOUND, NULL, 0, 0);
     } else if (r->u.subscribe.offset > s->state.next) {
-        request_error(r, SLUICE_E_AHEAD, "no such offset: it lies beyond the shard's end", 0, 0);
+        request_error(r, SLUICE_E_AHEAD, "no such offset: it is beyond the end of the shard", 0, 0);
     } else {
         take(s, r);
     }
@@ -440,7 +447,7 @@ void shard_push_deny(struct lane *l, uint64_t id)
 {
     struct subscription *u = id_table_get(&l->subscriptions, id);
     if (u != NULL) {
-        end(u, SLUICE_E_DENIED, "the right to subscribe was withdrawn");
+        end(u, SLUICE_E_DENIED, "the permission to subscribe was revoked");
     }
 }
 

@@ -166,7 +166,8 @@ int shard_must_seal(struct shard *s, const char **why)
     }
     int seal = sealer_may_seal(s->lane->sealer, s->state.settings.key, why);
     if (seal == 0 && s->lane->map == NULL) { /* nor has the node a copy of the keys */
-        *why = "whether the cluster has keys is not known yet: the controller has not been heard since the start";
+        *why = "the cluster's keys are not known yet: this node has had no contact with the "
+               "controller since it started";
         return -SLUICE_E_NOT_READY;
     }
     if ((seal == 0 || seal == -SLUICE_E_KEY_NOT_FOUND) && keys_are_coming(s->lane)) {
@@ -218,7 +219,9 @@ static bool refused_direct(struct shard *s, struct request *r)
 static void answer_full(const struct shard *s, struct request *r)
 {
     char why[120];
-    snprintf(why, sizeof why, "the disk of node %u is nearly full: records are refused until there is room", s->lane->node->identity.node_id);
+    snprintf(why, sizeof why,
+             "the disk of node %u is nearly full: records are refused until space is freed",
+             s->lane->node->identity.node_id);
     request_error(r, SLUICE_E_NO_SPACE, why, 0, 1000);
 }
 
@@ -388,7 +391,7 @@ static bool check_batch(struct shard *s, struct request *r)
                                   &l->scratch, &l->scratch_size, h, draws, &why);
     if (rc == 0 && (memcmp(h->stream_id, state->identity.stream_id, 16) != 0 || h->shard != state->identity.shard)) {
         rc = SLUICE_E_INVALID;
-        why = "the batch names another stream or shard than the request";
+        why = "the batch's stream or shard does not match the request";
     }
     if (rc == 0 && (hash_compare(&h->hash_min, &state->identity.first) < 0 || hash_compare(&h->hash_max, &state->identity.last) > 0)) {
         rc = SLUICE_E_WRONG_SHARD;
@@ -429,7 +432,7 @@ void shard_put(struct shard *s, struct request *r)
         return;
     }
     if (s->state.settings.items) {
-        request_error(r, SLUICE_E_INVALID, "an application takes no records", 0, 0);
+        request_error(r, SLUICE_E_INVALID, "cannot put records to an application", 0, 0);
         return;
     }
     if (!check_batch(s, r)) {

@@ -104,7 +104,8 @@ static void at_sequence(struct shard *s, struct request *r, bool sure)
         return;
     }
     if (needs > s->state.next) {
-        request_error(r, SLUICE_E_INVALID, "no such sequence number: it lies beyond the shard's end", 0, 0);
+        request_error(r, SLUICE_E_INVALID,
+                      "no such sequence number: it is beyond the end of the shard", 0, 0);
         return;
     }
     uint64_t offset = after ? seqno_after(&q) : q.offset;

@@ -122,7 +122,7 @@ static void abandon_call(struct work_queue *w, struct work_call *k)
         w->ended[w->n_ended++].id = k->m->id;
     }
     finish_with_message(w, k, k->worker != 0 ? SLUICE_E_TIMEOUT : SLUICE_E_SHUTTING_DOWN,
-                        "the caller has gone");
+                        "the caller disconnected");
 }
 
 /* ---- dispatching ---- */
@@ -285,7 +285,8 @@ static void enqueue_call(struct lane *zero, void *arg)
     if (w->closed) {
         finish_with_message(w, k, SLUICE_E_SHUTTING_DOWN, "the node is stopping");
     } else if (w->n > WORK_CALLS_MAX) {
-        snprintf(k->err, sizeof k->err, "%d calls wait for workers at this node", WORK_CALLS_MAX);
+        snprintf(k->err, sizeof k->err, "%d calls are already waiting for workers on this node",
+                 WORK_CALLS_MAX);
         finish_call(w, k, SLUICE_E_BUSY);
     } else if (code != 0) {
         finish_call(w, k, code);
@@ -502,8 +503,7 @@ void work_tick(struct lane *zero)
         if (atomic_load(&k->canceled) && k->kind != WORK_INVOKE) {
             abandon_call(w, k);
         } else if (now >= k->deadline_ms) {
-            finish_call(w, k,
-                        work_lost_error(k, "the worker has not answered in time while", k->err));
+            finish_call(w, k, work_lost_error(k, "the worker timed out while", k->err));
         }
     }
     dispatch_waiting(zero);

@@ -31,7 +31,7 @@ int work_authorize(struct lane *l, const struct work_call *k, char err[ERR_MAX])
     const char *function = invokes ? k->m->invoke->function : NULL;
     if (invokes && (!stream_name_ok(function) || strlen(function) > JOB_NAME_MAX)) {
         return err_code(SLUICE_E_INVALID, err,
-                        "a function's name has 1 to 64 characters of a-z A-Z 0-9 _ . -");
+                        "a function name must have 1 to 64 characters from a-z A-Z 0-9 _ . -");
     }
     return lane_authorize_message(l, &k->caller, invokes ? FRAME_INVOKE : FRAME_STATEMENT,
                                   invokes ? &k->m->invoke->base : &k->m->statement->base, err);
@@ -51,17 +51,17 @@ static int validate_statement(Sluice__Statement *s, char err[ERR_MAX])
 {
     size_t n = strlen(s->text);
     if (n == 0) {
-        return err_code(SLUICE_E_INVALID, err, "there is no statement");
+        return err_code(SLUICE_E_INVALID, err, "the statement is empty");
     }
     if (n > WORK_TEXT_MAX) {
-        return err_code(SLUICE_E_TOO_LARGE, err,
-                        "the statement has %zu bytes; at most %d are taken", n, WORK_TEXT_MAX);
+        return err_code(SLUICE_E_TOO_LARGE, err, "the statement has %zu bytes; the limit is %d", n,
+                        WORK_TEXT_MAX);
     }
     if ((unsigned)s->format > SLUICE__STATEMENT__FORMAT__LIST) {
-        return err_code(SLUICE_E_NOT_SUPPORTED, err, "this node does not know that format");
+        return err_code(SLUICE_E_NOT_SUPPORTED, err, "this node does not support that format");
     }
     if (!apply_default_and_check(&s->time_ms, WORK_STATEMENT_MS, 1, WORK_STATEMENT_MS_MAX)) {
-        return err_code(SLUICE_E_INVALID, err, "a statement may take up to %d s",
+        return err_code(SLUICE_E_INVALID, err, "a statement may run for up to %d s",
                         WORK_STATEMENT_MS_MAX / 1000);
     }
     if (!apply_default_and_check(&s->rows, WORK_ROWS, 1, WORK_ROWS_MAX)) {
@@ -86,8 +86,8 @@ static int validate_test(const Sluice__ConnectionTest *t, char err[ERR_MAX])
     if ((t->name[0] != '\0' && t->delivery[0] != '\0') || !stream_name_ok(name) ||
         strlen(name) > JOB_NAME_MAX) {
         return err_code(SLUICE_E_INVALID, err,
-                        "a test names one connection or one delivery, with 1 to 64 characters of "
-                        "a-z A-Z 0-9 _ . -");
+                        "a test must name one connection or one delivery, with 1 to 64 characters "
+                        "from a-z A-Z 0-9 _ . -");
     }
     return 0;
 }
@@ -95,7 +95,7 @@ static int validate_test(const Sluice__ConnectionTest *t, char err[ERR_MAX])
 int work_validate(struct work_call *k, char err[ERR_MAX])
 {
     if (k->len > WORK_PAYLOAD_MAX) {
-        return err_code(SLUICE_E_TOO_LARGE, err, "the %s has %zu bytes; at most %d are taken",
+        return err_code(SLUICE_E_TOO_LARGE, err, "the %s has %zu bytes; the limit is %d",
                         k->kind == WORK_CHECK ? "query" : "event", k->len, WORK_PAYLOAD_MAX);
     }
     if (k->kind == WORK_TEST) {
@@ -192,14 +192,15 @@ int work_lost_error(const struct work_call *k, const char *how, char err[ERR_MAX
 {
     switch (k->kind) {
     case WORK_INVOKE:
-        return err_code(SLUICE_E_TIMEOUT, err, "%s function %s ran. It may have done its work", how,
+        return err_code(SLUICE_E_TIMEOUT, err,
+                        "%s function %s was running. The call may have taken effect", how,
                         k->m->invoke->function);
     case WORK_STATEMENT: /* statements are read-only, so a retry is safe */
-        return err_code(SLUICE_E_REFUSED, err, "%s the statement ran. Run it again", how);
+        return err_code(SLUICE_E_REFUSED, err, "%s the statement was running. Run it again", how);
     case WORK_TEST:
-        return err_code(SLUICE_E_REFUSED, err, "%s the test ran. Try again", how);
+        return err_code(SLUICE_E_REFUSED, err, "%s the test was running. Try again", how);
     default:
-        return err_code(SLUICE_E_REFUSED, err, "%s the query was checked. Try again", how);
+        return err_code(SLUICE_E_REFUSED, err, "%s the query was being checked. Try again", how);
     }
 }
 
@@ -217,7 +218,8 @@ const char *work_no_worker_message(const struct work_call *k)
                "sluice-worker";
     }
     return k->kind == WORK_INVOKE
-               ? "no worker takes calls at this node: does sluice-worker run?"
-               : "no worker runs statements at this node: does sluice-worker run, with the package "
-                 "sluice-query beside it?";
+               ? "no worker that can run functions is connected to this node: check that "
+                 "sluice-worker is running"
+               : "no worker that can run SQL is connected to this node: check that sluice-worker "
+                 "is running and that sluice-query is installed with it";
 }

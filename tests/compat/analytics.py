@@ -205,7 +205,7 @@ def wrong() -> None:
     )
     no(
         "another account's stream",
-        "no stream of account",
+        "not a stream of account",
         Inputs=[
             {
                 **INPUT,
@@ -974,7 +974,7 @@ def discovered() -> None:
         "objects in S3",
         "InvalidArgumentException",
         f().discover_input_schema,
-        "not found from objects",
+        "discovery from S3 objects is not supported",
         S3Configuration={"RoleARN": ROLE, "BucketARN": "arn:aws:s3:::b", "FileKey": "k"},
     )
 
@@ -1002,7 +1002,7 @@ def listed_and_deleted() -> None:
         "another's time",
         "ConcurrentModificationException",
         f().delete_application,
-        "another time",
+        "does not match the creation time",
         ApplicationName="ticks",
         CreateTimestamp=7,
     )

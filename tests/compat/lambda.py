@@ -272,7 +272,7 @@ def errors() -> None:
         ),
         (
             "a path outside",
-            "leaves its folder",
+            "outside its root directory",
             whole.replace(b"library/__init__.py", b"library/../../a.pyc"),
         ),
     ):
@@ -307,7 +307,7 @@ def errors() -> None:
         "a version",
         "InvalidParameterValueException",
         make,
-        "no published versions",
+        "Published versions are not supported",
         400,
         name="x",
         Publish=True,

@@ -56,7 +56,7 @@ def calls(client):
             "a name that cannot be",
             lambda: client.create_stream("a b", 1),
             "INVALID",
-            "a stream's name has",
+            "a stream name must have",
         ),
     ):
         try:

@@ -15,7 +15,7 @@ refused() {
 }
 check "a certificate without a key" refused 'kinesis-tls-cert needs kinesis-tls-key' --kinesis-tls-cert "$work/ours.pem"
 check "a key without a certificate" refused 'kinesis-tls-key needs kinesis-tls-cert' --kinesis-tls-key "$work/ours.key"
-check "the key of another certificate" refused 'does not belong to the certificate' --kinesis-tls-cert "$work/ours.pem" --kinesis-tls-key "$work/other.key"
+check "the key of another certificate" refused 'does not match the certificate' --kinesis-tls-cert "$work/ours.pem" --kinesis-tls-key "$work/other.key"
 check "a file that is not there" refused 'none.pem: No such file' --kinesis-tls-cert "$work/none.pem" --kinesis-tls-key "$work/ours.key"
 check "a certificate that is none" refused 'certificate: none found' --kinesis-tls-cert "$work/ours.key" --kinesis-tls-key "$work/ours.key"
 check "a key that is none" refused 'private key: cannot be read' --kinesis-tls-cert "$work/ours.pem" --kinesis-tls-key "$work/ours.pem"
@@ -49,11 +49,11 @@ check "TLS 1.1 is refused" over 'failed, 35' "${trusted[@]}" --tlsv1.1 --tls-max
 # ---- renewed ----
 logged() { grep -q "$1" "$dir/node-1/log"; }
 kill -HUP "$(node_pid "$dir" 1)"
-check "the same files again" until_ok 5 logged 'the certificate was read again'
+check "the same files again" until_ok 5 logged 'certificate reloaded'
 cp "$work/ours.key" "$work/kept.key"
 cp "$work/other.key" "$work/ours.key"
 kill -HUP "$(node_pid "$dir" 1)"
-check "a key of another certificate is not taken" until_ok 5 logged 'the renewed certificate cannot be used.*does not belong'
+check "a key of another certificate is not taken" until_ok 5 logged 'cannot use the renewed certificate.*does not match'
 check "and the old ones stay" over '2 200' "${trusted[@]}" "$KINESIS_ENDPOINT/"
 cp "$work/ours.pem" "$work/kept.pem"
 cp "$work/other.pem" "$work/ours.pem"

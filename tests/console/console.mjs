@@ -114,7 +114,7 @@ if (env.CONSOLE_PICTURES) {
 const page = await open(nodes[0], { reducedMotion: "reduce" });
 await check("a wrong secret is refused", async () => {
   await signIn(page, env.AWS_ACCESS_KEY_ID, "wrong");
-  await see(page, "do not fit");
+  await see(page, "invalid access key or secret");
   await accessible(page);
 });
 await check("an access key signs in", async () => {

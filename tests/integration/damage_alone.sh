@@ -24,7 +24,7 @@ size=$(stat -c %s "$segment")
 single_start "$home" --lanes 1 --limits off
 check "it does not wait for others that there are not: exit 12" ends_with 12 10 "$single_pid"
 check "and says what happened" grep -q 'damage.*no other node is known' "$home/log"
-check "and what can be done" grep -q 'Put back a copy of the whole folder' "$home/log"
+check "and what can be done" grep -q 'Restore a copy of the whole data directory' "$home/log"
 check "the data is still there" [ -f "$segment" -a "$(stat -c %s "$segment")" -eq "$size" ]
 single_start "$home" --lanes 1 --limits off
 check "a second start says the same" ends_with 12 10 "$single_pid"

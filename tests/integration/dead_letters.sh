@@ -31,7 +31,7 @@ for stream in orders small; do "$sluice" produce $stream --keyed <"$work/lines" 
 
 check "the dead-letter stream must exist" \
     refused 'no stream nowhere' create x --from orders --dead-letter nowhere
-check "it is not the source" refused 'come back' create x --from orders --dead-letter orders
+check "it is not the source" refused 'is the source of' create x --from orders --dead-letter orders
 must "a delivery has dead letters" create kept --from orders --dead-letter dead
 check "a loop through two jobs is refused" refused loop create x --from dead --dead-letter orders
 must "a query has dead letters" "$sluice" query create copy --dead-letter dead \

@@ -40,7 +40,7 @@ worker() { # NAME
     started_pids+=($!)
 }
 check "without a worker a call fails, and says why" exits 1 "$sluice" function invoke double --event '{"n": 0}'
-check "that is" says 'does sluice-worker run'
+check "that is" says 'check that sluice-worker is running'
 worker one
 call() { # NODE N [SECONDS]
     [ "$("$sluice" --endpoint "${endpoints[$1]}" function invoke double --event "{\"n\": $2, \"seconds\": ${3:-0}}" 2>"$work/call.$2")" = "{\"twice\": $((2 * $2))}" ]

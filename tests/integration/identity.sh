@@ -19,7 +19,7 @@ refused "a word that is no flag" 'unexpected argument' start
 refused "a flag without its value" 'missing' --lanes
 refused "a number that is none" 'lanes' --lanes two
 refused "a negative number" 'lanes' --lanes -1
-refused "a number out of its range" 'lanes.*within' --lanes 65
+refused "a number out of its range" 'lanes.*between' --lanes 65
 refused "node number 0" 'node-id' --node-id 0
 refused "a number with rubbish behind it" 'connections-max' --connections-max 5x
 refused "a number that overflows" 'connections-max' --connections-max 99999999999999999999999
@@ -206,7 +206,7 @@ must "node 3 stops once more" "$cluster" stop 3 --dir "$dir"
 mv "$dir/node-3/data" "$work/present"
 mv "$work/before" "$dir/node-3/data"
 check "on the copy it does not become ready" bash -c '! "$1" start 3 --dir "$2" --timeout 15 >"$3" 2>&1' sh "$cluster" "$dir" "$work/before.out"
-check "refused with the reason" grep -q 'began its life' "$dir/node-3/log"
+check "refused with the reason" grep -q 'started incarnation' "$dir/node-3/log"
 "$cluster" kill 3 --dir "$dir" 2>/dev/null || true
 rm -rf "$dir/node-3/data"
 mv "$work/present" "$dir/node-3/data"
@@ -229,7 +229,7 @@ if [ "$started" = yes ]; then
     # Ready means: taken in again. A node that its peers refuse serves an ever older past.
     sleep 1
     check "it is ready for good" exits 0 "$cluster" status --dir "$dir"
-    check "and its peers do not refuse it" bash -c '! tail -n 3 "$1/node-3/log" | grep -q "a peer refuses this node"' sh "$dir"
+    check "and its peers do not refuse it" bash -c '! tail -n 3 "$1/node-3/log" | grep -q "a peer refused this node"' sh "$dir"
 fi
 check "the cluster goes on" exits 0 "$sluice" get kept
 check "with all records" same_lines "$work/kept" "$work/out"

@@ -215,7 +215,7 @@ def own_connections():
             },
         )
 
-    check("another address needs the key again", "once more" in update({}))
+    check("another address needs the key again", "secret again" in update({}))
     check("with it the address changes", update({"AccessKey": "new-key"}) == "")
     check(
         "and records go there",

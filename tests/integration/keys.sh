@@ -103,7 +103,7 @@ for n in "${others[@]}"; do
     rm "$dir/node-$n/data/keys"
     by_hand "$n"
 done
-leads() { grep -q "incarnation=$1" "$dir/node-$2/log" && sed "1,/incarnation=$1/d" "$dir/node-$2/log" | grep -q ' leads group='; }
+leads() { grep -q "incarnation=$1" "$dir/node-$2/log" && sed "1,/incarnation=$1/d" "$dir/node-$2/log" | grep -q ' became shard leader group='; }
 either_leads() { leads 3 "${others[0]}" || leads 2 "${others[1]}"; }
 must "they lead shards" until_ok 20 either_leads
 echo "$data_mark-unsealed" >&"$late"

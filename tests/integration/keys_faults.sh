@@ -111,7 +111,7 @@ for n in 1 2 3; do
     backup[n]=$!
 done
 admin=${ADMIN_ENDPOINTS%%,*}
-closed() { [ "$(curl -sS -o "$work/ready" -w '%{http_code}' "$admin/health/ready")" = 503 ] && grep -q "not locked for this node's vault" "$work/ready"; }
+closed() { [ "$(curl -sS -o "$work/ready" -w '%{http_code}' "$admin/health/ready")" = 503 ] && grep -q "not yet shared with this node's vault" "$work/ready"; }
 check "from a backup of before the nodes cannot open the keys" until_ok 15 closed
 timeout 5 "$sluice" get gone >"$work/out" 2>"$work/err" || true
 check "so what the key had sealed is not read" [ ! -s "$work/out" ]

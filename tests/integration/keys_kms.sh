@@ -37,7 +37,7 @@ sleep 5
 check "without the service the node goes on" serves
 check "also with writes" exits 0 "$sluice" put orders <(echo 1001)
 echo 1001 >>"$work/lines"
-check "after the grace its keys are closed" until_ok 25 closed 'does not answer'
+check "after the grace its keys are closed" until_ok 25 closed 'is not responding'
 check "which clients are told that gave up trying" exits 1 "$sluice" put --timeout 3 orders <(echo no)
 check "  with the reason" says "vault is not open|cannot open the cluster's keys"
 kill -KILL "$single_pid"
@@ -68,7 +68,7 @@ must "one is stopped" "$cluster" stop 3 --dir "$work/three"
 cp "$work/three/node-3/config" "$work/config"
 printf 'vault = http://127.0.0.1:9/alias/v\nvault-secret = %s\n' "$work/credentials" >>"$work/three/node-3/config"
 "$cluster" start 3 --dir "$work/three" --timeout 3 >/dev/null 2>&1 || true # it is not ready
-told() { exits 0 "$sluice" cluster status && says "node 3 cannot open the cluster's keys and leads nothing"; }
+told() { exits 0 "$sluice" cluster status && says "node 3 cannot open the cluster's keys and is excluded from leadership"; }
 check "the cluster tells that it cannot open its keys" until_ok 20 told
 all_served() {
     for stream in a b c; do

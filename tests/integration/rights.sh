@@ -66,7 +66,7 @@ for n in 1 2 3; do
     kill -HUP "$(node_pid "$dir" $n)"
 done
 for n in 1 2 3; do
-    check "node $n has taken it" until_ok 10 grep -q 'the certificate was read again' "$dir/node-$n/log"
+    check "node $n has taken it" until_ok 10 grep -q 'certificate reloaded' "$dir/node-$n/log"
 done
 old=$(sed -n 's/.*AWS_ACCESS_KEY_ID=//p' "$work/carl")
 must "carl gets another access key" exits 0 "$sluice" user key create carl

@@ -20,7 +20,7 @@ took=$(($(now_ms) - from))
 say "ready after $took ms (asking costs some of them)"
 check "data is in ./sluice-data" [ -f "$at/sluice-data/identity" ]
 check "the node says that it is ready" until_ok 2 grep -q 'is ready' "$at/log"
-check "and that it is open to everybody" until_ok 2 grep -q 'plain text, and whoever reaches its ports may do everything' "$at/log"
+check "and that it is open to everybody" until_ok 2 grep -q 'TLS is off and authentication is off: anyone who can reach this node has full access' "$at/log"
 check "and complains about nothing" bash -c '! grep -qi "error" "$1/log"' sh "$at"
 
 # ---- put and get ----

@@ -73,8 +73,8 @@ cp "$certs/clients-ca.key" "$work/swapped/ca.key"
 refused "a stranger's certificate" 'the certificate of node 2: .*issuer' 2 "$work/strange/node-2"
 refused "one that has expired" 'the certificate of node 2: .*expired' 2 "$bad/node-2"
 refused "one that begins later" 'the certificate of node 3: .*not yet valid' 3 "$bad/node-3"
-refused "another node's" 'node 3 has the certificate of node 2' 3 "$certs/node-2"
-refused "a user's as a node's" 'node 2 has no node.s certificate' 2 "$certs/user-ann"
+refused "another node's" 'node 3 but has the certificate of node 2' 3 "$certs/node-2"
+refused "a user's as a node's" 'node 2 but has no node certificate' 2 "$certs/user-ann"
 refused "a node's name from the users' authority" 'the certificate of node 2: .*issuer' 2 "$work/swapped/node-2"
 
 # A node that is down is named after the one that refuses us: that cause is the true one.
@@ -129,7 +129,7 @@ fourth_is_refused() { hello 4 "${fourth[@]}" | grep -qE '^(closed|refused)'; }
 check "it is refused" until_ok 12 fourth_is_refused
 logged() { fourth_is_refused && grep -q 'the certificate of node 4: .*revoked' "$log"; }
 check "  and logged" until_ok 15 logged # not at once: the log takes so many refusals a second
-check "  by a node whose own certificate cannot be read" grep -q 'the renewed certificate cannot be used, the old one stays' "$log"
+check "  by a node whose own certificate cannot be read" grep -q 'cannot use the renewed certificate; keeping the old one' "$log"
 
 # ---- one that begins soon ----
 rm "$certs/node-1.pem"

@@ -201,7 +201,7 @@ def select(t):
 def statement_verdict(response):
     """The worker reports a stream that the user may not read as a failure of the statement."""
     message = response.body.get("message", "")
-    refused = "is not authorized to perform" in message or "and not by a job" in message
+    refused = "is not authorized to perform" in message or "a user, not a job," in message
     return DENIED if refused else response.outcome
 
 

@@ -30,7 +30,7 @@ status "once" 1 "$sluice" connection create store "${store[@]}" --secret-file "$
 status "in the environment" 0 env SLUICE_SECRET=press-no-button "$sluice" connection create other "${store[@]}"
 status "in a pipe" 0 "$sluice" connection update other --region eu-west-1 --secret-file - < <(echo press-no-button)
 status "another address" 1 "$sluice" connection update other --address http://127.0.0.2:1 </dev/null
-told "needs the secret again" "once more"
+told "needs the secret again" "requires the secret again"
 same "both are listed" '["other","store"]' "$(connection list | jq -c 'map(.name)')"
 same "and what was not given stayed" '["s3","key","eu-west-1"]' "$(connection describe other | jq -c '[.kind, .user, .region]')"
 connection list >"$work/all"

@@ -109,7 +109,7 @@ told "the cause" "no comments"
 printf '{\n  "Version": "2012-10-17",\n}\n' >"$work/policy"
 status "with a comma too many" 1 "$sluice" policy set p "$work/policy"
 told "the line" "line 3"
-told "the cause" "no comma"
+told "the cause" "remove the comma"
 
 # A throttled put names the stream's limits, which can be turned off.
 status "a stream without limits" 0 "$sluice" stream create free --limits off

@@ -65,11 +65,11 @@ same "it is usable" ENABLED "$(field "$outside" status)"
 status "the material is dropped" 0 "$sluice" key drop-material "$outside"
 same "it is not usable" PENDING_IMPORT "$(field "$outside" status)"
 for _ in $(seq 50); do # the cluster makes another root first, and with it another import key
-    "$sluice" key import "$outside" "$work/other" 2>&1 | grep -q "not the material" && break
+    "$sluice" key import "$outside" "$work/other" 2>&1 | grep -q "original material" && break
     sleep 0.1
 done
 status "another one is refused" 1 "$sluice" key import "$outside" "$work/other"
-told "and why" "not the material that the key had before"
+told "and why" "differs from the key's original material"
 status "the same is taken" 0 "$sluice" key import "$outside" - <"$work/material"
 
 # The end of a key.

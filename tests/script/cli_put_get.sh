@@ -73,7 +73,7 @@ for s in 0 1 2 3; do
 done
 status "keys decide from now on" 0 "$sluice" stream update even --distribution keys
 status "a provisioned stream has no distribution auto" 1 "$sluice" stream update one --distribution auto
-told "why" "on demand"
+told "why" "requires an on-demand stream"
 status "but may become one that has" 0 "$sluice" stream update one --mode on-demand --distribution auto
 status "and go back" 0 "$sluice" stream update one --mode provisioned
 

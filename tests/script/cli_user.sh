@@ -14,7 +14,7 @@ node_start --auth off
 # Users and their access keys.
 status "a user is created" 0 "$sluice" user create ann
 status "a second one of that name is not" 1 "$sluice" user create ann
-told "why" "a user ann already"
+told "why" "user ann already exists"
 status "nor one with a blank" 1 "$sluice" user create "ann b"
 status "an access key" 0 "$sluice" user key create ann
 same "it is told with its secret, as variables" "AWS_ACCESS_KEY_ID=20 AWS_SECRET_ACCESS_KEY=40" \
@@ -66,7 +66,7 @@ same "and not here" "" "$("$sluice" user list | awk 'NR > 1 { print $1 }')"
 # The first administrator.
 kill "$node" && wait "$node"
 node_start --auth on
-for _ in $(seq 50); do grep -q "first user was made" "$work/log" && break; sleep 0.1; done
+for _ in $(seq 50); do grep -q "created the cluster's first user" "$work/log" && break; sleep 0.1; done
 read -r id secret <"$work/data/administrator"
 same "his credentials are in a file" "20 40" "${#id} ${#secret}"
 same "that nobody else reads" 600 "$(stat -c %a "$work/data/administrator")"
@@ -77,7 +77,7 @@ kill "$node" && wait "$node"
 rm -r "$work/data"
 printf '\xef\xbb\xbfOWNKEY 0123456789abcdef\r\n' >"$work/own"
 node_start --auth on --administrator "$work/own"
-for _ in $(seq 50); do grep -q "first user was made" "$work/log" && break; sleep 0.1; done
+for _ in $(seq 50); do grep -q "created the cluster's first user" "$work/log" && break; sleep 0.1; done
 status "he is let in" 0 env AWS_ACCESS_KEY_ID=OWNKEY AWS_SECRET_ACCESS_KEY=0123456789abcdef "$sluice" user list
 
 checked cli_user

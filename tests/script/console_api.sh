@@ -29,7 +29,7 @@ gives() {
 me=$work/me admin_key=$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY
 
 gives 401 '.error == "UNAUTHENTICATED"' "nobody is signed in" "$me" GET session
-gives 401 '.message | test("do not fit")' "a wrong secret" "$me" POST session "{\"access_key\":\"$AWS_ACCESS_KEY_ID\",\"secret\":\"x\"}"
+gives 401 '.message | test("invalid access key or secret")' "a wrong secret" "$me" POST session "{\"access_key\":\"$AWS_ACCESS_KEY_ID\",\"secret\":\"x\"}"
 gives 401 '.error' "a request without a session" "$me" POST stream_list '{}'
 gives 200 '.user == "admin" and .auth and (.read_only | not) and .may["iam:ListUsers"]' "signing in" "$me" POST session "{\"access_key\":\"$AWS_ACCESS_KEY_ID\",\"secret\":\"$AWS_SECRET_ACCESS_KEY\"}"
 grep -qi '^set-cookie: .*HttpOnly; SameSite=Strict' "$work/head" || fail "the cookie can be read or sent by others: $(cat "$work/head")"
@@ -40,7 +40,7 @@ got=$(curl -sS -b "$me" -o "$work/out" -w '%{http_code}' -d '{"name":"evil"}' "h
 [ "$got" = 403 ] || fail "another site's page made a stream: $got"
 
 gives 200 '.stream.name == "orders"' "a stream is made" "$me" POST stream_create '{"name":"orders","shards":2}'
-gives 400 '.message | test("no .shard. in a StreamCreate")' "a misspelt member" "$me" POST stream_create '{"name":"x","shard":2}'
+gives 400 '.message | test("unknown field .shard. in StreamCreate")' "a misspelt member" "$me" POST stream_create '{"name":"x","shard":2}'
 gives 400 '.message | test("line 1")' "no JSON" "$me" POST stream_create '{"name":'
 gives 404 '.error == "NOT_FOUND"' "no such request" "$me" POST work_take '{}'
 gives 409 '.error == "EXISTS"' "it exists" "$me" POST stream_create '{"name":"orders","shards":2}'
@@ -57,34 +57,34 @@ gives 200 '.nodes[0].disk_free > 0 and .shards == 2' "the cluster" "$admin_key" 
 
 # Requests with unknown fields or invalid values are rejected and have no effect.
 wrong() { gives 400 ".error == \"INVALID\" and (.message | test(\"$2\"))" "$1 with $3" "$me" POST "$1" "$3"; }
-wrong records "no 'limitt'" '{"stream":"orders","limitt":1}'
+wrong records "unknown field 'limitt'" '{"stream":"orders","limitt":1}'
 wrong records "'limit' must be a whole number from 1 to 1000" '{"stream":"orders","limit":"ten"}'
 wrong records "'limit' must be" '{"stream":"orders","limit":5000}'
 wrong records "'whole' must be true or false" '{"stream":"orders","whole":1}'
 wrong records "'shards' must be a list" '{"stream":"orders","shards":["a"]}'
-wrong records "no 'ofset'" '{"stream":"orders","shards":[{"shard":0,"ofset":1}]}'
+wrong records "unknown field 'ofset'" '{"stream":"orders","shards":[{"shard":0,"ofset":1}]}'
 got=$(api "$me" POST records '{"stream":"orders","from":"oldest"}' >/dev/null; jq -c '.shards[] | select(.end > 0) | [.shard, .end]' "$work/out")
 shard=$(jq '.[0]' <<<"$got") end=$(jq '.[1]' <<<"$got")
 wrong records "shard $shard ends at offset $end: .* $((end + 5)) " "{\"stream\":\"orders\",\"shards\":[{\"shard\":$shard,\"offset\":$((end + 5))}]}"
 gives 200 ".records == [] and .shards[0].offset == $end" "the end itself" "$me" POST records "{\"stream\":\"orders\",\"shards\":[{\"shard\":$shard,\"offset\":$end}]}"
-wrong put "no 'datta'" '{"stream":"orders","key":"k","datta":"x"}'
-wrong put "'data' must be a text" '{"stream":"orders","key":"k","data":{"a":1}}'
+wrong put "unknown field 'datta'" '{"stream":"orders","key":"k","datta":"x"}'
+wrong put "'data' must be a string" '{"stream":"orders","key":"k","data":{"a":1}}'
 wrong put "'data' is missing" '{"stream":"orders","key":"k"}'
 wrong audit "'lines' must be" '{"lines":0}'
-wrong may "no 'ask'" '{"ask":[]}'
-wrong may "no 'name'" '{"asks":[{"request":"stream_delete","name":"orders"}]}'
+wrong may "unknown field 'ask'" '{"ask":[]}'
+wrong may "unknown field 'name'" '{"asks":[{"request":"stream_delete","name":"orders"}]}'
 wrong stream_reshard "'kind' is missing: SPLIT, MERGE or COUNT" '{"name":"orders"}'
 wrong stream_reshard "'kind' is missing" '{"name":"orders","kind":null,"shard":0}'
 wrong stream_reshard "'shard' is missing" '{"name":"orders","kind":"SPLIT"}'
 wrong access_change "'kind' is missing" '{"user":"bob"}'
 wrong connection_change "'change' is missing: CREATE, UPDATE or DELETE" '{"connection":{"name":"x"}}'
 gives 200 '.stream.shards | length == 2' "no shard was split" "$me" POST stream_describe '{"name":"orders"}'
-wrong stream_list "no 'payload'" '{"payload":"x"}'
-wrong job "no 'line'" '{"kind":"delivery","name":"x","line":1}'
+wrong stream_list "unknown field 'payload'" '{"payload":"x"}'
+wrong job "unknown field 'line'" '{"kind":"delivery","name":"x","line":1}'
 wrong job "'kind' must be delivery" '{"kind":"thing","name":"x"}'
 gives 200 '.records | length == 2' "nothing was put" "$me" POST records '{"stream":"orders","from":"oldest","limit":"10"}'
 gives 404 '.message | test("no such application or job")' "a kind as job_list has it" "$me" POST job '{"kind":"DELIVERY","name":"x"}'
-gives 405 '.error == "INVALID" and (.message | test("by POST"))' "a GET" "$me" GET stream_list
+gives 405 '.error == "INVALID" and (.message | test("must use POST"))' "a GET" "$me" GET stream_list
 
 # A user with read-only access to the stream orders.
 "$sluice" user create ann >/dev/null

@@ -44,7 +44,7 @@ status "a forced deletion" 0 "$sluice" delivery delete forced --force
 check_deleted() { eventually "$1 is deleted" is_deleted "$1"; }
 check_deleted forced
 same "the log counts the discarded records" 5 "$(
-    sed -n 's/.*deleted by force.*delivery=forced.*records=//p' "$work/log" | jq -s add
+    sed -n 's/.*force-deleted.*delivery=forced.*records=//p' "$work/log" | jq -s add
 )"
 
 worker_start

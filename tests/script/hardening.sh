@@ -39,7 +39,7 @@ for line in 'NoNewPrivs:	1' 'Seccomp:	2'; do
 done
 powers=$(sed -n 's/^CapEff:[[:space:]]*//p' "/proc/$node/status")
 check "of root's powers it has at most three" [ $((16#$powers & ~16#4402)) -eq 0 ]
-check "the sandbox is whole" lacks 'the sandbox is not whole' "$work/log"
+check "the sandbox is whole" lacks 'the sandbox is incomplete' "$work/log"
 
 check "the unit's exposure is at most 1.5" systemd-analyze security --no-pager --offline=true --threshold=15 "$root/deploy/sluice.service" >"$work/unit"
 # A disk that is away for a while must not leave the node down for good: systemd counts no starts.

@@ -68,8 +68,8 @@ status "each line is JSON" 0 not_json
 node_start --account 111111111111
 status "a changed account, under which no stream is seen, is told" 0 grep -q "no stream belongs to this node's account.* account=111111111111 streams=1 of=000000000000" "$work/log"
 kill -HUP $node
-for _ in $(seq 100); do grep -q 'no certificates to read again' "$work/log" && break; sleep 0.1; done
-status "SIGHUP without TLS says that there are no certificates" 0 grep -q 'SIGHUP: there are no certificates to read again' "$work/log"
+for _ in $(seq 100); do grep -q 'no certificates to reload' "$work/log" && break; sleep 0.1; done
+status "SIGHUP without TLS says that there are no certificates" 0 grep -q 'SIGHUP: there are no certificates to reload' "$work/log"
 status "and the node goes on" 0 curl -sf -m 5 "http://$admin/health/ready"
 kill $node && wait $node
 same "until it is stopped as asked" 0 $?
@@ -82,7 +82,7 @@ kill $node && wait $node
 node=
 port=${SLUICE_ENDPOINTS#*:} # the port of the node that has just stopped
 node_start --cluster "1=127.0.0.1:$port,2=127.0.0.1:$((port + 1)),3=127.0.0.1:$((port + 2))"
-status "a node that was alone before it was told of others says that it still is" 0 grep -q "this node is a cluster of its own and does not join the others" "$work/log"
+status "a node that was alone before it was told of others says that it still is" 0 grep -q "this node is a single-node cluster and will not join the other nodes" "$work/log"
 kill $node && wait $node
 node=
 "$build/sluiced" --log-format json --lanes 65 2>"$work/log"

@@ -17,7 +17,7 @@ tests:
         alertname: SluiceNodeDown
         exp_alerts:
           - exp_labels: {severity: warning, job: a}
-            exp_annotations: {summary: "A node is down or drains.", description: "Start it, or remove it from the cluster."}
+            exp_annotations: {summary: "A node is down or draining.", description: "Start it, or remove it from the cluster."}
 
   # A disk that will be full within a day, long before little is left.
   - interval: 5m
@@ -30,7 +30,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: "1"}
             exp_annotations:
-              summary: "The disk of the node is nearly full. A node with a full disk refuses records."
+              summary: "The node's disk is nearly full. A node with a full disk rejects records."
               description: "Lower the retention, delete streams or enlarge the disk."
 
   # A shard that moves from worker to worker is stuck with each for a while: the job is, all the time.
@@ -45,5 +45,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: a, kind: delivery, name: archive}
             exp_annotations:
-              summary: "Records cannot be delivered now. They wait in their stream."
-              description: "The job's state gives the reason: sluice delivery describe, sluice query describe."
+              summary: "A job cannot deliver its records. They remain in the source stream."
+              description: "Run 'sluice delivery describe' or 'sluice query describe' to see the reason."

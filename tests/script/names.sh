@@ -83,6 +83,6 @@ status "clients come by 127.0.0.1" 0 "$sluice" --endpoint 127.0.0.1 stream list
 status "clients come by ::1" 0 "$sluice" --endpoint '[::1]' stream list
 wait $none
 same "a name that is none" 1 $?
-same "is told as such" 1 "$(grep -c '^sluice: stream list: .*none.test:4570: there is no host of that name' "$work/none")"
+same "is told as such" 1 "$(grep -c '^sluice: stream list: .*none.test:4570: host not found' "$work/none")"
 [ $failed = 0 ] || tail -n 20 "$work"/log-*
 checked "names"

@@ -107,7 +107,7 @@ if unshare --mount true 2>/dev/null; then
 fi
 
 # ---- changes -------------------------------------------------------------------------------------
-needs_secret() { exits 1 "$sluice" connection update "$@" && says 'the secret once more'; }
+needs_secret() { exits 1 "$sluice" connection update "$@" && says 'the secret again'; }
 for name in http_ca postgres_ca; do
     check "$name: another CA needs the secret" needs_secret $name --ca "$work/other.pem"
     check "$name: so does no CA" needs_secret $name --ca /dev/null
@@ -138,7 +138,7 @@ done
 at='"address": "https://127.0.0.1:1"'
 check "the API verifies by default" api_changes CREATE \
     "$at, \"kind\": \"S3\", \"secret\": \"s\"" '"tls": ?"VERIFY"'
-check "another kind needs the secret" api_changes UPDATE "$at, \"kind\": \"HTTP\"" 'once more'
+check "another kind needs the secret" api_changes UPDATE "$at, \"kind\": \"HTTP\"" 'secret again'
 check "the API opts out" api_changes UPDATE \
     "$at, \"kind\": \"S3\", \"secret\": \"s\", \"tls\": \"NO_VERIFY\"" '"tls": ?"NO_VERIFY"'
 check "no log has the secret" eval '! grep -q "open sesame" "$work/worker.log" "$work/node/log"'

@@ -204,7 +204,7 @@ def records_are_posted_unchanged_and_signed():
         assert r.headers["Webhook-Signature"] == f"v1,{mac}"
         assert "whsec" not in str(r.headers)
     refusal = sluice("connection", "update", "signed", "--auth", "authorization", status=1)
-    assert "needs the secret" in refusal
+    assert "requires the secret" in refusal
 
 
 def bad_records_are_refused_alone():

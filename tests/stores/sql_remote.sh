@@ -16,7 +16,7 @@ for stream in a b; do
 done
 
 check "without a worker a statement fails" exits 1 "$sluice" sql --remote 'SELECT 1'
-check "and says why" says 'does sluice-worker run'
+check "and says why" says 'check that sluice-worker is running'
 workers=()
 worker() { # NAME [STATEMENTS]
     "$build/sluice-worker" --endpoints "$SLUICE_ENDPOINTS" --ca "$SLUICE_CA" --cert "$SLUICE_CERT" --key "$SLUICE_KEY" --name "$1" --metrics "" --statements "${2:-4}" >>"$work/$1.log" 2>&1 &
@@ -111,7 +111,7 @@ must "another one runs" until_ok 10 child
 left=$(pgrep -P "${workers[0]}" -f 'sluice-query statement')
 kill -KILL "${workers[0]}"
 check "who sent it hears that its worker is lost" ends_with 1 10 "$caller"
-check "truly" grep -q 'the worker was lost while the statement ran. Run it again' "$work/lost"
+check "truly" grep -q 'the worker was lost while the statement was running. Run it again' "$work/lost"
 ended() { [ ! -d "/proc/$left" ] || grep -q '^State:.Z' "/proc/$left/status"; }
 check "its process ends with it" until_ok 10 ended
 worker two 1

@@ -90,7 +90,7 @@ bool application_add(struct call *c, struct analytics_application *a, enum analy
 {
     json_t *item = analytics_tree(v);
     if (item == NULL) {
-        return analytics_refuse(c, "A text in the configuration has a NUL character.");
+        return analytics_refuse(c, "A string in the configuration contains a NUL character.");
     }
     /* Ids have the form VERSION.N: "2.1" is the first item added in version 2. So no id is ever
      * reused. */

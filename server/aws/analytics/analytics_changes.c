@@ -49,14 +49,14 @@ static bool copy_create_input(struct call *c, struct analytics_application *a)
     const struct aws_value *about = aws_member(c->input, AWS_M_ApplicationDescription);
     return about == NULL ||
            json_object_set_new(a->all, "ApplicationDescription", analytics_tree(about)) == 0 ||
-           analytics_refuse(c, "ApplicationDescription has a NUL character.");
+           analytics_refuse(c, "ApplicationDescription contains a NUL character.");
 }
 
 /* Sets the application's SQL code. Returns false if the call has been failed. */
 static bool set_code(struct call *c, struct aws_text text, struct analytics_application *a)
 {
     if (text.n > 0 && memchr(text.p, '\0', text.n) != NULL) {
-        return analytics_refuse(c, "The application's code has a NUL character.");
+        return analytics_refuse(c, "The application code contains a NUL character.");
     }
     a->code = call_text(c, text);
     a->code_changed = true;
@@ -71,7 +71,7 @@ void analytics_CreateApplication(struct call *c)
     call_job_init(c, &job, SLUICE__JOB_KIND__QUERY, name);
     job.paused = true;
     if (name != NULL && strlen(name) > JOB_NAME_MAX) {
-        analytics_refuse(c, "The name of an application has up to %d characters.", JOB_NAME_MAX);
+        analytics_refuse(c, "An application name is limited to %d characters.", JOB_NAME_MAX);
     } else if (name != NULL && set_code(c, aws_member_text(c->input, AWS_M_ApplicationCode), &a) &&
                copy_create_input(c, &a) && firehose_tags(c, &job.tags, &job.n_tags)) {
         application_send(c, &a, &job, on_created);
@@ -190,7 +190,8 @@ static bool update_items(struct call *c, struct analytics_application *a, enum a
         json_t *item = application_item(c, a, list, aws_member_text(&all->list.v[i], id), NULL);
         json_t *change = item != NULL ? analytics_tree(&all->list.v[i]) : NULL;
         if (change == NULL) {
-            return item != NULL && analytics_refuse(c, "A text in the change has a NUL character.");
+            return item != NULL &&
+                   analytics_refuse(c, "A string in the update contains a NUL character.");
         }
         drop_replaced_alternative(item, change);
         analytics_merge(item, change);
@@ -236,7 +237,7 @@ void analytics_DeleteApplication(struct call *c)
     if (created_ms / 1000 != (int64_t)(job->created_ms / 1000)) {
         if (!call_refresh(c)) {
             call_fail(c, AWS_E_ConcurrentModificationException,
-                      "Application %s was created at another time than CreateTimestamp says.",
+                      "CreateTimestamp does not match the creation time of application %s.",
                       job->name);
         }
         return;

@@ -84,8 +84,8 @@ static void send_response(struct schema_discovery *d)
         c->user = d;
         c->fail = write_discovery_error;
         call_fail(c, AWS_E_UnableToDetectSchemaException,
-                  d->n == 0 ? "Stream %s has no records to look at: put some, and try again."
-                            : "The records of stream %s are neither JSON objects nor lines of CSV.",
+                  d->n == 0 ? "Stream %s has no records to sample. Put some records and try again."
+                            : "The records of stream %s are neither JSON objects nor CSV lines.",
                   d->stream);
         return;
     }
@@ -228,7 +228,8 @@ static const struct map_stream *resolve_stream(struct call *c)
     }
     if (arn[0] == '\0') {
         analytics_refuse(
-            c, "Name a stream by its ResourceARN: schemas are not found from objects in S3.");
+            c,
+            "Specify a stream in ResourceARN. Schema discovery from S3 objects is not supported.");
         return NULL;
     }
     /* AWS reads with a role. Here the caller needs permission to read the stream. */

@@ -84,7 +84,7 @@ static bool parse_start_position(struct call *c, const Sluice__JobInfo *job, con
         ok = application_item(c, &a, INPUTS, aws_member_text(v, AWS_M_Id), NULL) != NULL;
         if (ok && i > 0 && (at.n != first.n || (at.n > 0 && memcmp(at.p, first.p, at.n) != 0))) {
             ok = analytics_refuse(
-                c, "All inputs of an application begin at the same InputStartingPosition.");
+                c, "All inputs of an application must have the same InputStartingPosition.");
         }
         first = at;
     }
@@ -104,7 +104,7 @@ static bool can_start(struct call *c, const Sluice__JobInfo *job)
     if (job->deleting || !job->paused) {
         if (!call_refresh(c)) {
             call_fail(c, AWS_E_ResourceInUseException, "Application %s is %s.", job->name,
-                      job->deleting ? "being deleted" : "running already");
+                      job->deleting ? "being deleted" : "already running");
         }
         return false;
     }

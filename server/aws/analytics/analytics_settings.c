@@ -109,8 +109,8 @@ static bool column_path(struct call *c, const char *row, const json_t *column, c
 {
     const char *name = analytics_text(column, "Name"), *mapping = analytics_text(column, "Mapping");
     if (mapping[0] != '\0' && mapping[0] != '$') {
-        return analytics_refuse(c, "The Mapping of column %s is a path such as $.price, not %s",
-                                name, mapping);
+        return analytics_refuse(
+            c, "The Mapping of column %s must be a path such as $.price, not %s", name, mapping);
     }
     if (strcmp(row, "$") == 0) {
         *out = (char *)(uintptr_t)mapping;
@@ -140,7 +140,7 @@ static bool build_columns(struct call *c, const json_t *all, const char *row,
             return false;
         }
         if (!analytics_type(analytics_text(v, "SqlType"), type)) {
-            return analytics_refuse(c, "Column %s: there is no type %s", analytics_text(v, "Name"),
+            return analytics_refuse(c, "Column %s: unknown type %s", analytics_text(v, "Name"),
                                     analytics_text(v, "SqlType"));
         }
         sluice__query_column__init(column);
@@ -184,7 +184,8 @@ static bool parse_schema(struct call *c, const Sluice__Query *q, const json_t *v
     const char *end = csv != NULL ? analytics_text(csv, "RecordRowDelimiter") : "\n";
     const char *row = json != NULL ? analytics_text(json, "RecordRowPath") : "$";
     if (!is_csv && row[0] != '$') {
-        return analytics_refuse(c, "The RecordRowPath is $ or a path such as $.order, not %s", row);
+        return analytics_refuse(c, "The RecordRowPath must be $ or a path such as $.order, not %s",
+                                row);
     }
     if (q->engine >= 2) {
         out->separator = is_csv ? out->separator : "";
@@ -218,7 +219,7 @@ static bool parse_arn_name(struct call *c, const char *arn, const char *service,
     const char *at = strstr(arn, begin);
     at = at != NULL ? at + strlen(begin) : NULL;
     if (at == NULL || strncmp(at, end, strlen(end)) != 0 || at[strlen(end)] == '\0') {
-        return analytics_refuse(c, "%s is no %s of account %s in %s.", arn,
+        return analytics_refuse(c, "%s is not a %s of account %s in %s.", arn,
                                 strcmp(kind, "stream") == 0 ? "stream" : "delivery stream",
                                 c->account, region);
     }
@@ -245,8 +246,8 @@ bool analytics_source(struct call *c, const char *arn, char **stream)
     if (job->stream[0] == '\0') {
         return analytics_refuse(
             c,
-            "Records of %s are put to it directly, and are deleted once they are "
-            "delivered. Put them into a stream, which both can read.",
+            "%s receives direct puts, which are deleted once they are delivered. Put the records "
+            "into a stream that both the delivery stream and the application read.",
             name);
     }
     *stream = job->stream;
@@ -261,7 +262,8 @@ static const char *exclusive_arn(struct call *c, const json_t *item, const char 
     const char *first = analytics_text(json_object_get(item, one), "ResourceARN");
     const char *second = analytics_text(json_object_get(item, other), "ResourceARN");
     if ((first[0] != '\0') == (second[0] != '\0')) {
-        analytics_refuse(c, "Either %s or %s is needed, with its ResourceARN.", one, other);
+        analytics_refuse(c, "Exactly one of %s and %s is required, with its ResourceARN.", one,
+                         other);
         return NULL;
     }
     return first[0] != '\0' ? first : second;
@@ -270,9 +272,8 @@ static const char *exclusive_arn(struct call *c, const json_t *item, const char 
 /* ---- items ---- */
 
 const char analytics_no_processing[] =
-    "No function processes records before an application reads them. Let an event source mapping "
-    "call the "
-    "function, which puts what it makes of them into a stream, and read that stream.";
+    "Preprocessing records with a function is not supported. Invoke the function from an event "
+    "source mapping, have it put its results into a stream, and read that stream.";
 
 void application_stream_name(const json_t *item, char out[APPLICATION_STREAM_SIZE])
 {
@@ -319,10 +320,9 @@ static bool build_output(struct call *c, const Sluice__Query *q, const json_t *i
 {
     Sluice__QueryOutput *out = (Sluice__QueryOutput *)m;
     if (json_object_get(item, "LambdaOutput") != NULL) {
-        return analytics_refuse(
-            c, "An output is a stream or a delivery stream. To call a function with the "
-               "rows, write them to a stream, and make an event source mapping from "
-               "that to the function.");
+        return analytics_refuse(c, "An output must be a stream or a delivery stream. To invoke a "
+                                   "function with the rows, write them to a stream and create an "
+                                   "event source mapping from that stream to the function.");
     }
     if (q->engine < 2 && q->errors[0] == '\0' &&
         strcasecmp(analytics_text(item, "Name"), "error_stream") == 0 &&

@@ -172,7 +172,8 @@ bool analytics_store_config(struct call *c, const json_t *all, Sluice__Query *q)
         json_dumpb(stored, p, n, JSON_COMPACT);
         q->aws = (ProtobufCBinaryData){.data = (uint8_t *)p, .len = n};
     } else if (n > STORED_BYTES_MAX) {
-        analytics_refuse(c, "The configuration has %zu bytes; %d are taken.", n, STORED_BYTES_MAX);
+        analytics_refuse(c, "The configuration has %zu bytes; the limit is %d.", n,
+                         STORED_BYTES_MAX);
     }
     json_decref(stored);
     return p != NULL;

@@ -84,7 +84,7 @@ void analytics_wait_idle(struct call *c, const char *name, void (*then)(struct c
     }
     if (env_timer_init(c->k->env, &q->timer, on_poll_timer) != 0) {
         call_fail_text(c, AWS_E_ServiceUnavailableException,
-                       "The node has no memory for the call.");
+                       "The node does not have enough memory for the request.");
         return;
     }
     q->call = c;

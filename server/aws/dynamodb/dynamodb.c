@@ -118,7 +118,7 @@ bool dynamodb_parse_table(struct dynamodb_request *w, const json_t *input, struc
                             : name;
     size_t application = front_table_application(plain, strlen(plain));
     if (strlen(plain) > NAME_MAX_LEN || application >= NAME_MAX_LEN || !stream_name_ok(plain)) {
-        dynamodb_fail_invalid(w, "TableName has 1 to 127 characters of a-z A-Z 0-9 _ . -");
+        dynamodb_fail_invalid(w, "TableName must have 1 to 127 characters from a-z A-Z 0-9 _ . -");
         return false;
     }
     snprintf(out->table, sizeof out->table, "%s", plain);
@@ -243,7 +243,7 @@ static void run_operation(struct call *c, const struct aws_request *head, size_t
     if (json_is_object(w->input)) {
         operations[i].run(w);
     } else {
-        dynamodb_fail(w, "SerializationException", "The request is no JSON object", NULL);
+        dynamodb_fail(w, "SerializationException", "The request is not a JSON object", NULL);
     }
     call_release(c);
 }
@@ -263,7 +263,7 @@ bool dynamodb_front(struct call *c, const struct aws_request *head)
     }
     if (i == ARRAY_LEN(operations)) {
         call_fail(c, AWS_E_UnknownOperationException,
-                  "Only the operations that AWS's KCL needs for its leases are there, not %.*s.",
+                  "Only the operations that the KCL uses for its leases are supported, not %.*s.",
                   (int)min_u64(n, 64), name);
     } else if (c->http->body_len > DYNAMODB_BODY_MAX) {
         call_reply_fixed(c, 413, NULL, NULL);

@@ -111,7 +111,7 @@ static void on_written(struct dynamodb_request *w, const struct sluice_result *r
         w->maybe_written = w->maybe_written || unknown;
         read_items(w);
     } else if (conflict) {
-        dynamodb_fail(w, "InternalServerError", "Others change the item again and again", NULL);
+        dynamodb_fail(w, "InternalServerError", "Too many concurrent changes to the item", NULL);
     } else {
         dynamodb_fail_native(w, r);
     }
@@ -408,7 +408,7 @@ void table_change(struct dynamodb_request *w)
     const json_t *all = json_object_get(w->input, "TransactItems");
     size_t n = is_transaction(w) ? json_array_size(all) : 1;
     if (n == 0 || n > TABLE_CHANGES_MAX) {
-        dynamodb_fail_invalid(w, "TransactItems has 1 to 100 entries");
+        dynamodb_fail_invalid(w, "TransactItems must have 1 to 100 entries");
         return;
     }
     uint8_t random[WRITE_MARKER_LEN / 2];

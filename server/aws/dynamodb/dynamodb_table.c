@@ -251,7 +251,7 @@ void table_create(struct dynamodb_request *w)
         return;
     }
     if (!key_ok(w->input)) {
-        dynamodb_fail_invalid(w, "A table has one key here, whose attribute is a string (S)");
+        dynamodb_fail_invalid(w, "A table must have a single key attribute of type string (S)");
         return;
     }
     json_t *description = new_description(w);
@@ -304,9 +304,8 @@ static void apply_update(struct dynamodb_request *w, const struct sluice_result 
         }
         if (!json_is_object(index) || there != NULL) {
             json_decref(stored);
-            dynamodb_fail_invalid(
-                w, "Attempting to create another index of a name that there is, or to "
-                   "change or delete one");
+            dynamodb_fail_invalid(w, "Cannot create an index whose name is already in use, or "
+                                     "update or delete an index");
             return;
         }
         json_array_append(indexes, index);
@@ -327,7 +326,8 @@ static void on_updated(struct dynamodb_request *w, const struct sluice_result *r
     } else if (w->tries++ < TABLE_TRIES_MAX) {
         read_description(w, apply_update);
     } else {
-        dynamodb_fail(w, "ResourceInUseException", "Others change the table again and again", NULL);
+        dynamodb_fail(w, "ResourceInUseException", "Too many concurrent changes to the table",
+                      NULL);
     }
 }
 

@@ -75,7 +75,7 @@ static bool accept_token(struct expression_parser *r, const char *word)
 static void expect_token(struct expression_parser *r, const char *word)
 {
     if (!accept_token(r, word)) {
-        syntax_error(r, "something else was expected");
+        syntax_error(r, "unexpected token");
     }
 }
 
@@ -87,12 +87,12 @@ static const char *parse_name(struct expression_parser *r, char out[TOKEN_MAX])
     const char *name =
         out[0] == '#' ? json_string_value(json_object_get(r->placeholders->names, out)) : out;
     if (name == NULL || !(out[0] == '#' || is_name_char(out[0]))) {
-        syntax_error(r, "no such name");
+        syntax_error(r, "invalid or undefined attribute name");
         name = "";
     }
     next_token(r);
     if (token_is(r, ".") || token_is(r, "[")) {
-        syntax_error(r, "paths into an attribute are not supported");
+        syntax_error(r, "nested attribute paths are not supported");
     }
     return name;
 }
@@ -102,7 +102,7 @@ static const json_t *parse_operand(struct expression_parser *r)
     if (r->token[0] == ':') {
         const json_t *v = json_object_get(r->placeholders->values, r->token);
         if (!attribute_ok(v)) {
-            syntax_error(r, "no such value");
+            syntax_error(r, "invalid or undefined attribute value");
         }
         next_token(r);
         return v;
@@ -198,7 +198,7 @@ static bool parse_or(struct expression_parser *r)
 static void start_parse(struct expression_parser *r, const char *text)
 {
     if (strlen(text) > EXPRESSION_MAX) {
-        syntax_error(r, "it is longer than 4 KiB");
+        syntax_error(r, "the expression is longer than 4 KiB");
     }
     next_token(r);
 }
@@ -292,8 +292,9 @@ static int operator_holds(const char *name, const json_t *e, const json_t *have,
             return comparison_holds(operators[i].op, have, value);
         }
     }
-    return err_code(-1, err,
-                    "Expected of %.100s: this comparison is not supported, or has no value", name);
+    return err_code(
+        -1, err, "Expected condition for %.100s: the comparison is not supported or has no value",
+        name);
 }
 
 int expected_holds(const json_t *expected, const json_t *item, char err[ERR_MAX])
@@ -349,7 +350,7 @@ int updates_apply(const json_t *updates, json_t *item, char err[ERR_MAX])
         } else if (strcmp(action, "PUT") == 0) {
             json_object_set(item, name, value);
         } else if (strcmp(action, "ADD") != 0) {
-            return err_code(-1, err, "AttributeUpdates of %.100s: this action is not supported",
+            return err_code(-1, err, "AttributeUpdates for %.100s: this action is not supported",
                             name);
         } else if (add_to_attribute(item, name, value, err) != 0) {
             return -1;

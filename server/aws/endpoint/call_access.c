@@ -89,7 +89,8 @@ static bool of_stream_id(struct call *c, struct call_right *r, const uint8_t id[
     if (s != NULL) {
         take_stream(c, r, s);
     } else if (!call_refresh(c)) {
-        call_fail_text(c, AWS_E_ResourceNotFoundException, "The stream of this token is not there any more.");
+        call_fail_text(c, AWS_E_ResourceNotFoundException,
+                       "The stream that this token refers to no longer exists.");
     }
     return s != NULL;
 }
@@ -329,7 +330,8 @@ static bool find(struct call *c, const struct rule_right *need, struct call_righ
         of_application(c, r, aws_member_text(c->input, AWS_M_ResourceARN));
         return true;
     default:
-        call_fail(c, AWS_E_InternalFailure, "There is no rule who may call %s.", c->op->name);
+        call_fail(c, AWS_E_InternalFailure, "No authorization rule is defined for %s.",
+                  c->op->name);
         return false;
     }
 }
@@ -438,7 +440,7 @@ static bool allowed(struct call *c, const struct rule_right *need, const struct 
     } else if (judge(c, r, named, r->carries, why)) {
         return true;
     }
-    kinesis_denied(c, r, why[0] != '\0' ? why : "The caller is no user of this cluster any more.");
+    kinesis_denied(c, r, why[0] != '\0' ? why : "The caller is no longer a user of this cluster.");
     return false;
 }
 
@@ -454,7 +456,8 @@ bool call_may(struct call *c, const char *action, const char *resource)
     belongs_to(&r, c->account);
     bool ok = judge(c, &r, NULL, NULL, why);
     if (!ok) {
-        kinesis_denied(c, &r, why[0] != '\0' ? why : "The caller is no user of this cluster any more.");
+        kinesis_denied(c, &r,
+                       why[0] != '\0' ? why : "The caller is no longer a user of this cluster.");
     }
     return ok;
 }

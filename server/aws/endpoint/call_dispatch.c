@@ -62,7 +62,8 @@ static bool verify(struct call *c, const struct aws_request *r, const struct aws
     const char *secret = NULL, *message;
     int code = access_has_users(users) ? access_by_key(users, s->access_key.p, s->access_key.n, &caller, &secret) : SLUICE_E_KEY_UNAVAILABLE;
     if (code == SLUICE_E_KEY_UNAVAILABLE) {
-        call_fail_text(c, AWS_E_ServiceUnavailable, "This node cannot read the cluster's access keys now.");
+        call_fail_text(c, AWS_E_ServiceUnavailable,
+                       "The cluster's access keys are currently unavailable on this node.");
         return false;
     }
     if (code != 0) {
@@ -107,7 +108,8 @@ const struct call_operation *call_operation(const struct call *c)
 void kinesis_run_now(struct call *c)
 {
     if (c->k->lane->map == NULL) {
-        call_fail_text(c, AWS_E_ServiceUnavailable, "The node does not know the cluster yet.");
+        call_fail_text(c, AWS_E_ServiceUnavailable,
+                       "The node has not received the cluster map yet.");
         return;
     }
     if (kinesis_allowed(c)) {
@@ -172,7 +174,9 @@ void kinesis_arrived(struct call *c, struct incoming_request *in)
         call_fail_text(c, AWS_E_ValidationException, in->message);
         break;
     default:
-        call_fail_text(c, AWS_E_ValidationException, "1 validation error detected: the input has more entries than any operation takes");
+        call_fail_text(
+            c, AWS_E_ValidationException,
+            "1 validation error detected: the input has more entries than any operation accepts");
     }
 }
 

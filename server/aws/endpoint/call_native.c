@@ -205,7 +205,8 @@ static void begin(struct call *c, enum frame_kind kind, ProtobufCMessage *m, con
     struct native *n = xcalloc(1, sizeof *n);
     if (env_timer_init(c->k->env, &n->timer, time_over) != 0) {
         free(n);
-        call_fail_text(c, AWS_E_ServiceUnavailable, "The node has no memory for the call.");
+        call_fail_text(c, AWS_E_ServiceUnavailable,
+                       "The node does not have enough memory for the request.");
         return;
     }
     n->call = c;
@@ -262,10 +263,10 @@ struct front_client *call_client_open(struct call *c, const struct caller *calle
         call_fail_text(c, AWS_E_ServiceUnavailable, "The node is stopping.");
     } else if (code == SLUICE_E_BUSY) {
         call_fail(c, AWS_E_ServiceUnavailable,
-                  "This node serves records of %d accounts already: call another one.",
+                  "This node already serves records for %d accounts. Use another node.",
                   FRONT_ACCOUNTS_MAX);
     } else if (code != 0) {
-        call_fail(c, AWS_E_InternalFailure, "The node cannot reach itself: %s.",
+        call_fail(c, AWS_E_InternalFailure, "The node cannot connect to itself: %s.",
                   sluice_error_text(code));
     }
     return client;

@@ -21,9 +21,13 @@ static void refreshed(struct call *c, const struct sluice_result *r)
     const Sluice__ClusterStatusReply *m = r->code == 0 ? (const Sluice__ClusterStatusReply *)r->reply : NULL;
     call_refresh_end(c);
     if (m == NULL || m->controller_leader == 0 || m->answering_node != m->controller_leader) {
-        call_fail(c, AWS_E_ServiceUnavailable, "The cluster's controller cannot be asked now, and this node does not know what was asked for.");
+        call_fail(c, AWS_E_ServiceUnavailable,
+                  "The resource was not found on this node, and the cluster's controller is "
+                  "unreachable.");
     } else if (!call_map_has(c, m->map_version)) { /* the wait is over, and the map has not come */
-        call_fail(c, AWS_E_ServiceUnavailable, "This node does not know what was asked for, and is behind the cluster's controller.");
+        call_fail(c, AWS_E_ServiceUnavailable,
+                  "The resource was not found on this node, whose metadata lags behind the "
+                  "cluster's controller.");
     } else {
         kinesis_run_now(c);
     }
@@ -35,7 +39,9 @@ bool call_refresh(struct call *c)
         return false;
     }
     if (c->k->n_refreshing >= REFRESHING_MAX) {
-        call_fail(c, AWS_E_ServiceUnavailable, "This node does not know what was asked for, and asks the cluster's controller for others already.");
+        call_fail(c, AWS_E_ServiceUnavailable,
+                  "The resource was not found on this node, and too many controller lookups are in "
+                  "progress.");
         return true;
     }
     c->refreshing = true;

@@ -26,19 +26,28 @@ void kinesis_close(struct kinesis *k, uint64_t grace_ms, void (*done)(void *arg)
 
 /* X(field, "name", "type", "help"): what an endpoint counts, beside http_server_counters(). Names get the prefix sluice_kinesis_. */
 #define KINESIS_METRICS(X) \
-    X(calls, "calls", "gauge", "Calls without an answer yet.") \
-    X(put_records_total, "put_records_total", "counter", "Records that were acknowledged over the Kinesis endpoint.") \
-    X(put_throttled_total, "put_throttled_total", "counter", "Records that were answered with ProvisionedThroughputExceededException.") \
-    X(put_failed_total, "put_failed_total", "counter", "Records that were answered with another error.") \
-    X(get_records_total, "get_records_total", "counter", "Records that GetRecords returned.") \
-    X(pushed_records_total, "pushed_records_total", "counter", "Records that SubscribeToShard pushed.") \
-    X(lease_table_calls_total, "lease_table_calls_total", "counter", "Calls for the tables in which AWS's KCL keeps its leases.") \
-    X(cloudwatch_metrics_total, "cloudwatch_metrics_total", "counter", "Metrics that PutMetricData brought.") \
-    X(cloudwatch_dropped_total, "cloudwatch_dropped_total", "counter", "Series of these metrics that were dropped for newer ones.") \
+    X(calls, "calls", "gauge", "Calls in flight.") \
+    X(put_records_total, "put_records_total", "counter", \
+      "Records acknowledged through the Kinesis endpoint.") \
+    X(put_throttled_total, "put_throttled_total", "counter", \
+      "Records rejected with ProvisionedThroughputExceededException.") \
+    X(put_failed_total, "put_failed_total", "counter", \
+      "Records that failed with any other error.") \
+    X(get_records_total, "get_records_total", "counter", "Records returned by GetRecords.") \
+    X(pushed_records_total, "pushed_records_total", "counter", \
+      "Records pushed by SubscribeToShard.") \
+    X(lease_table_calls_total, "lease_table_calls_total", "counter", \
+      "DynamoDB calls for KCL lease tables.") \
+    X(cloudwatch_metrics_total, "cloudwatch_metrics_total", "counter", \
+      "Metrics received through PutMetricData.") \
+    X(cloudwatch_dropped_total, "cloudwatch_dropped_total", "counter", \
+      "PutMetricData series evicted by newer ones.") \
     X(subscriptions, "subscriptions", "gauge", "Open SubscribeToShard calls.") \
-    X(rate_exceeded_total, "rate_exceeded_total", "counter", "Control calls that came too often: LimitExceededException, Rate exceeded.") \
-    X(signatures_refused_total, "signatures_refused_total", "counter", "Calls with a wrong signature or access key.") \
-    X(denied_total, "denied_total", "counter", "Calls that policies did not allow.")
+    X(rate_exceeded_total, "rate_exceeded_total", "counter", \
+      "Control plane calls rejected with LimitExceededException (Rate exceeded).") \
+    X(signatures_refused_total, "signatures_refused_total", "counter", \
+      "Calls with an invalid signature or access key.") \
+    X(denied_total, "denied_total", "counter", "Calls denied by policies.")
 
 enum { KINESIS_OPERATIONS_MAX = 256 }; /* of all services; and errors */
 struct kinesis_metrics {

@@ -139,7 +139,7 @@ static uint32_t parse_count(struct delivery_builder *b, struct aws_text t)
     uint32_t n = 0;
     for (size_t i = 0; i < t.n; i++) {
         if (t.p[i] < '0' || t.p[i] > '9' || n > 100000) {
-            builder_fail(b, "A parameter of a processor is no whole number.");
+            builder_fail(b, "A processor parameter is not a whole number.");
             return 0;
         }
         n = n * 10 + (uint32_t)(t.p[i] - '0');
@@ -177,7 +177,7 @@ static void set_partitions(struct delivery_builder *b, const struct aws_value *p
     Sluice__DeliveryObjects *o = b->out->delivery.objects;
     char *query = copy_string(b, processor_parameter(processor, "MetadataExtractionQuery"));
     if (o == NULL) {
-        builder_fail(b, "Partition keys are for deliveries to S3.");
+        builder_fail(b, "Partition keys are supported only for deliveries to S3.");
         return;
     }
     size_t most = 0;
@@ -217,14 +217,13 @@ static void apply_processors(struct delivery_builder *b, const struct aws_value 
             struct aws_text mark = processor_parameter(&list->list.v[i], "Delimiter");
             if (b->out->delivery.objects == NULL ||
                 (mark.p != NULL && !aws_text_is(mark, "\\n") && !aws_text_is(mark, "\n"))) {
-                builder_fail(
-                    b,
-                    "AppendDelimiterToRecord is for deliveries to S3, and the delimiter is \\n.");
+                builder_fail(b, "AppendDelimiterToRecord is supported only for deliveries to S3, "
+                                "with the delimiter \\n.");
             } else {
                 b->out->delivery.objects->format = SLUICE__DELIVERY_OBJECTS__FORMAT__LINES;
             }
         } else {
-            builder_fail(b, "Of the processors there are Lambda, MetadataExtraction and "
+            builder_fail(b, "The supported processors are Lambda, MetadataExtraction and "
                             "AppendDelimiterToRecord.");
         }
     }

@@ -63,14 +63,14 @@ static bool parse_source(struct call *c, const struct aws_value **source, char *
     if (type.p != NULL && !aws_text_is(type, "DirectPut") &&
         !aws_text_is(type, "KinesisStreamAsSource")) {
         call_fail(c, AWS_E_InvalidArgumentException,
-                  "%.*s is not supported: a source is a stream, or DirectPut.", (int)type.n,
+                  "%.*s is not supported: the source must be a stream or DirectPut.", (int)type.n,
                   type.p);
         return false;
     }
     if (aws_text_is(type, "KinesisStreamAsSource") != (*source != NULL)) {
         call_fail_text(c, AWS_E_InvalidArgumentException,
-                       "KinesisStreamSourceConfiguration belongs to the type "
-                       "KinesisStreamAsSource, which needs it.");
+                       "KinesisStreamSourceConfiguration is required for the type "
+                       "KinesisStreamAsSource, and not allowed for other types.");
         return false;
     }
     if (*source == NULL) {
@@ -126,7 +126,7 @@ void firehose_CreateDeliveryStream(struct call *c)
             "CUSTOMER_MANAGED_CMK")) {
         call_fail_text(
             c, AWS_E_InvalidArgumentException,
-            "Set the key by StartDeliveryStreamEncryption once the delivery stream is ACTIVE.");
+            "Set the key with StartDeliveryStreamEncryption once the delivery stream is ACTIVE.");
         return;
     }
     struct firehose_settings *s = firehose_settings(c, &d);
@@ -174,7 +174,7 @@ void firehose_UpdateDestination(struct call *c)
     x->m.change = SLUICE__JOB_CHANGE__CHANGE__UPDATE;
     x->m.version = strtoull(version, NULL, 10);
     if (x->m.version != job->version) {
-        call_fail(c, AWS_E_ConcurrentModificationException, "The version is %llu, not %s.",
+        call_fail(c, AWS_E_ConcurrentModificationException, "The current version is %llu, not %s.",
                   (unsigned long long)job->version, version);
         return;
     }

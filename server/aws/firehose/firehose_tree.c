@@ -41,8 +41,8 @@ static bool count_destinations(struct call *c, const struct aws_value *input, bo
     for (size_t i = 0; i < ARRAY_LEN(unsupported_members); i++) {
         if (aws_member(input, unsupported_members[i]) != NULL) {
             call_fail(c, AWS_E_InvalidArgumentException,
-                      "%s is not supported. There are S3, Redshift, OpenSearch and HTTP endpoints, "
-                      "which Splunk has, too.",
+                      "%s is not supported. Use S3, Redshift, OpenSearch or an HTTP endpoint "
+                      "(which also works for Splunk).",
                       aws_member_names[unsupported_members[i]]);
             return false;
         }
@@ -128,7 +128,7 @@ bool destination_apply_update(struct call *c, struct firehose_destination *d)
     }
     if (n != 1) {
         call_fail_text(c, AWS_E_InvalidArgumentException,
-                       "Exactly one destination update is needed.");
+                       "Exactly one destination update is required.");
         return false;
     }
     const struct aws_value *change = aws_member(c->input, kinds[at].update_member);

@@ -88,7 +88,9 @@ void kinesis_UpdateAccountSettings(struct call *c)
 
 void kinesis_CreateChannel(struct call *c)
 {
-    call_fail_text(c, AWS_E_InvalidArgumentException, "Channels are not supported: there is no S3 here that they could deliver to.");
+    call_fail_text(
+        c, AWS_E_InvalidArgumentException,
+        "Channels are not supported, because there is no built-in S3 service to deliver to.");
 }
 
 static void no_channel(struct call *c)

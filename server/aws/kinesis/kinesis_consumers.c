@@ -31,7 +31,10 @@ static void registered(struct call *c, const struct sluice_result *r)
         return;
     }
     if (r->code == SLUICE_E_LIMIT) {
-        call_fail(c, AWS_E_LimitExceededException, "Stream %s under account %s has as many registered consumers as it can have.", s->name, s->account);
+        call_fail(
+            c, AWS_E_LimitExceededException,
+            "Stream %s under account %s has reached the maximum number of registered consumers.",
+            s->name, s->account);
         return;
     }
     const Sluice__ConsumerInfo *info = r->code == 0 ? ((const Sluice__ConsumerReply *)r->reply)->consumer : NULL;

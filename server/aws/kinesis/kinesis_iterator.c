@@ -125,8 +125,8 @@ void kinesis_resume_rewound(struct call *c, const struct aws_iterator *it, const
     struct lane *l = c->k->lane;
     if (log_limit_ok(&l->limit_rewound, env_now_ms(l->env), 10, 60000)) {
         log_warn(&l->log, "a shard iterator is past records that a restore discarded",
-                 "stream=%s shard=%u next=\"it continues with the records put since then\"", stream,
-                 it->shard);
+                 "stream=%s shard=%u next=\"it continues with the records put since the restore\"",
+                 stream, it->shard);
     }
     *g = (struct iterate){.call = c, .from = AT_TIMESTAMP, .it = *it, .for_get_records = true};
     memcpy(g->stream, stream, sizeof g->stream);
@@ -217,7 +217,8 @@ void kinesis_GetShardIterator(struct call *c)
     }
     struct iterate *g = arena_alloc(&c->arena, sizeof *g);
     if (g == NULL) {
-        call_fail_text(c, AWS_E_ServiceUnavailable, "The node has no memory for the call.");
+        call_fail_text(c, AWS_E_ServiceUnavailable,
+                       "The node does not have enough memory for the request.");
         return;
     }
     *g = (struct iterate){.call = c, .from = from, .it = {.shard = shard->shard, .position = AWS_POSITION_TRIM_HORIZON}};

@@ -97,7 +97,8 @@ static struct put_slot *slots_of(struct call *c, const struct map_stream *s, con
 {
     struct put_slot *slots = arena_alloc(&c->arena, n * sizeof *slots);
     if (slots == NULL) {
-        call_fail_text(c, AWS_E_ServiceUnavailable, "The node has no memory for the call.");
+        call_fail_text(c, AWS_E_ServiceUnavailable,
+                       "The node does not have enough memory for the request.");
         return NULL;
     }
     for (uint32_t i = 0; i < n; i++) {
@@ -351,7 +352,8 @@ void put_begin(struct call *c, const struct map_stream *s, const struct aws_valu
 {
     struct put_call *p = arena_alloc(&c->arena, sizeof *p);
     if (p == NULL) {
-        call_fail_text(c, AWS_E_ServiceUnavailable, "The node has no memory for the call.");
+        call_fail_text(c, AWS_E_ServiceUnavailable,
+                       "The node does not have enough memory for the request.");
         return;
     }
     *p = (struct put_call){.answer = answer, .call = c, .records = records, .slots = slots, .n = n, .bytes = bytes, .blocks = s->spread ? blocks_of(s, n, bytes) : 0, .kms = s->key_name != NULL, .began_ms = env_now_ms(c->k->env)};

@@ -127,7 +127,8 @@ void kinesis_UpdateStreamRecordDistributionStrategy(struct call *c)
         if (!spread) {
             call_reply_empty(c);
         } else if (!call_refresh(c)) {
-            call_fail_text(c, AWS_E_InvalidArgumentException, "RecordDistributionStrategy AUTO is for streams in mode ON_DEMAND.");
+            call_fail_text(c, AWS_E_InvalidArgumentException,
+                           "RecordDistributionStrategy AUTO requires a stream in ON_DEMAND mode.");
         }
         return;
     }

@@ -58,7 +58,8 @@ static const struct map_stream *go_on(struct call *c, struct aws_text token, str
     }
     const struct map_stream *s = shard_filter_unpack(f, cursor, n) ? cluster_map_stream_by_id(c->k->lane->map, f->stream) : NULL;
     if (s == NULL || strcmp(s->account, c->account) != 0) {
-        call_fail_text(c, AWS_E_ResourceNotFoundException, "The stream of this NextToken is not there any more.");
+        call_fail_text(c, AWS_E_ResourceNotFoundException,
+                       "The stream that this NextToken refers to no longer exists.");
         return NULL;
     }
     return s;
@@ -71,7 +72,8 @@ bool call_creation_agrees(struct call *c, const struct map_stream *s)
     if (v == NULL || v->integer / 1000 == (int64_t)(s->created_ms / 1000)) {
         return true;
     }
-    call_fail(c, AWS_E_ResourceNotFoundException, "Stream %s under account %s of that creation time not found.", s->name, s->account);
+    call_fail(c, AWS_E_ResourceNotFoundException,
+              "Stream %s under account %s with that creation time not found.", s->name, s->account);
     return false;
 }
 

@@ -42,7 +42,8 @@ void kinesis_CreateStream(struct call *c)
     }
     bool spread = aws_text_is(aws_member_text(in, AWS_M_RecordDistributionStrategy), "AUTO");
     if (spread && !on_demand) {
-        call_fail_text(c, AWS_E_InvalidArgumentException, "RecordDistributionStrategy AUTO is for streams in mode ON_DEMAND.");
+        call_fail_text(c, AWS_E_InvalidArgumentException,
+                       "RecordDistributionStrategy AUTO requires a stream in ON_DEMAND mode.");
         return;
     }
     if (shards > ACCOUNT_SHARD_LIMIT) {

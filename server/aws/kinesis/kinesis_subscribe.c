@@ -132,7 +132,8 @@ static void time_over(struct env_timer *t)
 {
     struct subscriber *s = container_of(t, struct subscriber, timer);
     if (!s->streaming) {
-        call_fail_text(s->call, AWS_E_InternalFailure, "The shard's leader did not take the subscription in time.");
+        call_fail_text(s->call, AWS_E_InternalFailure,
+                       "The shard's leader did not accept the subscription in time.");
         subscriber_free(s);
     } else {
         end_stream(s);
@@ -217,7 +218,8 @@ static void ended(struct sluice_subscription *subscription, const struct sluice_
     }
     kinesis_measured_subscription(s->k, s->stream_id, s->consumer_id, false, end->code == SLUICE_E_IN_USE || end->code == SLUICE_E_LIMIT);
     if (end->code == SLUICE_E_AHEAD) {
-        call_fail_text(s->call, AWS_E_InvalidArgumentException, "The StartingPosition lies beyond the end of the shard.");
+        call_fail_text(s->call, AWS_E_InvalidArgumentException,
+                       "The StartingPosition is beyond the end of the shard.");
         subscriber_free(s);
     } else {
         call_fail_text(s->call, s->error != AWS_E_NONE ? s->error : AWS_E_InternalFailure, s->message);
@@ -258,13 +260,14 @@ static bool position_of(struct call *c, const struct map_shard *shard, struct sl
     bool after = aws_text_is(type, "AFTER_SEQUENCE_NUMBER");
     if (aws_text_is(type, "TRIM_HORIZON") || aws_text_is(type, "LATEST")) {
         at->kind = aws_text_is(type, "LATEST") ? SLUICE_LATEST : SLUICE_TRIM_HORIZON;
-        return sequence.p == NULL || bad(c, "a SequenceNumber does not go with TRIM_HORIZON or LATEST.");
+        return sequence.p == NULL ||
+               bad(c, "a SequenceNumber cannot be combined with TRIM_HORIZON or LATEST.");
     }
     if (aws_text_is(type, "AT_TIMESTAMP")) {
         int64_t time = aws_member_integer(in, AWS_M_Timestamp, -1);
         *at = (struct sluice_position){.kind = SLUICE_AT_TIME, .time_ms = time > 0 ? (uint64_t)time : 0};
         return aws_member(in, AWS_M_Timestamp) == NULL ? bad(c, "AT_TIMESTAMP needs a Timestamp.")
-               : time > (int64_t)env_wall_ms(c->k->env) ? bad(c, "the Timestamp lies in the future.")
+               : time > (int64_t)env_wall_ms(c->k->env) ? bad(c, "the Timestamp is in the future.")
                                                         : true;
     }
     struct seqno q;
@@ -272,7 +275,7 @@ static bool position_of(struct call *c, const struct map_shard *shard, struct sl
         return bad(c, "AT_SEQUENCE_NUMBER and AFTER_SEQUENCE_NUMBER need a SequenceNumber.");
     }
     if (!call_sequence_parse(sequence, &q) || q.shard != shard->shard || q.shard_created_s != shard->created_s) {
-        return bad(c, "the SequenceNumber is none of this shard.");
+        return bad(c, "the SequenceNumber does not belong to this shard.");
     }
     if (q.offset == SEQNO_OFFSET_MAX) { /* EndingSequenceNumber of a closed shard */
         at->kind = SLUICE_LATEST;
@@ -352,7 +355,7 @@ void kinesis_subscribers_map(struct kinesis *k)
             if (s->streaming) {
                 end_stream(s);
             } else {
-                kinesis_denied(s->call, s->call->right, "The right to subscribe was withdrawn.");
+                kinesis_denied(s->call, s->call->right, "The permission to subscribe was revoked.");
                 subscriber_free(s);
             }
         } else if (s->closed && STAILQ_EMPTY(&s->queue)) {

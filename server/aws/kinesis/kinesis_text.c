@@ -65,7 +65,8 @@ bool call_shard_number(struct call *c, struct aws_text id, int64_t *number)
 {
     uint32_t shard;
     if (!aws_shard_id_parse(id, &shard)) {
-        call_fail(c, AWS_E_InvalidArgumentException, "ExclusiveStartShardId %.*s is no shard id.", (int)id.n, id.p);
+        call_fail(c, AWS_E_InvalidArgumentException,
+                  "ExclusiveStartShardId %.*s is not a valid shard ID.", (int)id.n, id.p);
         return false;
     }
     *number = shard;
@@ -145,7 +146,8 @@ bool call_warm(struct call *c, bool on_demand, uint32_t *mibps)
 {
     int64_t warm = aws_member_integer(c->input, AWS_M_WarmThroughputMiBps, 0);
     if (aws_member(c->input, AWS_M_WarmThroughputMiBps) != NULL && !on_demand) {
-        call_fail_text(c, AWS_E_InvalidArgumentException, "WarmThroughputMiBps is for streams in mode ON_DEMAND.");
+        call_fail_text(c, AWS_E_InvalidArgumentException,
+                       "WarmThroughputMiBps requires a stream in ON_DEMAND mode.");
         return false;
     }
     if (warm > STREAM_SHARDS_MAX) {

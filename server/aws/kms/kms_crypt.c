@@ -15,7 +15,7 @@ static const struct keyring *keyring_of(const struct call *c) { return sealer_ke
 bool kms_usable(struct call *c, const struct cluster_key *key)
 {
     const struct keyring *k = keyring_of(c);
-    const char *why = "This node has not opened the cluster's keys yet.";
+    const char *why = "This node has not unlocked the cluster's keys yet.";
     int code = k != NULL ? keyring_usable(k, key->id, &why) : SLUICE_E_KEY_UNAVAILABLE;
     if (code != 0 && !call_refresh(c)) {
         kms_error(c, code, code == SLUICE_E_KEY_UNAVAILABLE ? why : NULL, key->id);
@@ -35,7 +35,8 @@ static bool offered(struct call *c)
         }
     }
     if (aws_member(c->input, AWS_M_Recipient) != NULL) {
-        call_fail_text(c, AWS_E_UnsupportedOperationException, "Recipient is not supported: there are no attested enclaves here.");
+        call_fail_text(c, AWS_E_UnsupportedOperationException,
+                       "Recipient is not supported, because attested enclaves are not available.");
         return false;
     }
     return true;

@@ -142,7 +142,7 @@ static void pair_made(struct env_job *j)
         if (i->ok) {
             answer_pair(c, i);
         } else {
-            call_fail_text(c, AWS_E_KMSInternalException, "No RSA key could be made.");
+            call_fail_text(c, AWS_E_KMSInternalException, "Could not generate an RSA key.");
         }
         import_free(i);
     }
@@ -154,7 +154,9 @@ void kms_GetParametersForImport(struct call *c)
     enum kms_wrapping wrapping = aws_text_is(algorithm, "RSAES_OAEP_SHA_256") ? KMS_OAEP_SHA_256 : aws_text_is(algorithm, "RSAES_OAEP_SHA_1") ? KMS_OAEP_SHA_1 : 0;
     unsigned bits = aws_text_is(spec, "RSA_2048") ? 2048 : aws_text_is(spec, "RSA_3072") ? 3072 : aws_text_is(spec, "RSA_4096") ? 4096 : 0;
     if (wrapping == 0 || bits == 0) {
-        call_fail_text(c, AWS_E_UnsupportedOperationException, "Key material is taken under RSAES_OAEP_SHA_256 or RSAES_OAEP_SHA_1 and a key of RSA_2048, RSA_3072 or RSA_4096.");
+        call_fail_text(c, AWS_E_UnsupportedOperationException,
+                       "Key material must be wrapped with RSAES_OAEP_SHA_256 or RSAES_OAEP_SHA_1 "
+                       "and an RSA_2048, RSA_3072 or RSA_4096 key.");
         return;
     }
     const struct cluster_key *key = external_key(c);
@@ -302,7 +304,8 @@ static bool token_open(struct call *c, struct import *i)
     } else if (code == SLUICE_E_KEY_UNAVAILABLE) {
         kms_error(c, code, NULL, NULL);
     } else {
-        call_fail_text(c, AWS_E_InvalidImportTokenException, "The import token is invalid, or of another key.");
+        call_fail_text(c, AWS_E_InvalidImportTokenException,
+                       "The import token is invalid or belongs to another key.");
     }
     explicit_bzero(plain, sizeof plain);
     return valid;

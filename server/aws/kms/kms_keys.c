@@ -63,7 +63,7 @@ static void created(struct call *c, const Sluice__KeyReply *r)
 {
     const Sluice__KeyInfo *k = r->key;
     if (k == NULL || k->id.len != 16) {
-        call_fail_text(c, AWS_E_KMSInternalException, "The controller's answer has no key.");
+        call_fail_text(c, AWS_E_KMSInternalException, "The controller's reply contains no key.");
         return;
     }
     struct cluster_key key = {.status = k->external ? KEY_PENDING_IMPORT : KEY_ENABLED, .external = k->external, .created_ms = k->created_ms, .description = k->description};

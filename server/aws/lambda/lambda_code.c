@@ -123,7 +123,7 @@ static void send_next(struct lambda_upload *u)
     }
     const struct map_stream *s = code_stream(c, &u->job);
     if (s == NULL) {
-        fail_upload(u, SLUICE_E_NOT_FOUND, "The function was deleted meanwhile.");
+        fail_upload(u, SLUICE_E_NOT_FOUND, "The function was deleted during the request.");
         return;
     }
     size_t n = function_part_write(u->archive.p, u->archive.n, u->sent, u->part);
@@ -151,7 +151,8 @@ static void poll_code_stream(struct env_timer *t)
         send_next(u);
     } else if (env_now_ms(c->k->env) - u->began_ms > STREAM_TIMEOUT_MS) {
         stop_waiting(c);
-        fail_upload(u, SLUICE_E_NOT_READY, "The function's hidden stream is not there yet.");
+        fail_upload(u, SLUICE_E_NOT_READY,
+                    "The function's hidden stream has not been created yet.");
     } else {
         env_timer_start_ms(t, POLL_MS);
     }
@@ -179,8 +180,8 @@ static bool parse_archive(struct call *c, const struct aws_value *code, struct a
     *out = aws_member_text(code, AWS_M_ZipFile);
     if (aws_member(code, AWS_M_S3Bucket) != NULL || aws_member(code, AWS_M_ImageUri) != NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException,
-                       "Code comes as ZipFile. S3Bucket and ImageUri are not supported: download "
-                       "the archive and send it.");
+                       "Provide the code as ZipFile. S3Bucket and ImageUri are not supported: "
+                       "download the archive and send it.");
     } else if (aws_member_boolean(c->input, AWS_M_Publish, false) ||
                aws_member(c->input, AWS_M_PublishTo) != NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException, lambda_no_versions);

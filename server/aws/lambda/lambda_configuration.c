@@ -46,14 +46,14 @@ static bool check_supported(struct call *c)
         enum aws_member_id id;
         const char *instead;
     } missing[] = {
-        {AWS_M_Layers, "put what they have into the function's archive"},
-        {AWS_M_FileSystemConfigs, "functions see only their archive and /tmp"},
-        {AWS_M_ImageConfig, "there are archives, not images"},
-        {AWS_M_TenancyConfig, "make a function for each tenant"},
-        {AWS_M_CapacityProviderConfig, "workers run functions: start more of them"},
-        {AWS_M_DurableConfig, "a function answers within its timeout"},
-        {AWS_M_AcceleratorConfig, "functions run on processors"},
-        {AWS_M_CodeSigningConfigArn, "policies say who may upload code"},
+        {AWS_M_Layers, "include their contents in the function's archive"},
+        {AWS_M_FileSystemConfigs, "functions can access only their archive and /tmp"},
+        {AWS_M_ImageConfig, "use a zip archive instead of an image"},
+        {AWS_M_TenancyConfig, "create a function for each tenant"},
+        {AWS_M_CapacityProviderConfig, "start more workers to add capacity"},
+        {AWS_M_DurableConfig, "a function must return within its timeout"},
+        {AWS_M_AcceleratorConfig, "functions run only on CPUs"},
+        {AWS_M_CodeSigningConfigArn, "use policies to control who may upload code"},
     };
     for (size_t i = 0; i < ARRAY_LEN(missing); i++) {
         if (has_member(c->input, missing[i].id)) {
@@ -64,7 +64,7 @@ static bool check_supported(struct call *c)
     }
     if (aws_text_is(aws_member_text(c->input, AWS_M_PackageType), "Image")) {
         call_fail_text(c, AWS_E_InvalidParameterValueException,
-                       "PackageType Image is not supported: functions come as zip archives.");
+                       "PackageType Image is not supported: use a zip archive.");
         return false;
     }
     return true;
@@ -320,7 +320,7 @@ static void write_state(struct call *c, struct aws_writer *w, const Sluice__JobI
     aws_member_write_text(w, "State", failed ? "Failed" : pending ? "Pending" : "Active");
     if (failed) {
         aws_member_write_text(w, "StateReason",
-                              "The function has no code: its upload did not end. Use "
+                              "The function has no code, because its upload did not complete. Use "
                               "UpdateFunctionCode.");
         aws_member_write_text(w, "StateReasonCode", "InternalError");
     } else if (pending) {

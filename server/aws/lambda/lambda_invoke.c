@@ -102,12 +102,12 @@ static bool check_supported(struct call *c, struct aws_text type)
     if (aws_text_is(type, "Event")) {
         call_fail_text(
             c, AWS_E_InvalidParameterValueException,
-            "InvocationType Event is not supported, because nothing would keep the event "
-            "until it is done. Put it to a stream that an event source mapping reads.");
+            "InvocationType Event is not supported, because there is no queue for asynchronous "
+            "events. Put the event into a stream that an event source mapping reads.");
     } else if (aws_member(c->input, AWS_M_DurableExecutionName) != NULL ||
                aws_member(c->input, AWS_M_TenantId) != NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException,
-                       "There are no durable executions and no tenants.");
+                       "Durable executions and tenants are not supported.");
     } else if (aws_member_text(c->input, AWS_M_Payload).n > WORK_PAYLOAD_MAX) {
         call_fail(c, AWS_E_RequestTooLargeException,
                   "Request must be smaller than %d bytes for the InvokeFunction operation",

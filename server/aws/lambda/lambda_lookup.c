@@ -12,9 +12,9 @@
 
 #define TEXT(t) (int)min_u64((t).n, 300), (t).n > 0 ? (t).p : ""
 
-const char lambda_no_versions[] = "There are no published versions: a function is always $LATEST. "
-                                  "Leave out Publish, or keep functions "
-                                  "of several names.";
+const char lambda_no_versions[] =
+    "Published versions are not supported: a function is always $LATEST. Omit Publish, or use a "
+    "separate function for each version.";
 
 /* ---- permissions ---- */
 
@@ -58,7 +58,7 @@ bool lambda_function_name(struct call *c, struct aws_function *out)
     struct aws_text qualifier = aws_member_text(c->input, AWS_M_Qualifier);
     if (!aws_function_parse(text, out) || out->name.n > JOB_NAME_MAX) {
         call_fail(c, AWS_E_InvalidParameterValueException,
-                  "%.*s is no name of a function: NAME, ACCOUNT:function:NAME or its ARN.",
+                  "%.*s is not a valid function name: use NAME, ACCOUNT:function:NAME or an ARN.",
                   TEXT(text));
         return false;
     }

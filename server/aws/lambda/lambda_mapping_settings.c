@@ -94,8 +94,8 @@ static bool parse_failure_destination(struct call *c, Sluice__Mapping *m)
         stream == NULL ? arn_resource_name(c, arn, "firehose", "deliverystream/") : NULL;
     if (stream == NULL && delivery == NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException,
-                       "Failures go to a Kinesis stream, or to a delivery stream, which may write "
-                       "them to S3: name its ARN.");
+                       "The on-failure destination must be the ARN of a Kinesis stream or of a "
+                       "delivery stream, which can write to S3.");
         return false;
     }
     f->stream = stream != NULL ? stream : f->stream;
@@ -148,7 +148,7 @@ static bool parse_retry_limits(struct call *c, Sluice__Mapping *m)
         int64_t age_s = aws_member_integer(in, AWS_M_MaximumRecordAgeInSeconds, -1);
         if (age_s >= 0 && age_s < RECORD_AGE_MIN_S) {
             call_fail_text(c, AWS_E_InvalidParameterValueException,
-                           "MaximumRecordAgeInSeconds is -1, or 60 to 604800.");
+                           "MaximumRecordAgeInSeconds must be -1, or 60 to 604800.");
             return false;
         }
         m->age_ms = age_s > 0 ? (uint64_t)age_s * 1000 : 0;

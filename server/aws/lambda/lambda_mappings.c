@@ -93,8 +93,8 @@ static bool parse_start(struct call *c, Sluice__Mapping *m)
                        kind.p == NULL
                            ? "1 validation error detected: Value null at 'startingPosition' failed "
                              "to satisfy constraint: Member must not be null."
-                           : "StartingPositionTimestamp belongs to the StartingPosition "
-                             "AT_TIMESTAMP, which needs it.");
+                           : "StartingPositionTimestamp is required for the StartingPosition "
+                             "AT_TIMESTAMP, and not allowed otherwise.");
         return false;
     }
     Sluice__Position *p = call_room(c, sizeof *p);
@@ -126,8 +126,8 @@ static bool resolve_function(struct call *c, Sluice__Mapping *m)
         if (!call_refresh(c)) {
             call_fail_text(c, AWS_E_InvalidParameterValueException,
                            latest ? "Function does not exist"
-                                  : "Functions have no versions and aliases: name the function "
-                                    "alone.");
+                                  : "Function versions and aliases are not supported: use the "
+                                    "unqualified function name.");
         }
         return false;
     }

@@ -28,8 +28,9 @@ static const Sluice__JobInfo *resolve_resource(struct call *c)
         at += strlen(mapping);
         job = lambda_mapping_by_id(c, (struct aws_text){at, (size_t)(arn.p + arn.n - at)});
     } else if (!aws_function_parse(arn, &f)) {
-        call_fail_text(c, AWS_E_InvalidParameterValueException,
-                       "Tags belong to functions and event source mappings: name the ARN of one.");
+        call_fail_text(
+            c, AWS_E_InvalidParameterValueException,
+            "Only functions and event source mappings can be tagged: specify the ARN of one.");
         return NULL;
     } else if (f.qualifier.n > 0) {
         call_fail_text(c, AWS_E_InvalidParameterValueException,

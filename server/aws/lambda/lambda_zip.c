@@ -62,7 +62,7 @@ const char *lambda_zip_check(const void *archive, size_t size)
             return "The archive is encrypted.";
         }
         if (!function_path_is_safe((const char *)at + ENTRY_SIZE, name)) {
-            return "The archive has a path that leaves its folder.";
+            return "The archive contains a path outside its root directory.";
         }
         unpacked += get_u32(at + 24);
         at += whole;

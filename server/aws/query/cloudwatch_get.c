@@ -151,8 +151,8 @@ static void put_result(struct query_response *a, const struct metric_query *q,
         query_object(a, NULL);
         query_put_text(a, "Code", "PercentileNotKept");
         query_put_text(a, "Value",
-                       "Single samples are not kept: percentiles are known only of periods whose "
-                       "samples were all equal. Ask for Average, Minimum or Maximum.");
+                       "Individual samples are not stored, so percentiles are available only for "
+                       "periods whose samples are all equal. Use Average, Minimum or Maximum.");
         query_end(a);
         query_end(a);
     }
@@ -279,7 +279,7 @@ static void send_metrics_request(struct call *c, struct metric_queries *q, bool 
     if (n >= TOKEN_SIZE || base64_decode(after, q->next_token, n, &after_n, &bad_at) != BASE64_OK) {
         free(queries);
         free(all);
-        call_fail_text(c, AWS_E_InvalidNextToken, "The NextToken is none of ListMetrics.");
+        call_fail_text(c, AWS_E_InvalidNextToken, "The NextToken was not returned by ListMetrics.");
         return;
     }
     for (unsigned i = 0; i < q->n; i++) {

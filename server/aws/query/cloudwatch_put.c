@@ -41,7 +41,7 @@ static const char *validate_data(const struct call *c, const struct metric_data 
         uint64_t time_ms = m->v[i]->time_ms != 0 ? m->v[i]->time_ms : now_ms;
         if (!metric_labels(labels, c->account, m->name_space, m->v[i]) ||
             !history_key_of(c, m, m->v[i], key)) {
-            return "The names and dimensions of a metric are too long together.";
+            return "The combined length of a metric's names and dimensions is too large.";
         }
         if (time_ms + AGE_MAX_MS < now_ms || time_ms > now_ms + HISTORY_AHEAD_MS) {
             return "A Timestamp is more than two weeks ago, or more than two hours in the future.";
@@ -91,9 +91,10 @@ void cloudwatch_put(struct call *c, char *body, size_t n)
     if (wrong != NULL) {
         call_fail_text(c, AWS_E_InvalidParameterValueException, wrong);
     } else if (!fits) {
-        call_fail(c, AWS_E_ThrottlingException,
-                  "This node takes %d metrics a minute. Send fewer, or to other nodes, too.",
-                  METERS_MAX);
+        call_fail(
+            c, AWS_E_ThrottlingException,
+            "This node accepts %d metrics per minute. Send fewer, or spread them across nodes.",
+            METERS_MAX);
     } else {
         query_response_send_empty(c);
     }

@@ -24,7 +24,7 @@ static const char *parse_dimension(struct metric_datum *d, struct aws_text path,
     unsigned i = query_entry(&path, METRIC_DIMENSIONS_MAX);
     if (i == 0) {
         return path.n == 0 && v->text.n == 0 ? NULL /* an empty list in a form */
-                                             : "A metric has at most 30 dimensions.";
+                                             : "A metric can have at most 30 dimensions.";
     }
     d->n_dimensions = i > d->n_dimensions ? i : d->n_dimensions;
     struct metric_dimension *x = &d->dimensions[i - 1];
@@ -38,7 +38,7 @@ static const char *parse_list_entry(double list[METRIC_VALUES_MAX], unsigned *n,
 {
     unsigned i = query_entry(&path, METRIC_VALUES_MAX);
     if (i != *n + 1) {
-        return "Values and Counts have 1 to 150 members, in their order.";
+        return "Values and Counts must have 1 to 150 members, numbered consecutively.";
     }
     return query_number(&list[(*n)++], v);
 }
@@ -112,7 +112,7 @@ static const char *parse_member(void *arg, struct aws_text path, const struct qu
     }
     unsigned i = query_entry(&path, METRIC_DATA_MAX);
     if (i == 0) {
-        return "MetricData has 1 to 1000 members.";
+        return "MetricData must have 1 to 1000 members.";
     }
     struct metric_datum *d = datum_at(m, i - 1);
     return d != NULL ? parse_datum_member(d, path, v) : no_memory;
@@ -130,7 +130,7 @@ static const char *add_values(struct metric_datum *d)
     for (unsigned i = 0; i < g->n_values; i++) {
         double count = g->n_counts > 0 ? g->counts[i] : 1;
         if (count < 0) {
-            return "Counts are not negative.";
+            return "Counts must not be negative.";
         }
         d->samples += count;
         d->sum += count * g->values[i];
@@ -157,13 +157,13 @@ static const char *finish_datum(struct metric_datum *d)
     }
     for (unsigned i = 0; i < d->n_dimensions; i++) {
         if (d->dimensions[i].name.p == NULL || d->dimensions[i].value.p == NULL) {
-            return "A dimension has a Name and a Value.";
+            return "A dimension must have a Name and a Value.";
         }
     }
     qsort(d->dimensions, d->n_dimensions, sizeof *d->dimensions, compare_dimensions);
     if (!isnan(g->value) + statistics + (g->n_values > 0) != 1) {
-        return "A metric has either Value, or Values, or StatisticValues with SampleCount, Sum, "
-               "Minimum and Maximum.";
+        return "A metric must have exactly one of Value, Values, or StatisticValues with "
+               "SampleCount, Sum, Minimum and Maximum.";
     }
     if (g->n_values > 0) {
         return add_values(d);
@@ -172,16 +172,18 @@ static const char *finish_datum(struct metric_datum *d)
     d->sum = statistics ? g->sum : g->value;
     d->minimum = statistics ? g->minimum : g->value;
     d->maximum = statistics ? g->maximum : g->value;
-    return d->samples >= 0 ? NULL : "SampleCount is not negative.";
+    return d->samples >= 0 ? NULL : "SampleCount must not be negative.";
 }
 
 static const char *finish_data(struct metric_data *m)
 {
     if (m->name_space.p == NULL || m->n == 0) {
-        return "Namespace and MetricData are needed.";
+        return "Namespace and MetricData are required.";
     }
     for (unsigned i = 0; i < m->n; i++) {
-        const char *wrong = m->v[i] != NULL ? finish_datum(m->v[i]) : "MetricData has a gap.";
+        const char *wrong = m->v[i] != NULL
+                                ? finish_datum(m->v[i])
+                                : "The members of MetricData must be numbered consecutively.";
         if (wrong != NULL) {
             return wrong;
         }

@@ -44,7 +44,7 @@ static const char *parse_statistic(const struct metric_queries *m, struct metric
         return NULL; /* an empty list in a form */
     }
     if (q->n_wanted == METRIC_STATS_MAX) {
-        return "There are at most 5 statistics and 10 percentiles.";
+        return "At most 5 statistics and 10 percentiles are allowed.";
     }
     struct metric_statistic *w = &q->wanted[q->n_wanted++];
     const char *wrong = parse_string(m, &w->text, v);
@@ -58,10 +58,9 @@ static const char *parse_statistic(const struct metric_queries *m, struct metric
         }
     }
     w->stat = STAT_PERCENTILE;
-    return is_percentile(w->text)
-               ? NULL
-               : "Statistics are SampleCount, Average, Sum, Minimum, Maximum, and "
-                 "percentiles from p0 to p100.";
+    return is_percentile(w->text) ? NULL
+                                  : "The supported statistics are SampleCount, Average, Sum, "
+                                    "Minimum, Maximum, and percentiles from p0 to p100.";
 }
 
 static const char *parse_dimension(const struct metric_queries *m, struct metric_query *q,
@@ -69,7 +68,7 @@ static const char *parse_dimension(const struct metric_queries *m, struct metric
 {
     unsigned i = query_entry(&path, METRIC_QUERY_DIMENSIONS_MAX);
     if (i == 0) {
-        return path.n == 0 && v->text.n == 0 ? NULL : "A metric has at most 30 dimensions.";
+        return path.n == 0 && v->text.n == 0 ? NULL : "A metric can have at most 30 dimensions.";
     }
     q->n_dimensions = i > q->n_dimensions ? i : q->n_dimensions;
     return query_step(&path, "Name")    ? parse_string(m, &q->dimensions[i - 1].name, v)
@@ -81,7 +80,7 @@ static const char *parse_positive_integer(uint32_t *out, const struct query_valu
 {
     double n;
     if (query_number(&n, v) != NULL || n < 1 || n > INT32_MAX || n != floor(n)) {
-        return "Period and MaxDatapoints are whole numbers from 1 on.";
+        return "Period and MaxDatapoints must be positive integers.";
     }
     *out = (uint32_t)n;
     return NULL;
@@ -158,7 +157,7 @@ static const char *parse_member(void *arg, struct aws_text path, const struct qu
         m->oldest_first = aws_text_is(v->text, "TimestampAscending");
         return m->oldest_first || aws_text_is(v->text, "TimestampDescending")
                    ? NULL
-                   : "ScanBy is TimestampDescending or TimestampAscending.";
+                   : "ScanBy must be TimestampDescending or TimestampAscending.";
     }
     if (query_step(&path, "MaxDatapoints")) {
         return parse_positive_integer(&m->points_max, v);
@@ -169,7 +168,7 @@ static const char *parse_member(void *arg, struct aws_text path, const struct qu
     bool list = query_step(&path, "MetricDataQueries");
     unsigned i = list ? query_entry(&path, METRIC_QUERIES_MAX) : 1;
     struct metric_query *q = i > 0 ? query_at(m, i - 1) : NULL;
-    return i == 0      ? "MetricDataQueries has 1 to 500 members."
+    return i == 0      ? "MetricDataQueries must have 1 to 500 members."
            : q == NULL ? no_memory
            : list      ? parse_query_member(m, q, path, v)
                        : parse_metric_stat_member(m, q, path, v);
@@ -180,37 +179,40 @@ static const char *parse_member(void *arg, struct aws_text path, const struct qu
 static const char *check_query(const struct metric_query *q)
 {
     if (q->expression[0] != '\0') {
-        return "Expression is not supported: ask for the metrics with MetricStat, and calculate "
-               "with the answer.";
+        return "Expression is not supported: request the metrics with MetricStat and compute the "
+               "result in the client.";
     }
     if (q->name_space[0] == '\0' || q->metric[0] == '\0') {
-        return "Namespace and MetricName are needed.";
+        return "Namespace and MetricName are required.";
     }
     for (unsigned i = 0; i < q->n_dimensions; i++) {
         if (q->dimensions[i].name == NULL || q->dimensions[i].value == NULL) {
-            return "A dimension has a Name and a Value.";
+            return "A dimension must have a Name and a Value.";
         }
     }
     if (q->n_wanted == 0) {
-        return "A statistic is needed.";
+        return "A statistic is required.";
     }
     return q->period_s > 0 && q->period_s % 60 == 0 && q->period_s <= PERIOD_MAX_S
                ? NULL
-               : "Period is needed: a multiple of 60 seconds, as metrics are kept by minutes.";
+               : "Period is required and must be a multiple of 60 seconds, because metrics are "
+                 "stored per minute.";
 }
 
 static const char *check_data(const struct metric_queries *m, const char *operation)
 {
     bool many = strcmp(operation, "GetMetricData") == 0;
     if (m->n == 0) {
-        return many ? "MetricDataQueries has 1 to 500 members."
-                    : "Namespace and MetricName are needed.";
+        return many ? "MetricDataQueries must have 1 to 500 members."
+                    : "Namespace and MetricName are required.";
     }
     if (m->from_ms == 0 || m->to_ms == 0 || m->from_ms >= m->to_ms) {
-        return "StartTime and EndTime are needed, and StartTime must be less than EndTime.";
+        return "StartTime and EndTime are required, and StartTime must be less than EndTime.";
     }
     for (unsigned i = 0; i < m->n; i++) {
-        const char *wrong = m->v[i] != NULL ? check_query(m->v[i]) : "MetricDataQueries has a gap.";
+        const char *wrong =
+            m->v[i] != NULL ? check_query(m->v[i])
+                            : "The members of MetricDataQueries must be numbered consecutively.";
         if (wrong != NULL) {
             return wrong;
         }
@@ -219,7 +221,8 @@ static const char *check_data(const struct metric_queries *m, const char *operat
         }
     }
     return !many && (m->to_ms - m->from_ms) / 1000 / m->v[0]->period_s > POINTS_OF_STATISTICS_MAX
-               ? "More than 1,440 datapoints: ask for a longer Period or a shorter time."
+               ? "More than 1,440 datapoints were requested: use a longer Period or a shorter time "
+                 "range."
                : NULL;
 }
 
@@ -234,7 +237,7 @@ const char *metric_queries_read(struct metric_queries *out, const char *operatio
         return no_memory;
     }
     for (unsigned i = 0; wrong == NULL && list && i < out->v[0]->n_dimensions; i++) {
-        wrong = out->v[0]->dimensions[i].name == NULL ? "A dimension has a Name." : NULL;
+        wrong = out->v[0]->dimensions[i].name == NULL ? "A dimension must have a Name." : NULL;
     }
     return wrong != NULL || list ? wrong : check_data(out, operation);
 }

@@ -176,7 +176,7 @@ static void run_operation(struct call *c, const struct aws_request *head, struct
     }
     if (o == NULL) {
         call_fail(c, AWS_E_UnknownOperationException,
-                  "%.*s is not supported: of STS there is GetCallerIdentity, of CloudWatch "
+                  "%.*s is not supported. STS supports GetCallerIdentity; CloudWatch supports "
                   "PutMetricData, GetMetricData, GetMetricStatistics and ListMetrics.",
                   (int)min_u64(action.n, 64), action.p);
         return;
@@ -225,7 +225,7 @@ bool query_front(struct call *c, const struct aws_request *head)
     }
     if (packed && unpacked == NULL) {
         call_fail_text(c, AWS_E_ValidationException,
-                       "The body is no gzip, or has more than 1 MiB.");
+                       "The body is not valid gzip, or is larger than 1 MiB.");
     } else {
         run_operation(c, head, form ? form_action(body, n) : action, body, n, sha256);
     }

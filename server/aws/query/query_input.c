@@ -18,9 +18,9 @@ enum {
 
 static const char
     malformed[] = "The body is not well-formed.",
-    bad_number[] = "Values are numbers from -2^360 to 2^360.",
+    bad_number[] = "Values must be numbers from -2^360 to 2^360.",
     bad_text[] =
-        "Names are 1 to 255, and values of dimensions 1 to 1024 printable ASCII characters.";
+        "Names must have 1 to 255 printable ASCII characters, and dimension values 1 to 1024.";
 
 /* ---- values ---- */
 
@@ -52,7 +52,7 @@ const char *query_text(struct aws_text *out, const struct query_value *v, size_t
 const char *query_time(uint64_t *ms, const struct query_value *v)
 {
     static const char bad_time[] =
-        "Times are ISO 8601, as 2026-01-31T12:00:00Z, or seconds since 1970.";
+        "Times must be in ISO 8601 format, such as 2026-01-31T12:00:00Z, or in seconds since 1970.";
     int64_t parsed;
     double seconds;
     if (v->text.p != NULL && aws_time_parse_iso(v->text, &parsed)) {

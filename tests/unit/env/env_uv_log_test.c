@@ -117,7 +117,7 @@ static void test_stalled_reader(void **state)
             assert_true((long)n > last);
             last = (long)n;
             seen++;
-        } else if (sscanf(line, "%lu lines of the log were dropped here", &n) == 1) {
+        } else if (sscanf(line, "%lu log lines were dropped here", &n) == 1) {
             missing += n;
         } else {
             assert_string_equal(line, "again");

@@ -337,7 +337,7 @@ static void an_update_keeps_what_is_not_given(void **state)
     assert_int_equal(job->delivery->buffer_ms, 60000);
     input = make_input(WORDS("to", "http"));
     assert_false(job_apply_options(job, false, &input, err));
-    assert_non_null(strstr(err, "a delivery to s3 stays one"));
+    assert_non_null(strstr(err, "destination type of a delivery to s3"));
     sluice__job_info__free_unpacked(job, NULL);
 }
 
@@ -367,17 +367,17 @@ static void an_update_can_undo_options(void **state)
 static void invalid_values_are_refused(void **state)
 {
     (void)state;
-    expect_refusal(KIND(DELIVERY), WORDS("from", "s"), "--to is needed: s3://BUCKET/PREFIX, ");
+    expect_refusal(KIND(DELIVERY), WORDS("from", "s"), "--to is required: s3://BUCKET/PREFIX, ");
     expect_refusal(KIND(DELIVERY), WORDS("to", "ftp:x"), "not 'ftp:x'");
     expect_refusal(KIND(DELIVERY), WORDS("to", "http", "buffer", "0"), "1048576 to 134217728");
-    expect_refusal(KIND(DELIVERY), WORDS("to", "http", "every", "-1"), "a time such as");
+    expect_refusal(KIND(DELIVERY), WORDS("to", "http", "every", "-1"), "a duration such as");
     expect_refusal(KIND(DELIVERY), WORDS("to", "http", "attributes", "a=1,b"), "NAME=VALUE");
     expect_refusal(KIND(DELIVERY), WORDS("to", "s3://abc", "columns", "a"), "--format parquet");
     expect_refusal(KIND(DELIVERY), WORDS("to", "s3://abc", "gzip", "", "compression", "zip"),
-                   "exclude each other");
+                   "cannot be combined with --compression");
     expect_refusal(KIND(FUNCTION), WORDS("http", "c", "timeout", "4294968s"), "1 to 900000");
     expect_refusal(KIND(FUNCTION), WORDS("http", "c", "env-file", "A\r\n"), "has no '='");
-    expect_refusal(KIND(QUERY), WORDS("source", "a=b"), "for --dialect kinesis");
+    expect_refusal(KIND(QUERY), WORDS("source", "a=b"), "require --dialect kinesis");
 }
 
 static void flags_of_other_destinations_are_reported(void **state)
@@ -406,7 +406,7 @@ static void new_options_need_their_feature_level(void **state)
         assert_int_equal(job_get_feature_level(job), cases[i].level);
         sluice__job_info__free_unpacked(job, NULL);
     }
-    expect_refusal(KIND(DELIVERY), WORDS("to", "postgres:t", "upsert", "a,"), "names of columns");
+    expect_refusal(KIND(DELIVERY), WORDS("to", "postgres:t", "upsert", "a,"), "column names");
     expect_refusal(KIND(DELIVERY), WORDS("to", "postgres:t", "key-column", "a,b"), "one column");
     expect_refusal(KIND(DELIVERY), WORDS("to", "postgres:t", "upsert", "a", "natural-key", "a"),
                    "only one of");
@@ -482,7 +482,7 @@ static void only_a_client_that_knows_engine_2_changes_its_options(void **state)
     assert_non_null(strstr(err, "needs --engine 2"));
     next->query->engine = 3;
     assert_false(job_ok(next, err));
-    expect_refusal(KIND(QUERY), WORDS("state-lifetime", "0"), "none, or a time");
+    expect_refusal(KIND(QUERY), WORDS("state-lifetime", "0"), "none, or a duration");
     sluice__job_info__free_unpacked(stored, NULL);
     sluice__job_info__free_unpacked(next, NULL);
 }

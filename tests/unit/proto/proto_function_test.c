@@ -71,7 +71,7 @@ static void functions(void **state)
     function.handler = TEXT("");
     expect_function("needs a handler");
     function.connection = TEXT("service");
-    expect_function("a function over HTTP has no runtime");
+    expect_function("an HTTP function cannot have a runtime");
     function.runtime = TEXT("");
     expect_function("");
 }
@@ -88,18 +88,18 @@ static void environments(void **state)
     a.value = value;
     expect_function("");
     value[4091] = 'x';
-    expect_function("the environment has 4097 bytes; at most 4096");
+    expect_function("the environment has 4097 bytes; the limit is 4096");
     a.value = TEXT("");
     static const char *const bad[] = {"", "1st", "A-B", "_x"};
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
         a.key = TEXT(bad[i]);
-        expect_function("its name begins with a letter");
+        expect_function("a name must begin with a letter");
     }
     a.key = TEXT("AWS_LAMBDA_RUNTIME_API");
     expect_function("is set by the runtime");
     a.key = b.key = TEXT("TWICE");
     function.n_environment = 2;
-    expect_function("given twice");
+    expect_function("specified twice");
 }
 
 static void mappings(void **state)
@@ -107,27 +107,27 @@ static void mappings(void **state)
     (void)state;
     expect_mapping("");
     mapping.batch_records = 10001;
-    expect_mapping("the batch is 10001 records; it must be 1 to 10000");
+    expect_mapping("the batch size is 10001 records; it must be 1 to 10000");
     mapping.batch_records = 10000;
     mapping.parallel = 11;
     expect_mapping("1 to 10");
     mapping.parallel = 10;
     expect_mapping("");
     mapping.tumbling_ms = 60000;
-    expect_mapping("one batch of a shard at a time");
+    expect_mapping("one batch per shard at a time");
     mapping.parallel = 1;
     expect_mapping("");
     mapping.retries = 3;
-    expect_mapping("gives up");
+    expect_mapping("requires gives_up");
     mapping.gives_up = true;
     expect_mapping("");
     Sluice__MappingFailures failures = SLUICE__MAPPING_FAILURES__INIT;
     mapping.failures = &failures;
-    expect_mapping("to one of them");
+    expect_mapping("only one on-failure destination");
     failures.stream = TEXT("failed");
     expect_mapping("");
     failures.connection = TEXT("service");
-    expect_mapping("to one of them");
+    expect_mapping("only one on-failure destination");
     failures.stream = TEXT("");
     Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
     struct job_need needs[JOB_NEEDS_MAX];

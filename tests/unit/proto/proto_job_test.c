@@ -44,7 +44,7 @@ static void ranges(void **state)
     (void)state;
     expect("");
     delivery.buffer_bytes = (1 << 20) - 1;
-    expect("the buffer is 1048575 bytes; it must be 1048576 to 134217728");
+    expect("the buffer size is 1048575 bytes; it must be 1048576 to 134217728");
     delivery.buffer_bytes = 128 << 20;
     delivery.buffer_ms = 900000;
     delivery.retry_ms = 7200000;
@@ -63,7 +63,7 @@ static void buckets(void **state)
                                       "archive.", "a..b", "a_b",     "a b"};
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
         objects.bucket = TEXT(bad[i]);
-        expect("no name of a bucket");
+        expect("not a valid bucket name");
     }
     objects.bucket = TEXT("my.archive-1");
     expect("");
@@ -80,9 +80,9 @@ static void prefixes(void **state)
         {"!{timestamp:yyyy", "without '}'"},
         {"!{}", "unknown"},
         {"!{timestamp:}", "unknown"},
-        {"!{timestamp:yyyy-bb}/", "'yyyy-bb' is no pattern of a time"},
+        {"!{timestamp:yyyy-bb}/", "'yyyy-bb' is not a valid time pattern"},
         {"!{timestamp:'year'yyyy}/", ""},
-        {"!{firehose:error-output-type}", "for the error prefix"},
+        {"!{firehose:error-output-type}", "only in the error prefix"},
         {"!{firehose:other}", "error-output-type and random-string"},
         {"!{partitionKeyFromQuery:kind}", "no partition key 'kind'"},
         {"a\nb", "control character"},
@@ -103,7 +103,7 @@ static void prefixes(void **state)
     objects.error_prefix = TEXT("!{partitionKeyFromQuery:kind}/");
     expect("may have none");
     objects.error_prefix = TEXT("!{timestamp:yyyy}/");
-    expect("error prefix: a time needs !{firehose:error-output-type} beside it");
+    expect("error prefix: a timestamp also requires !{firehose:error-output-type}");
     objects.error_prefix = TEXT("!{firehose:error-output-type}/!{timestamp:yyyy}/");
     expect("");
 }
@@ -158,7 +158,7 @@ static void connections(void **state)
         {SLUICE__CONNECTION__KIND__S3, "store:9000", "must be a URL"},
         {SLUICE__CONNECTION__KIND__HTTP, "http://me:secret@host/", "user or password"},
         {SLUICE__CONNECTION__KIND__HTTP, "http://host/a@b", ""},
-        {SLUICE__CONNECTION__KIND__HTTP, "http://ho st/", "no blanks"},
+        {SLUICE__CONNECTION__KIND__HTTP, "http://ho st/", "no whitespace"},
         {SLUICE__CONNECTION__KIND__POSTGRES, "db:5432/orders", ""},
         {SLUICE__CONNECTION__KIND__POSTGRES, "db:5432", "host:port/database"},
         {SLUICE__CONNECTION__KIND__ANY, "https://store", "kind"},

@@ -65,7 +65,7 @@ static void texts_and_ranges(void **state)
     static char text[100002];
     expect("");
     job.stream = TEXT("orders");
-    expect("inputs name the streams");
+    expect("must be specified as its inputs");
     job.stream = TEXT("");
     memset(text, 'x', 100001);
     query.text = text;
@@ -81,16 +81,16 @@ static void texts_and_ranges(void **state)
     expect("the number of partitions is 65 ; it must be 1 to 64");
     query.partitions = 64;
     query.memory_mib = 63;
-    expect("the memory is 63 MiB; it must be 64 to 16384");
+    expect("the memory limit is 63 MiB; it must be 64 to 16384");
     query.memory_mib = 16384;
     Sluice__Position start = SLUICE__POSITION__INIT;
     start.kind = SLUICE__POSITION__KIND__AFTER_SEQUENCE;
     query.start = &start;
-    expect("a query starts at");
+    expect("a query must start at");
     start.kind = SLUICE__POSITION__KIND__AT_TIME;
     expect("");
     job.query = NULL;
-    expect("needs its settings");
+    expect("settings of the query are missing");
 }
 
 static void what_comes_in_parts(void **state)
@@ -108,22 +108,22 @@ static void what_it_reads(void **state)
 {
     (void)state;
     query.n_inputs = 0;
-    expect("a query reads 1 to 32 streams");
+    expect("a query must read 1 to 32 streams");
     query.n_inputs = 2;
-    expect("two inputs or tables are called orders");
+    expect("two inputs or tables are named orders");
     query.n_inputs = 1;
     input.separator = TEXT("|");
-    expect("a separator is for CSV");
+    expect("a separator applies only to CSV");
     input.format = SLUICE__QUERY_FORMAT__QUERY_CSV;
     expect("");
     query.errors = TEXT("orders");
-    expect("its errors would come back to it");
+    expect("writing its errors there would create a loop");
     query.errors = TEXT("");
     query.n_outputs = 1;
     output.stream = TEXT("orders");
-    expect("would come back to it");
+    expect("there would create a loop");
     output.stream = TEXT("");
-    expect("to a stream or to a delivery");
+    expect("either a stream or a delivery");
     output.delivery = TEXT("logs");
     expect("");
 }
@@ -153,7 +153,7 @@ static void columns_of_streams(void **state)
     column.name = TEXT("a \"b\"");
     expect("");
     input.n_columns = 1001;
-    expect("there are 1001 columns; at most 1000 are taken");
+    expect("there are 1001 columns; the limit is 1000");
     for (size_t i = 0; i < 1000; i++) {
         columns[i] = &column;
     }
@@ -162,7 +162,7 @@ static void columns_of_streams(void **state)
     input.n_columns = 1000;
     memset(type, 'T', 255);
     column.type = type;
-    expect("more than 64 KiB");
+    expect("exceed 64 KiB");
 }
 
 static void tables_for_joins(void **state)
@@ -170,22 +170,22 @@ static void tables_for_joins(void **state)
     (void)state;
     struct job_need needs[JOB_NEEDS_MAX];
     query.n_tables = 17;
-    expect("there are 17 tables; at most 16 are taken");
+    expect("there are 17 tables; the limit is 16");
     query.n_tables = 2;
-    expect("two inputs or tables are called customers");
+    expect("two inputs or tables are named customers");
     query.n_tables = 1;
     expect("");
     assert_int_equal(job_needs(&job, needs), 0);
     table.sql = TEXT("SELECT 1");
-    expect("from one of them");
+    expect("exactly one source");
     table.data.len = 0;
     expect("");
     assert_int_equal(job_needs(&job, needs), 1);
     assert_int_equal(needs[0].kind, SLUICE__CONNECTION__KIND__POSTGRES);
     table.sql = TEXT("");
-    expect("from one of them");
+    expect("exactly one source");
     table.bucket = TEXT("b");
-    expect("needs a bucket and an object's key");
+    expect("needs a bucket and an object key");
     table.object = TEXT("customers.csv");
     expect("");
     table.refresh_ms = 9999;
@@ -197,7 +197,7 @@ static void tables_for_joins(void **state)
     table.bucket = table.object = TEXT("");
     static uint8_t data[65537];
     table.data = (ProtobufCBinaryData){sizeof data, data};
-    expect("has 65537 bytes; at most 65536 are taken");
+    expect("has 65537 bytes; the limit is 65536");
 }
 
 static void its_streams(void **state)

@@ -78,8 +78,8 @@ static void test_refuses(void **state)
         const char *text, *err;
     } cases[] = {
         {"[]", "the request must be an object"},
-        {"{\"nam\": \"x\"}", "there is no 'nam' in a StreamUpdate"},
-        {"{\"name\": 1}", "'name' must be a text without zero bytes"},
+        {"{\"nam\": \"x\"}", "unknown field 'nam' in StreamUpdate"},
+        {"{\"name\": 1}", "'name' must be a string without NUL characters"},
         {"{\"name\": \"x\", \"record_max\": -1}",
          "'record_max' must be a whole number from 0 to 4294967295"},
         {"{\"record_max\": 4294967296}",
@@ -87,15 +87,15 @@ static void test_refuses(void **state)
         {"{\"record_max\": 1.5}", "'record_max' must be a whole number from 0 to 4294967295"},
         {"{\"record_max\": \"1x\"}", "'record_max' must be a whole number from 0 to 4294967295"},
         {"{\"warm\": 1}", "'warm' must be true or false"},
-        {"{\"mode\": \"FAST\"}", "'mode' must be one of its names in sluice.proto"},
-        {"{\"mode\": true}", "'mode' must be one of its names in sluice.proto"},
-        {"{\"mode\": 77}", "'mode' must be one of its names in sluice.proto"},
-        {"{\"request_id\": \"abc\"}", "'request_id' must be hexadecimal digits, two for a byte"},
-        {"{\"request_id\": \"zz\"}", "'request_id' must be hexadecimal digits, two for a byte"},
+        {"{\"mode\": \"FAST\"}", "'mode' must be one of the values defined in sluice.proto"},
+        {"{\"mode\": true}", "'mode' must be one of the values defined in sluice.proto"},
+        {"{\"mode\": 77}", "'mode' must be one of the values defined in sluice.proto"},
+        {"{\"request_id\": \"abc\"}", "'request_id' must be hexadecimal digits, two per byte"},
+        {"{\"request_id\": \"zz\"}", "'request_id' must be hexadecimal digits, two per byte"},
         {"{\"columns\": []}", "'columns' must be an object"},
         {"{\"columns\": {\"columns\": {}}}", "'columns' must be a list"},
         {"{\"columns\": {\"columns\": [{\"name\": \"a\"}, {\"name\": 2}]}}",
-         "'name' must be a text without zero bytes"},
+         "'name' must be a string without NUL characters"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         char err[ERR_MAX] = "";

@@ -337,26 +337,26 @@ static void refusals_say_why(void **state)
 {
     (void)state;
     static const struct { const char *policy, *why; } whole[] = {
-        {"", "line 1"}, {"{", "line 1"}, {"{'Version':'2012-10-17',\n // mine\n'Statement':[]}", "line 2"}, {"{ // mine\n}", "no comments"}, {"{'Version':'2012-10-17',}", "no comma"},
-        {"{'Statement':[1,]}", "no comma"}, {"\xef\xbb\xbf{}", "byte order mark"}, {"[]", "not a JSON object"}, {"{}", "no statement"}, {"{'Statement':[]}", "no statement"}, {"{'Statement':['x']}", "statement 1: is not an object"},
-        {"{'Version':'2012-10-18','Statement':[]}", "Version"}, {"{'Version':2012,'Statement':[]}", "Version"}, {"{'Statements':[]}", "no element Statements"},
+        {"", "line 1"}, {"{", "line 1"}, {"{'Version':'2012-10-17',\n // mine\n'Statement':[]}", "line 2"}, {"{ // mine\n}", "no comments"}, {"{'Version':'2012-10-17',}", "remove the comma"},
+        {"{'Statement':[1,]}", "remove the comma"}, {"\xef\xbb\xbf{}", "byte order mark"}, {"[]", "not a JSON object"}, {"{}", "no statement"}, {"{'Statement':[]}", "no statement"}, {"{'Statement':['x']}", "statement 1: is not an object"},
+        {"{'Version':'2012-10-18','Statement':[]}", "Version"}, {"{'Version':2012,'Statement':[]}", "Version"}, {"{'Statements':[]}", "unknown element Statements"},
         {"{'Statement':{'Effect':'Deny','Effect':'Allow','Action':'*','Resource':'*'}}", "duplicate"},
-        {"{'Statement':[{'Sid':'a','Effect':'Deny','Action':'*','Resource':'*'},{'Sid':'a','Effect':'Deny','Action':'*','Resource':'*'}]}", "statement 2: has the Sid of statement 1"},
+        {"{'Statement':[{'Sid':'a','Effect':'Deny','Action':'*','Resource':'*'},{'Sid':'a','Effect':'Deny','Action':'*','Resource':'*'}]}", "statement 2: has the same Sid as statement 1"},
     };
     static const struct { const char *elements, *why; } parts[] = {
         {"'Action':'*','Resource':'*'", "lacks Effect"}, {"'Effect':'allow','Action':'*','Resource':'*'", "neither Allow nor Deny"}, {"'Effect':'Allow','Resource':'*'", "lacks Action"},
         {"'Effect':'Allow','Action':'*'", "lacks Resource"}, {"'Effect':'Allow','Action':[],'Resource':'*'", "Action is empty"}, {"'Effect':'Allow','Action':'*','NotAction':'a:b','Resource':'*'", "both"},
-        {"'Effect':'Allow','Action':'PutRecord','Resource':'*'", "no action"}, {"'Effect':'Allow','Action':'kinesis:${aws:username}','Resource':'*'", "no action"},
-        {"'Effect':'Allow','Action':[1],'Resource':'*'", "not made of texts"}, {"'Effect':'Allow','Action':'*','Resource':'stream/x'", "no resource"},
-        {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis'", "no resource"}, {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis:r:${aws:PrincipalAccount}:x'", "last part"},
-        {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis:r:1:${aws:username'", "closing brace"}, {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis:r:1:${name}'", "no variable"},
+        {"'Effect':'Allow','Action':'PutRecord','Resource':'*'", "not an action"}, {"'Effect':'Allow','Action':'kinesis:${aws:username}','Resource':'*'", "not an action"},
+        {"'Effect':'Allow','Action':[1],'Resource':'*'", "only strings"}, {"'Effect':'Allow','Action':'*','Resource':'stream/x'", "not a resource"},
+        {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis'", "not a resource"}, {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis:r:${aws:PrincipalAccount}:x'", "last part"},
+        {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis:r:1:${aws:username'", "closing brace"}, {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis:r:1:${name}'", "unknown variable"},
         {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis:r:1:${aws:username, x}'", "single quotes"}, {"'Effect':'Allow','Action':'*','Resource':'*','Principal':'*'", "principal"},
-        {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis:r:1:\\u0001'", "control"}, {"'Effect':'Allow','Action':'*','Resource':'*','Conditions':{}", "no element Conditions"},
+        {"'Effect':'Allow','Action':'*','Resource':'arn:aws:kinesis:r:1:\\u0001'", "control"}, {"'Effect':'Allow','Action':'*','Resource':'*','Conditions':{}", "unknown element Conditions"},
         {"'Effect':'Allow','Action':'*','Resource':'*','Condition':[]", "not an object"}, {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'StringMatches':{'a:b':'c'}}", "operator StringMatches"},
         {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'NullIfExists':{'a:b':'true'}}", "operator NullIfExists"},
         {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'ForSomeValues:StringLike':{'a:b':'c'}}", "operator ForSomeValues"},
         {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'StringLike':{'b':'c'}}", "condition key"}, {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'StringLike':{'a:b':[]}}", "a:b is empty"},
-        {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'StringLike':{'a:b':{}}}", "neither text"}, {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'NumericEquals':{'a:b':'0x10'}}", "cannot compare"},
+        {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'StringLike':{'a:b':{}}}", "not a string, number"}, {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'NumericEquals':{'a:b':'0x10'}}", "cannot compare"},
         {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'DateEquals':{'a:b':'2021-02-29'}}", "cannot compare"}, {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'DateEquals':{'a:b':'2021-02-01T00:00'}}", "cannot compare"},
         {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'IpAddress':{'a:b':'10.0.0.0/33'}}", "cannot compare"}, {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'IpAddress':{'a:b':'10.0.0.*'}}", "cannot compare"},
         {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'Bool':{'a:b':'yes'}}", "cannot compare"}, {"'Effect':'Allow','Action':'*','Resource':'*','Condition':{'BinaryEquals':{'a:b':'x'}}", "cannot compare"},
@@ -365,8 +365,8 @@ static void refusals_say_why(void **state)
     static const struct { const char *elements, *why; } resource_parts[] = {
         {"'Effect':'Allow'", "lacks Principal"}, {"'Effect':'Allow','Principal':{'Service':'lambda.amazonaws.com'}", "type Service"}, {"'Effect':'Allow','Principal':{'AWS':'*','Federated':'x'}", "type Federated"},
         {"'Effect':'Allow','Principal':{}", "Principal is empty"}, {"'Effect':'Allow','Principal':'" ME "'", "neither"}, {"'Effect':'Allow','Principal':{'AWS':'arn:aws:iam::123456789012:user/*'}", "without wildcards"},
-        {"'Effect':'Allow','Principal':{'AWS':'arn:aws:iam::123456789012:role/x'}", "only users"}, {"'Effect':'Allow','Principal':{'AWS':'1234'}", "no principal"}, {"'Effect':'Allow','Principal':{'AWS':1}", "not a text"},
-        {"'Effect':'Allow','NotPrincipal':{'AWS':'" ME "'}", "Deny only"}, {"'Effect':'Deny','NotPrincipal':'*'", "about nobody"}, {"'Effect':'Deny','Principal':'*','NotPrincipal':'*'", "both"},
+        {"'Effect':'Allow','Principal':{'AWS':'arn:aws:iam::123456789012:role/x'}", "only users"}, {"'Effect':'Allow','Principal':{'AWS':'1234'}", "not a principal"}, {"'Effect':'Allow','Principal':{'AWS':1}", "must be a string"},
+        {"'Effect':'Allow','NotPrincipal':{'AWS':'" ME "'}", "only with Deny"}, {"'Effect':'Deny','NotPrincipal':'*'", "matches nobody"}, {"'Effect':'Deny','Principal':'*','NotPrincipal':'*'", "both"},
     };
     for (size_t i = 0; i < ARRAY_LEN(whole) + ARRAY_LEN(parts) + ARRAY_LEN(resource_parts); i++) {
         char policy[TEXT], err[256];
@@ -441,7 +441,7 @@ static void a_deny_has_its_keys(void **state)
     (void)state;
     static const struct { const char *more, *lacks; } rows[] = {
         {"'Resource':'*','Condition':{'Bool':{'AWS:SecureTransport':'false'},'DateLessThan':{'aws:CurrentTime':'2020-01-01'},'StringEquals':{'aws:ResourceTag/team':'${aws:username}'}}", NULL},
-        {"'Resource':'*','Condition':{'Bool':{'aws:MultiFactorAuthPresent':'false'}}", "statement 2: no request here has the key aws:MultiFactorAuthPresent"},
+        {"'Resource':'*','Condition':{'Bool':{'aws:MultiFactorAuthPresent':'false'}}", "statement 2: the key aws:MultiFactorAuthPresent is never set"},
         {"'Resource':'*','Condition':{'StringNotEquals':{'aws:PrincipalOrgID':'o-1'}}", "aws:PrincipalOrgID"},
         {"'Resource':'*','Condition':{'StringEquals':{'aws:ResourceTag/':'x'}}", "aws:ResourceTag/"},
         {"'Resource':'*','Condition':{'StringEquals':{'aws:username':'${aws:PrincipalTag/x}'}}", "aws:PrincipalTag/x"},
@@ -483,7 +483,7 @@ static void an_allow_is_no_wider_than_it_says(void **state)
             *p = (char)(*p == '\'' ? '"' : *p);
         }
         struct policy *p = policy_parse_new(text, strlen(text), POLICY_OF_IDENTITY, "aws", err);
-        if ((p != NULL) != rows[i].taken || (p == NULL && strstr(err, "would grant more than it says") == NULL)) {
+        if ((p != NULL) != rows[i].taken || (p == NULL && strstr(err, "would grant more than intended") == NULL)) {
             fail_msg("row %zu: \"%s\"", i, err);
         }
         policy_free(p);

@@ -139,7 +139,7 @@ static void files_as_people_save_them(void **state)
     assert_string_equal(s.admin, "");
     assert_string_equal(err, "");
     assert_int_equal(load_text(&s, "", err), 0);
-    assert_non_null(strstr(err, "is empty, so the defaults hold"));
+    assert_non_null(strstr(err, "is empty, so the defaults apply"));
     char line[SETTING_MAX + 32] = "zone = a\ndata = /";
     size_t n = strlen(line);
     memset(line + n, 'd', 800);
@@ -166,7 +166,7 @@ static void files_that_are_refused(void **state)
     assert_non_null(strstr(err, "save it as UTF-8"));
     static const char *const bad[][2] = {
         {"zone = a\n\nlanes = many\n", "line 3: setting lanes"}, {"zone = a\r\n[node]\r\n", "line 2: sections"}, {"zone\n", "line 1: \"zone\" is not of the form"},
-        {"zone = \"a\n", "line 1: setting zone: the value begins with a quote"}, {"zone = \"a\" b\n", "line 1: setting zone: the value begins with a quote"},
+        {"zone = \"a\n", "line 1: setting zone: the value has no closing quote"}, {"zone = \"a\" b\n", "line 1: setting zone: the value has no closing quote"},
         {"\nzonee = a\n", "line 2: unknown setting \"zonee\"; did you mean \"zone\"?"},
     };
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {

@@ -248,9 +248,9 @@ static void test_settings_that_cannot_work_say_why(void **state)
 {
     (void)state;
     static const struct { const char *vault, *secret, *why; } bad[] = {
-        {"safe", "", "neither file"}, {"file", "/x", "asks for none"}, {"passphrase", "", "needs the file with the passphrase"}, {"passphrase", "/none", "cannot read /none"},
+        {"safe", "", "neither file"}, {"file", "/x", "does not use a secret"}, {"passphrase", "", "needs a file with the passphrase"}, {"passphrase", "/none", "cannot read /none"},
         {"passphrase", "/empty", "is empty"}, {"passphrase", "/short", "at least 8"}, {"pkcs11:token=a", "", "the token's PIN"}, {"http://h/k", "", "access key and secret"},
-        {"http://h/k", "/words", "only this machine"}, {"http://127.0.0.1.example.org/k", "/words", "only this machine"}, {"http://[::1].example.org/k", "/words", "only this machine"},
+        {"http://h/k", "/words", "only for this machine"}, {"http://127.0.0.1.example.org/k", "/words", "only for this machine"}, {"http://[::1].example.org/k", "/words", "only for this machine"},
     };
     struct world *w = world_make();
     write_file(w, "/empty", "\n", 1);

@@ -115,7 +115,7 @@ static void test_a_refused_pin_is_not_tried_again(void **state)
     assert_int_not_equal(p->lock(p, secret, random_bytes, locked, &n, err), 0);
     assert_non_null(strstr(err, "login"));
     assert_int_not_equal(p->lock(p, secret, random_bytes, locked, &n, err), 0);
-    assert_non_null(strstr(err, "is not tried again"));
+    assert_non_null(strstr(err, "does not retry"));
     p->close(p);
 }
 

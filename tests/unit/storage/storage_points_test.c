@@ -66,7 +66,7 @@ static void test_dies_there(void **state)
     char text[200] = "";
     assert_true(read(out[0], text, sizeof text - 1) > 0);
     close(out[0]);
-    assert_string_equal(text, "xxcrash-at: the process ends here, at raft.vote:3, as it was told to\n");
+    assert_string_equal(text, "xxcrash-at: killing the process at raft.vote:3, as configured\n");
 }
 
 int main(void)

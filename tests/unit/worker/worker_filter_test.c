@@ -244,20 +244,21 @@ static void test_invalid_patterns_are_reported(void **state)
     static const struct {
         const char *pattern, *err;
     } wrong[] = {
-        {"{\"a\":", "filter 1: it is no JSON: "},
-        {"[1]", "filter 1: a pattern is an object with at least one field"},
-        {"{}", "filter 1: a pattern is an object with at least one field"},
+        {"{\"a\":", "filter 1: invalid JSON: "},
+        {"[1]", "filter 1: a pattern must be an object with at least one field"},
+        {"{}", "filter 1: a pattern must be an object with at least one field"},
         {"{\"a\":1}", "filter 1: field 'a' needs a list of values or rules"},
         {"{\"a\":[]}", "filter 1: field 'a' needs a list"},
-        {"{\"a\":[{\"begins\":\"x\"}]}", "filter 1: there is no rule 'begins'"},
-        {"{\"a\":[{\"prefix\":1}]}", "filter 1: 'prefix' needs a text"},
+        {"{\"a\":[{\"begins\":\"x\"}]}", "filter 1: unknown rule 'begins'"},
+        {"{\"a\":[{\"prefix\":1}]}", "filter 1: 'prefix' needs a string"},
         {"{\"a\":[{\"numeric\":[\">\"]}]}", "filter 1: 'numeric' needs one or two comparisons"},
-        {"{\"a\":[{\"wildcard\":\"a**b\"}]}", "filter 1: a wildcard has two '*' side by side"},
+        {"{\"a\":[{\"wildcard\":\"a**b\"}]}",
+         "filter 1: a wildcard cannot contain two consecutive '*'"},
         {"{\"a\":[{\"cidr\":\"10.0.0.0/33\"}]}", "filter 1: 'cidr' needs a network"},
-        {"{\"a\":[{\"exists\":1}]}", "filter 1: 'exists' is true or false"},
+        {"{\"a\":[{\"exists\":1}]}", "filter 1: 'exists' must be true or false"},
         {"{\"a\":[{\"anything-but\":[]}]}", "filter 1: 'anything-but' needs a value"},
         {"{\"a\":[{\"prefix\":\"x\",\"suffix\":\"y\"}]}",
-         "filter 1: a rule is a value or an object with one key"},
+         "filter 1: a rule must be a value or an object with one key"},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         char err[ERR_MAX] = "";

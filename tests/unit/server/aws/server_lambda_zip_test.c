@@ -36,7 +36,8 @@ static void names(void **state)
     }
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
         const char *err = validate_archive_with(bad[i]);
-        if (err == NULL || strcmp(err, "The archive has a path that leaves its folder.") != 0) {
+        if (err == NULL ||
+            strcmp(err, "The archive contains a path outside its root directory.") != 0) {
             fail_msg("'%s': %s", bad[i], err != NULL ? err : "taken");
         }
     }

@@ -292,7 +292,7 @@ STORY(the_last_administrator_stays)
     CHECK(r.code == 0 && ask(c[1], (struct wish){.kind = KIND(KEY_DELETE), .user = "admin", .key = r.list->users[0]->keys[0]->id}).code == SLUICE_E_IN_USE);
     static const char little[] = "{\"Version\":\"2012-10-17\",\"Statement\":{\"Effect\":\"Allow\",\"Action\":\"kinesis:*\",\"Resource\":\"*\"}}";
     r = ask(c[1], (struct wish){.kind = KIND(POLICY_SET), .policy = "administrator", .document = little});
-    CHECK(r.code == SLUICE_E_IN_USE && strstr(r.text, "nobody would be left") != NULL);
+    CHECK(r.code == SLUICE_E_IN_USE && strstr(r.text, "without an administrator") != NULL);
     CHECK(ask(c[0], (struct wish){.kind = KIND(USER_CREATE), .user = "ann"}).code == 0 && ask(c[0], (struct wish){.kind = KIND(KEY_CREATE), .user = "ann"}).code == 0);
     CHECK(ask(c[0], (struct wish){.kind = KIND(ATTACH), .user = "ann", .policy = "administrator"}).code == 0);
     uint64_t one = send_wish(c[0], (struct wish){.kind = KIND(USER_DISABLE), .user = "admin"}), two = send_wish(c[1], (struct wish){.kind = KIND(USER_DISABLE), .user = "ann"});

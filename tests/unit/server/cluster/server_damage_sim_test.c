@@ -87,10 +87,10 @@ STORY(no_good_copy_closes_one_shard)
     node_up(w, 1);
     put_some(w, 5); /* the other stream */
     run_ms(w, 3000);
-    CHECK(noted(w, "stream s shard 0 waits")); /* the third node may have it */
+    CHECK(noted(w, "stream s shard 0 is waiting")); /* the third node may have it */
     node_up(w, 2);
     run_ms(w, 5000);
-    CHECK(noted(w, "stream s shard 0 is closed by damage (nodes 1, 2, 3)") && !noted(w, "stream t"));
+    CHECK(noted(w, "stream s shard 0 is closed because of damage (nodes 1, 2, 3)") && !noted(w, "stream t"));
     put_some(w, 5);
     CHECK(w->group == other && await_agreement(w, 5000));
     w->group = closed;

@@ -216,7 +216,7 @@ STORY(keys_change)
     CHECK(all_say(w, id, 0, 1000));
     /* What is refused, and why. */
     r = change(c[0], SLUICE__KEY_CHANGE__KIND__CANCEL_DELETION, id);
-    CHECK(r.code == SLUICE_E_KEY_STATE && strstr(r.text, "not to be deleted") != NULL);
+    CHECK(r.code == SLUICE_E_KEY_STATE && strstr(r.text, "not pending deletion") != NULL);
     CHECK(change(c[0], SLUICE__KEY_CHANGE__KIND__DISABLE, KEY_OWN_ALIAS).code == SLUICE_E_NOT_SUPPORTED && change(c[0], SLUICE__KEY_CHANGE__KIND__DISABLE, "").code == SLUICE_E_INVALID);
     CHECK(change(c[0], SLUICE__KEY_CHANGE__KIND__DISABLE, "alias/b").code == SLUICE_E_KEY_NOT_FOUND && change(c[0], SLUICE__KEY_CHANGE__KIND__DROP_MATERIAL, id).code == SLUICE_E_NOT_SUPPORTED);
     CHECK(alias(c[1], SLUICE__KEY_CHANGE__KIND__ALIAS_CREATE, "alias/aws/a", id).code == SLUICE_E_INVALID && alias(c[1], SLUICE__KEY_CHANGE__KIND__ALIAS_CREATE, "alias/a", id).code == SLUICE_E_EXISTS);
@@ -266,7 +266,7 @@ STORY(material_is_imported)
     material[0]++;
     CHECK(crypt_box_close(once, l.list->import_key.data, KEYS_IMPORT, (struct crypt_bytes){material, sizeof material}, box));
     r = ask(c, FRAME_KEY_CHANGE, &m);
-    CHECK(r.code == SLUICE_E_INVALID && strstr(r.text, "not the material") != NULL);
+    CHECK(r.code == SLUICE_E_INVALID && strstr(r.text, "original material") != NULL);
     material[0]--;
     CHECK(crypt_box_close(once, l.list->import_key.data, KEYS_IMPORT, (struct crypt_bytes){material, sizeof material}, box));
     CHECK(ask(c, FRAME_KEY_CHANGE, &m).code == 0 && usable(w, 0, id) == 0);

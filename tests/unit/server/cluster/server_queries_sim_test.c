@@ -173,7 +173,7 @@ STORY(a_query_has_its_streams)
     CHECK(rows->n_shards == 3 && rows->settings.limits_off && !rows->on_demand);
     CHECK(await_stream(w, "@query:counts", true)->n_shards == 1);
     CHECK(change_query(c, CHANGE(UPDATE), "y", 4, err) == SLUICE_E_INVALID);
-    CHECK(strstr(err, "has 3 partitions, which never change") != NULL);
+    CHECK(strstr(err, "has 3 partitions, which cannot be changed") != NULL);
     CHECK(change_query(c, CHANGE(UPDATE), "y", 0, NULL) == 0);
     CHECK(await_stream(w, ">query:counts", true)->n_shards == 3);
     CHECK(change_query(c, CHANGE(DELETE), "", 0, NULL) == 0);
@@ -224,7 +224,7 @@ STORY(long_texts_have_a_bound)
     CHECK(request_with_error(c, FRAME_JOB_CHANGE, &change, err) == 0);
     change.job->query->n_tables = 3;
     CHECK(request_with_error(c, FRAME_JOB_CHANGE, &change, err) == SLUICE_E_TOO_LARGE);
-    CHECK(strstr(err, "245760 are taken") != NULL);
+    CHECK(strstr(err, "the limit is 245760") != NULL);
     change.job->query->n_tables = 0;
     change.job->query->tables = NULL;
     sluice__job_list_reply__free_unpacked(r, NULL);

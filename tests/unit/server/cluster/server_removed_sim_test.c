@@ -229,7 +229,7 @@ STORY(a_drain_says_what_it_waits_for)
     struct sim_disk d = {.sync_ns = {100000, 200000}, .write_ns = {10000, 50000}, .read_ns = {10000, 50000}, .capacity = 4 << 20};
     sim_host_set_disk(w->nodes[spare].host, &d);
     node_up(w, spare);
-    await_drain_says(w, asked, from, "has a full disk: free space there");
+    await_drain_says(w, asked, from, "has a full disk: free some space on it");
     d.capacity = 0;
     sim_host_set_disk(w->nodes[spare].host, &d);
     run_ms(w, 20000);
@@ -266,7 +266,7 @@ STORY(numbers_of_removed_nodes_return)
         CHECK(change_node(c, SLUICE__NODE_CHANGE__KIND__REMOVE, node, "", NULL) == 0);
     }
     CHECK(change_node(c, SLUICE__NODE_CHANGE__KIND__ADD, NODES_MAX + 1, "n4:4570", says) == SLUICE_E_LIMIT);
-    CHECK(strstr(says, "use such a number again, like 4") != NULL);
+    CHECK(strstr(says, "reuse the ID of a removed node, such as 4") != NULL);
     CHECK(change_node(c, SLUICE__NODE_CHANGE__KIND__ADD, 4, "n4:4570", NULL) == 0);
 }
 

@@ -40,7 +40,7 @@ static struct answer ask(struct client *c, const struct shared *o, uint32_t *ret
     if (g != NULL && g->kind == FRAME_ERROR && retry_ms != NULL) {
         Sluice__Error *e = sluice__error__unpack(NULL, g->len, g->message);
         *retry_ms = e->retry_after_ms;
-        CHECK(e->code != SLUICE_E_THROTTLED || strstr(e->message, "a second") != NULL);
+        CHECK(e->code != SLUICE_E_THROTTLED || strstr(e->message, "per second") != NULL);
         sluice__error__free_unpacked(e, NULL);
     }
     return decode(g);

@@ -192,7 +192,7 @@ STORY(a_lone_full_disk_is_compared_with_nobody)
     run_ms(w, 3000);
     fill(w, 0);
     run_ms(w, 3000);
-    CHECK(status_says(w, 0, "node 1 refuses records: its disk is full. Delete streams") && !status_says(w, 0, "other"));
+    CHECK(status_says(w, 0, "node 1 is rejecting records: its disk is full. Delete streams") && !status_says(w, 0, "other"));
 }
 
 /* A slow disk is better than full ones: when no other has room, its node leads although it is slow. */

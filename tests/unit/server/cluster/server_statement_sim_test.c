@@ -68,7 +68,7 @@ STORY(a_statement_meets_a_worker)
     world_open(w, 1);
     struct client *c = dial(w, 0), *calls = dial(w, 0), *worker = dial(w, 0);
     poll_work(calls, false);
-    CHECK(await_outcome(c, send_statement(c, "SELECT 1", 0), 3100, "no worker runs statements") ==
+    CHECK(await_outcome(c, send_statement(c, "SELECT 1", 0), 3100, "no worker that can run SQL") ==
           SLUICE_E_REFUSED);
     uint64_t wait = poll_work(worker, true), call = send_statement(c, "SELECT 1", 0);
     Sluice__Work *m = await_work(worker, wait);
@@ -87,8 +87,9 @@ STORY(bounds_of_statements)
     struct client *c = dial(w, 0);
     char *long_text = xcalloc(1, WORK_TEXT_MAX + 2);
     memset(long_text, ' ', WORK_TEXT_MAX + 1);
-    CHECK(await_outcome(c, send_statement(c, "", 0), 1000, "no statement") == SLUICE_E_INVALID);
-    CHECK(await_outcome(c, send_statement(c, long_text, 0), 1000, "at most 100000") ==
+    CHECK(await_outcome(c, send_statement(c, "", 0), 1000, "statement is empty") ==
+          SLUICE_E_INVALID);
+    CHECK(await_outcome(c, send_statement(c, long_text, 0), 1000, "limit is 100000") ==
           SLUICE_E_TOO_LARGE);
     CHECK(await_outcome(c, send_statement(c, "SELECT 1", 300001), 1000, "up to 300 s") ==
           SLUICE_E_INVALID);
@@ -123,7 +124,7 @@ STORY(callers_and_workers_go)
     m = await_work(worker, wait);
     CHECK(m->id != 0);
     env_conn_close(&worker->conn);
-    CHECK(await_outcome(c, call, 1000, "the worker was lost while the statement ran") ==
+    CHECK(await_outcome(c, call, 1000, "the worker was lost while the statement was running") ==
           SLUICE_E_REFUSED);
     sluice__work__free_unpacked(m, NULL);
 }
@@ -136,7 +137,7 @@ STORY(a_silent_worker)
     uint64_t wait = poll_work(worker, true), call = send_statement(c, "SELECT 1", 1000);
     Sluice__Work *m = await_work(worker, wait);
     CHECK(m->deadline_ms == 1000);
-    CHECK(await_outcome(c, call, 13000, "not answered in time") == SLUICE_E_REFUSED);
+    CHECK(await_outcome(c, call, 13000, "the worker timed out") == SLUICE_E_REFUSED);
     sluice__work__free_unpacked(m, NULL);
 }
 
@@ -314,7 +315,7 @@ STORY(a_ticket_is_good_for_nothing_else)
         if (request_of_clients(kind) && !ticket_allows(kind)) {
             CHECK(request_with_error(c, kind, &(Sluice__Empty)SLUICE__EMPTY__INIT, err) ==
                       SLUICE_E_DENIED &&
-                  strstr(err, "and nothing else") != NULL);
+                  strstr(err, "may only read streams") != NULL);
         }
     }
     connect_with_ticket(w, t.m->access_key, t.m->secret_key, "delivery/logs", &code);

@@ -117,7 +117,7 @@ STORY(what_cannot_be_called)
     change_function(c, CHANGE(CREATE));
     CHECK(await_outcome(c, invoke(c, "f", ""), 5000, "has no code yet") == SLUICE_E_NOT_FOUND);
     change_function(c, CHANGE(CODE));
-    CHECK(await_outcome(c, invoke(c, "f", ""), 5000, "does sluice-worker run?") ==
+    CHECK(await_outcome(c, invoke(c, "f", ""), 5000, "that sluice-worker is running") ==
           SLUICE_E_REFUSED);
     change_function(c, CHANGE(PAUSE));
     CHECK(await_outcome(c, invoke(c, "f", ""), 5000, "function f is paused") == SLUICE_E_REFUSED);

@@ -219,7 +219,7 @@ static void bad_certificates(void **state)
     snprintf(path, sizeof path, "%s/first.pem", r.dir);
     snprintf(key, sizeof key, "%s/other.key", r.dir);
     assert_int_not_equal(tls_context_open(r.env, &c, &o, err), 0);
-    assert_true(has(err, "does not belong"));
+    assert_true(has(err, "does not match"));
     o.certificate = key;
     assert_int_not_equal(tls_context_open(r.env, &c, &o, err), 0);
     assert_true(has(err, "certificate: none found"));
