@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(sluice VERSION 0.2.0 LANGUAGES C)
 
-# Dependencies, all from Debian 12:
+# Dependencies, all from Debian 12 or 13:
 #   libraft      consensus (fixed by the project's charter); used by raft/ alone
 #   libuv        event loop, sockets; used by storage/env_uv*.c alone
 #   protobuf-c   control messages of the wire protocol
@@ -93,7 +93,7 @@ if(NOT PROJECT_IS_TOP_LEVEL) # part of another project (FetchContent): that one 
     return()
 endif()
 
-pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft=0.15.0)
+include(raft/libraft.cmake)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 pkg_check_modules(P11KIT REQUIRED IMPORTED_TARGET p11-kit-1)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)

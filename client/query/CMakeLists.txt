@@ -11,3 +11,6 @@ target_link_libraries(sluice_query PUBLIC sluice_common sluice_block PkgConfig::
 add_executable(sluice-query main.c)
 target_link_libraries(sluice-query PRIVATE sluice_query)
 install(TARGETS sluice-query RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-query)
+
+# Downloads DuckDB's library to where sluice-query finds it in the build directory.
+add_custom_target(duckdb COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/library ${PROJECT_BINARY_DIR}/duckdb)

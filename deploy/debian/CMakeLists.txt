@@ -1,17 +1,9 @@
 # `cmake --build build --target deb` builds the packages in build/deb. To add a package, give its
 # install rules a COMPONENT, add that name to `packages`, and set its description and section below.
 # All other settings are shared.
-set(packages sluice sluice-worker libsluice libsluice-dev sluice-agent)
-# sluice-query contains DuckDB's library, which is fetched from npm (client/query/library). Without
-# npm, that package is not built.
-find_program(NPM npm)
-if(NPM)
-    list(APPEND packages sluice-query)
-    set(fetch_library COMMAND ${PROJECT_SOURCE_DIR}/client/query/library
-        ${PROJECT_BINARY_DIR}/duckdb)
-    install(FILES ${PROJECT_BINARY_DIR}/duckdb/libduckdb.so DESTINATION lib/sluice
-        COMPONENT sluice-query EXCLUDE_FROM_ALL)
-endif()
+set(packages sluice sluice-worker libsluice libsluice-dev sluice-agent sluice-query)
+install(FILES ${PROJECT_BINARY_DIR}/duckdb/libduckdb.so DESTINATION lib/sluice
+    COMPONENT sluice-query EXCLUDE_FROM_ALL)
 # The default maintainer is a placeholder: mail to this address does not leave the machine.
 set(SLUICE_MAINTAINER "Sluice <sluice@sluice.localhost>" CACHE
     STRING "who answers for the Debian packages: Name <address>")
@@ -146,7 +138,14 @@ in Apache Parquet. It has 70 MB, because the library DuckDB comes with it.")
 set(CPACK_DEBIAN_SLUICE-QUERY_PACKAGE_SECTION database)
 include(CPack)
 
-add_custom_target(deb ${fetch_library} COMMAND ${CMAKE_COMMAND} -E rm -rf ${CPACK_PACKAGE_DIRECTORY}
+set(programs sluiced sluice sluice-agent sluice-worker sluice-query duckdb)
+add_custom_target(deb COMMAND ${CMAKE_COMMAND} -E rm -rf ${CPACK_PACKAGE_DIRECTORY}
     COMMAND ${CMAKE_CPACK_COMMAND} --config ${PROJECT_BINARY_DIR}/CPackConfig.cmake
-    DEPENDS sluiced sluice sluice-agent sluice-worker sluice-query sluice_archive sluice_shared
+    DEPENDS ${programs} sluice_archive sluice_shared
     WORKING_DIRECTORY ${PROJECT_BINARY_DIR} USES_TERMINAL)
+
+# The portable archive has the files of the program packages, and the libraries that they need.
+add_custom_target(openssl COMMAND ${PROJECT_SOURCE_DIR}/deploy/openssl ${PROJECT_BINARY_DIR}/openssl
+    USES_TERMINAL)
+add_custom_target(archive COMMAND ${PROJECT_SOURCE_DIR}/deploy/archive ${PROJECT_BINARY_DIR}
+    DEPENDS ${programs} openssl USES_TERMINAL)

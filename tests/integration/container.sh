@@ -14,6 +14,7 @@ if [ "${1:-}" != engine ]; then
     if [ -z "$(find "$build/deb" -name 'sluice-worker_*.deb' -newer "$sluiced" -newer "$build/sluice-worker" 2>/dev/null)" ]; then
         must "the packages are built" exits 0 cmake --build "$build" --target deb
     fi
+    must "OpenSSL is built" exits 0 cmake --build "$build" --target openssl
     # Both images use one file system, because the worker's also contains the node.
     for kind in worker node; do
         status=0
@@ -65,6 +66,8 @@ for n in 1 2 3; do
     must "node $n is healthy" until_ok 30 healthy $n
 done
 must "the worker has made its user, and is connected" until_ok 30 connected
+check "the node uses the newer OpenSSL" \
+    eval 'in_node 1 ldd /usr/bin/sluiced | grep -q /usr/local/lib/libcrypto.so.3'
 in_node 1 cat certs/ca.pem >"$work/ca.pem"
 check "the host reaches the node by its published port" exits 0 "$sluice" health https://localhost:4571 --ca "$work/ca.pem"
 check "there is an access key for AWS's clients" eval 'in_node 1 sluice user key create admin | grep -q AWS_SECRET_ACCESS_KEY='

@@ -6,6 +6,11 @@
 quickstart() { TMPDIR=$work exits "$@"; }
 processes() { pgrep -cf "$work/sluice-quickstart" || true; }
 
+# This test's network has no registry, so provide the library that the quickstart would download.
+mkdir -p "$build/duckdb"
+[ -e "$build/duckdb/libduckdb.so" ] ||
+    ln -f "$("$repo/client/query/library" "$repo/build-duckdb")" "$build/duckdb/"
+
 seq 1 30000 | awk '{ printf "2024-01-01 00:00:%02d entry %d %s\n", $1 % 60, $1, substr("the quick brown fox jumps over the lazy dog", 1, $1 % 44) }' >"$work/plain.log"
 from=$(now_ms)
 check "quickstart succeeds" quickstart 0 "$tree/deploy/quickstart" "$work/plain.log"
@@ -28,3 +33,9 @@ check "a file that is not there fails" quickstart 1 "$tree/deploy/quickstart" "$
 check "an empty file fails" quickstart 1 "$tree/deploy/quickstart" "$work/empty"
 check "an unknown option is usage" quickstart 2 "$tree/deploy/quickstart" --no-such-option
 check "no process is left" [ "$(processes)" -eq 0 ]
+
+free_ports
+single_start "$work/single"
+must "a node starts" until_ok 10 single_ready
+check "SQL works without further setup" exits 0 "$sluice" sql 'SELECT 6 * 7'
+check "and gives the result" says '\b42\b'

@@ -41,6 +41,8 @@ cat >"$work/CMakeLists.txt" <<'CMAKE'
 cmake_minimum_required(VERSION 3.25)
 project(sluice VERSION 1.2.0 LANGUAGES NONE)
 add_custom_target(deb COMMAND ${CMAKE_COMMAND} -E make_directory deb COMMAND ${CMAKE_COMMAND} -E copy ${SLUICE_CHANGES} deb/sluice_${PROJECT_VERSION}.deb)
+add_custom_target(archive COMMAND ${CMAKE_COMMAND} -E make_directory archive
+    COMMAND ${CMAKE_COMMAND} -E touch archive/sluice-${PROJECT_VERSION}-linux.tar.gz)
 CMAKE
 commit 'What came before' server/a.c
 git -C "$work" tag v1.2.0
@@ -79,7 +81,7 @@ rm "$work/new"
 folder=$work/build-release/1.3.0
 check "a release is made, twice the same" release 1.3.0 --tag --twice
 check "it says where" says "$folder"
-check "all is there" diff <(ls "$folder") <(printf '%s\n' NOTES.md SHA256SUMS sluice-1.3.0.spdx.json sluice-1.3.0.tar.gz sluice_1.3.0.deb)
+check "all is there" diff <(ls "$folder") <(printf '%s\n' NOTES.md SHA256SUMS sluice-1.3.0-linux.tar.gz sluice-1.3.0.spdx.json sluice-1.3.0.tar.gz sluice_1.3.0.deb)
 check "the checksums hold" eval '(cd "$folder" && sha256sum --quiet --check SHA256SUMS)'
 check "the notes are those that were told" diff "$top/notes" "$folder/NOTES.md"
 check "the package has them, too" grep -qx '  \* Nodes do more' "$folder/sluice_1.3.0.deb"

@@ -15,24 +15,37 @@
 
 /* ---- the library ---- */
 
-/* Loads libduckdb.so once. Tries $SLUICE_DUCKDB, /usr/lib/sluice, the program's directory and the
- * system's search path, in that order. Returns NULL if all fail. */
-static void *open_library(void)
+/* Loads the library from a path relative to this program's directory. Returns NULL on failure. */
+static void *open_relative_library(const char *relative)
 {
-    static void *library; /* never unloaded, because its threads may run until the process exits */
-    if (library != NULL) {
-        return library;
-    }
-    char program[4096], sibling[4200];
+    char program[4096], path[4200];
     ssize_t n = readlink("/proc/self/exe", program, sizeof program - 1);
     program[n > 0 ? n : 0] = '\0';
     char *slash = strrchr(program, '/');
-    snprintf(sibling, sizeof sibling, "%.*s/libduckdb.so",
-             slash != NULL ? (int)(slash - program) : 0, program);
-    const char *const candidates[] = {getenv("SLUICE_DUCKDB"), "/usr/lib/sluice/libduckdb.so",
-                                      sibling, "libduckdb.so"};
-    for (size_t i = 0; i < ARRAY_LEN(candidates) && library == NULL; i++) {
-        library = candidates[i] != NULL ? dlopen(candidates[i], RTLD_NOW | RTLD_LOCAL) : NULL;
+    if (slash == NULL) {
+        return NULL;
+    }
+    snprintf(path, sizeof path, "%.*s/%s", (int)(slash - program), program, relative);
+    return dlopen(path, RTLD_NOW | RTLD_LOCAL);
+}
+
+/* Loads libduckdb.so once. Tries $SLUICE_DUCKDB, the program's own installation or build directory,
+ * /usr/lib/sluice and the system's search path, in that order. Returns NULL if all fail. */
+static void *open_library(void)
+{
+    static void *library; /* never unloaded, because its threads may run until the process exits */
+    static const char *const relative[] = {"../lib/sluice/libduckdb.so", "duckdb/libduckdb.so",
+                                           "libduckdb.so"};
+    static const char *const system[] = {"/usr/lib/sluice/libduckdb.so", "libduckdb.so"};
+    const char *chosen = getenv("SLUICE_DUCKDB");
+    if (library == NULL && chosen != NULL) {
+        library = dlopen(chosen, RTLD_NOW | RTLD_LOCAL);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(relative) && library == NULL; i++) {
+        library = open_relative_library(relative[i]);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(system) && library == NULL; i++) {
+        library = dlopen(system[i], RTLD_NOW | RTLD_LOCAL);
     }
     return library;
 }
