@@ -339,6 +339,7 @@ bool record_json_parse(struct record_reader *r, const char *p, const char *end)
         .visit = parse_row, .user = r, .splits_arrays = f->has_several_rows && f->rows_are_objects};
     p = json_skip_space(p, end);
     const char *first = p;
+    bool is_array = first < end && *first == '[';
     while (p != NULL && p < end && (p == first || f->has_several_rows)) {
         p = *p == '{' || *p == '[' ? json_path_visit_rows(f->row_path, p, end, &visitor) : NULL;
         p = p != NULL ? json_skip_space(p, end) : NULL;
@@ -350,7 +351,7 @@ bool record_json_parse(struct record_reader *r, const char *p, const char *end)
         return err_fail(r->err, "the record is not a JSON object, or a sequence or array of them");
     }
     return err_fail(r->err, "the record is not a single JSON object%s",
-                    f->inferred && first < end && (p != NULL || *first == '[')
+                    f->inferred && first < end && (p != NULL || is_array)
                         ? ". To read several rows from it, declare the stream's columns"
                         : "");
 }
