@@ -15,9 +15,9 @@ seq 1 30000 | awk '{ printf "2024-01-01 00:00:%02d entry %d %s\n", $1 % 60, $1, 
 from=$(now_ms)
 check "quickstart succeeds" quickstart 0 "$tree/deploy/quickstart" "$work/plain.log"
 took=$(($(now_ms) - from))
-check "it says what was verified" says 'verified: 30000 of 30000 records, none lost, none twice'
+check "it says what was verified" says 'verified: 30000 of 30000 records, none lost, duplicated or reordered'
 check "it killed a leader" says 'killed node [123], the leader of'
-check "another took over" says 'node [123] leads it now'
+check "another took over" says 'node [123] is the new leader'
 check "it tells the time of the failover" says 'failover +[0-9]+ ms'
 check "it tells where to go next" says 'Where to go next'
 check "the putting was paced" [ "$took" -ge 5000 ]
