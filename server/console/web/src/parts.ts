@@ -43,10 +43,12 @@ function cellOf<T>(c: Column<T>, row: T): HTMLElement {
   const value = c.cell(row);
   return h(
     c.number ? "td.n" : typeof value === "string" && times.test(value) ? "td.time" : "td",
-    {},
+    { "data-label": c.name || null },
     value,
   );
 }
+
+const PHONE_COLUMNS_MAX = 3; // on a phone, each row of a wider table becomes a labeled block
 
 /** Renders a table, or the message `empty` if there are no rows. */
 export function table<T>(columns: Column<T>[], rows: T[], empty: string): HTMLElement {
@@ -55,7 +57,7 @@ export function table<T>(columns: Column<T>[], rows: T[], empty: string): HTMLEl
     "div.scroll",
     { tabindex: 0, role: "region", "aria-label": "table" },
     h(
-      "table",
+      columns.length > PHONE_COLUMNS_MAX ? "table.stacked" : "table.narrow",
       {},
       h(
         "thead",
