@@ -75,7 +75,7 @@ async function accessible(page, dark = false) {
 const pages = [
   ["#/", "3 of 3", "dark"],
   ["#/streams", "orders"],
-  ["#/streams/orders", "How they came to be", "dark"],
+  ["#/streams/orders", "Shard lineage", "dark"],
   ["#/streams/orders?tab=records&shard=4", "<img src=x", "dark"],
   ["#/streams/orders?tab=settings", "team"],
   ["#/applications", "billing"],
@@ -97,7 +97,7 @@ const pages = [
 if (env.CONSOLE_PICTURES) {
   const other = await open(nodes[0], { deviceScaleFactor: 1.5, reducedMotion: "reduce" });
   await signIn(other, env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY);
-  for (const [route, name, text, height] of [["#/", "cluster", "Traffic", 900], ["#/streams/visits", "stream", "Traffic", 1000], ["#/streams/visits?tab=records", "records", "the newest first", 620]]) {
+  for (const [route, name, text, height] of [["#/", "cluster", "Traffic", 900], ["#/streams/visits", "stream", "Traffic", 1000], ["#/streams/visits?tab=records", "records", "newest first", 620]]) {
     await other.setViewportSize({ width: 1200, height });
     await go(other, route);
     await see(other, text);
@@ -148,10 +148,10 @@ await check("a record is put, found, and taken apart", async () => {
   await page.fill("[name=put_key]", "käse");
   await page.fill("[name=put_data]", '{"needle": [1, 2]}');
   await page.getByRole("button", { name: "Put", exact: true }).click();
-  await see(page, "It is in shard");
+  await see(page, "Stored in shard");
   await page.fill("[name=text]", "needle");
-  await page.getByRole("button", { name: "Look" }).click();
-  await see(page, "1 record, the newest first");
+  await page.getByRole("button", { name: "Search" }).click();
+  await see(page, "1 record, newest first");
   await page.locator("table.records button").first().click();
   await see(page, /Sequence number \d+/);
   await page.getByRole("button", { name: "Hex" }).click();
@@ -161,8 +161,8 @@ await check("a record is put, found, and taken apart", async () => {
 await check("a record's JSON is shown as it was written", async () => {
   put("orders", "k", '{"exact": 12345678901234567890, "price": 1.10, "twice": "a\\"{", "twice": [{}, []]}');
   await page.fill("[name=text]", "exact");
-  await page.getByRole("button", { name: "Look" }).click();
-  await see(page, "1 record, the newest first");
+  await page.getByRole("button", { name: "Search" }).click();
+  await see(page, "1 record, newest first");
   await page.locator("table.records button").first().click();
   const shown = await page.locator("table.records pre").innerText();
   const wanted = '{\n  "exact": 12345678901234567890,\n  "price": 1.10,\n  "twice": "a\\"{",\n  "twice": [\n    {},\n    []\n  ]\n}';
@@ -172,14 +172,14 @@ await check("a record's JSON is shown as it was written", async () => {
 await check("new records appear by themselves", async () => {
   await page.fill("[name=text]", "");
   await page.check("[name=follow]");
-  await see(page, "New ones appear on top");
+  await see(page, "New records appear at the top");
   put("orders", "k", "fresh from the press");
   await see(page, "fresh from the press");
 });
 await check("a shard is split by hand, and who follows the records sees those of its children", async () => {
   const other = await page.context().newPage();
   await other.goto(`${nodes[0]}/#/streams/clicks?tab=records&follow`);
-  await see(other, "New ones appear on top");
+  await see(other, "New records appear at the top");
   await go(page, "#/streams/clicks");
   await page.getByRole("button", { name: "Split shard 0" }).click();
   await page.getByRole("button", { name: "Split shard 2" }).waitFor();
@@ -192,11 +192,11 @@ await check("records of all shards are in the order of time, back to the first",
   for (let i = 0; i < 3; i++) put("clicks", "busy", Array.from({ length: 60 }, (_, j) => `busy ${i}.${j}`).join("\n"));
   put("clicks", "quiet", "quiet");
   await go(page, "#/streams/clicks?tab=records");
-  await see(page, "the newest first");
+  await see(page, "newest first");
   const older = page.getByRole("button", { name: "Older records" });
   while (await older.isVisible()) {
     await older.click();
-    await see(page, "the newest first");
+    await see(page, "newest first");
   }
   const times = await page.locator("table.records tr.fresh").evaluateAll((rows) => rows.map((r) => r.title));
   must(times.length === 182, `${times.length} records in place of 182`);
@@ -222,14 +222,14 @@ await check("a function is called", async () => {
 });
 await check("a user is made, gets a policy and a key, and signs in", async () => {
   await go(page, "#/access");
-  await page.getByText("Make a user").click();
+  await page.getByText("Create user").click();
   await page.fill("[name=user]", "ann");
-  await page.getByRole("button", { name: "Make it" }).click();
-  await see(page, "Without a policy");
+  await page.getByRole("button", { name: "Create", exact: true }).click();
+  await see(page, "No policies are attached");
   await page.fill("[name=policy]", "look");
   await page.getByRole("button", { name: "Attach" }).click();
   await page.getByRole("button", { name: "Detach look" }).waitFor();
-  await page.getByRole("button", { name: "Make it" }).click();
+  await page.getByRole("button", { name: "Create access key" }).click();
   const [, key, secret] = /KEY_ID=(\S+)\s+\S+KEY=(\S+)/.exec(await page.getByText("AWS_SECRET_ACCESS_KEY").innerText());
   const other = await open(nodes[0]);
   await signIn(other, key, secret);
@@ -241,7 +241,7 @@ await check("a node is drained, and kept after all", async () => {
   await go(page, "#/");
   await page.getByRole("button", { name: "Drain node 3" }).click();
   await page.getByRole("button", { name: "Stop draining node 3" }).click();
-  must(/cannot end now: there are streams with 3 replicas, and only 2 other nodes/.test(page.asked.at(-1)), `it asks: ${page.asked.at(-1)}`);
+  must(/cannot finish: some streams have 3 replicas, and only 2 other nodes/.test(page.asked.at(-1)), `it asks: ${page.asked.at(-1)}`);
   await page.getByRole("button", { name: "Drain node 3" }).waitFor();
   clean(page);
 });
@@ -271,11 +271,11 @@ await check("who may only look is not shown what he may not do", async () => {
     await see(other, text);
   }
   await go(other, "#/streams/orders?tab=records");
-  await see(other, "the newest first");
+  await see(other, "newest first");
   must((await other.getByText("Put a record").count()) === 0, "he is offered to put records");
   await go(other, "#/streams/orders?tab=settings");
   await see(other, "Registered consumers");
-  must((await other.getByText("Delete the stream").count()) === 0, "he is offered to delete the stream");
+  must((await other.getByText("Delete stream").count()) === 0, "he is offered to delete the stream");
   clean(other);
   await other.context().close();
 });
@@ -284,9 +284,9 @@ await check("a session that ended while records are looked at leads to the sign-
   await signIn(other, looker.access_key, looker.secret);
   await see(other, "Sign out");
   await go(other, "#/streams/orders?tab=records");
-  await see(other, "the newest first");
+  await see(other, "newest first");
   await other.context().clearCookies();
-  await other.getByRole("button", { name: "Look" }).click();
+  await other.getByRole("button", { name: "Search" }).click();
   await other.locator("[name=access_key]").waitFor();
   clean(other);
   await other.context().close();
@@ -307,13 +307,13 @@ await check("who has rights to one stream opens it by its name", async () => {
   await accessible(other);
   await other.fill("[name=stream]", "orders");
   await other.getByRole("button", { name: "Open" }).click();
-  await see(other, "How they came to be");
+  await see(other, "Shard lineage");
   await go(other, "#/streams/orders?tab=records");
   await other.getByText("Put a record").click();
   await other.fill("[name=put_key]", "k");
   await other.fill("[name=put_data]", "from the writer");
   await other.getByRole("button", { name: "Put", exact: true }).click();
-  await see(other, "It is in shard");
+  await see(other, "Stored in shard");
   await see(other, "kinesis:GetRecords");
   await go(other, "#/usage");
   await see(other, "sluice:GetUsage");
@@ -336,7 +336,7 @@ const onNode = (does, n) => execFileSync(env.CONSOLE_CLUSTER, [does, String(n), 
 await check("while most nodes are away the page says that a record may have been stored, and who follows the records goes on when they are back", async () => {
   const other = await page.context().newPage();
   await other.goto(`${nodes[0]}/#/streams/clicks?tab=records&follow`);
-  await see(other, "New ones appear on top");
+  await see(other, "New records appear at the top");
   await other.getByText("Put a record").click();
   await other.fill("[name=put_key]", "k");
   await other.fill("[name=put_data]", "put in hard times");
@@ -345,16 +345,16 @@ await check("while most nodes are away the page says that a record may have been
   for (const n of [2, 3]) onNode("pause", n);
   try {
     await button.click();
-    await see(other, "Putting it");
+    await see(other, "Sending…");
     must(await button.isDisabled(), "it can be put twice");
     // on a slow machine there may be no leader left to accept the record
     const { outcome } = await (await answered).json();
-    await see(other, outcome === "unknown" ? "It may have been stored all the same" : "It was not stored");
-    await see(other, "New ones appear as soon as they can be read again");
+    await see(other, outcome === "unknown" ? "The record may have been stored" : "The record was not stored");
+    await see(other, "Following will resume when the stream is available");
   } finally {
     for (const n of [2, 3]) onNode("resume", n);
   }
-  await see(other, "New ones appear on top");
+  await see(other, "New records appear at the top");
   put("clicks", "k", "put in better times");
   await see(other, "put in better times");
   await other.close();
@@ -374,14 +374,14 @@ await check("a node dies, and the page says so", async () => {
   await soon(() => kill(2), "node 2 is down");
 });
 await check("the page's own node dies, and the page leads to another", async () => {
-  await soon(() => kill(1), "does not answer");
+  await soon(() => kill(1), "which serves this page, is not responding");
   const link = await page.getByRole("link", { name: "node 3" }).first().getAttribute("href");
   must(link === `${nodes[2]}/`, `the link is ${link}`);
 });
 await check("the only node that is left tells what that means", async () => {
   const other = await open(nodes[2]);
   await signIn(other, env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY);
-  await see(other, /^All \d+ shards wait for a leader/);
+  await see(other, /^All \d+ shards have no leader/);
   clean(other);
 });
 await browser.close();

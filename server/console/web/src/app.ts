@@ -32,15 +32,15 @@ function signInPage(): void {
     },
     h("h1.brand", {}, h("img", { src: "/icon.svg", alt: "" }), "Sluice"),
     h("label", {}, "Access key", key),
-    h("label", {}, "Secret", secret),
+    h("label", {}, "Secret key", secret),
     errorText,
     h("button.main", { type: "submit" }, "Sign in"),
     h(
       "p.quiet",
       {},
-      "The first administrator's key is in the file ",
+      "The initial administrator key is in the file ",
       h("code", {}, "administrator"),
-      " of the first node's data folder.",
+      " in the first node's data directory.",
     ),
   );
   document.title = "Sign in: Sluice";
@@ -64,7 +64,7 @@ function connectionAlert(): HTMLElement | null {
       ? h(
           "div.verdict.warn",
           {},
-          h("b", {}, "What you see of the cluster is old"),
+          h("b", {}, "The cluster status is out of date"),
           h("span", {}, cluster.error),
         )
       : null;
@@ -77,14 +77,14 @@ function connectionAlert(): HTMLElement | null {
   return h(
     "div.verdict.bad",
     {},
-    h("b", {}, `This page's node, ${currentSession.node}, does not answer`),
+    h("b", {}, `Node ${currentSession.node}, which serves this page, is not responding`),
     h(
       "span",
       {},
-      "What you see is old. ",
+      "The data shown is out of date. ",
       links.length > 0
-        ? ["Open the console of ", links.map((l, i) => [i > 0 && " or ", l]), "."]
-        : "The console of another node shows the cluster.",
+        ? ["Open the console on ", links.map((l, i) => [i > 0 && " or ", l]), "."]
+        : "Open the console on another node.",
     ),
   );
 }
@@ -132,9 +132,9 @@ function frame(s: Session): void {
         h(
           "p.empty",
           {},
-          `${currentSession.user} may not see this page: it needs the right `,
+          `${currentSession.user} cannot view this page, which requires the permission `,
           h("code", {}, wanted?.action),
-          ". An administrator can attach a policy that gives it: 'sluice policy attach'.",
+          ". An administrator can grant it with 'sluice policy attach'.",
         ),
       );
       return;
@@ -155,7 +155,7 @@ function frame(s: Session): void {
           main.focus();
         },
       },
-      "To the page",
+      "Skip to content",
     ),
     h(
       "div.frame",
@@ -176,7 +176,7 @@ function frame(s: Session): void {
                   h("a", { href: "#/", onclick: handleSignOut }, "Sign out"),
                 ],
               ]
-            : "nobody signs in here (auth is off)",
+            : "authentication is off",
           currentSession.read_only && h("div", {}, "read-only"),
           h("div", {}, `node ${currentSession.node} · ${currentSession.version}`),
         ),
@@ -220,7 +220,7 @@ session().then(frame, (e: ApiError) => {
         {},
         h("h1", {}, "Sluice"),
         h("p.trouble", { role: "alert" }, `${e.message}. ${e.hint}`),
-        h("button", { onclick: () => location.reload() }, "Try again"),
+        h("button", { onclick: () => location.reload() }, "Retry"),
       ),
     );
   }

@@ -6,7 +6,7 @@ import { time } from "./format";
 export interface Line {
   name: string;
   /** Name of a color variable in style.css. */
-  colour: string;
+  color: string;
   values: (number | null)[];
 }
 export interface Chart {
@@ -30,7 +30,7 @@ export function chart(title: string, text: (n: number) => string, binary = false
   let plot: uPlot | null = null;
   let shown: { times: number[]; lines: Line[] } | null = null;
 
-  const colour = (name: string): string => {
+  const color = (name: string): string => {
     probe.style.color = `var(${name})`;
     return getComputedStyle(probe).color;
   };
@@ -39,8 +39,8 @@ export function chart(title: string, text: (n: number) => string, binary = false
     plot = null;
     if (shown === null || container.clientWidth === 0) return;
     const axis = {
-      stroke: colour("--quiet"),
-      grid: { stroke: colour("--line"), width: 1 },
+      stroke: color("--quiet"),
+      grid: { stroke: color("--line"), width: 1 },
       ticks: { show: false },
       font: "12px system-ui, sans-serif",
     };
@@ -73,7 +73,7 @@ export function chart(title: string, text: (n: number) => string, binary = false
         series: [
           { value: "{YYYY}-{MM}-{DD} {HH}:{mm}", label: "UTC" },
           ...shown.lines.map((l) => {
-            const stroke = colour(l.colour);
+            const stroke = color(l.color);
             return {
               label: l.name,
               stroke,
@@ -109,9 +109,9 @@ export function chart(title: string, text: (n: number) => string, binary = false
       fill(
         summary,
         nothing
-          ? "Nothing was measured in this time. New figures come once a minute."
+          ? "No activity in this period. Metrics are updated once a minute."
           : lines
-              .map((l) => `${l.name}: at most ${text(Math.max(0, ...l.values.map((v) => v ?? 0)))}`)
+              .map((l) => `${l.name}: peak ${text(Math.max(0, ...l.values.map((v) => v ?? 0)))}`)
               .join(" · "),
       );
     },

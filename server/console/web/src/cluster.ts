@@ -30,11 +30,11 @@ function recordChanges(previous: ClusterStatus | null, current: ClusterStatus): 
     if (old === n.state) continue;
     note(
       old === undefined
-        ? `node ${n.id} is new`
+        ? `node ${n.id} joined the cluster`
         : n.state === "DEAD"
           ? `node ${n.id} went down`
           : old === "DEAD"
-            ? `node ${n.id} is back`
+            ? `node ${n.id} is back up`
             : `node ${n.id} is ${n.state.toLowerCase()}`,
     );
   }
@@ -43,7 +43,7 @@ function recordChanges(previous: ClusterStatus | null, current: ClusterStatus): 
   if (current.controller_leader !== previous.controller_leader)
     note(
       current.controller_leader
-        ? `node ${current.controller_leader} leads the controller`
+        ? `node ${current.controller_leader} became the controller leader`
         : "the controller lost its leader",
     );
 }

@@ -9,9 +9,9 @@ export interface TimelineEvent {
 }
 
 const reasons: Record<string, string> = {
-  HOT_SHARD: "it was near its limit",
-  CAPACITY: "the stream needed more shards for its capacity",
-  COLD: "little was written to them",
+  HOT_SHARD: "the load was near the limit",
+  CAPACITY: "the stream needed more capacity",
+  COLD: "the load was low",
 };
 export const key = (k: HotKey): HTMLElement =>
   h("code", {}, k.name || `hash ${k.hash.slice(0, 12)}…`);
@@ -20,23 +20,25 @@ export const key = (k: HotKey): HTMLElement =>
 export function events(load: StreamLoad): TimelineEvent[] {
   const scaled = load.decisions.map((d) => ({
     ms: d.ms,
-    text: `shard ${d.shards.join(" and ")} was ${d.merge ? "merged with the next one" : "split"}: ${reasons[d.reason] ?? d.reason}`,
+    text:
+      `shard ${d.shards[0]} was ${d.merge ? "merged with its neighbor" : "split"} ` +
+      `because ${reasons[d.reason] ?? d.reason}`,
   }));
   const other = load.events.map((e) => ({
     ms: e.ms,
     text:
       e.kind === "CAPACITY"
-        ? `the capacity went from ${e.from} to ${e.to} MiB/s`
+        ? `capacity changed from ${e.from} to ${e.to} MiB/s`
         : e.kind === "HOT_KEY"
           ? [
               "shard ",
               e.shard,
-              " is not split, since one key makes most of its load",
+              " was not split because one key causes most of its load",
               e.key && [": ", key(e.key)],
             ]
           : e.kind === "REPLICA"
-            ? `a replica of shard ${e.shard} moves from node ${e.from} to node ${e.to}`
-            : `node ${e.to} leads shard ${e.shard} in place of node ${e.from}`,
+            ? `a replica of shard ${e.shard} is moving from node ${e.from} to node ${e.to}`
+            : `leadership of shard ${e.shard} moved from node ${e.from} to node ${e.to}`,
   }));
   return [...scaled, ...other].sort((a, b) => b.ms - a.ms).slice(0, 12);
 }

@@ -13,7 +13,7 @@ export function bytes(n: number): string {
 
 export const number = (n: number): string =>
   n.toLocaleString("en-US", { maximumFractionDigits: n < 10 ? 2 : n < 100 ? 1 : 0 });
-export const percent = (part: number): string => `${(part * 100).toFixed(part < 0.1 ? 1 : 0)} %`;
+export const percent = (part: number): string => `${(part * 100).toFixed(part < 0.1 ? 1 : 0)}%`;
 export const plural = (n: number, one: string, many = `${one}s`): string =>
   `${number(n)} ${n === 1 ? one : many}`;
 

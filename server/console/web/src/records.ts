@@ -102,7 +102,7 @@ function recordDetails(stream: string, first: Row): HTMLElement {
     fill(
       facts,
       `Sequence number ${r.sequence} in shard ${r.shard}, ${bytes(r.size)}, arrived ${instant(r.time_ms)} UTC.`,
-      r.subs ? ` Record ${(r.sub ?? 0) + 1} of ${r.subs} that a producer packed together.` : "",
+      r.subs ? ` Record ${(r.sub ?? 0) + 1} of ${r.subs} in an aggregated record.` : "",
       shown < r.size && [
         ` The first ${bytes(shown)} are shown. `,
         h(
@@ -178,7 +178,7 @@ function putForm(stream: string, put: () => void): HTMLElement {
           e.preventDefault();
           button.disabled = true; // a second click would put a second record
           errorView.show(null);
-          fill(status, "Putting it …");
+          fill(status, "Sending…");
           call<{ shard: number; sequence: string }>("put", {
             stream,
             key: key.value,
@@ -186,15 +186,15 @@ function putForm(stream: string, put: () => void): HTMLElement {
           })
             .then(
               (r) => {
-                fill(status, `It is in shard ${r.shard}, with the sequence number ${r.sequence}.`);
+                fill(status, `Stored in shard ${r.shard} with sequence number ${r.sequence}.`);
                 put();
               },
               (error: ApiError) => {
                 fill(
                   status,
                   error.unknown
-                    ? "It may have been stored all the same: look for it before you put it again."
-                    : "It was not stored.",
+                    ? "The record may have been stored. Search for it before you retry."
+                    : "The record was not stored.",
                 );
                 errorView.show(error);
               },
@@ -214,10 +214,10 @@ function putForm(stream: string, put: () => void): HTMLElement {
 }
 
 const froms: [From, string][] = [
-  ["newest", "the newest"],
-  ["oldest", "the oldest"],
-  ["time", "since a time"],
-  ["sequence", "from a sequence number"],
+  ["newest", "Newest"],
+  ["oldest", "Oldest"],
+  ["time", "Timestamp"],
+  ["sequence", "Sequence number"],
 ];
 
 export function records(stream: string, where: Where): Page {
@@ -307,15 +307,17 @@ export function records(stream: string, where: Where): Page {
     older.hidden = !source?.hasOlder();
     const left = source?.unfollowed() ?? 0;
     if (follow.checked && interrupted)
-      fill(note, `${plural(n, "record")}. New ones appear as soon as they can be read again.`);
+      fill(note, `${plural(n, "record")}. Following will resume when the stream is available.`);
     else if (follow.checked)
       fill(
         note,
-        `${plural(n, "record")}. New ones appear on top${left > 0 ? `, but not those of ${plural(left, "shard")}: to follow one of these, enter its number` : ""}.`,
+        `${plural(n, "record")}. New records appear at the top.`,
+        left > 0 &&
+          ` ${plural(left, "shard is", "shards are")} not included. Enter a shard ID to follow it.`,
       );
     else if (n === 0)
-      fill(note, newer.hidden && older.hidden ? "No record fits." : "No record fits so far.");
-    else fill(note, `${plural(n, "record")}, the newest first.`);
+      fill(note, newer.hidden && older.hidden ? "No matching records." : "No matches so far.");
+    else fill(note, `${plural(n, "record")}, newest first.`);
   };
   const onFollowError = (e: ApiError | null): void => {
     interrupted = e !== null;
@@ -323,7 +325,7 @@ export function records(stream: string, where: Where): Page {
     updateStatus();
   };
   const reached = (ms: number): void => {
-    if (ms > 0 && ms < Infinity) fill(note, `Looking at ${instant(ms).slice(0, 19)} …`);
+    if (ms > 0 && ms < Infinity) fill(note, `Searching at ${instant(ms).slice(0, 19)}…`);
   };
 
   const loadNewer = async (signal: AbortSignal): Promise<void> => {
@@ -360,7 +362,7 @@ export function records(stream: string, where: Where): Page {
     const signal = abort.signal;
     interrupted = false;
     errorView.show(null);
-    fill(note, "Looking …");
+    fill(note, "Searching…");
     try {
       for (const step of steps) await step(signal);
       updateStatus();
@@ -420,13 +422,13 @@ export function records(stream: string, where: Where): Page {
             void search();
           },
         },
-        h("label", {}, "Show", from),
+        h("label", {}, "Start from", from),
         timeLabel,
         sequenceLabel,
         h("label", {}, "Shard", shard),
         h("label", {}, "Partition key", key),
         h("label", {}, "Contains", text),
-        h("button.main", { type: "submit" }, "Look"),
+        h("button.main", { type: "submit" }, "Search"),
         h("label.line", {}, follow, "Follow"),
       ),
       errorView.element,

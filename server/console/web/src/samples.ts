@@ -42,7 +42,7 @@ export function samples(which: () => Sampled[]): Page {
             { name: "Data", cell: (r: Row) => h("code", {}, text(r)) },
           ],
           rows,
-          "It has no records lately.",
+          "No recent records.",
         ),
       );
     } catch (e) {

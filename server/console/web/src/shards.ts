@@ -6,7 +6,7 @@ import type { ShardInfo, ShardLoad } from "./types";
 
 const LABEL = 46; // width of the time labels on the left, in pixels
 /** Returns the color for a load from 0 (cold) through 0.5 (warm) to 1 (hot). */
-export function colour(part: number): string {
+export function color(part: number): string {
   const [from, to, share] =
     part < 0.5 ? ["--cold", "--warm", part * 2] : ["--warm", "--hot", Math.min(1, part) * 2 - 1];
   return `color-mix(in oklab, var(${to}) ${Math.round(share * 100)}%, var(${from}))`;
@@ -73,7 +73,7 @@ export function rangeBar(shards: ShardInfo[], loads: ShardLoad[], width: number)
       height: 40,
       class: "range",
       role: "img",
-      "aria-label": `${open.length} open shards over the range of hash keys`,
+      "aria-label": `${open.length} open shards across the hash key range`,
     },
     boxes(open, width, 0, () => [0, 40]).map((b) =>
       svg(
@@ -82,7 +82,7 @@ export function rangeBar(shards: ShardInfo[], loads: ShardLoad[], width: number)
         svg(
           "title",
           {},
-          `shard ${b.shard.shard}: ${percent(heat(by.get(b.shard.shard)))} of what it may take${b.shard.leader ? `, led by node ${b.shard.leader}` : ", without a leader"}`,
+          `shard ${b.shard.shard}: ${percent(heat(by.get(b.shard.shard)))} of its limit${b.shard.leader ? `, led by node ${b.shard.leader}` : ", no leader"}`,
         ),
         svg("rect", {
           x: b.x,
@@ -90,7 +90,7 @@ export function rangeBar(shards: ShardInfo[], loads: ShardLoad[], width: number)
           width: b.width,
           height: b.height,
           rx: Math.min(4, b.width / 3),
-          fill: b.shard.leader ? colour(heat(by.get(b.shard.shard))) : "var(--bad)",
+          fill: b.shard.leader ? color(heat(by.get(b.shard.shard))) : "var(--bad)",
         }),
         label(b),
       ),
@@ -160,7 +160,7 @@ export function lineage(
       height: height + 4,
       class: "range",
       role: "img",
-      "aria-label": "Shards through splits and merges, the newest below",
+      "aria-label": "Shard splits and merges over time, with the newest shards at the bottom",
       onpointerover: (e: Event) => highlightLineage(e, all),
       onpointerleave: (e: Event) => highlightLineage(e, all),
     },
@@ -186,7 +186,7 @@ export function lineage(
         svg(
           "title",
           {},
-          `shard ${s.shard}, made ${time(s.created_s * 1000)}${from}${s.open ? "" : `, ended ${time(s.ended_ms)}`}`,
+          `shard ${s.shard}, created ${time(s.created_s * 1000)}${from}${s.open ? "" : `, closed ${time(s.ended_ms)}`}`,
         ),
         svg("rect", {
           x: b.x,
@@ -194,7 +194,7 @@ export function lineage(
           width: b.width,
           height: b.height,
           rx: Math.min(4, b.width / 3),
-          fill: s.open ? colour(heat(by.get(s.shard))) : "var(--past)",
+          fill: s.open ? color(heat(by.get(s.shard))) : "var(--past)",
         }),
         label(b),
       );
@@ -206,11 +206,11 @@ export const legend = (): HTMLElement =>
   h(
     "p.legend.quiet",
     {},
-    "Width: part of the hash keys. Colour: ",
-    h("span", { style: `background: ${colour(0)}` }),
-    " little to do, ",
-    h("span", { style: `background: ${colour(0.5)}` }),
-    " half of what it may take, ",
-    h("span", { style: `background: ${colour(1)}` }),
-    " at its limit.",
+    "Width: share of the hash key range. Load: ",
+    h("span", { style: `background: ${color(0)}` }),
+    " low, ",
+    h("span", { style: `background: ${color(0.5)}` }),
+    " 50%, ",
+    h("span", { style: `background: ${color(1)}` }),
+    " at limit.",
   );

@@ -12,7 +12,7 @@ interface Rows {
 
 const spans: [number, string][] = [
   [0.25, "15 minutes"],
-  [1, "the last hour"],
+  [1, "1 hour"],
   [3, "3 hours"],
   [24, "24 hours"],
   [168, "7 days"],
@@ -81,9 +81,9 @@ export function traffic(streams: (signal: AbortSignal) => Promise<string[]>, abo
       15000,
       async (signal) => {
         const { times, rates } = await history(await streams(signal), Number(span.value), signal);
-        const line = (name: string, colour: string, i: number): Line => ({
+        const line = (name: string, color: string, i: number): Line => ({
           name,
-          colour,
+          color,
           values: rates[i]!,
         });
         volume.show(times, [line("written", "--accent", 0), line("read", "--second", 1)]);
@@ -105,7 +105,7 @@ export function traffic(streams: (signal: AbortSignal) => Promise<string[]>, abo
         "div.head.small",
         {},
         h("h2", {}, "Traffic"),
-        h("label.line", {}, "of", span),
+        h("label.line", {}, "Period", span),
         about && h("span.quiet", {}, about),
       ),
       errorView.element,

@@ -49,14 +49,14 @@ export function access(where: Where): Page {
           h(
             "details.card.spaced",
             {},
-            h("summary", {}, "Make a user"),
-            form("Make it", createUser, h("label", {}, "Name", name)),
+            h("summary", {}, "Create user"),
+            form("Create", createUser, h("label", {}, "Name", name)),
           ),
         b &&
           h(
             "details.card.spaced",
             {},
-            h("summary", {}, "Write a policy"),
+            h("summary", {}, "Create policy"),
             policyForm((p) => {
               location.hash = `#/access/policy/${encodeURIComponent(p)}`;
             }),
@@ -94,12 +94,12 @@ export function access(where: Where): Page {
                 ),
             },
             { name: "Policies", cell: (u: User) => u.policies.map((p) => h("div", {}, link(p))) },
-            { name: "Made", cell: (u: User) => time(u.created_ms) },
+            { name: "Created", cell: (u: User) => time(u.created_ms) },
           ],
           listed.users,
-          "There are no users: the setting auth is off.",
+          "No users. Authentication is off.",
         ),
-        listed.next !== "" && h("p.quiet", {}, "There are more: 'sluice user list' shows all."),
+        listed.next !== "" && h("p.quiet", {}, "Run 'sluice user list' to see all users."),
       );
       update(
         policies,
@@ -107,7 +107,7 @@ export function access(where: Where): Page {
         table(
           [{ name: "Policy", cell: (p: Policy) => link(p.name) }],
           listed.policies,
-          "There are none.",
+          "No policies.",
         ),
       );
       if (!where.session.may["kms:ListKeys"]) return;
@@ -121,7 +121,7 @@ export function access(where: Where): Page {
             {
               name: "Key",
               cell: (k: Key) => [
-                k.own ? "the cluster's own" : k.aliases.join(", ") || h("code", {}, k.id),
+                k.own ? "cluster key" : k.aliases.join(", ") || h("code", {}, k.id),
                 k.description && h("div.quiet", {}, k.description),
               ],
             },
@@ -138,12 +138,12 @@ export function access(where: Where): Page {
               cell: (k: Key) => [
                 k.versions.length,
                 k.rotate_days > 0 &&
-                  h("div.quiet", {}, `a new one every ${plural(k.rotate_days, "day")}`),
+                  h("div.quiet", {}, `rotated every ${plural(k.rotate_days, "day")}`),
               ],
             },
           ],
           found.keys,
-          "There are none: records lie on the disks as they are.",
+          "No keys. Records are stored unencrypted.",
         ),
       );
     },

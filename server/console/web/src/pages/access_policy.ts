@@ -69,7 +69,7 @@ export function policy(where: Where, name: string): Page {
   const edit = h("div");
   let actionsShown = false;
   const remove = (): void => {
-    if (window.confirm(`Delete the policy ${name}?`))
+    if (window.confirm(`Delete policy ${name}?`))
       void call("access_change", { kind: "POLICY_DELETE", policy: name }).then(() => {
         location.hash = "#/access";
       }, errorView.show);
@@ -87,7 +87,7 @@ export function policy(where: Where, name: string): Page {
       const details = h(
         "details.card.spaced",
         {},
-        h("summary", {}, "Change it"),
+        h("summary", {}, "Edit policy"),
         policyForm(() => {
           details.open = false;
           restart();
@@ -105,14 +105,14 @@ export function policy(where: Where, name: string): Page {
         const p = (await call<{ policies: Policy[] }>("access_list", { policy: name }, signal))
           .policies[0];
         if (!p) {
-          update(body, h("p.empty", {}, `There is no policy ${name}.`));
+          update(body, h("p.empty", {}, `Policy ${name} does not exist.`));
           return;
         }
         update(
           body,
           h("section.card.spaced", {}, h("h2", {}, "Document"), h("pre", {}, pretty(p.document))),
           card(
-            "Who has it",
+            "Attached to",
             h(
               "p",
               {},
@@ -121,7 +121,7 @@ export function policy(where: Where, name: string): Page {
                     i > 0 && ", ",
                     h("a", { href: `#/access/user/${encodeURIComponent(u)}` }, u),
                   ])
-                : "No user.",
+                : "No users.",
             ),
             p.endpoints.length > 0 && h("p", {}, `Private endpoints: ${p.endpoints.join(", ")}`),
           ),

@@ -82,7 +82,7 @@ export function user(where: Where, name: string): Page {
       title,
       u.disabled ? tag("disabled", "warn") : tag("enabled", "good"),
       " ",
-      h("span.quiet", {}, `user, made ${time(u.created_ms)}`),
+      h("span.quiet", {}, `user, created ${time(u.created_ms)}`),
     );
     update(
       buttons,
@@ -98,7 +98,7 @@ export function user(where: Where, name: string): Page {
           "button",
           {
             onclick: () => {
-              if (window.confirm(`Delete user ${name} with all access keys?`))
+              if (window.confirm(`Delete user ${name} and all their access keys?`))
                 void change("USER_DELETE").then((done) => {
                   if (done) location.hash = "#/access";
                 });
@@ -119,7 +119,7 @@ export function user(where: Where, name: string): Page {
               k.disabled && [" ", tag("disabled", "warn")],
             ],
           },
-          { name: "Made", cell: (k) => time(k.created_ms) },
+          { name: "Created", cell: (k) => time(k.created_ms) },
           {
             name: "",
             cell: (k) => [
@@ -132,13 +132,13 @@ export function user(where: Where, name: string): Page {
                 "Delete",
                 k.id,
                 { access_key: k.id },
-                `Delete the access key ${k.id}?`,
+                `Delete access key ${k.id}?`,
               ),
             ],
           },
         ],
         u.keys,
-        "There is none. A certificate needs no access key.",
+        "No access keys. A user with a client certificate does not need one.",
       ),
     );
     update(
@@ -153,7 +153,7 @@ export function user(where: Where, name: string): Page {
           { name: "", cell: (p) => button("DETACH", "Detach", p, { policy: p }) },
         ],
         u.policies,
-        "Without a policy a user may do nothing.",
+        "No policies are attached, so this user has no permissions.",
       ),
     );
   };
@@ -166,8 +166,8 @@ export function user(where: Where, name: string): Page {
         h(
           "section.card.spaced",
           {},
-          h("h2", {}, "The new access key"),
-          h("p", {}, "Copy the secret now: it is not shown again."),
+          h("h2", {}, "New access key"),
+          h("p", {}, "Copy the secret key now. It will not be shown again."),
           h(
             "pre",
             { tabindex: 0 },
@@ -189,8 +189,8 @@ export function user(where: Where, name: string): Page {
       addForms,
       allowed.has("KEY_CREATE") &&
         card(
-          "Another access key",
-          form("Make it", () => void createKey()),
+          "Add an access key",
+          form("Create access key", () => void createKey()),
         ),
       allowed.has("ATTACH") &&
         card(
@@ -216,7 +216,7 @@ export function user(where: Where, name: string): Page {
       await ready;
       const u = (await call<{ users: User[] }>("access_list", { user: name }, signal)).users[0];
       if (u) draw(u);
-      else update(keys, h("p.empty", {}, `There is no user ${name}.`));
+      else update(keys, h("p.empty", {}, `User ${name} does not exist.`));
     },
     (e) => {
       if (e) errorView.show(e);

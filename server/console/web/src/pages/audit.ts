@@ -19,7 +19,7 @@ interface Line {
   caller?: { kind?: string; account?: string; user?: string; source?: string; node?: number };
 }
 
-const colours: Record<string, "good" | "warn" | "bad"> = {
+const colors: Record<string, "good" | "warn" | "bad"> = {
   done: "good",
   failed: "warn",
   denied: "bad",
@@ -53,15 +53,15 @@ export function audit(where: Where): Page {
             [
               { name: "Time (UTC)", cell: (l: Line) => time(Date.parse(l.time)) },
               {
-                name: "Who",
+                name: "Caller",
                 cell: (l) => [
                   who(l.caller),
                   l.caller?.source && h("div.quiet", {}, l.caller.source),
                 ],
               },
-              { name: "Outcome", cell: (l) => tag(l.outcome, colours[l.outcome] ?? "") },
+              { name: "Outcome", cell: (l) => tag(l.outcome, colors[l.outcome] ?? "") },
               {
-                name: "What",
+                name: "Action",
                 cell: (l) => [
                   h("code", {}, l.action),
                   l.count && ` ${number(l.count)} times`,
@@ -69,20 +69,20 @@ export function audit(where: Where): Page {
                 ],
               },
               {
-                name: "On",
+                name: "Resource",
                 cell: (l) => [short(l.resource ?? ""), l.detail && h("div.quiet", {}, l.detail)],
               },
             ],
             lines.reverse(),
-            "No line fits.",
+            "No matching entries.",
           ),
           more &&
             h(
               "p.quiet",
               {},
-              "These are the newest. All are in the folder ",
+              "Only the newest entries are shown. The complete log is in ",
               h("code", {}, "audit"),
-              " of the node's data: ",
+              " in the node's data directory. Read it with ",
               h("code", {}, "sluice audit show"),
               ".",
             ),
@@ -107,9 +107,9 @@ export function audit(where: Where): Page {
         h(
           "span.quiet",
           {},
-          `Changes and refused requests that came by node ${where.session.node}.`,
+          `Changes and denied requests received by node ${where.session.node}.`,
           others.length > 0 && [
-            " The others have their own: ",
+            " Other nodes keep their own logs: ",
             others.map((n, i) => [
               i > 0 && ", ",
               h("a", { href: `${n.at}#/audit` }, `node ${n.id}`),
@@ -126,7 +126,7 @@ export function audit(where: Where): Page {
           "div.row.first",
           {},
           h("label.line", {}, "Contains", text),
-          h("label.line", {}, refused, "Only what was refused"),
+          h("label.line", {}, refused, "Denied requests only"),
         ),
         body,
       ),

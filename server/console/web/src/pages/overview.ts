@@ -35,16 +35,21 @@ function evaluateHealth(s: ClusterStatus, stuck: number): Verdict {
   const down =
     dead.length > 0 ? capital(`${names(dead)} ${dead.length === 1 ? "is" : "are"} down`) : "";
   const without = s.shards_without_leader;
-  const waits = `${without > 1 && without === s.shards ? `All ${number(without)} shards wait` : plural(without, "shard waits", "shards wait")} for a leader, and so do writes to ${without === 1 ? "it" : "them"}.`;
+  const all = without > 1 && without === s.shards ? "All " : "";
+  const waits =
+    `${all}${plural(without, "shard has", "shards have")} no leader. ` +
+    `Writes to ${without === 1 ? "it" : "them"} wait until one is elected.`;
   const copies =
     s.under_replicated > 0
-      ? `${plural(s.under_replicated, "shard has", "shards have")} fewer replicas than wanted.`
+      ? `${plural(s.under_replicated, "shard is", "shards are")} under-replicated.`
       : "";
   if (s.controller_leader === 0) {
     return {
       kind: "bad",
       text: down || "The controller has no leader",
-      more: `${without > 0 ? waits : "Records are still taken and read."} Streams, users and jobs cannot be changed until most nodes are up.`,
+      more:
+        `${without > 0 ? waits : "Reads and writes still work."} ` +
+        "Streams, users and jobs cannot be changed until a majority of the nodes is up.",
     };
   }
   if (without > 0) return { kind: "bad", text: down || "Some shards have no leader", more: waits };
@@ -52,26 +57,26 @@ function evaluateHealth(s: ClusterStatus, stuck: number): Verdict {
     return {
       kind: "bad",
       text: `The disk of ${names(full)} is full`,
-      more: "Records for shards that it leads are refused.",
+      more: "Writes to the shards that it leads are rejected.",
     };
   if (down)
-    return { kind: "warn", text: down, more: `All shards are served by the others. ${copies}` };
+    return { kind: "warn", text: down, more: `The other nodes serve all shards. ${copies}` };
   if (low.length > 0)
     return {
       kind: "warn",
       text: `The disk of ${names(low)} is almost full`,
-      more: "Free space, or add a node.",
+      more: "Free up disk space or add a node.",
     };
   if (s.under_replicated > 0)
-    return { kind: "warn", text: "Replicas are being made", more: copies };
-  const well = `${plural(s.nodes.length, "node")}, and every shard has its leader and all replicas.`;
+    return { kind: "warn", text: "Replication is in progress", more: copies };
+  const healthy = `${plural(s.nodes.length, "node")} up. Every shard has a leader and all its replicas.`;
   return stuck > 0
     ? {
         kind: "warn",
-        text: `The cluster is well, but ${plural(stuck, "job is", "jobs are")} stuck`,
-        more: well,
+        text: `The cluster is healthy, but ${plural(stuck, "job is", "jobs are")} stuck`,
+        more: healthy,
       }
-    : { kind: "good", text: "All is well", more: well };
+    : { kind: "good", text: "The cluster is healthy", more: healthy };
 }
 
 const states: Record<string, "good" | "warn" | "bad" | ""> = {
@@ -90,14 +95,14 @@ const columns = (s: ClusterStatus, own: number, nodeAction: NodeAction): Column<
     name: "Node",
     cell: (n) => {
       const at = n.id === own || n.state === "DEAD" ? null : consoleOf(n);
-      return at ? h("a", { href: at, title: `the console of node ${n.id}` }, n.id) : n.id;
+      return at ? h("a", { href: at, title: `Open the console on node ${n.id}` }, n.id) : n.id;
     },
   },
   {
     name: "State",
     cell: (n) => [
       tag(n.state.toLowerCase(), states[n.state] ?? ""),
-      n.id === s.controller_leader && [" ", tag("leads the controller")],
+      n.id === s.controller_leader && [" ", tag("controller leader")],
       n.drain && h("div.quiet", {}, n.drain),
     ],
   },
@@ -124,7 +129,7 @@ const columns = (s: ClusterStatus, own: number, nodeAction: NodeAction): Column<
                     "aria-label": `Stop draining node ${n.id}`,
                     onclick: () => nodeAction(n, "UNDRAIN"),
                   },
-                  "Keep",
+                  "Stop draining",
                 )
               : n.state !== "JOINING" &&
                 h(
@@ -197,7 +202,7 @@ function body(
       h(
         "section.card.spaced",
         {},
-        h("h2", {}, "What the cluster does now"),
+        h("h2", {}, "Cluster activity"),
         h(
           "ul",
           {},
@@ -208,7 +213,7 @@ function body(
       h(
         "section.card.spaced",
         {},
-        h("h2", {}, "Waits for you"),
+        h("h2", {}, "Needs attention"),
         h(
           "ul",
           {},
@@ -220,7 +225,7 @@ function body(
       {},
       figure(
         `${bytes(sum("bytes_per_s"))}/s`,
-        `written, ${plural(sum("records_per_s"), "record")}/s, with those of jobs`,
+        `written, ${plural(sum("records_per_s"), "record")}/s (including jobs)`,
       ),
       figure(
         `${s.nodes.filter((n) => n.state !== "DEAD").length} of ${s.nodes.length}`,
@@ -229,21 +234,21 @@ function body(
       figure(number(s.streams), s.streams === 1 ? "stream" : "streams"),
       figure(
         number(s.shards),
-        `${s.shards === 1 ? "shard" : "shards"}, with those of jobs and applications`,
+        `${s.shards === 1 ? "shard" : "shards"} (including internal)`,
       ),
-      figure(number(s.shards_without_leader), "without a leader"),
+      figure(number(s.shards_without_leader), "leaderless"),
       figure(number(s.under_replicated), "under-replicated"),
     ),
     s.streams === 0 &&
       h(
         "section.card.spaced",
         {},
-        h("h2", {}, "First steps"),
+        h("h2", {}, "Get started"),
         h(
           "p",
           {},
-          h("a", { href: "#/streams" }, "Make a stream"),
-          ", then put records into it: on its page, by the command line, or by any client of Kinesis.",
+          h("a", { href: "#/streams" }, "Create a stream"),
+          ", then write to it from its page, the command line or any Kinesis client.",
         ),
         h("pre", {}, 'sluice stream create orders --shards 4\necho "hello" | sluice put orders'),
       ),
@@ -251,14 +256,14 @@ function body(
       "section.card.spaced",
       {},
       h("h2", {}, "Nodes"),
-      table(columns(s, own, nodeAction), s.nodes, "No node is known yet."),
+      table(columns(s, own, nodeAction), s.nodes, "No nodes yet."),
     ),
     s.shards_without_leader + s.under_replicated > 0 &&
       degraded.length > 0 &&
       h(
         "section.card.spaced",
         {},
-        h("h2", {}, "Shards that wait"),
+        h("h2", {}, "Degraded shards"),
         table(
           [
             {
@@ -266,8 +271,8 @@ function body(
               cell: (u: DegradedShards) =>
                 h("a", { href: `#/streams/${encodeURIComponent(u.stream)}` }, u.stream),
             },
-            { name: "For a leader", cell: (u) => few(u.leaderless) || "–" },
-            { name: "For a replica", cell: (u) => few(u.underReplicated) || "–" },
+            { name: "Leaderless", cell: (u) => few(u.leaderless) || "–" },
+            { name: "Under-replicated", cell: (u) => few(u.underReplicated) || "–" },
           ],
           degraded,
           "",
@@ -289,7 +294,8 @@ function drainWarning(s: ClusterStatus, n: NodeInfo, streams: StreamInfo[]): str
   );
   return replicas <= others
     ? ""
-    : `\n\nThis cannot end now: there are streams with ${plural(replicas, "replica")}, and only ${plural(others, "other node")} can hold them. Add a node first.`;
+    : `\n\nThe drain cannot finish: some streams have ${plural(replicas, "replica")}, and only ` +
+        `${plural(others, "other node")} can hold them. Add a node first.`;
 }
 
 const largest = async (signal?: AbortSignal): Promise<StreamInfo[]> =>
@@ -311,7 +317,7 @@ const eventsOf = async (streams: StreamInfo[], signal: AbortSignal): Promise<Tim
   ).flat();
 
 export function overview(where: Where): Page {
-  const content = h("div", {}, h("p.quiet", {}, "Looking …"));
+  const content = h("div", {}, h("p.quiet", {}, "Loading…"));
   const past = h("div");
   const known: Known = { stuck: [], degraded: [] };
   let scaled: TimelineEvent[] = [];
@@ -319,7 +325,7 @@ export function overview(where: Where): Page {
     const newest = [...cluster.seen, ...scaled].sort((a, b) => b.ms - a.ms).slice(0, 12);
     update(
       past,
-      newest.length > 0 && h("section.card", {}, h("h2", {}, "What happened"), timeline(newest)),
+      newest.length > 0 && h("section.card", {}, h("h2", {}, "Recent events"), timeline(newest)),
     );
     if (cluster.status)
       update(content, body(cluster.status, where.session.node, nodeAction, known));
@@ -333,7 +339,7 @@ export function overview(where: Where): Page {
     if (
       kind === "DRAIN" &&
       !window.confirm(
-        `Move all replicas of node ${n.id} to other nodes? It can be stopped or removed then.${warning}`,
+        `Move all replicas of node ${n.id} to other nodes? You can then stop or remove it.${warning}`,
       )
     )
       return;
@@ -353,7 +359,7 @@ export function overview(where: Where): Page {
     may["kinesis:ListStreams"] && may["cloudwatch:GetMetricData"]
       ? traffic(
           async (signal) => (await largest(signal)).slice(0, STREAMS_MAX).map((s) => s.name),
-          "Of your streams alone, without what jobs keep.",
+          "Excludes the internal streams of jobs.",
         )
       : null;
   const logError = (e: ApiError | null): void => {

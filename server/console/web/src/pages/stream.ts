@@ -8,7 +8,7 @@ import { may } from "../may";
 import type { Where } from "../pages";
 import { card, figure, table, tag, errorBanner } from "../parts";
 import { records } from "../records";
-import { colour, heat, legend, lineage, rangeBar } from "../shards";
+import { color, heat, legend, lineage, rangeBar } from "../shards";
 import { traffic } from "../traffic";
 import type { ShardInfo, StreamInfo, StreamLoad } from "../types";
 import { settings } from "./stream_settings";
@@ -20,7 +20,7 @@ const LINEAGE_LISTED = 200;
 const level = (part: number, shardLoad = part): HTMLElement =>
   h(
     "span.load",
-    { style: `--part: ${Math.min(100, part * 100)}%; --fill: ${colour(shardLoad)}` },
+    { style: `--part: ${Math.min(100, part * 100)}%; --fill: ${color(shardLoad)}` },
     percent(part),
   );
 
@@ -35,7 +35,7 @@ const recordsOf = (stream: string, shard: number): HTMLElement =>
     "a",
     {
       href: `#/streams/${encodeURIComponent(stream)}?tab=records&shard=${shard}`,
-      title: `records of shard ${shard}`,
+      title: `Browse the records in shard ${shard}`,
     },
     shard,
   );
@@ -46,14 +46,14 @@ function lineageTable(s: StreamInfo): HTMLElement {
   return h(
     "details",
     {},
-    h("summary", {}, "As a table"),
+    h("summary", {}, "Show as a table"),
     table<ShardInfo>(
       [
         { name: "Shard", cell: (x) => recordsOf(s.name, x.shard) },
-        { name: "Made (UTC)", cell: (x) => time(x.created_s * 1000) },
-        { name: "From", cell: (x) => x.parents.join(" and ") || "–" },
-        { name: "Ended (UTC)", cell: (x) => (x.open ? "open" : time(x.ended_ms)) },
-        { name: "Became", cell: (x) => x.children.join(" and ") || "–" },
+        { name: "Created (UTC)", cell: (x) => time(x.created_s * 1000) },
+        { name: "Parents", cell: (x) => x.parents.join(" and ") || "–" },
+        { name: "Closed (UTC)", cell: (x) => (x.open ? "open" : time(x.ended_ms)) },
+        { name: "Children", cell: (x) => x.children.join(" and ") || "–" },
       ],
       newest,
       "",
@@ -82,7 +82,7 @@ function list(s: StreamInfo, load: StreamLoad, actions: ReshardActions): HTMLEle
       "h2",
       {},
       shown.length < ordered.length
-        ? `The ${SHARDS_LISTED} shards with the most to do`
+        ? `The ${SHARDS_LISTED} busiest shards`
         : "Open shards",
     ),
     table<ShardInfo>(
@@ -136,7 +136,7 @@ function list(s: StreamInfo, load: StreamLoad, actions: ReshardActions): HTMLEle
           : []),
       ],
       shown,
-      "No shard is open.",
+      "No open shards.",
     ),
   );
 }
@@ -163,15 +163,15 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardA
       h(
         "div.verdict.warn",
         {},
-        h("b", {}, `${number(refused)} records/s are throttled`),
+        h("b", {}, `${number(refused)} records/s are being throttled`),
         h(
           "span",
           {},
           hot[0] && hot[0].permille > 500
-            ? ["One key makes most of the load: ", key(hot[0]), ". More shards do not help it."]
+            ? ["One key causes most of the load: ", key(hot[0]), ". More shards will not help."]
             : s.on_demand
-              ? "The stream gets more shards by itself."
-              : "Split the hottest shards, or let the stream scale on demand.",
+              ? "The stream will add shards automatically."
+              : "Split the hottest shards, or switch the stream to on-demand mode.",
         ),
       ),
     h(
@@ -180,8 +180,8 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardA
       figure(
         `${bytes(sum("bytes_per_s") - load.shards.reduce((n, x) => n + (x.heat?.refused_bytes_per_s ?? 0), 0))}/s`,
         load.shard_bytes_per_s > 0
-          ? `written, of ${bytes(open * load.shard_bytes_per_s)}/s`
-          : "written, without a limit",
+          ? `written, limit ${bytes(open * load.shard_bytes_per_s)}/s`
+          : "written, no limit",
         load.shard_bytes_per_s > 0
           ? sum("bytes_per_s") / Math.max(1, open * load.shard_bytes_per_s)
           : undefined,
@@ -189,7 +189,7 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardA
       figure(
         `${number(sum("records_per_s") - refused)}/s`,
         load.shard_records_per_s > 0
-          ? `records, of ${number(open * load.shard_records_per_s)}/s`
+          ? `records, limit ${number(open * load.shard_records_per_s)}/s`
           : "records",
         load.shard_records_per_s > 0
           ? sum("records_per_s") / Math.max(1, open * load.shard_records_per_s)
@@ -204,7 +204,7 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardA
       h("h2", {}, "Shards"),
       rangeBar(s.shards, load.shards, width),
       legend(),
-      h("h2", {}, "How they came to be"),
+      h("h2", {}, "Shard lineage"),
       lineage(s.shards, load.shards, Date.now(), width),
       lineageTable(s),
     ),
@@ -220,7 +220,7 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardA
                 { name: "Key", cell: (k: (typeof hot)[0]) => key(k) },
                 { name: "Shard", cell: (k) => k.shard, number: true },
                 {
-                  name: "Part of its load",
+                  name: "Share of shard load",
                   cell: (k) => level(k.permille / 1000, k.shardLoad),
                   number: true,
                 },
@@ -229,14 +229,19 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardA
               "",
             ),
           ),
-        done.length > 0 && card("What was done for its load", timeline(done)),
+        done.length > 0 && card("Scaling events", timeline(done)),
       ),
     list(s, load, actions),
   ];
 }
 
 const describe = (s: StreamInfo): string =>
-  `${s.on_demand ? "on demand" : "provisioned"}, ${plural(s.replicas, "replica")}, kept for ${duration(s.retention_hours * 3600000)}${s.target_shards > 0 ? `, on its way to ${plural(s.target_shards, "shard")}` : ""}`;
+  [
+    s.on_demand ? "on demand" : "provisioned",
+    plural(s.replicas, "replica"),
+    `retention ${duration(s.retention_hours * 3600000)}`,
+    ...(s.target_shards > 0 ? [`resharding to ${plural(s.target_shards, "shard")}`] : []),
+  ].join(", ");
 
 function shards(
   where: Where,
@@ -292,7 +297,7 @@ function shards(
 }
 
 const tabs = [
-  ["shape", "Shards"],
+  ["shape", "Overview"],
   ["records", "Records"],
   ["settings", "Settings"],
 ] as const;
@@ -321,7 +326,7 @@ export function stream(where: Where, name: string): Page {
       h("div.head", {}, h("h1", {}, name), title),
       h(
         "nav.tabs",
-        { "aria-label": "Parts of the stream" },
+        { "aria-label": "Stream sections" },
         tabs.map(([id, text]) =>
           h(
             "a",

@@ -45,8 +45,8 @@ export function settings(
       "select",
       { name: "mode" },
       [
-        ["PROVISIONED", "provisioned"],
-        ["ON_DEMAND", "on demand"],
+        ["PROVISIONED", "Provisioned"],
+        ["ON_DEMAND", "On demand"],
       ].map(([v, t]) => h("option", { value: v }, t)),
     );
     const tag = h("input", { name: "tag", required: true, size: 12 });
@@ -55,23 +55,23 @@ export function settings(
       forms,
       update &&
         card(
-          "Change",
+          "Edit settings",
           form(
-            "Keep records so long",
+            "Set retention",
             () => void change("stream_update", { name, retention_hours: Number(hours.value) }),
-            h("label", {}, "Hours, 24 to 8,760", hours),
+            h("label", {}, "Retention in hours (24 to 8,760)", hours),
           ),
           form(
-            "Scale this way",
+            "Set mode",
             () => void change("stream_update", { name, mode: mode.value }),
-            h("label", {}, "Capacity", mode),
+            h("label", {}, "Capacity mode", mode),
           ),
         ),
       tags &&
         card(
-          "Tag",
+          "Add a tag",
           form(
-            "Set",
+            "Set tag",
             () =>
               void change("resource_change", {
                 stream: name,
@@ -84,7 +84,7 @@ export function settings(
       remove &&
         card(
           "Delete",
-          h("p", {}, "The stream goes with its records and consumers, at once and for good."),
+          h("p", {}, "Permanently deletes the stream, its records and its consumers."),
           h(
             "button.danger",
             {
@@ -95,7 +95,7 @@ export function settings(
                   );
               },
             },
-            "Delete the stream",
+            "Delete stream",
           ),
         ),
     );
@@ -117,19 +117,19 @@ export function settings(
       const s = described.stream;
       onDescribed(s);
       const rows: [string, string][] = [
-        ["Made", time(s.created_ms)],
-        ["Records are kept for", plural(s.retention_hours, "hour")],
+        ["Created", time(s.created_ms)],
+        ["Retention", plural(s.retention_hours, "hour")],
         [
           "Capacity",
           s.on_demand
-            ? `on demand${s.warm_mibps > 0 ? `, warm for ${s.warm_mibps} MiB/s` : ""}`
+            ? `on demand${s.warm_mibps > 0 ? `, warm throughput ${s.warm_mibps} MiB/s` : ""}`
             : plural(s.shard_count, "shard"),
         ],
-        ["Limits", s.limits_off ? "off" : "as Kinesis has them"],
-        ["Largest record", bytes(s.record_max)],
+        ["Shard limits", s.limits_off ? "off" : "same as Kinesis"],
+        ["Maximum record size", bytes(s.record_max)],
         ["Replicas", String(s.replicas)],
-        ["Encrypted by", s.key || "the cluster's own key, if it has one"],
-        ["Records go to shards", s.spread ? "evenly" : "by their partition keys"],
+        ["Encryption key", s.key || "the cluster key, if encryption at rest is on"],
+        ["Record distribution", s.spread ? "evenly across shards" : "by partition key"],
       ];
       update(
         facts,
@@ -153,7 +153,7 @@ export function settings(
               { name: "Value", cell: (t) => t.value },
             ],
             s.tags,
-            "It has none.",
+            "No tags.",
           ),
         ),
         card(
@@ -161,10 +161,10 @@ export function settings(
           table(
             [
               { name: "Consumer", cell: (c: Consumer) => c.name },
-              { name: "Made", cell: (c) => time(c.created_ms) },
+              { name: "Created", cell: (c) => time(c.created_ms) },
             ],
             listed.consumers,
-            "None: programs poll, or work for an application.",
+            "No consumers are registered for enhanced fan-out.",
           ),
         ),
       );

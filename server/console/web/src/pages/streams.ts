@@ -18,9 +18,9 @@ const columns = [
     cell: (s: StreamInfo) => tag(s.status.toLowerCase(), s.status === "ACTIVE" ? "good" : "warn"),
   },
   { name: "Shards", cell: (s: StreamInfo) => number(s.shard_count), number: true },
-  { name: "Scaling", cell: (s: StreamInfo) => (s.on_demand ? "on demand" : "provisioned") },
-  { name: "Kept", cell: (s: StreamInfo) => duration(s.retention_hours * 3600000) },
-  { name: "Made", cell: (s: StreamInfo) => time(s.created_ms) },
+  { name: "Capacity mode", cell: (s: StreamInfo) => (s.on_demand ? "on demand" : "provisioned") },
+  { name: "Retention", cell: (s: StreamInfo) => duration(s.retention_hours * 3600000) },
+  { name: "Created", cell: (s: StreamInfo) => time(s.created_ms) },
 ];
 
 export async function allStreams(signal?: AbortSignal): Promise<StreamInfo[]> {
@@ -53,8 +53,8 @@ function createForm(): HTMLElement {
         shards.disabled = mode.value === "on";
       },
     },
-    h("option", { value: "off" }, "as many shards as I say"),
-    h("option", { value: "on" }, "on demand"),
+    h("option", { value: "off" }, "Provisioned"),
+    h("option", { value: "on" }, "On demand"),
   );
   const shards = h("input", {
     name: "shards",
@@ -68,7 +68,7 @@ function createForm(): HTMLElement {
   return h(
     "details.card.spaced",
     {},
-    h("summary", {}, "Make a stream"),
+    h("summary", {}, "Create stream"),
     h(
       "form.row",
       {
@@ -86,9 +86,9 @@ function createForm(): HTMLElement {
         },
       },
       h("label", {}, "Name", name),
-      h("label", {}, "Scaling", mode),
+      h("label", {}, "Capacity mode", mode),
       h("label", {}, "Shards", shards),
-      h("button.main", { type: "submit" }, "Make it"),
+      h("button.main", { type: "submit" }, "Create"),
     ),
     errorView,
   );
@@ -103,9 +103,9 @@ function byName(): HTMLElement {
     h(
       "p",
       {},
-      "The list of streams needs the right ",
+      "Listing streams requires the permission ",
       h("code", {}, "kinesis:ListStreams"),
-      ", which you do not have. A stream that you have rights to opens by its name.",
+      ". To open a stream that you have access to, enter its name.",
     ),
     form(
       "Open",
@@ -129,7 +129,7 @@ export function streams(where: Where): Page {
   const close = poll(
     5000,
     async (signal) =>
-      update(body, table(columns, await allStreams(signal), "There is no stream yet.")),
+      update(body, table(columns, await allStreams(signal), "No streams yet.")),
     errorView.show,
   );
   return {

@@ -28,7 +28,7 @@ export function usage(_: Where): Page {
     "select",
     { name: "days", onchange: () => restart() },
     [
-      [1, "the last day"],
+      [1, "24 hours"],
       [7, "7 days"],
       [30, "30 days"],
     ].map(([n, t]) => h("option", { value: n }, t)),
@@ -85,7 +85,7 @@ export function usage(_: Where): Page {
               },
             ],
             subjects,
-            "Nothing was used.",
+            "No usage in this period.",
           ),
         );
       },
@@ -97,7 +97,7 @@ export function usage(_: Where): Page {
     element: h(
       "div",
       {},
-      h("div.head", {}, h("h1", {}, "Usage"), h("label.line", {}, "in", days)),
+      h("div.head", {}, h("h1", {}, "Usage"), h("label.line", {}, "Period", days)),
       errorView.element,
       body,
     ),
