@@ -20,8 +20,21 @@ const HEIGHT = 170;
 const DAY_S = 86400;
 const powers = Array.from({ length: 50 }, (_, i) => 2 ** i);
 
-/** Creates a chart. With `binary`, the y axis has ticks at round numbers of KiB and MiB. */
-export function chart(title: string, text: (n: number) => string, binary = false): Chart {
+export interface ChartOptions {
+  /** Puts the ticks of the y axis at round numbers of KiB and MiB. */
+  binary?: boolean;
+  /** The summary while all values are zero. */
+  empty?: string;
+  /** The least time that the x axis covers, in seconds. */
+  spanMinS?: number;
+}
+
+export function chart(
+  title: string,
+  text: (n: number) => string,
+  options: ChartOptions = {},
+): Chart {
+  const { binary = false, empty = "No activity in this period.", spanMinS = 0 } = options;
   const container = h("div.plot");
   const summary = h("p.quiet");
   const probe = h("span", { hidden: true });
@@ -50,16 +63,27 @@ export function chart(title: string, text: (n: number) => string, binary = false
         height: HEIGHT,
         tzDate: (s) => uPlot.tzDate(new Date(s * 1000), "Etc/UTC"),
         cursor: { y: false, points: { size: 6 } },
-        scales: { y: { range: (_, __, most) => [0, Math.max(most * 1.1, 1)] } },
+        scales: {
+          x: {
+            range: (_, from, to) => {
+              // uPlot widens the range of a single point to days.
+              const only = shown?.times.length === 1 ? shown.times[0] : undefined;
+              const [first, last] = [only ?? from, only ?? to];
+              return [Math.min(first, last - spanMinS), last];
+            },
+          },
+          y: { range: (_, __, most) => [0, Math.max(most * 1.1, 1)] },
+        },
         axes: [
           {
             ...axis,
             size: 28,
+            space: 70,
             values: (_, ticks, __, ___, step) =>
               ticks.map((s) =>
                 step >= DAY_S || s % DAY_S === 0
                   ? time(s * 1000).slice(5, 10)
-                  : time(s * 1000).slice(11, 16),
+                  : time(s * 1000).slice(11, step < 60 ? 19 : 16),
               ),
           },
           {
@@ -71,7 +95,7 @@ export function chart(title: string, text: (n: number) => string, binary = false
           },
         ],
         series: [
-          { value: "{YYYY}-{MM}-{DD} {HH}:{mm}", label: "UTC" },
+          { value: "{YYYY}-{MM}-{DD} {HH}:{mm}:{ss}", label: "UTC" },
           ...shown.lines.map((l) => {
             const stroke = color(l.color);
             return {
@@ -106,14 +130,10 @@ export function chart(title: string, text: (n: number) => string, binary = false
       else draw();
       // A text summary, for screen readers and for exact values.
       const nothing = lines.every((l) => l.values.every((v) => !v));
-      fill(
-        summary,
-        nothing
-          ? "No activity in this period. Metrics are updated once a minute."
-          : lines
-              .map((l) => `${l.name}: peak ${text(Math.max(0, ...l.values.map((v) => v ?? 0)))}`)
-              .join(" · "),
-      );
+      const unknown = lines.every((l) => l.values.every((v) => v === null));
+      const peak = (l: Line): string => text(Math.max(0, ...l.values.map((v) => v ?? 0)));
+      const peaks = lines.map((l) => `${l.name}: peak ${peak(l)}`).join(" · ");
+      fill(summary, unknown ? "No data yet." : nothing ? empty : peaks);
     },
     close(): void {
       resized.disconnect();

@@ -67,8 +67,9 @@ async function history(
 
 export function traffic(streams: (signal: AbortSignal) => Promise<string[]>, about = ""): Page {
   const errorView = errorBanner();
-  const volume = chart("Bytes per second", bytes, true);
-  const records = chart("Records per second", number);
+  const empty = "No activity in this period. Metrics are updated once a minute.";
+  const volume = chart("Bytes per second", bytes, { binary: true, empty });
+  const records = chart("Records per second", number, { empty });
   const span = h(
     "select",
     { name: "span", onchange: () => restart() },

@@ -1,4 +1,5 @@
 // The Applications page: consumer groups and their lag, including those with no running instance.
+import { applicationActivity } from "../activity";
 import { call } from "../api";
 import { h, update } from "../dom";
 import { duration, number, plural } from "../format";
@@ -55,15 +56,18 @@ function lagFigure(a: Application): HTMLElement {
     : figure(duration(b.ms), `behind, ${plural(b.records, "record")}`);
 }
 
-function detail(name: string): Page {
+function detail(name: string, where: Where): Page {
   const errorView = errorBanner();
+  const summary = h("div");
+  const charts = applicationActivity(where.session, name);
   const body = h("div");
   const close = poll(
     2000,
     async (signal) => {
       const a = await describe(name, signal);
+      charts.add(a);
       update(
-        body,
+        summary,
         h(
           "div.figures",
           {},
@@ -73,6 +77,9 @@ function detail(name: string): Page {
           figure(a.streams.join(", "), "reads"),
         ),
         a.notes.map((n) => h("div.verdict.warn", {}, n)),
+      );
+      update(
+        body,
         card(
           "Leases",
           table(
@@ -115,14 +122,19 @@ function detail(name: string): Page {
       {},
       h("div.head", {}, h("h1", {}, name), h("span.quiet", {}, "application")),
       errorView.element,
+      summary,
+      charts.element,
       body,
     ),
-    close,
+    close(): void {
+      close();
+      charts.close();
+    },
   };
 }
 
 export function applications(where: Where): Page {
-  if (where.path[0] !== undefined) return detail(where.path[0]);
+  if (where.path[0] !== undefined) return detail(where.path[0], where);
   const errorView = errorBanner();
   const body = h("section.card");
   const close = poll(
