@@ -1,27 +1,47 @@
 // The Streams page: the list of streams, or the stream that the path names.
-import { type ApiError, call } from "../api";
+import { type ApiError, call, type Session } from "../api";
 import { fill, h, update } from "../dom";
-import { duration, number, time } from "../format";
+import { bytes, duration, number, time } from "../format";
 import { type Page, poll } from "../live";
 import type { Where } from "../pages";
-import { form, table, tag, errorBanner } from "../parts";
+import { type Column, form, table, tag, errorBanner } from "../parts";
+import { estimateSizes, type WriteRate, writeRates } from "../stream_stats";
 import type { StreamInfo } from "../types";
 import { stream } from "./stream";
 
-const columns = [
-  {
-    name: "Stream",
-    cell: (s: StreamInfo) => h("a", { href: `#/streams/${encodeURIComponent(s.name)}` }, s.name),
-  },
-  {
-    name: "State",
-    cell: (s: StreamInfo) => tag(s.status.toLowerCase(), s.status === "ACTIVE" ? "good" : "warn"),
-  },
-  { name: "Shards", cell: (s: StreamInfo) => number(s.shard_count), number: true },
-  { name: "Capacity mode", cell: (s: StreamInfo) => (s.on_demand ? "on demand" : "provisioned") },
-  { name: "Retention", cell: (s: StreamInfo) => duration(s.retention_hours * 3600000) },
-  { name: "Created", cell: (s: StreamInfo) => time(s.created_ms) },
-];
+const POLL_MS = 5000;
+const SIZES_MS = 30000;
+const PAGE_ROWS = 50;
+
+type RateOf = (name: string) => WriteRate | null | undefined;
+
+function columns(rateOf: RateOf, sizes: Map<string, number>): Column<StreamInfo>[] {
+  const rate = (s: StreamInfo, format: (r: WriteRate) => string): string => {
+    const r = rateOf(s.name);
+    return r ? format(r) : "–";
+  };
+  const size = (s: StreamInfo): string => (sizes.has(s.id) ? bytes(sizes.get(s.id)!) : "–");
+  return [
+    {
+      name: "Stream",
+      cell: (s) => h("a.name", { href: `#/streams/${encodeURIComponent(s.name)}` }, s.name),
+    },
+    {
+      name: "State",
+      cell: (s) => [
+        tag(s.status.toLowerCase(), s.status === "ACTIVE" ? "good" : "warn"),
+        (rateOf(s.name)?.throttled ?? 0) > 0 && [" ", tag("throttled", "warn")],
+      ],
+    },
+    { name: "Written", cell: (s) => rate(s, (r) => `${bytes(r.bytes)}/s`), number: true },
+    { name: "Records/s", cell: (s) => rate(s, (r) => number(r.records)), number: true },
+    { name: "Size", cell: size, number: true },
+    { name: "Shards", cell: (s) => number(s.shard_count), number: true },
+    { name: "Capacity mode", cell: (s) => (s.on_demand ? "on demand" : "provisioned") },
+    { name: "Retention", cell: (s) => duration(s.retention_hours * 3600000) },
+    { name: "Created", cell: (s) => time(s.created_ms) },
+  ];
+}
 
 export async function allStreams(signal?: AbortSignal): Promise<StreamInfo[]> {
   const found: StreamInfo[] = [];
@@ -117,6 +137,73 @@ function byName(): HTMLElement {
   );
 }
 
+/** Lists the streams page by page. Rates and sizes are requested only for the page that is shown. */
+function streamList(session: Session): Page & { filter: HTMLElement } {
+  const errorView = errorBanner();
+  const body = h("section.card", {}, h("p.empty", {}, "Loading…"));
+  const rates = writeRates(session);
+  let all: StreamInfo[] | null = null;
+  let sizes = new Map<string, number>();
+  let sized = { at: -Infinity, ids: "" };
+  let first = 0; // index of the page's first row
+  const filter = h("input", { name: "filter", type: "search", size: 20, oninput: () => turn(0) });
+  const matching = (): StreamInfo[] =>
+    (all ?? []).filter((s) => s.name.toLowerCase().includes(filter.value.trim().toLowerCase()));
+  const shown = (): StreamInfo[] => matching().slice(first, first + PAGE_ROWS);
+  const turn = (to: number): void => {
+    first = to;
+    draw();
+  };
+  const pager = (count: number): HTMLElement => {
+    const button = (label: string, to: number): HTMLElement =>
+      h("button.small", { disabled: to < 0 || to >= count, onclick: () => turn(to) }, label);
+    const range = `${number(first + 1)} to ${number(first + shown().length)} of ${number(count)}`;
+    const [previous, next] = [
+      button("Previous", first - PAGE_ROWS),
+      button("Next", first + PAGE_ROWS),
+    ];
+    return h("div.row", {}, previous, h("span", { role: "status" }, range), next);
+  };
+  const draw = (): void => {
+    if (all === null) return;
+    const count = matching().length;
+    if (first >= count) first = 0;
+    const empty = all.length === 0 ? "No streams yet." : "No stream matches the filter.";
+    const note = "Size is the uncompressed data written within the retention period, per replica.";
+    update(
+      body,
+      table(columns(rates.get, sizes), shown(), empty),
+      count > PAGE_ROWS && pager(count),
+      count > 0 && h("p.quiet.note", {}, `${note} It is updated once a minute.`),
+    );
+  };
+  const close = poll(
+    POLL_MS,
+    async (signal) => {
+      all = await allStreams(signal);
+      draw();
+      const page = shown();
+      await rates.refresh(
+        page.map((s) => s.name),
+        signal,
+      );
+      draw();
+      const ids = page.map((s) => s.id).join();
+      const current = ids === sized.ids && performance.now() - sized.at < SIZES_MS;
+      if (current || !session.may["sluice:GetUsage"]) return;
+      sizes = await estimateSizes(page, signal);
+      sized = { at: performance.now(), ids };
+      draw();
+    },
+    errorView.show,
+  );
+  return {
+    element: h("div", {}, errorView.element, body),
+    filter: h("label.line", {}, "Filter", filter),
+    close,
+  };
+}
+
 export function streams(where: Where): Page {
   if (where.path[0] !== undefined) return stream(where, where.path[0]);
   const create =
@@ -124,16 +211,7 @@ export function streams(where: Where): Page {
   const head = h("div.head", {}, h("h1", {}, "Streams"));
   if (!where.session.may["kinesis:ListStreams"])
     return { element: h("div", {}, head, create, byName()), close: () => undefined };
-  const errorView = errorBanner();
-  const body = h("section.card");
-  const close = poll(
-    5000,
-    async (signal) =>
-      update(body, table(columns, await allStreams(signal), "No streams yet.")),
-    errorView.show,
-  );
-  return {
-    element: h("div", {}, head, errorView.element, create, body),
-    close,
-  };
+  const list = streamList(where.session);
+  head.append(h("span.grow"), list.filter);
+  return { element: h("div", {}, head, create, list.element), close: list.close };
 }

@@ -1,0 +1,94 @@
+// The throughput and size of many streams at once, for the stream list and the pipeline view.
+import { call, nodeTime, type Session } from "./api";
+import { may } from "./may";
+import { type Rotation, rotation } from "./rotation";
+import type { ShardHeat, StreamInfo, StreamLoad } from "./types";
+
+/** Accepted and throttled writes per second, averaged over about a minute. */
+export interface WriteRate {
+  bytes: number;
+  records: number;
+  throttled: number;
+  shards: number;
+}
+
+const LOADS_PER_POLL = 12;
+const SHARDS_PER_COST = 100; // a response grows with the number of shards
+const RETENTIONS_MAX = 8;
+const USAGE_PAGES_MAX = 10;
+const HOUR_MS = 3600000;
+
+async function requestRate(name: string, signal: AbortSignal): Promise<WriteRate> {
+  const { shards } = await call<StreamLoad>("stream_load", { name }, signal);
+  if (!shards.some((s) => s.known)) throw new Error("no shard has reported its load");
+  const sum = (field: Extract<keyof ShardHeat, `${string}_per_s`>): number =>
+    shards.reduce((n, s) => n + (s.heat?.[field] ?? 0), 0);
+  const throttled = sum("refused_records_per_s");
+  return {
+    bytes: Math.max(0, sum("bytes_per_s") - sum("refused_bytes_per_s")),
+    records: Math.max(0, sum("records_per_s") - throttled),
+    throttled,
+    shards: shards.length,
+  };
+}
+
+/** Tracks the write rates of the streams that the user may monitor. */
+export function writeRates(session: Session): Rotation<WriteRate> {
+  const rates = rotation(LOADS_PER_POLL, requestRate, (r) => 1 + r.shards / SHARDS_PER_COST);
+  return {
+    get: rates.get,
+    async refresh(names, signal): Promise<void> {
+      const checks = names.map((name) => ({ request: "stream_load", message: { name } }));
+      const allowed = await may(session, ...checks);
+      await rates.refresh(
+        names.filter((_, i) => allowed[i]),
+        signal,
+      );
+    },
+  };
+}
+
+interface UsagePage {
+  subjects: { stream_id: string; consumer: string; rows: { bytes_in: number }[] }[];
+  next: string;
+}
+
+/** Returns the bytes written to each stream since `fromMs`, by id; null if there are too many. */
+async function bytesSince(
+  fromMs: number,
+  signal: AbortSignal,
+): Promise<Map<string, number> | null> {
+  const written = new Map<string, number>();
+  for (let pages = 0, after = ""; pages < USAGE_PAGES_MAX; pages++) {
+    const page = await call<UsagePage>("usage", { from_ms: fromMs, by: "TOTAL", after }, signal);
+    for (const s of page.subjects.filter((x) => x.consumer === ""))
+      written.set(
+        s.stream_id,
+        s.rows.reduce((n, r) => n + r.bytes_in, 0),
+      );
+    if (page.next === "") return written;
+    after = page.next;
+  }
+  return null;
+}
+
+/**
+ * Estimates the size of streams as the bytes written within their retention period, according to
+ * the usage ledger. Returns the sizes by stream id, with one request for each distinct retention.
+ */
+export async function estimateSizes(
+  streams: StreamInfo[],
+  signal: AbortSignal,
+): Promise<Map<string, number>> {
+  const now = nodeTime();
+  // Streams that are younger than their retention share a request.
+  const retentionOf = (s: StreamInfo): number =>
+    now - s.created_ms < s.retention_hours * HOUR_MS ? Infinity : s.retention_hours;
+  const sizes = new Map<string, number>();
+  for (const hours of [...new Set(streams.map(retentionOf))].slice(0, RETENTIONS_MAX)) {
+    const written = await bytesSince(Math.max(1, Math.round(now - hours * HOUR_MS)), signal);
+    for (const s of streams)
+      if (written && retentionOf(s) === hours) sizes.set(s.id, written.get(s.id) ?? 0);
+  }
+  return sizes;
+}
