@@ -6,6 +6,7 @@ import { applications } from "./pages/applications";
 import { audit } from "./pages/audit";
 import { jobPages } from "./pages/jobs";
 import { overview } from "./pages/overview";
+import { pipeline } from "./pages/pipeline";
 import { sql } from "./pages/sql";
 import { streams } from "./pages/streams";
 import { usage } from "./pages/usage";
@@ -25,6 +26,7 @@ export interface PageKind {
 
 export const pages: PageKind[] = [
   { path: "", name: "Overview", action: "sluice:GetClusterStatus", open: overview },
+  { path: "pipeline", name: "Pipeline", action: "kinesis:ListStreams", open: pipeline },
   { path: "streams", name: "Streams", action: null, open: streams },
   { path: "applications", name: "Applications", action: "kinesis:ListStreams", open: applications },
   ...jobPages,

@@ -1,5 +1,6 @@
 // Pages for jobs: deliveries, functions, mappings and queries. Every kind has a state, a log and
 // the same life cycle.
+import { jobActivity } from "../activity";
 import { type ApiError, call, type Session } from "../api";
 import { type Child, fill, h, update } from "../dom";
 import { ago, bytes, number, time } from "../format";
@@ -95,20 +96,6 @@ async function all(k: Kind, signal: AbortSignal): Promise<Row[]> {
   }
 }
 
-export interface Stuck { name: string; href: string; reason: string }
-/** Returns the jobs that are stuck and need attention. */
-export async function stuckJobs(who: Session, signal: AbortSignal): Promise<Stuck[]> {
-  const found: Stuck[] = [];
-  for (const k of kinds.filter((x) => who.may[x.action])) {
-    for (const [j, status] of await all(k, signal)) {
-      const href = `#/${k.path}/${encodeURIComponent(j.name)}`;
-      if (status.state !== "STUCK") continue;
-      found.push({ name: `${k.noun} ${j.name}`, href, reason: status.reason });
-    }
-  }
-  return found;
-}
-
 /** Returns the streams that a job reads and writes. */
 function streamsOf(j: Job): Sampled[] {
   const out = j.query?.outputs.map((o) => o.stream) ?? [];
@@ -192,6 +179,8 @@ function detail(k: Kind, name: string, where: Where): Page {
   const errorView = errorBanner();
   const title = h("span");
   const buttons = h("span");
+  const summary = h("div");
+  const charts = jobActivity(where.session, k.noun, name);
   const body = h("div");
   const change = (what: string): void => {
     void call("job_change", { change: what, job: { kind: k.kind, name } }).then(
@@ -230,11 +219,15 @@ function detail(k: Kind, name: string, where: Where): Page {
         allowed[0] && !j.deleting && h("button", { onclick: () => change(j.paused ? "RESUME" : "PAUSE") }, j.paused ? "Resume" : "Pause"), " ",
         allowed[1] && !j.deleting && h("button", { onclick: () => { if (window.confirm(`Delete ${k.noun} ${name}?`)) change("DELETE"); } }, "Delete"),
       );
+      charts.add(status);
       update(
-        body,
+        summary,
         reason(status),
         Boolean(status.waits_for) && h("p", {}, h("b", {}, "Waiting: "), status.waits_for ?? ""),
         figures(k, status),
+      );
+      update(
+        body,
         h(
           "div.cards",
           {},
@@ -267,9 +260,10 @@ function detail(k: Kind, name: string, where: Where): Page {
     errorView.show,
   );
   return {
-    element: h("div", {}, h("div.head", {}, h("h1", {}, name), title, h("span.grow"), buttons), errorView.element, calls, body, newest),
+    element: h("div", {}, h("div.head", {}, h("h1", {}, name), title, h("span.grow"), buttons), errorView.element, calls, summary, charts.element, body, newest),
     close(): void {
       close();
+      charts.close();
       sampled?.close();
     },
   };

@@ -1,16 +1,17 @@
 // The Overview page: cluster health, nodes, and recovery in progress.
 import { ApiError, call } from "../api";
 import { cluster, consoleOf, subscribe } from "../cluster";
-import { h, update } from "../dom";
+import { type Child, h, update } from "../dom";
 import { events, timeline, type TimelineEvent } from "../events";
 import { bytes, number, plural } from "../format";
 import { type Page, poll } from "../live";
 import { may as allowed } from "../may";
 import type { Where } from "../pages";
 import { type Column, figure, table, tag, errorBanner } from "../parts";
+import { monitor } from "../pipeline/monitor";
+import { recordErrors, type StuckJob, stuckJobs } from "../pipeline/record_errors";
 import { traffic } from "../traffic";
 import type { ClusterStatus, NodeInfo, ShardInfo, StreamInfo, StreamLoad } from "../types";
-import { type Stuck, stuckJobs } from "./jobs";
 
 const STREAMS_MAX = 100; // in the charts
 // Streams checked for events and degraded shards; those with the most shards first.
@@ -181,7 +182,7 @@ async function degraded(
 }
 
 interface Known {
-  stuck: Stuck[];
+  stuck: StuckJob[];
   degraded: DegradedShards[];
 }
 
@@ -190,6 +191,7 @@ function body(
   own: number,
   nodeAction: NodeAction,
   { stuck, degraded }: Known,
+  errors: Child,
 ): HTMLElement {
   const v = evaluateHealth(s, stuck.length);
   const sum = (f: "bytes_per_s" | "records_per_s"): number =>
@@ -232,10 +234,7 @@ function body(
         "nodes up",
       ),
       figure(number(s.streams), s.streams === 1 ? "stream" : "streams"),
-      figure(
-        number(s.shards),
-        `${s.shards === 1 ? "shard" : "shards"} (including internal)`,
-      ),
+      figure(number(s.shards), `${s.shards === 1 ? "shard" : "shards"} (including internal)`),
       figure(number(s.shards_without_leader), "leaderless"),
       figure(number(s.under_replicated), "under-replicated"),
     ),
@@ -258,6 +257,7 @@ function body(
       h("h2", {}, "Nodes"),
       table(columns(s, own, nodeAction), s.nodes, "No nodes yet."),
     ),
+    errors,
     s.shards_without_leader + s.under_replicated > 0 &&
       degraded.length > 0 &&
       h(
@@ -327,8 +327,10 @@ export function overview(where: Where): Page {
       past,
       newest.length > 0 && h("section.card", {}, h("h2", {}, "Recent events"), timeline(newest)),
     );
-    if (cluster.status)
-      update(content, body(cluster.status, where.session.node, nodeAction, known));
+    if (!cluster.status) return;
+    known.stuck = stuckJobs(jobs);
+    const errors = recordErrors(jobs);
+    update(content, body(cluster.status, where.session.node, nodeAction, known, errors));
   };
   const errorView = errorBanner();
   const change = async (n: NodeInfo, kind: "DRAIN" | "UNDRAIN"): Promise<void> => {
@@ -369,16 +371,16 @@ export function overview(where: Where): Page {
     may["kinesis:ListStreams"]
       ? (await largest(signal)).filter((s) => s.shard_count <= SHARDS_MAX).slice(0, INSPECTED_MAX)
       : [];
+  const jobs = monitor(where.session, {
+    intervalMs: 15000,
+    shown: () => [],
+    backgroundMs: 0,
+    onChange: draw,
+    onError: logError,
+  });
   const stops = [
+    jobs.close,
     subscribe(draw),
-    poll(
-      15000,
-      async (signal) => {
-        known.stuck = await stuckJobs(where.session, signal);
-        draw();
-      },
-      logError,
-    ),
     poll(
       5000,
       async (signal) => {

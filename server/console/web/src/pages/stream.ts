@@ -7,6 +7,7 @@ import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
 import { card, figure, table, tag, errorBanner } from "../parts";
+import { streamFlows } from "../pipeline/stream_flows";
 import { records } from "../records";
 import { color, heat, legend, lineage, rangeBar } from "../shards";
 import { traffic } from "../traffic";
@@ -81,9 +82,7 @@ function list(s: StreamInfo, load: StreamLoad, actions: ReshardActions): HTMLEle
     h(
       "h2",
       {},
-      shown.length < ordered.length
-        ? `The ${SHARDS_LISTED} busiest shards`
-        : "Open shards",
+      shown.length < ordered.length ? `The ${SHARDS_LISTED} busiest shards` : "Open shards",
     ),
     table<ShardInfo>(
       [
@@ -141,7 +140,13 @@ function list(s: StreamInfo, load: StreamLoad, actions: ReshardActions): HTMLEle
   );
 }
 
-function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardActions): Child {
+/** Returns the key figures and the details, between which the page lists writers and readers. */
+function shape(
+  s: StreamInfo,
+  load: StreamLoad,
+  width: number,
+  actions: ReshardActions,
+): [Child, Child] {
   const open = s.shards.filter((x) => x.open).length;
   const sum = (f: "bytes_per_s" | "records_per_s" | "refused_records_per_s"): number =>
     load.shards.reduce((n, x) => n + (x.heat?.[f] ?? 0), 0);
@@ -158,7 +163,7 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardA
     .slice(0, KEYS_LISTED);
   const refused = sum("refused_records_per_s");
   const done = events(load);
-  return [
+  const summary = [
     refused > 0 &&
       h(
         "div.verdict.warn",
@@ -198,6 +203,8 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardA
       figure(`${number(refused)}/s`, "throttled"),
       figure(open, open === 1 ? "open shard" : "open shards"),
     ),
+  ];
+  const details = [
     h(
       "section.card.spaced",
       {},
@@ -233,6 +240,7 @@ function shape(s: StreamInfo, load: StreamLoad, width: number, actions: ReshardA
       ),
     list(s, load, actions),
   ];
+  return [summary, details];
 }
 
 const describe = (s: StreamInfo): string =>
@@ -249,7 +257,10 @@ function shards(
   onDescribed: (s: StreamInfo) => void,
   errorView: (e: ApiError | null) => void,
 ): Page {
+  const top = h("div");
   const body = h("div");
+  const flows = streamFlows(where.session, name);
+  flows.element.hidden = true; // until the stream is known to exist
   const actions: ReshardActions = {
     split: false,
     merge: false,
@@ -275,22 +286,23 @@ function shards(
       ]);
       const s = described.stream;
       onDescribed(s);
-      update(
-        body,
-        shape(
-          s,
-          load,
-          Math.max(220, body.clientWidth - 38),
-          s.on_demand ? { ...actions, split: false, merge: false } : actions,
-        ),
+      const [summary, details] = shape(
+        s,
+        load,
+        Math.max(220, body.clientWidth - 38),
+        s.on_demand ? { ...actions, split: false, merge: false } : actions,
       );
+      update(top, summary);
+      update(body, details);
+      flows.element.hidden = false;
     },
     errorView,
   );
   return {
-    element: h("div", {}, body, charts?.element),
+    element: h("div", {}, top, flows.element, body, charts?.element),
     close(): void {
       close();
+      flows.close();
       charts?.close();
     },
   };
