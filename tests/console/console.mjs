@@ -2,71 +2,28 @@
 // for its expected content.
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import {
+  accessible,
+  check,
+  clean,
+  clippedTables,
+  env,
+  finish,
+  go,
+  must,
+  nodes,
+  open,
+  see,
+  signIn,
+} from "./browser.mjs";
 
-const env = process.env;
-const require = createRequire(`${env.CONSOLE_MODULES}/`);
-const { chromium } = require("playwright-core");
-const axe = readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
-const nodes = env.ADMIN_ENDPOINTS.split(",");
 const looker = JSON.parse(readFileSync(env.CONSOLE_LOOKER, "utf8"));
 const writer = JSON.parse(readFileSync(env.CONSOLE_WRITER, "utf8"));
-const WAIT_MS = 30000;
 // Timeout factor, as in common.bash: the timeouts are for an idle machine, and a busy one is
 // slower.
 const PATIENCE = 5;
 
-let failures = 0;
-async function check(what, f) {
-  const from = Date.now();
-  try {
-    await f();
-    console.log(`ok ${what} (${Date.now() - from} ms)`);
-  } catch (e) {
-    failures++;
-    console.log(`FAIL: ${what}: ${String(e.message ?? e).split("\n").slice(0, 6).join(" | ")}`);
-  }
-}
-const must = (yes, why) => { if (!yes) throw new Error(why); };
-
-const browser = await chromium.launch({
-  executablePath: env.CONSOLE_CHROMIUM,
-  args: ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-sandbox"],
-});
-
-/** Opens a new page that records events which must never occur. */
-async function open(at, options = {}) {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 860 }, ...options });
-  context.setDefaultTimeout(WAIT_MS);
-  const page = await context.newPage();
-  page.wrong = [];
-  page.on("pageerror", (e) => page.wrong.push(`error: ${e.message}`));
-  page.on("request", (r) => new URL(r.url()).origin === at || page.wrong.push(`a request to ${r.url()}`));
-  page.on("console", (m) => /Content Security Policy/.test(m.text()) && page.wrong.push(m.text()));
-  page.asked = [];
-  page.on("dialog", (d) => page.asked.push(d.message()));
-  page.on("dialog", (d) => (/^(Split|Merge) shard|^Move all replicas/.test(d.message()) ? d.accept() : (page.wrong.push(`dialog: ${d.message()}`), d.dismiss())));
-  await page.goto(at);
-  return page;
-}
-async function signIn(page, key, secret) {
-  await page.fill("[name=access_key]", key);
-  await page.fill("[name=secret]", secret);
-  await page.click("button[type=submit]");
-}
-const go = (page, route) => page.evaluate((r) => { location.hash = r; }, route);
-const see = (page, text) => page.locator("#app").getByText(text).first().waitFor();
-const clean = (page) => must(page.wrong.length === 0, page.wrong.join("; "));
-
 const put = (stream, key, lines) => execFileSync(env.CONSOLE_SLUICE, ["put", stream, "--key", key], { input: `${lines}\n`, stdio: ["pipe", "ignore", "ignore"] });
-
-/** Checks that axe finds no serious violation. In dark mode only the colors differ. */
-async function accessible(page, dark = false) {
-  await page.evaluate(`window.axe ?? (() => { ${axe} })()`);
-  const found = await page.evaluate((d) => window.axe.run(document, { resultTypes: ["violations"], ...(d ? { runOnly: ["color-contrast", "link-in-text-block"] } : {}) }), dark);
-  const serious = found.violations.filter((v) => ["serious", "critical"].includes(v.impact));
-  must(serious.length === 0, serious.map((v) => `${v.id}: ${v.nodes.slice(0, 2).map((n) => `${n.html.slice(0, 120)} ${n.any[0]?.message ?? ""}`).join(", ")}`).join("; "));
-}
 
 /**
  * Each page, with content that only real data produces. Some are also checked in dark mode;
@@ -94,23 +51,6 @@ const pages = [
   ["#/audit", "kinesis:CreateStream"],
 ];
 
-if (env.CONSOLE_PICTURES) {
-  const other = await open(nodes[0], { deviceScaleFactor: 1.5, reducedMotion: "reduce" });
-  await signIn(other, env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY);
-  for (const [route, name, text, height] of [["#/", "cluster", "Traffic", 900], ["#/streams/visits", "stream", "Traffic", 1000], ["#/streams/visits?tab=records", "records", "newest first", 620]]) {
-    await other.setViewportSize({ width: 1200, height });
-    await go(other, route);
-    await see(other, text);
-    if (name === "cluster") await other.selectOption("[name=span]", "0.25");
-    if (name === "records") await other.locator("table.records button").nth(2).click();
-    await other.waitForTimeout(3000);
-    await other.screenshot({ path: `${env.CONSOLE_PICTURES}/console-${name}.png` });
-  }
-  await other.context().close();
-  await browser.close();
-  process.exit(failures > 0 ? 1 : 0);
-}
-
 const page = await open(nodes[0], { reducedMotion: "reduce" });
 await check("a wrong secret is refused", async () => {
   await signIn(page, env.AWS_ACCESS_KEY_ID, "wrong");
@@ -135,7 +75,9 @@ for (const [route, text, dark] of pages) {
     await see(page, text);
     const wide = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
     const here = await page.evaluate(() => document.querySelector(".side nav [aria-current]").getBoundingClientRect().right - innerWidth);
+    const clipped = await clippedTables(page);
     await page.setViewportSize({ width: 1280, height: 860 });
+    must(clipped.length === 0, `tables scroll sideways on a phone: ${clipped}`);
     must(here <= 0, "the menu hides where one is");
     must(wide <= 0, `${wide} pixels wider than a phone`);
     clean(page);
@@ -384,5 +326,4 @@ await check("the only node that is left tells what that means", async () => {
   await see(other, /^All \d+ shards have no leader/);
   clean(other);
 });
-await browser.close();
-process.exit(failures > 0 ? 1 : 0);
+await finish();

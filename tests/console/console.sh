@@ -1,7 +1,6 @@
 #!/bin/bash
 # Tests the web console in a browser against three real nodes: sign-in, each page with real data, a
 # user with few permissions, a read-only console, and node failures.
-#   tests/console/console.sh --pictures   also updates the screenshots in deploy/manual/console.md
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/../integration/common.bash"
 
@@ -13,10 +12,8 @@ node=$(echo "$modules"/node_modules/node-linux-*/bin/node)
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAIL: DuckDB's library cannot be had"; exit 1; }
 export SLUICE_DUCKDB # for the workers
 
-pictures=()
-[ "${1:-}" = --pictures ] && pictures=(--set time-scale=60) # streams shrink after seconds
 dir=$work/cluster
-must "three nodes start" cluster_up "$dir" --nodes 3 --workers 1 "${pictures[@]}"
+must "three nodes start" cluster_up "$dir" --nodes 3 --workers 1
 must "a stream" "$sluice" stream create orders --shards 4 --tags team=shop
 check "a shard is split" "$sluice" shard split orders 1
 check "another is merged" "$sluice" shard merge orders 2 3
@@ -64,23 +61,5 @@ check "a stranger's does not" jq -e '.error == "UNAUTHENTICATED"' <(session --ce
 echo "console = read-only" >>"$dir/node-3/config"
 must "the third node comes back" "$cluster" start 3 --dir "$dir"
 
-if [ ${#pictures[@]} -gt 0 ]; then # the charts need a few minutes of traffic
-    "$sluice" delivery pause archive
-    "$sluice" stream create visits --on-demand
-    say "writing records for three minutes"
-    awk 'BEGIN { for (t = 0; ; t++) {
-        for (n = 1100 + 700 * sin(t / 15); n > 0; n--) {
-            c = int(40 * rand() ^ 1.5)
-            printf "{\"visit\": %d, \"customer\": \"customer-%d\", \"region\": \"%s\", \"seconds\": %d.5}\n", t * 2000 + n, c, c % 3 ? "eu" : "us", 200 * rand()
-        }
-        fflush(); system("sleep 1") } }' | "$sluice" put visits --key-regex 'customer-[0-9]+' >/dev/null 2>&1 &
-    started_pids+=("$!")
-    sleep 60
-    "$sluice" stream update visits --warm 7
-    sleep 60
-    "$sluice" stream update visits --warm 0
-    sleep 60
-fi
-
 check "all of it in a browser" env CONSOLE_MODULES="$modules" CONSOLE_CHROMIUM="$chromium" CONSOLE_SLUICE="$sluice" CONSOLE_CLUSTER="$cluster" CONSOLE_DIR="$dir" CONSOLE_LOOKER="$work/looker" CONSOLE_WRITER="$work/writer" \
-    CONSOLE_PICTURES="$([ ${#pictures[@]} -gt 0 ] && echo "$repo/deploy/manual")" "$node" "$repo/tests/console/console.mjs"
+    "$node" "$repo/tests/console/console.mjs"
