@@ -60,6 +60,9 @@ check "a stream that is not there is told" exits 1 "$sluice" sql 'SELECT 1 FROM 
 
 # Declared columns.
 must "another stream" exits 0 "$sluice" stream create typed --shards 1
+check "latest() of an empty stream has no inferred columns" \
+    exits 1 "$sluice" sql 'SELECT id FROM orders JOIN latest(typed) USING (id)'
+check "and the error says why" says 'Stream typed has no records yet.*sluice stream columns typed'
 check "a type that is none is told" exits 1 "$sluice" stream columns typed 'id BIGNIT'
 check "a name that the stream has itself is told" exits 1 "$sluice" stream columns typed 'data JSON'
 check "without records none are found" exits 1 "$sluice" stream columns typed --infer

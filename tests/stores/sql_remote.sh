@@ -91,7 +91,7 @@ check "as is told" says 'needs more than 64 MiB of memory'
 check "files are out of reach" exits 1 "$sluice" sql --remote "SELECT * FROM read_text('/etc/hosts')"
 check "settings are, too" exits 1 "$sluice" sql --remote "SET memory_limit = '100GB'"
 check "a mistake is told" exits 1 "$sluice" sql --remote 'SELECT nothing FROM a'
-check "as it is told anywhere" says 'members of its newest records'
+check "as it is told anywhere" says 'fields of its newest records'
 check "so are names that are too long for an answer" exits 1 "$sluice" sql --remote "SELECT $(seq -f "1 AS \"$(printf '%0200d' 0)%.0f\"" -s, 400)"
 check "in words" says 'too many columns'
 check "one at a time" exits 1 "$sluice" sql --remote 'SELECT 1; SELECT 2'

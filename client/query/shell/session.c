@@ -92,8 +92,8 @@ static void check_case(struct stream_table *const *tables, size_t n, const char 
     for (size_t i = 0; i < n; i++) {
         if (strcasecmp(tables[i]->name, name) == 0 && strcmp(tables[i]->name, name) != 0) {
             err_set(err,
-                    "streams %s and %s differ in their case alone, which SQL does not see: one "
-                    "statement can ask for one of them",
+                    "the names of streams %s and %s differ only in case, which SQL ignores: a "
+                    "statement can read only one of them",
                     tables[i]->name, name);
         }
     }
@@ -281,13 +281,20 @@ static void add_error_hints(struct sql_session *session, char err[ERR_MAX])
 {
     const struct streams *s = &session->streams;
     bool used = false;
+    const char *empty = NULL; /* a stream that has neither declared nor inferred columns */
     for (size_t i = 0; i < s->n_tables; i++) {
-        used |= s->tables[i]->used;
+        const struct stream_table *t = s->tables[i];
+        used |= t->used;
+        empty = t->used && t->declared == NULL && !t->has_records ? t->name : empty;
     }
-    if (used && strstr(err, "Referenced column") != NULL) {
+    if (empty != NULL && strstr(err, "Binder Error") != NULL) {
         err_append(err,
-                   "\nThe columns of a stream are the members of its newest records. Others are "
-                   "there as data->>'NAME'.");
+                   "\nStream %s has no records yet from which to infer its columns. Put a record, "
+                   "or declare them: sluice stream columns %s 'id BIGINT, ...'",
+                   empty, empty);
+    } else if (used && strstr(err, "Referenced column") != NULL) {
+        err_append(err, "\nA stream's columns are inferred from the fields of its newest records. "
+                        "Read other fields with data->>'NAME'.");
     }
     if (strstr(err, "Table with name") != NULL) {
         /* drop DuckDB's suggestion, which would be one of its own tables */
