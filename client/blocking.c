@@ -441,7 +441,8 @@ int sluice_get_stream(struct sluice *s, const char *stream, const struct sluice_
     bool of_one_shard = from->kind == SLUICE_AT_SEQUENCE || from->kind == SLUICE_AFTER_SEQUENCE || from->kind == SLUICE_AT_OFFSET;
     size_t n = info != NULL ? info->n_shards : 0;
     if (of_one_shard && n > 1) {
-        snprintf(s->message, sizeof s->message, "the position is one of a single shard, and the stream has %zu", n);
+        snprintf(s->message, sizeof s->message,
+                 "the position applies to a single shard, but the stream has %zu shards", n);
         code = SLUICE_E_INVALID;
     }
     if (n > 0) {

@@ -137,7 +137,7 @@ static void call_answered(struct request *r, const struct answer *a)
         ProtobufCMessage *reply = answer_unpack(k->reply, a->frame);
         if (reply == NULL) {
             k->maybe = true;
-            call_fail(k, SLUICE_E_PROTOCOL, "malformed answer", "");
+            call_fail(k, SLUICE_E_PROTOCOL, "malformed reply", "");
             return;
         }
         call_finish(k, &(struct sluice_result){.code = 0, .outcome = SLUICE_DONE, .message = "", .hint = "", .attempts = k->attempts,
@@ -204,7 +204,10 @@ static void call_try(struct call *k)
         k->deadline_ns = now + k->timeout_ms * 1000000u; /* counts from the loop's turn, not from a call made outside of it */
     }
     if (now >= k->deadline_ns && k->doubted) {
-        call_fail(k, SLUICE_E_NOT_READY, "no node that can be reached knows the stream, and no newer map tells whether it exists", "");
+        call_fail(k, SLUICE_E_NOT_READY,
+                  "cannot determine whether the stream exists: no reachable node has it, and no "
+                  "newer shard map is available",
+                  "");
         return;
     }
     if (now >= k->deadline_ns) {
@@ -212,7 +215,11 @@ static void call_try(struct call *k)
         char unreachable[sizeof k->last_text];
         nodes_out_of_reach(c, unreachable, sizeof unreachable);
         bool nobody = code == SLUICE_E_NO_CONNECTION || code == SLUICE_E_TIMEOUT;
-        call_fail(k, code, nobody && unreachable[0] != '\0' ? unreachable : k->last_text[0] != '\0' ? k->last_text : "no node answered in time", "");
+        call_fail(k, code,
+                  nobody && unreachable[0] != '\0' ? unreachable
+                  : k->last_text[0] != '\0'        ? k->last_text
+                                                   : "timed out waiting for a reply from a node",
+                  "");
         return;
     }
     if (k->stream != NULL && !k->stream->known) {

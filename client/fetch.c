@@ -44,22 +44,22 @@ const char *batches_check(const uint8_t stream_id[16], uint32_t shard, uint64_t 
         struct batch_header h;
         const char *why = "";
         if (batch_header_decode(&h, data + pos, len - pos, false, &why) != 0 || h.total_len > len - pos) {
-            return "a batch's header is damaged";
+            return "a batch header is corrupt";
         }
         if (!batch_body_ok(data + pos, h.total_len)) {
-            return "a batch is damaged";
+            return "a batch is corrupt";
         }
         if (h.shard != shard || memcmp(h.stream_id, stream_id, sizeof h.stream_id) != 0) {
             return "a batch of another shard was delivered";
         }
         uint64_t end = h.first_offset + h.record_count;
         if (pos == 0 ? h.first_offset > at || end <= at : h.first_offset != at) {
-            return "offsets do not continue: a record would be skipped";
+            return "the offsets have a gap: a record would be skipped";
         }
         at = end;
         pos += h.total_len;
     }
-    return next_offset == at ? NULL : "the answer's next offset does not fit its batches";
+    return next_offset == at ? NULL : "the reply's next offset does not match its batches";
 }
 
 int fetch_reply_check(const struct answer *a, const uint8_t stream_id[16], uint32_t shard, uint64_t offset, bool from_horizon, Sluice__FetchReply **m, const char **why)
@@ -67,13 +67,13 @@ int fetch_reply_check(const struct answer *a, const uint8_t stream_id[16], uint3
     const struct frame *f = a->frame;
     Sluice__FetchReply *reply = (Sluice__FetchReply *)answer_unpack(&sluice__fetch_reply__descriptor, f);
     if (reply == NULL) {
-        *why = "malformed answer to a fetch";
+        *why = "malformed reply to a fetch request";
         return SLUICE_E_CORRUPT;
     }
     int code = 0;
     bool has = f->payload_len >= BATCH_HEADER_SIZE && get_u64((const uint8_t *)f->payload + 16) <= offset;
     if (reply->first_offset > offset && !has && !from_horizon) {
-        *why = "records before the trim horizon were asked for";
+        *why = "the requested records are before the trim horizon";
         code = SLUICE_E_EXPIRED;
     } else {
         uint64_t from = has ? offset : max_u64(offset, reply->first_offset);
@@ -248,7 +248,10 @@ static void fetch_try(struct sluice_fetch *f)
     if (left == 0) {
         char why[sizeof f->last_text];
         nodes_out_of_reach(c, why, sizeof why);
-        const char *message = f->last_text[0] != '\0' ? f->last_text : why[0] != '\0' ? why : "no node of the shard answered in time";
+        const char *message = f->last_text[0] != '\0' ? f->last_text
+                              : why[0] != '\0'
+                                  ? why
+                                  : "timed out waiting for a reply from the shard's nodes";
         fetch_fail(f, f->last_code != 0 ? f->last_code : SLUICE_E_NO_CONNECTION, message, 0);
         return;
     }
@@ -289,12 +292,13 @@ static void fetch_map_changed(struct stream_watch *w, int code, const char *mess
             stream_refresh(f->stream);
         }
     } else if (asked && memcmp(f->stream_id, f->stream->id, sizeof f->stream_id) != 0) {
-        fetch_fail(f, SLUICE_E_NOT_FOUND, "the stream was deleted; another one has its name now", 0);
+        fetch_fail(f, SLUICE_E_NOT_FOUND, "the stream was deleted and recreated", 0);
     } else if (!asked && fetch_map_fits(f)) {
         fetch_try(f);
     } else if (!asked && f->map_tries++ >= MAP_TRIES) {
         bool another = f->incarnation_given && memcmp(f->stream_id, f->stream->id, sizeof f->stream_id) != 0;
-        fetch_fail(f, SLUICE_E_NOT_FOUND, another ? "the stream was deleted; another one has its name now" : "no such shard", 0);
+        fetch_fail(f, SLUICE_E_NOT_FOUND,
+                   another ? "the stream was deleted and recreated" : "no such shard", 0);
     } else if (!asked) {
         stream_refresh(f->stream);
     }

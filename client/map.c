@@ -145,11 +145,11 @@ static const char *map_take(struct stream *s, const Sluice__StreamReply *reply)
 {
     const Sluice__StreamInfo *info = reply->stream;
     if (info == NULL || info->id.len != sizeof s->id) {
-        return "the map names no stream";
+        return "the shard map has no stream";
     }
     for (size_t i = 0; i < info->n_shards; i++) {
         if (info->shards[i]->hash_first.len != 16 || info->shards[i]->hash_last.len != 16) {
-            return "the map has a shard without a range";
+            return "the shard map has a shard without a hash key range";
         }
     }
     bool same = s->known && memcmp(s->id, info->id.data, sizeof s->id) == 0;
@@ -229,7 +229,10 @@ static void refresh_done(const struct sluice_result *r, void *user)
     char missing[200];
     if (code == SLUICE_E_NOT_FOUND) {
         bool delivery = s->name[0] == '>'; /* the stream of its direct puts */
-        snprintf(missing, sizeof missing, delivery ? "there is no delivery '%.128s' that records can be put to" : "there is no stream '%.128s'", s->name + delivery);
+        snprintf(missing, sizeof missing,
+                 delivery ? "there is no delivery '%.128s' that accepts direct puts"
+                          : "there is no stream '%.128s'",
+                 s->name + delivery);
         message = missing;
     }
     if (code == 0) {

@@ -290,7 +290,8 @@ static void hello_done(struct request *r, const struct answer *a)
         return;
     }
     if (!hello_taken(n, a)) {
-        wire_fail(w, SLUICE_E_PROTOCOL, trouble_make(TROUBLE_MALFORMED, "malformed answer to the hello"));
+        wire_fail(w, SLUICE_E_PROTOCOL,
+                  trouble_make(TROUBLE_MALFORMED, "malformed handshake reply"));
         return;
     }
     n->state = NODE_READY;
@@ -378,7 +379,7 @@ static void deliver(struct wire *w, struct request *r, struct frame *f)
         if (e == NULL) {
             a.code = SLUICE_E_PROTOCOL;
             a.maybe = true;
-            a.message = "malformed error answer";
+            a.message = "malformed error reply";
         } else {
             a.code = e->code == 0 ? SLUICE_E_INTERNAL : (int)e->code;
             a.maybe = sluice_error_outcome(a.code) == SLUICE_UNKNOWN;
@@ -392,7 +393,7 @@ static void deliver(struct wire *w, struct request *r, struct frame *f)
     } else if (!answers(r, f->kind)) {
         a.code = SLUICE_E_PROTOCOL;
         a.maybe = true;
-        a.message = "the answer is of another kind than the request";
+        a.message = "the reply type does not match the request";
         a.frame = NULL;
     }
     r->done(r, &a);
@@ -519,7 +520,8 @@ static void expire(struct node *n, struct request_list *l, uint64_t now)
         struct request *next = r->next;
         if (now - r->started_ns >= (uint64_t)r->timeout_ms * 1000000u && (n->wire == NULL || (r != &n->wire->hello && r != &n->wire->ping))) {
             request_cancel(r);
-            fail_one(r, r->written ? SLUICE_E_TIMEOUT : SLUICE_E_NO_CONNECTION, r->written, "no answer in time");
+            fail_one(r, r->written ? SLUICE_E_TIMEOUT : SLUICE_E_NO_CONNECTION, r->written,
+                     "timed out waiting for a reply");
             /* The callback may have changed the list: begin again (ended requests are gone from it). */
             next = l->head;
             if (n->wire == NULL) {

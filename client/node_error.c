@@ -10,19 +10,21 @@
 static const char *const default_messages[TROUBLES] = {
     [TROUBLE_REFUSED] = NULL,
     [TROUBLE_TLS] = NULL,
-    [TROUBLE_WANTS_TLS] = "the node closed the connection at once: it may want TLS (ca, SLUICE_CA)",
-    [TROUBLE_NO_NODE] = "what answers there is no node: is this the port of its setting listen?",
-    [TROUBLE_NO_HELLO] = ("something takes the connection, but does not answer as a node: is this "
-                          "the port of its setting listen?"),
-    [TROUBLE_MALFORMED] = "the node sent something that is not this protocol",
-    [TROUBLE_SILENT] = "the node has fallen silent",
-    [TROUBLE_UNANSWERING] = "the node answers nothing",
+    [TROUBLE_WANTS_TLS] =
+        "the node closed the connection immediately: it may require TLS (ca, SLUICE_CA)",
+    [TROUBLE_NO_NODE] = "the server is not a Sluice node: check that this is the port of the "
+                        "node's 'listen' setting",
+    [TROUBLE_NO_HELLO] = ("the server accepted the connection but did not reply to the handshake: "
+                          "check that this is the port of the node's 'listen' setting"),
+    [TROUBLE_MALFORMED] = "the node sent a malformed message",
+    [TROUBLE_SILENT] = "the node stopped responding",
+    [TROUBLE_UNANSWERING] = "the node is not replying to requests",
     [TROUBLE_CLOSED] = "the node closed the connection",
     [TROUBLE_LOST] = "the connection was lost",
-    [TROUBLE_NO_LISTENER] = "Connection refused: no node listens there",
+    [TROUBLE_NO_LISTENER] = "Connection refused: no node is listening at this address",
     [TROUBLE_NETWORK] = NULL,
-    [TROUBLE_NO_NAME] = "its name is still being looked up; maybe a name server does not answer",
-    [TROUBLE_LATE] = "no connection in time",
+    [TROUBLE_NO_NAME] = "the DNS lookup has not finished; a name server may be unresponsive",
+    [TROUBLE_LATE] = "connection timed out",
 };
 
 struct trouble trouble_make(enum trouble_cause cause, const char *message)
@@ -65,12 +67,13 @@ struct trouble trouble_broken(const struct env_conn *conn, enum node_state state
     if (refused && (strstr(tls, "certificate") != NULL || strstr(tls, "unknown CA") != NULL)) {
         t.cause = TROUBLE_REFUSED;
         snprintf(t.text, sizeof t.text,
-                 "TLS: the node refuses this client's certificate (cert, SLUICE_CERT): %s",
+                 "TLS: the node rejected this client's certificate (cert, SLUICE_CERT): %s",
                  tls + sizeof refuses - 1);
     } else {
         snprintf(t.text, sizeof t.text, "TLS: %s%s", tls,
-                 strstr(tls, "does not speak TLS") != NULL ? " (unset SLUICE_CA for plain text)"
-                                                           : "");
+                 strstr(tls, "does not speak TLS") != NULL
+                     ? " (unset SLUICE_CA to connect without TLS)"
+                     : "");
     }
     return t;
 }

@@ -320,7 +320,7 @@ static void producer_map_changed(struct stream_watch *w, int code, const char *m
         return;
     }
     if (code == 0 && !p->open && p->incarnation_given && memcmp(p->stream_id, p->stream->id, sizeof p->stream_id) != 0 && ++p->other_maps >= OTHER_MAPS_MAX) {
-        producer_fail(p, SLUICE_E_NOT_FOUND, "the stream was deleted; another one has its name now");
+        producer_fail(p, SLUICE_E_NOT_FOUND, "the stream was deleted and recreated");
         return;
     }
     if (code != 0) {
@@ -333,7 +333,7 @@ static void producer_map_changed(struct stream_watch *w, int code, const char *m
         return;
     }
     if (p->open && memcmp(p->stream_id, p->stream->id, sizeof p->stream_id) != 0) {
-        producer_fail(p, SLUICE_E_NOT_FOUND, "the stream was deleted; another one has its name now");
+        producer_fail(p, SLUICE_E_NOT_FOUND, "the stream was deleted and recreated");
         return;
     }
     if (p->rewinds != p->stream->rewinds) {
@@ -427,13 +427,16 @@ int producer_put(struct sluice_producer *p, const struct sluice_record *r, const
         return p->error;
     }
     if (r->key_len == 0 || r->key_len > BATCH_KEY_MAX) {
-        snprintf(p->error_text, sizeof p->error_text, "a partition key has 1 to %d bytes", BATCH_KEY_MAX);
+        snprintf(p->error_text, sizeof p->error_text, "a partition key must have 1 to %d bytes",
+                 BATCH_KEY_MAX);
         return SLUICE_E_INVALID;
     }
     size_t bytes = r->key_len + r->data_len;
     if (bytes > producer_record_max(p) || r->data_len > BATCH_RECORD_BYTES_MAX) {
-        snprintf(p->error_text, sizeof p->error_text, "a record of %zu bytes with its key, and stream '%.128s' takes up to %u (its record-max)", bytes,
-                 p->stream->name, producer_record_max(p));
+        snprintf(p->error_text, sizeof p->error_text,
+                 "the record has %zu bytes including its key, but stream '%.128s' accepts at most "
+                 "%u (its record-max)",
+                 bytes, p->stream->name, producer_record_max(p));
         return SLUICE_E_TOO_LARGE;
     }
     if (!p->open || (p->buffered + bytes > p->options.buffered_bytes_max && p->buffered > 0)) {

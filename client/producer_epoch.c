@@ -100,7 +100,8 @@ static void resolve_done(const struct sluice_result *r, void *user)
         b->maybe = false;
     } else {
         queue_unlink(q, b);
-        producer_complete(q, b, SLUICE_E_SEQUENCE_OLD, SLUICE_UNKNOWN, "the shard does not remember what became of the batch");
+        producer_complete(q, b, SLUICE_E_SEQUENCE_OLD, SLUICE_UNKNOWN,
+                          "the shard no longer has a record of the batch's outcome");
     }
     if (!p->closing && p->error == 0) {
         queue_resolve(q, q->resolved_closed);

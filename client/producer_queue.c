@@ -84,7 +84,7 @@ void queue_seal(struct queue *q)
     int code = batch_builder_finish(&q->builder, &id, try_lz4, &data, &len);
     if (code != 0) {
         batch_builder_reset(&q->builder);
-        producer_complete(q, b, code, SLUICE_REJECTED, "no memory to make the batch");
+        producer_complete(q, b, code, SLUICE_REJECTED, "out of memory while building the batch");
         return;
     }
     q->incompressible = len < raw ? 0 : q->incompressible + 1;
@@ -471,7 +471,7 @@ void queue_check(struct queue *q, uint64_t now)
             QUEUE_CLOSED) { /* resolved: nothing of it is in doubt, and no number will be used again */
             queue_unlink(q, b);
             producer_complete(q, b, SLUICE_E_CLOSED, SLUICE_REJECTED,
-                              "the shard is closed and its successors are not known in time");
+                              "the shard is closed, and the lookup of its child shards timed out");
             stopped = p->options.stop_at_failure;
             if (p->closing || p->error != 0) {
                 return;
@@ -480,10 +480,10 @@ void queue_check(struct queue *q, uint64_t now)
         }
         bool unknown = b->maybe || (b->state == BATCH_SENT && b->request.written);
         int code = unknown ? SLUICE_E_TIMEOUT : b->code != 0 ? b->code : SLUICE_E_NO_CONNECTION;
-        char why[SLUICE_MESSAGE_MAX] = "not delivered in time; ";
+        char why[SLUICE_MESSAGE_MAX] = "delivery timed out; ";
         nodes_out_of_reach(p->client, why + strlen(why), sizeof why - strlen(why));
         queue_fail_head(q, code, unknown ? SLUICE_UNKNOWN : SLUICE_REJECTED,
-                        why[strlen(why) - 1] == ' ' ? "not delivered in time" : why);
+                        why[strlen(why) - 1] == ' ' ? "delivery timed out" : why);
         if (p->closing || p->error != 0) {
             return;
         }

@@ -442,7 +442,7 @@ static void take_position(struct sluice_reader *r, const struct answer *a)
 {
     Sluice__PositionReply *m = (Sluice__PositionReply *)answer_unpack(&sluice__position_reply__descriptor, a->frame);
     if (m == NULL) {
-        reader_damaged(r, "malformed answer to a position");
+        reader_damaged(r, "malformed reply to a position request");
         return;
     }
     uint64_t offset = m->offset;
@@ -552,7 +552,7 @@ static void reader_map_changed(struct stream_watch *w, int code, const char *mes
     } else if (r->state == READER_MAP) {
         reader_step(r);
     } else if (memcmp(r->stream_id, r->stream->id, sizeof r->stream_id) != 0) {
-        reader_end(r, SLUICE_E_NOT_FOUND, "the stream was deleted; another one has its name now");
+        reader_end(r, SLUICE_E_NOT_FOUND, "the stream was deleted and recreated");
     } else if (stream_shard(r->stream, r->shard) == NULL && r->rewinds != r->stream->rewinds) {
         reader_end(r, SLUICE_E_REWOUND, SHARD_REWOUND_MESSAGE);
     } else if (stream_shard(r->stream, r->shard) == NULL && !r->closed_shard) {

@@ -203,7 +203,7 @@ static void take_position(struct sluice_subscription *s, const struct answer *a)
 {
     Sluice__PositionReply *m = (Sluice__PositionReply *)answer_unpack(&sluice__position_reply__descriptor, a->frame);
     if (m == NULL) {
-        damaged(s, "malformed answer to a position");
+        damaged(s, "malformed reply to a position request");
         return;
     }
     s->next_offset = m->offset;
@@ -219,7 +219,7 @@ static void take_reply(struct sluice_subscription *s, const struct answer *a)
 {
     Sluice__SubscribeReply *m = (Sluice__SubscribeReply *)answer_unpack(&sluice__subscribe_reply__descriptor, a->frame);
     if (m == NULL) {
-        damaged(s, "malformed answer to a subscription");
+        damaged(s, "malformed reply to a subscribe request");
         return;
     }
     if (s->started && s->shard_created_s != m->shard_created_s) {
@@ -289,7 +289,7 @@ static void take_push(struct sluice_subscription *s, const struct answer *a)
     }
     const char *wrong = m->ended == 0 ? batches_check(s->stream_id, s->shard, s->next_offset, a->frame->payload, a->frame->payload_len, m->next_offset) : NULL;
     if (wrong == NULL && m->ended == 0 && m->closed && m->next_offset < m->end_offset) {
-        wrong = "a closed shard's end was told before all of it was pushed";
+        wrong = "the node reported the end of a closed shard before it pushed all records";
     }
     if (wrong != NULL) {
         sluice__push__free_unpacked(m, NULL);
@@ -383,12 +383,13 @@ static void consumers_told(const struct sluice_result *r, void *user)
     }
     const Sluice__ConsumerListReply *m = (const Sluice__ConsumerListReply *)r->reply;
     if (m->stream_id.len != sizeof s->stream_id || memcmp(m->stream_id.data, s->stream_id, sizeof s->stream_id) != 0) {
-        end(s, SLUICE_E_NOT_FOUND, "the stream was deleted; another one has its name now", NULL);
+        end(s, SLUICE_E_NOT_FOUND, "the stream was deleted and recreated", NULL);
         return;
     }
     if (m->map_version < s->map_version) { /* that node does not know yet what this program knows: a former consumer may have the name there */
         if (out_of_time(s)) {
-            end(s, SLUICE_E_NOT_READY, "no node that can be reached knows the consumer yet", NULL);
+            end(s, SLUICE_E_NOT_READY,
+                "the consumer's registration has not reached any available node yet", NULL);
         } else {
             pause_ms(s, 50);
         }
@@ -420,7 +421,7 @@ static void ask_consumers(struct sluice_subscription *s)
     s->asking = client_call_for(s->client, s->prefix, FRAME_CONSUMER_LIST, &m.base, NULL,
                                 consumers_told, s) == 0;
     if (!s->asking) {
-        end(s, SLUICE_E_MEMORY, "no memory to ask for the consumer", NULL);
+        end(s, SLUICE_E_MEMORY, "out of memory while looking up the consumer", NULL);
     }
 }
 
@@ -543,7 +544,7 @@ static void map_changed(struct stream_watch *w, int code, const char *message)
     } else if (code == 0 && s->state == SUBSCRIPTION_MAP) {
         step(s);
     } else if (code == 0 && memcmp(s->stream_id, s->stream->id, sizeof s->stream_id) != 0) {
-        end(s, SLUICE_E_NOT_FOUND, "the stream was deleted; another one has its name now", NULL);
+        end(s, SLUICE_E_NOT_FOUND, "the stream was deleted and recreated", NULL);
     } else if (code == 0 && s->rewinds != s->stream->rewinds) {
         s->rewinds = s->stream->rewinds;
         s->map_version = 0; /* the restored cluster may never reach it */

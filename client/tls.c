@@ -38,8 +38,8 @@ bool client_tls_open(struct sluice_client *c)
         c->files_ns = env_now_ns(c->env);
         read_files(c, &o->tls, why);
     } else if (o->cert != NULL || o->key != NULL) {
-        err_set(why, "a certificate is of use only with the authorities that the nodes' "
-                     "certificates come from (ca, SLUICE_CA): that is missing");
+        err_set(why, "a client certificate also requires the CA certificates of the nodes: set ca "
+                     "or SLUICE_CA");
     }
     if (why[0] != '\0' && o->trouble != NULL) {
         char text[400];

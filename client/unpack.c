@@ -34,7 +34,7 @@ int unpack_batch(struct unpacker *u, const uint8_t *data, uint64_t from, uint64_
         return code == SLUICE_E_MEMORY ? code : SLUICE_E_CORRUPT;
     }
     if (!reserve(u, br.header.record_count)) {
-        *why = "no memory for the records of a batch";
+        *why = "out of memory for the records of a batch";
         return SLUICE_E_MEMORY;
     }
     size_t n = 0;

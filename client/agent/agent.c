@@ -70,9 +70,10 @@ static void write_file(struct agent *a, const char *path, const char *what, int 
 {
     int code = file_replace(path, a->out.data, a->out.len);
     if (code != 0 && code != *last) {
-        agent_log("cannot write %s to %s: %s. Reading goes on", what, path, strerror(-code));
+        agent_log("cannot write %s to %s: %s. The agent keeps reading", what, path,
+                  strerror(-code));
     } else if (code == 0 && *last != 0) {
-        agent_log("%s is written again", path);
+        agent_log("writing to %s has recovered", path);
     }
     *last = code;
 }
@@ -111,16 +112,16 @@ static void log_send_errors(struct flow *f, uint64_t now)
     bool delivery = f->settings->stream[0] == '>';
     const char *kind = delivery ? "delivery" : "stream", *name = f->settings->stream + delivery;
     if (w->refused != f->logged_rejected) {
-        agent_log("the %s %s has permanently rejected %llu records: %s", kind, name,
+        agent_log("%s %s permanently rejected %llu records: %s", kind, name,
                   (unsigned long long)(w->refused - f->logged_rejected), w->err);
         f->logged_rejected = w->refused;
     }
     if (w->stuck && (!f->logged_stuck || now - f->told_ms > WARN_REPEAT_MS)) {
-        agent_log("the %s %s does not take records: %s. They are kept, and sent again", kind, name,
-                  w->err);
+        agent_log("%s %s is not accepting records: %s. They are buffered and will be retried", kind,
+                  name, w->err);
         f->told_ms = now;
     } else if (!w->stuck && f->logged_stuck) {
-        agent_log("the %s %s takes records again", kind, name);
+        agent_log("%s %s is accepting records again", kind, name);
     }
     f->logged_stuck = w->stuck;
 }
@@ -220,7 +221,7 @@ static bool open_publisher(struct agent *a)
                                                .lifetime_ms = UINT64_MAX};
     int code = sluice_publisher_open(&o, &a->publisher);
     if (code != 0) {
-        agent_log("cannot begin: %s. Addresses: %s", sluice_error_text(code),
+        agent_log("cannot start: %s. Endpoints: %s", sluice_error_text(code),
                   client.endpoints != NULL ? client.endpoints : "127.0.0.1:4570");
     }
     return code == 0;
@@ -246,8 +247,9 @@ static bool open_flows(struct agent *a)
             f->queue.random = seed + i;
         }
         if (f->queue.stream == NULL) {
-            agent_log("cannot put into the stream %s: its name is too long, or there are too many",
-                      s->flows[i].stream);
+            agent_log(
+                "cannot write to stream %s: its name is too long, or there are too many streams",
+                s->flows[i].stream);
             return false;
         }
     }
@@ -262,12 +264,11 @@ static bool import_kinesis_checkpoints(struct agent *a)
     char err[ERR_MAX];
     int files = path != NULL ? takeover_import(path, a->flows, a->n, now_ms(), err) : 0;
     if (files < 0) {
-        agent_log(
-            "cannot read the Kinesis Agent's checkpoints in %s: %s. Delete the file to begin as "
-            "initialPosition says",
-            path, err);
+        agent_log("cannot read the Kinesis Agent's checkpoints in %s: %s. Delete the file to start "
+                  "from initialPosition",
+                  path, err);
     } else if (path != NULL) {
-        agent_log("going on where the Kinesis Agent stopped, in %d files", files);
+        agent_log("resuming %d files from the Kinesis Agent's checkpoints", files);
     }
     return files >= 0;
 }
@@ -290,10 +291,9 @@ static bool load_checkpoints(struct agent *a)
     int code = checkpoint_load(a->flows, a->n, text, n, now_ms(), err);
     free(text);
     if (code != 0) {
-        agent_log(
-            "%s has no checkpoints that can be read: %s. Name another file, or delete it to begin "
-            "as initialPosition says",
-            path, err);
+        agent_log("invalid checkpoint file %s: %s. Specify another file, or delete it to start "
+                  "from initialPosition",
+                  path, err);
     }
     return code == 0;
 }
@@ -303,7 +303,7 @@ int agent_run(const struct agent_options *o)
     struct agent a = {.options = o, .wake_fd = -1};
     bool good = open_publisher(&a) && open_flows(&a) && load_checkpoints(&a);
     if (good) {
-        agent_log("reading for %zu flow%s", a.n, a.n == 1 ? "" : "s");
+        agent_log("started with %zu flow%s", a.n, a.n == 1 ? "" : "s");
         run_main_loop(&a);
         agent_log("stopping");
     }

@@ -107,10 +107,10 @@ static const char *decode_bytes(struct charset *cs, const char *p, size_t n, str
         if (!utf8_valid(out->data + from, out->len - from)) { /* glibc passes U+110000 and above */
             strbuf_truncate(out, from);
             text_add_utf8(out, p, n);
-            return "the record is invalid in charset and was read as Windows-1252";
+            return "the record is not valid in the configured charset and was read as Windows-1252";
         }
         if (looks_like_utf8(p, n, utf8_length(out->data + from, out->len - from))) {
-            warning = "the record looks like UTF-8, but was converted from charset";
+            warning = "the record looks like UTF-8, but was converted from the configured charset";
         }
     }
     return looks_like_utf16(p, n) ? "the record looks like UTF-16, but the file's start does not"

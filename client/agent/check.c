@@ -33,7 +33,7 @@ static void print_sample(struct flow *f, struct flow_reader *r, const char *path
         strbuf_printf(out, "%s\n", n > SAMPLE_BYTES ? " ..." : "");
     }
     if (code == 0 && send_batch_records(p) == 0) {
-        strbuf_puts(out, "    nothing is sent of its first lines\n");
+        strbuf_puts(out, "    its first lines produce no records\n");
     }
     send_batch_free(p);
 }
@@ -50,7 +50,7 @@ static void explain_files(struct flow *f, struct flow_reader *r, struct strbuf *
     }
     file_list_free(&all);
     if (found == 0) {
-        strbuf_puts(out, "\n  There is no such file now.\n");
+        strbuf_puts(out, "\n  No files match at present.\n");
     } else if (found > SAMPLE_FILES) {
         strbuf_printf(out, "\n  and %zu more files\n", found - SAMPLE_FILES);
     }
@@ -63,8 +63,8 @@ static void explain_flow(const struct flow_settings *s, size_t i, struct strbuf 
     for (size_t k = 0; k < s->n_patterns; k++) {
         strbuf_printf(out, "%s%s", k > 0 ? ", " : "", s->patterns[k]);
     }
-    strbuf_printf(out, " to the %s %s\n", delivery ? "delivery" : "stream", s->stream + delivery);
-    strbuf_printf(out, "  Files that are there at the first start are read from their %s.\n",
+    strbuf_printf(out, " to %s %s\n", delivery ? "delivery" : "stream", s->stream + delivery);
+    strbuf_printf(out, "  Files that exist when the agent first starts are read from their %s.\n",
                   s->from_start ? "beginning" : "end");
     for (size_t k = 0; k < s->n_excludes; k++) {
         strbuf_printf(out, "  Files that match %s are excluded.\n", s->excludes[k]);
@@ -76,20 +76,20 @@ static void explain_flow(const struct flow_settings *s, size_t i, struct strbuf 
         strbuf_puts(out, "  Files are container logs, whose partial lines are joined.\n");
     }
     if (s->header_lines > 0) {
-        strbuf_printf(out, "  The first %ld lines of each file are left out.\n", s->header_lines);
+        strbuf_printf(out, "  The first %ld lines of each file are skipped.\n", s->header_lines);
     }
     if (s->record_start != NULL) {
-        strbuf_printf(out, "  A record begins with a line like %s.\n", s->record_start);
+        strbuf_printf(out, "  A record begins with a line that matches %s.\n", s->record_start);
     }
     if (s->footer != NULL) {
-        strbuf_printf(out, "  A file ends with a line like %s.\n", s->footer);
+        strbuf_printf(out, "  A file ends with a line that matches %s.\n", s->footer);
     }
     if (s->aggregated_bytes > 0) {
-        strbuf_printf(out, "  Lines are joined to records of up to %ld bytes.\n",
+        strbuf_printf(out, "  Lines are aggregated into records of up to %ld bytes.\n",
                       s->aggregated_bytes);
     }
     if (s->deterministic_keys) {
-        strbuf_puts(out, "  Equal records go to the same shard.\n");
+        strbuf_puts(out, "  Identical records go to the same shard.\n");
     }
     if (s->convert != NULL) {
         convert_explain(s->convert, out);

@@ -227,7 +227,7 @@ int checkpoint_load(struct flow *flows, size_t n, const char *text, size_t len, 
         return -1;
     }
     if (read_number(root, "version") != VERSION) {
-        err_set(err, "a later version of the agent wrote it");
+        err_set(err, "it was written by a newer version of the agent");
         json_decref(root);
         return -1;
     }
@@ -238,7 +238,7 @@ int checkpoint_load(struct flow *flows, size_t n, const char *text, size_t len, 
     json_array_foreach(json_object_get(root, "files"), i, o)
     {
         if (!load_file_entry(flows, n, o, now_ms)) {
-            err_set(err, "its file %zu cannot be read", i + 1);
+            err_set(err, "file entry %zu is invalid", i + 1);
             code = -1;
             break;
         }

@@ -54,12 +54,13 @@ int json_file_read(struct json_file *f, const char *bytes, size_t n, char err[ER
         strbuf_commit(&t, made);
         if (!good) {
             strbuf_free(&t);
-            return err_code(-1, err, "begins like %s, but is not", encoding_name(decoder.kind));
+            return err_code(-1, err, "starts like %s, but is not valid in that encoding",
+                            encoding_name(decoder.kind));
         }
     }
     if (t.len > 0 && memchr(t.data, '\0', t.len) != NULL) {
         strbuf_free(&t);
-        return err_code(-1, err, "has NUL characters: it is no text");
+        return err_code(-1, err, "contains NUL characters, so it is not a text file");
     }
     blank_comments(t.data);
     json_error_t e;

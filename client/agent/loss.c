@@ -63,7 +63,8 @@ void loss_report_unreadable(struct flow *f, const char *path, int code, uint64_t
                   PATH_WALK_DIRECTORIES_MAX, PATH_WALK_DEPTH_MAX);
     } else {
         agent_log("cannot read %s: %s%s", path, strerror(-code),
-                  code == -EACCES ? ". The agent's user needs permission, usually by the group adm"
-                                  : "");
+                  code == -EACCES
+                      ? ". The agent's user needs read permission, usually through the group adm"
+                      : "");
     }
 }

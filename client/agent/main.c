@@ -21,21 +21,20 @@
 #include "proto/util/json_escape.h"
 
 static const char usage[] =
-    "Follows log files and puts their lines into streams.\n"
-    "\n"
-    "  sluice-agent [--config FILE]             run with a configuration\n"
-    "  sluice-agent --stream NAME FILE...       or without one; '*' and '?' in a name stand for "
-    "others\n"
-    "  sluice-agent --check FILE                explain a configuration; nothing is sent\n"
-    "\n"
-    "  --config FILE       as the Kinesis Agent's agent.json; default /etc/sluice/agent.json\n"
-    "  --endpoints LIST    addresses of nodes, instead of those in the configuration\n"
-    "  --checkpoints FILE  where the agent keeps how far it has read\n"
-    "  --version, --help\n"
-    "\n"
-    "The environment says how to log in, as for the command sluice: SLUICE_CA, SLUICE_CERT and "
-    "SLUICE_KEY,\n"
-    "or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. SLUICE_ENDPOINTS has addresses, too.\n";
+    "Follows log files and sends their lines to streams.\n\n"
+    "  sluice-agent [--config FILE]             run with a configuration file\n"
+    "  sluice-agent --stream NAME FILE...       run without one; FILE may contain '*' and '?'\n"
+    "  sluice-agent --check FILE                validate and explain a configuration; send "
+    "nothing\n\n"
+    "  --config FILE       in the Kinesis Agent's agent.json format; default "
+    "/etc/sluice/agent.json\n"
+    "  --endpoints LIST    node addresses; overrides the configuration\n"
+    "  --checkpoints FILE  file that stores the read position in each log file\n"
+    "  --version, --help\n\n"
+    "Credentials come from the environment, as for the sluice command: SLUICE_CA, SLUICE_CERT and\n"
+    "SLUICE_KEY, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. SLUICE_ENDPOINTS sets the "
+    "default\n"
+    "node addresses.\n";
 
 enum { EXIT_USAGE = 2 };
 /* The Kinesis Agent's default checkpoint path. */
@@ -90,9 +89,10 @@ static bool parse_args(struct agent_args *w, int argc, char **argv, int *status)
     }
     w->files = argv + optind;
     if ((w->stream != NULL) != (w->files[0] != NULL) || (w->stream != NULL && w->config != NULL)) {
-        agent_log("%s", w->stream == NULL   ? "files need a --stream; sluice-agent --help shows how"
-                        : w->config == NULL ? "--stream needs the files that are read"
-                                            : "give either --config or --stream");
+        agent_log("%s", w->stream == NULL
+                            ? "file arguments require --stream; see sluice-agent --help"
+                        : w->config == NULL ? "--stream requires at least one file to read"
+                                            : "--config and --stream cannot be used together");
         *status = EXIT_USAGE;
         return false;
     }
@@ -202,15 +202,13 @@ static bool lock_checkpoints(const char *path)
     int fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0644); /* never closed, to hold the lock */
     bool locked = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;
     if (fd < 0) {
-        agent_log(
-            "cannot write beside the checkpoints %s: %s. Name another file by checkpointFile or "
-            "--checkpoints",
-            path, strerror(errno));
+        agent_log("cannot create a lock file for the checkpoint file %s: %s. Specify another file "
+                  "with checkpointFile or --checkpoints",
+                  path, strerror(errno));
     } else if (!locked) {
-        agent_log(
-            "another agent uses the checkpoints %s. Name a file for each by checkpointFile or "
-            "--checkpoints",
-            path);
+        agent_log("another agent is using the checkpoint file %s. Give each agent its own with "
+                  "checkpointFile or --checkpoints",
+                  path);
     }
     free(lock);
     return locked;

@@ -106,7 +106,7 @@ static bool read_value(const struct settings_parser *r, const struct json_file_p
         return read_word(r, at, v, k, out);
     case SETTING_TEXT:
         if (!json_is_string(v)) {
-            return fail_at(r, at, "expected a text in quotes");
+            return fail_at(r, at, "expected a quoted string");
         }
         free(*(char **)out);
         *(char **)out = json_string_length(v) > 0 ? xstrdup(json_string_value(v)) : NULL;
@@ -143,8 +143,8 @@ static bool read_object(const struct settings_parser *r, const struct json_file_
         }
         if (k->name == NULL) {
             const char *near = setting_suggest(list, key);
-            settings_warn(r->warnings, "%s:%u: there is no setting '%s', so it has no effect%s%s%s",
-                          r->name, json_file_line(&r->s->file, &at), key,
+            settings_warn(r->warnings, "%s:%u: unknown setting '%s' has no effect%s%s%s", r->name,
+                          json_file_line(&r->s->file, &at), key,
                           near != NULL ? "; did you mean '" : "", near != NULL ? near : "",
                           near != NULL ? "'?" : "");
         } else if (!read_value(r, &at, v, k, into)) {
@@ -228,16 +228,16 @@ static bool read_pattern(const struct settings_parser *r, const struct json_file
     const char *text = json_string_value(v);
     bool is_path = text != NULL && text[0] == '/' && text[strlen(text) - 1] != '/';
     if (!is_path && !list->excludes) {
-        return fail_at(r, at, "expected the whole path of files, such as \"/var/log/app/*.log\"");
+        return fail_at(r, at, "expected an absolute path, such as \"/var/log/app/*.log\"");
     }
     if (!is_path && (text == NULL || text[0] == '\0' || strchr(text, '/') != NULL)) {
         return fail_at(
             r, at,
-            "expected a file name such as \"*.tmp\", or a whole path such as \"/**/debug/*\"");
+            "expected a file name such as \"*.tmp\", or an absolute path such as \"/**/debug/*\"");
     }
     check_pattern(r, at, text, list->excludes);
     return add_pattern(list, text) ||
-           fail_at(r, at, "it stands for more than %d patterns", PATTERNS_MAX);
+           fail_at(r, at, "it expands to more than %d patterns", PATTERNS_MAX);
 }
 
 static bool read_pattern_list(const struct settings_parser *r, const struct json_file_path *at,
@@ -286,7 +286,7 @@ static bool read_destination(const struct settings_parser *r, const struct json_
                                       .key = stream != NULL ? "kinesisStream" : "deliveryStream"};
     if ((stream != NULL) == (delivery != NULL)) {
         return fail_at(r, flow,
-                       "expected one of kinesisStream and deliveryStream, with a name in quotes");
+                       "expected either kinesisStream or deliveryStream, with a quoted name");
     }
     size_t len = strlen(name);
     if (len == 0 || len > 127 ||
@@ -329,9 +329,9 @@ static bool read_options(const struct settings_parser *r, const struct json_file
         json_object_foreach(option, key, v)
         {
             if (!step_is_known_key(key)) {
-                settings_warn(
-                    r->warnings, "%s:%u: no option has a '%s', so it has no effect", r->name,
-                    json_file_line(&r->s->file, &(struct json_file_path){&one, key, 0}), key);
+                settings_warn(r->warnings, "%s:%u: unknown option key '%s' has no effect", r->name,
+                              json_file_line(&r->s->file, &(struct json_file_path){&one, key, 0}),
+                              key);
             }
         }
     }
@@ -353,7 +353,7 @@ static bool check_regex(const struct settings_parser *r, const struct json_file_
     struct pattern *p = pattern != NULL ? pattern_open(pattern, PATTERN_ANYWHERE, err) : NULL;
     const struct json_file_path at = {.parent = flow, .key = key};
     if (pattern != NULL && p == NULL) {
-        return fail_at(r, &at, "it is no pattern: %s", err);
+        return fail_at(r, &at, "invalid regular expression: %s", err);
     }
     pattern_close(p);
     return true;
@@ -418,7 +418,7 @@ static bool read_flow(const struct settings_parser *r, const struct json_file_pa
                 read_options(r, at, json_object_get(o, "dataProcessingOptions"), f);
     if (good && f->terminator != NULL && strlen(f->terminator) > 1000) {
         return fail_at(r, &(struct json_file_path){at, "truncatedRecordTerminator", 0},
-                       "expected up to 1000 bytes");
+                       "expected at most 1000 bytes");
     }
     return good;
 }
@@ -481,8 +481,8 @@ static bool read_endpoint(const struct settings_parser *r, const char *key, cons
     }
     if (strstr(text, "amazonaws.com") != NULL) {
         return fail_at(r, &at,
-                       "this is Amazon's; expected the addresses of your cluster's nodes, such as "
-                       "\"node1:4570,node2:4570\"");
+                       "this is an AWS endpoint; expected the addresses of your cluster's nodes, "
+                       "such as \"node1:4570,node2:4570\"");
     }
     for (const char *p = text + strspn(text, ", "); *p != '\0'; p += strspn(p, ", ")) {
         size_t n = strcspn(p, ", ");
@@ -521,11 +521,10 @@ static bool read_root(const struct settings_parser *r)
     }
     good = good && (files == NULL || read_short_form(r, files));
     if (good && s->n_flows == 0) {
-        return fail_at(r, NULL, "there is nothing to read: it has neither flows nor files");
+        return fail_at(r, NULL, "nothing to read: the configuration has neither flows nor files");
     }
     if (good && s->n_flows > FLOWS_MAX) {
-        return fail_at(r, &at, "these are %zu flows; an agent takes up to %d", s->n_flows,
-                       FLOWS_MAX);
+        return fail_at(r, &at, "too many flows: %zu; the limit is %d", s->n_flows, FLOWS_MAX);
     }
     return good;
 }

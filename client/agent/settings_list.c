@@ -32,9 +32,9 @@
         name, SETTING_UNSUPPORTED, 0, 0, 0, 0, {0}, err \
     }
 
-static const char roles[] =
-    "the agent is the user of its certificate or access key; a policy grants its permissions";
-static const char classes[] = "it is a Java class; give a certificate or an access key";
+static const char roles[] = "the agent authenticates with its certificate or access key, and a "
+                            "policy grants its permissions";
+static const char classes[] = "Java classes are not supported; use a certificate or an access key";
 
 const struct agent_setting agent_settings_list[] = {
     OTHER("flows"),

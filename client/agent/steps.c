@@ -36,7 +36,7 @@ static bool read_text(const json_t *option, const char *name, const char **out,
     const json_t *v = json_object_get(option, name);
     *out = json_string_value(v);
     return v == NULL || *out != NULL || json_is_null(v) ||
-           option_error(e, name, "expected a text in quotes");
+           option_error(e, name, "expected a quoted string");
 }
 
 static bool read_names(struct convert_step *s, const json_t *option, struct convert_error *e)
@@ -54,7 +54,7 @@ static bool read_names(struct convert_step *s, const json_t *option, struct conv
     for (size_t i = 0; i < s->n_names; i++) {
         const json_t *name = json_array_get(list, i);
         if (!json_is_string(name)) {
-            return option_error(e, key, "expected names in quotes");
+            return option_error(e, key, "expected quoted names");
         }
         json_add_string(&s->names[i], json_string_value(name), json_string_length(name));
         strbuf_add(&s->names[i], ":", 1);
@@ -87,7 +87,7 @@ static bool read_pattern(struct convert_step *s, const json_t *option, enum patt
     s->pattern = pattern_open(text, where, err);
     if (s->pattern == NULL) {
         e->name = "matchPattern";
-        err_set(e->err, "it is no pattern: %s", err);
+        err_set(e->err, "invalid regular expression: %s", err);
     }
     return s->pattern != NULL;
 }
@@ -456,29 +456,26 @@ static enum convert_result add_container(struct convert_step *s, const struct re
 /* ---- the table of steps ---- */
 
 static const struct step_kind kinds[] = {
-    {"SINGLELINE", single_line_open, single_line, "joins the lines of a record to one", NULL},
-    {"CSVTOJSON", csv_step_open, csv_to_json, "makes a JSON object of the columns", NULL},
+    {"SINGLELINE", single_line_open, single_line, "joins the lines of a record into one", NULL},
+    {"CSVTOJSON", csv_step_open, csv_to_json, "converts the columns to a JSON object", NULL},
     {"LOGTOJSON", log_open, log_to_json,
-     "makes a JSON object of the parts; a line that is built in another way is left out, and "
-     "counted",
-     NULL},
+     "converts the fields to a JSON object; lines that do not match are dropped and counted", NULL},
     {"ADDMETADATA", metadata_open, add_metadata,
-     "puts the line into a JSON object, beside your metadata", NULL},
-    {"ADDBRACKETS", open_without_options, add_brackets, "puts the line into braces", NULL},
-    {"KEEP", filter_open, keep_matching, "leaves out lines without the pattern", NULL},
-    {"DROP", filter_open, drop_matching, "leaves out lines with the pattern", NULL},
+     "wraps the line in a JSON object with your metadata", NULL},
+    {"ADDBRACKETS", open_without_options, add_brackets, "wraps the line in braces", NULL},
+    {"KEEP", filter_open, keep_matching, "drops lines that do not match the pattern", NULL},
+    {"DROP", filter_open, drop_matching, "drops lines that match the pattern", NULL},
     {"TOJSON", open_without_options, to_json,
-     "keeps JSON objects as they are, and makes {\"data\": LINE} of other lines", NULL},
+     "keeps JSON objects unchanged, and wraps other lines as {\"data\": LINE}", NULL},
     {"ADDSOURCE", open_without_options, add_source,
-     "adds the names of machine and file, as \"source\"", NULL},
+     "adds the host name and file name, as \"source\"", NULL},
     {"ADDCONTAINER", container_open, add_container,
      "adds the namespace, pod, container, output stream and time, as \"container\"", NULL},
     {"ADDEC2METADATA", NULL, NULL, NULL,
-     "it asks Amazon's metadata service, which there is none of here: take ADDSOURCE or "
-     "ADDMETADATA"},
+     "the EC2 instance metadata service is not supported: use ADDSOURCE or ADDMETADATA"},
     {"USINGPLUGGIN", NULL, NULL, NULL,
-     "it loads a Java class, which this agent cannot: take the other options, or convert what is "
-     "read from the stream"},
+     "Java plugins are not supported: use the other options, or convert the records after reading "
+     "them from the stream"},
 };
 
 bool step_open(struct convert_step *s, const json_t *option, struct convert_error *e)
@@ -489,7 +486,7 @@ bool step_open(struct convert_step *s, const json_t *option, struct convert_erro
         s->kind = strcmp(kinds[i].name, name) == 0 ? &kinds[i] : NULL;
     }
     if (s->kind == NULL) {
-        size_t n = (size_t)snprintf(e->err, sizeof e->err, "expected an optionName of");
+        size_t n = (size_t)snprintf(e->err, sizeof e->err, "expected an optionName, one of");
         for (size_t i = 0; i < ARRAY_LEN(kinds) && n < sizeof e->err; i++) {
             if (kinds[i].text != NULL) {
                 n += (size_t)snprintf(e->err + n, sizeof e->err - n, " %s", kinds[i].name);

@@ -187,12 +187,12 @@ static void on_described(const struct sluice_result *r, void *user)
         snprintf(text, sizeof text, "stream '%s': %s", stream,
                  r->message[0] != '\0' && r->code != SLUICE_E_NOT_FOUND ? r->message
                  : r->code == SLUICE_E_NOT_FOUND
-                     ? "there is no such stream; 'sluice stream list' tells which there are"
+                     ? "there is no such stream; 'sluice stream list' lists the streams"
                      : sluice_error_text(r->code));
         consumer_fail(c, r->code, text);
         return;
     } else {
-        consumer_report_error(c, "stream '%s' cannot be looked up and is tried again: %s", stream,
+        consumer_report_error(c, "cannot look up stream '%s', will retry: %s", stream,
                               r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
     }
     describe_next(c);
@@ -273,14 +273,14 @@ static bool options_are_valid(const struct sluice_consumer_options *o)
 const char *consumer_options_error(const struct sluice_consumer_options *o)
 {
     if (!application_name_is_valid(o->application)) {
-        return "an application's name has 1 to 127 characters of a-z A-Z 0-9 _ . -";
+        return "an application name must have 1 to 127 characters from a-z A-Z 0-9 _ . -";
     }
     struct sluice_consumer *c = xcalloc(1, sizeof *c);
     bool streams = o->streams != NULL && parse_stream_list(c, o->streams);
     consumer_free(c);
-    return streams ? "the nodes' addresses are not host:port,host:port,..., or another option is "
-                     "invalid: see consumer.h"
-                   : "1 to 100 streams are needed, each once, with a comma between two names";
+    return streams ? "the endpoints are not of the form host:port,host:port,..., or another option "
+                     "is invalid: see consumer.h"
+                   : "expected a comma-separated list of 1 to 100 distinct streams";
 }
 
 int consumer_open(struct sluice_client *client, const struct sluice_consumer_options *o,

@@ -221,7 +221,7 @@ static void apply_result(struct sluice_consumer *c, struct lease *l, int code)
         consumer_report_error(c, "stream '%s', shard %u: the checkpoint was refused: %s",
                               l->shard.stream, l->shard.shard,
                               code == SLUICE_E_LIMIT
-                                  ? "the notes of an application take 3 MiB at most"
+                                  ? "the checkpoint notes of an application are limited to 3 MiB"
                                   : sluice_error_text(code));
     }
     c->stats.checkpoints += code == 0;
@@ -250,7 +250,7 @@ static void save_failed(struct sluice_consumer *c, const struct sluice_result *r
         }
     }
     if (c->save_failures++ == 0) {
-        consumer_report_error(c, "checkpoints cannot be saved now: %s",
+        consumer_report_error(c, "cannot save checkpoints: %s",
                               r->message[0] != '\0' ? r->message : sluice_error_text(code));
     }
 }

@@ -217,7 +217,8 @@ void consumer_lease_warn_if_slow(struct lease *l)
     uint64_t ms = (env_now_ns(l->consumer->env) - l->step_ns) / 1000000u;
     if (l->step != STEP_NONE && l->step_ns != 0 && ms >= l->patience_ms) {
         consumer_report_error(
-            l->consumer, "stream '%s', shard %u: %s has not ended for %.0f s, and the shard waits",
+            l->consumer,
+            "stream '%s', shard %u: %s has been running for %.0f s and is blocking the shard",
             l->shard.stream, l->shard.shard, callback_names[l->step], (double)ms / 1000);
         l->patience_ms = 2 * ms;
     }
@@ -257,8 +258,7 @@ static void schedule_retry(struct lease *l, const char *function, const char *er
 {
     uint64_t ms = consumer_retry_ms(l->consumer, ++l->failures);
     if (!l->lost && err != NULL) {
-        consumer_report_error(l->consumer,
-                              "stream '%s', shard %u: %s %s; it is called again in %.1f s",
+        consumer_report_error(l->consumer, "stream '%s', shard %u: %s %s; retrying in %.1f s",
                               l->shard.stream, l->shard.shard, function, err, (double)ms / 1000);
     }
     l->waiting = true;
@@ -270,8 +270,7 @@ static void finish_shard_ended(struct lease *l)
     if (l->consumer->options.checkpoints != SLUICE_CONSUMER_MANUAL) {
         consumer_checkpoint_mark(l, l->next, true, true);
     } else if (!l->done.end) {
-        schedule_retry(l, "shard_ended",
-                       "did not checkpoint, so the shard's children cannot begin");
+        schedule_retry(l, "shard_ended", "did not checkpoint, so the child shards cannot start");
         return;
     }
     l->failures = 0;
@@ -337,7 +336,8 @@ static void on_position(const struct sluice_result *r, void *user)
     }
     if (r->code != 0) {
         uint64_t ms = consumer_retry_ms(l->consumer, ++l->failures);
-        consumer_report_error(l->consumer, "stream '%s', shard %u: cannot tell where to start: %s",
+        consumer_report_error(l->consumer,
+                              "stream '%s', shard %u: cannot determine the start position: %s",
                               l->shard.stream, l->shard.shard,
                               r->message[0] != '\0' ? r->message : sluice_error_text(r->code));
         l->waiting = true;

@@ -43,9 +43,8 @@ static void report_and_retry(struct lease *l, int code, const char *message)
 {
     uint64_t ms = consumer_retry_ms(l->consumer, ++l->source.failures);
     consumer_report_error(
-        l->consumer, "stream '%s', shard %u cannot be read: %s; tried again in %.1f s",
-        l->shard.stream, l->shard.shard, message[0] != '\0' ? message : sluice_error_text(code),
-        (double)ms / 1000);
+        l->consumer, "cannot read stream '%s', shard %u: %s; retrying in %.1f s", l->shard.stream,
+        l->shard.shard, message[0] != '\0' ? message : sluice_error_text(code), (double)ms / 1000);
     pause_ms(l, ms);
 }
 

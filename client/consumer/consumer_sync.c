@@ -167,7 +167,7 @@ static void sync_failed(struct sluice_consumer *c, const struct sluice_result *r
     }
     if (c->sync_failures++ == 1) {
         /* report only the second failure: one is normal during a failover */
-        consumer_report_error(c, "%s, and shards wait: %s",
+        consumer_report_error(c, "%s, so shards are waiting: %s",
                               upgrade ? "the cluster is being upgraded"
                                       : "the cluster cannot be reached",
                               r->message[0] != '\0' ? r->message : sluice_error_text(r->code));

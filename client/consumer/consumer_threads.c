@@ -265,9 +265,9 @@ static void report_slow_stop(struct env_timer *timer)
         busy += t->pool[i].lease != NULL;
     }
     if (busy > 0) {
-        consumer_report_error(t->consumer, "the end waits for the processing of %u %s%s", busy,
-                              busy == 1 ? "shard" : "shards",
-                              t->signalled_ms != 0 ? "; another signal ends the program at once"
+        consumer_report_error(t->consumer, "shutdown is waiting for the processing of %u %s%s",
+                              busy, busy == 1 ? "shard" : "shards",
+                              t->signalled_ms != 0 ? "; send another signal to exit immediately"
                                                    : "");
     }
 }

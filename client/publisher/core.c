@@ -310,7 +310,7 @@ static void expire_waiting_records(struct sluice_publisher_stream *s, uint64_t n
          (r = backlog_first(&s->waiting)) != NULL &&
          (now - r->created_ns) / 1000000u >= c->options.lifetime_ms;) {
         if (err[0] == '\0') {
-            size_t n = (size_t)snprintf(err, sizeof err, "not delivered in time. ");
+            size_t n = (size_t)snprintf(err, sizeof err, "delivery timed out. ");
             nodes_out_of_reach(c->client, err + n, sizeof err - n);
         }
         refuse_first(s, SLUICE_E_NO_CONNECTION, err);

@@ -40,7 +40,7 @@ static void append_metric(struct strbuf *o, const char *name, const char *type, 
 
 static void add_outcomes(struct strbuf *o, const struct core_counts *c)
 {
-    strbuf_printf(o, "# HELP sluice_publisher_outcomes_total records by what became of them\n"
+    strbuf_printf(o, "# HELP sluice_publisher_outcomes_total records by outcome\n"
                      "# TYPE sluice_publisher_outcomes_total counter\n");
     strbuf_printf(o, "sluice_publisher_outcomes_total{outcome=\"done\",error=\"\"} %llu\n",
                   (unsigned long long)counts_read(&c->acked));
@@ -81,23 +81,24 @@ size_t counts_text(const struct core_counts *c, const struct sluice_publisher_st
 {
     struct strbuf o = strbuf_fixed(text, size);
     append_metric(&o, "records_total", "counter", "records accepted", s->records);
-    append_metric(&o, "bytes_total", "counter", "keys and data of them", s->bytes);
+    append_metric(&o, "bytes_total", "counter", "bytes of keys and data accepted", s->bytes);
     add_outcomes(&o, c);
     add_times(&o, c);
-    append_metric(&o, "refused_total", "counter", "puts that were refused for want of room",
+    append_metric(&o, "refused_total", "counter", "puts rejected because the buffer was full",
                   s->refused);
-    append_metric(&o, "dropped_total", "counter", "records dropped for want of room", s->dropped);
-    append_metric(&o, "waits_total", "counter", "puts that waited for room", s->waits);
-    append_metric(&o, "stored_total", "counter", "records stored, each aggregate as one",
-                  s->stored);
-    append_metric(&o, "batches_total", "counter", "batches that the records travelled in",
-                  s->batches);
-    append_metric(&o, "resent_total", "counter", "batches sent again", s->resent);
-    append_metric(&o, "duplicates_total", "counter", "batches sent again that were stored already",
+    append_metric(&o, "dropped_total", "counter", "records dropped because the buffer was full",
+                  s->dropped);
+    append_metric(&o, "waits_total", "counter", "puts that waited for buffer space (backpressure)",
+                  s->waits);
+    append_metric(&o, "stored_total", "counter",
+                  "records stored, counting each aggregated record as one", s->stored);
+    append_metric(&o, "batches_total", "counter", "batches that carried the records", s->batches);
+    append_metric(&o, "resent_total", "counter", "batches retried", s->resent);
+    append_metric(&o, "duplicates_total", "counter", "retried batches that were already stored",
                   s->duplicates);
-    append_metric(&o, "throttled_total", "counter", "times that a shard's limit held a batch back",
-                  s->throttled);
-    append_metric(&o, "buffered_bytes", "gauge", "bytes of records without an outcome yet",
+    append_metric(&o, "throttled_total", "counter",
+                  "times that a shard's write limit delayed a batch", s->throttled);
+    append_metric(&o, "buffered_bytes", "gauge", "bytes of records whose outcome is pending",
                   s->buffered_bytes);
     return o.len + o.dropped;
 }

@@ -28,7 +28,7 @@ int sluice_publisher_put_future(struct sluice_publisher_stream *s, const struct 
     if (dropped) {
         const struct sluice_put_result full = {.code = SLUICE_E_BUSY,
                                                .outcome = SLUICE_REJECTED,
-                                               .message = "dropped for want of room"};
+                                               .message = "dropped because the buffer was full"};
         future_done(&full, f);
     }
     return code;

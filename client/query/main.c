@@ -39,7 +39,7 @@ int main(int argc, char **argv)
           "       sluice-query convert [unprotected] <ROWS >OBJECT\n"
           "       sluice-query sql [OPTION]... [STATEMENT]...\n"
           "       sluice-query plan [locked] <QUERY\n"
-          "       sluice-query statement [unprotected] <WORK >ANSWER\n"
+          "       sluice-query statement [unprotected] <REQUEST >RESULT\n"
           "       sluice-query engine [unprotected]\n"
           "       sluice-query complete [ENDPOINTS] <QUERY\n"
           "       sluice-query columns STREAM [ENDPOINTS] <COLUMNS\n",

@@ -77,7 +77,7 @@ static const char *parse_address(struct remote *r, const char *address)
     const char *err = NULL;
     char *scheme = NULL, *host = NULL, *port = NULL, *query = NULL, *fragment = NULL, *user = NULL;
     if (u == NULL || address == NULL || curl_url_set(u, CURLUPART_URL, address, 0) != CURLUE_OK) {
-        err = "the address is no URL, such as https://host:port/path";
+        err = "the address is not a URL of the form https://host:port/path";
     } else {
         scheme = url_part(u, CURLUPART_SCHEME);
         host = url_part(u, CURLUPART_HOST);
@@ -90,9 +90,10 @@ static const char *parse_address(struct remote *r, const char *address)
         if (!r->tls && strcmp(scheme, "http") != 0) {
             err = "the address must begin with https:// or http://";
         } else if (user[0] != '\0') {
-            err = "the address has a user in it: give user and secret apart from it";
+            err =
+                "the address must not contain credentials: specify the user and secret separately";
         } else if (fragment[0] != '\0' || (query[0] != '\0' && r->o.service != NULL)) {
-            err = "the address must end with its path";
+            err = "the address has a fragment, or a query string that this service does not allow";
         }
     }
     if (err == NULL) {
@@ -124,7 +125,7 @@ int remote_open(const struct remote_options *o, struct remote **out, const char 
     *out = NULL;
     pthread_once(&curl_once, init_curl);
     if (curl_init_result != CURLE_OK) {
-        *err = "libcurl cannot start";
+        *err = "cannot initialize libcurl";
         return SLUICE_E_INTERNAL;
     }
     struct remote *r = xcalloc(1, sizeof *r);
@@ -144,7 +145,7 @@ int remote_open(const struct remote_options *o, struct remote **out, const char 
     r->idle = xcalloc(r->o.connections_max, sizeof *r->idle);
     *err = parse_address(r, o->address);
     if (*err == NULL && r->o.service != NULL && (r->o.user == NULL || r->o.secret == NULL)) {
-        *err = "requests to this service are signed: access key and secret key are needed";
+        *err = "this service requires signed requests: specify an access key and a secret key";
     }
     if (*err != NULL) {
         remote_close(r);
@@ -282,7 +283,7 @@ static const char *validate_request(const struct remote_request *q)
     }
     for (size_t i = 0; i < q->n_headers; i++) {
         if (!is_single_line(q->headers[i].name) || !is_single_line(q->headers[i].value)) {
-            return "a header of the request has a line feed in it";
+            return "a request header contains a line break";
         }
     }
     return NULL;
@@ -424,37 +425,37 @@ static int map_curl_error(struct remote *r, CURL *c, CURLcode code,
     curl_easy_getinfo(c, CURLINFO_OS_ERRNO, &os);
     a->received = begun > 0;
     if (call->builder.too_large) {
-        return fail_call(a, SLUICE_E_TOO_LARGE, "%s: the answer is larger than %zu bytes",
+        return fail_call(a, SLUICE_E_TOO_LARGE, "%s: the response is larger than %zu bytes",
                          r->origin, call->builder.max);
     }
     switch (code) {
     case CURLE_ABORTED_BY_CALLBACK:
-        return fail_call(a, SLUICE_E_SHUTTING_DOWN, "%s: the request was ended", r->origin);
+        return fail_call(a, SLUICE_E_SHUTTING_DOWN, "%s: the request was canceled", r->origin);
     case CURLE_OPERATION_TIMEDOUT:
         return a->received
-                   ? fail_call(a, SLUICE_E_TIMEOUT, "%s: no whole answer in time", r->origin)
-                   : fail_call(a, SLUICE_E_NO_CONNECTION, "%s: no connection in time", r->origin);
+                   ? fail_call(a, SLUICE_E_TIMEOUT, "%s: timed out waiting for a complete response",
+                               r->origin)
+                   : fail_call(a, SLUICE_E_NO_CONNECTION, "%s: connection timed out", r->origin);
     case CURLE_COULDNT_RESOLVE_HOST:
-        return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: the name of the host is not known",
-                         r->origin);
+        return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: cannot resolve the host name", r->origin);
     case CURLE_COULDNT_RESOLVE_PROXY:
-        return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: the name of the proxy is not known",
+        return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: cannot resolve the proxy's host name",
                          r->origin);
     case CURLE_COULDNT_CONNECT:
         return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: %s", r->origin,
-                         os != 0 ? strerrordesc_np((int)os) : "no connection");
+                         os != 0 ? strerrordesc_np((int)os) : "cannot connect");
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_CONNECT_ERROR:
     case CURLE_SSL_CACERT_BADFILE:
     case CURLE_SSL_CERTPROBLEM:
-        return fail_call(a, SLUICE_E_UNAUTHENTICATED, "%s: no TLS: %.150s", r->origin,
+        return fail_call(a, SLUICE_E_UNAUTHENTICATED, "%s: TLS error: %.150s", r->origin,
                          error[0] != '\0' ? error : curl_easy_strerror(code));
     case CURLE_GOT_NOTHING:
     case CURLE_PARTIAL_FILE:
     case CURLE_RECV_ERROR:
     case CURLE_SEND_ERROR:
         return fail_call(a, SLUICE_E_NO_CONNECTION,
-                         "%s: the connection ended before the answer was whole", r->origin);
+                         "%s: the connection closed before the response was complete", r->origin);
     default:
         return fail_call(a, SLUICE_E_NO_CONNECTION, "%s: %.150s", r->origin,
                          error[0] != '\0' ? error : curl_easy_strerror(code));
@@ -514,7 +515,7 @@ int remote_call(struct remote *r, const struct remote_request *q, struct remote_
     CURL *c = acquire_connection(r, q, q->timeout_ms > 0 ? q->timeout_ms : r->o.timeout_ms);
     if (c == NULL) {
         return cancelled(q)
-                   ? fail_call(a, SLUICE_E_SHUTTING_DOWN, "%s: the request was ended", r->origin)
+                   ? fail_call(a, SLUICE_E_SHUTTING_DOWN, "%s: the request was canceled", r->origin)
                    : fail_call(a, SLUICE_E_TIMEOUT, "%s: all %u connections are in use", r->origin,
                                r->o.connections_max);
     }

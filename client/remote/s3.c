@@ -96,8 +96,8 @@ static int fail_unconfirmed(struct s3_error *err, const char *what)
 {
     snprintf(err->code, sizeof err->code, "InvalidResponse");
     snprintf(err->message, sizeof err->message,
-             "the response has a status of success, but %s. Check that the address is that of an "
-             "S3 store, and that no proxy responds in its place",
+             "the response has a success status, but %s. Check that the address is that of an S3 "
+             "store, and that no proxy responds in its place",
              what);
     return SLUICE_E_BUSY;
 }
@@ -125,8 +125,8 @@ static int s3_call(struct s3 *s, const char *bucket, const char *key, struct rem
     if (path == NULL) {
         set_error(err, "InvalidName",
                   strlen(key) > S3_KEY_MAX
-                      ? "the name of an object has more than 1,024 bytes"
-                      : "the name of the bucket is empty, too long, or has a slash");
+                      ? "the object key exceeds 1,024 bytes"
+                      : "the bucket name is empty, too long, or contains a slash");
         return SLUICE_E_INVALID;
     }
     q->path = path;
@@ -152,7 +152,7 @@ static int s3_call(struct s3 *s, const char *bucket, const char *key, struct rem
               : a->status >= 300 && a->status < 400
                   ? "the store redirects to another address: set that address and its "
                     "region in the connection"
-                  : "the store gives no reason");
+                  : "the store returned no error message");
     /* a multipart upload can fail with status 200 */
     e = status_to_code(good ? 500 : a->status, xml->code);
     remote_response_free(a);
@@ -306,7 +306,7 @@ static int confirm_object(struct s3 *s, const struct s3_object *o, struct s3_err
 int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err)
 {
     if (o->len > (size_t)PART_BYTES * PARTS_MAX) {
-        set_error(err, "EntityTooLarge", "an object may have 10,000 parts of 16 MiB");
+        set_error(err, "EntityTooLarge", "the object exceeds the limit of 10,000 parts of 16 MiB");
         return SLUICE_E_TOO_LARGE;
     }
     if (o->len > PART_BYTES) {
@@ -347,7 +347,7 @@ int s3_get(struct s3 *s, const char *bucket, const char *key, size_t max, uint8_
     int e = s3_call(s, bucket, key, &q, &a, &xml, err);
     if (e == 0 && a.body_len > max) {
         remote_response_free(&a);
-        set_error(err, "TooLarge", "the object is larger than it may be");
+        set_error(err, "TooLarge", "the object exceeds the size limit");
         return SLUICE_E_TOO_LARGE;
     }
     /* Without either of the last two headers, a broken connection looks like the object's end. */
@@ -385,7 +385,7 @@ int s3_list(struct s3 *s, const char *bucket, const char *prefix,
 {
     size_t n = strlen(prefix);
     if (n > S3_KEY_MAX) {
-        set_error(err, "KeyTooLongError", "the beginning of a name has more than 1,024 bytes");
+        set_error(err, "KeyTooLongError", "the key prefix exceeds 1,024 bytes");
         return SLUICE_E_INVALID;
     }
     char encoded[3 * S3_KEY_MAX + 1], token[3 * S3_TOKEN_MAX + 1] = "";

@@ -48,21 +48,22 @@ static const char *options_error(const struct sluice_transform_options *o,
         targets += *p == ',';
     }
     if (o->target == NULL || o->target[0] == '\0') {
-        return "a target stream is needed";
+        return "a target stream is required";
     }
     if (targets > TRANSFORM_TARGETS_MAX) {
-        return "there may be 32 targets";
+        return "a transformation can have at most 32 targets";
     }
     if (more == NULL && o->consumer.streams != NULL &&
         lists_intersect(o->consumer.streams, o->target)) {
-        return "the target cannot be one of the streams that are read: it would never end";
+        return "the target cannot also be a source stream: the transformation would read its own "
+               "output";
     }
     if ((o->process != NULL) == (o->process_all != NULL)) {
-        return "either process or process_all is needed";
+        return "exactly one of process and process_all is required";
     }
     if (o->consumer.process_records != NULL ||
         (more == NULL && o->consumer.checkpoints == SLUICE_CONSUMER_MANUAL)) {
-        return "a transformation has its own process_records and checkpoints";
+        return "process_records and manual checkpoints cannot be used with a transformation";
     }
     return NULL;
 }

@@ -28,12 +28,12 @@ static void call_failed(struct transform_work *w, int code)
     w->next = (struct sluice_consumer_position){0};
     if (is_fatal_error(code)) {
         char text[400];
-        snprintf(text, sizeof text, "stream '%s' cannot be written to: %s", w->where, w->message);
+        snprintf(text, sizeof text, "cannot write to stream '%s': %s", w->where, w->message);
         consumer_fail(c, code, text);
     } else if (code == SLUICE_E_SUPERSEDED) {
         consumer_sync_now(c); /* the heartbeat's reply shows who holds the shard */
     } else {
-        consumer_report_error(c, "stream '%s', shard %u: its outputs cannot be written to '%s': %s",
+        consumer_report_error(c, "stream '%s', shard %u: cannot write its outputs to '%s': %s",
                               l->shard.stream, l->shard.shard, w->where, w->message);
     }
     sluice_consumer_done(&l->shard, w->code == SLUICE_CONSUMER_RESTART ? w->code : 1);
@@ -103,7 +103,7 @@ static void fail_superseded(struct transform_work *w)
 {
     w->failed = SLUICE_E_SUPERSEDED;
     w->where = w->transform->targets[0];
-    snprintf(w->message, sizeof w->message, "another worker may have the shard");
+    snprintf(w->message, sizeof w->message, "another worker may own the shard");
     all_written(w);
 }
 
@@ -136,7 +136,8 @@ static bool on_stall(uint64_t waited_ms, const char *err, void *user)
     if (waited_ms >= STALL_REPORT_MS && !w->stall_reported) {
         w->stall_reported = true;
         consumer_report_error(
-            l->consumer, "stream '%s', shard %u waits, as '%s' takes no outputs: %s",
+            l->consumer,
+            "stream '%s', shard %u is blocked because '%s' is not accepting outputs: %s",
             l->shard.stream, l->shard.shard, w->transform->targets[o - w->outs], err);
     }
     return !(l->consumer->ending && waited_ms >= ENDING_MS);

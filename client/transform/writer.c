@@ -52,7 +52,7 @@ bool writer_should_retry(struct transform_writer *w, int code, const char *err)
 void writer_abort(struct transform_writer *w)
 {
     if (w->step != WRITER_IDLE) {
-        writer_end(w, SLUICE_E_SUPERSEDED, "another worker may have the shard");
+        writer_end(w, SLUICE_E_SUPERSEDED, "another worker may own the shard");
     }
 }
 
@@ -121,7 +121,7 @@ static bool end_if_stream_replaced(struct transform_writer *w)
     if (!w->has_stream_id || memcmp(w->stream_id, w->stream->id, sizeof w->stream_id) == 0) {
         return false;
     }
-    writer_end(w, SLUICE_E_NOT_FOUND, "the stream was deleted; another one has its name now");
+    writer_end(w, SLUICE_E_NOT_FOUND, "the stream was deleted and recreated");
     return true;
 }
 
@@ -133,7 +133,7 @@ static bool apply_shard_map(struct transform_writer *w)
         return false;
     }
     if (!parts_update(w)) {
-        if (writer_should_retry(w, SLUICE_E_NOT_READY, "its shards are not known yet")) {
+        if (writer_should_retry(w, SLUICE_E_NOT_READY, "its shard map is not available yet")) {
             stream_refresh(w->stream);
         }
         return false;

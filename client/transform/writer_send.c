@@ -50,7 +50,7 @@ static void handle_failure(struct writer_part *p, const struct answer *a)
         }
         return;
     case SLUICE_E_PRODUCER_FENCED:
-        writer_end(w, SLUICE_E_SUPERSEDED, "another worker has the shard");
+        writer_end(w, SLUICE_E_SUPERSEDED, "another worker owns the shard");
         return;
     default:
         break;
@@ -74,7 +74,7 @@ static void note_progress(struct writer_part *p)
 }
 
 static const struct answer malformed = {
-    .code = SLUICE_E_TIMEOUT, .message = "malformed answer", .hint = "", .leader_address = ""};
+    .code = SLUICE_E_TIMEOUT, .message = "malformed reply", .hint = "", .leader_address = ""};
 
 static void on_fence_reply(struct writer_part *p, const struct answer *a)
 {
@@ -85,7 +85,7 @@ static void on_fence_reply(struct writer_part *p, const struct answer *a)
     } else if (!m->closed && !p->open) {
         /* The map lists the shard as closed, but this node has not applied that yet. */
         handle_failure(p, &(struct answer){.code = SLUICE_E_NOT_READY,
-                                           .message = "a closed shard has not ended yet",
+                                           .message = "the node has not closed the shard yet",
                                            .hint = "",
                                            .leader_address = ""});
     } else {
@@ -175,8 +175,7 @@ static void request(struct writer_part *p)
     if (n != NULL && request_send(node_via(n, p->lane), &p->request) == 0) {
         return;
     }
-    if (writer_should_retry(w, SLUICE_E_NO_CONNECTION,
-                            "no node that has the shard can be reached")) {
+    if (writer_should_retry(w, SLUICE_E_NO_CONNECTION, "no node of the shard can be reached")) {
         stream_refresh(w->stream);
         retry_after(p, target_pause_ms(&p->target, w->env, p->failures++, NULL));
     }
@@ -264,7 +263,7 @@ void part_send(struct writer_part *p)
     } else if (p->packed == NULL) {
         int code = batch_make(p);
         if (code != 0) {
-            writer_end(w, code, "a batch cannot be made");
+            writer_end(w, code, "cannot build a batch");
             return;
         }
         if (p->batch == NULL) {

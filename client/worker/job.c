@@ -249,7 +249,7 @@ static void job_end_run(struct job *j, const char *failure)
         report_job_state(j, failure);
     }
     if (failure != NULL && strcmp(failure, r->logged) != 0) {
-        job_log(j, "it does not run: %s", failure);
+        job_log(j, "not running: %s", failure);
         snprintf(r->logged, sizeof r->logged, "%s", failure);
     }
     if (j->handle != NULL) {
@@ -295,7 +295,7 @@ static void job_step_start(struct job *j)
         return;
     }
     if (r->task != NULL && r->task->job->delivery != NULL && !job_versions_load(j, r->task->job)) {
-        err_set(err, "its settings cannot be saved beside its checkpoints");
+        err_set(err, "cannot save its configuration with its checkpoints");
     } else if (r->task != NULL) {
         r->running = j->kind->start(j, r->task, err);
     }
@@ -303,7 +303,8 @@ static void job_step_start(struct job *j)
         job_end_run(j, err);
         return;
     }
-    job_log(j, "started with version %llu", (unsigned long long)r->task->job->version);
+    job_log(j, "started with configuration version %llu",
+            (unsigned long long)r->task->job->version);
     log_connection_warnings(j, r->task);
     job_enter_phase(r, JOB_RUNNING, 0);
     r->task_ms = r->trim_ms = r->idle_ms = r->source_ms = r->saved_ms = r->phase_ms;

@@ -122,8 +122,7 @@ static void buffer_dropped_count(struct job *j)
 {
     if (j->log.dropped > 0 && j->log.n_lines < JOB_LOG_BUFFERED_LINES) {
         char text[64];
-        snprintf(text, sizeof text, "(%llu lines were left out)",
-                 (unsigned long long)j->log.dropped);
+        snprintf(text, sizeof text, "(%llu lines omitted)", (unsigned long long)j->log.dropped);
         buffer_line(j, text);
         j->log.dropped = 0;
     }

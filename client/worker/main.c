@@ -60,22 +60,23 @@ int main(int argc, char **argv)
     struct sluice *s = NULL;
     code = sluice_connect_with(&w.client, &s);
     if (code != 0) {
-        err_set(err, "endpoints, ca, cert or key cannot be used: %s", sluice_error_text(code));
+        err_set(err, "invalid endpoints, ca, cert or key: %s", sluice_error_text(code));
         return fail_settings(err);
     }
-    worker_log("info", "worker", "%s starts, nodes: %s", w.name, settings.endpoints);
+    worker_log("info", "worker", "%s starting; endpoints: %s", w.name, settings.endpoints);
     struct worker_work *work = worker_work_open(&w);
     const struct timespec pause = {.tv_sec = 1};
     do {
         worker_sync_jobs(&w, s);
     } while (sigtimedwait(&stop_signals, NULL, &pause) < 0);
-    worker_log("info", "worker", "gives its shards back; another signal ends it at once");
+    worker_log("info", "worker",
+               "shutting down and releasing shards; send another signal to exit immediately");
     pthread_sigmask(SIG_UNBLOCK, &stop_signals, NULL);
     worker_work_close(work);
     worker_stop(&w);
     metrics_close(metrics);
     worker_close(&w);
     sluice_disconnect(s);
-    worker_log("info", "worker", "has ended");
+    worker_log("info", "worker", "stopped");
     return 0;
 }

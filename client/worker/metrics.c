@@ -26,20 +26,21 @@ static const struct {
 } counters[] = {
     {"records_in", "Records finished: processed, filtered, duplicate, late, failed or skipped.",
      offsetof(Sluice__JobState, records_in)},
-    {"bytes_in", "Bytes of these.", offsetof(Sluice__JobState, bytes_in)},
-    {"records_out", "Records that stores took.", offsetof(Sluice__JobState, records_out)},
-    {"bytes_out", "Bytes of these.", offsetof(Sluice__JobState, bytes_out)},
-    {"records_failed", "Records that were given up, and went to dead letters or a backup.",
+    {"bytes_in", "Bytes written to the destination.", offsetof(Sluice__JobState, bytes_in)},
+    {"records_out", "Records written to the destination.", offsetof(Sluice__JobState, records_out)},
+    {"bytes_out", "Bytes written to the destination.", offsetof(Sluice__JobState, bytes_out)},
+    {"records_failed",
+     "Records that failed permanently, including those sent to a dead-letter stream or a backup.",
      offsetof(Sluice__JobState, records_failed)},
     {"records_dropped", "Records removed by a filter or a transformation, or late for a query.",
      offsetof(Sluice__JobState, records_dropped)},
     {"records_duplicate", "Records that the destination already had.",
      offsetof(Sluice__JobState, records_duplicate)},
-    {"records_skipped", "Records that were passed on a user's request.",
+    {"records_skipped", "Records skipped at a user's request.",
      offsetof(Sluice__JobState, records_skipped)},
-    {"records_expired", "Records that the stream deleted before they were read.",
+    {"records_expired", "Records that expired before they were read.",
      offsetof(Sluice__JobState, records_expired)},
-    {"retries", "Calls of stores and functions that failed and were made again.",
+    {"retries", "Failed calls to destinations and functions that were retried.",
      offsetof(Sluice__JobState, retries)},
 };
 
@@ -115,11 +116,12 @@ static void print_scheduling(struct worker *w, FILE *out)
     {
         failing += job_is_failing(j, now_ms);
     }
-    print_gauge(out, "jobs", "Jobs that run here.", w->n_jobs);
-    print_gauge(out, "jobs_failing", "Jobs that fail here, so that another worker tries them, too.",
+    print_gauge(out, "jobs", "Jobs running on this worker.", w->n_jobs);
+    print_gauge(out, "jobs_failing",
+                "Jobs that are failing on this worker, so that another worker also tries them.",
                 failing);
-    print_gauge(out, "jobs_refused", "Jobs that do not run here for lack of file descriptors.",
-                w->n_refused);
+    print_gauge(out, "jobs_refused",
+                "Jobs not running on this worker for lack of file descriptors.", w->n_refused);
     print_gauge(out, "live_workers", "Workers that share the jobs, including this one.",
                 placement_count_workers(&w->placement));
     pthread_mutex_unlock(&w->lock);
@@ -129,11 +131,13 @@ static void print_scheduling(struct worker *w, FILE *out)
 
 static void print_queries(struct worker *w, const struct job_metrics_row *v, size_t n, FILE *out)
 {
-    print_gauge(out, "query_memory_bytes", "Memory that is reserved for the engines of queries.",
+    print_gauge(out, "query_memory_bytes", "Memory reserved for query engines.",
                 queries_get_reserved_bytes());
-    print_gauge(out, "query_memory_max_bytes", "The setting query-memory.",
+    print_gauge(out, "query_memory_max_bytes",
+                "Memory limit for query engines (the query-memory setting).",
                 w->settings->query.memory_kib << 10);
-    fputs("# HELP sluice_job_state_bytes State of the query's partitions that this worker has.\n"
+    fputs("# HELP sluice_job_state_bytes Size of the state of the query's partitions on this "
+          "worker.\n"
           "# TYPE sluice_job_state_bytes gauge\n",
           out);
     for (size_t k = 0; k < n; k++) {
@@ -157,16 +161,20 @@ static void print_metrics(struct worker *w, FILE *out)
 {
     struct job_metrics_row *v = xcalloc(JOBS_SHOWN, sizeof *v);
     size_t n = collect_rows(w, v);
-    print_gauge(out, "connected", "1: the cluster told which jobs there are.",
+    print_gauge(out, "connected",
+                "1 if the last request for the cluster's job list succeeded, otherwise 0.",
                 atomic_load(&w->connected));
     print_scheduling(w, out);
-    print_gauge(out, "memory_bytes", "Memory of records that wait.", atomic_load(&w->memory.used));
-    print_gauge(out, "memory_max_bytes", "Its bound, the setting memory.", w->memory.max);
-    print_gauge(out, "statements", "Statements of SQL that run here for users who sent them.",
+    print_gauge(out, "memory_bytes", "Memory used by buffered records.",
+                atomic_load(&w->memory.used));
+    print_gauge(out, "memory_max_bytes", "Memory limit for buffered records (the memory setting).",
+                w->memory.max);
+    print_gauge(out, "statements", "Ad hoc SQL statements running on this worker.",
                 atomic_load(&w->statements));
-    print_counter(out, "statements", "Statements of SQL that ended.",
+    print_counter(out, "statements",
+                  "Ad hoc SQL statements that finished, including those that failed.",
                   atomic_load(&w->statements_done));
-    print_counter(out, "statements_failed", "Those of them that failed.",
+    print_counter(out, "statements_failed", "Ad hoc SQL statements that failed.",
                   atomic_load(&w->statements_failed));
     for (size_t i = 0; i < ARRAY_LEN(counters); i++) {
         fprintf(out, "# HELP sluice_job_%s_total %s\n# TYPE sluice_job_%s_total counter\n",
@@ -176,13 +184,14 @@ static void print_metrics(struct worker *w, FILE *out)
                     (unsigned long long)*(uint64_t *)((char *)&v[k].sum + counters[i].at));
         }
     }
-    fputs("# HELP sluice_job_shards Shards that this worker has.\n# TYPE sluice_job_shards gauge\n",
-          out);
+    fputs(
+        "# HELP sluice_job_shards Shards leased to this worker.\n# TYPE sluice_job_shards gauge\n",
+        out);
     for (size_t k = 0; k < n; k++) {
         fprintf(out, "sluice_job_shards{%s} %u\n", v[k].labels, v[k].shards);
     }
-    fputs("# HELP sluice_job_stuck Shards whose records cannot be delivered now.\n# TYPE "
-          "sluice_job_stuck gauge\n",
+    fputs("# HELP sluice_job_stuck Shards whose records currently cannot be delivered.\n"
+          "# TYPE sluice_job_stuck gauge\n",
           out);
     for (size_t k = 0; k < n; k++) {
         fprintf(out, "sluice_job_stuck{%s} %u\n", v[k].labels, v[k].stuck);
@@ -216,7 +225,7 @@ static enum MHD_Result handle_request(void *user, struct MHD_Connection *c, cons
     } else if (known) {
         print_metrics(m->worker, out);
     } else {
-        fputs("only GET /metrics is here\n", out);
+        fputs("only GET /metrics is supported\n", out);
     }
     fclose(out);
     struct MHD_Response *r = MHD_create_response_from_buffer(len, text, MHD_RESPMEM_MUST_FREE);
@@ -240,7 +249,7 @@ struct metrics *metrics_open(struct worker *w, const char *address, char err[ERR
         code = getaddrinfo(host[0] != '\0' ? host : NULL, colon + 1, &hints, &found);
     }
     if (code != 0) {
-        err_set(err, "'%.100s' is no address: %s", address, gai_strerror(code));
+        err_set(err, "invalid address '%.100s': %s", address, gai_strerror(code));
         return NULL;
     }
     struct metrics *m = xcalloc(1, sizeof *m);
@@ -253,7 +262,7 @@ struct metrics *metrics_open(struct worker *w, const char *address, char err[ERR
                                  MHD_OPTION_CONNECTION_TIMEOUT, 10u, MHD_OPTION_END);
     freeaddrinfo(found);
     if (m->daemon == NULL) {
-        err_set(err, "cannot listen on %.100s: is it in use?", address);
+        err_set(err, "cannot listen on %.100s: the address may be in use", address);
         free(m);
         return NULL;
     }

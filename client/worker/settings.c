@@ -34,7 +34,7 @@ static int set_setting(struct worker_settings *s, const char *name, const char *
             return 0;
         }
     }
-    return err_code(-1, err, "there is no setting '%.60s': sluice-worker --help lists them", name);
+    return err_code(-1, err, "unknown setting '%.60s': see sluice-worker --help", name);
 }
 
 /* ---- configuration file ---- */
@@ -44,8 +44,7 @@ static int read_lines(struct worker_settings *s, const char *path, char *text, c
     struct ini_reader r = ini_open(text, INI_WORKER);
     for (enum ini_result result; (result = ini_next(&r)) != INI_END;) {
         char err[ERR_MAX];
-        err_set(err, result == INI_BAD_QUOTE ? "the quote is not closed"
-                                             : "it is not of the form key = value");
+        err_set(err, result == INI_BAD_QUOTE ? "unterminated quote" : "expected key = value");
         if (result != INI_PAIR || set_setting(s, r.key, r.value, err) != 0) {
             return err_code(-1, reason, "%.60s, line %u: %.160s", path, r.line, err);
         }
@@ -63,7 +62,7 @@ static int read_file(struct worker_settings *s, const char *path, char err[ERR_M
         : n > FILE_MAX               ? "it is larger than 1 MiB"
         : n >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0)
             ? "it is in UTF-16: save it as UTF-8"
-        : memchr(text, 0, n) != NULL ? "it is no text: save it as UTF-8"
+        : memchr(text, 0, n) != NULL ? "it is not a text file: save it as UTF-8"
                                      : NULL;
     if (file != NULL) {
         fclose(file);
@@ -92,8 +91,8 @@ static void print_help(void)
             printf("  %-12s Default: %s\n", "", settings[i].def);
         }
     }
-    puts("\nEach can also stand in the file, as 'memory = 1GiB', or in the environment, as "
-         "SLUICE_WORKER_MEMORY.");
+    puts("\nEach setting can also be given in the configuration file ('memory = 1GiB') or in the\n"
+         "environment (SLUICE_WORKER_MEMORY).");
 }
 
 static int read_environment(struct worker_settings *s, char err[ERR_MAX])
@@ -137,10 +136,10 @@ static int read_flags(struct worker_settings *s, int argc, char **argv, const ch
         char name[64];
         const char *flag = argv[i], *equals = strchr(flag, '=');
         if (strncmp(flag, "--", 2) != 0) {
-            return err_code(-1, err, "'%.60s' is no flag: --help lists them", flag);
+            return err_code(-1, err, "unexpected argument '%.60s': see sluice-worker --help", flag);
         }
         if (equals == NULL && i + 1 == argc) {
-            return err_code(-1, err, "%.60s: a value is missing", flag);
+            return err_code(-1, err, "%.60s requires a value", flag);
         }
         const char *value = equals != NULL ? equals + 1 : argv[++i];
         size_t len = equals != NULL ? (size_t)(equals - flag) : strlen(flag);
@@ -165,11 +164,11 @@ static int parse_query_settings(struct worker_settings *s, char err[ERR_MAX])
     size_t bytes = half_of_memory();
     unsigned long seconds = strtoul(s->query_seconds, &end, 10);
     if (s->query_memory[0] != '\0' && read_size(s->query_memory, &bytes) != 0) {
-        return err_code(-1, err, "query-memory: '%.60s' is no size of at least 32MiB",
+        return err_code(-1, err, "query-memory: '%.60s' is not a size of at least 32MiB",
                         s->query_memory);
     }
     if (*end != '\0' || seconds < 1 || seconds > SECONDS_MAX) {
-        return err_code(-1, err, "query-seconds: '%.60s' is no number from 1 to %d",
+        return err_code(-1, err, "query-seconds: '%.60s' is not a number from 1 to %d",
                         s->query_seconds, SECONDS_MAX);
     }
     s->query = (struct queries_options){.off = strcmp(s->queries, "off") == 0,
@@ -184,7 +183,7 @@ static int parse_query_settings(struct worker_settings *s, char err[ERR_MAX])
                         s->query_launcher);
     }
     if (!s->query.off && !s->sql.unprotected && strcmp(s->queries, "protected") != 0) {
-        return err_code(-1, err, "queries: '%.60s' is neither protected, unprotected nor off",
+        return err_code(-1, err, "queries: '%.60s' is not one of protected, unprotected or off",
                         s->queries);
     }
     return 0;
@@ -195,11 +194,11 @@ static int parse_function_settings(struct worker_settings *s, char err[ERR_MAX])
     struct functions_options *o = &s->function;
     size_t bytes = half_of_memory(), files;
     if (s->function_memory[0] != '\0' && read_size(s->function_memory, &bytes) != 0) {
-        return err_code(-1, err, "function-memory: '%.60s' is no size of at least 32MiB",
+        return err_code(-1, err, "function-memory: '%.60s' is not a size of at least 32MiB",
                         s->function_memory);
     }
     if (read_size(s->function_files, &files) != 0) {
-        return err_code(-1, err, "function-files: '%.60s' is no size of at least 32MiB",
+        return err_code(-1, err, "function-files: '%.60s' is not a size of at least 32MiB",
                         s->function_files);
     }
     *o = (struct functions_options){.off = strcmp(s->functions, "off") == 0,
@@ -211,7 +210,7 @@ static int parse_function_settings(struct worker_settings *s, char err[ERR_MAX])
                                     .files_kib = files >> 10,
                                     .idle_ms = FUNCTION_IDLE_MS};
     if (!o->off && !o->open && strcmp(s->functions, "protected") != 0) {
-        return err_code(-1, err, "functions: '%.60s' is neither protected, unprotected nor off",
+        return err_code(-1, err, "functions: '%.60s' is not one of protected, unprotected or off",
                         s->functions);
     }
     return 0;
@@ -222,7 +221,7 @@ static int parse_statement_settings(struct worker_settings *s, char err[ERR_MAX]
     char *end;
     unsigned long n = strtoul(s->statements, &end, 10);
     if (s->statements[0] < '0' || s->statements[0] > '9' || *end != '\0' || n > STATEMENTS_MAX) {
-        return err_code(-1, err, "statements: '%.60s' is no number from 0 to %d", s->statements,
+        return err_code(-1, err, "statements: '%.60s' is not a number from 0 to %d", s->statements,
                         STATEMENTS_MAX);
     }
     s->statements_max = (unsigned)n;
@@ -252,14 +251,14 @@ int worker_settings_load(struct worker_settings *s, int argc, char **argv, char 
         return -1;
     }
     if (read_size(s->memory, &s->memory_bytes) != 0) {
-        return err_code(-1, err, "memory: '%.60s' is no size of at least 32MiB", s->memory);
+        return err_code(-1, err, "memory: '%.60s' is not a size of at least 32MiB", s->memory);
     }
     if (s->file_directory[0] != '\0' && s->file_directory[0] != '/') {
         return err_code(-1, err, "file-directory: '%.60s' is not an absolute path",
                         s->file_directory);
     }
     if ((s->cert[0] == '\0') != (s->key[0] == '\0')) {
-        return err_code(-1, err, "cert and key belong together: one of them is missing");
+        return err_code(-1, err, "cert and key must be set together");
     }
     return parse_function_settings(s, err) != 0 || parse_statement_settings(s, err) != 0
                ? -1

@@ -16,29 +16,55 @@
 /* clang-format off */
 #define WORKER_SETTINGS(X) \
     /* field, name, default, text */ \
-    X(endpoints, "endpoints", "127.0.0.1:4570", "Nodes of the cluster, as \"host:port,host:port\".") \
-    X(ca, "ca", "", "PEM file with the certificate authorities of the nodes. Empty: connections use plain text.") \
-    X(cert, "cert", "", "PEM file with the certificate of the worker's user, who needs the right to run jobs.") \
+    X(endpoints, "endpoints", "127.0.0.1:4570", \
+      "Addresses of the cluster's nodes, as \"host:port,host:port\".") \
+    X(ca, "ca", "", \
+      "PEM file with the CA certificates that verify the nodes. Empty: connect without TLS.") \
+    X(cert, "cert", "", \
+      "PEM file with the certificate of the worker's user, who needs the sluice:RunJobs " \
+      "permission.") \
     X(key, "key", "", "PEM file with the private key of cert.") \
-    X(name, "name", "", "What the worker is called in lists and logs. Empty: the host's name.") \
-    X(metrics, "metrics", "127.0.0.1:4573", "Address of metrics for Prometheus. Empty: there are none.") \
-    X(memory, "memory", "512MiB", "Bound for records that wait in memory, of all jobs together. Takes KiB, MiB and GiB.") \
+    X(name, "name", "", "Name of the worker in lists and logs. Empty: the host name.") \
+    X(metrics, "metrics", "127.0.0.1:4573", \
+      "Listen address for Prometheus metrics. Empty: disabled.") \
+    X(memory, "memory", "512MiB", \
+      "Memory limit for the buffered records of all jobs. Accepts KiB, MiB and GiB.") \
     X(file_directory, "file-directory", "", \
-      "Directory below which deliveries may write files, in a subdirectory for each account. It " \
-      "must exist. Empty: this worker writes none.") \
-    X(statements, "statements", "4", "How many statements of SQL run here at a time for users who send them, each with up to 1 GiB of memory. 0: none.") \
-    X(functions, "functions", "protected", "How users' functions run. protected: each process has a user, a /tmp and limits of its own. unprotected: as this worker's user, for development. off: not here.") \
-    X(function_memory, "function-memory", "", "Bound for the processes of all functions together. Each counts with all that it may use, its /tmp included. Empty: half of the machine's memory.") \
-    X(function_files, "function-files", "512MiB", "Size of each process's /tmp, which lies in memory.") \
-    X(function_folder, "function-folder", "/var/cache/sluice-worker", "Folder for functions' unpacked code, up to 4 GiB. It is emptied at the start.") \
-    X(function_runtimes, "function-runtimes", "/var/lib/sluice-runtimes", "Folder with runtime clients for functions. sluice-runtime installs them.") \
-    X(function_service, "function-service", "/run/sluice-function/socket", "Socket of sluice-function.socket, by which a worker that is not root starts functions and SQL.") \
-    X(queries, "queries", "protected", "How the engines of continuous queries, and statements, run. protected: without files and other programs, and queries without connections. unprotected: as this worker's user, for development. off: not here.") \
+      "Directory under which deliveries may write files, in a subdirectory for each account. " \
+      "It must exist. Empty: file deliveries are disabled on this worker.") \
+    X(statements, "statements", "4", \
+      "Maximum number of concurrent ad hoc SQL statements, each with up to 1 GiB of memory. 0: " \
+      "disabled.") \
+    X(functions, "functions", "protected", \
+      "How functions run. protected: each process is sandboxed with its own user, /tmp and " \
+      "limits. unprotected: as the worker's user, for development. off: disabled on this " \
+      "worker.") \
+    X(function_memory, "function-memory", "", \
+      "Memory limit for all function processes together. Each counts with the maximum that it " \
+      "may use, including its /tmp. Empty: half of the machine's memory.") \
+    X(function_files, "function-files", "512MiB", \
+      "Size of each function process's /tmp, which is held in memory.") \
+    X(function_folder, "function-folder", "/var/cache/sluice-worker", \
+      "Directory for the unpacked code of functions, up to 4 GiB. It is emptied at startup.") \
+    X(function_runtimes, "function-runtimes", "/var/lib/sluice-runtimes", \
+      "Directory with the runtime clients for functions, which sluice-runtime installs.") \
+    X(function_service, "function-service", "/run/sluice-function/socket", \
+      "Socket of sluice-function.socket, through which a non-root worker starts functions and " \
+      "SQL.") \
+    X(queries, "queries", "protected", \
+      "How continuous queries and ad hoc statements run. protected: sandboxed, without access " \
+      "to files or other programs, and continuous queries also without network access. " \
+      "unprotected: as the worker's user, for development. off: disabled on this worker.") \
     X(query_launcher, "query-launcher", "auto", \
-      "Whether SQL must start through function-service, under a user of its own. required: it " \
-      "fails without that socket. auto: it then runs as this worker's user, with the lockdown.") \
-    X(query_memory, "query-memory", "", "Limit for the engines of all queries together. Each counts with the memory that it uses, at least 32 MiB. Empty: half of the machine's memory.") \
-    X(query_seconds, "query-seconds", "120", "What a query's statements may take for a portion of records. Then its engine is ended, and tries again.")
+      "Whether SQL must start through function-service, under a separate user. required: SQL " \
+      "fails without that socket. auto: without it, SQL runs as the worker's user, still " \
+      "sandboxed.") \
+    X(query_memory, "query-memory", "", \
+      "Memory limit for all query engines together. Each counts with the memory that it uses, " \
+      "at least 32 MiB. Empty: half of the machine's memory.") \
+    X(query_seconds, "query-seconds", "120", \
+      "Time limit in seconds for a query to process one batch of records. After that, its " \
+      "engine is restarted and the batch is retried.")
 /* clang-format on */
 
 struct worker_settings {

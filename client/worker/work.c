@@ -98,7 +98,7 @@ static void on_result_sent(const struct sluice_result *r, void *user)
 {
     struct work_link *l = user;
     if (r->code != 0) {
-        worker_log("error", "worker", "an answer did not reach %s: %s", l->address, r->message);
+        worker_log("error", "worker", "cannot send a result to %s: %s", l->address, r->message);
     }
     l->tasks--;
     l->work->tasks--;
@@ -212,13 +212,15 @@ static void accept_task(struct work_link *l, const Sluice__Work *m, const void *
     uint32_t crc = m->invoke != NULL ? m->invoke->crc : 0;
     unsigned statements = atomic_load(&w->worker->statements);
     if (crc != 0 && crc != crc32c(0, payload, len)) {
-        refuse_task(l, m->id, SLUICE_E_CORRUPT, "the event was damaged on its way to the worker");
+        refuse_task(l, m->id, SLUICE_E_CORRUPT, "the event was corrupted in transit to the worker");
     } else if ((m->statement != NULL && statements >= w->worker->settings->statements_max) ||
                (m->check && w->checks >= CHECKS_MAX)) {
-        refuse_task(l, m->id, SLUICE_E_BUSY,
-                    "the worker runs as many statements as it may. Try again in a moment");
+        refuse_task(
+            l, m->id, SLUICE_E_BUSY,
+            "the worker has reached its limit of concurrent statements. Try again in a moment");
     } else if (m->test != NULL && w->tests >= TESTS_MAX) {
-        refuse_task(l, m->id, SLUICE_E_BUSY, "the worker runs as many tests as it may. Try again");
+        refuse_task(l, m->id, SLUICE_E_BUSY,
+                    "the worker has reached its limit of concurrent connection tests. Try again");
     } else if (m->invoke != NULL || m->statement != NULL || m->check || m->task != NULL) {
         task_begin(l, m, payload, len);
     }

@@ -33,7 +33,7 @@ static void test_destination(struct work_task *t, const char *role, const Sluice
         .n_connections = task->n_connections,
         .file_directory = t->worker->settings->file_directory};
     const struct sink *sink = sink_find(d->to);
-    char message[ERR_MAX] = "this worker cannot test such a connection: upgrade it";
+    char message[ERR_MAX] = "this worker cannot test this type of connection: upgrade it";
     enum sink_test_result result = SINK_TEST_INCONCLUSIVE;
     if (sink != NULL && sink->test != NULL && sink_connection(&o, d->connection) != NULL) {
         result = sink->test(&o, &t->cancelled, message);

@@ -138,18 +138,18 @@ static bool run_query(struct work_task *t, struct sql_run *r, const char *what)
         r->err[--r->err_len] = '\0';
     }
     if (r->timed_out) {
-        work_set_error(t, SLUICE_E_REFUSED, "%s took longer than %.3g s, and was ended", what,
+        work_set_error(t, SLUICE_E_REFUSED, "%s took longer than %.3g s, and was terminated", what,
                        (double)r->ms / 1000);
     } else if (r->cut) {
-        work_set_error(t, SLUICE_E_SHUTTING_DOWN, "the worker stops: run it again");
+        work_set_error(t, SLUICE_E_SHUTTING_DOWN,
+                       "the worker is shutting down: run the statement again");
     } else if (WIFSIGNALED(r->status)) {
-        work_set_error(
-            t, SLUICE_E_REFUSED,
-            "%s was ended by signal %d. It may have needed more memory than it is allowed", what,
-            WTERMSIG(r->status));
+        work_set_error(t, SLUICE_E_REFUSED,
+                       "%s was terminated by signal %d. It may have exceeded its memory limit",
+                       what, WTERMSIG(r->status));
     } else if (WEXITSTATUS(r->status) != 0) {
         work_set_error(t, WEXITSTATUS(r->status) == 1 ? SLUICE_E_INVALID : SLUICE_E_REFUSED, "%s",
-                       r->err[0] != '\0' ? r->err : "sluice-query failed without a word");
+                       r->err[0] != '\0' ? r->err : "sluice-query failed without an error message");
     } else {
         return true;
     }
@@ -191,7 +191,7 @@ void work_statement_run(struct work_task *t)
         t->reply_payload = r.out + 4 + head;
         t->reply_payload_len = r.out_len - 4 - head;
     } else if (ok) {
-        work_set_error(t, SLUICE_E_INTERNAL, "the answer of sluice-query is damaged");
+        work_set_error(t, SLUICE_E_INTERNAL, "the output of sluice-query is malformed");
     }
 }
 
@@ -203,7 +203,7 @@ void work_check_run(struct work_task *t)
                         .ends = true,
                         .ms = t->m->deadline_ms,
                         .memory_mib = CHECK_MIB};
-    bool ok = run_query(t, &r, "the check of the query");
+    bool ok = run_query(t, &r, "the validation of the query");
     t->output = r.out;
     if (ok) {
         sluice__statement_reply__init(&t->statement);

@@ -158,9 +158,9 @@ void worker_sync_jobs(struct worker *w, struct sluice *s)
     bool connected = code == 0;
     if (connected != atomic_exchange(&w->connected, connected)) {
         worker_log(connected ? "info" : "error", "worker", "%s%s%s",
-                   connected ? "connected to the cluster" : "cannot ask for the jobs: ",
+                   connected ? "connected to the cluster" : "cannot fetch the job list: ",
                    connected ? "" : sluice_error_text(code),
-                   connected ? "" : "; what runs goes on as long as it can");
+                   connected ? "" : "; running jobs continue as long as they can");
     }
     if (!connected || unchanged) {
         free(next.specs);

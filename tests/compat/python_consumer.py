@@ -227,7 +227,7 @@ def generator(*_):
     yield
 
 
-@scenario(stderr="the consumer stops.*would never run")
+@scenario(stderr="the consumer is stopping.*would never run")
 def lazy_callbacks_are_refused(stream):
     fill(stream, 5)
     consumer = sluice.Consumer(stream, stream)
@@ -264,7 +264,7 @@ def processor_closes_its_consumer(stream):
     assert sorted(rest + [record.data for record in records]) == sorted(numbers(100))
 
 
-@scenario(stderr="the consumer stops.*SystemExit")
+@scenario(stderr="the consumer is stopping.*SystemExit")
 def processor_exits(stream):
     fill(stream, 5)
     error = raises(

@@ -38,7 +38,7 @@ printf '{"flows": [{"filePattern": "%s", "deliveryStream": "none", "initialPosit
 "$agent" --config "$work/none.json" --checkpoints "$work/none" 2>"$work/none.log" &
 none_pid=$!
 started_pids+=("$none_pid")
-check "a delivery that does not exist is named" until_ok 10 grep -q "^the delivery none does not take .* there is no delivery 'none' that records can be put to" "$work/none.log"
+check "a delivery that does not exist is named" until_ok 10 grep -q "^delivery none is not accepting .* there is no delivery 'none' that accepts direct puts" "$work/none.log"
 kill -KILL "$none_pid"
 
 # ---- without a node ------------------------------------------------------------------------------

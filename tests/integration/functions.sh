@@ -75,7 +75,7 @@ check "one that prints much is answered, or ended" exits 0 bash -c "'$sluice' fu
 check "what it leaves behind" answers '{"do": "daemon"}' daemon
 check "the next call is answered" answers '{"a": 2}' '"a": ?2'
 logs() { "$sluice" function logs f >"$work/out" && says "$1"; }
-check "its log has what it printed, which does not steer the terminal" until_ok 20 logs 'the look of it\?\[2J|lines were left out'
+check "its log has what it printed, which does not steer the terminal" until_ok 20 logs 'the look of it\?\[2J|lines omitted'
 check "and each call that failed" until_ok 20 logs 'failed after [0-9]+ ms'
 
 must "a second function is created" exits 0 "$sluice" function create g --runtime python3.12 \
@@ -87,7 +87,7 @@ check "all lines of a batch are kept" \
 check "a long line of JSON stays whole" logged 'any(fromjson? | .long | length == 50000)'
 check "invalid bytes are replaced" until_ok 20 logged 'any(. == "not UTF-8: ?")'
 check "a line above the rate limit is counted" \
-    until_ok 20 logged 'any(. == "(1 lines were left out)")'
+    until_ok 20 logged 'any(. == "(1 lines omitted)")'
 must "it is deleted" exits 0 "$sluice" function delete g
 
 printf '{"a": "ü"}' | iconv -f UTF-8 -t UTF-16 >"$work/event"

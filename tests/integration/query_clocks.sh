@@ -31,7 +31,7 @@ must "another one when it is right" exits 0 "$sluice" put orders <(echo '{"id":2
 "$build/sluice-worker" --endpoints "$SLUICE_ENDPOINTS" --name w --metrics '' >"$work/worker" 2>&1 &
 started_pids+=("$!")
 described() { exits 0 "$sluice" query describe counts && grep -q "^state *running: $1" "$work/out"; }
-check "the state says until when windows wait" until_ok 10 described "windows may wait until 20..-..-..T..:..:..Z: clocks were ahead" || cat "$work/out"
+check "the state says until when windows wait" until_ok 10 described "windows may stay open until 20..-..-..T..:..:..Z: clocks were ahead" || cat "$work/out"
 clock 60
 counted() { [ "$("$sluice" get counts | jq -s 'map(.n) | add')" = 2 ]; }
 check "when that time has come, they close" until_ok 20 counted

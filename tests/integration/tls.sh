@@ -83,7 +83,7 @@ stranger() {
     echo x | SLUICE_ENDPOINTS=127.0.0.1:9,$(native 1) SLUICE_CERT=$work/strange/user-ann.pem SLUICE_KEY=$work/strange/user-ann.key "$sluice" put s --timeout 2
 }
 check "put with a stranger's certificate fails" exits 1 stranger
-check "  and names the certificate first" says "cannot reach the node .127[.0-9:]+: TLS: the node refuses this client's certificate"
+check "  and names the certificate first" says "cannot reach the node .127[.0-9:]+: TLS: the node rejected this client's certificate"
 
 # ---- certificates change while records are put ----
 renewed() { kill -HUP "${pids[@]}"; } # they would look for themselves within seconds

@@ -26,9 +26,9 @@ told "by its number" "no node 9"
 
 # Nodes that cannot be reached: what to look at.
 reached() { timeout 3 "$sluice" --endpoint "$1" stream list >"$work/out" 2>"$work/err"; told "$1" "$2"; }
-reached 127.0.0.1:9 "no node listens there"
+reached 127.0.0.1:9 "no node is listening at this address"
 reached host.invalid "host"
-reached "$admin" "port of its setting listen"
+reached "$admin" "port of the node's 'listen' setting"
 SLUICE_CA=$work/nowhere "$sluice" stream list >"$work/out" 2>"$work/err"
 told "the variable of a file that is missing" "SLUICE_CA.*$work/nowhere"
 

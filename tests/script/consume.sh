@@ -35,11 +35,11 @@ status "no stream's name" 2 "$sluice" consume billing ""
 told "it is asked for" "STREAM is empty"
 status "a format for a protocol that has its own" 2 "$sluice" consume billing orders --protocol multilang --format json -- cat
 status "a stream twice" 1 "$sluice" consume billing orders,orders
-told "that is said" "1 to 100 streams are needed, each once"
+told "that is said" "list of 1 to 100 distinct streams"
 status "a name that is too long" 1 "$sluice" consume "$(printf 'x%.0s' {1..200})" orders
-told "its bounds are said" "an application's name has 1 to 127 characters"
+told "its bounds are said" "an application name must have 1 to 127 characters"
 status "no address" 1 "$sluice" --endpoint "a b" consume billing orders
-told "its form is said" "the nodes' addresses are not host:port"
+told "its form is said" "the endpoints are not of the form host:port"
 "$sluice" stream create orders --shards 3 >/dev/null 2>&1
 seq 1 900 | "$sluice" put orders 2>/dev/null
 status "no such program" 1 timeout 30 "$sluice" consume other orders -- /nowhere/import
@@ -72,7 +72,7 @@ chmod +x "$work/import"
 consume "$work/imported" 1000 import orders --gather 10 -- "$work/import"
 same "each record is imported once" "$(seq 1 1000)" "$(sort -n "$work/imported")"
 same "the program knows what it works on" "import orders" "$(sort -u "$work/environment")"
-grep -q "/import' ended with status 3" "$work/err" && grep -q 'process_records failed; it is called again' "$work/err" && ok || fail "the failure is not told: $(cat "$work/err")"
+grep -q "/import' ended with status 3" "$work/err" && grep -q 'process_records failed; retrying in' "$work/err" && ok || fail "the failure is not told: $(cat "$work/err")"
 
 # A shard's first batch is small, because the program may be slow.
 consume "$work/sizes" 3 sizes orders -- sh -c "echo \$SLUICE_SHARD \$(wc -l) >>'$work/sizes'"
@@ -84,7 +84,7 @@ pid=$!
 lines "$work/hanging" 3 || fail "no program was started"
 kill $pid
 lines "$work/hung" 1 || fail "nothing is said while the end waits"
-same "what the end waits for" "sluice: consume: the end waits for the processing of 3 shards; another signal ends the program at once" "$(cat "$work/hung")"
+same "what the end waits for" "sluice: consume: shutdown is waiting for the processing of 3 shards; send another signal to exit immediately" "$(cat "$work/hung")"
 kill $pid
 wait $pid
 same "the second signal" 143 $?

@@ -66,6 +66,6 @@ same "none of them has written anything" 200 "$(sluice get late | wc -l)"
 status "no target" 1 sluice transform a7 orders nowhere
 told "it is named" "stream 'nowhere': there is no such stream"
 status "the source as target" 1 sluice transform a7 orders orders
-told "that is refused" "the target cannot be one of the streams that are read"
+told "that is refused" "the target cannot also be a source stream"
 status "an option for commands" 2 sluice transform a7 orders late --format json
 checked "transformations"

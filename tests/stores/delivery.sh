@@ -52,7 +52,7 @@ check "objects are called by the sequence numbers of their first records" named
 counted() { exits 0 "$sluice" delivery describe all && says ' ([0-9]+) read, \1 written, 0 failed, 0 filtered' >/dev/null; }
 check "the delivery's state tells of them" until_ok 10 counted
 check "its log tells of its workers" exits 0 "$sluice" delivery logs all
-says 'started with version 1' || failed "the log lacks the start"
+says 'started with configuration version 1' || failed "the log lacks the start"
 
 # ---- partitioning, transformation and failures ---------------------------------------------------
 

@@ -239,7 +239,7 @@ static void test_a_store_that_is_busy(void **state)
 
     sink = open_index("logs.busy", SLUICE__DELIVERY_INDEX__ROTATION__NEVER, "", "wrong");
     assert_int_equal(test_batch_write(m, &sink_opensearch, sink, SINK_RETRY), 3);
-    assert_string_equal(m->b.error, "the store answers 401: missing authentication");
+    assert_string_equal(m->b.error, "the server responded with status 401: missing authentication");
     test_batch_close(m);
     sink_opensearch.close(sink);
 }

@@ -9,12 +9,12 @@ from plan import make_plan
 
 MINUTE = "INTERVAL 1 MINUTE"
 WRONG = [
-    ("SELECT 1", "1:1: its rows have no place to go: write INSERT INTO"),
-    ("CREATE TABLE x (a INT)", "1:1: only streams can be made"),
+    ("SELECT 1", "1:1: this SELECT has no destination: write INSERT INTO"),
+    ("CREATE TABLE x (a INT)", "1:1: only streams can be created"),
     ("CREATE OR REPLACE PUMP p AS INSERT INTO x SELECT 1", "dialect"),
     (
         "INSERT INTO o SELECT id\nFROM orders WHERE 'abc",
-        "2:19: this quoted text or remark has no end",
+        "2:19: unterminated quoted string or comment",
     ),
     ("INSERT INTO o SELECT id, FROM WHERE", '1:31: syntax error at or near "WHERE"'),
     (
@@ -39,14 +39,14 @@ WRONG = [
     ),
     ("INSERT INTO o SELECT id FROM customers", "its FROM has no stream"),
     ("INSERT INTO o.x SELECT id FROM orders", "write delivery.NAME"),
-    ("INSERT INTO o SELECT id, id FROM orders", "two columns are called 'id'"),
-    ("INSERT INTO o SELECT count(*) FROM orders", "1:22: count() needs rows that belong together"),
-    ("INSERT INTO o SELECT DISTINCT id FROM orders", "DISTINCT needs rows that belong together"),
-    ("INSERT INTO o SELECT id FROM orders ORDER BY id", "ORDER BY needs rows that belong together"),
-    ("INSERT INTO o SELECT id FROM orders LIMIT 3", "LIMIT needs rows that belong together"),
+    ("INSERT INTO o SELECT id, id FROM orders", "duplicate column name 'id'"),
+    ("INSERT INTO o SELECT count(*) FROM orders", "1:22: count() needs a window, because"),
+    ("INSERT INTO o SELECT DISTINCT id FROM orders", "DISTINCT needs a window, because"),
+    ("INSERT INTO o SELECT id FROM orders ORDER BY id", "ORDER BY needs a window, because"),
+    ("INSERT INTO o SELECT id FROM orders LIMIT 3", "LIMIT needs a window, because"),
     (
         "INSERT INTO o SELECT sum(n) OVER () FROM orders",
-        "write FROM tumble(orders, INTERVAL 1 MINUTE)",
+        "use FROM tumble(orders, INTERVAL 1 MINUTE)",
     ),
     (
         'INSERT INTO o SELECT o.id FROM orders o JOIN "web-clicks" c ON o.customer = c.customer',
@@ -54,7 +54,7 @@ WRONG = [
     ),
     (
         f'INSERT INTO o SELECT o.id FROM tumble(orders, {MINUTE}) o, "web-clicks" c',
-        "'c' stands beside windows, so it needs one, too",
+        "'c' is combined with a window, so it needs one too",
     ),
     (
         f'INSERT INTO o SELECT o.id FROM tumble(orders, {MINUTE}) o, tumble("web-clicks", INTERVAL 2 MINUTE) c',
@@ -62,57 +62,60 @@ WRONG = [
     ),
     (
         "INSERT INTO o SELECT o.id FROM customers c LEFT JOIN orders o ON c.id = o.customer",
-        "begin with the stream",
+        "start with the stream",
     ),
-    ("INSERT INTO o SELECT id FROM tumble(orders, INTERVAL 1 MONTH)", "months are not all as long"),
-    ("INSERT INTO o SELECT id FROM tumble(orders, INTERVAL 40 DAY)", "1 millisecond to 35 days"),
-    ("INSERT INTO o SELECT id FROM tumble(orders, 5)", "1:45: an interval is wanted here"),
+    ("INSERT INTO o SELECT id FROM tumble(orders, INTERVAL 1 MONTH)", "months vary in length"),
+    ("INSERT INTO o SELECT id FROM tumble(orders, INTERVAL 40 DAY)", "1 millisecond and 35 days"),
+    ("INSERT INTO o SELECT id FROM tumble(orders, 5)", "1:45: expected an interval"),
     (
         f"INSERT INTO o SELECT id FROM hop(orders, {MINUTE}, INTERVAL 1 SECOND)",
-        "first comes how often",
+        "give the slide first",
     ),
     (
         f"INSERT INTO o SELECT id FROM tumble(orders, {MINUTE}, time := region)",
         "time := takes a TIMESTAMP",
     ),
     (f"INSERT INTO o SELECT id FROM session(orders, {MINUTE}, items)", "cannot be a window's key"),
-    ("INSERT INTO o SELECT random() FROM orders", "random is another each time"),
+    ("INSERT INTO o SELECT random() FROM orders", "random is not deterministic"),
     (
         "INSERT INTO o SELECT current_timestamp FROM orders",
-        "take approximate_arrival_time, or window_end",
+        "use approximate_arrival_time, or window_end",
     ),
     (
         f"INSERT INTO o SELECT id FROM tumble(orders, {MINUTE}) USING SAMPLE 3",
-        "a sample is another each time",
+        "a sample is not deterministic",
     ),
-    ("INSERT INTO o SELECT * FROM read_csv('x')", "there is no function read_csv() for a FROM"),
+    ("INSERT INTO o SELECT * FROM read_csv('x')", "unknown table function read_csv()"),
     ("INSERT INTO o SELECT * FROM main.orders", "streams have no schema"),
     (
         "CREATE STREAM a AS SELECT x FROM b; CREATE STREAM b AS SELECT x FROM a",
-        "feed each other in a circle",
+        "depend on each other in a cycle",
     ),
     ("CREATE STREAM a; INSERT INTO o SELECT * FROM a", "nothing is inserted into stream 'a'"),
-    ("CREATE STREAM a (x FOO); INSERT INTO a SELECT id FROM orders", "column x has the type FOO"),
+    (
+        "CREATE STREAM a (x FOO); INSERT INTO a SELECT id FROM orders",
+        "column x has the unknown type FOO",
+    ),
     (
         "CREATE STREAM a (x INT DEFAULT 3); INSERT INTO a SELECT id FROM orders",
-        "INT DEFAULT 3, which DuckDB does not know",
+        "the unknown type INT DEFAULT 3",
     ),
     (
         "CREATE STREAM a (x INT); INSERT INTO a SELECT id, region FROM orders",
         "has 1 columns, and this SELECT has 2",
     ),
-    ("CREATE STREAM orders AS SELECT 1", "two streams or tables are called 'orders'"),
+    ("CREATE STREAM orders AS SELECT 1", "two streams or tables are named 'orders'"),
     ("INSERT INTO o SELECT * FROM hotspots(orders)", "windowSize must be a whole number"),
     (
         ";".join(f"INSERT INTO o SELECT {i} AS i FROM orders" for i in range(65)),
-        "up to 64 statements",
+        "at most 64 statements",
     ),
     (
         "".join(f"CREATE STREAM s{i} (x INT);" for i in range(128))
         + "INSERT INTO o SELECT id FROM orders",
-        "up to 128 statements and streams",
+        "at most 128 statements and streams",
     ),
-    ("INSERT INTO o SELECT id FROM orders" + " " * 100000, "more than 100000 bytes"),
+    ("INSERT INTO o SELECT id FROM orders" + " " * 100000, "exceeds 100000 bytes"),
 ]
 ORDERS = f"tumble(orders, {MINUTE})"
 # SQL, shards of the hidden stream, partitioning of the inputs, and a substring of the first

@@ -226,7 +226,7 @@ static void test_a_write_that_hangs(void **state)
     m->b.planned_ms++;
     assert_int_equal(pthread_create(&thread, NULL, cancel_soon, &cancel), 0);
     assert_int_equal(test_batch_write(m, &sink_postgres, sink, SINK_RETRY), 1);
-    assert_non_null(strstr(m->b.error, "the request was ended"));
+    assert_non_null(strstr(m->b.error, "the request was canceled"));
     pthread_join(thread, NULL);
     run_sql("COMMIT");
     m->b.cancel = NULL;

@@ -26,7 +26,10 @@ must "records are put" put_some eu 20
 check "its results arrive" until_ok 90 sums_to counts orders 20
 
 must "a record does not fit" exits 0 sluice put orders <(echo '{"region": "eu", "price": "free"}')
-told() { sluice query logs counts | grep -q 'records are left out, such as [0-9]*: column price is DOUBLE\. With'; }
+told() {
+    sluice query logs counts |
+        grep -q 'dropped records, such as [0-9]*: column price is DOUBLE\. Use --errors'
+}
 check "the log says why it is left out" until_ok 60 told
 
 must "a table is joined" example 2
@@ -63,7 +66,7 @@ must "that one is deleted" exits 0 sluice query delete european
 printf '# Exported: today\nregion,manager\neu,Zoe\n' >export.csv
 check "a table with words above it is refused" exits 1 sluice query create european --table m=export.csv \
     "INSERT INTO european SELECT m.manager FROM orders o JOIN m ON o.region = m.region"
-check "and the reason names what is missing" says "table m cannot be read as CSV whose first line has the columns' names"
+check "and the reason names what is missing" says "table m cannot be read as CSV with a header line"
 
 must "the commands of the manual" example 3
 must "it is paused" exits 0 sluice query pause counts

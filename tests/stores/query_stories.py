@@ -569,7 +569,7 @@ def a_saved_state_that_is_damaged() -> None:
     other = Tasks(
         query("INSERT INTO out SELECT count(*) AS n FROM tumble(orders, INTERVAL 1 SECOND)"), 1
     )
-    assert "another text" in refused(lambda: other.engine.call(RESTORE, 2, body=piece))
+    assert "different version" in refused(lambda: other.engine.call(RESTORE, 2, body=piece))
 
 
 # ---- whole queries, compared with DuckDB on the same rows ----------------------------------------

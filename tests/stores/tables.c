@@ -137,7 +137,7 @@ static void test_too_many_rows(void **state)
     (void)state;
     Sluice__QueryTable t =
         csv_of("SELECT repeat('x', 10000) AS text FROM generate_series(1, 7000)");
-    assert_refused(&t, "more than 64 MiB");
+    assert_refused(&t, "exceeds the limit of 64 MiB");
 }
 
 static void put(const char *key, const void *data, size_t len)
@@ -181,7 +181,7 @@ static void test_objects(void **state)
     assert_table_equal(&t, text);
     put("cut", packed, len / 2);
     t.object = (char *)"cut";
-    assert_refused(&t, "cannot be unpacked");
+    assert_refused(&t, "cannot decompress");
     free(packed);
 
     p = compressor_open(SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP, 65ull << 20, "t");
@@ -192,7 +192,7 @@ static void test_objects(void **state)
     put("bomb", packed, len);
     free(packed);
     t.object = (char *)"bomb";
-    assert_refused(&t, "more than 64 MiB");
+    assert_refused(&t, "exceeds the limit of 64 MiB");
     t.object = (char *)"missing";
     assert_refused(&t, "NoSuchKey");
     t.connection = (char *)"other";

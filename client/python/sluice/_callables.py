@@ -1,4 +1,4 @@
-"""Refuses callbacks whose body would never run, so that their records do not count as processed."""
+"""Rejects callbacks whose body would never run, so that their records do not count as processed."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _ADVICE = (
 
 
 class DeferredCallback(TypeError):
-    """A callback is asynchronous or lazy. Calling it again cannot help."""
+    """A callback is asynchronous or lazy. Retrying it cannot succeed."""
 
 
 def require_plain_function(function: object, *, may_yield: bool = False) -> None:
@@ -27,7 +27,7 @@ def require_plain_function(function: object, *, may_yield: bool = False) -> None
 
 
 def require_finished(result: object) -> None:
-    """Raises TypeError if a callback has returned its work undone, as a decorated one may."""
+    """Raises TypeError if a callback returned without doing its work, as a decorated one may."""
     if inspect.iscoroutine(result):
         result.close()  # avoids a second warning that it was never awaited
     elif not (

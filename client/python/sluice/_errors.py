@@ -48,7 +48,7 @@ def position(start: Start, after: str | None = None) -> tuple[int, str | None, i
         return _TRIM_HORIZON, None, 0
     if start == "latest":
         return _LATEST, None, 0
-    raise ValueError(f'start is "trim_horizon", "latest" or a datetime, not {start!r}')
+    raise ValueError(f'start must be "trim_horizon", "latest" or a datetime, not {start!r}')
 
 
 def key_bytes(key: str | bytes) -> bytes:

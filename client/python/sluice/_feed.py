@@ -140,7 +140,7 @@ class Feed(Handler):
 
     @contextlib.contextmanager
     def waking(self, wake: Callable[[], object]) -> Iterator[bool]:
-        """Calls ``wake`` on any thread when there is news. Provides False if there already is."""
+        """Calls ``wake`` on any thread when an event arrives. Yields False if one is pending."""
         if self._wake_loop is not None:
             raise RuntimeError(_CONCURRENT)
         try:

@@ -91,7 +91,7 @@ class Handler:
         _call(processor.shard_ended, shard)
         if self._manual_checkpoints and shard._checkpoints == checkpoints:
             raise RuntimeError(
-                f"{shard} has ended, but its children cannot begin: "
+                f"{shard} has ended, but its child shards cannot start: "
                 "with manual checkpoints, shard_ended must call shard.checkpoint()"
             )
         shard._invalidate()
@@ -106,10 +106,10 @@ class Handler:
     def failed(self, error: BaseException | None) -> None:
         """Handles a callback's exception. The callback's records do not count as processed."""
         if isinstance(error, (SystemExit, KeyboardInterrupt, DeferredCallback)):
-            log.error("the consumer stops, because a callback raised %r", error)
+            log.error("the consumer is stopping because a callback raised %r", error)
             self.ended(error)
         else:
-            log.error("the processor failed, and is called again", exc_info=error)
+            log.error("the processor failed; retrying", exc_info=error)
 
     def ended(self, error: BaseException) -> None:
         """Records a fatal error. No more records are delivered."""

@@ -219,7 +219,7 @@ class Sender:
         stall_s = INTERRUPTED_STALL_S if interrupted else math.inf
         try:
             if not self.flush(_QUIET_EXIT_S):
-                log.warning("waiting for %d records before the exit", len(self._pending))
+                log.warning("waiting for %d records before exiting", len(self._pending))
             if self.flush(CLOSE_S - _QUIET_EXIT_S, stall_s) and self.flush(_ABORT_S):
                 return  # the last flush covers records that callbacks have put
         except KeyboardInterrupt:

@@ -66,7 +66,9 @@ class Consumer(Worker):
         super().__init__()
         kinds = {"timed": 0, "each": 1, "manual": 2}
         if checkpoints not in kinds:
-            raise ValueError(f'checkpoints is "timed", "each" or "manual", not {checkpoints!r}')
+            raise ValueError(
+                f'checkpoints must be "timed", "each" or "manual", not {checkpoints!r}'
+            )
         self._options = NativeOptions(
             endpoints=endpoints,
             application=application,

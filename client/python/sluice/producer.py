@@ -53,7 +53,7 @@ class Producer:
                          futures. Like their callbacks, it must not wait for another future
         """
         if when_full not in ("wait", "fail"):
-            raise ValueError(f'when_full is "wait" or "fail", not {when_full!r}')
+            raise ValueError(f'when_full must be "wait" or "fail", not {when_full!r}')
         require_plain_function(on_error)
         self._options = SenderOptions(
             endpoints=endpoints,

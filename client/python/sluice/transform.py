@@ -159,10 +159,10 @@ def _normalize_outputs(outputs: Outputs) -> Iterator[tuple[bytes | None, bytes, 
     single = isinstance(outputs, (bytes, Output, str, bytearray, memoryview, dict))
     for one in (outputs,) if single else outputs:
         if not isinstance(one, (bytes, Output)):
-            raise TypeError(f"an output is bytes or a sluice.Output, not {type(one).__name__}")
+            raise TypeError(f"an output must be bytes or a sluice.Output, not {type(one).__name__}")
         data, key, at = one if isinstance(one, Output) else Output(one)
         if not isinstance(data, bytes):
-            raise TypeError(f"an output's data is bytes, not {type(data).__name__}")
+            raise TypeError(f"an output's data must be bytes, not {type(data).__name__}")
         yield (
             None if key is None else key_bytes(key),
             data,

@@ -86,7 +86,7 @@ static PyObject *raise_stream_error(const struct sluice *s, const char *stream, 
     bool has_detail = message[0] != '\0' && strcmp(message, sluice_error_text(code)) != 0;
     if (!has_detail && (code == SLUICE_E_NOT_FOUND || code == SLUICE_E_EXISTS)) {
         snprintf(text, sizeof text,
-                 code == SLUICE_E_EXISTS ? "stream '%.128s' exists already"
+                 code == SLUICE_E_EXISTS ? "stream '%.128s' already exists"
                                          : "there is no stream '%.128s'",
                  stream);
         message = text;

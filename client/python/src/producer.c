@@ -179,7 +179,7 @@ static const char *rejection_message(int code)
     case SLUICE_E_BUSY:
         return "the producer's buffer is full";
     case SLUICE_E_INVALID:
-        return "a partition key has 1 to 1024 bytes";
+        return "a partition key must have 1 to 1024 bytes";
     case SLUICE_E_SHUTTING_DOWN:
         return closed_message;
     default:
@@ -248,7 +248,8 @@ static PyObject *producer_put(PyObject *self, PyObject *args)
     put.has_hash = hash != NULL;
     if (put.has_hash) {
         if (hash_len != sizeof put.hash.b) {
-            return native_raise(SLUICE_E_INVALID, "an explicit hash key has 128 bits");
+            return native_raise(SLUICE_E_INVALID,
+                                "an explicit hash key must be an unsigned 128-bit integer");
         }
         memcpy(put.hash.b, hash, sizeof put.hash.b);
     }
@@ -257,7 +258,7 @@ static PyObject *producer_put(PyObject *self, PyObject *args)
     put.stream = sluice_publisher_stream(p->publisher, stream);
     if (put.stream == NULL) {
         return native_raise(SLUICE_E_INVALID,
-                            "no stream can have this name, or the producer has too many");
+                            "invalid stream name, or the producer has too many streams");
     }
     if (PySet_Add(p->pending, put.future) != 0) {
         return NULL;

@@ -63,14 +63,14 @@ static PyObject *get_arrival(PyObject *self, void *closure)
 }
 
 static PyGetSetDef members[] = {
-    {"data", get_data, NULL, "What was put, as bytes.", NULL},
+    {"data", get_data, NULL, "The record's data, as bytes.", NULL},
     {"partition_key", get_key, NULL, "The partition key.", NULL},
-    {"sequence_number", get_sequence, NULL, "The record's number, which rises within a shard.",
+    {"sequence_number", get_sequence, NULL, "The sequence number, which increases within a shard.",
      NULL},
     {"sub_sequence_number", get_sub, NULL,
-     "Its place in the record that a producer packed it into; 0 for all others.", NULL},
-    {"shard", get_shard, NULL, "The number of its shard.", NULL},
-    {"arrival_ms", get_arrival, NULL, "When it arrived, in milliseconds since 1970.", NULL},
+     "The index within an aggregated record; 0 if the record was not aggregated.", NULL},
+    {"shard", get_shard, NULL, "The shard number.", NULL},
+    {"arrival_ms", get_arrival, NULL, "Arrival time, in milliseconds since the Unix epoch.", NULL},
     {NULL, NULL, NULL, NULL, NULL},
 };
 
@@ -100,7 +100,8 @@ static void dealloc(PyObject *self)
 static PyObject *reject_construction(PyTypeObject *type, PyObject *args, PyObject *kwargs)
 {
     (void)type, (void)args, (void)kwargs;
-    PyErr_SetString(PyExc_TypeError, "records come from streams");
+    PyErr_SetString(PyExc_TypeError,
+                    "Record objects cannot be created directly; read them from a stream");
     return NULL;
 }
 
@@ -161,7 +162,7 @@ static PyObject *record_restore(PyObject *self, PyObject *args)
 bool native_record_position(PyObject *record, uint32_t shard, struct sluice_consumer_record *out)
 {
     if (Py_TYPE(record) != record_type) {
-        PyErr_SetString(PyExc_TypeError, "a record is expected");
+        PyErr_SetString(PyExc_TypeError, "expected a Record");
         return false;
     }
     const struct py_record *r = (struct py_record *)record;

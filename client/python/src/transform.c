@@ -23,7 +23,7 @@ static bool read_output(PyObject *tuple, size_t records, struct py_transform_out
     }
     if (o->input_index < 0 || (size_t)o->input_index >= records ||
         (hash != NULL && hash_len != sizeof o->hash.b)) {
-        native_raise(SLUICE_E_INVALID, "an explicit hash key has 128 bits");
+        native_raise(SLUICE_E_INVALID, "an explicit hash key must be an unsigned 128-bit integer");
         return false;
     }
     o->record = (struct sluice_record){.key = key,

@@ -40,7 +40,7 @@ static int write_reply(const ProtobufCMessage *m)
     protobuf_c_message_pack(m, data);
     bool ok = fwrite(data, 1, n, stdout) == n && fflush(stdout) == 0;
     free(data);
-    return ok ? 0 : print_error("the answer cannot be written");
+    return ok ? 0 : print_error("cannot write the result");
 }
 
 static bool open_session(struct sql_session *s, const char *endpoints)
@@ -59,7 +59,7 @@ int command_complete(int n, char **args)
     char notice[ERR_MAX], err[ERR_MAX];
     Sluice__Query *q = (Sluice__Query *)read_request(&sluice__query__descriptor);
     if (q == NULL || !open_session(&s, n > 0 ? args[0] : NULL)) {
-        return q == NULL ? print_error("this is no query") : 1;
+        return q == NULL ? print_error("the input is not a valid query message") : 1;
     }
     bool ok = compose_query(&s.streams, q, notice, err);
     if (ok && notice[0] != '\0') {
@@ -79,11 +79,10 @@ static bool check_reserved_names(const Sluice__StreamColumns *c, char err[ERR_MA
         for (size_t k = 0; k < STREAM_COLUMNS; k++) {
             const char *name = c->columns[i]->name;
             if (strcasecmp(name, stream_columns[k]) == 0) {
-                return err_fail(
-                    err,
-                    "each stream has a column %s of its own. Call the member of that name "
-                    "otherwise: %s_2 %.100s '$.%s'",
-                    name, name, c->columns[i]->type, name);
+                return err_fail(err,
+                                "the column name %s is reserved for a built-in column. Declare the "
+                                "field under another name: %s_2 %.100s '$.%s'",
+                                name, name, c->columns[i]->type, name);
             }
         }
     }
@@ -98,7 +97,7 @@ int command_columns(int n, char **args)
     Sluice__StreamColumns *c =
         (Sluice__StreamColumns *)read_request(&sluice__stream_columns__descriptor);
     if (c == NULL || !open_session(&s, n > 1 ? args[1] : NULL)) {
-        return c == NULL ? print_error("these are no columns") : 1;
+        return c == NULL ? print_error("the input is not a valid column list") : 1;
     }
     if (c->n_columns == 0) {
         sluice__stream_columns__free_unpacked(c, NULL);
@@ -113,7 +112,7 @@ int command_columns(int n, char **args)
         c != NULL && check_reserved_names(c, err) ? columns_copy(c) : NULL;
     struct declared_columns *declared = copy != NULL ? declared_open(s.duckdb, copy, err) : NULL;
     int status = declared == NULL ? print_error(err[0] != '\0' ? err : "there is no such stream")
-                 : empty ? print_error("the stream has no records yet that would tell its columns")
+                 : empty ? print_error("cannot infer columns: the stream has no records yet")
                          : write_reply(&c->base);
     declared_close(s.duckdb, declared);
     if (c != NULL) {

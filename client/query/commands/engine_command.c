@@ -74,7 +74,7 @@ static bool open_engine(struct engine_server *s, const struct wire_head *h)
 {
     s->query = s->engine == NULL ? sluice__query__unpack(NULL, s->body.len, s->body.data) : NULL;
     if (s->query == NULL) {
-        return err_fail(s->err, "the query is no message of this version");
+        return err_fail(s->err, "the query message is malformed or from an incompatible version");
     }
     const struct engine_options o = {.query = s->query,
                                      .partitions = (uint32_t)h->a,
@@ -111,7 +111,7 @@ static bool open_task(struct engine_server *s, const struct wire_head *h)
     struct wire_task t;
     if (s->engine == NULL || s->body.len < sizeof t || h->task >= TASKS_MAX ||
         (h->task < s->n_tasks && s->tasks[h->task] != NULL)) {
-        return err_fail(s->err, "task %u cannot be opened", h->task);
+        return err_fail(s->err, "cannot open task %u", h->task);
     }
     memcpy(&t, s->body.data, sizeof t);
     out_u8(&s->body, 0);
@@ -211,7 +211,7 @@ static bool handle_run(struct engine_server *s, const struct wire_head *h)
     const uint8_t *cuts = h->b < s->body.len ? cursor_take(&c, h->b * sizeof(uint64_t)) : NULL;
     c.bad |= h->b > 0 && cuts == NULL;
     if (!read_records(s, h, &c)) {
-        return err_fail(s->err, "the request is not what its head says");
+        return err_fail(s->err, "the request does not match its header");
     }
     const struct engine_input in = {.records = s->records,
                                     .n = h->n,
@@ -276,7 +276,7 @@ static bool handle_request(struct engine_server *s, const struct wire_head *h)
     case WIRE_CLOSE:
         return close_task(s, h->task);
     default:
-        return err_fail(s->err, "there is no request %u", h->kind);
+        return err_fail(s->err, "unknown request type %u", h->kind);
     }
 }
 

@@ -95,7 +95,7 @@ int command_plan(bool locked)
     Sluice__Query *q = sluice__query__unpack(NULL, n, packed);
     free(packed);
     if (q == NULL) {
-        fputs("sluice-query: this is no packed Query\n", stderr);
+        fputs("sluice-query: the input is not a serialized Query message\n", stderr);
         return 2;
     }
     struct duckdb *d = duckdb_start(MEMORY, 1, err);

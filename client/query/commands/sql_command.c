@@ -97,8 +97,8 @@ static int flush_output(FILE *out, const char *name)
     bool written = fflush(out) == 0 && ferror(out) == 0;
     struct pollfd to = {.fd = fileno(out)};
     if (!written && (poll(&to, 1, 0) != 1 || (to.revents & POLLERR) == 0)) {
-        print_error("the result is not complete: %s took no more of it. Is its disk full?",
-                    name != NULL ? name : "the standard output");
+        print_error("the result is incomplete: cannot write to %s. Check for a full disk",
+                    name != NULL ? name : "standard output");
     }
     return written ? 0 : 1;
 }
@@ -113,7 +113,7 @@ int command_sql(int n, char **args)
         return status;
     }
     if (o.format != NULL && !parse_format(o.format, &s.session.format)) {
-        return print_error("there is no format '%s': table, list, csv or json", o.format);
+        return print_error("unknown format '%s': expected table, list, csv or json", o.format);
     }
     enum output_format format = s.session.format;
     if (o.output != NULL) {
@@ -121,7 +121,7 @@ int command_sql(int n, char **args)
     }
     unsigned long memory = o.memory != NULL ? strtoul(o.memory, NULL, 10) : MEMORY_MIB;
     if (memory < 64 || memory > 1 << 20) {
-        return print_error("--memory %s: it takes 64 to 1048576 MiB", o.memory);
+        return print_error("--memory %s: expected 64 to 1048576 MiB", o.memory);
     }
     struct sluice_client_options client = {.endpoints = o.endpoints,
                                            .agent = "sluice-query/" SLUICE_VERSION};

@@ -95,7 +95,7 @@ static bool open_tls(struct tls_context **out, char err[ERR_MAX])
     }
     if (env_uv_open(&env) != 0 ||
         tls_context_open(env, out, &(struct tls_options){.authorities = ca}, reason) != 0) {
-        return err_fail(err, "the authorities in %s cannot be used: %s", ca, reason);
+        return err_fail(err, "cannot use the CA certificates in %s: %s", ca, reason);
     }
     return true;
 }
@@ -176,8 +176,8 @@ static void explain_out_of_memory(const Sluice__Statement *m, char err[ERR_MAX])
 {
     if (strstr(err, "Out of Memory Error") != NULL) {
         err_set(err,
-                "the statement needs more than %u MiB of memory: ask for less at once, or allow it "
-                "more",
+                "the statement needs more than %u MiB of memory: select less data, or raise its "
+                "memory limit",
                 m->memory_mib);
     }
 }
@@ -213,7 +213,7 @@ static int run_statement(struct sql_session *s, const Sluice__Statement *m)
     size_t n = 0;
     const char *end = statement_end(m->text);
     if (statement_empty(m->text) || (end != NULL && !statement_empty(end))) {
-        return print_error("one statement is taken at a time");
+        return print_error("only one statement can be run at a time");
     }
     FILE *to = open_memstream(&rows, &n);
     sluice_assert(to != NULL);
@@ -256,8 +256,8 @@ int command_statement(bool unprotected)
     Sluice__Work *m = read_work();
     if (m == NULL || m->statement == NULL || m->n_nodes == 0 ||
         (unsigned)m->statement->format > SLUICE__STATEMENT__FORMAT__LIST) {
-        return 2 *
-               print_error("sluice-query statement is for sluice-worker, which gives it its work");
+        return 2 * print_error(
+                       "the command 'statement' is for sluice-worker, which supplies its input");
     }
     struct sluice_client_options client = {.endpoints = join_endpoints(m),
                                            .agent = "sluice-query/" SLUICE_VERSION,

@@ -114,7 +114,7 @@ static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned thread
     };
     void *config;
     if (d->create_config(&config) != 0) {
-        return err_fail(err, "DuckDB has no memory");
+        return err_fail(err, "DuckDB is out of memory");
     }
     for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
         d->set_config(config, settings[i][0], settings[i][1]);
@@ -122,7 +122,7 @@ static bool open_database(struct duckdb *d, uint64_t memory_max, unsigned thread
     bool ok = d->open_ext(NULL, &d->database, config, &error) == 0 &&
               d->connect(d->database, &d->connection) == 0;
     if (!ok) {
-        err_set(err, "DuckDB does not start: %s", error != NULL ? error : "");
+        err_set(err, "cannot start DuckDB: %s", error != NULL ? error : "");
     }
     if (error != NULL) {
         d->free(error);
@@ -136,8 +136,8 @@ bool duckdb_load(char err[ERR_MAX])
     bool loaded = open_library() != NULL;
     if (!loaded) {
         err_set(err,
-                "libduckdb.so is missing: install the package sluice-query, or name the library "
-                "by SLUICE_DUCKDB (with the source: client/query/library build prints one)");
+                "libduckdb.so is missing: install the package sluice-query, or set SLUICE_DUCKDB "
+                "to its path (in a source tree, 'client/query/library build' fetches it)");
     }
     return loaded && library_check_version(open_library(), err);
 }

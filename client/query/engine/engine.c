@@ -324,11 +324,11 @@ struct engine *engine_open_plan(struct duckdb *d, struct plan *p, const struct e
         ok = open_statement(e, i, err);
     }
     if (ok && e->partitions > 0 && blocks_capacity(e) == 0) {
-        ok = err_fail(err,
-                      "the query's hidden stream takes records of up to %u bytes, the cluster's "
-                      "record-max when the query was created, which is too small for these "
-                      "statements",
-                      o->record_max);
+        ok = err_fail(
+            err,
+            "the query's hidden stream accepts records of up to %u bytes (the cluster's record-max "
+            "when the query was created), which is too small for these statements",
+            o->record_max);
     }
     if (!ok || !graph_analyze(e, err)) {
         engine_close(e);

@@ -157,7 +157,7 @@ static bool process_block(struct engine_task *t, const uint8_t *data, size_t len
     switch (block_open(&c, e->id)) {
     case BLOCK_ROWS:
         ok = receive_block(t, &c) ||
-             engine_fail(e, "a record of the query's hidden stream is damaged");
+             engine_fail(e, "a record of the query's hidden stream is corrupt");
         break;
     case BLOCK_TABLE:
         ok = tables_take(t, &c);

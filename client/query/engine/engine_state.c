@@ -355,20 +355,20 @@ bool engine_restore(struct engine_task *t, const void *piece, size_t len, char e
     uint8_t format = cursor_u8(&c), last = cursor_u8(&c);
     cursor_take(&c, 2);
     uint32_t plan = cursor_u32(&c), number = cursor_u32(&c);
-    const char *problem = c.bad || format != FORMAT ? "it is damaged, or of a later version"
-                          : plan != t->engine->id   ? "it is of another text of the query"
-                          : number != t->pieces || !t->o.partition || t->used
-                              ? "its pieces are not in their order"
-                              : NULL;
+    const char *problem =
+        c.bad || format != FORMAT ? "it is corrupt, or was written by a newer version"
+        : plan != t->engine->id   ? "it belongs to a different version of the query's SQL"
+        : number != t->pieces || !t->o.partition || t->used ? "its pieces are out of order"
+                                                            : NULL;
     if (problem == NULL) {
         t->pieces++;
         out_append(&t->restored, c.p, c.left);
     }
     if (problem == NULL && last == 1) {
         struct cursor all = {.p = t->restored.data, .left = t->restored.len};
-        problem = load_state(t, &all) ? NULL : "it is damaged";
+        problem = load_state(t, &all) ? NULL : "it is corrupt";
         out_free(&t->restored);
     }
     return problem == NULL ||
-           err_fail(err, "the saved state of partition %u cannot be used: %s", t->o.shard, problem);
+           err_fail(err, "cannot use the saved state of partition %u: %s", t->o.shard, problem);
 }

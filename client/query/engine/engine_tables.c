@@ -199,7 +199,7 @@ bool tables_take(struct engine_task *t, struct cursor *c)
     const struct plan *plan = t->engine->plan;
     struct block_table_part p;
     if (!block_take_table_part(c, &p) || p.parts > TABLE_PARTS_MAX) {
-        return engine_fail(t->engine, "a part of a reference table is damaged");
+        return engine_fail(t->engine, "a part of a reference table is corrupt");
     }
     bool ok = true;
     for (unsigned i = 0; i < plan->n_relations && ok; i++) {

@@ -47,13 +47,13 @@ static bool set_options(struct row_function *f, const struct row_function_def *o
                         const double *given, size_t n, char err[ERR_MAX])
 {
     if (n > of->n) {
-        return err_fail(err, "%s takes up to %zu numbers", of->name, of->n);
+        return err_fail(err, "%s takes at most %zu numeric arguments", of->name, of->n);
     }
     for (size_t i = 0; i < of->n; i++) {
         const struct row_parameter *p = &of->parameters[i];
         double v = f->options[i] = i < n ? given[i] : p->default_value;
         if (p->most > 1e10 && !(v > 0 && v <= p->most)) {
-            return err_fail(err, "%s: %s must be a number above zero", of->name, p->name);
+            return err_fail(err, "%s: %s must be a positive number", of->name, p->name);
         }
         if (p->most < 1e10 && !(v >= p->least && v <= p->most && v == floor(v))) {
             return err_fail(err, "%s: %s must be a whole number from %.0f to %.0f", of->name,
@@ -71,7 +71,7 @@ bool row_function_init(struct row_function *f, const char *name, const double *g
         i++;
     }
     if (i == ARRAY_LEN(functions)) {
-        return err_fail(err, "there is no function %s over the rows of a stream", name);
+        return err_fail(err, "unknown row function %s", name);
     }
     *f = (struct row_function){.kind = (enum row_function_kind)i};
     if (!set_options(f, &functions[i], given, n, err)) {
@@ -90,16 +90,17 @@ bool row_function_check_inputs(const struct row_function *f, char err[ERR_MAX])
 {
     size_t rows = f->kind == ROW_HOTSPOTS ? 1 : (size_t)f->options[3];
     if (f->n_inputs == 0) {
-        return err_fail(err, "%s needs a column with numbers", functions[f->kind].name);
+        return err_fail(err, "%s needs a numeric column", functions[f->kind].name);
     }
     if (f->n_inputs > 30 || f->n_inputs * rows > ROW_DIMENSIONS_MAX) {
-        return err_fail(err, "%s looks at up to 30 columns, and %d columns times shingleSize",
-                        functions[f->kind].name, ROW_DIMENSIONS_MAX);
+        return err_fail(
+            err, "%s supports at most 30 columns, and columns times shingleSize must not exceed %d",
+            functions[f->kind].name, ROW_DIMENSIONS_MAX);
     }
     if (f->kind != ROW_HOTSPOTS &&
         f->options[0] * f->options[1] * (double)(f->n_inputs * rows) > ROW_NUMBERS_MAX) {
         return err_fail(err,
-                        "%s: trees, samples, columns and shingleSize make more than %d numbers",
+                        "%s: the product of trees, samples, columns and shingleSize exceeds %d",
                         functions[f->kind].name, ROW_NUMBERS_MAX);
     }
     return true;

@@ -27,7 +27,7 @@ struct kda_stream *kda_stream(struct kda *k, enum kda_stream_kind kind, const ch
     }
     for (const struct kda_stream *o = k->streams; o != NULL; o = o->next) {
         if (kda_names_equal(o->name, name)) {
-            kda_fail(k, NULL, "%s is there already; take another name", name);
+            kda_fail(k, NULL, "%s already exists; use another name", name);
         }
     }
     return k->streams = s;
@@ -82,8 +82,8 @@ struct kda_stream *kda_find(struct kda *k, const struct kda_token *name)
         }
         kda_fail(k, name, "there is no stream or table %s; %s", name->text,
                  strlen(name->text) > 4 && name->text[strlen(name->text) - 4] == '_'
-                     ? "all records of an input are in its stream with the number 001"
-                     : "make it with CREATE STREAM before it is used");
+                     ? "all records of an input are in the stream whose name ends in _001"
+                     : "declare it with CREATE STREAM before it is used");
         static const struct kda_stream none = {.name = ""};
         s = kda_new(k, sizeof *s);
         *s = none;
@@ -100,7 +100,7 @@ void kda_add_statement(struct kda *k, struct kda_stream *into, const char *text)
     k->next = &s->next;
     k->written += strlen(text);
     if (k->written > KDA_OUT_MAX) {
-        kda_fail(k, NULL, "the application is too long; make two of it");
+        kda_fail(k, NULL, "the application is too long; split it into two");
     }
 }
 
@@ -189,7 +189,7 @@ struct kda_stream *kda_emit_step(struct kda *k, struct kda_select *q)
 static void skip_description(struct kda *k)
 {
     if (kda_accept(k, "DESCRIPTION") && kda_consume(k)->kind != KDA_STRING) {
-        kda_fail(k, NULL, "a text in ' ' is expected behind DESCRIPTION");
+        kda_fail(k, NULL, "expected a string literal after DESCRIPTION");
     }
 }
 
@@ -212,7 +212,7 @@ static void create_stream(struct kda *k)
         const char *name = kda_name(k)->text;
         struct kda_declared d = kda_declaration(k);
         if (strcmp(unique_column_name(k, s, name), name) != 0) {
-            kda_fail(k, NULL, "the column %s is there twice; capitals make no difference", name);
+            kda_fail(k, NULL, "duplicate column %s; names are case-insensitive", name);
         }
         s->columns[s->n++] = (struct kda_column){
             .name = name, .declared = d.sql, .type = d.type, .length = d.length};
@@ -240,7 +240,7 @@ static size_t *read_targets(struct kda *k, const struct kda_stream *s, size_t *n
             i++;
         }
         if (i == s->n || *n == s->n) {
-            kda_fail(k, name, "%s has no column %s left", s->name, name->text);
+            kda_fail(k, name, "%s has no column %s, or it is listed twice", s->name, name->text);
             break;
         }
         targets[(*n)++] = i;
@@ -255,7 +255,7 @@ static void create_pump(struct kda *k)
     k->line = name->line;
     k->steps = 0;
     if (kda_is(kda_peek(k), "STOPPED")) {
-        kda_fail(k, NULL, "a stopped pump does nothing; leave it out");
+        kda_fail(k, NULL, "STOPPED pumps are not supported; remove the pump");
     }
     kda_accept(k, "STARTED");
     skip_description(k);
@@ -268,7 +268,8 @@ static void create_pump(struct kda *k)
     }
     struct kda_stream *s = kda_find(k, into);
     if (s->kind != KDA_INNER) {
-        kda_fail(k, into, "%s is an input; pumps write to streams that CREATE STREAM makes",
+        kda_fail(k, into,
+                 "%s is an input; a pump can write only to a stream declared with CREATE STREAM",
                  s->name);
     }
     k->into = kda_format(k, "%s %s", s->name, name->text);
@@ -276,7 +277,7 @@ static void create_pump(struct kda *k)
     const struct kda_token *at = kda_peek(k);
     struct kda_select *q = kda_query(k);
     if (q->items.n != n) {
-        kda_fail(k, at, "the SELECT has %zu columns for the %zu of %s", q->items.n, n, s->name);
+        kda_fail(k, at, "the SELECT has %zu columns; expected %zu for %s", q->items.n, n, s->name);
     }
     emit_inserts(k, q, s, targets);
 }
@@ -343,8 +344,8 @@ static void read_statement(struct kda *k)
     }
     if (!kda_accept(k, "CREATE")) {
         kda_fail(k, t,
-                 "%s is no statement of an application; write CREATE PUMP ... AS INSERT INTO ... "
-                 "SELECT STREAM ...",
+                 "%s is not a valid statement in an application; use CREATE PUMP ... AS INSERT "
+                 "INTO ... SELECT STREAM ...",
                  t->text);
         return;
     }
@@ -357,7 +358,8 @@ static void read_statement(struct kda *k)
             return;
         }
     }
-    kda_fail(k, NULL, "CREATE %s is not supported; an application has streams, pumps and functions",
+    kda_fail(k, NULL,
+             "CREATE %s is not supported; an application can create streams, pumps and functions",
              kda_peek(k)->text);
 }
 
@@ -411,7 +413,7 @@ static struct kda_stream *find_output_stream(struct kda *k, size_t i)
         return NULL;
     }
     if (s == NULL || s->kind == KDA_TABLE) {
-        kda_fail(k, NULL, "the output %s has the name of no stream of the application",
+        kda_fail(k, NULL, "output %s does not match any stream of the application",
                  k->query->outputs[i]->name);
         s = NULL;
     }
@@ -478,7 +480,7 @@ static void write_result(struct kda *k, FILE *out)
             fputs("; ", out);
         }
         if (s->kind == KDA_INNER && s->read && !s->filled) {
-            kda_fail(k, s->at, "no pump writes to %s, which is read", s->name);
+            kda_fail(k, s->at, "%s is read, but no pump writes to it", s->name);
         }
     }
     for (const struct kda_statement *s = k->statements; s != NULL; s = s->next) {

@@ -143,7 +143,7 @@ static struct kda_node *parse_step(struct kda *k)
         return make_time_step(k, of, by->us, by->months);
     }
     if (by->kind != KDA_CONSTANT || strtod(by->text, NULL) <= 0) {
-        kda_fail(k, at, "STEP goes BY a number or an interval above zero");
+        kda_fail(k, at, "STEP ... BY needs a positive number or interval");
     }
     return kda_make(k, KDA_INTEGER, "(%1 // %2 * %2)", of, by);
 }
@@ -299,7 +299,7 @@ static size_t parse_arguments(struct kda *k, const struct kda_token *name, struc
     }
     while (!kda_is(kda_peek(k), ")") && kda_more(k)) {
         if (n == KDA_ARGUMENTS_MAX) {
-            kda_fail(k, NULL, "a function takes up to %d arguments", KDA_ARGUMENTS_MAX);
+            kda_fail(k, NULL, "a function can have at most %d arguments", KDA_ARGUMENTS_MAX);
             break;
         }
         of[n++] = kda_expression(k);
@@ -335,7 +335,8 @@ struct kda_node *kda_call(struct kda *k, const struct kda_token *name)
     }
     if (n == NULL) {
         kda_fail(k, name,
-                 "the function %s is not supported; sql-kinesis.md in the manual lists what is",
+                 "the function %s is not supported; sql-kinesis.md in the manual lists the "
+                 "supported functions",
                  name->text);
         n = kda_constant(k, KDA_ANY, "NULL");
     }

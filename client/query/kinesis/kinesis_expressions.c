@@ -207,7 +207,7 @@ static struct kda_node *parse_similar_to(struct kda *k, struct kda_node *a)
         }
     }
     if (kda_is(kda_peek(k), "ESCAPE")) {
-        kda_fail(k, NULL, "SIMILAR TO with ESCAPE is not supported; put the character into [ ]");
+        kda_fail(k, NULL, "SIMILAR TO with ESCAPE is not supported; enclose the character in [ ]");
     }
     return kda_make(k, KDA_OTHER, "regexp_full_match(%1, %2, 's')", a, kda_quoted(k, text));
 }
@@ -285,7 +285,7 @@ static struct kda_node *parse_comparison(struct kda *k)
         }
         if (b == NULL) {
             if (negated) {
-                kda_fail(k, NULL, "IN, BETWEEN, LIKE or SIMILAR TO is expected behind NOT");
+                kda_fail(k, NULL, "expected IN, BETWEEN, LIKE or SIMILAR TO after NOT");
             }
             return a;
         }
@@ -312,8 +312,10 @@ struct kda_node *kda_expression(struct kda *k)
 {
     struct kda_node *all = NULL;
     if (++k->depth > KDA_DEPTH_MAX) {
-        kda_fail(k, NULL, "more than %d brackets in each other; make a stream of the inner part",
-                 KDA_DEPTH_MAX);
+        kda_fail(
+            k, NULL,
+            "parentheses are nested more than %d deep; move the inner part to a separate stream",
+            KDA_DEPTH_MAX);
     }
     do {
         struct kda_node *a = parse_conjunction(k);
@@ -338,7 +340,7 @@ static struct kda_node *parse_case(struct kda *k)
         all = all == NULL ? one : kda_make(k, KDA_ANY, "%1 %2", all, one);
     }
     if (all == NULL) {
-        kda_fail(k, NULL, "WHEN is expected behind CASE");
+        kda_fail(k, NULL, "expected WHEN after CASE");
         return kda_constant(k, KDA_ANY, "NULL");
     }
     struct kda_node *otherwise =
@@ -355,7 +357,7 @@ static struct kda_node *parse_parenthesized(struct kda *k)
     }
     struct kda_node *n = kda_expression(k);
     if (kda_is(kda_peek(k), ",")) {
-        kda_fail(k, NULL, "rows of values are not supported; compare one value after the other");
+        kda_fail(k, NULL, "row values are not supported; compare the values one by one");
     }
     kda_expect(k, ")");
     if (!kda_is_unit(kda_peek(k))) {
@@ -364,7 +366,7 @@ static struct kda_node *parse_parenthesized(struct kda *k)
     int64_t us, months; /* (a - b) HOUR: the difference of two timestamps, in hours */
     kda_unit(k, &us, &months);
     if (us == 0 || kda_is(kda_peek(k), "TO")) {
-        kda_fail(k, NULL, "times between times have one of the units DAY, HOUR, MINUTE and SECOND");
+        kda_fail(k, NULL, "the unit of a time difference must be DAY, HOUR, MINUTE or SECOND");
     }
     n = kda_make(k, KDA_SPAN, "%1", n);
     n->us = us;
@@ -391,7 +393,7 @@ static struct kda_node *parse_word(struct kda *k)
         return parse_time_literal(k);
     }
     if (text && kda_is(t, "X")) {
-        kda_fail(k, t, "binary texts are not supported");
+        kda_fail(k, t, "binary literals are not supported");
     }
     if (kda_accept(k, "CASE")) {
         return parse_case(k);

@@ -29,7 +29,7 @@ static void parse_over_keys(struct kda *k, struct kda_over *o)
         kda_expect(k, "BY");
         const struct kda_token *at = kda_peek(k);
         if (kda_expression(k)->kind != KDA_ROWTIME) {
-            kda_fail(k, at, "windows are ordered by ROWTIME; leave out ORDER BY");
+            kda_fail(k, at, "windows are always ordered by ROWTIME; remove ORDER BY");
         }
     }
 }
@@ -39,21 +39,23 @@ static void parse_over_size(struct kda *k, struct kda_over *o)
     const struct kda_token *at = kda_peek(k);
     bool rows = kda_accept(k, "ROWS");
     if (!rows && !kda_accept(k, "RANGE")) {
-        kda_fail(k, at, "a window needs its size, as in RANGE INTERVAL '1' MINUTE PRECEDING");
+        kda_fail(k, at, "a window needs a size, as in RANGE INTERVAL '1' MINUTE PRECEDING");
     }
     bool between = kda_accept(k, "BETWEEN");
     if (kda_accept(k, "CURRENT")) {
         kda_expect(k, "ROW");
         o->rows = rows ? 0 : -1;
     } else if (kda_accept(k, "UNBOUNDED")) {
-        kda_fail(k, at, "a window without an end is not supported; give it an INTERVAL");
+        kda_fail(k, at, "unbounded windows are not supported; specify an INTERVAL");
     } else {
         const struct kda_node *size = kda_expression(k);
         o->rows = rows ? strtol(size->text, NULL, 10) : -1;
         o->us = rows ? ROWS_US : size->us;
         if (rows ? size->kind != KDA_CONSTANT || size->type != KDA_INTEGER
                  : size->kind != KDA_INTERVAL || size->months != 0 || size->us < 0) {
-            kda_fail(k, at, rows ? "ROWS takes a number" : "RANGE takes an INTERVAL of up to days");
+            kda_fail(k, at,
+                     rows ? "ROWS takes a number"
+                          : "RANGE takes an INTERVAL in days or smaller units");
         }
         kda_expect(k, "PRECEDING");
     }
@@ -122,7 +124,7 @@ static void read_alias(struct kda *k, struct kda_source *s)
     for (size_t i = 0; i < s->n; i++) {
         const char *name = kda_name(k)->text;
         if (columns[i].is == NULL) {
-            kda_fail(k, NULL, "only the columns of a SELECT can be named anew here");
+            kda_fail(k, NULL, "only the columns of a SELECT can be renamed here");
         }
         columns[i].name = name;
         if (i + 1 < s->n) {
@@ -280,7 +282,7 @@ void kda_from(struct kda *k, struct kda_select *s)
     for (const char *how = parse_join_type(k); how != NULL && !k->failed;
          how = parse_join_type(k)) {
         if (s->n_from == KDA_FROM_MAX) {
-            kda_fail(k, NULL, "a SELECT reads up to %d streams and tables", KDA_FROM_MAX);
+            kda_fail(k, NULL, "a SELECT can read at most %d streams and tables", KDA_FROM_MAX);
             break;
         }
         struct kda_source *right = parse_from_item(k, s);

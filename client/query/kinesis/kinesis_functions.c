@@ -74,7 +74,7 @@ static bool parse_null_treatment(struct kda *k, const struct kda_token *name)
 {
     bool ignore = kda_is(kda_peek(k), "IGNORE");
     if (ignore && !k->version_2) {
-        kda_fail(k, NULL, "IGNORE NULLS is not supported; leave out the rows with WHERE");
+        kda_fail(k, NULL, "IGNORE NULLS is not supported; filter out the rows with WHERE");
     } else if (ignore && !kda_is(name, "LAG") && strstr(name->text, "_VALUE") == NULL) {
         kda_fail(k, NULL, "%s always ignores NULL; remove IGNORE NULLS", name->text);
     }
@@ -301,7 +301,8 @@ static struct kda_node *regex_replace(struct kda *k, struct kda_node **of)
     const char *pattern = kda_regex(k, of[1], &groups);
     bool first = strcmp(of[4]->text, "1") == 0;
     if (of[4]->kind != KDA_CONSTANT || (!first && strcmp(of[4]->text, "0") != 0)) {
-        kda_fail(k, of[4]->at, "REGEX_REPLACE changes the first match (1) or all of them (0)");
+        kda_fail(k, of[4]->at,
+                 "the occurrence of REGEX_REPLACE must be 1 (the first match) or 0 (all matches)");
     }
     bool whole = of[3]->kind == KDA_CONSTANT && strcmp(of[3]->text, "1") == 0;
     return kda_make(k, KDA_TEXT,

@@ -52,14 +52,14 @@ static void read_fields(struct kda *k, const struct kda_node *of, struct kda_log
     kda_tokenize(k, text, of->at);
     do {
         if (f->n == FIELDS_MAX) {
-            kda_fail(k, NULL, "a line has up to %d columns", FIELDS_MAX);
+            kda_fail(k, NULL, "a line can have at most %d columns", FIELDS_MAX);
             break;
         }
         f->names[f->n] = kda_name(k)->text;
         kda_accept(k, "TYPE");
         f->types[f->n] = kda_declaration(k);
         if (kda_peek(k)->kind == KDA_STRING) {
-            kda_fail(k, NULL, "patterns of times are not supported here; use CHAR_TO_TIMESTAMP");
+            kda_fail(k, NULL, "time patterns are not supported here; use CHAR_TO_TIMESTAMP");
         }
         if (kda_accept(k, "NOT")) {
             kda_expect(k, "NULL");
@@ -108,7 +108,7 @@ static struct kda_node *regex_log_parse(struct kda *k, size_t n, struct kda_node
         read_fields(k, of[2], &f, false);
     }
     if (f.n != groups || groups == 0) {
-        kda_fail(k, of[1]->at, "the pattern has %u groups in ( ) for %zu columns", groups, f.n);
+        kda_fail(k, of[1]->at, "the pattern has %u capture groups for %zu columns", groups, f.n);
         f.n = 0;
     }
     return record_from_regex(k, of[0], pattern, &f);
@@ -189,7 +189,7 @@ static const char *apache_format_to_regex(struct kda *k, const struct kda_node *
                             : *p == 't'                             ? "(\\[[^\\]]*\\])"
                                                                     : "(\\S*)";
         if (!isalpha((unsigned char)*p)) {
-            kda_fail(k, at->at, "a letter is missing behind %% in the log's format");
+            kda_fail(k, at->at, "expected a letter after %% in the log format");
             break;
         }
         o = kda_append(o, group);
@@ -208,13 +208,14 @@ static struct kda_node *w3c_log_parse(struct kda *k, size_t n, struct kda_node *
         {"AGENT", "%[User-agent]i"},
     };
     (void)n;
-    const char *format = kda_constant_text(k, of[1], "the log's format");
+    const char *format = kda_constant_text(k, of[1], "the log format");
     for (size_t i = 0; i < ARRAY_LEN(formats); i++) {
         format = strcasecmp(format, formats[i][0]) == 0 ? formats[i][1] : format;
     }
     if (strchr(format, '%') == NULL) {
         kda_fail(k, of[1]->at,
-                 "the format '%s' is not supported; write it as Apache does: '%%h %%l'", format);
+                 "the format '%s' is not supported; use Apache's notation, such as '%%h %%l'",
+                 format);
     }
     struct kda_log_fields f = {.n = 0};
     size_t groups = 0;
@@ -250,14 +251,12 @@ static struct kda_node *variable_column_log_parse(struct kda *k, size_t n, struc
     struct kda_log_fields f = {.n = 0};
     struct kda_node *parts[FIELDS_MAX];
     if (n > 3) {
-        kda_fail(
-            k, of[3]->at,
-            "escapes and quotes are not supported here; describe the line for REGEX_LOG_PARSE");
+        kda_fail(k, of[3]->at, "escapes and quotes are not supported here; use REGEX_LOG_PARSE");
     }
     if (of[1]->type == KDA_INTEGER) {
         unsigned long count = strtoul(of[1]->text, NULL, 10);
         if (of[1]->kind != KDA_CONSTANT || count == 0 || count > FIELDS_MAX) {
-            kda_fail(k, of[1]->at, "a line has 1 to %d columns", FIELDS_MAX);
+            kda_fail(k, of[1]->at, "a line must have 1 to %d columns", FIELDS_MAX);
         }
         number_fields(k, &f, count);
     } else {

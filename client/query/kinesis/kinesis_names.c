@@ -125,8 +125,10 @@ static struct kda_node *resolve_unqualified(struct kda *k, const struct kda_toke
     for (size_t i = 0; i < s->n_seen; i++) {
         const struct kda_column *c = find_column(s->seen[i], name->text);
         if (c != NULL && found != NULL) {
-            kda_fail(k, name, "%s is in %s and in %s; write which, as in \"%s\".\"%s\"", name->text,
-                     s->seen[0]->name, s->seen[i]->name, s->seen[i]->name, name->text);
+            kda_fail(
+                k, name,
+                "column %s is ambiguous: it is in %s and in %s; qualify it, as in \"%s\".\"%s\"",
+                name->text, s->seen[0]->name, s->seen[i]->name, s->seen[i]->name, name->text);
         }
         found = c != NULL ? make_column_node(k, s->seen[i], c) : found;
     }
@@ -203,7 +205,7 @@ struct kda_node *kda_lookup(struct kda *k)
         parts[n++] = kda_name(k);
     } while (n < PARTS_MAX && kda_accept(k, "."));
     if (k->failed || k->select == NULL) {
-        kda_fail(k, parts[0], "%s has no meaning here", parts[0]->text);
+        kda_fail(k, parts[0], "%s cannot be referenced here", parts[0]->text);
         return kda_constant(k, KDA_ANY, "NULL");
     }
     struct kda_node *found = n == 1 ? resolve_parameter(k, parts[0]) : NULL;
@@ -233,7 +235,7 @@ struct kda_node *kda_lookup(struct kda *k)
 void kda_expand_star(struct kda *k, struct kda_items *to, const struct kda_source *of)
 {
     if (of->n == 0) {
-        kda_fail(k, of->at, "the columns of %s are not declared, so that * means nothing",
+        kda_fail(k, of->at, "the columns of %s are not declared, so * cannot be expanded",
                  of->name);
     }
     for (size_t i = 0; i < of->n; i++) {

@@ -82,7 +82,7 @@ static struct kda_node *copy_with_nulls(struct kda_outer_join *o, struct kda_nod
     struct kda *k = o->k;
     if (n == NULL || ++o->copies > COPIES_MAX || k->failed) {
         if (n != NULL) {
-            kda_fail(k, n->at, "the statement is too long; make a stream of a part of it");
+            kda_fail(k, n->at, "the statement is too long; move part of it to a separate stream");
         }
         return n;
     }

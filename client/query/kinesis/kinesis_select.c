@@ -36,7 +36,7 @@ static void report_missing_from(struct kda *k, const struct kda_select *s)
         depth += kda_is(t, "(") - kda_is(t, ")");
     }
     kda_fail(k, depth > 0 ? open : s->at,
-             depth > 0 ? "the bracket is not closed" : "the SELECT has no FROM");
+             depth > 0 ? "unclosed parenthesis" : "the SELECT has no FROM");
 }
 
 /* Parses the definitions in WINDOW a AS (...), b AS (...). */
@@ -78,7 +78,7 @@ static bool parse_qualified_star(struct kda *k, struct kda_select *s)
     struct kda_node *record = kda_lookup(k);
     k->tokens[i - 1] = dot;
     if (record->kind != KDA_RECORD) {
-        kda_fail(k, &k->tokens[i], "* stands for the columns of a stream or a record");
+        kda_fail(k, &k->tokens[i], "* can follow only the name of a stream or a record");
         return true;
     }
     for (size_t j = 0; j < record->n; j++) {
@@ -179,7 +179,7 @@ static void read_stagger(struct kda *k, struct kda_select *s)
     kda_accept(k, "PRECEDING");
     kda_expect(k, ")");
     if (size->kind != KDA_INTERVAL || size->us <= 0) {
-        kda_fail(k, at, "an INTERVAL of up to days is expected here");
+        kda_fail(k, at, "expected an INTERVAL in days or smaller units");
     }
     s->stagger = true;
     s->stagger_us = size->us;
@@ -217,7 +217,8 @@ static void read_clauses(struct kda *k, struct kda_select *s, size_t window_end,
     }
     if (kda_is(kda_peek(k), "LIMIT") || kda_is(kda_peek(k), "FETCH")) {
         kda_fail(k, NULL,
-                 "a stream has no end to count to; TOP_K_ITEMS_TUMBLING counts in windows");
+                 "LIMIT and FETCH are not supported on a stream; use TOP_K_ITEMS_TUMBLING for the "
+                 "top values of each window");
     }
 }
 
@@ -312,7 +313,7 @@ static struct kda_select *sort_union(struct kda *k, struct kda_select *first)
 struct kda_select *kda_query(struct kda *k)
 {
     if (++k->depth > KDA_DEPTH_MAX) {
-        kda_fail(k, NULL, "more than %d SELECTs in each other", KDA_DEPTH_MAX);
+        kda_fail(k, NULL, "SELECTs are nested more than %d deep", KDA_DEPTH_MAX);
     }
     struct kda_select *first = read_select(k, false), *last = first;
     while (kda_accept(k, "UNION")) {

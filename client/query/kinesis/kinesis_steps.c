@@ -57,7 +57,7 @@ static void check_limits(struct kda *k, const struct kda_select *s)
         }
     }
     if (!ok) {
-        kda_fail(k, s->at, "the statement is too long; make a stream of a part of it");
+        kda_fail(k, s->at, "the statement is too long; move part of it to a separate stream");
     }
 }
 

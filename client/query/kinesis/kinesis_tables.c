@@ -87,7 +87,7 @@ static const struct kda_column *counted_column(struct kda *k, const struct kda_t
     }
     static const struct kda_column none = {.name = ""};
     kda_fail(k, c->column != NULL ? c->column : c->name,
-             "%s takes the name of a column in ' ' behind CURSOR", c->name->text);
+             "%s takes a column name in single quotes after CURSOR", c->name->text);
     return &none;
 }
 

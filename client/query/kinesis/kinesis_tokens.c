@@ -163,7 +163,7 @@ static void read_digits(struct kda_lexer *r)
     }
     t->text = kda_format(r->k, "%.*s", (int)(r->p - start), start);
     if (strchr(t->text, '.') != strrchr(t->text, '.') || is_word_char(*r->p)) {
-        kda_fail(r->k, t, "%s is no number", t->text);
+        kda_fail(r->k, t, "invalid number %s", t->text);
     }
 }
 
@@ -184,7 +184,8 @@ static const char *decode_unicode_escapes(struct kda *k, const struct kda_token 
         unsigned long c = strtoul(digits, &end, 16);
         if (end != digits + 4 || c == 0 || c > 0x7f) {
             kda_fail(k, at,
-                     "U& texts can have \\0001 to \\007F; write other characters themselves");
+                     "U& strings support only the escapes \\0001 to \\007F; write other characters "
+                     "literally");
             return text;
         }
         *o++ = (char)c;
@@ -216,7 +217,7 @@ static void read_quoted(struct kda_lexer *r, enum kda_token_kind kind, bool unic
     }
     t->text = unicode_escapes ? decode_unicode_escapes(r->k, t, text) : text;
     if (*r->p == '\0') {
-        kda_fail(r->k, t, "the %s has no end", quote == '"' ? "quoted name" : "text");
+        kda_fail(r->k, t, "unterminated %s", quote == '"' ? "quoted name" : "string");
     } else if (kind == KDA_QUOTED && text[0] == '\0') {
         kda_fail(r->k, t, "a name is empty");
     } else {
@@ -229,7 +230,7 @@ static void read_operator(struct kda_lexer *r)
     static const char *const two[] = {"<>", "<=", ">=", "!=", "||"};
     struct kda_token *t = add_token(r, KDA_OPERATOR);
     if (strchr("+-*/=<>(),;.[]{}:?|!%", *r->p) == NULL) {
-        kda_fail(r->k, t, "nothing begins with the character %c", *r->p);
+        kda_fail(r->k, t, "unexpected character %c", *r->p);
         return;
     }
     size_t n = 1;

@@ -72,8 +72,8 @@ struct kda_declared kda_declaration(struct kda *k)
     }
     if (i == ARRAY_LEN(types)) {
         kda_fail(k, t,
-                 "the type %s is not supported; take VARCHAR for texts and DOUBLE for numbers",
-                 t->kind == KDA_END ? "that is missing here" : t->text);
+                 "the type %s is not supported; use VARCHAR for strings and DOUBLE for numbers",
+                 t->kind == KDA_END ? "(missing)" : t->text);
         return (struct kda_declared){.sql = "VARCHAR", .type = KDA_TEXT};
     }
     struct kda_declared d = {.sql = types[i].sql, .type = types[i].type};
@@ -85,7 +85,7 @@ struct kda_declared kda_declaration(struct kda *k)
     } else if (strcmp(d.sql, "DECIMAL") == 0) {
         d.sql = kda_format(k, "DECIMAL(%lu,%lu)", n > 0 ? v[0] : 19, v[1]);
         if (n > 0 && (v[0] == 0 || v[0] > 38 || v[1] > v[0])) {
-            kda_fail(k, t, "DECIMAL has 1 to 38 digits");
+            kda_fail(k, t, "the precision of DECIMAL must be 1 to 38");
         }
     }
     if (kda_accept(k, "WITHOUT")) {
@@ -181,11 +181,12 @@ struct kda_node *kda_interval(struct kda *k)
     struct kda_node *n = kda_constant(k, KDA_SPAN, "");
     n->kind = KDA_INTERVAL;
     if (t->kind != KDA_STRING) {
-        kda_fail(k, t, "a number in ' ' is expected behind INTERVAL, as in INTERVAL '1' MINUTE");
+        kda_fail(k, t,
+                 "expected a number in single quotes after INTERVAL, as in INTERVAL '1' MINUTE");
     }
     size_t first = parse_unit(k), last = kda_accept(k, "TO") ? parse_unit(k) : first;
     if (last < first || (first < 2) != (last < 2) || !parse_interval(t->text, first, last, n)) {
-        kda_fail(k, t, "'%s' is no interval of %s", t->text, units[first].name);
+        kda_fail(k, t, "'%s' is not a valid %s interval", t->text, units[first].name);
     }
     n->us *= sign;
     n->months *= sign;
@@ -198,7 +199,7 @@ const char *kda_constant_text(struct kda *k, const struct kda_node *n, const cha
 {
     size_t length = strlen(n->text);
     if (n->kind != KDA_CONSTANT || n->type != KDA_TEXT || length < 2) {
-        kda_fail(k, n->at, "%s must be a text in ' '", what);
+        kda_fail(k, n->at, "%s must be a string literal", what);
         return "";
     }
     char *text = kda_new(k, length), *o = text;
@@ -237,7 +238,7 @@ static const char *find_date_specifier(char c, size_t n, bool reads)
 
 const char *kda_time_format(struct kda *k, const struct kda_node *pattern, bool reads, bool *zone)
 {
-    const char *p = kda_constant_text(k, pattern, "the pattern of a time");
+    const char *p = kda_constant_text(k, pattern, "the time pattern");
     char *out = kda_new(k, 6 * strlen(p) + 1), *o = out;
     bool quoted = false, half = strchr(p, 'a') != NULL;
     *zone = false;
@@ -252,7 +253,7 @@ const char *kda_time_format(struct kda *k, const struct kda_node *pattern, bool 
             size_t n = strspn(p, (char[]){c, '\0'});
             const char *found = find_date_specifier(c == 'h' && reads && !half ? 'H' : c, n, reads);
             if (found == NULL) {
-                kda_fail(k, pattern->at, "the letter %c in a pattern of times is not supported", c);
+                kda_fail(k, pattern->at, "the letter %c is not supported in a time pattern", c);
                 return "";
             }
             *zone |= strchr("zZX", c) != NULL;

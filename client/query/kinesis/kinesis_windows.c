@@ -109,7 +109,8 @@ static void find_tumble(struct kda_writer *w, const struct kda_items *keys)
             int64_t us = kda_arrival_step(n);
             if (n->months != 0) {
                 kda_fail(w->k, n->at,
-                         "windows have up to days; add up the days' results where they go");
+                         "windows of months or years are not supported; aggregate daily results in "
+                         "the destination");
             }
             w->us = w->us == 0 || us < w->us ? us : w->us;
         }
@@ -124,11 +125,10 @@ static void find_tumble(struct kda_writer *w, const struct kda_items *keys)
         w->grouped = false;
     }
     if (w->us == 0) {
-        kda_fail(
-            w->k, w->s->aggregate != NULL ? w->s->aggregate : w->s->at,
-            "results over an endless stream need a window; add GROUP BY STEP(\"%s\".ROWTIME BY "
-            "INTERVAL '60' SECOND)",
-            w->s->seen[0]->name);
+        kda_fail(w->k, w->s->aggregate != NULL ? w->s->aggregate : w->s->at,
+                 "aggregating an unbounded stream needs a window; add GROUP BY STEP(\"%s\".ROWTIME "
+                 "BY INTERVAL '60' SECOND)",
+                 w->s->seen[0]->name);
     }
 }
 
@@ -142,10 +142,10 @@ static void find_sorted(struct kda_writer *w)
     w->us = us != 0 ? us : 1000000;
     if ((us == 0 && !kda_is_time_step(first) && first->kind != KDA_ROWTIME) ||
         w->s->order.v[0].descending) {
-        kda_fail(
-            w->k, first->at,
-            "streams are sorted in windows; begin with ORDER BY FLOOR(\"%s\".ROWTIME TO SECOND)",
-            w->s->seen[0]->name);
+        kda_fail(w->k, first->at,
+                 "a stream can be sorted only within windows; start with ORDER BY "
+                 "FLOOR(\"%s\".ROWTIME TO SECOND)",
+                 w->s->seen[0]->name);
     }
 }
 
@@ -186,7 +186,7 @@ static void find_slide(struct kda_writer *w, size_t streams)
         const struct kda_over *o = s->from[i]->over;
         if (o != NULL && (o->rows >= 0 || o->n > 0)) {
             kda_fail(w->k, s->from[i]->at,
-                     "streams are joined OVER (RANGE INTERVAL ... PRECEDING)");
+                     "the window of a stream join must be OVER (RANGE INTERVAL ... PRECEDING)");
         }
         w->us = o != NULL && o->us > w->us ? o->us : w->us;
     }
@@ -207,16 +207,16 @@ void kda_find_window(struct kda_writer *w)
         streams += s->from[i]->stream->kind != KDA_TABLE;
         if (s->from[i]->over != NULL && s->n_from == 1) {
             kda_fail(w->k, s->from[i]->at,
-                     "OVER in FROM is for joins; write it behind an aggregate");
+                     "OVER in FROM is only for joins; put it after an aggregate function");
         }
     }
     bool groups = s->grouped || s->distinct || s->stagger || s->aggregate != NULL;
     if (streams == 0) {
-        kda_fail(w->k, s->at, "a pump reads at least one stream");
+        kda_fail(w->k, s->at, "a pump must read at least one stream");
     } else if ((groups || kda_needs_sort(s)) && s->over != NULL) {
         kda_fail(w->k, s->at,
-                 "GROUP BY and OVER are steps of their own; put the first into a stream, and the "
-                 "other into another pump");
+                 "GROUP BY and OVER cannot be combined; write the result of one to a stream, and "
+                 "apply the other in a second pump");
     } else if (s->stagger) {
         w->window = KDA_STAGGER;
         w->us = s->stagger_us;

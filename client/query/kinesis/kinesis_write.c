@@ -170,7 +170,7 @@ static void put_node(struct kda_writer *w, const struct kda_node *n)
 {
     /* A shared node is written once per use, so the output's length must be limited. */
     if (w->k->failed || ftell(w->out) > KDA_OUT_MAX || w->depth > NODE_DEPTH_MAX) {
-        kda_fail(w->k, n->at, "the statement is too long; make a stream of a part of it");
+        kda_fail(w->k, n->at, "the statement is too long; move part of it to a separate stream");
         return;
     }
     w->depth++;
@@ -200,7 +200,8 @@ static void put_node(struct kda_writer *w, const struct kda_node *n)
         put_aggregate(w, n);
         break;
     case KDA_RECORD:
-        kda_fail(w->k, n->at, "a record is no value; name one of its columns, as in r.COLUMN1");
+        kda_fail(w->k, n->at,
+                 "a record cannot be used as a value; select one of its columns, as in r.COLUMN1");
         break;
     }
     w->depth--;
@@ -265,15 +266,14 @@ static void check_outer(struct kda_writer *w, const struct kda_source *right)
 {
     bool outer = strcmp(right->join, "JOIN") != 0;
     if (outer && right->stream->kind != KDA_TABLE) {
-        kda_fail(
-            w->k, right->at,
-            "%s of two streams needs = between their columns in ON, and a window for the stream "
-            "whose rows need not be there",
-            right->join);
+        kda_fail(w->k, right->at,
+                 "%s of two streams needs an equality between their columns in ON, and a window on "
+                 "the optional side",
+                 right->join);
     } else if (outer && strcmp(right->join, "LEFT JOIN") != 0) {
         kda_fail(w->k, right->at,
-                 "%s keeps rows of the table %s, which have no time; write LEFT JOIN", right->join,
-                 right->stream->name);
+                 "%s would keep unmatched rows of table %s, which have no time; use LEFT JOIN",
+                 right->join, right->stream->name);
     }
 }
 
@@ -322,7 +322,7 @@ static void put_groups(struct kda_writer *w)
             fputs(", ", w->out);
         }
         if (window && w->window == KDA_STAGGER) {
-            kda_fail(w->k, n->at, "a stagger window begins with its first row; leave out ROWTIME");
+            kda_fail(w->k, n->at, "a stagger window starts with its first row; remove ROWTIME");
         }
     }
     fputs("window_start, window_end", w->out);

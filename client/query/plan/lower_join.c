@@ -453,8 +453,9 @@ bool lower_subquery_filter(struct lowering *l, struct row_view *v, json_t *condi
         return lower_refuse(l, "IN compares one value here: use EXISTS to compare several columns");
     }
     if (!exists && (!in || negated)) {
-        return lower_refuse(l, "in WHERE, a subquery of a stream is supported with IN, EXISTS and "
-                               "NOT EXISTS, joined by AND: write this one so, or as a join");
+        return lower_refuse(
+            l, "in WHERE, a subquery of a stream is supported only with IN, EXISTS and NOT EXISTS, "
+               "combined with AND: use one of these, or write it as a join");
     }
     struct row_view inner;
     json_t *conditions = planner_own_tree(p, json_array()), *value;

@@ -86,7 +86,7 @@ static bool read_script(struct plan_work *w)
     size_t most = p->translated && p->plan->version >= 2 ? PLAN_STEPS_MAX : PLAN_STATEMENTS_MAX;
     while (script_statement(&at, &next, err)) {
         if (w->n_script == 2 * most) {
-            return planner_fail(p, next.at, "a query has up to %zu statements and streams",
+            return planner_fail(p, next.at, "a query can have at most %zu statements and streams",
                                 2 * most);
         }
         struct script_statement *s = &w->script[w->n_script++];
@@ -95,7 +95,7 @@ static bool read_script(struct plan_work *w)
             return false;
         }
         if (s->query.p != NULL && w->n == most) {
-            return planner_fail(p, s->at, "a query has up to %zu statements", most);
+            return planner_fail(p, s->at, "a query can have at most %zu statements", most);
         }
         if (s->query.p != NULL) {
             w->stmts[w->n] =
@@ -107,9 +107,7 @@ static bool read_script(struct plan_work *w)
         return planner_fail(p, at, "%s", err);
     }
     return w->n > 0 ||
-           planner_fail(
-               p, NULL,
-               "the query has no statement that writes anything: INSERT INTO stream SELECT ...");
+           planner_fail(p, NULL, "the query writes no results: add INSERT INTO stream SELECT ...");
 }
 
 static void record_writer(const struct planner_stmt *s)
@@ -214,7 +212,7 @@ static bool plan_statements(struct plan_work *w)
     for (size_t i = 0; i < w->n; i++) {
         if (!w->stmts[i].done) {
             return planner_fail(&w->planner, w->stmts[i].script->at,
-                                "streams feed each other in a circle here");
+                                "these streams depend on each other in a cycle");
         }
     }
     return true;
@@ -291,7 +289,7 @@ static bool build_plan(struct plan_work *w)
     struct planner *p = &w->planner;
     const Sluice__Query *q = p->query;
     if (strlen(q->text) > TEXT_MAX) {
-        return planner_fail(p, NULL, "the statements have more than %d bytes", TEXT_MAX);
+        return planner_fail(p, NULL, "the query's SQL exceeds %d bytes", TEXT_MAX);
     }
     if (q->dialect == SLUICE__QUERY__DIALECT__KINESIS) {
         char *text = kinesis_translate(q, p->err);

@@ -421,7 +421,7 @@ static bool finish_sql(struct planner_stmt *s, const struct sql_wrapper *f)
     plan_columns_free(&c);
     s->out->sql = right ? xstrdup(sql) : NULL;
     return right || planner_fail(p, s->script->query.p,
-                                 "this SELECT cannot run continuously: make steps of it, by "
+                                 "this SELECT cannot run continuously: split it into steps with "
                                  "CREATE STREAM name AS SELECT ...");
 }
 

@@ -38,8 +38,8 @@ static bool set_main_stream(struct planner_stmt *s, struct table_ref *p, bool ta
     if (s->main != NULL) {
         return planner_fail(
             s->planner, stmt_position(s, tree_offset(p->from)),
-            "records of two streams meet in windows: tumble(%s, INTERVAL 1 MINUTE) and "
-            "tumble(%s, INTERVAL 1 MINUTE); or newest records by latest(%s)",
+            "a join of two streams needs windows: use tumble(%s, INTERVAL 1 MINUTE) and tumble(%s, "
+            "INTERVAL 1 MINUTE), or join the newest records with latest(%s)",
             relation_sql_name(s, s->main), relation_sql_name(s, p), relation_sql_name(s, p));
     }
     s->main = p;
@@ -71,15 +71,14 @@ static bool classify_statement(struct planner_stmt *s)
         if (window != NULL && p->kind == TABLE_REF_STREAM) {
             return planner_fail(
                 s->planner, at,
-                "'%s' stands beside windows, so it needs one, too: tumble(%s, INTERVAL 1 MINUTE); "
-                "or its newest records by latest(%s)",
+                "'%s' is combined with a window, so it needs one too: use tumble(%s, INTERVAL 1 "
+                "MINUTE), or join its newest records with latest(%s)",
                 p->alias, relation_sql_name(s, p), relation_sql_name(s, p));
         }
         if (window != NULL && !table_ref_same_window(window, p)) {
-            return planner_fail(
-                s->planner, at,
-                "all windows of a statement have the same kind and size: make steps of it, by "
-                "CREATE STREAM name AS SELECT ...");
+            return planner_fail(s->planner, at,
+                                "all windows of a statement must have the same kind and size: "
+                                "split it into steps with CREATE STREAM name AS SELECT ...");
         }
     }
     if (window != NULL) {
@@ -89,7 +88,7 @@ static bool classify_statement(struct planner_stmt *s)
     }
     return s->streams != 0 ||
            planner_fail(s->planner, s->script->query.p,
-                        "nothing would make this statement run: its FROM has no stream");
+                        "this statement would never run: its FROM has no stream");
 }
 
 /* ---- validation by DuckDB ---- */
@@ -209,12 +208,12 @@ static bool check_deterministic(struct planner_stmt *s)
             ? function
             : json_string_value(json_array_get(json_object_get(e, "column_names"), 0));
     bool random = name == NULL || strstr(name, "rand") != NULL || strstr(name, "uuid") != NULL;
-    return planner_fail(
-        s->planner, stmt_position(s, tree_offset(e)),
-        "%s is another each time, and results must be the same if records are read again: take %s",
-        name != NULL ? name : "a sample",
-        random ? "hash() of a column such as sequence_number"
-               : "approximate_arrival_time, or window_end");
+    return planner_fail(s->planner, stmt_position(s, tree_offset(e)),
+                        "%s is not deterministic, but results must be the same when records are "
+                        "reprocessed: use %s",
+                        name != NULL ? name : "a sample",
+                        random ? "hash() of a column such as sequence_number"
+                               : "approximate_arrival_time, or window_end");
 }
 
 /* ---- statements without a window ---- */
@@ -223,9 +222,8 @@ static bool fail_needs_window(struct planner_stmt *s, json_t *at, const char *wh
 {
     size_t offset = tree_offset(at);
     return planner_fail(s->planner, stmt_position(s, offset != SIZE_MAX ? offset : 0),
-                        "%s needs rows that belong together, and '%s' is each record by itself: "
-                        "write FROM tumble(%s, "
-                        "INTERVAL 1 MINUTE)",
+                        "%s needs a window, because '%s' is processed one record at a time: use "
+                        "FROM tumble(%s, INTERVAL 1 MINUTE)",
                         what, s->main->alias, relation_sql_name(s, s->main));
 }
 
@@ -267,9 +265,9 @@ static bool check_row_by_row(struct planner_stmt *s, json_t *select)
 {
     const char *name = s->main->alias;
     if (!tree_is(select, "SELECT_NODE")) {
-        return planner_fail(
-            s->planner, s->script->query.p,
-            "UNION and the like need windows; or write an INSERT INTO for each SELECT");
+        return planner_fail(s->planner, s->script->query.p,
+                            "set operations such as UNION need windows; otherwise write an INSERT "
+                            "INTO for each SELECT");
     }
     struct from_clause f;
     from_read(&f, s, select);
@@ -278,13 +276,12 @@ static bool check_row_by_row(struct planner_stmt *s, json_t *select)
         item = f.items[i].streams != 0 ? &f.items[i] : item;
     }
     if (item == NULL) {
-        return fail_needs_window(s, s->main->from, "a SELECT within an expression");
+        return fail_needs_window(s, s->main->from, "a subquery in an expression");
     }
     if (item->nullable || f.keeps_table_rows) {
         return planner_fail(s->planner, stmt_position(s, tree_offset(s->main->from)),
-                            "rows that join no record would be there again with each record: begin "
-                            "with the stream, "
-                            "FROM %s LEFT JOIN ...",
+                            "this outer join would repeat its unmatched rows for every record: "
+                            "start with the stream, as in FROM %s LEFT JOIN ...",
                             name);
     }
     return !reject_set_operations(s, select) &&
@@ -302,10 +299,9 @@ static bool check_row_function_usage(struct planner_stmt *s)
                  json_is_null(json_object_get(s->node, "where_clause")) &&
                  json_is_null(json_object_get(s->node, "qualify"));
     return plain ||
-           planner_fail(
-               s->planner, stmt_position(s, s->refs[0].begin),
-               "this function makes a stream of its own: CREATE STREAM scored AS SELECT * FROM "
-               "function(...), which other statements read");
+           planner_fail(s->planner, stmt_position(s, s->refs[0].begin),
+                        "this function needs its own step: write CREATE STREAM scored AS SELECT * "
+                        "FROM function(...), and read that stream in other statements");
 }
 
 /* ---- entry point ---- */
@@ -317,19 +313,18 @@ static bool check_column_names(struct planner_stmt *s)
         /* reserved for the planner's hidden columns */
         if (s->generated == NULL && strncmp(c->v[i].name, "__", 2) == 0) {
             return planner_fail(s->planner, s->script->query.p,
-                                "a column cannot be called %s: names do not begin with __",
+                                "invalid column name %s: names that start with __ are reserved",
                                 c->v[i].name);
         }
         for (size_t k = 0; k < i; k++) {
             if (strcasecmp(c->v[i].name, c->v[k].name) == 0) {
                 return planner_fail(s->planner, s->script->query.p,
-                                    "two columns are called '%s': give one another name by AS",
-                                    c->v[k].name);
+                                    "duplicate column name '%s': rename one with AS", c->v[k].name);
             }
         }
     }
     return c->n <= PLAN_RESULT_MAX ||
-           planner_fail(s->planner, s->script->query.p, "a statement has up to %d columns",
+           planner_fail(s->planner, s->script->query.p, "a statement can have at most %d columns",
                         PLAN_RESULT_MAX);
 }
 

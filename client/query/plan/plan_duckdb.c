@@ -281,8 +281,8 @@ json_t *planner_parse(struct planner *p, const char *query, const char *at)
 {
     json_t *tree = parse_to_json(p, query);
     if (tree == NULL) {
-        planner_fail(p, at, "DuckDB cannot take this statement apart: %s",
-                     p->duckdb_error[0] != '\0' ? p->duckdb_error : "it is too complicated");
+        planner_fail(p, at, "DuckDB cannot parse this statement: %s",
+                     p->duckdb_error[0] != '\0' ? p->duckdb_error : "it is too complex");
         return NULL;
     }
     planner_own_tree(p, tree);
@@ -294,7 +294,7 @@ json_t *planner_parse(struct planner *p, const char *query, const char *at)
         const char *word = at != NULL ? find_keyword_column(p, query, position) : NULL;
         planner_fail(p, at != NULL ? at + position : NULL,
                      word != NULL ? "%s; column '%s' needs quotes: \"%s\"" : "%s",
-                     message[0] != '\0' ? message : "one SELECT is wanted here", word, word);
+                     message[0] != '\0' ? message : "expected a single SELECT", word, word);
         return NULL;
     }
     return node;
@@ -367,8 +367,8 @@ bool planner_types(struct planner *p, const char *whose, struct plan_columns *c,
     for (size_t i = 0; i < c->n; i++) {
         if (!planner_is_type(p, c->v[i].type)) {
             planner_end(p, &s);
-            return planner_fail(p, at, "%s: column %s has the type %s, which DuckDB does not know",
-                                whose, c->v[i].name, c->v[i].type);
+            return planner_fail(p, at, "%s: column %s has the unknown type %s", whose, c->v[i].name,
+                                c->v[i].type);
         }
         fprintf(s.out, ", CAST(NULL AS %s)", c->v[i].type);
     }
@@ -381,8 +381,8 @@ bool planner_types(struct planner *p, const char *whose, struct plan_columns *c,
     for (size_t i = 0; i < c->n && !ok; i++) {
         if (!planner_describe(p, planner_text(p, "SELECT CAST(NULL AS %s)", c->v[i].type), NULL,
                               false, &types)) {
-            planner_fail(p, at, "%s: column %s has the type %s, which DuckDB does not know", whose,
-                         c->v[i].name, c->v[i].type);
+            planner_fail(p, at, "%s: column %s has the unknown type %s", whose, c->v[i].name,
+                         c->v[i].type);
         }
     }
     plan_columns_free(&types);

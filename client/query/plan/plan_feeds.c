@@ -141,8 +141,8 @@ const char *stmt_time_sql(struct planner_stmt *s, const struct table_ref *p)
     const char *type = stmt_expr_type(s, p, p->time);
     if (type != NULL && strncmp(type, "TIMESTAMP", 9) != 0 && strcmp(type, "DATE") != 0) {
         planner_fail(r, stmt_position(s, p->begin),
-                     "time := takes a TIMESTAMP, and '%s' is %s: to_timestamp() makes one of "
-                     "seconds since 1970, CAST(... AS TIMESTAMPTZ) of a text",
+                     "time := takes a TIMESTAMP, but '%s' is %s: convert epoch seconds with "
+                     "to_timestamp(), or a string with CAST(... AS TIMESTAMPTZ)",
                      p->time, type);
     }
     if (r->failed || type == NULL) {

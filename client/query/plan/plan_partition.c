@@ -382,7 +382,7 @@ static bool partition_by_window_keys(struct planner_stmt *s)
                 of[i] = ref->n_keys == first->n_keys ? planner_expression(p, ref->keys[k]) : NULL;
                 if (of[i] == NULL || stmt_expr_type(s, ref, ref->keys[k]) == NULL) {
                     return planner_fail(p, stmt_position(s, ref->begin),
-                                        "the windows of a statement have the same keys");
+                                        "all windows of a statement must have the same keys");
                 }
             }
         }

@@ -17,7 +17,8 @@ static const char is_new[] =
 static bool fail_unsupported(struct planner_stmt *s, const char *err)
 {
     return planner_fail(s->planner, s->script->query.p,
-                        "%s: make steps of it, by CREATE STREAM name AS SELECT ...", err);
+                        "%s: split the statement into steps with CREATE STREAM name AS SELECT ...",
+                        err);
 }
 
 static const char *state_table_name(struct planner_stmt *s, const struct table_ref *p)
@@ -34,7 +35,7 @@ static bool check_join_types(struct planner_stmt *s, const struct from_clause *f
         simple = simple && (f->items[i].streams == 0 || !f->items[i].nullable);
     }
     return simple ||
-           fail_unsupported(s, "slide() can have inner joins only, and LEFT JOIN with tables");
+           fail_unsupported(s, "slide() supports only inner joins, and LEFT JOIN with tables");
 }
 
 /* Builds a join of sliding windows. Joined rows are at most `size` apart, and each result is
@@ -113,7 +114,7 @@ static bool build_groups(struct planner_stmt *s, struct sql_wrapper *f, struct f
     size_t n;
     if (!from_groups(from, s->node, list, &n) || tree_find(select, tree_is_window, NULL) != NULL ||
         !json_is_null(json_object_get(s->node, "qualify"))) {
-        return fail_unsupported(s, "slide() can have a simple GROUP BY only");
+        return fail_unsupported(s, "slide() supports only a simple GROUP BY");
     }
     struct sql q;
     sql_begin(&q);
@@ -283,8 +284,8 @@ bool slide_build(struct planner_stmt *s, struct sql_wrapper *f)
     struct from_clause from;
     size_t n = 0;
     if (!build_is_direct(s) || json_array_size(json_object_get(s->node, "modifiers")) > 0) {
-        return fail_unsupported(
-            s, "slide() stands in the statement's own FROM, without DISTINCT, ORDER BY and LIMIT");
+        return fail_unsupported(s, "slide() must be in the statement's top-level FROM, without "
+                                   "DISTINCT, ORDER BY or LIMIT");
     }
     from_read(&from, s, s->node);
     for (size_t i = 0; i < s->n; i++) {
@@ -304,7 +305,7 @@ bool slide_build(struct planner_stmt *s, struct sql_wrapper *f)
     if (tree_find(s->node, tree_is_aggregate, s->planner) != NULL ||
         tree_find(s->node, tree_is_window, NULL) != NULL ||
         json_array_size(json_object_get(s->node, "group_expressions")) > 0) {
-        return fail_unsupported(s, "a join of slide() cannot be counted or summed at once");
+        return fail_unsupported(s, "a join of slide() cannot be aggregated in the same SELECT");
     }
     build_join(s, f);
     return !s->planner->failed;

@@ -17,11 +17,10 @@ static struct plan_relation *add_relation(struct planner *p, enum plan_relation_
     struct plan *plan = p->plan;
     for (size_t i = 0; i < plan->n_relations; i++) {
         if (strcasecmp(plan->relations[i].name, name) == 0) {
-            planner_fail(p, NULL,
-                         "two streams or tables are called '%s' (in SQL, upper and lower case are "
-                         "the same): "
-                         "give one another name",
-                         name);
+            planner_fail(
+                p, NULL,
+                "two streams or tables are named '%s' (SQL names are case-insensitive): rename one",
+                name);
             return NULL;
         }
     }
@@ -47,10 +46,10 @@ static bool add_declared(struct planner *p, struct plan_relation *r,
     for (size_t i = 0; i < n; i++) {
         const char *name = columns[i]->name;
         if (name[0] == '\0' || strncmp(name, "__", 2) == 0 || has_column(&r->columns, name)) {
-            return planner_fail(p, NULL, "%s: a column is called '%s'%s", r->name, name,
+            return planner_fail(p, NULL, "%s: the column name '%s'%s", r->name, name,
                                 has_column(&r->columns, name)
-                                    ? " twice; in SQL, upper and lower case are the same"
-                                    : ", which cannot be a name here");
+                                    ? " is used twice (SQL names are case-insensitive)"
+                                    : " is not allowed");
         }
         plan_columns_add(&r->columns, name, columns[i]->type);
     }
@@ -111,7 +110,7 @@ static bool parse_declared_columns(struct planner *p, const struct script_statem
         char text[SCRIPT_NAME_MAX];
         if (!script_next(&at, &name) || !script_name(&name, text) || strncmp(text, "__", 2) == 0 ||
             has_column(out, text)) {
-            return planner_fail(p, name.p, "a name of a column is wanted here that no other has");
+            return planner_fail(p, name.p, "expected a unique column name");
         }
         const char *type = at + strspn(at, " \t\r\n"), *type_end = type;
         unsigned depth = 0;
@@ -201,8 +200,8 @@ bool stmt_resolve_target(struct planner_stmt *s)
     }
     if (t->schema[0] != '\0' && !delivery) {
         return planner_fail(p, t->at,
-                            "'%s.%s' is neither a stream nor a delivery: write delivery.NAME, or a "
-                            "stream's name in \"\"",
+                            "'%s.%s' is neither a stream nor a delivery: write delivery.NAME, or "
+                            "put the stream's name in double quotes",
                             t->schema, t->name);
     }
     for (unsigned i = 0; i < p->plan->n_relations && !delivery; i++) {
@@ -281,7 +280,7 @@ static bool rename_columns(struct planner_stmt *s)
     for (; script_next(&at, &t) && t.p < end && script_name(&t, name) && n < c->n; n++) {
         if (into != NULL && n < into->columns.n && strcasecmp(into->columns.v[n].name, name) != 0) {
             return planner_fail(s->planner, t.p,
-                                "the columns of '%s' have an order, and '%s' is the next one",
+                                "the columns of '%s' must be listed in order: expected '%s'",
                                 into->name, into->columns.v[n].name);
         }
         free(c->v[n].name);
@@ -294,7 +293,7 @@ static bool rename_columns(struct planner_stmt *s)
     }
     return (n == c->n && t.p >= end) ||
            planner_fail(s->planner, s->script->columns.p,
-                        "a name for each of the SELECT's %zu columns is wanted here", c->n);
+                        "expected a name for each of the SELECT's %zu columns", c->n);
 }
 
 /* A result column named partition_key becomes the record's key and is not written, unless the

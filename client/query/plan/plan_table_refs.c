@@ -71,11 +71,10 @@ bool table_ref_use_latest(struct planner_stmt *s, struct table_ref *p, const cha
     struct plan *plan = s->planner->plan;
     const struct plan_relation *of = &plan->relations[p->relation];
     if (of->kind != PLAN_SOURCE) {
-        return planner_fail(
-            s->planner, at,
-            "latest() takes a stream of the cluster, whose records have partition keys; "
-            "'%s' is none",
-            of->name);
+        return planner_fail(s->planner, at,
+                            "latest() takes a stream of the cluster, whose records have partition "
+                            "keys; '%s' is not one",
+                            of->name);
     }
     for (unsigned i = 0; i < plan->n_relations; i++) {
         if (plan->relations[i].kind == PLAN_LATEST && plan->relations[i].of == of->of) {
@@ -101,9 +100,10 @@ bool table_ref_use_latest(struct planner_stmt *s, struct table_ref *p, const cha
 static struct table_ref *add_table_ref(struct planner_stmt *s, json_t *from)
 {
     if (s->n == PLAN_FEEDS_MAX) {
-        planner_fail(s->planner, stmt_position(s, tree_offset(from)),
-                     "a statement reads up to %d streams and tables: make steps by CREATE STREAM",
-                     PLAN_FEEDS_MAX);
+        planner_fail(
+            s->planner, stmt_position(s, tree_offset(from)),
+            "a statement can read at most %d streams and tables: split it with CREATE STREAM",
+            PLAN_FEEDS_MAX);
         return NULL;
     }
     struct table_ref *p = &s->refs[s->n++];
@@ -200,7 +200,7 @@ static bool add_cte_use(struct planner_stmt *s, json_t *from, json_t *with)
 {
     if (s->n_ctes == PLAN_CTES_MAX) {
         return planner_fail(s->planner, stmt_position(s, tree_offset(from)),
-                            "the names of WITH are used too often");
+                            "too many references to WITH queries");
     }
     json_t *query = json_object_get(json_object_get(with, "query"), "node");
     s->ctes[s->n_ctes].from = from;

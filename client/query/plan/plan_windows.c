@@ -40,7 +40,7 @@ bool stmt_eval_interval(struct planner_stmt *s, json_t *e, int64_t *us)
     const char *at = stmt_position(s, tree_offset(e));
     char *text = tree_find(e, is_column, NULL) == NULL ? planner_expression_text(p, e) : NULL;
     if (text == NULL) {
-        return planner_fail(p, at, "an interval is wanted here, such as INTERVAL 1 MINUTE");
+        return planner_fail(p, at, "expected an interval, such as INTERVAL 1 MINUTE");
     }
     char err[ERR_MAX],
         *value = rows_value(
@@ -53,14 +53,13 @@ bool stmt_eval_interval(struct planner_stmt *s, json_t *e, int64_t *us)
                 text),
             err);
     if (value == NULL) {
-        return planner_fail(p, at, "an interval is wanted here, such as INTERVAL 1 MINUTE");
+        return planner_fail(p, at, "expected an interval, such as INTERVAL 1 MINUTE");
     }
     bool months = strcmp(value, "months") == 0;
     *us = months ? 0 : strtoll(value, NULL, 10);
     free(value);
-    return !months ||
-           planner_fail(p, at, "months are not all as long: write days, up to INTERVAL %d DAY",
-                        SIZE_MAX_DAYS);
+    return !months || planner_fail(p, at, "months vary in length: use days, up to INTERVAL %d DAY",
+                                   SIZE_MAX_DAYS);
 }
 
 static bool parse_window_size(struct planner_stmt *s, json_t *e, int64_t *us)
@@ -68,7 +67,8 @@ static bool parse_window_size(struct planner_stmt *s, json_t *e, int64_t *us)
     return stmt_eval_interval(s, e, us) &&
            ((*us >= SIZE_MIN_US && *us <= SIZE_MAX_DAYS * 86400 * SECOND_US) ||
             planner_fail(s->planner, stmt_position(s, tree_offset(e)),
-                         "a window takes 1 millisecond to %d days", SIZE_MAX_DAYS));
+                         "a window's interval must be between 1 millisecond and %d days",
+                         SIZE_MAX_DAYS));
 }
 
 /* Parses the named window argument time := or delay := into p. Returns false on error. */
@@ -78,7 +78,7 @@ static bool parse_window_option(struct planner_stmt *s, struct table_ref *p, jso
     if (strcasecmp(name, "delay") == 0) {
         return stmt_eval_interval(s, e, &p->delay_us) &&
                ((p->delay_us >= 0 && p->delay_us <= 86400 * SECOND_US) ||
-                planner_fail(s->planner, at, "rows are waited for up to a day"));
+                planner_fail(s->planner, at, "delay := must be between 0 and 1 day"));
     }
     if (strcmp(name, "__at") != 0 && strcasecmp(name, "time") != 0) {
         return planner_fail(s->planner, at,
@@ -94,13 +94,14 @@ static bool parse_window_key(struct planner_stmt *s, struct table_ref *p,
 {
     const char *at = stmt_position(s, tree_offset(e));
     if (!f->keys) {
-        return planner_fail(s->planner, at, "%s() wants less: %s", f->name, f->usage);
+        return planner_fail(s->planner, at, "too many arguments for %s(): expected %s", f->name,
+                            f->usage);
     }
     if (p->n_keys == PLAN_KEYS_MAX) {
-        return planner_fail(s->planner, at, "a window has up to %d keys", PLAN_KEYS_MAX);
+        return planner_fail(s->planner, at, "a window can have at most %d keys", PLAN_KEYS_MAX);
     }
     p->keys[p->n_keys] = planner_expression_text(s->planner, e);
-    return p->keys[p->n_keys++] != NULL || planner_fail(s->planner, at, "a column is wanted here");
+    return p->keys[p->n_keys++] != NULL || planner_fail(s->planner, at, "expected a column");
 }
 
 static bool parse_window_arguments(struct planner_stmt *s, struct table_ref *p,
@@ -124,15 +125,16 @@ static bool parse_window_arguments(struct planner_stmt *s, struct table_ref *p,
     }
     const char *at = stmt_position(s, tree_offset(p->from));
     if (position < 1 + (size_t)f->intervals) {
-        return planner_fail(s->planner, at, "%s() wants more: %s", f->name, f->usage);
+        return planner_fail(s->planner, at, "too few arguments for %s(): expected %s", f->name,
+                            f->usage);
     }
     p->slide_us = sizes[0];
     p->size_us = sizes[f->intervals > 1];
     if (p->slide_us > p->size_us) {
-        return planner_fail(s->planner, at,
-                            "rows would fall between the windows: first comes how often, "
-                            "then how long: %s",
-                            f->usage);
+        return planner_fail(
+            s->planner, at,
+            "rows would fall between the windows: give the slide first, then the size, as in %s",
+            f->usage);
     }
     return p->slide_us == 0 || p->size_us / p->slide_us <= HOPS_MAX ||
            planner_fail(s->planner, at, "each row would be in more than %d windows", HOPS_MAX);
@@ -147,11 +149,10 @@ static bool read_stream(struct planner_stmt *s, struct table_ref *p, const char 
     json_t *stream = json_array_get(list, 0), *names = json_object_get(stream, "column_names");
     if (!tree_is(stream, "COLUMN_REF") || json_array_size(names) != 1 ||
         tree_offset(stream) == SIZE_MAX) {
-        return planner_fail(
-            s->planner, stmt_position(s, tree_offset(p->from)),
-            "%s() takes a stream's name: %s. For what a SELECT makes of it, CREATE STREAM name AS "
-            "SELECT ... comes first",
-            function, usage);
+        return planner_fail(s->planner, stmt_position(s, tree_offset(p->from)),
+                            "%s() takes a stream's name: %s. To apply it to a SELECT, name that "
+                            "first with CREATE STREAM name AS SELECT ...",
+                            function, usage);
     }
     const char *name = json_string_value(json_array_get(names, 0));
     const char *token = s->text + tree_offset(stream);
@@ -181,8 +182,7 @@ static bool read_window(struct planner_stmt *s, struct table_ref *p,
     }
     return table_ref_relation(s, p)->kind != PLAN_TABLE ||
            planner_fail(s->planner, at,
-                        "'%s' is a reference table: it has no windows, and can be joined as it is",
-                        p->alias);
+                        "'%s' is a reference table: join it directly, without a window", p->alias);
 }
 
 /* ---- stateful row functions ---- */
@@ -209,15 +209,15 @@ static bool read_row_function(struct planner_stmt *s, struct table_ref *p, const
                              err)
                 : NULL;
         if (value == NULL) {
-            return planner_fail(s->planner, stmt_position(s, tree_offset(e)),
-                                "a number is wanted here");
+            return planner_fail(s->planner, stmt_position(s, tree_offset(e)), "expected a number");
         }
         numbers[i] = strtod(value, NULL);
         free(value);
     }
     s->function = planner_own(s->planner, xcalloc(1, sizeof *s->function));
     return (n <= ARRAY_LEN(numbers) && row_function_init(s->function, name, numbers, n, err)) ||
-           planner_fail(s->planner, at, "%s", n <= ARRAY_LEN(numbers) ? err : "too many numbers");
+           planner_fail(s->planner, at, "%s",
+                        n <= ARRAY_LEN(numbers) ? err : "too many numeric arguments");
 }
 
 bool table_ref_parse_function(struct planner_stmt *s, struct table_ref *p, const char *name)
@@ -235,8 +235,7 @@ bool table_ref_parse_function(struct planner_stmt *s, struct table_ref *p, const
         }
     }
     return planner_fail(s->planner, stmt_position(s, tree_offset(p->from)),
-                        "there is no function %s() for a FROM: the windows are tumble, hop, "
-                        "session, stagger, slide "
-                        "and latest",
+                        "unknown table function %s(): the supported ones include tumble, hop, "
+                        "session, stagger, slide and latest",
                         name);
 }

@@ -203,17 +203,16 @@ static const char *suggest_statement(const struct script_token *first,
                                      const struct script_token *second)
 {
     if (script_is(first, "select") || script_is(first, "with") || script_is(first, "from")) {
-        return "its rows have no place to go: write INSERT INTO stream SELECT ..., or CREATE "
+        return "this SELECT has no destination: write INSERT INTO stream SELECT ..., or CREATE "
                "STREAM name AS SELECT ...";
     }
     if (script_is(second, "pump") || script_is(second, "or")) {
-        return "this looks like Kinesis Data Analytics, which is a dialect of its own: kinesis";
+        return "this looks like Kinesis Data Analytics SQL, which needs the dialect 'kinesis'";
     }
     if (script_is(first, "create")) {
-        return "only streams can be made: write CREATE STREAM name AS SELECT ...";
+        return "only streams can be created: write CREATE STREAM name AS SELECT ...";
     }
-    return "a query has the statements INSERT INTO stream SELECT ... and CREATE STREAM name AS "
-           "SELECT ...";
+    return "expected INSERT INTO stream SELECT ... or CREATE STREAM name AS SELECT ...";
 }
 
 /* Parses `name` or `schema.name` into out. Returns false on error. */
@@ -221,10 +220,9 @@ static bool read_name(const char **p, struct script_statement *out, char err[ERR
 {
     struct script_token t;
     if (!script_next(p, &t) || !script_name(&t, out->name)) {
-        return syntax_error(
-            p, t.p, err,
-            "a name is missing here; put it in \"\" if it has other signs than letters, "
-            "digits and _");
+        return syntax_error(p, t.p, err,
+                            "expected a name; put it in double quotes if it has characters other "
+                            "than letters, digits and _");
     }
     const char *next = *p;
     if (!script_next(&next, &t) || !script_is(&t, ".")) {
@@ -232,7 +230,7 @@ static bool read_name(const char **p, struct script_statement *out, char err[ERR
     }
     snprintf(out->schema, sizeof out->schema, "%s", out->name);
     if (!script_next(&next, &t) || !script_name(&t, out->name)) {
-        return syntax_error(p, t.p, err, "a name is missing behind the dot");
+        return syntax_error(p, t.p, err, "expected a name after the dot");
     }
     *p = next;
     return true;
@@ -253,7 +251,7 @@ static bool read_columns(const char **p, struct script_statement *out, char err[
     }
     const char *end = script_skip_parens(t.p);
     if (end == NULL) {
-        return syntax_error(p, t.p, err, "this bracket is not closed");
+        return syntax_error(p, t.p, err, "unclosed parenthesis");
     }
     out->columns = (struct script_piece){next, (size_t)(end - 1 - next)};
     *p = end;
@@ -267,7 +265,7 @@ static bool read_query(const char **p, struct script_statement *out, char err[ER
     const char *end = *p;
     for (;;) {
         if (!script_next(p, &t)) {
-            return syntax_error(p, *p, err, "this quoted text or remark has no end");
+            return syntax_error(p, *p, err, "unterminated quoted string or comment");
         }
         if (t.kind == SCRIPT_END || script_is(&t, ";")) {
             break;
@@ -295,12 +293,12 @@ static bool read_rest(const char **p, struct script_statement *out, char err[ERR
             return true;
         }
         return syntax_error(
-            p, t.p, err, "behind the stream's name comes (column type, ...), AS SELECT ... or a ;");
+            p, t.p, err, "expected (column type, ...), AS SELECT ... or ; after the stream's name");
     }
     if (!read_query(p, out, err)) {
         return false;
     }
-    return out->query.p != NULL || syntax_error(p, out->at, err, "it has no SELECT");
+    return out->query.p != NULL || syntax_error(p, out->at, err, "the statement has no SELECT");
 }
 
 bool script_statement(const char **p, struct script_statement *out, char err[ERR_MAX])
@@ -310,7 +308,7 @@ bool script_statement(const char **p, struct script_statement *out, char err[ERR
     err[0] = '\0';
     do {
         if (!script_next(p, &first)) {
-            return syntax_error(p, *p, err, "this quoted text or remark has no end");
+            return syntax_error(p, *p, err, "unterminated quoted string or comment");
         }
     } while (script_is(&first, ";"));
     if (first.kind == SCRIPT_END) {
@@ -318,7 +316,7 @@ bool script_statement(const char **p, struct script_statement *out, char err[ERR
     }
     out->at = first.p;
     if (!script_next(p, &second)) {
-        return syntax_error(p, *p, err, "this quoted text or remark has no end");
+        return syntax_error(p, *p, err, "unterminated quoted string or comment");
     }
     out->create = script_is(&first, "create") && script_is(&second, "stream");
     if (!out->create && !(script_is(&first, "insert") && script_is(&second, "into"))) {

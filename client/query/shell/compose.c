@@ -53,12 +53,10 @@ static bool find_columns(const struct compose_context *x, Sluice__QueryInput *in
         return err_fail(x->err, "%s", err[0] != '\0' ? err : "one of its streams does not exist");
     }
     move_columns(found, &in->columns, &in->n_columns);
-    return !empty ||
-           err_fail(
-               x->err,
-               "stream %s has no records yet that would tell its columns. Declare them: sluice "
-               "stream columns %s 'id BIGINT, ...'",
-               in->stream, in->stream);
+    return !empty || err_fail(x->err,
+                              "stream %s has no records yet from which to infer its columns. "
+                              "Declare them: sluice stream columns %s 'id BIGINT, ...'",
+                              in->stream, in->stream);
 }
 
 /* ---- source streams ---- */
@@ -207,9 +205,9 @@ static bool check_target(const struct compose_context *x, const struct plan_targ
     }
     for (size_t i = 0; i < x->q->n_inputs; i++) {
         if (strcmp(x->q->inputs[i]->stream, t->stream) == 0) {
-            return err_fail(
-                x->err, "the query reads %s and writes to it: its results would come back to it",
-                t->stream);
+            return err_fail(x->err,
+                            "the query reads %s and writes to it, so it would read its own results",
+                            t->stream);
         }
     }
     return !is_missing(x->streams, FRAME_STREAM_DESCRIBE, &stream.base) ||

@@ -269,8 +269,8 @@ static bool follow_results(struct sql_session *s, const char *statement, FILE *t
     free(before);
     drop_caches(s);
     if (!ok && strstr(err, "Out of Memory") != NULL) {
-        err_set(err, "the records that this needs do not fit into --memory: a condition on "
-                     "approximate_arrival_time makes them fewer");
+        err_set(err, "the records for this statement exceed --memory: limit them with a condition "
+                     "on approximate_arrival_time");
     }
     return ok;
 }

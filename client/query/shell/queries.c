@@ -75,18 +75,17 @@ static bool read_statement(const char *p, struct query_command *out, char err[ER
     out->create = next_is(&p, "create");
     if ((!out->create && !next_is(&p, "drop")) || !next_is(&p, "query") ||
         !script_next(&p, &name) || !script_name(&name, out->name)) {
-        return err_fail(err,
-                        "a query has a name: CREATE QUERY counts AS INSERT INTO ... SELECT ...;");
+        return err_fail(
+            err, "expected a query name, as in CREATE QUERY counts AS INSERT INTO ... SELECT ...;");
     }
     if (!out->create) {
         next_is(&p, ";");
         return statement_empty(p) || err_fail(err, "DROP QUERY takes one name");
     }
     if (!next_is(&p, "as")) {
-        return err_fail(err,
-                        "AS is wanted behind the name: CREATE QUERY %s AS INSERT INTO ... SELECT "
-                        "...;",
-                        out->name);
+        return err_fail(
+            err, "expected AS after the name: CREATE QUERY %s AS INSERT INTO ... SELECT ...;",
+            out->name);
     }
     bool block = next_is(&p, "begin");
     out->text = p + strspn(p, " \t\r\n");

@@ -51,7 +51,7 @@ static bool resolve_use(struct cte_walk *w, json_t *use, json_t *definition)
     }
     w->bytes += json_dumpb(definition, NULL, 0, JSON_COMPACT);
     if (w->bytes > EXPANDED_BYTES_MAX) {
-        return rewrite_fail(r, use, "the names of WITH are used too often");
+        return rewrite_fail(r, use, "too many references to WITH queries");
     }
     const char *alias = tree_text(use, "alias");
     json_t *item = planner_from(&r->planner, "(SELECT 1) AS t");
@@ -73,7 +73,7 @@ static bool check_call(struct cte_walk *w, json_t *call, const struct cte_names 
     return !w->expand || json_array_size(names) != 1 ||
            find_definition(scope, json_string_value(json_array_get(names, 0))) == NULL ||
            rewrite_fail(w->rewriter, call,
-                        "this function cannot read a name of WITH: define it with CREATE VIEW");
+                        "this function cannot read a WITH query: define it with CREATE VIEW");
 }
 
 static bool resolve_part(struct cte_walk *w, json_t *part, const struct cte_names *outer)

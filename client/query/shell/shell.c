@@ -160,18 +160,19 @@ static int describe_table(struct shell *s, const char *name)
 
 static int print_help(struct shell *s)
 {
-    fputs("  SELECT ... ;      asks a question; the streams are tables\n"
-          "  \\d                lists the streams\n"
-          "  \\d NAME           the columns of a stream or table\n"
-          "  CREATE QUERY counts AS INSERT INTO ... SELECT ... ;  goes on as records arrive;\n"
-          "                    several statements stand between BEGIN and END;\n"
+    fputs("  SELECT ... ;      run a query; streams are tables\n"
+          "  \\d                list the streams\n"
+          "  \\d NAME           show the columns of a stream or table\n"
+          "  CREATE QUERY counts AS INSERT INTO ... SELECT ... ;\n"
+          "                    create a continuous query; put several statements between BEGIN and "
+          "END;\n"
           "  DROP QUERY counts ;\n"
-          "  \\dq               lists such queries\n"
-          "  \\follow SELECT ;  runs it again as records arrive, until Ctrl+C\n"
-          "  \\x                a line for each value, or one for each row again\n"
-          "  \\timing           tells how long statements take, or not any more\n"
-          "  \\i FILE           runs the statements in a file\n"
-          "  \\q                leaves\n",
+          "  \\dq               list the continuous queries\n"
+          "  \\follow SELECT ;  rerun a query as records arrive, until Ctrl+C\n"
+          "  \\x                toggle expanded output (one line per value)\n"
+          "  \\timing           toggle the timing of statements\n"
+          "  \\i FILE           run the statements in a file\n"
+          "  \\q                quit\n",
           s->out);
     return 0;
 }
@@ -192,7 +193,7 @@ static char *read_text(FILE *in, const char *name)
     char *text = encoding_to_utf8(raw, n, &n);
     free(raw);
     if (problem == NULL && (text == NULL || memchr(text, 0, n) != NULL)) {
-        problem = "it is no text, or has NUL bytes; save it as UTF-8";
+        problem = "it is not valid text, or contains NUL bytes; save it as UTF-8";
     }
     if (problem != NULL) {
         fprintf(stderr, "sluice sql: %s: %s\n", name, problem);
@@ -261,7 +262,7 @@ static int run_command(struct shell *s, char *line)
     }
     return strcmp(line, "\\?") == 0 || strcmp(line, "\\h") == 0
                ? print_help(s)
-               : print_error("there is no such command; \\? lists them");
+               : print_error("unknown command; type \\? for help");
 }
 
 int shell_run(struct shell *s, const char *text)
@@ -346,7 +347,7 @@ static void init_line_editor(struct shell *s, const char *history)
     rl_catch_signals = 0;
     readline_thread = pthread_self();
     signal(SIGINT, on_sigint);
-    fputs("Streams are tables: SELECT * FROM orders LIMIT 10;   \\? tells more.\n", s->out);
+    fputs("Streams are tables: SELECT * FROM orders LIMIT 10;   Type \\? for help.\n", s->out);
 }
 
 /* Reads a line from the terminal. Returns NULL at the end of the input, or after Ctrl+C, which sets
@@ -431,5 +432,5 @@ int shell_interactive(struct shell *s)
     if (isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1) {
         return run_repl(s);
     }
-    return run_text(s, stdin, "the standard input");
+    return run_text(s, stdin, "standard input");
 }

@@ -24,7 +24,7 @@ bool streams_open(struct streams *s, struct duckdb *d, const struct sluice_clien
     *s = (struct streams){.duckdb = d, .client = *client};
     pthread_mutex_init(&s->lock, NULL);
     if (!stream_function_register(s)) {
-        return err_fail(err, "DuckDB does not take the function that reads streams");
+        return err_fail(err, "cannot register the stream table function with DuckDB");
     }
     return true;
 }

@@ -141,7 +141,5 @@ bool table_columns_check(struct duckdb *d, Sluice__QueryTable *t, bool header_is
     }
     table_file_close(&f);
     return ok || err_fail(err, "table %s cannot be read as %s: %.500s", t->name,
-                          csv ? "CSV whose first line has the columns' names"
-                              : "JSON with an object for each row",
-                          reason);
+                          csv ? "CSV with a header line" : "JSON with one object per row", reason);
 }

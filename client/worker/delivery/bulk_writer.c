@@ -366,9 +366,9 @@ static bool reject_request(struct bulk_writer *w, int error, const struct remote
         bulk_error_parse(a->body, a->body_len, on_request_error, &r);
         code = sink_format_message(b, "%d", a->status);
         message = a->status == 200
-                      ? "the response has no result for each document, so they may or may not be "
-                        "indexed; is this the address of OpenSearch?"
-                      : sink_format_message(b, "the store answers %d%s%s", a->status,
+                      ? "the response does not have a result for every document, so they may or "
+                        "may not be indexed; check that this is the address of OpenSearch"
+                      : sink_format_message(b, "the server responded with status %d%s%s", a->status,
                                             r.message[0] != '\0' ? ": " : "", r.message);
     }
     bool permanent = error == 0 && (a->status == 413 || (a->status == 400 && r.blames_document));

@@ -118,7 +118,7 @@ struct database *database_open(const Sluice__Connection *c, char reason[ERR_MAX]
     if (len > 0) {
         d->ca = memfd_create("authorities", MFD_CLOEXEC);
         if (d->ca < 0 || write(d->ca, c->ca, len) != (ssize_t)len) {
-            err_set(reason, "connection '%.60s': no memory for its authorities", c->name);
+            err_set(reason, "connection '%.60s': out of memory for its CA certificates", c->name);
             database_close(d);
             return NULL;
         }
@@ -150,7 +150,7 @@ static bool wait_for_socket(struct database_session *u, short events, unsigned *
     for (;;) {
         struct pollfd p = {.fd = PQsocket(u->c), .events = events};
         if (u->cancel != NULL && atomic_load(u->cancel)) {
-            mark_connection_lost(u, "the request was ended");
+            mark_connection_lost(u, "the request was canceled");
             return false;
         }
         int n = poll(&p, 1, CANCEL_CHECK_MS);
@@ -158,7 +158,7 @@ static bool wait_for_socket(struct database_session *u, short events, unsigned *
             return true; /* the next libpq call reports any error */
         }
         if (*left_ms <= CANCEL_CHECK_MS) {
-            mark_connection_lost(u, "no answer in time");
+            mark_connection_lost(u, "timed out waiting for a response");
             return false;
         }
         *left_ms -= CANCEL_CHECK_MS;
@@ -235,7 +235,7 @@ static bool open_connection(struct database_session *u)
         next = PQconnectPoll(u->c);
     }
     if (next != PGRES_POLLING_OK || PQsetnonblocking(u->c, 1) != 0) {
-        mark_connection_lost(u, u->c != NULL ? PQerrorMessage(u->c) : "no memory");
+        mark_connection_lost(u, u->c != NULL ? PQerrorMessage(u->c) : "out of memory");
         return false;
     }
     PQsetNoticeProcessor(u->c, ignore_notice, NULL);

@@ -230,7 +230,8 @@ static int target_open(struct delivery_target *p, const Sluice__Delivery *d, boo
     const struct sink *sink = sink_find(d->to);
     if (sink == NULL) {
         return err_code(
-            -1, err, "this worker cannot write to such a destination: is it older than the nodes?");
+            -1, err,
+            "this worker does not support the destination type; it may be older than the nodes");
     }
     const ProtobufCBinaryData *id = &task->job->id;
     const struct sink_options o = {.job = r->job,
@@ -265,7 +266,7 @@ static int targets_open(struct delivery *d, const Sluice__Delivery *m, const str
         const Sluice__Delivery backup = delivery_of_backup(m);
         char backup_err[ERR_MAX] = "";
         if (target_open(&d->failures, &backup, true, r, backup_err) != 0) {
-            return err_code(-1, err, "the backup: %.240s", backup_err);
+            return err_code(-1, err, "backup destination: %.240s", backup_err);
         }
         d->failures_separate = true;
         d->backup_all = m->backup_all ? d->failures : d->backup_all;
@@ -353,7 +354,7 @@ static const struct delivery *earlier_open(struct delivery_job *r, uint64_t vers
     }
     if (e == NULL) {
         const Sluice__JobInfo *info = job_version(r->job, version);
-        char err[ERR_MAX] = "they are not known any more";
+        char err[ERR_MAX] = "it is no longer stored";
         const struct delivery *now = &r->delivery;
         e = xcalloc(1, sizeof *e);
         e->next = r->earlier;
@@ -368,10 +369,11 @@ static const struct delivery *earlier_open(struct delivery_job *r, uint64_t vers
         e->usable = info != NULL && info->delivery != NULL &&
                     targets_open(&e->delivery, info->delivery, r, err) == 0;
         if (!e->usable) {
-            job_log(r->job,
-                    "batches were begun with the settings of version %llu, which cannot be used: "
-                    "%s. They are written with today's, and may be there twice",
-                    (unsigned long long)version, err);
+            job_log(
+                r->job,
+                "cannot use configuration version %llu, under which some batches were started: %s. "
+                "They will be written with the current configuration, and may be duplicated",
+                (unsigned long long)version, err);
         }
     }
     pthread_mutex_unlock(&r->lock);

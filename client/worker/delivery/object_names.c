@@ -140,10 +140,10 @@ static int prefix_read(struct object_names *n, struct object_prefix *p, const ch
         }
         const char *close = strchr(open, '}');
         if (close == NULL) {
-            return err_code(-1, err, "%s: a } is missing behind %.100s", what, open);
+            return err_code(-1, err, "%s: missing } after %.100s", what, open);
         }
         if (add_expression(n, p, open + 2, (size_t)(close - open) - 2) != 0) {
-            return err_code(-1, err, "%s: %.*s is nothing that can be used there", what,
+            return err_code(-1, err, "%s: %.*s is not a valid expression here", what,
                             (int)min_u64((size_t)(close + 1 - open), 100), open);
         }
         at = close + 1;
@@ -163,7 +163,7 @@ static int prefixes_open(struct object_names *n, const Sluice__DeliveryObjects *
                          char err[ERR_MAX])
 {
     if (prefix_read(n, &n->good, o->prefix, "the prefix", err) != 0 ||
-        prefix_read(n, &n->failed, o->error_prefix, "the prefix of failures", err) != 0) {
+        prefix_read(n, &n->failed, o->error_prefix, "the error prefix", err) != 0) {
         return -1;
     }
     bool plain = true;
@@ -178,7 +178,7 @@ static int prefixes_open(struct object_names *n, const Sluice__DeliveryObjects *
     }
     if (!n->failed.has_failure) {
         if (n->failed.has_time) {
-            return err_code(-1, err, "the prefix of failures lacks !{firehose:error-output-type}");
+            return err_code(-1, err, "the error prefix must contain !{firehose:error-output-type}");
         }
         part_add(&n->failed, PART_FAILURE, "", 0);
         part_add(&n->failed, PART_TEXT, "/", 1);
@@ -213,7 +213,7 @@ static int zone_open(struct object_names *n, const char *zone, char err[ERR_MAX]
     u_strFromUTF8(n->zone, ARRAY_LEN(n->zone), NULL, zone[0] != '\0' ? zone : "UTC", -1, &e);
     ucal_getCanonicalTimeZoneID(n->zone, -1, canonical, ARRAY_LEN(canonical), &known, &e);
     if (U_FAILURE(e) || !known) {
-        return err_code(-1, err, "there is no time zone '%.60s'; names are like 'Asia/Tokyo'",
+        return err_code(-1, err, "unknown time zone '%.60s'; use a name such as 'Asia/Tokyo'",
                         zone);
     }
     return 0;
@@ -372,7 +372,7 @@ char *object_names_make_key(struct object_names *n, const struct object_name_inp
     memcpy(key + prefix_len, suffix, strlen(suffix) + 1);
     free(verbatim);
     if (prefix_len > PREFIX_MAX || len > KEY_MAX) {
-        err_set(err, "the object's prefix would have %zu bytes; %d is the most", prefix_len,
+        err_set(err, "the object's prefix would have %zu bytes; the limit is %d", prefix_len,
                 PREFIX_MAX);
         free(key);
         return NULL;

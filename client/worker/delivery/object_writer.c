@@ -46,11 +46,12 @@ static int queries_open(struct object_writer *p, const Sluice__DeliveryObjects *
                                                                        : query;
         }
         if (!parts[i].lambda && (query == NULL || p->n_queries == PARTITION_QUERIES_MAX)) {
-            return err_code(-1, err,
-                            query == NULL
-                                ? "the prefix uses the partition '%.100s', which has no query"
-                                : "'%.100s' is one partition too many",
-                            parts[i].name);
+            return err_code(
+                -1, err,
+                query == NULL
+                    ? "the prefix uses the partition '%.100s', which has no query"
+                    : "partition '%.100s' exceeds the limit on the number of partition queries",
+                parts[i].name);
         }
         if (!parts[i].lambda) {
             p->queries[p->n_queries++] = xstrdup(query);
@@ -196,7 +197,8 @@ static size_t partition_records(struct object_writer *p, struct sink_batch *b,
                           : values != NULL ? copy_to_batch(b, values[i].v[query++])
                                            : NULL;
             if (m.values[k] == NULL) {
-                fail_partitioning(b, r, "the transformation gave no value for a partition", false);
+                fail_partitioning(b, r, "the transformation returned no value for a partition",
+                                  false);
             }
         }
         if (r->outcome == SINK_WRITTEN) {

@@ -32,7 +32,7 @@ struct parquet *parquet_open(const struct sink_options *options, char err[ERR_MA
     for (size_t i = 0; i < o->n_columns; i++) {
         const Sluice__DeliveryColumn *c = o->columns[i];
         if (!row_schema_declare(&p->declared, c->name, c->type, c->path)) {
-            err_set(err, "this worker does not know the type of column '%.64s'", c->name);
+            err_set(err, "this worker does not support the type of column '%.64s'", c->name);
             parquet_close(p);
             return NULL;
         }
@@ -90,7 +90,7 @@ static enum job_item_result schema_update(const struct parquet *p, struct row_sc
     uint64_t version;
     char *stored = job_item_load(p->job, p->schema_key, &version);
     if (stored == NULL || !row_infer_load(schema, stored)) {
-        err_set(err, stored == NULL ? "the delivery's schema cannot be read from the cluster"
+        err_set(err, stored == NULL ? "cannot read the delivery's schema from the cluster"
                                     : "the delivery's schema is from a newer worker");
         free(stored);
         return JOB_ITEM_FAILED;
@@ -100,7 +100,7 @@ static enum job_item_result schema_update(const struct parquet *p, struct row_sc
     row_infer_save(schema, &text);
     enum job_item_result result = JOB_ITEM_SAVED;
     if (text.len > 0 && strcmp(text.data, stored) != 0) {
-        err_set(err, "the delivery's schema cannot be stored in the cluster");
+        err_set(err, "cannot store the delivery's schema in the cluster");
         result = job_item_save(p->job, p->schema_key, text.data, version);
         if (result == JOB_ITEM_SAVED) {
             job_log(p->job, "the Parquet schema is now %s", text.data);

@@ -46,8 +46,7 @@ bool parquet_process_start(struct parquet_process *p, const atomic_bool *cancel,
     acquire_process_slot();
     if (!sql_process_start(&p->process, &o, reason)) {
         release_process_slot();
-        return err_fail(err, "sluice-query, which writes Parquet, cannot be started: %.200s",
-                        reason);
+        return err_fail(err, "cannot start sluice-query, which writes Parquet: %.200s", reason);
     }
     p->deadline_ms = worker_now_ms() + OBJECT_MS;
     fcntl(p->process.in, F_SETFL, O_NONBLOCK);
@@ -106,7 +105,7 @@ bool parquet_process_finish(struct parquet_process *p, struct strbuf *out, char 
     int status = sql_process_end(&p->process, complete ? END_MS : 0);
     release_process_slot();
     if (p->late) {
-        return err_fail(err, "an object in Parquet was not ready within %d s", OBJECT_MS / 1000);
+        return err_fail(err, "the conversion to Parquet timed out after %d s", OBJECT_MS / 1000);
     }
     if (p->broken || !complete || !WIFEXITED(status) || WEXITSTATUS(status) != 0) {
         return err_fail(err, "%s", reason[0] != '\0' ? reason : "sluice-query was killed");

@@ -182,11 +182,13 @@ void partition_evaluate(struct partition_evaluator *p, const struct partition_in
             continue;
         }
         evaluator_end(p);
-        set_record_error(
-            &out[i++], "the queries took more than a second of processor time, or 512 MiB", false);
+        set_record_error(&out[i++],
+                         "the partition queries exceeded 1 s of CPU time or 512 MiB of memory",
+                         false);
         for (restarts++; restarts == RESTARTS_MAX && i < n; i++) {
-            set_record_error(&out[i], "the queries took too long for many records before this one",
-                             false);
+            set_record_error(
+                &out[i], "the partition queries exceeded their limits on too many earlier records",
+                false);
         }
     }
 }

@@ -143,11 +143,11 @@ static struct query_result make_result(jv values)
     if (jv_get_kind(values) == JV_KIND_OBJECT) {
         char message[256] = "";
         save_first_error(message, jv_object_get(values, jv_string("error")));
-        return make_error(message[0] != '\0' ? message : "a partition's query gives no value");
+        return make_error(message[0] != '\0' ? message : "a partition's query returned no value");
     }
     if (jv_get_kind(values) != JV_KIND_ARRAY || jv_array_length(jv_copy(values)) != 1) {
         jv_free(values);
-        return make_error("a partition's query does not give exactly one value");
+        return make_error("a partition's query did not return exactly one value");
     }
     jv v = jv_array_get(values, 0);
     jv_kind kind = jv_get_kind(v);
@@ -157,7 +157,7 @@ static struct query_result make_result(jv values)
     }
     if (kind != JV_KIND_STRING || jv_string_length_bytes(jv_copy(v)) == 0) {
         jv_free(v);
-        return make_error("a partition's value is empty, or neither text nor number");
+        return make_error("a partition's value is empty, or is neither a string nor a number");
     }
     return (struct query_result){.text = v};
 }
@@ -199,7 +199,7 @@ static struct query_result get_result(jv outputs, size_t query)
 {
     return jv_get_kind(outputs) == JV_KIND_ARRAY
                ? make_result(jv_array_get(jv_copy(outputs), (int)query))
-               : make_error("a partition's query gives no value");
+               : make_error("a partition's query returned no value");
 }
 
 /* A record, and the queries' outputs for the forms of its long numbers. */
@@ -276,12 +276,11 @@ static void evaluate_record(jq_state *jq, size_t n, const char *text, size_t len
 static void find_invalid_query(jq_state *jq, char *const *queries, size_t n, char message[256],
                                char compile_err[400])
 {
-    snprintf(compile_err, 400, "a partition's query cannot be read: %s", message);
+    snprintf(compile_err, 400, "invalid partition query: %s", message);
     for (size_t i = 0; i < n; i++) {
         message[0] = '\0';
         if (jq_compile(jq, queries[i]) == 0) {
-            snprintf(compile_err, 400, "a partition's query cannot be read: %.100s: %s", queries[i],
-                     message);
+            snprintf(compile_err, 400, "invalid partition query: %.100s: %s", queries[i], message);
             return;
         }
     }

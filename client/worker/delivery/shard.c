@@ -34,20 +34,19 @@ static enum shard_result retry_step(struct delivery_shard *s, const char *what, 
     snprintf(text, sizeof text, "%s: %s", what, err[0] != '\0' ? err : "no reason was given");
     if (strcmp(text, s->error) != 0) {
         memcpy(s->error, text, sizeof text);
-        log_shard(s, "%s; it is tried again", text);
+        log_shard(s, "%s; will retry", text);
     }
     s->state.retries++;
     if (s->delivery != s->latest && now(s) - s->began_ms >= OLD_VERSION_RETRY_MS) {
-        log_shard(
-            s,
-            "what was begun with version %llu goes on with today's settings, and may be there "
-            "twice",
-            (unsigned long long)s->intent.version);
+        log_shard(s,
+                  "the batch started under configuration version %llu will be retried with the "
+                  "current configuration, and may be duplicated",
+                  (unsigned long long)s->intent.version);
         /* the settings may have been changed because the old ones do not work */
         s->delivery = s->latest;
     }
     if (memory_under_pressure(s->delivery->memory, now(s))) {
-        log_shard(s, "memory is short: its records will be read again");
+        log_shard(s, "low on memory: discarding the buffered records, which will be read again");
         return SHARD_RESTART;
     }
     return SHARD_RETRY;
@@ -56,7 +55,7 @@ static enum shard_result retry_step(struct delivery_shard *s, const char *what, 
 static void step_to(struct delivery_shard *s, enum step step)
 {
     if (s->error[0] != '\0') {
-        log_shard(s, "goes on after %u tries", s->attempts);
+        log_shard(s, "recovered after %u attempts", s->attempts);
         s->error[0] = '\0';
     }
     s->state.stuck_record = NULL;
@@ -181,7 +180,8 @@ static enum shard_result save_intent(struct delivery_shard *s)
         write_intent_encode(&s->intent, note);
         int code = s->ops.note(s->ops.user, note, sizeof note);
         if (code != 0) {
-            return retry_step(s, "cannot save what is to be written", sluice_error_text(code));
+            return retry_step(s, "cannot save the write intent of the batch",
+                              sluice_error_text(code));
         }
         s->planned = true;
     }
@@ -289,9 +289,9 @@ static enum shard_result transform(struct delivery_shard *s)
         const char *failure =
             !called && (!failures || may_retry || atomic_load(s->delivery->cancel))
                 ? "the transformation failed"
-            : refused && !failures
-                ? "the transformation refuses records, and there is no place for them"
-                : NULL;
+            : refused && !failures ? "the transformation rejected records, and the delivery has no "
+                                     "destination for failed records"
+                                   : NULL;
         if (failure != NULL || (crashed && n > 1)) {
             enum shard_result a = failure != NULL ? retry_step(s, failure, note_stuck_record(s, &c))
                                                   : bisect_chunk(s, n);
@@ -414,7 +414,7 @@ static enum shard_result write_failures(struct delivery_shard *s)
         free(lines);
         batch_release(b, mark);
         if (!done) {
-            return retry_step(s, "cannot write to the place for failures", err);
+            return retry_step(s, "cannot write to the error output", err);
         }
         size_t left = 0, written = 0;
         for (size_t i = 0; i < b->n_failed; i++) {
@@ -424,8 +424,8 @@ static enum shard_result write_failures(struct delivery_shard *s)
                 b->failed[left++] = b->failed[i];
             }
         }
-        log_shard(s, "%zu records went to the place for failures as %s; of the first one: %.300s",
-                  n, kind, first != NULL ? first : "no reason was given");
+        log_shard(s, "wrote %zu records to the error output as %s; first error: %.300s", n, kind,
+                  first != NULL ? first : "no reason was given");
         b->n_failed = left;
     }
     step_to(s, CHECKPOINT);
@@ -454,7 +454,7 @@ static enum shard_result save_checkpoint(struct delivery_shard *s)
         return SHARD_RESTART;
     }
     if (code != 0) {
-        return retry_step(s, "cannot save how far it is", sluice_error_text(code));
+        return retry_step(s, "cannot save the checkpoint", sluice_error_text(code));
     }
     s->counts.records_expired = 0; /* report_expired() has added them */
     job_report_add(&s->state, &s->counts);
@@ -533,12 +533,11 @@ static void report_expired(struct delivery_shard *s, const struct sluice_consume
         s->expired_to = r->v[0].offset;
         s->state.records_expired += r->expired;
         s->expired += r->expired;
-        log_shard(
-            s,
-            "%llu records expired before they were delivered, offsets %llu to %llu: the stream "
-            "keeps records for too short a time",
-            (unsigned long long)r->expired, (unsigned long long)(r->v[0].offset - r->expired),
-            (unsigned long long)r->v[0].offset - 1);
+        log_shard(s,
+                  "%llu records expired before they were delivered, offsets %llu to %llu: increase "
+                  "the stream's retention",
+                  (unsigned long long)r->expired, (unsigned long long)(r->v[0].offset - r->expired),
+                  (unsigned long long)r->v[0].offset - 1);
     }
 }
 

@@ -143,7 +143,7 @@ bool shard_write_dead_letters(struct delivery_shard *s, char err[ERR_MAX])
     bool written = s->ops.dead_letters(s->ops.user, v, n, err);
     if (written) {
         b->n_dead_letters += n;
-        log_shard(s, "%zu records went to the dead-letter stream '%s'; the first failed: %.300s", n,
+        log_shard(s, "wrote %zu records to the dead-letter stream '%s'; first error: %.300s", n,
                   s->latest->dead_letter, v[0].message != NULL ? v[0].message : v[0].code);
     }
     free(v);

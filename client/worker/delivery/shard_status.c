@@ -39,7 +39,7 @@ static void warn_of_expiry(struct delivery_shard *s, char *text, size_t len)
     text[0] = '\0';
     if (retention_ms != 0 && age > retention_ms / 2) {
         uint64_t left = age < retention_ms ? (retention_ms - age) / 60000 : 0;
-        snprintf(text, len, "%sthe oldest record that waits expires in %llu minutes",
+        snprintf(text, len, "%sthe oldest pending record expires in %llu minutes",
                  s->error[0] != '\0' ? "; " : "", (unsigned long long)left);
     }
 }

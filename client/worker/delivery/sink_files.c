@@ -29,7 +29,8 @@ static char *find_directory(const struct sink_options *o, char err[ERR_MAX])
         return NULL;
     }
     if (o->file_directory == NULL || o->file_directory[0] == '\0') {
-        err_set(err, "this worker writes no files: set file-directory in its settings");
+        err_set(err,
+                "file deliveries are disabled on this worker: set file-directory in its settings");
         return NULL;
     }
     sluice_assert(strchr(c->account, '/') == NULL);

@@ -81,7 +81,7 @@ static void *http_open(const struct sink_options *o, char err[ERR_MAX])
         settings != NULL && settings->n_attributes > 0 ? write_attributes(settings) : xstrdup("");
     bool ok = http_endpoint_open(&h->endpoint, c, false, err);
     if (ok && (h->attributes == NULL || strlen(h->attributes) > ATTRIBUTES_MAX)) {
-        ok = err_fail(err, "the common attributes are no UTF-8, or have more than 8,192 bytes");
+        ok = err_fail(err, "the common attributes are not valid UTF-8, or exceed 8,192 bytes");
     }
     if (!ok) {
         http_close(h);
@@ -190,12 +190,12 @@ static enum sink_send_result send_records(void *sink, struct sink_batch *b, size
     } else if (a.status == 200 && acknowledged(&a, id)) {
         sink_set_outcome(b, from, n, SINK_WRITTEN, NULL, NULL);
     } else if (a.status == 200) {
-        sink_set_outcome(b, from, n, SINK_RETRY, "HttpEndpoint.InvalidResponseFromDestination",
-                         sink_format_message(
-                             b,
-                             "the endpoint answers 200 without the requestId, as if it were none "
-                             "for Firehose: %s",
-                             endpoint_error_message(h, b, &a)));
+        sink_set_outcome(
+            b, from, n, SINK_RETRY, "HttpEndpoint.InvalidResponseFromDestination",
+            sink_format_message(b,
+                                "the endpoint responded with status 200 but without the requestId, "
+                                "so it may not implement the Firehose protocol: %s",
+                                endpoint_error_message(h, b, &a)));
         sent = SINK_SEND_FAILED;
     } else if (a.status == 413 && n > 1) {
         sent = SINK_SEND_TOO_LARGE;
@@ -204,7 +204,7 @@ static enum sink_send_result send_records(void *sink, struct sink_batch *b, size
         sink_set_outcome(
             b, from, n, permanent ? SINK_REFUSED : SINK_RETRY, "HttpEndpoint.DestinationException",
             sink_format_message(
-                b, "the endpoint answers %d%s: %s", a.status,
+                b, "the endpoint responded with status %d%s: %s", a.status,
                 a.status >= 300 && a.status < 400 ? ", a redirect, which is not followed" : "",
                 endpoint_error_message(h, b, &a)));
         sent = permanent ? SINK_SEND_DONE : http_endpoint_retry(b, &a);

@@ -30,18 +30,18 @@ static void opensearch_close(void *sink)
 static const char *validate_index_name(const char *index)
 {
     if (index[0] == '\0') {
-        return "an index is missing";
+        return "the index name is missing";
     }
     for (const char *p = index; *p != '\0'; p++) {
         if (isupper((unsigned char)*p) || (unsigned char)*p <= ' ' ||
             strchr("\\/*?\"<>|,#:", *p) != NULL) {
-            return "an index has lower case letters, and none of \\ / * ? \" < > | , # : and "
-                   "blanks";
+            return "an index name must not contain uppercase letters, whitespace or any of \\ / * "
+                   "? \" < > | , # :";
         }
     }
-    return strchr("-_+", index[0]) != NULL ? "the name of an index does not begin with - _ or +"
+    return strchr("-_+", index[0]) != NULL ? "an index name must not start with - _ or +"
            : strlen(index) > BULK_INDEX_MAX
-               ? "the name of an index has up to 240 bytes, without the date"
+               ? "an index name can have at most 240 bytes, not counting the date"
                : NULL;
 }
 
@@ -106,10 +106,10 @@ static enum sink_test_result test_server(struct remote *remote, const atomic_boo
         json_string_value(json_object_get(json_object_get(body, "version"), "number"));
     enum sink_test_result result = SINK_TEST_FAILED;
     if (status == 200 && version != NULL) {
-        err_set(message, "logged in to a server of version %.40s", version);
+        err_set(message, "logged in; the server version is %.40s", version);
         result = SINK_TEST_PASSED;
     } else if (status == 401) {
-        err_set(message, "the server refuses the user or the password (status 401)");
+        err_set(message, "the server rejected the user name or password (status 401)");
     } else if (status == 200 || status == 403 || status == 404) {
         /* A user may have only the permission to write, and some servers have only _bulk. */
         err_set(message, "the server responds with status %d, but not with its version", status);

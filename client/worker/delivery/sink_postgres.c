@@ -42,8 +42,9 @@ static void *postgres_open(const struct sink_options *o, char err[ERR_MAX])
     const Sluice__DeliveryTable *table = o->delivery->table;
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
     if (c == NULL || table == NULL || table->name[0] == '\0') {
-        err_set(err, c == NULL ? "there is no connection to PostgreSQL: sluice connection create"
-                               : "the delivery names no table");
+        err_set(err, c == NULL ? "the PostgreSQL connection does not exist: create it with 'sluice "
+                                 "connection create'"
+                               : "the delivery specifies no table");
         return NULL;
     }
     struct postgres_sink *p = xcalloc(1, sizeof *p);

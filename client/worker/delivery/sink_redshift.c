@@ -128,19 +128,19 @@ static const char *validate_settings(const struct sink_options *o)
 {
     const Sluice__Delivery *d = o->delivery;
     if (sink_connection(o, d->connection) == NULL) {
-        return "there is no connection to Redshift: sluice connection create";
+        return "the Redshift connection does not exist: create it with 'sluice connection create'";
     }
     if (sink_connection(o, d->staging_connection) == NULL || d->objects == NULL ||
         d->objects->bucket[0] == '\0') {
-        return "Redshift loads from S3: the delivery needs a connection and a bucket for that";
+        return "Redshift loads from S3: the delivery needs a staging connection and a bucket";
     }
     switch (d->objects->compression) {
     case SLUICE__DELIVERY_OBJECTS__COMPRESSION__NONE:
     case SLUICE__DELIVERY_OBJECTS__COMPRESSION__GZIP:
     case SLUICE__DELIVERY_OBJECTS__COMPRESSION__ZSTD:
-        return d->table == NULL ? "the delivery names no table" : NULL;
+        return d->table == NULL ? "the delivery specifies no table" : NULL;
     default:
-        return "Redshift reads objects that are not compressed, or by gzip or Zstandard";
+        return "Redshift can load only uncompressed, gzip or Zstandard objects";
     }
 }
 
@@ -173,7 +173,7 @@ static void *redshift_open(const struct sink_options *o, char err[ERR_MAX])
     r->compression = d->objects->compression;
     *hex_write(r->job_id, o->job_id != NULL ? o->job_id : none, 16) = '\0';
     if (!parse_table_name(r, d->table->name)) {
-        err_set(err, "'%.100s' is no name of a table: schema.table, with quotes as in SQL",
+        err_set(err, "invalid table name '%.100s': expected schema.table, quoted as in SQL",
                 d->table->name);
     } else if ((r->names = object_names_open(d->objects, err)) == NULL) {
         ; /* object_names_open() has filled `err` */

@@ -78,8 +78,10 @@ static void *s3_sink_open(const struct sink_options *o, char err[ERR_MAX])
     const Sluice__DeliveryObjects *objects = o->delivery->objects;
     const Sluice__Connection *c = sink_connection(o, o->delivery->connection);
     if (objects == NULL || objects->bucket[0] == '\0' || c == NULL) {
-        err_set(err, c == NULL ? "there is no connection to S3: sluice connection create"
-                               : "the delivery names no bucket");
+        err_set(err,
+                c == NULL
+                    ? "the S3 connection does not exist: create it with 'sluice connection create'"
+                    : "the delivery specifies no bucket");
         return NULL;
     }
     struct s3_sink *p = xcalloc(1, sizeof *p);

@@ -98,8 +98,9 @@ static bool decode_array(struct pg_partition_key *k, const struct pg_table *t,
         document_decode_string(value, &k->scratch[0]);
         if (t->n_key_columns == 1 && k->scratch[0].len > 0 &&
             strchr("[#", k->scratch[0].data[0]) == NULL) {
-            return err_fail(err, "the partition key is an array of one value that needs none, so "
-                                 "it is ambiguous; use the value itself, or --key-column");
+            return err_fail(err,
+                            "the partition key is an array with a single value that needs no "
+                            "array, so it is ambiguous; use the value itself, or --key-column");
         }
         if (!add_value(k, t, c, err)) {
             return false;

@@ -188,16 +188,16 @@ static void apply_record_result(struct sink_batch *b, struct sink_record *r, jso
         r->outcome = SINK_DROPPED;
     } else if (strcmp(result, "ProcessingFailed") == 0) {
         refuse_record(r, "Lambda.ProcessingFailedStatus",
-                      "the function says that it could not process it");
+                      "the function returned ProcessingFailed for the record");
     } else if (strcmp(result, "Ok") != 0 || !json_is_string(data)) {
         refuse_record(r, "Lambda.JsonProcessingException",
-                      "the function gave neither Ok with data, nor Dropped, nor ProcessingFailed");
+                      "the function's result is not Ok with data, Dropped or ProcessingFailed");
     } else {
         size_t len = json_string_length(data), n, bad;
         uint8_t *out = b->alloc_memory(b, len + 1);
         if (base64_decode(out, json_string_value(data), len, &n, &bad) != BASE64_OK) {
             refuse_record(r, "Lambda.JsonProcessingException",
-                          "the function's data are not base64");
+                          "the function returned data that is not valid base64");
             return;
         }
         r->outcome = SINK_WRITTEN;
@@ -215,11 +215,11 @@ const char *transform_apply_response(struct sink_batch *b, const char *body, siz
            *one;
     if (!json_is_array(records)) {
         json_decref(o);
-        return "the function's answer is not JSON with a list of records";
+        return "the function's response is not JSON with a list of records";
     }
     for (size_t i = 0; i < b->n; i++) {
         refuse_record(&b->v[i], "Lambda.MissingRecordId",
-                      "the function's answer lacks this record");
+                      "this record is missing from the function's response");
     }
     bool *seen = xcalloc(b->n, sizeof *seen);
     size_t i;
@@ -229,7 +229,7 @@ const char *transform_apply_response(struct sink_batch *b, const char *body, siz
         struct sink_record *r = id != NULL ? record_find(b, id) : NULL;
         if (r != NULL && seen[r - b->v]) {
             refuse_record(r, "Lambda.DuplicatedRecordId",
-                          "the function gave this record several times");
+                          "the function returned this record more than once");
         } else if (r != NULL) {
             seen[r - b->v] = true;
             r->code = r->message = NULL;

@@ -54,8 +54,8 @@ struct code_cache *code_cache_open(const char *directory, uint64_t max_bytes, ch
     mkdir(directory, 0755);
     int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        err_set(err, "the setting function-folder: %.150s: %s", directory,
-                fd >= 0 ? "another worker uses it" : strerror(errno));
+        err_set(err, "cannot use function-folder %.150s: %s", directory,
+                fd >= 0 ? "another worker is using it" : strerror(errno));
         if (fd >= 0) {
             close(fd);
         }
@@ -140,7 +140,7 @@ static struct code *find_code(struct code_cache *c, const uint8_t sha256[32])
 static struct code *add_code(struct code_cache *c, const struct code_source *s, char err[ERR_MAX])
 {
     if (!evict_for_space(c)) {
-        err_set(err, "the code of running functions fills %llu MiB already",
+        err_set(err, "the code cache is full: running functions use all of its %llu MiB",
                 (unsigned long long)c->max_bytes >> 20);
         return NULL;
     }
@@ -178,7 +178,7 @@ struct code *code_acquire(struct code_cache *c, const struct code_source *s, cha
         }
         TAILQ_REMOVE(&c->all, code, others);
         TAILQ_INSERT_TAIL(&c->all, code, others);
-        err_set(err, "its code could not be fetched just now");
+        err_set(err, "the last attempt to fetch its code failed");
     }
     if (code != NULL && code->failed) {
         if (--code->users == 0) {

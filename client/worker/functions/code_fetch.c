@@ -15,7 +15,7 @@ uint8_t *function_fetch(void *user, char err[ERR_MAX])
         sluice_disconnect(s);
     }
     if (code != 0) {
-        err_set(err, "its code cannot be fetched: %s",
+        err_set(err, "cannot fetch its code: %s",
                 code == SLUICE_E_NOT_FOUND ? "a part of it is missing" : sluice_error_text(code));
         return NULL;
     }

@@ -34,7 +34,7 @@ struct code_unpacker {
 /* Reports that a file of the archive cannot be created, with the errno `code`. Returns false. */
 static bool unpack_path_error(struct code_unpacker *u, const char *path, int code)
 {
-    return err_fail(u->err, "'%.150s' in the archive cannot be unpacked: %s",
+    return err_fail(u->err, "cannot unpack '%.150s' from the archive: %s",
                     path + strlen(u->directory) + 1, strerror(code));
 }
 
@@ -81,8 +81,9 @@ static bool write_file(struct code_unpacker *u, struct archive *a, const char *p
     }
     return done ||
            (u->bytes > FUNCTION_UNPACKED_MAX
-                ? err_fail(u->err, "unpacked it has more than %d MiB", FUNCTION_UNPACKED_MAX >> 20)
-            : n < 0 ? err_fail(u->err, "the archive is damaged: %.180s", archive_error_string(a))
+                ? err_fail(u->err, "the unpacked archive exceeds %d MiB",
+                           FUNCTION_UNPACKED_MAX >> 20)
+            : n < 0 ? err_fail(u->err, "the archive is corrupt: %.180s", archive_error_string(a))
                     : unpack_path_error(u, path, code));
 }
 
@@ -92,7 +93,7 @@ static bool unpack_entry(struct code_unpacker *u, struct archive *a, struct arch
     mode_t kind = archive_entry_filetype(e);
     char path[PATH_MAX];
     if (name == NULL || !function_path_is_safe(name, strlen(name))) {
-        return err_fail(u->err, "the archive has a name that leads out of it: '%.100s'",
+        return err_fail(u->err, "the archive contains a path that points outside it: '%.100s'",
                         name != NULL ? name : "");
     }
     if (++u->files > CODE_FILES_MAX ||
@@ -113,7 +114,7 @@ static bool unpack_entry(struct code_unpacker *u, struct archive *a, struct arch
     }
     return kind == AE_IFREG
                ? write_file(u, a, path, archive_entry_perm(e))
-               : err_fail(u->err, "'%.150s' in the archive is neither file, folder nor link", name);
+               : err_fail(u->err, "'%.150s' in the archive is not a file, directory or link", name);
 }
 
 static bool make_links(struct code_unpacker *u)
@@ -131,7 +132,8 @@ static bool make_links(struct code_unpacker *u)
         inside = real != NULL && strncmp(real, root, n) == 0 && (real[n] == '/' || real[n] == '\0');
         free(real);
         if (!inside) {
-            err_set(u->err, "the archive has a link that leads out of it, or nowhere: '%.100s'",
+            err_set(u->err,
+                    "the archive contains a link that is broken or points outside it: '%.100s'",
                     u->links[i].path + strlen(u->directory) + 1);
         }
     }
@@ -153,7 +155,7 @@ bool code_unpack(const void *archive, size_t len, const char *directory, uint64_
         done = unpack_entry(&u, a, e);
     }
     if (done && code != ARCHIVE_EOF) {
-        done = err_fail(u.err, "it is no zip archive: %.200s", archive_error_string(a));
+        done = err_fail(u.err, "not a valid zip archive: %.200s", archive_error_string(a));
     }
     done = done && make_links(&u);
     archive_read_free(a);

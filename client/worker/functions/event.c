@@ -173,7 +173,7 @@ static void read_failures(const struct event_batch *q, const json_t *response,
         return;
     }
     if (!json_is_array(list)) {
-        all_failed(out, "its batchItemFailures are no list");
+        all_failed(out, "batchItemFailures in its response is not a list");
         return;
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -181,8 +181,9 @@ static void read_failures(const struct event_batch *q, const json_t *response,
             json_string_value(json_object_get(json_array_get(list, i), "itemIdentifier"));
         size_t at = id != NULL ? record_find(q, id) : q->n;
         if (at == q->n) {
-            all_failed(out,
-                       "it named a record that failed, but not by a sequence number of the batch");
+            all_failed(
+                out,
+                "an itemIdentifier in its batchItemFailures is not a sequence number of the batch");
             return;
         }
         if (at < out->failed) {
@@ -256,7 +257,7 @@ void event_result_parse(const struct event_batch *q, const char *payload, size_t
                 : json_null();
     if (response == NULL) {
         char err[sizeof out->err];
-        snprintf(err, sizeof err, "its answer is no JSON: %.100s", error.text);
+        snprintf(err, sizeof err, "its response is not valid JSON: %.100s", error.text);
         all_failed(out, err);
         return;
     }
@@ -268,7 +269,7 @@ void event_result_parse(const struct event_batch *q, const char *payload, size_t
             read_state(payload, out);
         }
         if (out->state == NULL) {
-            all_failed(out, "its answer has no state, which a function for windows must return");
+            all_failed(out, "its response has no state, which is required with tumbling windows");
         }
     }
     json_decref(response);

@@ -68,9 +68,10 @@ static char *find_runtime(const struct functions *all, const char *runtime, char
         snprintf(path, sizeof path, "%s/%.*s/bootstrap", directory, family, runtime);
     }
     if (access(path, X_OK) != 0) {
-        err_set(err,
-                "this worker has no runtime for %.30s: 'sluice-runtime %.*s %.100s' installs it",
-                runtime, family, runtime, directory);
+        err_set(
+            err,
+            "this worker has no runtime for %.30s: install it with 'sluice-runtime %.*s %.100s'",
+            runtime, family, runtime, directory);
         return NULL;
     }
     *strrchr(path, '/') = '\0';
@@ -222,7 +223,7 @@ static struct runner *start_runner(struct function *f, struct functions *all,
     char *runtime = own ? NULL : find_runtime(all, f->settings->runtime, out->err);
     struct code *code = NULL;
     if (f->settings->code == NULL) {
-        err_set(out->err, "its code was not uploaded yet");
+        err_set(out->err, "its code has not been uploaded yet");
     } else if (all->codes == NULL) {
         memcpy(out->err, all->err, sizeof out->err);
     } else if (own || runtime != NULL) {
@@ -274,6 +275,6 @@ void function_run(struct function *f, struct functions *all, const struct functi
         if (outcome == RUNNER_DONE) {
             return;
         }
-        err_set(out->err, "its processes end before they take an event");
+        err_set(out->err, "its processes exit before they accept an event");
     }
 }

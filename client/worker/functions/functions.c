@@ -163,7 +163,7 @@ static void report_call(struct function *f, const char *id, uint64_t ms,
         return;
     }
     if (a->outcome == FUNCTION_FAILED) {
-        job_log(f->job, "call %s failed after %llu ms, %llu MiB at most: %.*s", id,
+        job_log(f->job, "call %s failed after %llu ms, peak memory %llu MiB: %.*s", id,
                 (unsigned long long)ms, (unsigned long long)(a->memory_kib + 1023) >> 10,
                 LOGGED_ERROR_MAX, a->payload != NULL ? (const char *)a->payload : "");
     }
@@ -220,7 +220,7 @@ static void open_code_cache(void)
 static void *function_job_start(struct job *j, const Sluice__JobTaskReply *task, char err[ERR_MAX])
 {
     if (registry.all.o->off) {
-        err_set(err, "this worker runs no functions: its setting 'functions' is off");
+        err_set(err, "functions are disabled on this worker: its setting 'functions' is off");
         return NULL;
     }
     struct function *f = xcalloc(1, sizeof *f);

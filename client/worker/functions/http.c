@@ -83,7 +83,7 @@ static void interpret_response(const struct remote_response *a, struct function_
         out->handled = len == 7 && strncasecmp(error, "handled", len) == 0;
         copy_payload(a, out);
     } else if (a->status == 429 || a->status == 503) {
-        err_set(out->err, "status %d: it has too much to do", a->status);
+        err_set(out->err, "status %d: the endpoint is throttling or unavailable", a->status);
     } else {
         runner_fail(out, "Function.HttpStatus", "status %d: %.300s", a->status,
                     a->body_len > 0 ? (const char *)a->body : "");

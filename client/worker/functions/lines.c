@@ -34,7 +34,7 @@ static void append_to_tail(struct line_splitter *l, const char *data, size_t n)
 void lines_flush(struct line_splitter *l)
 {
     if (l->excess > 0) {
-        strbuf_printf(&l->line, " (%zu more bytes were left out)", l->excess);
+        strbuf_printf(&l->line, " (%zu more bytes omitted)", l->excess);
         l->excess = 0;
     }
     if (l->line.len > 0) {

@@ -123,7 +123,7 @@ static void *mapping_start(struct job *j, const Sluice__JobTaskReply *task, char
         return NULL;
     }
     if (!functions_are_enabled()) {
-        err_set(err, "this worker runs no functions: its setting 'functions' is off");
+        err_set(err, "functions are disabled on this worker: its setting 'functions' is off");
         return NULL;
     }
     struct mapping_run *r = xcalloc(1, sizeof *r);
@@ -139,8 +139,8 @@ static void *mapping_start(struct job *j, const Sluice__JobTaskReply *task, char
     }
     apply_settings(r);
     if ((m->gives_up || m->age_ms != 0) && r->mapping.dead_letter == NULL) {
-        job_log(j, "warning: the mapping has no dead-letter stream. Records that it gives up are "
-                   "counted and logged, and can be read only until they expire");
+        job_log(j, "warning: the mapping has no dead-letter stream. Discarded records are counted "
+                   "and logged, and can be read only until they expire");
     }
     int code = job_run_on_loop(j, open_consumer, r);
     if (code != 0) {

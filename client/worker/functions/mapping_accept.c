@@ -45,8 +45,9 @@ void mapping_count_expired(struct mapping_shard *s)
     if (expired > 0) {
         s->state.records_expired += expired;
         mapping_log(s,
-                    "%" PRIu64 " records expired before the function got them, offsets %" PRIu64
-                    " to %" PRIu64 ": the stream keeps records for too short a time",
+                    "%" PRIu64
+                    " records expired before the function received them, offsets %" PRIu64
+                    " to %" PRIu64 ": increase the stream's retention",
                     expired, b->gap_first, b->gap_end - 1);
     }
     s->dirty = s->dirty || b->gap > 0;

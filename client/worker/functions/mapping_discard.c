@@ -36,7 +36,7 @@ static void log_discard(const struct mapping_shard *s, const struct key_group *l
                  " --from %s --limit %" PRIu64,
                  s->source.stream, s->source.shard, first, f->last.offset - f->first.offset + 1);
     }
-    mapping_log(s, "%" PRIu64 " records from %s to %s are given up%s: %.400s. %s", f->n, first,
+    mapping_log(s, "%" PRIu64 " records from %s to %s are discarded%s: %.400s. %s", f->n, first,
                 last, l->n_batch > 0 ? "" : " with the state of their window", l->discard_reason,
                 place);
 }
@@ -55,9 +55,9 @@ void mapping_discard_batch(struct mapping_shard *s, struct key_group *l, size_t 
                               .now_ms = mapping_wall(s)};
     l->condition = c;
     err_set(l->discard_reason, "%s",
-            c == EVENT_AGE_EXCEEDED ? "they are too old"
+            c == EVENT_AGE_EXCEEDED ? "they exceeded the maximum record age"
             : l->err[0] != '\0'     ? l->err
-                                    : "their retries are used up");
+                                    : "their retries are exhausted");
     l->needs_dead_letters = n > 0 && s->m->dead_letter != NULL;
     l->message = s->m->failures ? event_failure_write(&s->source, s->m->job_id, &f) : NULL;
     l->tries = 0;
@@ -97,11 +97,12 @@ void mapping_shard_failed(struct mapping_shard *s, uint32_t group, const char *e
     l->work = GROUP_IDLE;
     if (err != NULL) {
         l->err[0] = '\0';
-        mapping_record_failure(s, l,
-                               l->needs_dead_letters
-                                   ? "failed, and its records cannot be stored"
-                                   : "failed, and the message about that cannot be left",
-                               err);
+        mapping_record_failure(
+            s, l,
+            l->needs_dead_letters
+                ? "failed, and its records cannot be written to the dead-letter stream"
+                : "failed, and the on-failure destination cannot be notified",
+            err);
         mapping_back_off(s, l);
         return;
     }

@@ -212,7 +212,7 @@ bool failures_open(struct mapping_run *r, char err[ERR_MAX])
     }
     const Sluice__Connection *c = connection_find(r->task, m->connection);
     if (c == NULL) {
-        return err_fail(err, "the connection '%.100s' for failures is missing", m->connection);
+        return err_fail(err, "the on-failure connection '%.100s' is missing", m->connection);
     }
     return http_function_open(c, &f->http, err) == 0;
 }

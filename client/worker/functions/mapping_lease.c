@@ -289,7 +289,7 @@ void mapping_lease_state_loaded(struct mapping_lease *h, int code, const char *s
     if (code == 0) {
         open_shard_state(h, state, len);
     } else {
-        job_log(h->run->job, "stream '%s', shard %u: the state of its window cannot be read: %s",
+        job_log(h->run->job, "stream '%s', shard %u: cannot read the window state: %s",
                 h->consumer->stream, h->consumer->shard, sluice_error_text(code));
     }
     h->wait = LEASE_IDLE;

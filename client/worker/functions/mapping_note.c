@@ -154,8 +154,8 @@ void mapping_shard_saved(struct mapping_shard *s, int code)
     if (s->window.open) {
         s->window.changed = true;
         if (code == SLUICE_E_LIMIT || code == SLUICE_E_TOO_LARGE) {
-            mapping_log(s, "the state of the window has no room beside those of other shards: the "
-                           "window ends early");
+            mapping_log(s, "the window state exceeds the space that other shards' states leave "
+                           "free: closing the window early");
             s->window.early = true;
         }
     }
@@ -236,8 +236,8 @@ void mapping_restore(struct mapping_shard *s, const struct mapping_saved_state *
         return;
     }
     if (s->m->tumbling_ms != 0 && m->n_lanes > 1) {
-        mapping_log(
-            s, "windows are new: records that were processed beyond the checkpoint come again");
+        mapping_log(s, "tumbling windows were enabled: records processed after the checkpoint will "
+                       "be redelivered");
         sluice__mapping_note__free_unpacked(m, NULL);
         return;
     }
@@ -252,7 +252,8 @@ void mapping_restore(struct mapping_shard *s, const struct mapping_saved_state *
             read_window(s, m->window, past);
         } else {
             mapping_log(
-                s, "the state of the window was not saved with the checkpoint: it begins anew");
+                s,
+                "the window state was not saved with the checkpoint: starting with an empty state");
         }
     }
     sluice__mapping_note__free_unpacked(m, NULL);

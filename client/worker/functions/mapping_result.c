@@ -100,7 +100,7 @@ static void last_call_ended(struct mapping_shard *s, struct key_group *l,
         return;
     }
     l->error = a->handled ? "Handled" : "Unhandled";
-    mapping_record_failure(s, l, "failed in the last call of a window", a->err);
+    mapping_record_failure(s, l, "failed in the final call of a window", a->err);
     attempt_failed(s, l);
 }
 

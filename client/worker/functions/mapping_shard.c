@@ -143,7 +143,7 @@ static uint64_t group_step(struct mapping_shard *s, struct key_group *l)
     } else if (mapping_retries_exhausted(s, l)) {
         mapping_discard_batch(s, l, n, EVENT_RETRIES_EXHAUSTED);
     } else if (n == 1 && first->size > MAPPING_EVENT_MAX) {
-        snprintf(l->err, sizeof l->err, "the record is larger than an event may be");
+        snprintf(l->err, sizeof l->err, "the record exceeds the maximum event size");
         mapping_discard_batch(s, l, n, EVENT_RETRIES_EXHAUSTED);
     } else {
         start_call(s, l, n);
@@ -283,7 +283,7 @@ static void format_reason(struct mapping_shard *s, const struct key_group *stuck
                  first != NULL && wall > first->r.time_ms ? wall - first->r.time_ms : s->behind_ms;
     struct strbuf reason = strbuf_fixed(s->reason, sizeof s->reason);
     if (stuck != NULL) {
-        strbuf_printf(&reason, "%.400s; %u tries, %llu s behind", stuck->err, stuck->tries,
+        strbuf_printf(&reason, "%.400s; %u attempts, %llu s behind", stuck->err, stuck->tries,
                       (unsigned long long)age / 1000);
     }
     if (s->state.stuck_record != NULL) {
@@ -292,7 +292,7 @@ static void format_reason(struct mapping_shard *s, const struct key_group *stuck
                       s->stuck_sequence, s->stuck_record.sub_sequence_number);
     }
     if (retention != 0 && age > retention / 2) {
-        strbuf_printf(&reason, "%sthe oldest record that waits expires in %llu minutes",
+        strbuf_printf(&reason, "%sthe oldest pending record expires in %llu minutes",
                       reason.len > 0 ? "; " : "",
                       (unsigned long long)(age < retention ? (retention - age) / 60000 : 0));
     }

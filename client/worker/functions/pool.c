@@ -115,11 +115,11 @@ static void grant_to_waiters(struct runner_pool *p)
 
 static const char *describe_shortage(const struct runner_pool *p, const struct pool_share *s)
 {
-    return s->closed                              ? "it changes or was deleted just now"
+    return s->closed                              ? "the function is being updated or was deleted"
            : s->max > 0 && s->processes >= s->max ? "all of its processes are in use"
            : p->used_kib + s->need_kib > p->max_kib
-               ? "the worker's setting function-memory leaves no room for another process"
-               : "the caller has gone";
+               ? "another process would exceed the worker's function-memory limit"
+               : "the caller stopped waiting";
 }
 
 enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
@@ -129,11 +129,11 @@ enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
     struct pool_wait w = {.share = s, .grant = POOL_NONE};
     uint64_t until = now_ms() + c->wait_ms, now;
     if (s->need_kib > p->max_kib) {
-        return err_code(
-            POOL_NONE, err,
-            "a process of it may need %llu MiB with its files, and the worker's setting "
-            "function-memory allows %llu MiB for all",
-            (unsigned long long)s->need_kib >> 10, (unsigned long long)p->max_kib >> 10);
+        return err_code(POOL_NONE, err,
+                        "one process may need %llu MiB including its /tmp, but the worker's "
+                        "function-memory limit is %llu MiB for all processes",
+                        (unsigned long long)s->need_kib >> 10,
+                        (unsigned long long)p->max_kib >> 10);
     }
     cond_init(&w.granted);
     pthread_mutex_lock(&p->lock);
@@ -145,7 +145,7 @@ enum pool_grant runner_pool_acquire(struct runner_pool *p, struct pool_share *s,
     }
     TAILQ_REMOVE(&p->waiting, &w, others);
     if (w.grant == POOL_NONE) {
-        err_set(err, "no process is free: %s", describe_shortage(p, s));
+        err_set(err, "no process is available: %s", describe_shortage(p, s));
         grant_to_waiters(p); /* this caller may have been blocking later ones */
     }
     pthread_mutex_unlock(&p->lock);

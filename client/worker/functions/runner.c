@@ -138,7 +138,7 @@ static bool await_init(struct runner *r, const struct function_call *c, struct f
         out->outcome = FUNCTION_FAILED;
         out->payload = runtime_take_payload(r->runtime, &out->len);
     } else if (w == WAIT_TIMED_OUT) {
-        runner_fail(out, "Sandbox.Timedout", "the function did not begin within %d seconds",
+        runner_fail(out, "Sandbox.Timedout", "the function did not initialize within %d seconds",
                     INIT_TIMEOUT_MS / 1000);
     } else if (w == WAIT_CANCELLED) {
         runner_interrupt(out, "the caller stopped waiting");
@@ -162,7 +162,7 @@ static bool start_sandbox(struct runner *r, const struct runner_options *o,
     char address[64];
     r->runtime = runtime_open();
     if (r->runtime == NULL) {
-        snprintf(out->err, sizeof out->err, "there is no port for its runtime API: %s",
+        snprintf(out->err, sizeof out->err, "cannot open a port for its runtime API: %s",
                  strerror(errno));
         return false;
     }

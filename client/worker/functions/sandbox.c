@@ -61,7 +61,7 @@ static int start_child(struct sandbox *s, char err[ERR_MAX])
 {
     char path[PROCESS_PATH_MAX];
     if (!process_find("sluice-function", path)) {
-        return err_code(-1, err, "the program sluice-function is not there");
+        return err_code(-1, err, "cannot find the program sluice-function");
     }
     char *const argv[] = {(char *)"sluice-function", (char *)"--child", NULL};
     char *const none[] = {NULL};
@@ -69,7 +69,7 @@ static int start_child(struct sandbox *s, char err[ERR_MAX])
         .program = path, .argv = argv, .env = none, .in = PROCESS_SOCKET, .err = PROCESS_INHERIT};
     int code = process_start(&s->child, &p);
     if (code != 0) {
-        return err_code(-1, err, "%.200s cannot be started: %s", path, strerror(-code));
+        return err_code(-1, err, "cannot start %.200s: %s", path, strerror(-code));
     }
     s->control = s->child.in;
     return 0;
@@ -81,11 +81,10 @@ static int connect_launcher(struct sandbox *s, const char *service, char err[ERR
     if (s->control >= 0) {
         return 0;
     }
-    return err_code(
-        -1, err,
-        "functions cannot be locked up: %.100s: %s. The worker must be root, or systemd must "
-        "run sluice-function.socket; for development there is 'functions = unprotected'",
-        service, strerror(-s->control));
+    return err_code(-1, err,
+                    "cannot sandbox functions: %.100s: %s. Run the worker as root, or start "
+                    "sluice-function.socket; for development, set 'functions = unprotected'",
+                    service, strerror(-s->control));
 }
 
 /* ---- starting, polling and ending ---- */
@@ -124,7 +123,7 @@ int sandbox_start(struct sandbox *s, const struct sandbox_options *o, char err[E
         sandbox_poll(s);
     } else {
         s->ended = true;
-        err_set(s->err, "sluice-function does not answer");
+        err_set(s->err, "sluice-function is not responding");
     }
     if (s->ended) {
         err_set(err, "%s", s->err);
@@ -143,7 +142,7 @@ void sandbox_poll(struct sandbox *s)
             /* each reply is sent in one piece, so a short read means that the launcher has
              * exited */
             s->ended = s->launcher_lost = true;
-            err_set(s->err, "sluice-function has ended");
+            err_set(s->err, "sluice-function has exited");
         } else if (n.type == LAUNCH_STARTED) {
             s->user = n.value;
         } else if (n.type == LAUNCH_PEAK_MEMORY) {

@@ -28,8 +28,8 @@ bool query_budget_reserve_base(struct query_budget *b, char err[ERR_MAX])
 {
     return reserve_waiting(b, QUERY_BASE_KIB) ||
            err_fail(err,
-                    "its engine needs %d MiB to start, and other queries use the rest of the %zu "
-                    "MiB that this worker has for engines: raise query-memory, or add a worker",
+                    "its engine needs %d MiB to start, but other queries use the rest of this "
+                    "worker's %zu MiB for engines: raise query-memory, or add a worker",
                     QUERY_BASE_KIB >> 10, b->memory.max >> 10);
 }
 
@@ -49,9 +49,9 @@ bool query_budget_follow(struct query_budget *b, uint64_t *extra_kib, uint64_t b
         memory_release(&b->memory, *extra_kib - needed);
     } else if (!reserve_waiting(b, needed - *extra_kib)) {
         return err_fail(err,
-                        "its engine has grown to %llu MiB, and the %zu MiB that this worker has "
-                        "for all engines are used up: raise query-memory, add a worker, or limit "
-                        "the query's state with --state-lifetime",
+                        "its engine has grown to %llu MiB, and this worker's %zu MiB for all "
+                        "engines are exhausted: raise query-memory, add a worker, or limit the "
+                        "query's state with --state-lifetime",
                         (unsigned long long)kib >> 10, b->memory.max >> 10);
     }
     *extra_kib = needed;

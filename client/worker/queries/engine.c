@@ -49,7 +49,7 @@ static char *engine_start(struct query_engine *e, char reason[ERR_MAX])
         .kind = SQL_ENGINE, .memory_kib = e->o.memory_max >> 10, .program = e->o.program};
     char err[LAUNCH_ERR_MAX];
     if (!sql_process_start(&e->process, &o, err)) {
-        err_set(reason, "sluice-query, which runs the statements, cannot be started: %s", err);
+        err_set(reason, "cannot start sluice-query, which runs the statements: %s", err);
         return NULL;
     }
     const int ours[] = {e->process.in, e->process.out, e->process.err};
@@ -213,7 +213,7 @@ static bool reserve_reply_memory(struct query_engine *e, size_t bytes, bool firs
         memory_signal_pressure(e->o.memory, now_ms());
         poll(NULL, 0, QUERY_CANCEL_CHECK_MS / 5);
         if (atomic_load(&e->cancel)) {
-            return query_pipe_broken(e, "the query stops");
+            return query_pipe_broken(e, "the query is stopping");
         }
         e->until_ms = now_ms() + e->o.reply_timeout_ms;
     }
@@ -291,7 +291,7 @@ static bool transfer_pieces(struct query_engine *e, struct state_transfer *s, ui
         }
         s->bytes += sizeof len + len;
         if (len > QUERY_TEXT_MAX || s->bytes > query_process_bytes_max(e)) {
-            return query_pipe_broken(e, "the engine's answers make no sense, and it was ended");
+            return query_pipe_broken(e, "the engine sent a malformed reply and was terminated");
         }
         if (!query_pipe_get(e, s->buffer, len)) {
             return false;

@@ -37,11 +37,12 @@ void query_pipe_log(struct query_engine *e, const char *text)
 static void describe_exit(int status, const char *last, char text[ERR_MAX])
 {
     int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-    const char *cause = signal == SIGKILL   ? "it was killed: has the machine too little memory?"
-                        : signal == SIGABRT ? "it gave up"
-                        : signal != 0       ? "a fault in it"
-                                            : "it ended by itself";
-    err_set(text, "the engine has ended: %s%s%.*s%s", cause, last[0] != '\0' ? " (" : "",
+    const char *cause = signal == SIGKILL
+                            ? "it was killed, possibly because the machine ran out of memory"
+                        : signal == SIGABRT ? "it aborted"
+                        : signal != 0       ? "it crashed"
+                                            : "it exited";
+    err_set(text, "the engine stopped unexpectedly: %s%s%.*s%s", cause, last[0] != '\0' ? " (" : "",
             (int)min_u64(strcspn(last, "\n"), 300), last, last[0] != '\0' ? ")" : "");
 }
 
@@ -93,12 +94,12 @@ static bool wait_for_pipe(struct query_engine *e, int fd, short events)
     struct pollfd on = {.fd = fd, .events = events};
     while (poll(&on, 1, QUERY_CANCEL_CHECK_MS) <= 0) {
         if (atomic_load(&e->cancel)) {
-            return query_pipe_broken(e, "the query stops");
+            return query_pipe_broken(e, "the query is stopping");
         }
         if (now_ms() > e->until_ms) {
             char text[160];
             snprintf(text, sizeof text,
-                     "a statement took more than %u s at a time, and was ended (setting "
+                     "a statement took more than %u s for one batch, and was terminated (setting "
                      "query-seconds)",
                      e->o.reply_timeout_ms / 1000);
             return query_pipe_broken(e, text);
@@ -167,7 +168,7 @@ bool query_pipe_get(struct query_engine *e, void *data, size_t len)
 char *query_pipe_text(struct query_engine *e, uint64_t len)
 {
     if (len > QUERY_TEXT_MAX) {
-        query_pipe_broken(e, "the engine's answers make no sense, and it was ended");
+        query_pipe_broken(e, "the engine sent a malformed reply and was terminated");
         return NULL;
     }
     char *text = xcalloc(1, len + 1);
@@ -203,7 +204,7 @@ bool query_pipe_await_reply(struct query_engine *e, uint32_t kind, struct wire_h
         return false;
     }
     if (ok && (head->kind != kind || ((head->flags & WIRE_MORE) != 0 && head->n == 0))) {
-        ok = query_pipe_broken(e, "the engine's answers make no sense, and it was ended");
+        ok = query_pipe_broken(e, "the engine sent a malformed reply and was terminated");
     }
     bool may_grow = ok && kind != WIRE_SAVE && kind != WIRE_CLOSE && (head->flags & WIRE_MORE) == 0;
     ok = may_grow ? account_memory(e, head->memory_bytes) : ok;

@@ -37,10 +37,10 @@ static void log_sample(struct query_batch *b, const struct query_error *e)
     const char *sentence_end = strstr(e->reason, ". ");
     size_t len = min_u64(strcspn(e->reason, ":\n"), SAMPLE_REASON_MAX);
     len = sentence_end != NULL ? min_u64(len, (size_t)(sentence_end - e->reason)) : len;
-    job_log(b->run->job, "records are left out%s%s: %.*s. %s",
-            number[0] != '\0' ? ", such as " : "", number, (int)len, e->reason,
+    job_log(b->run->job, "dropped records%s%s: %.*s. %s", number[0] != '\0' ? ", such as " : "",
+            number, (int)len, e->reason,
             b->run->query->dead_letter[0] != '\0' ? "They go to the dead-letter stream"
-                                                  : "With --errors a stream gets them");
+                                                  : "Use --errors to send them to a stream");
     b->shard->drop_logged_ms = query_wall_ms();
 }
 
@@ -227,11 +227,11 @@ bool query_report_unwritable_row(struct query_batch *b)
 {
     const struct query_output *o = b->output;
     bool bad_key = o->key_len > BATCH_KEY_MAX;
-    const struct query_error e = {.reason = bad_key
-                                                ? "the row's partition key has more than 1024 bytes"
-                                                : "the row is larger than a record of its target",
-                                  .record = row_of(o)};
-    job_log_loss(b->run->job, "a row of %u bytes is left out: %s", o->data_len, e.reason);
+    const struct query_error e = {
+        .reason = bad_key ? "the row's partition key has more than 1024 bytes"
+                          : "the row exceeds the maximum record size of its target",
+        .record = row_of(o)};
+    job_log_loss(b->run->job, "dropped a row of %u bytes: %s", o->data_len, e.reason);
     b->shard->counts.records_failed++;
     /* In engine 1, another put would renumber the outputs that earlier releases have written. */
     bool puts_error = b->run->errors >= 0 && (b->run->query->engine != 0 || bad_key);

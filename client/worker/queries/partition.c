@@ -54,11 +54,11 @@ static bool save_pieces(struct query_shard *h, struct query_saved_state *saved, 
     struct query_note *note = &saved->note;
     struct partition_save s = {.shard = h};
     if (getrandom(s.piece.id, QUERY_ID, 0) != QUERY_ID) {
-        return err_fail(err, "there are no random numbers");
+        return err_fail(err, "cannot get random numbers");
     }
     s.link = query_link_acquire(h->run);
     if (s.link == NULL) {
-        return err_fail(err, "there is no memory");
+        return err_fail(err, "out of memory");
     }
     bool ok = query_task_save(h->run->engine, &h->task, save_piece, &s, err);
     char text[ERR_MAX] = "";
@@ -204,12 +204,11 @@ bool query_partition_restore(struct query_shard *h, char err[ERR_MAX])
         return true; /* the engine had no state at this checkpoint */
     }
     if (!query_note_read(c->note, c->note_len, &note)) {
-        return err_fail(err, "its state is of a later version: upgrade this worker");
+        return err_fail(err, "its state was written by a newer version: upgrade this worker");
     }
     if (note.plan != h->run->plan) {
         job_log(h->run->job,
-                "partition %u: the query has changed, and what it had kept of records before is "
-                "left out%s",
+                "partition %u: the query has changed, so its previous state is discarded%s",
                 c->shard,
                 h->run->changelogs[0] != '\0'
                     ? ". To fill latest() again, pause the query and resume it with --start"

@@ -233,8 +233,9 @@ static bool parse_targets(struct query_run *q, char *text, char err[ERR_MAX])
             continue;
         }
         if (names_find(q->streams, name, &n)) {
-            return err_fail(err, "the query reads '%.100s' and writes to it: it would never end",
-                            name);
+            return err_fail(
+                err, "the query reads '%.100s' and writes to it, so it would read its own results",
+                name);
         }
         if (q->n_targets == QUERY_TARGETS_MAX) {
             return err_fail(err, "the statements have more than %d targets", QUERY_TARGETS_MAX);
@@ -283,7 +284,8 @@ static bool load_partitions(struct query_run *q, char err[ERR_MAX])
     q->record_max = r->stream->record_max;
     cache_description(q, r);
     if (found != q->partitions) {
-        err_set(err, "its stream '%.100s' has other shards than the query", q->hidden);
+        err_set(err, "the shards of its hidden stream '%.100s' do not match the query's partitions",
+                q->hidden);
     }
     return found == q->partitions;
 }
@@ -483,9 +485,9 @@ static void *query_start(struct job *j, const Sluice__JobTaskReply *task, char e
     if (m == NULL || m->partitions > QUERY_PARTITIONS_MAX || m->engine > QUERY_ENGINE_2 ||
         options->off) {
         err_set(err, "%s",
-                options->off
-                    ? "this worker runs no queries (setting queries)"
-                    : "its settings make no sense to this worker: is it older than the nodes?");
+                options->off ? "queries are disabled on this worker: its setting 'queries' is off"
+                             : "this worker does not support the query's settings; it may be older "
+                               "than the nodes");
         return NULL;
     }
     struct query_run *q = xcalloc(1, sizeof *q);

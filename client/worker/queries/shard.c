@@ -30,7 +30,7 @@ enum {
 
 static const char idle_warning[] =
     "engine 1 closes windows by the clock while the input is idle, so rows after a pause can be "
-    "late. 'sluice query update NAME --engine 2' stops that, and discards the open windows";
+    "late. 'sluice query update NAME --engine 2' prevents that, but discards the open windows";
 
 /* Partition 0 warns for the whole query. */
 static bool has_idle_warning(const struct query_shard *h)
@@ -57,15 +57,15 @@ static void format_warning(const struct query_shard *h, char text[256])
         query_tables_get_error(h->run->tables, text);
     } else if (!h->partition && h->retention_ms != 0 && h->behind_ms > h->retention_ms / 2) {
         uint64_t left = h->retention_ms - min_u64(h->behind_ms, h->retention_ms);
-        snprintf(text, 256, "the oldest record that waits expires in %llu minutes",
+        snprintf(text, 256, "the oldest pending record expires in %llu minutes",
                  (unsigned long long)left / 60000);
     } else if (!h->partition && h->run->partitions > 0 &&
                h->time_ms > query_wall_ms() + CLOCK_SKEW_MAX_MS) {
         char time[CALENDAR_TEXT_MAX];
         calendar_format_iso(time, (int64_t)(h->time_ms / 1000));
         snprintf(text, 256,
-                 "windows may wait until %s: clocks were ahead, and the time of stream '%.100s' "
-                 "stands still until then",
+                 "windows may stay open until %s: clocks were ahead, so the arrival time of stream "
+                 "'%.100s' does not advance until then",
                  time, h->consumer->stream);
     }
     if (text[0] == '\0' && has_idle_warning(h)) {
@@ -103,13 +103,12 @@ static void report_expired(struct query_shard *h, const struct sluice_consumer_r
     if (r->expired > 0 && r->v[0].offset > h->expired_to) {
         h->expired_to = r->v[0].offset;
         h->state.records_expired += r->expired;
-        job_log_loss(
-            h->run->job,
-            "stream '%s', shard %u: %llu records expired before the query got them, offsets "
-            "%llu to %llu: the stream keeps records for too short a time",
-            h->consumer->stream, h->consumer->shard, (unsigned long long)r->expired,
-            (unsigned long long)(r->v[0].offset - r->expired),
-            (unsigned long long)r->v[0].offset - 1);
+        job_log_loss(h->run->job,
+                     "stream '%s', shard %u: %llu records expired before the query read them, "
+                     "offsets %llu to %llu: increase the stream's retention",
+                     h->consumer->stream, h->consumer->shard, (unsigned long long)r->expired,
+                     (unsigned long long)(r->v[0].offset - r->expired),
+                     (unsigned long long)r->v[0].offset - 1);
     }
 }
 
@@ -216,7 +215,7 @@ static int save_checkpoint(struct query_shard *h)
         h->unsaved = h->counts_unsaved = false;
         h->read_bytes = 0;
     } else if (code > 0 ? code != SLUICE_E_SUPERSEDED : err[0] != '\0') {
-        job_log(h->run->job, "stream '%s', shard %u: how far it is cannot be saved now: %s",
+        job_log(h->run->job, "cannot save the checkpoint of stream '%s', shard %u: %s",
                 h->consumer->stream, h->consumer->shard, code < 0 ? err : sluice_error_text(code));
     }
     return code;
@@ -437,7 +436,8 @@ static bool start_shard(struct query_shard *h, char err[ERR_MAX])
     }
     int code = transform_reached(h->consumer, 0, h->cuts, QUERY_PARTITIONS_MAX, &h->n_cuts);
     if (code != 0) {
-        err_set(err, "'%.100s' cannot be asked: %s", h->run->hidden, sluice_error_text(code));
+        err_set(err, "cannot read the write position in hidden stream '%.100s': %s", h->run->hidden,
+                sluice_error_text(code));
     }
     return code == 0;
 }

@@ -21,7 +21,7 @@ enum {
     OBJECT_MS = 20000
 };
 
-static const char too_large[] = "it has more than 64 MiB, which is the most for a table";
+static const char too_large[] = "it exceeds the limit of 64 MiB for a table";
 
 /* ---- gzip ---- */
 
@@ -51,7 +51,7 @@ bool table_unpack(uint8_t **data, size_t *len, char err[ERR_MAX])
               archive_read_open_memory(a, *data, *len) == ARCHIVE_OK && decompress(a, out, &n);
     if (!ok) {
         const char *error = a != NULL ? archive_error_string(a) : NULL;
-        err_set(err, "it cannot be unpacked: %.200s", error != NULL ? error : "no memory");
+        err_set(err, "cannot decompress it: %.200s", error != NULL ? error : "out of memory");
     } else if (n > TABLE_BYTES_MAX) {
         err_set(err, "%s", too_large);
         ok = false;
@@ -219,7 +219,8 @@ bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
         memcpy(*data, t->data.data, *len);
         ok = true;
     } else if (c == NULL) {
-        err_set(err, "there is no connection '%.100s': sluice connection create", t->connection);
+        err_set(err, "there is no connection '%.100s': create it with 'sluice connection create'",
+                t->connection);
         ok = false;
     } else if (t->sql[0] != '\0') {
         return load_rows(t, c, cancel, data, len, err);

@@ -72,7 +72,7 @@ static bool write_table(struct query_tables *t, uint32_t number, uint64_t load, 
     const size_t part_max = engine_block_max(t->run->record_max) - PART_HEAD;
     struct block_table_part p = {
         .table = number, .load = load, .parts = (uint32_t)(len / part_max + 1)};
-    char text[ERR_MAX] = "there is no memory";
+    char text[ERR_MAX] = "out of memory";
     bool ok = link != NULL;
     for (; ok && p.part < p.parts; p.part++) {
         p.data = data + p.part * part_max;
@@ -125,7 +125,7 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
     one->due_ms = query_now_ms() + (ok ? refresh : one->backoff_ms);
     char text[256] = "";
     if (!ok) {
-        snprintf(text, sizeof text, "table '%.60s' cannot be loaded, and stays as it was: %.140s",
+        snprintf(text, sizeof text, "cannot load table '%.60s', so it is unchanged: %.140s",
                  one->settings->name, err);
     }
     pthread_mutex_lock(&t->lock);
@@ -134,7 +134,7 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
     pthread_mutex_unlock(&t->lock);
     if (error_changed) {
         job_log(t->run->job, "%s%.60s%s", ok ? "table '" : text, ok ? one->settings->name : "",
-                ok ? "' is loaded again" : "");
+                ok ? "' was loaded successfully" : "");
     }
 }
 

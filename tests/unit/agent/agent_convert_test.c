@@ -187,7 +187,7 @@ static void test_own_pattern(void **state)
                     "option 0, customFieldNames: it has 1 names, but a line has 2 fields");
     assert_non_null(
         strstr(apply_options(OWN("(a", "\"n\""), ""),
-               "option 0, matchPattern: it is no pattern: missing closing parenthesis"));
+               "option 0, matchPattern: invalid regular expression: missing closing parenthesis"));
     /* Catastrophic backtracking is aborted, and the line counts as unmatched. */
     assert_converts(OWN("(?:(x+x+)+)y", "\"n\""),
                     "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx",
@@ -216,7 +216,7 @@ static void test_own_options(void **state)
                     "{\"metadata\":{\"k\":[1]},\"data\":\"x\"}");
     assert_converts("[{\"optionName\":\"ADDBRACKETS\"}]", "x", "{x}");
     assert_non_null(strstr(apply_options("[{\"optionName\":\"ADDEC2METADATA\"}]", ""),
-                           "Amazon's metadata service"));
+                           "EC2 instance metadata service"));
     assert_non_null(
         strstr(apply_options("[{\"optionName\":\"SINGLELINE\"},{\"optionName\":\"XML\"}]", ""),
                "option 1, optionName: expected"));

@@ -117,7 +117,7 @@ static void test_errors_name_line_and_remedy(void **state)
     (void)state;
     assert_config_error("{\n\"flows\": [}", "a.json:2: unexpected token near '}'");
     assert_config_error("[]", "a.json:1: expected {\"flows\"");
-    assert_config_error("{}", "a.json:1: there is nothing to read");
+    assert_config_error("{}", "a.json:1: nothing to read");
     assert_config_error(FLOW("\"maxBufferAgeMillis\": 999"),
                         "a.json:3: maxBufferAgeMillis: expected a number from 1000 to 900000");
     assert_config_error(FLOW("\"maxBufferAgeMillis\": 900001"),
@@ -129,19 +129,19 @@ static void test_errors_name_line_and_remedy(void **state)
     assert_config_error(FLOW("\"initialPosition\": \"end\""),
                         "a.json:3: initialPosition: expected \"END_OF_FILE\" or \"START_OF_FILE\"");
     assert_config_error(FLOW("\"deliveryStream\": \"d\""),
-                        "a.json:2: expected one of kinesisStream and deliveryStream");
+                        "a.json:2: expected either kinesisStream or deliveryStream");
     assert_config_error(FLOW("\"multiLineStartPattern\": \"(\""),
-                        "a.json:3: multiLineStartPattern: it is no pattern");
+                        "a.json:3: multiLineStartPattern: invalid regular expression");
     assert_config_error(FLOW("\"dataProcessingOptions\": [\n{\"optionName\": \"CSV\"}]"),
-                        "a.json:4: optionName: expected an optionName of SINGLELINE");
+                        "a.json:4: optionName: expected an optionName, one of SINGLELINE");
     assert_config_error("{\"flows\": [{\"kinesisStream\": \"s\"}]}",
                         "a.json:1: this flow has no filePattern");
     assert_config_error("{\"flows\": [{\"filePattern\": \"a.log\", \"kinesisStream\": \"s\"}]}",
-                        "a.json:1: filePattern: expected the whole path");
+                        "a.json:1: filePattern: expected an absolute path");
     assert_config_error(
         "{\"kinesis.endpoint\": \"https://kinesis.eu-west-1.amazonaws.com\", \"files\": {\"/a\": "
         "\"b\"}}",
-        "a.json:1: kinesis.endpoint: this is Amazon's");
+        "a.json:1: kinesis.endpoint: this is an AWS endpoint");
 }
 
 static void test_container_and_charset_settings(void **state)
@@ -180,9 +180,9 @@ static void test_unknown_names_are_reported(void **state)
     (void)state;
     assert_config_valid(FLOW("\"partitionKeyOptions\": \"RANDOM\", \"zzz\": 1"));
     assert_int_equal(notes.n, 2);
-    assert_string_equal(notes.v[0], "a.json:3: there is no setting 'partitionKeyOptions', so it "
-                                    "has no effect; did you mean 'partitionKeyOption'?");
-    assert_string_equal(notes.v[1], "a.json:3: there is no setting 'zzz', so it has no effect");
+    assert_string_equal(notes.v[0], "a.json:3: unknown setting 'partitionKeyOptions' has no "
+                                    "effect; did you mean 'partitionKeyOption'?");
+    assert_string_equal(notes.v[1], "a.json:3: unknown setting 'zzz' has no effect");
 }
 
 /* The user manual mentions every setting that has an effect. */
@@ -265,7 +265,7 @@ static void test_checkpoints(void **state)
     flow_open(&flow, &settings.flows[0]);
     assert_int_equal(checkpoint_load(&flow, 1, golden, n / 2, 1, err), -1);
     assert_int_equal(checkpoint_load(&flow, 1, "{\"version\": 2, \"files\": []}", 27, 1, err), -1);
-    assert_string_equal(err, "a later version of the agent wrote it");
+    assert_string_equal(err, "it was written by a newer version of the agent");
     flow_close(&flow);
     free(golden);
     strbuf_free(&out);

@@ -189,7 +189,7 @@ static void test_a_stalled_callback_is_reported(void **state)
     struct worker *w = start_worker(g, 0, (struct sluice_consumer_options){.patience_ms = 30});
     await(g, has_two_errors);
     assert_non_null(
-        strstr(w->last_error, "stream 's', shard 0: process_records has not ended for"));
+        strstr(w->last_error, "stream 's', shard 0: process_records has been running for"));
     w->later = false;
     program_done(w, 0);
     await(g, all_saved);

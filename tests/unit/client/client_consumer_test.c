@@ -632,8 +632,7 @@ static void test_errors(void **state)
     await(g, all_ended);
     assert_int_equal(w->code, SLUICE_E_NOT_FOUND);
     assert_string_equal(
-        w->message,
-        "stream 's': there is no such stream; 'sluice stream list' tells which there are");
+        w->message, "stream 's': there is no such stream; 'sluice stream list' lists the streams");
     g->fake->exists = true;
     worker_close(w);
     g->app.refuse = SLUICE_E_DENIED;

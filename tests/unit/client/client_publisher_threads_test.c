@@ -203,7 +203,8 @@ static void use_futures(struct publisher_run *p)
         .key = "k", .key_len = 1, .data = data, .data_len = sizeof data};
     assert_int_equal(sluice_publisher_put_future(s, &too_big, &big), 0);
     assert_int_equal(sluice_future_wait(&big, UINT64_MAX)->code, SLUICE_E_TOO_LARGE);
-    assert_non_null(strstr(big.message, "2097153 bytes with its key, and stream 's' takes up to"));
+    assert_non_null(
+        strstr(big.message, "2097153 bytes including its key, but stream 's' accepts at most"));
     pthread_create(&others[0], NULL, wait_for, &f[19]);
     pthread_create(&others[1], NULL, wait_for, &f[19]);
     for (unsigned i = 0; i < ARRAY_LEN(f); i++) {

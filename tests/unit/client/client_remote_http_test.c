@@ -214,18 +214,18 @@ static void test_no_answer(void **state)
         int code;
         const char *words;
     } cases[] = {
-        {NULL, false, SLUICE_E_TIMEOUT, "no whole answer in time"},
+        {NULL, false, SLUICE_E_TIMEOUT, "timed out waiting for a complete response"},
         {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\nConnection: close\r\n\r\nhel", false,
-         SLUICE_E_NO_CONNECTION, "the connection ended before the answer was whole"},
+         SLUICE_E_NO_CONNECTION, "the connection closed before the response was complete"},
         {"HTTP/1.1 200 OK\r\nContent-Length: 9000\r\n\r\nhello hello hello hello hello hello hello "
          "hello hello hello hello hello hello hello hello hello hello hello hello hello hello "
          "hello hello hello hello hello hello hello hello hello hello hello hello hello hello "
          "hello hello hello hello hello hello hello hello hello hello hello hello hello ",
-         true, SLUICE_E_TIMEOUT, "no whole answer in time"},
+         true, SLUICE_E_TIMEOUT, "timed out waiting for a complete response"},
         {"HTTP/1.1 200 OK\r\nContent-Length: "
          "2000\r\n\r\n............................................................................."
          ".......................",
-         false, SLUICE_E_TOO_LARGE, "the answer is larger than 50 bytes"},
+         false, SLUICE_E_TOO_LARGE, "the response is larger than 50 bytes"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct canned_server s = {.response = cases[i].response, .slow = cases[i].slow};

@@ -231,8 +231,7 @@ STORY(a_deleted_target_ends_it)
     fill_source(&g);
     run_ms(w, 10000);
     CHECK(g.code == SLUICE_E_NOT_FOUND);
-    CHECK(strstr(g.message, "stream 'made' cannot be written to: there is no stream 'made'") !=
-          NULL);
+    CHECK(strstr(g.message, "cannot write to stream 'made': there is no stream 'made'") != NULL);
 }
 
 int main(int argc, char **argv)

@@ -315,41 +315,35 @@ static void test_functions_of_the_application(void **state)
 static void test_refusals_name_the_place(void **state)
 {
     (void)state;
-    assert_rejected(
-        "SELECT 1",
-        "1:1: SELECT is no statement of an application; write CREATE PUMP ... AS INSERT INTO ... "
-        "SELECT STREAM ...");
+    assert_rejected("SELECT 1", "1:1: SELECT is not a valid statement in an application; use "
+                                "CREATE PUMP ... AS INSERT INTO ... SELECT STREAM ...");
     assert_rejected(
         "CREATE STREAM a (b BLOB)",
-        "1:20: the type BLOB is not supported; take VARCHAR for texts and DOUBLE for numbers");
+        "1:20: the type BLOB is not supported; use VARCHAR for strings and DOUBLE for numbers");
     assert_rejected(PUMP "SELECT STREAM COUNT(*)" FROM "GROUP BY shop",
-                    "3:15: results over an endless stream need a window; add GROUP BY "
-                    "STEP(\"SOURCE_SQL_STREAM_001\".ROWTIME "
-                    "BY INTERVAL '60' SECOND)");
-    assert_rejected(
-        PUMP "SELECT STREAM SUM(COUNT(*)) OVER (RANGE INTERVAL '1' DAY PRECEDING)" FROM
-             "GROUP BY FLOOR(ROWTIME TO HOUR)",
-        "3:1: GROUP BY and OVER are steps of their own; put the first into a stream, and the "
-        "other into another pump");
+                    "3:15: aggregating an unbounded stream needs a window; add GROUP BY "
+                    "STEP(\"SOURCE_SQL_STREAM_001\".ROWTIME BY INTERVAL '60' SECOND)");
+    assert_rejected(PUMP "SELECT STREAM SUM(COUNT(*)) OVER (RANGE INTERVAL '1' DAY PRECEDING)" FROM
+                         "GROUP BY FLOOR(ROWTIME TO HOUR)",
+                    "3:1: GROUP BY and OVER cannot be combined; write the result of one to a "
+                    "stream, and apply the other in a second pump");
     assert_rejected(PUMP "SELECT STREAM ordr_id" FROM, "3:15: there is no column ORDR_ID");
-    assert_rejected(
-        PUMP "SELECT STREAM order_id FROM nowhere",
-        "3:29: there is no stream or table NOWHERE; make it with CREATE STREAM before it is used");
-    assert_rejected(
-        PUMP "SELECT STREAM order_id FROM SOURCE_SQL_STREAM_002",
-        "3:29: there is no stream or table SOURCE_SQL_STREAM_002; all records of an input are "
-        "in its stream with "
-        "the number 001");
+    assert_rejected(PUMP "SELECT STREAM order_id FROM nowhere",
+                    "3:29: there is no stream or table NOWHERE; declare it with CREATE STREAM "
+                    "before it is used");
+    assert_rejected(PUMP "SELECT STREAM order_id FROM SOURCE_SQL_STREAM_002",
+                    "3:29: there is no stream or table SOURCE_SQL_STREAM_002; all records of an "
+                    "input are in the stream whose name ends in _001");
     assert_rejected(PUMP "SELECT STREAM order_id, shop" FROM,
-                    "3:1: the SELECT has 2 columns for the 1 of O");
+                    "3:1: the SELECT has 2 columns; expected 1 for O");
     assert_rejected(PUMP "SELECT STREAM order_id" FROM "UNION SELECT STREAM pieces" FROM,
                     "3:57: UNION of streams is not supported; write UNION ALL");
-    assert_rejected(
-        PUMP "SELECT STREAM SOUNDEX(shop)" FROM,
-        "3:15: the function SOUNDEX is not supported; sql-kinesis.md in the manual lists what is");
-    assert_rejected(
-        PUMP "SELECT STREAM order_id" FROM "LIMIT 5",
-        "3:51: a stream has no end to count to; TOP_K_ITEMS_TUMBLING counts in windows");
+    assert_rejected(PUMP "SELECT STREAM SOUNDEX(shop)" FROM,
+                    "3:15: the function SOUNDEX is not supported; sql-kinesis.md in the manual "
+                    "lists the supported functions");
+    assert_rejected(PUMP "SELECT STREAM order_id" FROM "LIMIT 5",
+                    "3:51: LIMIT and FETCH are not supported on a stream; use TOP_K_ITEMS_TUMBLING "
+                    "for the top values of each window");
     assert_rejected(
         PUMP "SELECT STREAM a.order_id" FROM
              "a JOIN SOURCE_SQL_STREAM_001 b ON a.order_id = b.order_id",
@@ -360,17 +354,17 @@ static void test_refusals_name_the_place(void **state)
         PUMP "SELECT STREAM a.order_id" FROM
              "OVER (RANGE INTERVAL '1' DAY PRECEDING) a LEFT JOIN SOURCE_SQL_STREAM_001 b ON "
              "a.order_id = b.order_id",
-        "3:105: LEFT JOIN of two streams needs = between their columns in ON, and a window for "
-        "the stream whose rows need not be there");
+        "3:105: LEFT JOIN of two streams needs an equality between their columns in ON, and a "
+        "window on the optional side");
     assert_rejected(PUMP "SELECT STREAM REGEX_REPLACE(shop, '(?!x)', '', 1, 0)" FROM,
                     "3:35: (?! in a regular expression is not supported");
-    assert_rejected(PUMP "SELECT STREAM 'open" FROM, "3:15: the text has no end");
+    assert_rejected(PUMP "SELECT STREAM 'open" FROM, "3:15: unterminated string");
     assert_rejected(PUMP "SELECT STREAM r" FROM, "3:15: there is no column R");
-    assert_rejected(PUMP "SELECT STREAM (pieces" FROM, "3:15: the bracket is not closed");
+    assert_rejected(PUMP "SELECT STREAM (pieces" FROM, "3:15: unclosed parenthesis");
     assert_rejected("CREATE STREAM o (a BIGINT); CREATE STREAM o (b BIGINT)",
-                    "1:43: O is there already; take another name");
+                    "1:43: O already exists; use another name");
     assert_rejected("CREATE STREAM x (a BIGINT); " PUMP "SELECT STREAM a FROM x",
-                    "1:15: no pump writes to X, which is read");
+                    "1:15: X is read, but no pump writes to it");
 }
 
 /* Exponential expansion, deep nesting and recursive functions fail with an error message. */
@@ -404,11 +398,12 @@ static void test_depth_and_length_have_bounds(void **state)
     fputs(FROM, out);
     fclose(out);
     assert_null(translate(text, "", err));
-    assert_non_null(strstr(err, "more than 60 brackets"));
+    assert_non_null(strstr(err, "parentheses are nested more than 60 deep"));
     free(text);
-    assert_rejected("CREATE FUNCTION f(x INTEGER) RETURNS INTEGER RETURN f(x);" PUMP
-                    "SELECT STREAM f(pieces)" FROM,
-                    "1:55: more than 60 brackets in each other; make a stream of the inner part");
+    assert_rejected(
+        "CREATE FUNCTION f(x INTEGER) RETURNS INTEGER RETURN f(x);" PUMP
+        "SELECT STREAM f(pieces)" FROM,
+        "1:55: parentheses are nested more than 60 deep; move the inner part to a separate stream");
 }
 
 int main(void)

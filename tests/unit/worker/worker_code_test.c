@@ -92,13 +92,14 @@ static void test_stays_inside(void **state)
         struct zip_test_entry v[3];
         const char *err;
     } bad[] = {
-        {{{"../out", "x", S_IFREG | 0644}}, "leads out"},
-        {{{"a/../../out", "x", S_IFREG | 0644}}, "leads out"},
-        {{{"/tmp/out", "x", S_IFREG | 0644}}, "leads out"},
-        {{{"link", "/etc", S_IFLNK | 0777}}, "leads out"},
-        {{{"link", "../..", S_IFLNK | 0777}}, "leads out"},
-        {{{"link", "nothing", S_IFLNK | 0777}}, "or nowhere"},
-        {{{"a/b/up", "../..", S_IFLNK | 0777}, {"more", "a/b/up/..", S_IFLNK | 0777}}, "leads out"},
+        {{{"../out", "x", S_IFREG | 0644}}, "points outside"},
+        {{{"a/../../out", "x", S_IFREG | 0644}}, "points outside"},
+        {{{"/tmp/out", "x", S_IFREG | 0644}}, "points outside"},
+        {{{"link", "/etc", S_IFLNK | 0777}}, "points outside"},
+        {{{"link", "../..", S_IFLNK | 0777}}, "points outside"},
+        {{{"link", "nothing", S_IFLNK | 0777}}, "is broken"},
+        {{{"a/b/up", "../..", S_IFLNK | 0777}, {"more", "a/b/up/..", S_IFLNK | 0777}},
+         "points outside"},
         {{{"link", "..", S_IFLNK | 0777}, {"link/out", "x", S_IFREG | 0644}}, "File exists"},
     };
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
@@ -125,7 +126,7 @@ static void test_damaged(void **state)
     code_remove(test_dir);
     mkdir(test_dir, 0755);
     assert_false(code_unpack("hello", 5, test_dir, &bytes, err));
-    assert_non_null(strstr(err, "it is no zip archive"));
+    assert_non_null(strstr(err, "not a valid zip archive"));
     for (size_t cut = 0; cut < n; cut++) {
         /* the result does not matter, as long as the call returns */
         code_unpack(data, cut, test_dir, &bytes, err);

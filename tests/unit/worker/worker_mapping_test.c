@@ -353,7 +353,7 @@ static void test_a_lane_that_fails_holds_up_no_other(void **state)
     Sluice__JobState status;
     mapping_shard_get_state(g->s, &status);
     assert_int_equal(status.state, SLUICE__JOB_STATE__STATE__STUCK);
-    assert_non_null(strstr(status.reason, "function 'f' failed: why; 1 tries"));
+    assert_non_null(strstr(status.reason, "function 'f' failed: why; 1 attempts"));
     assert_int_equal(status.records_out, 100);
     advance_clock(g, 60000);
     while (!mapping_shard_needs_restart(g->s)) {

@@ -126,15 +126,15 @@ static void test_mistakes_are_named(void **state)
 {
     (void)state;
     assert_prefix_and_free(make_object_name("a/!{timestamp:yyyy", "", "", NULL, NULL),
-                           "the prefix: a } is missing");
+                           "the prefix: missing }");
     assert_prefix_and_free(make_object_name("!{firehose:error-output-type}/", "", "", NULL, NULL),
                            "the prefix: !{firehose:error");
     assert_prefix_and_free(make_object_name("!{timestamp:yyyyT}/", "", "", NULL, NULL),
                            "the prefix: !{timestamp:yyyyT} is");
     assert_prefix_and_free(make_object_name("", "bad/!{timestamp:yyyy}/", "", NULL, NULL),
-                           "the prefix of failures lacks");
+                           "the error prefix must contain");
     assert_prefix_and_free(make_object_name("", "", "Mars/Olympus", NULL, NULL),
-                           "there is no time zone 'Mars/Olympus'");
+                           "unknown time zone 'Mars/Olympus'");
     char large[520];
     memset(large, 'x', sizeof large);
     large[519] = '\0';

@@ -58,7 +58,7 @@ static void test_values(void **state)
     assert_values(p, 2, "", "the record is not JSON");
     partition_close(p);
     p = open_queries(".a[]", NULL);
-    assert_values(p, 1, "{\"a\":[1,2]}", "a partition's query does not give exactly one value");
+    assert_values(p, 1, "{\"a\":[1,2]}", "a partition's query did not return exactly one value");
     assert_values(p, 1, "{\"a\":[\"x\"]}", "x");
     partition_close(p);
     p = open_queries(".a * 2000", NULL); /* produces a 2 MB string */
@@ -67,10 +67,10 @@ static void test_values(void **state)
     assert_values(p, 1, record, "a partition's value is too long");
     partition_close(p);
     p = open_queries(".a |", NULL);
-    assert_values(p, 1, "{}", "a partition's query cannot be read: .a |: ");
+    assert_values(p, 1, "{}", "invalid partition query: .a |: ");
     partition_close(p);
     p = open_queries(".a", "nothing");
-    assert_values(p, 2, "{}", "a partition's query cannot be read: nothing: ");
+    assert_values(p, 2, "{}", "invalid partition query: nothing: ");
     partition_close(p);
 }
 
@@ -121,12 +121,12 @@ static void test_bad_queries_end(void **state)
     struct partition_values out[3];
     partition_evaluate(p, v, 3, out);
     assert_string_equal(out[0].v[0], "1");
-    assert_non_null(strstr(out[1].err, "more than a second"));
+    assert_non_null(strstr(out[1].err, "exceeded 1 s of CPU time"));
     assert_string_equal(out[2].v[0], "3");
     partition_values_free(out, 3, 1);
     partition_close(p);
     p = open_queries("[range(1e9)] | length", NULL);
-    assert_values(p, 1, "{}", "the queries took more than");
+    assert_values(p, 1, "{}", "the partition queries exceeded 1 s");
     partition_close(p);
 }
 
@@ -138,7 +138,7 @@ static void test_nothing_of_the_worker_is_there(void **state)
     assert_values(p, 1, "{}", "none");
     partition_close(p);
     p = open_queries("import \"/etc/hostname\" as $x; $x", NULL);
-    assert_values(p, 1, "{}", "a partition's query cannot be read");
+    assert_values(p, 1, "{}", "invalid partition query");
     partition_close(p);
 }
 

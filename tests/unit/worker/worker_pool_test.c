@@ -187,7 +187,7 @@ static void test_warm(void **state)
     pool_share_close(&pool, &s);
     assert_int_not_equal(kill(third, 0), 0);
     assert_int_equal(call_function(&s, "six", &a), 0);
-    assert_non_null(strstr(a.err, "changes or was deleted"));
+    assert_non_null(strstr(a.err, "being updated or was deleted"));
     assert_int_equal(pool.used_kib, 0);
 }
 
@@ -206,7 +206,7 @@ static void test_room(void **state)
     assert_int_equal(call_function(&a, "3", &out), one); /* both processes fit in the pool */
     function_result_free(&out);
     assert_int_equal(call_function(&large, "x", &out), 0);
-    assert_non_null(strstr(out.err, "function-memory allows"));
+    assert_non_null(strstr(out.err, "function-memory limit is"));
     struct pool_share c;
     pool_share_open(&c, NEED_KIB, 0);
     assert_true(call_function(&c, "4", &out) > 0); /* evicts the least recently used process */

@@ -242,9 +242,9 @@ static void test_failures_are_reported_and_the_engine_restarts(void **state)
         const char *data, *message;
         bool goes_on;
     } cases[] = {{"refuse", "line 1: no", true},
-                 {"die", "the engine has ended: it gave up (out of luck)", false},
+                 {"die", "the engine stopped unexpectedly: it aborted (out of luck)", false},
                  {"hang", "a statement took more than 1 s", false},
-                 {"nonsense", "the engine's answers make no sense", false}};
+                 {"nonsense", "the engine sent a malformed reply", false}};
     struct query_engine *e = open_engine("");
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct query_task t = open_task(e), other = open_task(e);

@@ -52,13 +52,13 @@ static void test_files_as_people_write_them(void **state)
         assert_int_equal(s.memory_bytes, 1 << 30);
         assert_string_equal(s.endpoints, "127.0.0.1:4570");
     }
-    assert_rejected("name\n", 5, "line 1: it is not of the form key = value");
-    assert_rejected("\n\nnames = x", 11, "line 3: there is no setting 'names'");
-    assert_rejected("memory = 5\n", 11, "memory: '5' is no size");
-    assert_rejected("memory = 5GB\n", 13, "memory: '5GB' is no size");
-    assert_rejected("cert = a.pem\n", 13, "cert and key belong together");
+    assert_rejected("name\n", 5, "line 1: expected key = value");
+    assert_rejected("\n\nnames = x", 11, "line 3: unknown setting 'names'");
+    assert_rejected("memory = 5\n", 11, "memory: '5' is not a size");
+    assert_rejected("memory = 5GB\n", 13, "memory: '5GB' is not a size");
+    assert_rejected("cert = a.pem\n", 13, "cert and key must be set together");
     assert_rejected("\xff\xfen\0a\0", 6, "it is in UTF-16: save it as UTF-8");
-    assert_rejected("name = \"a\n", 10, "the quote is not closed");
+    assert_rejected("name = \"a\n", 10, "unterminated quote");
 }
 
 static void test_flags_win_over_environment_and_file(void **state)
@@ -73,9 +73,9 @@ static void test_flags_win_over_environment_and_file(void **state)
     assert_string_equal(s.name, "flag=2");
     unsetenv("SLUICE_WORKER_NAME");
     assert_int_equal(load_settings("", 0, "--name", NULL), -1);
-    assert_string_equal(err, "--name: a value is missing");
+    assert_string_equal(err, "--name requires a value");
     assert_int_equal(load_settings("", 0, "name", "x"), -1);
-    assert_string_equal(err, "'name' is no flag: --help lists them");
+    assert_string_equal(err, "unexpected argument 'name': see sluice-worker --help");
 }
 
 static void test_queries(void **state)
@@ -90,10 +90,10 @@ static void test_queries(void **state)
     assert_true(s.sql.unprotected && s.query.memory_kib == 1 << 20 &&
                 s.query.reply_timeout_ms == 5000);
     assert_rejected("queries = on\n", 13,
-                    "queries: 'on' is neither protected, unprotected nor off");
-    assert_rejected("query-seconds = 0\n", 18, "query-seconds: '0' is no number from 1 to 3600");
-    assert_rejected("query-seconds = 5s\n", 19, "query-seconds: '5s' is no number");
-    assert_rejected("query-memory = 5\n", 17, "query-memory: '5' is no size");
+                    "queries: 'on' is not one of protected, unprotected or off");
+    assert_rejected("query-seconds = 0\n", 18, "query-seconds: '0' is not a number from 1 to 3600");
+    assert_rejected("query-seconds = 5s\n", 19, "query-seconds: '5s' is not a number");
+    assert_rejected("query-memory = 5\n", 17, "query-memory: '5' is not a size");
 }
 
 int main(void)

@@ -145,7 +145,7 @@ static void test_a_store_that_comes_back(void **state)
                         "49610756384790827419890419256589692047175861010675269634.0 of shard 0");
     assert_false(status.stuck_refused);
     assert_int_equal(status.retries, 500);
-    assert_non_null(strstr(g->log, "the store is away; it is tried again"));
+    assert_non_null(strstr(g->log, "the store is away; will retry"));
     /* the error is logged only once */
     assert_null(strstr(strstr(g->log, "the store is away") + 1, "the store is away"));
     /* closing clears the STUCK state together with its reason */
@@ -159,7 +159,7 @@ static void test_a_store_that_comes_back(void **state)
     assert_string_equal(status.reason,
                         "cannot write: the store is away; waiting at record "
                         "49610756384790827419890419256589692047175861010675269634.0 of shard 0; "
-                        "the oldest record that waits expires in 15 minutes");
+                        "the oldest pending record expires in 15 minutes");
     g->store_down = false;
     run_to_end(g);
     delivery_shard_get_state(g->shard, &status);

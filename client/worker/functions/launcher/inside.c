@@ -214,11 +214,11 @@ static void raise_oom_score(void) /* makes this process the OOM killer's first c
  * not be applied. */
 static const char *confine_process(const struct launch_request *r, uid_t user)
 {
-    return !tmp_mount(r, user)                       ? "a /tmp of its own"
-           : !set_limit(RLIMIT_NPROC, PROCESSES_MAX) ? "a limit of processes"
-           : !sandbox_become_user(user)              ? "a user of its own"
+    return !tmp_mount(r, user)                       ? "a private /tmp"
+           : !set_limit(RLIMIT_NPROC, PROCESSES_MAX) ? "a process limit"
+           : !sandbox_become_user(user)              ? "a separate user"
            : !apply_landlock()                       ? "Landlock (Linux 5.13 or later)"
-           : !apply_seccomp()                        ? "a filter of system calls"
+           : !apply_seccomp()                        ? "a system call filter (seccomp)"
                                                      : NULL;
 }
 
@@ -232,7 +232,7 @@ int inside_run(uid_t user, char *const inodes[2])
 {
     struct launch_request r;
     if (!launch_request_read(CHILD_FD_REQUEST, &r) || r.open != (user == 0)) {
-        return report_failure("the function's process", "the request cannot be read");
+        return report_failure("the function's process", "cannot read the launch request");
     }
     if (!r.open && (!mount_has_inode(SANDBOX_CODE_PATH, inodes[0]) ||
                     !mount_has_inode(SANDBOX_RUNTIME_PATH, inodes[1]))) {
@@ -246,15 +246,16 @@ int inside_run(uid_t user, char *const inodes[2])
     set_limit(RLIMIT_NOFILE, OPEN_FILES_MAX);
     const char *missing = r.open ? NULL : confine_process(&r, user);
     if (missing != NULL) {
-        return report_failure("the function cannot be locked up, as this machine does not give it",
-                              missing);
+        return report_failure(
+            "cannot sandbox the function, because this machine lacks a required feature", missing);
     }
     if (chdir(r.open ? r.code : SANDBOX_CODE_PATH) != 0) {
-        return report_failure("the function's code cannot be read", strerror(errno));
+        return report_failure("cannot read the function's code", strerror(errno));
     }
     char *const argv[] = {(char *)(uintptr_t)r.program, NULL};
     dprintf(CHILD_FD_ERROR, "+");
     execve(r.program, argv, r.env);
-    return report_failure(r.program, errno == EACCES ? "it may not be executed: its mode lacks x"
-                                                     : strerror(errno));
+    return report_failure(r.program, errno == EACCES
+                                         ? "the file is not executable: set its x permission"
+                                         : strerror(errno));
 }

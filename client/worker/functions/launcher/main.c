@@ -100,7 +100,7 @@ static int passwd_make(uid_t user)
                      user, user);
     int fd = memfd_create("passwd", MFD_CLOEXEC);
     if (fd < 0 || write(fd, text, (size_t)n) != n || lseek(fd, 0, SEEK_SET) != 0) {
-        refuse_request("there is no memory for a request");
+        refuse_request("out of memory for the launch request");
     }
     return fd;
 }
@@ -135,8 +135,8 @@ static _Noreturn void exec_child(const struct launch *l, const int ends[CHILD_FD
     }
     char **argv = view_bwrap_argv(&l->mounts, l->user);
     execv(argv[0], argv);
-    dprintf(CHILD_FD_ERROR, "%s cannot be started: %s%s", argv[0], strerror(errno),
-            errno == ENOENT ? ". 'apt install bubblewrap' brings it" : "");
+    dprintf(CHILD_FD_ERROR, "cannot start %s: %s%s", argv[0], strerror(errno),
+            errno == ENOENT ? ". Install it with 'apt install bubblewrap'" : "");
     _exit(1);
 }
 
@@ -152,7 +152,7 @@ static void report_function_exit(int status, int error_pipe, const char *err)
         send_reply(LAUNCH_EXITED, (uint32_t)status, "");
     } else {
         send_reply(LAUNCH_REFUSED, 0,
-                   n > 0 ? text + (text[0] == '+') : "bubblewrap cannot lock up its process");
+                   n > 0 ? text + (text[0] == '+') : "bubblewrap cannot sandbox the process");
     }
 }
 

@@ -78,7 +78,7 @@ static bool policy_check_peer(struct launch_policy *p, char err[LAUNCH_ERR_MAX])
         return policy_deny(err, "the launcher's --user '%.64s' does not exist", p->user);
     }
     return peer.uid == p->worker ||
-           policy_deny(err, "the launcher serves uid %u, not uid %u: see its flag --user",
+           policy_deny(err, "the launcher serves uid %u, not uid %u: see its --user option",
                        p->worker, peer.uid);
 }
 
@@ -192,8 +192,9 @@ static bool policy_pin_directory(const struct launch_policy *p, const char *path
     if (fd < 0) {
         int code = p->child ? errno : -fd;
         return policy_deny(err, "the launcher cannot open %.150s: %s", path,
-                           code == ELOOP ? "it has a symbolic link that is not root's alone"
-                                         : strerror(code));
+                           code == ELOOP
+                               ? "it contains a symbolic link that users other than root can change"
+                               : strerror(code));
     }
     char link[32];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
