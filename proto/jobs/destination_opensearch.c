@@ -6,7 +6,7 @@
 static const char *const rotations[] = {"never", "hour", "day", "week", "month", NULL};
 
 static const struct job_option options[] = {
-    {"rotate", "TIME", "how often to start a new index", "delivery.index.rotation",
+    {"rotate", "PERIOD", "how often to start a new index", "delivery.index.rotation",
      .type = &job_type_choice, .title = "rotation", .words = rotations},
     {"id", "FIELD", "record field to use as the document ID", "delivery.index.id_path",
      .type = &job_type_string, .max = 512, .title = "the ID field"},

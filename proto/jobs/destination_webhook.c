@@ -19,7 +19,7 @@ static const struct job_option options[] = {
      "delivery.webhook.request_records", .type = &job_type_number, .min = 1, .max = 100000,
      .title = "the number of records per request",
      .default_number = WEBHOOK_DEFAULT_REQUEST_RECORDS},
-    {"request-size", "BYTES", "maximum size of a request with several records, before compression",
+    {"request-size", "SIZE", "maximum size of a request with several records, before compression",
      "delivery.webhook.request_bytes", .type = &job_type_size, .min = 1 << 10, .max = 64 << 20,
      .title = "the request size", .unit = "bytes", .default_number = WEBHOOK_DEFAULT_REQUEST_BYTES},
     {"gzip", NULL, "compress the requests with gzip", "delivery.webhook.gzip",

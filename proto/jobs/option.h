@@ -19,7 +19,7 @@ enum job_option_flags {
 
 struct job_option {
     const char *name;    /* the flag without its dashes */
-    const char *arg;     /* "TIME"; NULL if the flag takes no value */
+    const char *arg;     /* "DURATION"; NULL if the flag takes no value */
     const char *help;    /* without the range and the default, which are appended */
     const char *field;   /* "delivery.buffer_ms" */
     const char *members; /* if the option sets only a part of a message: "bucket prefix" */
@@ -89,7 +89,7 @@ extern const struct job_option_type job_type_string_or_none; /* "none" clears it
 extern const struct job_option_type job_type_flag;           /* sets a boolean */
 extern const struct job_option_type job_type_negated_flag;   /* clears it; not displayed */
 extern const struct job_option_type job_type_number;
-extern const struct job_option_type job_type_size;      /* "64k", "5m"; stored in bytes */
+extern const struct job_option_type job_type_size;      /* "64KiB", "5MiB"; stored in bytes */
 extern const struct job_option_type job_type_mebibytes; /* a size that is stored in MiB */
 extern const struct job_option_type job_type_duration;  /* "90s", "5m"; stored in milliseconds */
 extern const struct job_option_type job_type_choice;    /* one of `words`; stored as an enum */
@@ -100,6 +100,8 @@ extern const struct job_option_type job_type_external;  /* read by the command, 
 /* Parts of those types, for types of a descriptor's own. */
 bool job_parse_duration(const char *text, uint64_t *ms);
 void job_format_duration(uint64_t ms, struct strbuf *out);
+/* Parses "oldest", "latest" or one of their synonyms, in any case. Returns false otherwise. */
+bool job_parse_position_name(const char *text, Sluice__Position__Kind *kind);
 /* Writes "--NAME: FORMS, not 'VALUE'" to v->err. Returns false. */
 bool job_option_refuse(const struct job_option_value *v, const char *forms);
 

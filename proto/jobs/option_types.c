@@ -5,10 +5,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "proto/base.h"
 #include "proto/job_check.h"
 #include "proto/util/calendar.h"
+#include "proto/util/units.h"
 
 const struct job_option_type job_type_external = {.summarized = true};
 
@@ -72,62 +74,26 @@ const struct job_option_type job_type_negated_flag = {.parse = parse_negated_fla
 
 /* ---- numbers ---- */
 
-struct unit_suffix {
-    const char *suffix;
-    uint64_t factor;
-};
-
-/* Each list of units starts with the largest, and ends with a NULL suffix. Units after the factor 1
- * are accepted, but never displayed. */
-static const struct unit_suffix no_units[] = {{"", 1}, {NULL, 0}};
-static const struct unit_suffix size_units[] = {
-    {"g", 1 << 30}, {"G", 1 << 30}, {"m", 1 << 20}, {"M", 1 << 20},
-    {"k", 1 << 10}, {"K", 1 << 10}, {"", 1},        {NULL, 0},
-};
-static const struct unit_suffix time_units[] = {
-    {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"", 1000}, {"ms", 1}, {"d", 86400000}, {NULL, 0},
-};
-
-static bool parse_with_unit(const char *text, const struct unit_suffix *units, uint64_t *out)
+/* `scale` is the field's unit, in the unit of `n`. */
+static bool store_in_range(const struct job_option_value *v, const char *noun, bool valid,
+                           uint64_t n, uint64_t scale)
 {
-    char *end;
-    errno = 0;
-    uint64_t n = strtoull(text, &end, 10);
-    while (units->suffix != NULL && strcmp(units->suffix, end) != 0) {
-        units++;
+    const struct job_option *o = v->option;
+    if (valid && n >= o->min * scale && n <= o->max * scale) {
+        job_field_set_number(v->field, n / scale);
+        return true;
     }
-    if (text[0] < '0' || text[0] > '9' || errno != 0 || units->suffix == NULL ||
-        n > UINT64_MAX / units->factor) {
-        return false;
-    }
-    *out = n * units->factor;
-    return true;
+    char range[2 * UNITS_TEXT_MAX + 8];
+    struct strbuf out = strbuf_fixed(range, sizeof range);
+    o->type->format_number(o->min, &out);
+    strbuf_puts(&out, " to ");
+    o->type->format_number(o->max, &out);
+    return err_fail(v->err, "--%s: expected %s from %s, not '%s'", o->name, noun, range, v->text);
 }
 
-/* Uses the largest unit that divides n. */
-static void format_with_unit(uint64_t n, const struct unit_suffix *units, struct strbuf *out)
+static bool is_bare_number(const char *text)
 {
-    while (n % units->factor != 0) {
-        units++;
-    }
-    strbuf_printf(out, "%" PRIu64 "%s", n / units->factor, units->suffix);
-}
-
-/* `scale` is the field's unit, in the units of the text. */
-static bool parse_in_range(const struct job_option_value *v, const struct unit_suffix *units,
-                           uint64_t scale)
-{
-    uint64_t n, min = v->option->min * scale, max = v->option->max * scale;
-    bool valid = parse_with_unit(v->text, units, &n);
-    if (!valid && units == size_units) {
-        return job_option_refuse(v, "expected a size in bytes or with a unit (64k, 1m, 1g)");
-    }
-    if (!valid || n < min || n > max) {
-        return err_fail(v->err, "--%s: expected a number from %" PRIu64 " to %" PRIu64 ", not '%s'",
-                        v->option->name, min, max, v->text);
-    }
-    job_field_set_number(v->field, n / scale);
-    return true;
+    return text[0] != '\0' && text[strspn(text, "0123456789")] == '\0';
 }
 
 static bool check_range(const struct job_option *o, struct job_field f, char err[ERR_MAX])
@@ -138,12 +104,14 @@ static bool check_range(const struct job_option *o, struct job_field f, char err
 
 static bool parse_number(const struct job_option_value *v)
 {
-    return parse_in_range(v, no_units, 1);
+    errno = 0;
+    uint64_t n = strtoull(v->text, NULL, 10);
+    return store_in_range(v, "a number", is_bare_number(v->text) && errno == 0, n, 1);
 }
 
 static void format_number(uint64_t n, struct strbuf *out)
 {
-    format_with_unit(n, no_units, out);
+    strbuf_printf(out, "%" PRIu64, n);
 }
 
 const struct job_option_type job_type_number = {
@@ -151,20 +119,30 @@ const struct job_option_type job_type_number = {
 
 static bool parse_size(const struct job_option_value *v)
 {
-    return parse_in_range(v, size_units, 1);
+    uint64_t bytes = 0;
+    bool valid = units_parse_size(v->text, 1, &bytes);
+    return store_in_range(v, "a size", valid, bytes, 1);
 }
 
 static void format_size(uint64_t bytes, struct strbuf *out)
 {
-    format_with_unit(bytes, size_units, out);
+    char text[UNITS_TEXT_MAX];
+    strbuf_puts(out, units_format_size(bytes, text));
 }
 
 const struct job_option_type job_type_size = {
     .parse = parse_size, .check = check_range, .format_number = format_size};
 
+/* A number without a suffix means MiB if it is small enough, and bytes otherwise: queries and
+ * functions were released with different units, and their valid ranges do not overlap. */
 static bool parse_mebibytes(const struct job_option_value *v)
 {
-    return parse_in_range(v, size_units, 1 << 20);
+    uint64_t bytes = 0;
+    bool valid = units_parse_size(v->text, 1, &bytes);
+    if (is_bare_number(v->text) && bytes <= v->option->max) {
+        bytes *= UNITS_MIB;
+    }
+    return store_in_range(v, "a size", valid, bytes, UNITS_MIB);
 }
 
 static void format_mebibytes(uint64_t mib, struct strbuf *out)
@@ -177,12 +155,13 @@ const struct job_option_type job_type_mebibytes = {
 
 bool job_parse_duration(const char *text, uint64_t *ms)
 {
-    return parse_with_unit(text, time_units, ms);
+    return units_parse_duration(text, UNITS_SECOND_MS, ms);
 }
 
 void job_format_duration(uint64_t ms, struct strbuf *out)
 {
-    format_with_unit(ms, time_units, out);
+    char text[UNITS_TEXT_MAX];
+    strbuf_puts(out, units_format_duration(ms, text));
 }
 
 /* The range is left to check_range(), so that 0 restores the default. */
@@ -278,19 +257,31 @@ const struct job_option_type job_type_pairs = {
 
 #define POSITION(name) SLUICE__POSITION__KIND__##name
 
+bool job_parse_position_name(const char *text, Sluice__Position__Kind *kind)
+{
+    static const char *const oldest[] = {"oldest", "trim-horizon", "trim_horizon", "earliest"};
+    for (size_t i = 0; i < ARRAY_LEN(oldest); i++) {
+        if (strcasecmp(text, oldest[i]) == 0) {
+            *kind = POSITION(TRIM_HORIZON);
+            return true;
+        }
+    }
+    if (strcasecmp(text, "latest") != 0) {
+        return false;
+    }
+    *kind = POSITION(LATEST);
+    return true;
+}
+
 static bool parse_start(const struct job_option_value *v)
 {
     job_field_clear(v->field);
     Sluice__Position *start = job_field_open_message(v->field);
-    if (strcmp(v->text, "oldest") == 0 || strcmp(v->text, "trim-horizon") == 0) {
-        start->kind = POSITION(TRIM_HORIZON);
-    } else if (strcmp(v->text, "latest") == 0) {
-        start->kind = POSITION(LATEST);
-    } else {
-        start->kind = POSITION(AT_TIME);
-        return v->input->parse_time(v->input->arg, v->option->name, v->text, &start->time_ms);
+    if (job_parse_position_name(v->text, &start->kind)) {
+        return true;
     }
-    return true;
+    start->kind = POSITION(AT_TIME);
+    return v->input->parse_time(v->input->arg, v->option->name, v->text, &start->time_ms);
 }
 
 static bool check_start(const struct job_option *o, struct job_field f, char err[ERR_MAX])
@@ -326,8 +317,8 @@ static const char *get_start_word(size_t i)
 
 static void write_start_forms(struct strbuf *out)
 {
-    strbuf_puts(out, "oldest (also called trim-horizon), latest, or a time: 2026-01-31T12:00:00Z "
-                     "or +02:00, seconds or milliseconds since 1970, or -5m (s, m, h, d, w)");
+    strbuf_puts(out, "oldest, latest, or a time (2026-01-31T12:00:00Z, Unix time in s or ms, or "
+                     "-5m for 5 minutes ago)");
 }
 
 const struct job_option_type job_type_start = {.parse = parse_start,

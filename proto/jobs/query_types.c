@@ -61,18 +61,8 @@ static bool check_lifetime(const struct job_option *o, struct job_field f, char 
     return job_type_duration.check(o, f, err);
 }
 
-static void format_lifetime(uint64_t ms, struct strbuf *out)
-{
-    enum { DAY_MS = 86400000 };
-    if (ms % DAY_MS == 0) {
-        strbuf_printf(out, "%" PRIu64 "d", ms / DAY_MS);
-    } else {
-        job_format_duration(ms, out);
-    }
-}
-
 const struct job_option_type query_type_lifetime = {
-    .parse = parse_lifetime, .check = check_lifetime, .format_number = format_lifetime};
+    .parse = parse_lifetime, .check = check_lifetime, .format_number = job_format_duration};
 
 /* ---- tables ---- */
 

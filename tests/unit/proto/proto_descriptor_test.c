@@ -369,7 +369,7 @@ static void invalid_values_are_refused(void **state)
     (void)state;
     expect_refusal(KIND(DELIVERY), WORDS("from", "s"), "--to is required: s3://BUCKET/PREFIX, ");
     expect_refusal(KIND(DELIVERY), WORDS("to", "ftp:x"), "not 'ftp:x'");
-    expect_refusal(KIND(DELIVERY), WORDS("to", "http", "buffer", "0"), "1048576 to 134217728");
+    expect_refusal(KIND(DELIVERY), WORDS("to", "http", "buffer", "0"), "1MiB to 128MiB");
     expect_refusal(KIND(DELIVERY), WORDS("to", "http", "every", "-1"), "a duration such as");
     expect_refusal(KIND(DELIVERY), WORDS("to", "http", "attributes", "a=1,b"), "NAME=VALUE");
     expect_refusal(KIND(DELIVERY), WORDS("to", "s3://abc", "columns", "a"), "--format parquet");
