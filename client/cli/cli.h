@@ -9,6 +9,7 @@
 
 #include "client/sluice.h"
 #include "proto/base.h"
+#include "proto/util/units.h"
 #include "storage/env.h"
 #include "storage/env_uv.h"
 
@@ -62,8 +63,18 @@ bool cli_has(const struct cli *c, const char *name);
 bool cli_flag(const struct cli *c, const char *name);
 /* An option as a number in [min, max]: *out is set (to otherwise if it is absent). False: said on stderr, end with CLI_USAGE. */
 bool cli_number(const struct cli *c, const char *name, uint64_t otherwise, uint64_t min, uint64_t max, uint64_t *out);
-/* The same for a size: "65536", "64k", "1m". */
+/* Like cli_number(), for a size in bytes: "65536", "64KiB". */
 bool cli_size(const struct cli *c, const char *name, uint64_t otherwise, uint64_t min, uint64_t max, uint64_t *out);
+/* Like cli_size(), but the limits, the result and a number without a suffix are in MiB. */
+bool cli_size_in_mib(const struct cli *c, const char *name, uint64_t otherwise, uint64_t min,
+                     uint64_t max, uint64_t *out);
+/* Like cli_number(), for a duration: "90s", "5m". The limits, the result and a number without a
+ * suffix are in units of `unit_ms`. */
+bool cli_duration_in(const struct cli *c, const char *name, uint64_t unit_ms, uint64_t otherwise,
+                     uint64_t min, uint64_t max, uint64_t *out);
+/* Parses --start, if it is given: oldest, latest or a time in the past. Prints a usage error and
+ * returns false if it is invalid. */
+bool cli_start_position(struct cli *c, Sluice__Position *start);
 bool cli_parse_number(const char *text, uint64_t *out);
 /* A time in one of MOMENT_FORMS (client/common/moment.h). May open the loop, for its clock. */
 bool cli_parse_time(struct cli *c, const char *text, uint64_t *ms);
@@ -75,6 +86,22 @@ bool cli_named(struct cli *c, int word, const char *what);
 struct cli_tags { size_t n; Sluice__Tag **list, *infos; char **keys, *text; };
 bool cli_tags(struct cli *c, const char *option, bool values, struct cli_tags *out);
 void cli_tags_free(struct cli_tags *t);
+
+/* former.c: an option's name in an earlier release. A NULL verb matches every command of the noun.
+ * If `value` is not NULL, the former option is a flag that stands for this value. */
+struct cli_former_option {
+    const char *noun, *verb, *name, *current, *value;
+};
+/* Returns NULL if the command has no former option with this name of `len` bytes. */
+const struct cli_former_option *cli_former_find(const struct cli_command *k, const char *name,
+                                                size_t len);
+void cli_former_print_table(void); /* in Markdown */
+
+#define CLI_USAGE_LINE "Usage: sluice [--endpoint HOST:PORT,...] [-o json|text] COMMAND ...\n"
+/* overview.c: prints the command groups. */
+void cli_help_overview(FILE *to);
+/* Prints the commands of a group. Returns false if there is no such group. */
+bool cli_help_group(const char *noun, FILE *to);
 
 /* help.c: all commands; one; its usage alone; everything in Markdown, for the manual ("sluice help manual"). */
 void cli_help_all(FILE *to);

@@ -41,7 +41,7 @@ int cli_failed(struct cli *c, const char *what, int code, enum sluice_outcome ou
         fprintf(stderr, "  %s\n", hint);
     }
     if (outcome == SLUICE_UNKNOWN) {
-        fputs("  It is not known whether it was carried out.\n", stderr);
+        fputs("  The outcome is unknown: the request may have been applied.\n", stderr);
     }
     return outcome == SLUICE_UNKNOWN ? CLI_UNKNOWN : CLI_FAILED;
 }
@@ -61,7 +61,7 @@ static void trouble(void *user, const char *address, const char *why)
         sluice_client_stats(c->client, &stats);
     }
     if (stats.connects == stats.connections_lost) {
-        fprintf(stderr, "sluice: %s: %s; trying again\n", address, why);
+        fprintf(stderr, "sluice: %s: %s; retrying\n", address, why);
     }
 }
 
@@ -89,7 +89,7 @@ bool cli_open(struct cli *c)
     sluice_client_environment(&o);
     int code = sluice_client_open(c->env, &o, &c->client);
     if (code == SLUICE_E_INVALID) {
-        cli_error("the list of endpoints '%s' cannot be read: host:port,host:port,...", c->endpoints);
+        cli_error("invalid endpoint list '%s': expected HOST:PORT,...", c->endpoints);
     }
     return code == 0;
 }
@@ -219,7 +219,7 @@ int cli_describe(struct cli *c, const char *stream, Sluice__StreamReply **reply)
     sluice_assert(status != 0 || *reply != NULL);
     if (status == 0 && (*reply)->stream == NULL) {
         cli_free(*reply);
-        return cli_error("the node's answer names no stream");
+        return cli_error("the node's reply contains no stream");
     }
     return status;
 }
@@ -330,10 +330,13 @@ int cli_reshard(struct cli *c, const Sluice__StreamReshard *m, bool no_wait, Slu
         as_before = reply->stream->status == SLUICE__STREAM_INFO__STATUS__ACTIVE ? as_before + 1 : 0;
         cli_free(reply);
         if (as_before == UNDONE_POLLS) {
-            return cli_error("it was undone: the new shards got no leaders in time. The stream is as before");
+            return cli_error("resharding was rolled back because the new shards did not elect "
+                             "leaders in time. The stream is unchanged");
         }
         if (env_clock_ns(c->env) >= end) {
-            return cli_error("it goes on, but is not over after %d s: see 'sluice cluster status'", WAIT_MS / 1000);
+            return cli_error(
+                "resharding is still in progress after %d s; see 'sluice cluster status'",
+                WAIT_MS / 1000);
         }
         cli_sleep(c, POLL_MS);
         reply = NULL;
@@ -362,7 +365,7 @@ bool cli_time_is_past(struct cli *c, const char *option, uint64_t ms)
     }
     char text[32];
     cli_time_text(ms, text);
-    cli_usage(c, "--%s: %s lies in the future", option, text);
+    cli_usage(c, "--%s: %s is in the future", option, text);
     return false;
 }
 
@@ -371,7 +374,7 @@ bool cli_named(struct cli *c, int word, const char *what)
     if (c->words[word][0] != '\0') {
         return true;
     }
-    cli_usage(c, "%s is empty: a name is needed", what);
+    cli_usage(c, "%s must not be empty", what);
     return false;
 }
 

@@ -8,6 +8,15 @@
 
 enum { COLUMNS = 100, OPTION_WIDTH = 28 };
 
+static const struct {
+    const char *name, *format;
+} value_formats[] = {
+    {"SIZE", "a whole number followed by B, KiB, MiB or GiB, such as 5MiB"},
+    {"DURATION", "a whole number followed by ms, s, m, h, d or w, such as 5m for 5 minutes"},
+    {"TIME", "2026-01-31T12:00:00Z (or +02:00), Unix time in s or ms, or -5m (also s, h, d, w)"},
+    {"POSITION", "oldest, latest or a TIME"},
+};
+
 /* Prints word-wrapped text, starting at column `at`. Continuation lines are indented by `indent`
  * spaces. */
 static void print_wrapped(const char *text, int at, int indent, FILE *to)
@@ -67,26 +76,29 @@ void cli_help_line(const struct cli_command *k, FILE *to)
 
 void cli_help_all(FILE *to)
 {
-    fputs("Usage: sluice [--endpoint HOST:PORT,...] [-o json|text] COMMAND ...\n\n"
-          "  --endpoint LIST   nodes of the cluster (default: $SLUICE_ENDPOINTS, else "
+    fputs(CLI_USAGE_LINE
+          "\n  --endpoint LIST   nodes of the cluster (default: $SLUICE_ENDPOINTS or "
           "127.0.0.1:4570)\n"
-          "  -o FORMAT         text (default) or json\n"
-          "  --help            prints this text, or the help of a command\n"
-          "  --version         prints the version\n\n"
-          "The command uses TLS if $SLUICE_CA names a PEM file with the cluster's certificate "
-          "authorities.\n"
-          "$SLUICE_CERT and $SLUICE_KEY name your certificate and its key, if you log in with "
-          "one.\n\n"
-          "Commands (sluice help COMMAND explains one):\n",
+          "  -o FORMAT         output format: text (default) or json\n"
+          "  --help            show the command groups, or help for a command\n"
+          "  --version         show the version\n\n"
+          "To use TLS, set $SLUICE_CA to a PEM file with the cluster's CA certificates. To "
+          "authenticate with\n"
+          "a client certificate, also set $SLUICE_CERT and $SLUICE_KEY.\n\n"
+          "Commands:\n",
           to);
     for (const struct cli_command *const *k = cli_commands; *k != NULL; k++) {
         cli_help_line(*k, to);
     }
+    fputs("\nValues:\n", to);
+    for (size_t i = 0; i < ARRAY_LEN(value_formats); i++) {
+        fprintf(to, "  %-10s %s\n", value_formats[i].name, value_formats[i].format);
+    }
     fputs("\nExit status:\n"
-          "    0  done\n"
-          "    1  failed\n"
-          "    2  wrong arguments\n"
-          "    3  failed, and it is unknown whether the cluster carried it out\n"
+          "    0  success\n"
+          "    1  failure\n"
+          "    2  invalid arguments\n"
+          "    3  failure with an unknown outcome: the request may have been applied\n"
           "    4  the controller has no leader (cluster status, node list)\n"
           "  130  interrupted\n",
           to);
@@ -103,6 +115,11 @@ static void print_cell(const char *text)
 
 void cli_help_manual(void)
 {
+    puts("## Value formats\n\n| Value | Format |\n|---|---|");
+    for (size_t i = 0; i < ARRAY_LEN(value_formats); i++) {
+        printf("| `%s` | %s |\n", value_formats[i].name, value_formats[i].format);
+    }
+    putchar('\n');
     const char *noun = "";
     for (const struct cli_command *const *k = cli_commands; *k != NULL; k++) {
         char name[64];
@@ -118,11 +135,11 @@ void cli_help_manual(void)
         cli_help_usage(*k, stdout);
         printf("\n%s\n\n", (*k)->summary);
         if (cli_job_has_descriptor(*k)) {
-            printf("Its options are in [job-options.md](job-options.md#%s).\n\n", (*k)->noun);
+            printf("For the options, see [job-options.md](job-options.md#%s).\n\n", (*k)->noun);
             continue;
         }
         for (const struct cli_option *o = (*k)->options; o->name != NULL; o++) {
-            printf("%s| `--%s", o == (*k)->options ? "| option | meaning |\n|---|---|\n" : "",
+            printf("%s| `--%s", o == (*k)->options ? "| Option | Description |\n|---|---|\n" : "",
                    o->name);
             print_cell(o->arg != NULL ? " " : "");
             print_cell(o->arg != NULL ? o->arg : "");
@@ -131,4 +148,13 @@ void cli_help_manual(void)
             puts(o[1].name != NULL ? " |" : " |\n");
         }
     }
+    puts("## Former spellings\n\nThe spellings of earlier releases still work, with their original "
+         "meanings:\n\n"
+         "- `trim-horizon`, `TRIM_HORIZON` and `earliest` mean `oldest`.\n"
+         "- In a size, `k`, `m` and `g` mean KiB, MiB and GiB. A number without a unit is in "
+         "bytes, or in MiB\n  for the `--memory` option of `sql` and `query`.\n"
+         "- A duration without a unit is in seconds, except for `--gather` (milliseconds) and\n"
+         "  `--retention` (hours).\n"
+         "- The following options were renamed.\n");
+    cli_former_print_table();
 }

@@ -96,7 +96,7 @@ static bool head_read(struct http_client *h)
         h->status = (unsigned)strtoul(h->in + 9, NULL, 10); /* ends at the blank or the line's end at the latest */
     }
     if (h->status < 200 || h->status > 999) {
-        http_client_close(h, "the server does not speak HTTP/1.1");
+        http_client_close(h, "the server does not support HTTP/1.1");
         return false;
     }
     const char *length = header(h, "Content-Length"), *connection = header(h, "Connection");
@@ -104,9 +104,9 @@ static bool head_read(struct http_client *h)
     char *end = NULL;
     unsigned long n = length != NULL && length[0] >= '0' && length[0] <= '9' ? strtoul(length, &end, 10) : 0;
     if (end == NULL || *end != '\r') {
-        err_set(why, "an answer with status %u without a Content-Length", h->status);
+        err_set(why, "the response (status %u) has no Content-Length", h->status);
     } else if (n > HTTP_BODY_MAX) {
-        err_set(why, "an answer of %lu bytes", n);
+        err_set(why, "the response is too large (%lu bytes)", n);
     }
     if (why[0] != '\0') {
         http_client_close(h, why);
@@ -157,7 +157,7 @@ static void written(struct env_write *w)
 static void take(struct http_client *h, const void *data, size_t n)
 {
     if (!h->asked) {
-        http_client_close(h, "an answer that was not asked for");
+        http_client_close(h, "the server sent an unsolicited response");
         return;
     }
     if (h->in_n + n + 1 > h->in_cap) {
@@ -173,7 +173,7 @@ static void take(struct http_client *h, const void *data, size_t n)
             return;
         }
         if (end == NULL) {
-            http_client_close(h, "a head without an end");
+            http_client_close(h, "the response headers are not terminated");
             return;
         }
         h->head_n = (size_t)(end - h->in) + 4;
@@ -184,7 +184,7 @@ static void take(struct http_client *h, const void *data, size_t n)
     }
     if (h->in_n > h->head_n + h->body_n) {
         h->head_n = 0;
-        http_client_close(h, "more than an answer");
+        http_client_close(h, "the server sent data after the response");
         return;
     }
     tell_if_whole(h);

@@ -135,52 +135,23 @@ bool cli_parse_number(const char *text, uint64_t *out)
     return true;
 }
 
-static bool number(const struct cli *c, const char *name, const char *digits, uint64_t factor, uint64_t min, uint64_t max, uint64_t *out)
-{
-    if (!cli_parse_number(digits, out) || *out > UINT64_MAX / factor || *out * factor < min || *out * factor > max) {
-        cli_usage(c, "--%s: a number from %llu to %llu is needed, not '%s'", name, (unsigned long long)min, (unsigned long long)max,
-                  cli_value(c, name));
-        return false;
-    }
-    *out *= factor;
-    return true;
-}
-
 bool cli_number(const struct cli *c, const char *name, uint64_t otherwise, uint64_t min, uint64_t max, uint64_t *out)
 {
     const char *text = cli_value(c, name);
     *out = otherwise;
-    return text == NULL || number(c, name, text, 1, min, max, out);
-}
-
-bool cli_size(const struct cli *c, const char *name, uint64_t otherwise, uint64_t min, uint64_t max, uint64_t *out)
-{
-    const char *text = cli_value(c, name);
-    *out = otherwise;
-    if (text == NULL) {
-        return true;
-    }
-    char digits[32];
-    size_t n = strlen(text);
-    uint64_t factor = 1;
-    if (n > 1 && n < sizeof digits) {
-        char last = text[n - 1];
-        factor = last == 'k' || last == 'K' ? 1024 : last == 'm' || last == 'M' ? 1 << 20 : last == 'g' || last == 'G' ? 1 << 30 : 1;
-    }
-    snprintf(digits, sizeof digits, "%.*s", (int)(factor > 1 ? n - 1 : n), text);
-    uint64_t value;
-    if (!cli_parse_number(digits, &value)) {
-        cli_usage(c, "--%s: a size is needed, in bytes or like 64k, 1m or 1g, not '%s'", name, text);
+    if (text != NULL && (!cli_parse_number(text, out) || *out < min || *out > max)) {
+        cli_usage(c, "--%s: expected a number from %llu to %llu, not '%s'", name,
+                  (unsigned long long)min, (unsigned long long)max, text);
         return false;
     }
-    return number(c, name, digits, factor, min, max, out);
+    return true;
 }
 
 /* An empty list is a variable that was not set rather than the wish for the default. */
 static int take_endpoints(struct cli *c, const char *list)
 {
     c->endpoints = list;
-    return list[0] != '\0' ? 0 : cli_usage(c, "--endpoint: host:port,host:port,... is needed, not ''");
+    return list[0] != '\0' ? 0 : cli_usage(c, "--endpoint: expected HOST:PORT,..., not ''");
 }
 
 /* One argument; *i moves on by what was used. 0 or the exit status. */
@@ -195,7 +166,7 @@ static int take_global(struct cli *c, char **argv, int argc, int *i, bool *taken
     bool endpoint = strcmp(a, "--endpoint") == 0, output = strcmp(a, "-o") == 0 || strcmp(a, "--output") == 0;
     if (endpoint || output) {
         if (*i + 1 >= argc) {
-            return cli_usage(c, "%s needs a value", a);
+            return cli_usage(c, "%s requires a value", a);
         }
         value = argv[++*i];
     } else if (strncmp(a, "-o", 2) == 0 && a[2] != '\0') {
@@ -209,7 +180,7 @@ static int take_global(struct cli *c, char **argv, int argc, int *i, bool *taken
         return take_endpoints(c, value);
     } else if (output) {
         if (strcmp(value, "json") != 0 && strcmp(value, "text") != 0 && strcmp(value, "table") != 0 && strcmp(value, "csv") != 0) {
-            return cli_usage(c, "-o: json or text, not '%s'", value);
+            return cli_usage(c, "-o: expected json or text, not '%s'", value);
         }
         c->json = strcmp(value, "json") == 0;
         c->csv = strcmp(value, "csv") == 0;
@@ -232,7 +203,7 @@ static const char *perhaps(const struct cli_nearest *n, char text[160])
 /* For those who name a program to run and forget what stands before it. */
 static const char *before_program(const struct cli_command *k)
 {
-    return strstr(k->words, "[-- ") != NULL ? "; put -- before a command that shall run" : "";
+    return strstr(k->words, "[-- ") != NULL ? "; put -- before the command to run" : "";
 }
 
 static int no_option(const struct cli *c, const char *name, size_t len)
@@ -258,54 +229,42 @@ static int no_command(const struct cli *c, char **words, int n)
         snprintf(known, sizeof known, "%s%s%s", (*k)->noun, (*k)->verb != NULL ? " " : n > 1 ? " " : "", (*k)->verb != NULL ? (*k)->verb : n > 1 ? words[1] : "");
         cli_nearest_offer(&near, known);
     }
-    return cli_usage(c, "no command '%s'%s", wanted, perhaps(&near, text));
+    return cli_usage(c, "unknown command '%s'%s", wanted, perhaps(&near, text));
 }
 
 static int take_option(struct cli *c, char **argv, int argc, int *i)
 {
     const char *name = argv[*i] + 2;
     size_t len = strcspn(name, "=");
-    int at = option_index(c->command, name, len);
+    const struct cli_former_option *former = cli_former_find(c->command, name, len);
+    int at = former != NULL ? option_index(c->command, former->current, strlen(former->current))
+                            : option_index(c->command, name, len);
     if (at < 0) {
         return no_option(c, name, len);
     }
-    bool flag = c->command->options[at].arg == NULL;
+    const char *implied = former != NULL ? former->value : NULL;
+    bool flag = c->command->options[at].arg == NULL || implied != NULL;
     if (flag && name[len] == '=') {
-        return cli_usage(c, "--%.*s takes no value", (int)len, name);
+        return cli_usage(c, "--%.*s does not take a value", (int)len, name);
     }
     if (!flag && name[len] != '=' && *i + 1 >= argc) {
-        return cli_usage(c, "--%s needs a value", name);
+        return cli_usage(c, "--%s requires a value", name);
     }
-    c->values[at] = flag ? "" : name[len] == '=' ? name + len + 1 : argv[++*i];
+    const char *flag_value = implied != NULL ? implied : "";
+    c->values[at] = flag ? flag_value : name[len] == '=' ? name + len + 1 : argv[++*i];
     if (c->n_given == CLI_GIVEN_MAX) {
-        return cli_usage(c, "more than %d options", CLI_GIVEN_MAX);
+        return cli_usage(c, "too many options (the limit is %d)", CLI_GIVEN_MAX);
     }
     c->given[c->n_given].option = at;
     c->given[c->n_given++].value = c->values[at];
     return 0;
 }
 
-/* The commands of a noun. False: there are none. */
-static bool verbs(const char *noun, FILE *to)
-{
-    bool any = false;
-    for (const struct cli_command *const *k = cli_commands; *k != NULL; k++) {
-        if (strcmp((*k)->noun, noun) == 0) {
-            cli_help_line(*k, to);
-            any = true;
-        }
-    }
-    if (any) {
-        fprintf(to, "\n'sluice help %s VERB' explains one.\n", noun);
-    }
-    return any;
-}
-
 static int help(char **words, int n)
 {
     int used;
     if (n == 0) {
-        cli_help_all(stdout);
+        cli_help_overview(stdout);
         return CLI_DONE;
     }
     if (n == 1 && strcmp(words[0], "manual") == 0) {
@@ -320,7 +279,7 @@ static int help(char **words, int n)
         cli_help_command(k, stdout);
         return CLI_DONE;
     }
-    return verbs(words[0], stdout) ? CLI_DONE : no_command(&(struct cli){0}, words, n);
+    return cli_help_group(words[0], stdout) ? CLI_DONE : no_command(&(struct cli){0}, words, n);
 }
 
 /* A variable that is there but empty is taken for absent. */
@@ -359,6 +318,10 @@ int main(int argc, char **argv)
             only_words = true;
         } else if (!only_words && (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)) {
             wants_help = true;
+        } else if (!only_words && strcmp(argv[i], "--all") == 0 &&
+                   (n_words == 0 ? wants_help : n_words == 1 && strcmp(words[0], "help") == 0)) {
+            cli_help_all(stdout);
+            return CLI_DONE;
         } else if (!only_words && strcmp(argv[i], "--version") == 0) {
             puts("sluice " SLUICE_VERSION);
             return CLI_DONE;
@@ -388,16 +351,17 @@ int main(int argc, char **argv)
     }
     if (wants_help || n_words == 0) {
         if (!wants_help) {
-            cli_help_all(stderr);
+            cli_help_overview(stderr);
             return CLI_USAGE;
         }
         return help(words, n_words);
     }
     if (c.command == NULL) {
-        return n_words == 1 && verbs(words[0], stderr) ? CLI_USAGE : no_command(&c, words, n_words);
+        bool group = n_words == 1 && cli_help_group(words[0], stderr);
+        return group ? CLI_USAGE : no_command(&c, words, n_words);
     }
     if (c.csv && c.command != &cli_usage_command) {
-        return cli_usage(&c, "-o csv: only 'sluice usage' has it");
+        return cli_usage(&c, "-o csv is supported only by 'sluice usage'");
     }
     int skip = command_words(c.command, words, n_words);
     for (int i = skip; i < n_words; i++) {
@@ -407,7 +371,7 @@ int main(int argc, char **argv)
         c.words[c.n_words++] = words[i];
     }
     if (c.n_words < c.command->words_min) {
-        return cli_usage(&c, "%s is needed", c.command->words);
+        return cli_usage(&c, "missing argument: expected %s", c.command->words);
     }
     int status = c.command->run(&c);
     cli_close(&c);

@@ -53,11 +53,11 @@ const char *cli_missing(struct cli *c, const char *message, char text[CLI_MISSIN
     snprintf(text, CLI_MISSING_MAX, "%s",
              has_message ? message : sluice_error_text(SLUICE_E_NOT_FOUND));
     if (strcmp(k->noun, "node") == 0 && c->n_words > 0) {
-        snprintf(text, CLI_MISSING_MAX,
-                 "the cluster has no node %s; 'sluice node list' tells which it has", c->words[0]);
+        snprintf(text, CLI_MISSING_MAX, "the cluster has no node %s; see 'sluice node list'",
+                 c->words[0]);
     } else if (strcmp(k->noun, "app") == 0 && c->n_words > 0) {
-        snprintf(text, CLI_MISSING_MAX,
-                 "application '%s' does not exist; 'sluice app list' tells which do", c->words[0]);
+        snprintf(text, CLI_MISSING_MAX, "application '%s' does not exist; see 'sluice app list'",
+                 c->words[0]);
     } else if (is_stream && c->n_words > 0) {
         bool listed = c->client != NULL && offer_streams(c, &near),
              shard = strcmp(k->noun, "shard") == 0 && c->n_words > 1;
@@ -65,13 +65,12 @@ const char *cli_missing(struct cli *c, const char *message, char text[CLI_MISSIN
             snprintf(text, CLI_MISSING_MAX, "stream '%s' does not exist; did you mean '%s'?",
                      c->words[0], near.name);
         } else if (listed && !near.there) {
-            snprintf(text, CLI_MISSING_MAX,
-                     "stream '%s' does not exist; 'sluice stream list' tells which do",
+            snprintf(text, CLI_MISSING_MAX, "stream '%s' does not exist; see 'sluice stream list'",
                      c->words[0]);
         } else if (!has_message && shard) {
             snprintf(text, CLI_MISSING_MAX,
-                     "stream '%s' has no shard %s; 'sluice shard list %s' tells which it has",
-                     c->words[0], c->words[1], c->words[0]);
+                     "stream '%s' has no shard %s; see 'sluice shard list %s'", c->words[0],
+                     c->words[1], c->words[0]);
         } else if (!has_message) {
             snprintf(text, CLI_MISSING_MAX, "stream '%s' does not exist", c->words[0]);
         }

@@ -71,7 +71,10 @@ static void take_tail_before(struct walk *w, const struct audit_line *l)
     const char *after = member(l, ",\"after\":\""), *end = after != NULL ? memchr(after, '"', (size_t)(l->text + l->n - after)) : NULL;
     w->loose = end == NULL || !audit_tail_read(&w->tail, after, (size_t)(end - after));
     if (w->loose) {
-        find(w, w->at, "line %" PRIu64 " does not say what was before it: it was changed, or lines before it were taken out", l->number);
+        find(w, w->at,
+             "line %" PRIu64
+             " does not link to the preceding line: it was modified, or earlier lines were removed",
+             l->number);
     }
 }
 
@@ -81,20 +84,20 @@ static void take_first(struct walk *w, const struct audit_line *l, uint64_t rest
     const char *key = member(l, ",\"key\":\""), *deleted = member(l, ",\"deleted\":"), *trouble = member(l, ",\"trouble\":\"");
     uint8_t is[CRYPT_PUBLIC];
     if (key == NULL || l->text + l->body - key < 2 * CRYPT_PUBLIC || !audit_key_read(is, key, sizeof is * 2) || memcmp(is, w->key, sizeof is) != 0) {
-        find(w, w->at, "line %" PRIu64 " does not begin a file of this node's key", l->number);
+        find(w, w->at, "line %" PRIu64 " is not a valid first line for this node's key", l->number);
     }
     if (deleted != NULL) {
         w->deleted = max_u64(w->deleted, strtoull(deleted, NULL, 10)); /* the tail ends the number at the latest */
     }
     if (trouble != NULL) {
         const char *end = memchr(trouble, '"', (size_t)(l->text + l->n - trouble));
-        find(w, w->at, "the node itself found at its start: %.*s", (int)(end - trouble), trouble);
+        find(w, w->at, "the node reported at startup: %.*s", (int)(end - trouble), trouble);
     }
     if (rest != 0 && member(l, ",\"unfinished\":true") == NULL) {
         char here[AUDIT_FILE_NAME];
         memcpy(here, w->file, sizeof here);
         snprintf(w->file, sizeof w->file, "%s", rest_file);
-        find(w, rest, "stands behind the end of the file: it was put in");
+        find(w, rest, "follows the end of the file: it was inserted");
         memcpy(w->file, here, sizeof here);
     }
 }
@@ -103,7 +106,8 @@ static void take_first(struct walk *w, const struct audit_line *l, uint64_t rest
 static bool take_line(struct walk *w, const struct audit_line *l)
 {
     if (l->number < w->next) {
-        find(w, w->at, "line %" PRIu64 " stands behind line %" PRIu64 ": it was moved, or put in", l->number, w->next - 1);
+        find(w, w->at, "line %" PRIu64 " follows line %" PRIu64 ": it was moved or inserted",
+             l->number, w->next - 1);
         return false;
     }
     if (l->number > w->next + 1) {
@@ -111,7 +115,8 @@ static bool take_line(struct walk *w, const struct audit_line *l)
     } else if (l->number > w->next) {
         find(w, w->at, "line %" PRIu64 " is missing before it", w->next);
     } else if (!w->loose && !audit_line_follows(l, &w->tail)) {
-        find(w, w->at, "line %" PRIu64 " was changed, or the end of the line before it", l->number);
+        find(w, w->at, "line %" PRIu64 " was modified, or the end of the preceding line was",
+             l->number);
     }
     w->loose = false;
     w->next = l->number + 1;
@@ -149,7 +154,10 @@ static void find_forged(struct walk *w, const char *data, size_t n)
         at++;
         if (ok && l.signature != NULL) {
             if (!audit_line_signed(&l, w->key)) {
-                find(w, at, "line %" PRIu64 " is not signed by the node's key: it was written anew, or what stands between it and line %" PRIu64 " of the file", l.number, good);
+                find(w, at,
+                     "line %" PRIu64 " is not signed with the node's key: it was rewritten, or so "
+                                     "was a line between it and line %" PRIu64 " of the file",
+                     l.number, good);
                 return;
             }
             good = at;
@@ -174,7 +182,7 @@ static void walk_file(struct walk *w, const char *name, const char *data, size_t
         if ((!ok && over) || (ok && l.number >= limit)) {
             w->rest_at = w->rest_at != 0 ? w->rest_at : w->at;
         } else if (!ok) {
-            find(w, w->at, "is no line of the log: it was changed, or cut");
+            find(w, w->at, "is not a valid log line: it was modified or truncated");
             w->next++;
             w->loose = true;
         } else {
@@ -193,7 +201,9 @@ static void walk_file(struct walk *w, const char *name, const char *data, size_t
     if (sealed_at != 0 && !audit_line_signed(&sealed, w->key)) {
         find_forged(w, data, n);
     } else if (newest && w->at > 0 && (w->rest_at != 0 || sealed_at < w->at)) {
-        find(w, w->rest_at != 0 ? w->rest_at : sealed_at + 1, "is not finished or signed: it was put in, or the node ended while it wrote it (then its next start says so)");
+        find(w, w->rest_at != 0 ? w->rest_at : sealed_at + 1,
+             "is incomplete or unsigned: it was inserted, or the node stopped while writing it (in "
+             "which case the node reports this at its next start)");
     }
 }
 
@@ -248,7 +258,8 @@ static int read_key(struct walk *w, char err[256])
     }
     free(data);
     if (rc != 0) {
-        snprintf(err, 256, "%.150s is no audit log: cannot read key.pub: %s", w->o->folder, strerror(-rc));
+        snprintf(err, 256, "%.150s is not an audit log: cannot read key.pub: %s", w->o->folder,
+                 strerror(-rc));
     }
     return rc;
 }
@@ -265,14 +276,18 @@ static void check_ends(struct walk *w)
 {
     if (w->n_files > 0 && w->firsts[0] - 1 > w->deleted) {
         audit_file_name(w->file, w->firsts[0]);
-        find(w, 0, "lines up to %" PRIu64 " are missing before this file, and no line says that they were deleted", w->firsts[0] - 1);
+        find(w, 0,
+             "lines up to %" PRIu64
+             " are missing before this file, and their deletion was not logged",
+             w->firsts[0] - 1);
     }
     if (!w->noted) {
         snprintf(w->file, sizeof w->file, "end");
-        find(w, 0, "there is no note of the log's end that the node signed: lines may have been cut off");
+        find(w, 0, "the log has no signed end marker: lines may have been truncated");
     } else if (w->next <= w->end.number) {
         audit_file_name(w->file, w->n_files > 0 ? w->firsts[w->n_files - 1] : 1);
-        find(w, w->at + 1, "the log is cut off: lines %" PRIu64 " to %" PRIu64 " are missing", w->next, w->end.number);
+        find(w, w->at + 1, "the log is truncated: lines %" PRIu64 " to %" PRIu64 " are missing",
+             w->next, w->end.number);
     }
 }
 

@@ -69,28 +69,28 @@ static bool parse_column(const char **p, Sluice__StreamColumns *to, char err[ERR
 {
     const char *at = *p, *end = *at == '"' ? quote_end(at) : at + strcspn(at, " \t\r\n,'\"");
     if (end == NULL || end == at) {
-        return err_fail(err, "a column is wanted at '%.40s', such as id BIGINT", at);
+        return err_fail(err, "expected a column definition such as id BIGINT at '%.40s'", at);
     }
     Sluice__QueryColumn *c = append_column(to);
     c->name = *at == '"' ? copy_unquoted(at, end) : copy_trimmed(at, end);
     at = skip_whitespace(end);
     end = type_end(at);
     if (end == NULL) {
-        return err_fail(err, "the type of column %.60s has a bracket without its partner: %.40s",
-                        c->name, at);
+        return err_fail(err, "the type of column %.60s has an unmatched bracket: %.40s", c->name,
+                        at);
     }
     c->type = copy_trimmed(at, end);
     if (*end == '\'') {
         at = end;
         end = quote_end(at);
         if (end == NULL) {
-            return err_fail(err, "the path of column %.60s has no end: %.40s", c->name, at);
+            return err_fail(err, "the path of column %.60s is not terminated: %.40s", c->name, at);
         }
         c->path = copy_unquoted(at, end);
     }
     *p = skip_whitespace(end);
     return **p == ',' || **p == '\0' ||
-           err_fail(err, "a comma is wanted at '%.40s', behind column %.60s", *p, c->name);
+           err_fail(err, "expected a comma at '%.40s', after column %.60s", *p, c->name);
 }
 
 static bool names_differ(const Sluice__StreamColumns *c, char err[ERR_MAX])
@@ -98,9 +98,7 @@ static bool names_differ(const Sluice__StreamColumns *c, char err[ERR_MAX])
     for (size_t i = 0; i < c->n_columns; i++) {
         for (size_t k = 0; k < i; k++) {
             if (strcasecmp(c->columns[i]->name, c->columns[k]->name) == 0) {
-                return err_fail(err,
-                                "two columns are called %.100s: SQL does not tell upper and lower "
-                                "case apart",
+                return err_fail(err, "duplicate column name %.100s (names are case-insensitive)",
                                 c->columns[i]->name);
             }
         }
@@ -117,7 +115,7 @@ Sluice__StreamColumns *column_text_read(const char *text, char err[ERR_MAX])
     while (ok && more) {
         ok = all->n_columns < QUERY_COLUMNS_MAX
                  ? parse_column(&p, all, err)
-                 : err_fail(err, "at most %d columns are taken", QUERY_COLUMNS_MAX);
+                 : err_fail(err, "too many columns (the limit is %d)", QUERY_COLUMNS_MAX);
         more = *p == ',';
         p = more ? skip_whitespace(p + 1) : p;
     }

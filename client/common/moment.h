@@ -5,8 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define MOMENT_FORMS \
-    "2026-01-31T12:00:00Z or +02:00, seconds or milliseconds since 1970, or -5m (s, m, h, d, w)"
+#define MOMENT_FORMS "2026-01-31T12:00:00Z, Unix time in s or ms, or -5m for 5 minutes ago"
 
 /* Parses a time into ms since the epoch. A date without an offset is UTC. A number is seconds, or
  * milliseconds from 10^11 up. "-5m" is relative to now_ms. Returns false if the text is invalid. */

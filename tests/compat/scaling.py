@@ -307,7 +307,7 @@ def hot_key():
     matches(
         "sluice stream explain names it, too",
         sluice("stream", "explain", "hot"),
-        f"The partition key 'noisy' makes 9[0-9] % of the load of shard {found[0]['shard']}\\.",
+        f"Partition key 'noisy' accounts for 9[0-9]% of the load on shard {found[0]['shard']}\\.",
     )
     alone = until(
         120, lambda: [s["ShardId"] for s in open_shards("hot") if len(set(range_of(s))) == 1]

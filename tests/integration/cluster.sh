@@ -69,7 +69,7 @@ check "an unknown stream: update" exits 1 "$sluice" stream update nothing --rete
 check "an unknown shard" exits 1 "$sluice" get words --shard 77
 check "a file that is not there" exits 1 "$sluice" put words "$work/nowhere"
 check "nobody at the endpoint" exits 1 timeout 60 "$sluice" --endpoint 127.0.0.1:9 stream list
-check "names it and the reason at once" says '^sluice: 127.0.0.1:9: Connection refused: no node is listening at this address; trying again'
+check "names it and the reason at once" says '^sluice: 127.0.0.1:9: Connection refused: no node is listening at this address; retrying'
 check "and at the end" says 'stream list: .*127.0.0.1:9: Connection refused'
 check "an empty list of endpoints is usage" exits 2 "$sluice" --endpoint '' stream list
 check "nobody to put to" exits 1 timeout 30 "$sluice" --endpoint 127.0.0.1:9 put words --timeout 2 <(echo x)

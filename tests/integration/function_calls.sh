@@ -56,7 +56,7 @@ caller=$!
 until_ok 15 grep -qx 100 "$work/calls"
 kill -KILL "${workers[0]}"
 check "the caller of a lost worker hears of it" ends_with 1 10 "$caller"
-check "truly" grep -q 'not known whether it was carried out' "$work/call.100"
+check "truly" grep -q 'The outcome is unknown' "$work/call.100"
 check "it was called once" test "$(grep -cx 100 "$work/calls")" = 1
 worker two
 

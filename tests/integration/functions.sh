@@ -93,7 +93,7 @@ must "it is deleted" exits 0 "$sluice" function delete g
 printf '{"a": "ü"}' | iconv -f UTF-8 -t UTF-16 >"$work/event"
 check "an event may be saved as UTF-16" answers "$work/event" '"a": ?"(ü|\\u00fc)"'
 check "a mistake in it is told before the call" exits 1 "$sluice" function invoke f --event '{"a": 1,}'
-check "that is" says 'mistake in its JSON'
+check "that is" says 'event is not valid JSON'
 
 sed -i 's/return event/return "new"/' "$work/code/app.py"
 touch "$work/code/grüße"

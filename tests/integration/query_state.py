@@ -75,7 +75,7 @@ def options_keep_or_replace_the_engine():
     refused("--engine 2", "update", "a", "--no-close-when-idle")
     sluice("query", "update", "a", "--close-when-idle", copy + " WHERE k > 0")
     check("a new text gets engine 2", describe("a")["engine"] == 2)
-    refused("cannot return", "update", "a", "--engine", "1")
+    refused("cannot be downgraded", "update", "a", "--engine", "1")
     sluice("query", "update", "a", "--no-close-when-idle")
     check("an option can be turned off", describe("a")["close_when_idle"] is False)
 

@@ -18,11 +18,20 @@ unexcused() { grep -vE "$(IFS='|'; echo "${corrected[*]}")"; }
 # ---- released names ------------------------------------------------------------------------------
 export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test AWS_DEFAULT_REGION=us-east-1
 commands() { # PROGRAMS: each command with its options
-    local command
-    "$1/sluice" --help | sed -n '/^Commands/,/^$/s/^  \([a-z0-9]*\( [a-z0-9][a-z0-9-]*\)\{0,2\}\)  .*/\1/p' | while read -r command; do
+    local command all=(help --all)
+    [ "$1" = "$new" ] || all=(--help)
+    "$1/sluice" "${all[@]}" | sed -n '/^Commands/,/^$/s/^  \([a-z0-9]*\( [a-z0-9][a-z0-9-]*\)\{0,2\}\)  .*/\1/p' | while read -r command; do
         # shellcheck disable=SC2086 # words
         "$1/sluice" help $command </dev/null | sed -n "s/^  \(--[a-z0-9-]*\).*/command $command \1/p"
         echo "command $command"
+    done
+    [ "$1" != "$new" ] || accepted_options <"$work/old.names"
+}
+accepted_options() { # reads names, and prints the options that work although the help may omit them
+    local name
+    grep '^command .* --' | while read -r name; do
+        # shellcheck disable=SC2086 # words
+        "$new/sluice" ${name#command } --help --help >/dev/null 2>&1 && echo "$name"
     done
 }
 fields() { # PROTO FILE: prints the native protocol's fields

@@ -28,7 +28,7 @@ is "put, bytes written" '.written_per_byte >= 1'
 runs 0 "$sluice" -o json stream describe a
 runs 0 "$sluice" bench put --records 10 --shards 3 --stream a
 runs 1 "$sluice" bench put --records 10 --shards 12 --stream a
-grep -q "'a' exists and has 3 shards, not 12" "$work/err" || fail "put: another number of shards: $(cat "$work/err")"
+grep -q "'a' already exists with 3 shards, not 12" "$work/err" || fail "put: another number of shards: $(cat "$work/err")"
 runs 0 "$sluice" bench latency --records 200 --rate 1000 --stream a --curve
 is "latency" "$form and .test == \"latency\" and .records == 200 and .rate == 1000"
 is "a curve rises from 0 to 1" '.curve | (.[0][0] == 0) and (.[-1][0] == 1) and (map(.[0]) | . == sort) and (map(.[1]) | . == sort)'
@@ -80,15 +80,15 @@ runs 2 "$sluice" bench growth --from 3 --to 2
 runs 2 "$sluice" bench put --stream a --admin nonsense:
 runs 2 "$sluice" bench scale --shards 0
 runs 2 "$sluice" bench put --seconds 0 --stream a
-grep -q -- '--seconds: a number from 1 to' "$work/err" || fail "put for no time: no reason: $(cat "$work/err")"
+grep -q -- '--duration: expected a duration from 1s to' "$work/err" || fail "put for no time: no reason: $(cat "$work/err")"
 runs 2 "$sluice" bench read --consumers 0 --stream a
-grep -q -- '--consumers: a number from 1 to' "$work/err" || fail "read by nobody: no reason: $(cat "$work/err")"
+grep -q -- '--consumers: expected a number from 1 to' "$work/err" || fail "read by nobody: no reason: $(cat "$work/err")"
 runs 2 "$sluice" bench report
 runs 2 "$sluice" bench
 grep -q '^  bench latency ' "$work/err" || fail "bench alone does not list its verbs: $(cat "$work/err")"
 runs 0 "$sluice" bench put --records 10 --seconds 60 --producers 8 --depth 4 --stream a
 is "no more producers than records under way" '.producers == 4 and .records == 10'
-grep -q 'producers is 4, not 8' "$work/err" && grep -q 'whichever is reached first' "$work/err" || fail "put: it is not told what counts: $(cat "$work/err")"
+grep -q 'using 4 producers instead of 8' "$work/err" && grep -q 'whichever is reached first' "$work/err" || fail "put: it is not told what counts: $(cat "$work/err")"
 runs 2 "$sluice" top --sort colour
 runs 0 "$sluice" bench put --records 10 --stream a --admin 127.0.0.1:9
 is "without metrics the rest is told" "$form and (has(\"server_cpu_s\") | not)"
@@ -104,7 +104,7 @@ for format in json cbor; do
     is "and lies evenly on the shards" 'map(.next - .first) | add == 3310 and min > 1000'
 done
 runs 1 "$sluice" bench put --kinesis "$url" --records 10 --shards 3 --stream k-json
-grep -q "'k-json' exists and has 2 shards, not 3" "$work/err" || fail "kinesis: another number of shards: $(cat "$work/err")"
+grep -q "'k-json' already exists with 2 shards, not 3" "$work/err" || fail "kinesis: another number of shards: $(cat "$work/err")"
 runs 0 "$sluice" bench put --kinesis "$url" --records 1000 --rate 2000 --stream k-json --curve
 is "kinesis, at a rate" "$form and .records == 1000 and .seconds >= 0.4 and .rate == 2000"
 
@@ -146,7 +146,7 @@ grep -q 'Acknowledgement, 1,000/s of 1 KiB' "$page" || fail "report: nothing of 
 for nothing in '' '{}' '{"id":"machine","cores":2}'; do
     printf '%s' "$nothing" >"$work/nothing"
     runs 1 "$sluice" bench report --out "$work/none" --from "$work/nothing"
-    grep -q 'no results' "$work/err" && [ ! -e "$work/none" ] || fail "report: a page of '$nothing': $(cat "$work/err")"
+    grep -q 'no report results' "$work/err" && [ ! -e "$work/none" ] || fail "report: a page of '$nothing': $(cat "$work/err")"
 done
 echo 'no json' >>"$work/lines"
 runs 1 "$sluice" bench report --out "$work/again" --from "$work/lines"
@@ -161,7 +161,7 @@ runs 0 "$sluice" -o json stream describe free
 is "a stream of the bench's own" '.limits == "off"'
 runs 0 "$sluice" stream create limited --shards 1
 runs 0 "$sluice" bench put --records 3000 --record-size 100 --stream limited
-grep -q "limits of stream 'limited' held records back" "$work/err" || fail "limits are not told: $(cat "$work/err")"
+grep -q "stream 'limited' was throttled" "$work/err" || fail "limits are not told: $(cat "$work/err")"
 
 # ---- the scripts of tests/bench ----
 for script in "$root"/tests/bench/*; do

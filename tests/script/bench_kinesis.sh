@@ -97,7 +97,7 @@ says 'InternalFailure: for a reason'
 serve resets
 runs 1 --kinesis "$url" --records 100 --batch 10 --stream s
 is "lost connections" "$form and .errors == 20 and .records == 80 and .rejected == 0 and .unknown == 20"
-says 'ended before the answer'
+says 'closed before the response'
 stored 80
 
 # What was answered in its last moment may not have arrived: what it stored lies between what is surely and what is perhaps there.
@@ -113,10 +113,10 @@ is "nonsense" "$form and .errors == 20 and .unknown == 20"
 serve short
 runs 1 --kinesis "$url" --records 20 --batch 10 --stream s
 is "an answer for fewer records" "$form and .errors == 20 and .records == 0 and .unknown == 20"
-says 'another number of records'
+says 'wrong number of records'
 serve no-length
 runs 1 --kinesis "$url" --records 20 --stream s
-says 'without a Content-Length'
+says 'has no Content-Length'
 
 # The secret of an access key is for nodes that ask for it, through TLS.
 serve good
@@ -139,7 +139,7 @@ says 'self-signed certificate'
 runs 1 --kinesis "https://localhost:$port" --ca "$work/cert" --records 10 --stream s
 says 'hostname mismatch'
 runs 1 --kinesis "https://127.0.0.1:$port" --ca "$work/port" --records 10
-says 'no certificate'
+says 'no CA certificate'
 runs 1 --kinesis "https://127.0.0.1:$port" --ca "$work/nowhere" --records 10
 says 'nowhere'
 
@@ -156,7 +156,7 @@ runs 2 --kinesis http://h --stream 'a"b'
 for only in --cbor '--connections 2' '--batch 3' '--ca file'; do
     # shellcheck disable=SC2086
     runs 2 $only
-    says 'is for --kinesis'
+    says 'requires --kinesis'
 done
 AWS_ACCESS_KEY_ID=a runs 2 --kinesis http://h
 stop

@@ -36,13 +36,13 @@ soon "nothing is behind" 0 behind
 same "it is listed" '["billing",["orders"],1]' "$(app list | jq -c '.[0] | [.name, .streams, .workers]')"
 same "its checkpoints" 300 "$(app leases billing | jq '[.[].checkpoint] | add')"
 status "it is in use" 1 "$sluice" app delete billing
-told "by whom" "has 1 live worker"
+told "by whom" "has 1 live consumer instance"
 
 "$sluice" app reset billing --to trim-horizon 2>/dev/null
 soon "all is read again" 600 read_so_far
 status "from nowhere" 2 "$sluice" app reset billing --to nowhere
 status "from a time to come" 2 "$sluice" app reset billing --to 2999-01-01
-told "the time is named" "2999-01-01T00:00:00Z lies in the future"
+told "the time is named" "2999-01-01T00:00:00Z is in the future"
 status "a new application from a time to come" 2 timeout 30 "$sluice" consume early orders --from 2999-01-01
 same "neither was begun" '["billing"]' "$(app list | jq -c 'map(.name)')"
 
@@ -78,12 +78,12 @@ seq 311 320 | "$sluice" put orders 2>/dev/null
 "$sluice" consume billing orders --gather 0 -- sh -c "echo \$\$ >>'$work/hanging'; exec sleep 600" 2>/dev/null &
 worker=$!
 soon "it is seen that nothing is saved" true stands_still
-"$sluice" app describe billing | grep -q "^still    shard . of orders: its worker .* has saved nothing for" && ok || fail "describe does not say so"
+"$sluice" app describe billing | grep -q "^stalled  shard . of orders: instance .* has not checkpointed for" && ok || fail "describe does not say so"
 same "sluice top has it as well" "billing 1 3 3 true" "$("$sluice" top --count 1 -o json | jq -r '.applications[0] | "\(.application) \(.workers) \(.shards) \(.held) \(.still > 0)"')"
 "$sluice" top --count 1 | grep -q "^billing  *1  *3  *3  *10 " && ok || fail "sluice top has no table of applications: $("$sluice" top --count 1)"
-"$sluice" app lag billing | grep -q "its checkpoint stands still for" && ok || fail "lag does not say so"
+"$sluice" app lag billing | grep -q "stalled: no checkpoint for" && ok || fail "lag does not say so"
 status "a stream that is read stays" 1 "$sluice" stream delete orders
-told "who reads it" "stream 'orders' is read by application 'billing' (1 live worker): end what reads it first, or use --force"
+told "who reads it" "stream 'orders' is read by application 'billing' (1 live instance): delete these readers first, or use --force"
 { kill -9 $worker; wait $worker; } 2>/dev/null
 xargs kill <"$work/hanging"
 status "unless that is wanted" 0 "$sluice" stream delete orders --force

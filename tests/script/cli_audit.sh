@@ -20,7 +20,7 @@ status "no other node is there" 1 "$sluice" node drain 7
 for _ in $(seq 50); do grep -qs "drain node 7" "$log"/*.log && break; sleep 0.1; done # nobody waits for the line of what failed
 status "reading changes nothing" 0 "$sluice" stream list
 status "the running node's log is whole" 0 "$sluice" audit verify "$log"
-told "how much" "lines, from 20.* nothing was changed"
+told "how much" "lines from 20.* nothing was modified"
 status "it is shown" 0 "$sluice" audit show "$log"
 for line in "done *sluice:StartNode" "done *kinesis:CreateStream" "failed *kinesis:CreateStream.*EXISTS" "done *kms:CreateKey" "done *kinesis:DeleteStream" \
     "done *iam:AttachUserPolicy.* policy streams, endpoint team" "failed *sluice:ChangeNode.* drain node 7"; do told "the table" "$line"; done
@@ -65,7 +65,7 @@ os.remove(sys.argv[1] + '/000000000001.log')
 open(sys.argv[1] + '/000000000004.log', 'w').writelines(lines[3:])
 EOF
 status "the beginning is taken out" 1 "$sluice" audit verify "$work/copy"
-told "which is told" "^000000000004.log:1: line 4 does not say what was before it"
+told "which is told" "^000000000004.log:1: line 4 does not link to the preceding line"
 
 # The last flush is gone, and of the two places of the note of the end one takes the other's.
 for place in 0 1; do

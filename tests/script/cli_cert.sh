@@ -91,7 +91,7 @@ status "certificates of the old ones stay good" 0 good "$n" "$d/ca.pem"
 status "also users'" 0 good "$u" "$d/clients-ca.pem"
 status "a third generation has to wait" 1 "$sluice" cert authority "$d" --renew
 status "the old ones are needed still" 1 "$sluice" cert authority "$d" --retire
-told "by whom" "still comes from the older authority"
+told "by whom" "still signed by the old CA"
 status "the node gets one of the new authority" 0 "$sluice" cert node "$d" 7 b.example --if-needed
 status "which is good" 0 good "$n" "$d/ca.pem"
 status "users' certificates are given up" 0 "$sluice" cert authority "$d" --retire --force
@@ -136,7 +136,7 @@ status "a stranger's cannot be revoked" 1 "$sluice" cert revoke "$d" "$work/node
 status "nor an authority" 1 "$sluice" cert revoke "$d" "$d/ca.pem"
 mv "$d/ca.key" "$work/away"
 status "without the authority's key nothing is signed" 1 "$sluice" cert node "$d" 9 h9
-told "and why" "has not the private key"
+told "and why" "does not contain the private key"
 mv "$work/away" "$d/ca.key"
 
 # ---- a server's ----

@@ -61,7 +61,7 @@ status "resumed" 0 "$sluice" delivery resume logs
 status "its connection is in use" 1 "$sluice" connection delete store
 told "by whom" "delivery:logs"
 status "and so is its stream" 1 "$sluice" stream delete orders
-told "by whom" "is read by delivery 'logs': end what reads it first, or use --force"
+told "by whom" "is read by delivery 'logs': delete these readers first, or use --force"
 status "its log" 0 "$sluice" delivery logs logs
 status "direct puts" 0 "$sluice" delivery create direct --to s3://bucket/direct/ --connection store
 soon direct waiting

@@ -27,7 +27,7 @@ stored "has it" " 357 273 277 o n e \n t w o \n "
 for encoding in UTF-16LE UTF-16BE UTF-32LE UTF-32BE; do
     printf '\xef\xbb\xbf\xc3\xa4\n\xf0\x9f\x98\x80' | iconv -f UTF-8 -t $encoding >"$work/wide"
     status "$encoding" 0 "$sluice" put s "$work/wide"
-    told "is told" "as UTF-8"
+    told "is told" "to UTF-8"
     stored "and put as UTF-8" " 303 244 \n 360 237 230 200 \n "
 done
 printf '\xff\xfea' >"$work/half"
@@ -40,7 +40,7 @@ stored "are data" " x 357 273 277 \n 377 376 \n \0 \n "
 # CR LF line endings do not change the partition key.
 printf 'user=ann\r\nuser=ann\n' >"$work/windows"
 status "CR LF" 0 "$sluice" put s --key-regex 'user=(.*)$' "$work/windows"
-told "is told" "--crlf leaves it out"
+told "is told" "--crlf to remove it"
 same "it is in no key" '"key":"ann" "key":"ann"' "$("$sluice" -o json get s | grep -o '"key":"[^"]*"' | tr '\n' ' ' | sed 's/ $//')"
 stored "but in the data" " u s e r = a n n \r \n u s e r = a n n \n "
 status "CR LF ends a line" 0 "$sluice" put s --crlf "$work/windows"
@@ -125,7 +125,7 @@ same "it is counted" yes "$(python3 -c 'import json, sys; print("yes" if json.lo
 "$sluice" stream create part --shards 4 2>/dev/null
 python3 -c 'for i in range(1, 301): print(i, "x" * 100000)' >"$work/numbers"
 status "some lines of many" 1 "$sluice" put part --timeout 1 "$work/numbers"
-told "others behind the first missing one are there" "lines behind it are stored"
+told "others behind the first missing one are there" "later lines were stored"
 "$sluice" stream delete part 2>/dev/null
 "$sluice" stream create part --shards 4 2>/dev/null
 status "the same with --rest" 1 "$sluice" put part --timeout 1 --rest "$work/rest" "$work/numbers"

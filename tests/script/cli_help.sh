@@ -24,9 +24,21 @@ offers() {
     printf '%s\n' "${COMPREPLY[@]}"
 }
 
-mapfile -t commands < <("$sluice" --help | sed -n '/^Commands/,/^$/p' | sed -n 's/^  \([a-z0-9-]*\( [a-z0-9][a-z0-9-]*\)\{0,2\}\)  .*/\1/p')
+mapfile -t commands < <("$sluice" help --all | sed -n '/^Commands/,/^$/p' | sed -n 's/^  \([a-z0-9-]*\( [a-z0-9][a-z0-9-]*\)\{0,2\}\)  .*/\1/p')
 [ "${#commands[@]}" -ge 15 ] || fail "the help lists only ${#commands[@]} commands"
+
+# The overview fits a terminal of 80 x 24, and has exactly the groups of the complete list.
+overview=$("$sluice" --help)
+[ "$(wc -l <<<"$overview")" -lt 24 ] || fail "--help has $(wc -l <<<"$overview") lines"
+[ "$(wc -L <<<"$overview")" -le 80 ] || fail "--help has $(wc -L <<<"$overview") columns"
+groups=$({ cut -c1-40 <<<"$overview"; cut -c41- <<<"$overview"; } | awk '/^  [a-z]/ { print $1 }' | sort)
+[ "$groups" = "$(printf '%s\n' "${commands[@]%% *}" | sort -u)" ] || fail "--help lists the groups: $(xargs <<<"$groups")"
+[ "$("$sluice" --help --all)" = "$("$sluice" help --all)" ] || fail "--help --all is not the complete list"
+
+former='trim.horizon|--[a-z-]+ (BYTES|MIB|MS|S|SECONDS) | [0-9]+[kg][^a-z]'
 for command in "${commands[@]}"; do
+    [ "${command%% *}" = "${group-}" ] || { group=${command%% *}; listed=$("$sluice" "$group" --help); }
+    [[ $command == "$group" || $listed == *"  $command  "* ]] || fail "its group's help lacks '$command'"
     read -r -a names <<<"$command"
     command=${names[*]}
     grep -q "sluice $command" <<<"$plain" || fail "man page: no 'sluice $command'"
@@ -35,6 +47,7 @@ for command in "${commands[@]}"; do
     done
     text=$("$sluice" help $command) || fail "no help for '$command'"
     mapfile -t options < <(sed -n 's/^  \(--[a-z-]*\).*/\1/p' <<<"$text")
+    [[ ! $text =~ $former ]] || fail "help of '$command' shows a former spelling: ${BASH_REMATCH[0]}"
     completed=$(offers $command --)
     for option in "${options[@]}"; do
         grep -q -- "$option" <<<"$plain" || fail "man page: no $option of '$command'"
@@ -57,6 +70,8 @@ completes() {
 completes "as-is lines parquet" delivery create d --format ""
 completes opensearch connection create c --kind o
 completes "oldest latest" mapping create m --start ""
+completes "oldest latest" get s --start ""
+completes --all help --a
 completes --bisect mapping update m --partial --bi
 
 usage() { "$sluice" "$@" >/dev/null 2>&1; [ $? -eq 2 ] || fail "exit status of 'sluice $*' is not 2"; }

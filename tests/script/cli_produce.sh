@@ -41,15 +41,15 @@ same "the bytes come back" 1500 "$("$sluice" get framed --format json | jq -r 's
 status "frames in aggregates" 0 "$sluice" produce framed --frames --aggregate 50k --unanswered 100 < <(python3 "$work/frames.py" 0)
 same "as many records, but fewer stored" "3000 yes" "$("$sluice" get framed --format json --deaggregate | wc -l) $([ "$("$sluice" get framed --format json | wc -l)" -lt 3000 ] && echo yes)"
 status "a cut frame" 1 "$sluice" produce framed --frames < <(python3 "$work/frames.py" 1)
-told "is told" "the input ends within record 1500"
+told "is told" "the input ends in the middle of record 1500"
 status "lengths that cannot be" 1 "$sluice" produce framed --frames <<<"these are lines"
-told "are told" "lengths that no record can have"
+told "are told" "invalid key and data lengths"
 status "frames have keys" 2 "$sluice" produce framed --frames --keyed </dev/null
 
 status "a stream that does not exist" 1 "$sluice" produce nosuch < <(seq 5)
 same "each record is rejected" "5 rejected NOT_FOUND;" "$(words)"
 status "a name that is empty" 2 "$sluice" produce "" < <(seq 5)
-told "is asked for" "STREAM is empty"
+told "is asked for" "STREAM must not be empty"
 status "a record that is too large" 1 "$sluice" produce s < <(echo small; head -c 2000000 /dev/zero | tr '\0' x; echo; echo small)
 same "is rejected among others" "done rejected done" "$(cut -d' ' -f1 "$work/out" | tr '\n' ' ' | sed 's/ $//')"
 
@@ -59,6 +59,6 @@ same "a command whose reader has gone ends" 1 "${PIPESTATUS[1]}"
 
 "$sluice" produce s < <(seq 5) >/dev/full 2>"$work/err"
 same "outcomes that cannot be written" 1 $?
-told "are told" "the outcomes cannot be written: No space left on device"
+told "are told" "cannot write the outcomes: No space left on device"
 
 checked cli_produce

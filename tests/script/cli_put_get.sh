@@ -11,7 +11,7 @@ status "a stream is created" 0 "$sluice" stream create s --shards 4
 status "it exists already" 1 "$sluice" stream create s
 told "which" "exists already (s)"
 status "an unknown stream is told" 1 "$sluice" put nosuch <<<x
-same "nothing was put" "sluice: line 1 is the first not acknowledged: stream 'nosuch' does not exist; 'sluice stream list' tells which do" "$(tail -n 1 "$work/err")"
+same "nothing was put" "sluice: line 1 is the first unacknowledged line: stream 'nosuch' does not exist; see 'sluice stream list'" "$(tail -n 1 "$work/err")"
 
 # What does not exist is named, with the nearest that does.
 "$sluice" stream create orders 2>/dev/null

@@ -131,7 +131,7 @@ first=$tail
 tail_start second s --consumer $consumer
 for _ in $(seq 500); do grep -q waiting "$work/second.err" && break; sleep 0.1; done
 cp "$work/second.err" "$work/err"
-told "it says that it waits" "waiting for its place"
+told "it says that it waits" "waiting to take over"
 echo meanwhile | "$sluice" put s 2>/dev/null
 wait $first
 same "the first one ends" 1 $?

@@ -30,9 +30,9 @@ consume() {
 status "no such stream" 1 "$sluice" consume billing orders
 told "it is named" "stream 'orders': there is no such stream"
 status "no name" 2 "$sluice" consume "" orders
-told "it is asked for" "APPLICATION is empty"
+told "it is asked for" "APPLICATION must not be empty"
 status "no stream's name" 2 "$sluice" consume billing ""
-told "it is asked for" "STREAM is empty"
+told "it is asked for" "STREAM must not be empty"
 status "a format for a protocol that has its own" 2 "$sluice" consume billing orders --protocol multilang --format json -- cat
 status "a stream twice" 1 "$sluice" consume billing orders,orders
 told "that is said" "list of 1 to 100 distinct streams"
@@ -45,7 +45,7 @@ seq 1 900 | "$sluice" put orders 2>/dev/null
 status "no such program" 1 timeout 30 "$sluice" consume other orders -- /nowhere/import
 told "it is told" "cannot start '/nowhere/import'"
 status "a program without --" 2 "$sluice" consume other orders ./import.sh
-told "what is missing is said" "put -- before a command"
+told "what is missing is said" "put -- before the command"
 status "no application was made by that" 1 "$sluice" app describe other
 timeout 60 "$sluice" consume other orders | true
 same "nobody reads any more" 1 "${PIPESTATUS[0]}"
@@ -72,7 +72,7 @@ chmod +x "$work/import"
 consume "$work/imported" 1000 import orders --gather 10 -- "$work/import"
 same "each record is imported once" "$(seq 1 1000)" "$(sort -n "$work/imported")"
 same "the program knows what it works on" "import orders" "$(sort -u "$work/environment")"
-grep -q "/import' ended with status 3" "$work/err" && grep -q 'process_records failed; retrying in' "$work/err" && ok || fail "the failure is not told: $(cat "$work/err")"
+grep -q "/import' exited with status 3" "$work/err" && grep -q 'process_records failed; retrying in' "$work/err" && ok || fail "the failure is not told: $(cat "$work/err")"
 
 # A shard's first batch is small, because the program may be slow.
 consume "$work/sizes" 3 sizes orders -- sh -c "echo \$SLUICE_SHARD \$(wc -l) >>'$work/sizes'"
@@ -164,6 +164,6 @@ pid=$!
 lines "$work/refused" 1 || fail "nothing is said of a program that does not go on"
 kill $pid
 wait $pid
-grep -q "does not go on: 100 of its checkpoints in a row were refused" "$work/refused" && ok || fail "$(cat "$work/refused")"
+grep -q "is not making progress: 100 consecutive checkpoints were rejected" "$work/refused" && ok || fail "$(cat "$work/refused")"
 
 checked "sluice consume"

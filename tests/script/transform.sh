@@ -43,24 +43,24 @@ same "the key is the answer's" 0 "$(sluice get large-orders --format json | jq -
 transform many 400 sluice transform many orders many --format json -- jq -c --unbuffered '[{data}, {data: "two", key: "k"}]'
 same "an array has many" 200 "$(grep -cx two "$work/written")"
 transform late 200 sluice transform late orders late -- sed 's/.*/late/'
-same "a command that gathers its answers works as well" 200 "$(grep -cx late "$work/written")"
-grep -q "'sed' gathers its answers" "$work/err" && ok || fail "it is not told to write each line at once: $(cat "$work/err")"
+same "a command that buffers its output works as well" 200 "$(grep -cx late "$work/written")"
+grep -q "'sed' buffers its output" "$work/err" && ok || fail "it is not told to write each line at once: $(cat "$work/err")"
 
 status "too many answers" 1 timeout 30 sluice transform a1 orders late -- sed -u p
-told "it is told" "must answer each line with exactly one line"
+told "it is told" "write exactly one line per input line"
 status "another answer each time" 1 timeout 30 sluice transform a0 orders late -- awk '{ print NR; fflush() }'
-told "it is told" "the same record always with the same"
+told "it is told" "must be deterministic"
 status "no JSON" 1 timeout 30 sluice transform a2 orders late --format json -- sed -u 's/.*/x/'
-told "it is told" "the answer is not JSON"
+told "it is told" "the output is not valid JSON"
 status "no data" 1 timeout 30 sluice transform a3 orders late --format json -- sed -u 's/.*/{"key":"k"}/'
-told "it is told" 'not an object with "data"'
+told "it is told" 'must be an object with "data"'
 status "no such program" 1 timeout 30 sluice transform a4 orders late -- /nowhere/filter
 told "it is told" "cannot start '/nowhere/filter'"
 status "too few answers" 0 timeout --preserve-status 2 sluice transform a5 orders late -- head -n 5
-told "it is told" "'head' ended with status 0 after 5 of"
-told "and what to do" "an empty one for nothing"
+told "it is told" "'head' exited with status 0 after 5 of"
+told "and what to do" "an empty line to drop a record"
 status "no answer" 0 timeout --preserve-status 4 sluice transform a6 orders late --timeout 1 -- sleep 60
-told "it is told" "'sleep' was ended, since it did not answer for 1 s"
+told "it is told" "'sleep' was terminated because it wrote nothing for 1 s"
 same "none of them has written anything" 200 "$(sluice get late | wc -l)"
 
 status "no target" 1 sluice transform a7 orders nowhere

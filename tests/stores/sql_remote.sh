@@ -82,7 +82,7 @@ PATH=$build:$PATH stories work
 # ---- limits --------------------------------------------------------------------------------------
 endless='SELECT count(*) FROM range(100000000000) a(x) WHERE hash(x) = 1'
 check "rows are cut off" answers 'id 1 2 3' --rows 3 'SELECT id FROM a ORDER BY id'
-check "as is told" grep -q 'more than these 3 rows' "$work/complaint"
+check "as is told" grep -q 'truncated at 3 rows' "$work/complaint"
 check "bytes are, at a row's end" [ "$("$sluice" sql --remote --format csv "SELECT repeat('x', 1000000) AS x FROM range(10)" 2>/dev/null | wc -lc | tr -s ' ')" = ' 7 6000015' ]
 check "one that takes too long ends" exits 1 "$sluice" sql --remote --timeout 1 "$endless"
 check "as is told" says 'took longer than 1 s'

@@ -50,7 +50,9 @@ static int verify(struct cli *c)
         return CLI_FAILED;
     }
     if (key_text != NULL && !take_key(c, key_text, key)) {
-        return cli_error("--key: neither 64 hexadecimal digits nor a file that has them: '%s'", key_text);
+        return cli_error(
+            "--key: expected 64 hexadecimal digits or a file that contains them, not '%s'",
+            key_text);
     }
     struct findings f = {.list = json_array()};
     const struct audit_folder_options o = {.env = c->env, .folder = c->words[0], .key = key_text != NULL ? key : NULL, .finding = add_finding, .arg = &f};
@@ -83,16 +85,27 @@ static int verify(struct cli *c)
     }
     json_decref(f.list);
     if (sum.findings > 0) {
-        return cli_error("the audit log is not as the node wrote it: %llu finding%s in %llu lines", (unsigned long long)sum.findings, sum.findings == 1 ? "" : "s", (unsigned long long)sum.lines);
+        return cli_error("the audit log failed verification: %llu finding%s in %llu lines",
+                         (unsigned long long)sum.findings, sum.findings == 1 ? "" : "s",
+                         (unsigned long long)sum.lines);
     }
-    printf("%llu lines, from %s until %s: nothing was changed, put in or taken out\n", (unsigned long long)sum.lines, sum.from[0] != '\0' ? sum.from : "-", sum.until[0] != '\0' ? sum.until : "-");
+    printf("verified %llu lines from %s to %s: nothing was modified, inserted or removed\n",
+           (unsigned long long)sum.lines, sum.from[0] != '\0' ? sum.from : "-",
+           sum.until[0] != '\0' ? sum.until : "-");
     return CLI_DONE;
 }
 
 const struct cli_command cli_audit_verify = {
-    "audit", "verify", "DIR", 1, 1, "Check that nobody has changed the audit log of a node. DIR is the folder audit in the data folder, or a copy "
-    "of it. The command prints file and line of each change.",
-    {{"key", "KEY", "public key of the node, as 64 digits or a file with them. Use a copy that is kept elsewhere (default: DIR/key.pub)"}},
+    "audit",
+    "verify",
+    "DIR",
+    1,
+    1,
+    "Verify that a node's audit log has not been tampered with. DIR is the audit subdirectory of "
+    "the node's data directory, or a copy of it. Each finding is printed with its file and line.",
+    {{"key", "KEY",
+      "the node's public key, as 64 hexadecimal digits or a file that contains them. Use a copy "
+      "that you store elsewhere (default: DIR/key.pub)"}},
     verify};
 
 /* ---- show ---- */
@@ -157,7 +170,8 @@ static int show(struct cli *c)
     const char *since = cli_value(c, "since");
     uint64_t ms = 0;
     if (since != NULL && !cli_parse_time(c, since, &ms)) {
-        return cli_usage(c, "--since: a time like 2026-01-31T12:00:00Z is needed, not '%s'", since);
+        return cli_usage(c, "--since: expected a time such as 2026-01-31T12:00:00Z, not '%s'",
+                         since);
     }
     if (since != NULL) {
         cli_time_text(ms, s.since);
@@ -173,13 +187,20 @@ static int show(struct cli *c)
         return cli_error("%s", err);
     }
     if (sum.findings > 0) {
-        fprintf(stderr, "sluice: the log may have been changed: sluice audit verify %s\n", c->words[0]);
+        fprintf(stderr, "sluice: the log may have been modified; run 'sluice audit verify %s'\n",
+                c->words[0]);
     }
     return CLI_DONE;
 }
 
 const struct cli_command cli_audit_show = {
-    "audit", "show", "DIR", 1, 1, "Print the audit log of a node. Each line has the time, the outcome, the action, the caller, the resource and "
-    "the reason of a refusal. With -o json the lines are printed unchanged.",
-    {{"since", "TIME", "print only lines from this time on"}, {"denied", NULL, "print only refused requests"}},
+    "audit",
+    "show",
+    "DIR",
+    1,
+    1,
+    "Print a node's audit log. Each line shows the time, outcome, action, caller, resource and, "
+    "for a denied request, the reason. With -o json, the lines are printed as stored.",
+    {{"since", "TIME", "print only entries at or after this time"},
+     {"denied", NULL, "print only denied requests"}},
     show};

@@ -5,7 +5,7 @@
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define KIND(name) SLUICE__ACCESS_CHANGE__KIND__##name
-#define OPTION_ACCOUNT {"account", "DIGITS", "account, 12 digits (default: the cluster's own)"}
+#define OPTION_ACCOUNT {"account", "ID", "12-digit account ID (default: the cluster's account)"}
 
 static char *value(const struct cli *c, const char *option) { return TEXT(cli_value(c, option) != NULL ? cli_value(c, option) : ""); }
 
@@ -60,7 +60,7 @@ static int show(struct cli *c)
         return status;
     }
     if (reply->n_policies == 0) {
-        status = cli_error("the node's answer names no policy");
+        status = cli_error("the node's reply contains no policy");
     } else if (c->json) {
         const Sluice__PolicyInfo *p = reply->policies[0];
         json_t *document = json_loads(p->document, 0, NULL);
@@ -73,7 +73,15 @@ static int show(struct cli *c)
     return status;
 }
 
-const struct cli_command cli_policy_show = {"policy", "show", "NAME", 1, 1, "Print a policy. With -o json the users that have it are listed, too.", {OPTION_ACCOUNT}, show};
+const struct cli_command cli_policy_show = {
+    "policy",
+    "show",
+    "NAME",
+    1,
+    1,
+    "Print a policy. With -o json, the output also lists the users it is attached to.",
+    {OPTION_ACCOUNT},
+    show};
 
 /* ---- changing ---- */
 
@@ -110,7 +118,15 @@ static int set(struct cli *c)
 }
 
 const struct cli_command cli_policy_set = {
-    "policy", "set", "NAME FILE", 2, 2, "Create or replace a policy from a JSON file; - is the standard input. The new text counts at once for all users that have the policy.", {OPTION_ACCOUNT}, set};
+    "policy",
+    "set",
+    "NAME FILE",
+    2,
+    2,
+    "Create or replace a policy. FILE contains the JSON document; use - for standard input. The "
+    "change applies immediately to all users that the policy is attached to.",
+    {OPTION_ACCOUNT},
+    set};
 
 static int delete(struct cli *c)
 {
@@ -119,7 +135,9 @@ static int delete(struct cli *c)
     return change(c, &m, "deleted");
 }
 
-const struct cli_command cli_policy_delete = {"policy", "delete", "NAME", 1, 1, "Delete a policy. It must be attached to nobody.", {OPTION_ACCOUNT}, delete};
+const struct cli_command cli_policy_delete = {
+    "policy",         "delete", "NAME", 1, 1, "Delete a policy. You must detach it first.",
+    {OPTION_ACCOUNT}, delete};
 
 static int move(struct cli *c, Sluice__AccessChange__Kind kind, const char *done)
 {
@@ -128,7 +146,7 @@ static int move(struct cli *c, Sluice__AccessChange__Kind kind, const char *done
     m.user = value(c, "user");
     m.endpoint = value(c, "private-endpoint");
     if ((m.user[0] == '\0') == (m.endpoint[0] == '\0')) {
-        return cli_usage(c, "either --user or --private-endpoint is needed");
+        return cli_usage(c, "either --user or --private-endpoint is required");
     }
     return change(c, &m, done);
 }
@@ -136,6 +154,15 @@ static int move(struct cli *c, Sluice__AccessChange__Kind kind, const char *done
 static int attach(struct cli *c) { return move(c, KIND(ATTACH), "attached"); }
 static int detach(struct cli *c) { return move(c, KIND(DETACH), "detached"); }
 
-#define OPTIONS_TO {"user", "NAME", "name of the user"}, {"private-endpoint", "NAME", "name of a private endpoint, as in the setting private-endpoints. The endpoint serves only what its policies allow"}, OPTION_ACCOUNT
-const struct cli_command cli_policy_attach = {"policy", "attach", "NAME", 1, 1, "Attach a policy to a user or to a private endpoint.", {OPTIONS_TO}, attach};
-const struct cli_command cli_policy_detach = {"policy", "detach", "NAME", 1, 1, "Detach a policy from a user or from a private endpoint.", {OPTIONS_TO}, detach};
+#define OPTIONS_TO \
+    {"user", "NAME", "name of the user"}, \
+        {"private-endpoint", "NAME", \
+         "name of a private endpoint from the private-endpoints setting. The endpoint serves " \
+         "only the requests that its policies allow"}, \
+        OPTION_ACCOUNT
+const struct cli_command cli_policy_attach = {
+    "policy",     "attach", "NAME", 1, 1, "Attach a policy to a user or private endpoint.",
+    {OPTIONS_TO}, attach};
+const struct cli_command cli_policy_detach = {
+    "policy",     "detach", "NAME", 1, 1, "Detach a policy from a user or private endpoint.",
+    {OPTIONS_TO}, detach};

@@ -5,7 +5,7 @@
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define KIND(name) SLUICE__ACCESS_CHANGE__KIND__##name
-#define OPTION_ACCOUNT {"account", "DIGITS", "account, 12 digits (default: the cluster's own)"}
+#define OPTION_ACCOUNT {"account", "ID", "12-digit account ID (default: the cluster's account)"}
 
 static char *account(const struct cli *c) { return TEXT(cli_value(c, "account") != NULL ? cli_value(c, "account") : ""); }
 
@@ -87,7 +87,7 @@ static int fetch(struct cli *c, Sluice__AccessListReply **reply)
     int status = cli_request(c, FRAME_ACCESS_LIST, &m.base, NULL, reply);
     if (status == CLI_DONE && (*reply)->n_users == 0) {
         cli_free(*reply);
-        status = cli_error("the node's answer names no user");
+        status = cli_error("the node's reply contains no user");
     }
     return status;
 }
@@ -108,7 +108,9 @@ static int describe(struct cli *c)
     return CLI_DONE;
 }
 
-const struct cli_command cli_user_describe = {"user", "describe", "NAME", 1, 1, "Show the access keys and policies of a user.", {OPTION_ACCOUNT}, describe};
+const struct cli_command cli_user_describe = {
+    "user",           "describe", "NAME", 1, 1, "Show a user's access keys and policies.",
+    {OPTION_ACCOUNT}, describe};
 
 /* ---- changing ---- */
 
@@ -148,9 +150,25 @@ static int create(struct cli *c) { return change_simply(c, KIND(USER_CREATE), "c
 static int enable(struct cli *c) { return change_simply(c, KIND(USER_ENABLE), "enabled"); }
 static int disable(struct cli *c) { return change_simply(c, KIND(USER_DISABLE), "disabled"); }
 
-const struct cli_command cli_user_create = {"user", "create", "NAME", 1, 1, "Create a user. A new user may do nothing until a policy is attached.", {OPTION_ACCOUNT}, create};
+const struct cli_command cli_user_create = {
+    "user",
+    "create",
+    "NAME",
+    1,
+    1,
+    "Create a user. A new user has no permissions until you attach a policy.",
+    {OPTION_ACCOUNT},
+    create};
 const struct cli_command cli_user_enable = {"user", "enable", "NAME", 1, 1, "Enable a disabled user.", {OPTION_ACCOUNT}, enable};
-const struct cli_command cli_user_disable = {"user", "disable", "NAME", 1, 1, "Disable a user. No access key and no certificate of this user works any more.", {OPTION_ACCOUNT}, disable};
+const struct cli_command cli_user_disable = {
+    "user",
+    "disable",
+    "NAME",
+    1,
+    1,
+    "Disable a user. The user's access keys and certificates stop working.",
+    {OPTION_ACCOUNT},
+    disable};
 
 /* Without his policies the last one goes that could be misused; the user himself last. */
 static int strip(struct cli *c)
@@ -186,7 +204,15 @@ static int delete(struct cli *c)
 }
 
 const struct cli_command cli_user_delete = {
-    "user", "delete", "NAME", 1, 1, "Delete a user. The user must have no access keys and no policies.", {{"force", NULL, "remove access keys and policies first"}, OPTION_ACCOUNT}, delete};
+    "user",
+    "delete",
+    "NAME",
+    1,
+    1,
+    "Delete a user. The user must have no access keys or attached policies.",
+    {{"force", NULL, "delete the user's access keys and detach its policies first"},
+     OPTION_ACCOUNT},
+    delete};
 
 /* ---- access keys ---- */
 
@@ -200,7 +226,7 @@ static int key_create(struct cli *c)
         return status;
     }
     if (reply->key == NULL) {
-        status = cli_error("the node's answer names no access key");
+        status = cli_error("the node's reply contains no access key");
     } else if (c->json) {
         cli_print_json(json_pack("{s:s, s:s, s:s}", "user", c->words[0], "access_key", reply->key->id, "secret", reply->key->secret));
     } else {
@@ -214,7 +240,15 @@ static int key_create(struct cli *c)
 }
 
 const struct cli_command cli_user_key_create = {
-    "user", "key create", "NAME", 1, 1, "Create an access key for a user and print it with its secret. The secret is never shown again. A user can have two access keys.", {OPTION_ACCOUNT}, key_create};
+    "user",
+    "key create",
+    "NAME",
+    1,
+    1,
+    "Create an access key for a user. The key is printed with its secret, which cannot be "
+    "retrieved later. A user can have two access keys.",
+    {OPTION_ACCOUNT},
+    key_create};
 
 static int key_list(struct cli *c)
 {

@@ -104,9 +104,9 @@ int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupCo
             cli_sleep(c, PAUSE_MS);
         }
     }
-    return code == SLUICE_E_OK
-               ? CLI_DONE
-               : cli_failed(c, "the cluster's state", code, sluice_error_outcome(code), err, "");
+    return code == SLUICE_E_OK ? CLI_DONE
+                               : cli_failed(c, "cannot read the cluster's state", code,
+                                            sluice_error_outcome(code), err, "");
 }
 
 /* ---- the file ---- */
@@ -115,23 +115,22 @@ int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupCo
  * make the file unreadable. Prints an error and returns NULL on failure. */
 static char *new_passphrase(struct cli *c)
 {
-    char *once = cli_secret(c, "passphrase-file", "passphrase for the backup (it is not shown)");
+    char *once = cli_secret(c, "passphrase-file", "passphrase for the backup (input is hidden)");
     bool typed = cli_value(c, "passphrase-file") == NULL && c->connection_secret == NULL &&
                  isatty(STDIN_FILENO) == 1;
     if (once != NULL && strlen(once) < PASSPHRASE_MIN) {
-        cli_error(
-            "a passphrase of at least %d characters is needed: in a file (--passphrase-file), "
-            "in " CLI_SECRET_VARIABLE ", or typed at a terminal",
-            PASSPHRASE_MIN);
+        cli_error("a passphrase of at least %d characters is required: use --passphrase-file, "
+                  "set " CLI_SECRET_VARIABLE ", or enter it at a terminal",
+                  PASSPHRASE_MIN);
         cli_forget(once);
         return NULL;
     }
     if (once != NULL && typed) {
-        char *again = cli_secret(c, "passphrase-file", "the same again");
+        char *again = cli_secret(c, "passphrase-file", "repeat the passphrase");
         bool same = again != NULL && strcmp(once, again) == 0;
         cli_forget(again);
         if (!same) {
-            cli_error("these were two different passphrases");
+            cli_error("the passphrases do not match");
             cli_forget(once);
             return NULL;
         }
@@ -165,7 +164,9 @@ static int write_backup(struct cli *c, struct backup_header *h, const struct bac
                                  (json_int_t)content->n_items));
     } else if (ok) {
         printf("%s\n", where);
-        fprintf(stderr, "Only the passphrase opens it. Records are not in it.\n");
+        fprintf(
+            stderr,
+            "The backup can be decrypted only with the passphrase. It does not contain records.\n");
     }
     free(file);
     free(packed);
@@ -186,7 +187,8 @@ static int run_backup(struct cli *c)
     env_random(c->env, random, sizeof random);
     bool ok = backup_begin(&h, random, passphrase, &keys);
     cli_forget(passphrase);
-    int status = ok ? write_backup(c, &h, &keys) : cli_error("no memory for scrypt");
+    int status = ok ? write_backup(c, &h, &keys)
+                    : cli_error("cannot derive the encryption key: not enough memory for scrypt");
     explicit_bzero(&keys, sizeof keys);
     return status;
 }
@@ -197,7 +199,8 @@ const struct cli_command cli_cluster_backup = {
     "TO",
     1,
     1,
-    "Write streams' settings, users, policies, keys, connections, deliveries and functions into an "
-    "encrypted file, without records. TO is a folder, or s3://BUCKET/PREFIX.",
+    "Back up the cluster's metadata to an encrypted file. The backup contains stream settings, "
+    "users, policies, keys, connections, deliveries and functions, but no records. TO is a "
+    "directory or s3://BUCKET/PREFIX.",
     {BACKUP_STORE_OPTIONS},
     run_backup};

@@ -41,12 +41,13 @@ bool backup_read(struct cli *c, const char *from, uint8_t **data, size_t *n,
 #define BACKUP_SUFFIX ".backup"
 #define BACKUP_STORE_OPTIONS \
     {"passphrase-file", "FILE", \
-     "file with the passphrase, - for standard input. Without it: " CLI_SECRET_VARIABLE \
-     " of the environment, or typed at the terminal"}, \
-        {"address", "URL", "of the S3 store (default: AWS_ENDPOINT_URL_S3, else Amazon's)"}, \
-        {"user", "KEY", "its access key (default: AWS_ACCESS_KEY_ID)"}, \
+     "file that contains the passphrase, or - for standard input (default: $" CLI_SECRET_VARIABLE \
+     ", or prompt at the terminal)"}, \
+        {"address", "URL", "S3 endpoint (default: $AWS_ENDPOINT_URL_S3, or Amazon S3)"}, \
+        {"user", "KEY", "S3 access key ID (default: $AWS_ACCESS_KEY_ID)"}, \
     { \
-        "secret-file", "FILE", "file with its secret key (default: AWS_SECRET_ACCESS_KEY)" \
+        "secret-file", "FILE", \
+            "file that contains the S3 secret key (default: $AWS_SECRET_ACCESS_KEY)" \
     }
 
 #endif

@@ -51,8 +51,8 @@ static void add_function_code(struct cli *c, Sluice__BackupContent *to,
         *total += code->size;
         append_code_item(to, o, function, archive, code->size);
     } else {
-        cli_error("the code of function %s is left out: %s", function,
-                  rc == SLUICE_E_TOO_LARGE ? "all code together has more than 1 GiB"
+        cli_error("the code of function %s is omitted from the backup: %s", function,
+                  rc == SLUICE_E_TOO_LARGE ? "the total size of all code exceeds 1 GiB"
                                            : sluice_error_text(rc));
     }
     free(archive);
@@ -125,8 +125,9 @@ int backup_restore_code(struct cli *c, const Sluice__BackupCode *b, char err[ERR
         return rc;
     }
     if (b->archive.len == 0) {
-        return err_code(SLUICE_E_NOT_FOUND, err,
-                        "the backup does not contain it: upload it by 'sluice function update'");
+        return err_code(
+            SLUICE_E_NOT_FOUND, err,
+            "the backup does not contain the code; upload it with 'sluice function update'");
     }
     rc = connect_as(c, b->account, &s);
     if (rc == 0) {

@@ -72,10 +72,10 @@ static const char *read_header(const uint8_t *file, size_t n, struct backup_head
 {
     uint8_t hash[CRYPT_HASH] = {0};
     if (n < MAGIC || memcmp(file, magic, strlen(magic)) != 0) {
-        return "this is no backup of a cluster";
+        return "not a cluster backup";
     }
     if (memcmp(file + strlen(magic), version, strlen(version)) != 0) {
-        return "a newer version of sluice wrote it: use that one";
+        return "the backup was written by a newer version of sluice; use that version";
     }
     if (n >= FILE_OVERHEAD) {
         crypt_hash(&(struct crypt_bytes){file, n - CRYPT_HASH}, 1, hash);
@@ -90,7 +90,7 @@ static const char *read_header(const uint8_t *file, size_t n, struct backup_head
     memcpy(h->random, file + AT_RANDOM, sizeof h->random);
     bool cost_ok = h->cost[0] > 0 && h->cost[0] <= COST_LOG2_N_MAX && h->cost[1] == COST_R &&
                    h->cost[2] > 0 && h->cost[2] <= COST_P_MAX;
-    return cost_ok ? NULL : "the file asks for a cost of scrypt that is out of bounds";
+    return cost_ok ? NULL : "the file's scrypt cost parameter is out of range";
 }
 
 const char *backup_decrypt(const uint8_t *file, size_t n, const char *passphrase,
@@ -102,7 +102,7 @@ const char *backup_decrypt(const uint8_t *file, size_t n, const char *passphrase
         return err;
     }
     if (!make_keys(h, passphrase, keys)) {
-        return "no memory for scrypt";
+        return "not enough memory for scrypt";
     }
     struct crypt_bytes sealed = {file + AT_CONTENT, n - AT_CONTENT - CRYPT_HASH};
     *len = sealed.n - CRYPT_TAG;

@@ -33,7 +33,7 @@ static bool parse_s3_url(const char *url, char bucket[BUCKET], char key[KEY])
     size_t n = (size_t)(slash - name);
     const char *rest = slash + (*slash == '/');
     if (n == 0 || n >= BUCKET || strlen(rest) >= KEY / 2) {
-        cli_error("'%s' is no place in S3: s3://BUCKET/PREFIX is needed", url);
+        cli_error("invalid S3 location '%s': expected s3://BUCKET/PREFIX", url);
         return false;
     }
     memcpy(bucket, name, n);
@@ -67,7 +67,7 @@ static struct s3 *open_s3(struct cli *c)
     };
     struct s3 *s = NULL;
     if (o.user == NULL || o.secret == NULL) {
-        cli_error("S3 needs an access key and its secret: --user and --secret-file, or "
+        cli_error("S3 credentials are required: use --user and --secret-file, or set "
                   "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
     } else if (s3_open(&o, &s, &err) != 0) {
         cli_error("%s: %s", o.address, err);
@@ -144,7 +144,7 @@ static bool read_s3(struct cli *c, const char *from, uint8_t **data, size_t *n,
     }
     if (code == 0 && key[0] == '\0') {
         s3_close(s);
-        cli_error("%s: there is no backup", from);
+        cli_error("%s: no backup found", from);
         return false;
     }
     if (code == 0) {
@@ -216,7 +216,7 @@ static bool find_newest(const char *directory, char where[BACKUP_LOCATION_MAX])
     }
     closedir(d);
     if (newest[0] == '\0') {
-        cli_error("%s: there is no backup", directory);
+        cli_error("%s: no backup found", directory);
         return false;
     }
     snprintf(where, BACKUP_LOCATION_MAX, "%.1000s/%s", directory, newest);
@@ -236,7 +236,7 @@ static bool read_file(const char *from, uint8_t **data, size_t *n, char where[BA
     }
     if (!S_ISREG(s.st_mode) || s.st_size > FILE_MAX) {
         close(fd);
-        cli_error("%s: this is no backup of a cluster", where);
+        cli_error("%s: not a cluster backup", where);
         return false;
     }
     *data = xmalloc((size_t)s.st_size + 1);

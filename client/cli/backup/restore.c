@@ -56,14 +56,15 @@ static bool open_backup(struct restore_context *r)
     char where[BACKUP_LOCATION_MAX];
     uint8_t *file, *content;
     size_t n, len;
-    char *passphrase = cli_secret(r->c, "passphrase-file", "passphrase of the backup");
+    char *passphrase = cli_secret(r->c, "passphrase-file", "passphrase for the backup");
     if (passphrase == NULL || !backup_read(r->c, r->c->words[0], &file, &n, where)) {
         cli_forget(passphrase);
         return false;
     }
     const char *err = backup_decrypt(file, n, passphrase, &r->head, &r->keys, &content, &len);
     if (err != NULL && passphrase[0] == '\0' && strcmp(err, "wrong passphrase") == 0) {
-        err = "no passphrase was given: use --passphrase-file or SLUICE_SECRET, or a terminal";
+        err = "no passphrase was given: use --passphrase-file, set SLUICE_SECRET, or enter it at a "
+              "terminal";
     }
     cli_forget(passphrase);
     if (err == NULL) {
@@ -71,7 +72,7 @@ static bool open_backup(struct restore_context *r)
         cli_hex(&(ProtobufCBinaryData){8, file + n - CRYPT_HASH}, hash);
         snprintf(r->marker, sizeof r->marker, "restore-%.16s", hash);
         Sluice__BackupContent *all = sluice__backup_content__unpack(NULL, len, content);
-        err = all != NULL && load_content(r, all) ? NULL : "its content cannot be read";
+        err = all != NULL && load_content(r, all) ? NULL : "cannot decode the backup's contents";
         cli_free(all);
         free(content);
     }
@@ -106,7 +107,7 @@ static int print_contents(const struct restore_context *r)
                                  "version", r->head.version, "things", all));
         cli_table_free(&t);
     } else {
-        printf("made %s by sluice %s, cluster %s\n\n", made, r->head.version, cluster);
+        printf("created %s by sluice %s, cluster %s\n\n", made, r->head.version, cluster);
         cli_table_print(&t, stdout);
         json_decref(all);
     }
@@ -164,14 +165,14 @@ static int check_empty(struct restore_context *r)
         }
     }
     if (!begun && first[0] != '\0' && has_all_names(r)) {
-        return cli_error("the cluster is not empty: it has every name of this backup, and no "
-                         "unfinished restore of it. There is nothing left to restore");
+        return cli_error("the cluster is not empty: it already has every resource in this backup, "
+                         "and no restore is unfinished. There is nothing left to restore");
     }
     return begun || first[0] == '\0'
                ? CLI_DONE
-               : cli_error("the cluster is not empty: it has %s. A backup is restored into a new "
-                           "cluster, which has no streams, keys, connections, or users but '%s'. "
-                           "Delete these first",
+               : cli_error("the cluster is not empty: it has %s. A backup can be restored only "
+                           "into a cluster with no streams, keys or connections, and no users "
+                           "except '%s'. Delete these first",
                            first, FIRST_USER);
 }
 
@@ -193,7 +194,8 @@ static int box_root(struct restore_context *r)
     explicit_bzero(once, sizeof once);
     cli_free(keys);
     return ok ? CLI_DONE
-              : cli_error("the node that answers cannot take keys now: its vault is not open");
+              : cli_error(
+                    "the responding node cannot accept keys at the moment: its vault is not open");
 }
 
 static int change_marker(struct restore_context *r, Sluice__AccessChange__Kind kind)
@@ -252,7 +254,7 @@ static int check_version(struct restore_context *r)
     int code = restore_item(r, r->own, err);
     if (code == SLUICE_E_INVALID) {
         return cli_error("the cluster refused the restore (%s): upgrade all nodes to the version "
-                         "of this command, then repeat it",
+                         "of this command, then run it again",
                          err);
     }
     return code == SLUICE_E_OK
@@ -271,7 +273,7 @@ static void run_step(struct restore_context *r, struct restore_step *s, json_t *
     }
     const char *reason = err[0] != '\0' ? err : sluice_error_text(code);
     restore_plan_fail(&r->plan, s);
-    cli_error("%s %s of account %s is not restored: %s", s->kind, s->name, s->account, reason);
+    cli_error("%s %s of account %s was not restored: %s", s->kind, s->name, s->account, reason);
     json_array_append_new(failures, json_pack("{s:s, s:s, s:s, s:s}", "kind", s->kind, "name",
                                               s->name, "account", s->account, "reason", reason));
 }
@@ -306,8 +308,8 @@ static int restore_into(struct restore_context *r)
     json_t *failures = json_array();
     size_t steps = run_plan(r, failures), failed = r->plan.n_failed;
     if (failed > 0) {
-        status = cli_error("%zu of %zu things could not be restored. Correct the causes above and "
-                           "repeat the command: it restores only what is missing",
+        status = cli_error("%zu of %zu resources could not be restored. Correct the errors above "
+                           "and run the command again; it restores only what is missing",
                            failed, steps);
     } else {
         status = change_marker(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_DELETE);
@@ -316,7 +318,7 @@ static int restore_into(struct restore_context *r)
         cli_print_json(json_pack("{s:I, s:O}", "restored", (json_int_t)(steps - failed),
                                  "not_restored", failures));
     } else if (status == CLI_DONE) {
-        printf("restored %zu things\n", steps);
+        printf("restored %zu resources\n", steps);
     }
     json_decref(failures);
     return status;
@@ -339,9 +341,9 @@ const struct cli_command cli_cluster_restore = {
     "FROM",
     1,
     1,
-    "Bring back what 'sluice cluster backup' has written, into an empty cluster. FROM is the file, "
-    "or a folder or s3://BUCKET/PREFIX, whose newest one is taken. After an interruption the same "
-    "command goes on.",
-    {{"dry-run", NULL, "only show what the backup has, and when it was made"},
+    "Restore a backup into an empty cluster. FROM is a file written by 'sluice cluster backup', or "
+    "a directory or s3://BUCKET/PREFIX, in which case the newest backup is used. To resume an "
+    "interrupted restore, run the same command again.",
+    {{"dry-run", NULL, "show the backup's contents and creation time without restoring it"},
      BACKUP_STORE_OPTIONS},
     run_restore};

@@ -323,7 +323,7 @@ static bool check_owner(const struct restore_plan *p, const struct restore_plan 
     }
     if (then == NULL || then->user->disabled) {
         err_set(reason,
-                "its owner %s was deleted or disabled, but the cluster has a user of this name: "
+                "its owner %s was deleted or disabled, but the cluster has a user with that name: "
                 "disable that user",
                 owner->user);
         return false;
@@ -332,8 +332,8 @@ static bool check_owner(const struct restore_plan *p, const struct restore_plan 
         return true;
     }
     size_t len = (size_t)snprintf(reason, ERR_MAX,
-                                  "its owner %.64s has other policies than in the backup: disable "
-                                  "that user, or attach exactly these:",
+                                  "its owner %.64s has different policies than in the backup: "
+                                  "disable that user, or attach exactly these:",
                                   owner->user);
     for (size_t i = 0; i < then->user->n_policies && len < ERR_MAX; i++) {
         len += (size_t)snprintf(reason + len, ERR_MAX - len, " %s", then->user->policies[i]);
@@ -372,7 +372,8 @@ bool restore_plan_allows(const struct restore_plan *p, const struct restore_plan
 {
     for (size_t i = 0; i < p->n_failed; i++) {
         if (step_depends_on(s, p->failed[i])) {
-            err_set(reason, "it must wait for %s %s", p->failed[i]->kind, p->failed[i]->name);
+            err_set(reason, "it depends on %s %s, which was not restored", p->failed[i]->kind,
+                    p->failed[i]->name);
             return false;
         }
     }

@@ -56,8 +56,9 @@ int bench_shards_check(const struct bench *b, uint64_t wanted, uint64_t there)
     if (cli_value(b->cli, "shards") == NULL || there == wanted) {
         return 0;
     }
-    return cli_error("bench: the stream '%s' exists and has %llu shards, not %llu. Leave --shards out, or name another stream with --stream", b->stream,
-                     (unsigned long long)there, (unsigned long long)wanted);
+    return cli_error("bench: stream '%s' already exists with %llu shards, not %llu. Omit --shards, "
+                     "or choose another stream with --stream",
+                     b->stream, (unsigned long long)there, (unsigned long long)wanted);
 }
 
 /* A benchmark is to measure the nodes, not the limits of a Kinesis shard. Who may not change the stream measures with them, and is told. */
@@ -71,7 +72,10 @@ static void limits_lift(struct bench *b)
     int code = cli_ask(b->cli, FRAME_STREAM_UPDATE, &m.base, NULL, &reply, message, sizeof message);
     cli_free(reply);
     if (code != 0) {
-        fprintf(stderr, "sluice: bench: the new stream '%s' keeps its throughput limits: %s%s%s\n", b->stream, sluice_error_text(code), message[0] != '\0' ? ": " : "", message);
+        fprintf(
+            stderr,
+            "sluice: bench: cannot remove the throughput limits of the new stream '%s': %s%s%s\n",
+            b->stream, sluice_error_text(code), message[0] != '\0' ? ": " : "", message);
     }
 }
 
@@ -126,7 +130,9 @@ int bench_options(struct bench *b, struct cli *c, const struct bench_defaults *d
     if (!cli_number(c, "records", d->records, 1, 1000000000000, &b->records) || !cli_number(c, "shards", 4, 1, 10000, &b->shards) ||
         !cli_size(c, "record-size", 1024, 0, BATCH_RECORD_BYTES_MAX - BATCH_KEY_MAX, &b->record_size) ||
         !cli_number(c, "producers", 1, 1, BENCH_CLIENTS_MAX, &b->load.n_producers) || !cli_number(c, "depth", d->depth, 1, 100000000, &b->load.depth) ||
-        !optional(c, "rate", 0, 1000000000, &b->load.rate) || !optional(c, "seconds", 1, 86400, &b->load.seconds) ||
+        !optional(c, "rate", 0, 1000000000, &b->load.rate) ||
+        (cli_has(c, "duration") &&
+         !cli_duration_in(c, "duration", UNITS_SECOND_MS, 0, 1, 86400, &b->load.seconds)) ||
         !optional(c, "warmup", 0, 1000000000, &b->warmup) || !optional(c, "consumers", 1, BENCH_CLIENTS_MAX, &b->consumers)) {
         return CLI_USAGE;
     }
@@ -135,12 +141,16 @@ int bench_options(struct bench *b, struct cli *c, const struct bench_defaults *d
     b->compressible = cli_flag(c, "compressible");
     b->curve = cli_flag(c, "curve");
     if (b->load.n_producers > b->load.depth) {
-        fprintf(stderr, "sluice: bench: --producers is %llu, not %llu, as --depth is for all of them together\n", (unsigned long long)b->load.depth,
-                (unsigned long long)b->load.n_producers);
+        fprintf(stderr,
+                "sluice: bench: using %llu producers instead of %llu, because --depth is shared by "
+                "all producers\n",
+                (unsigned long long)b->load.depth, (unsigned long long)b->load.n_producers);
         b->load.n_producers = b->load.depth;
     }
     if (b->load.seconds != 0 && cli_value(c, "records") != NULL) {
-        fputs("sluice: bench: --seconds and --records are given: it ends with whichever is reached first\n", stderr);
+        fputs("sluice: bench: both --duration and --records are set; the run ends at whichever is "
+              "reached first\n",
+              stderr);
     }
     return 0;
 }
@@ -260,12 +270,17 @@ int bench_close(struct bench *b)
         fputs("\r\033[K", stderr);
     }
     if (b->errors > 0) {
-        fprintf(stderr, "sluice: bench: %llu errors, the first: %s\n", (unsigned long long)b->errors, b->first_error);
+        fprintf(stderr, "sluice: bench: %llu errors; first error: %s\n",
+                (unsigned long long)b->errors, b->first_error);
     }
     if (b->throttled) {
-        fprintf(stderr, "sluice: bench: the throughput limits of stream '%s' held records back, so the figures show these limits\n", b->stream);
+        fprintf(stderr,
+                "sluice: bench: stream '%s' was throttled, so the results reflect its throughput "
+                "limits\n",
+                b->stream);
         if (b->cli->client != NULL) { /* through the Kinesis API it may be any server */
-            fprintf(stderr, "'sluice stream update %s --limits off' lifts them.\n", b->stream);
+            fprintf(stderr, "To remove the limits, run 'sluice stream update %s --limits off'.\n",
+                    b->stream);
         }
     }
     print_result(b);

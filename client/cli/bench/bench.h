@@ -74,17 +74,32 @@ struct bench {
 /* Options of the stream and the records, and of the load; the list is ended by {NULL}. */
 /* Their defaults are the kind's own. */
 #define BENCH_OPTIONS_COMMON(records, depth) \
-    {"stream", "NAME", "stream to use; created without throughput limits if it does not exist, but for --kinesis (default bench)"}, {"shards", "N", "shards of a stream that is created (default 4); one that exists must have as many"}, \
-    {"records", "N", "number of records (default " records ")"}, {"record-size", "BYTES", "data of each record, as 1024, 64k or 1m (default 1024)"}, \
-    {"producers", "N", "connections that put records (default 1)"}, {"depth", "N", "most unacknowledged records of all producers together (default " depth "). There are no more producers than that"}, \
-    {"compressible", NULL, "put text that compresses well, not random bytes"}, \
-    {"curve", NULL, "print the whole distribution of latencies, too"}, \
-    {"admin", "LIST", "admin addresses of the nodes, HOST:PORT,... (default: those that the cluster knows)"}
+    {"stream", "NAME", \
+     "stream to use (default bench). A missing stream is created, without throughput limits " \
+     "unless you use --kinesis"}, \
+    {"shards", "N", \
+     "number of shards for a new stream (default 4); must match if the stream exists"}, \
+    {"records", "N", "number of records (default " records ")"}, \
+    {"record-size", "SIZE", "data size of each record, such as 100B or 64KiB (default 1KiB)"}, \
+    {"producers", "N", "number of producer connections (default 1)"}, \
+    {"depth", "N", \
+     "maximum unacknowledged records across all producers (default " depth \
+     "). Also limits the number of producers"}, \
+    {"compressible", NULL, "write compressible text instead of random bytes"}, \
+    {"curve", NULL, "also print the full latency distribution"}, \
+    {"admin", "LIST", \
+     "the nodes' admin addresses, HOST:PORT,... (default: as reported by the cluster)"}
 #define BENCH_OPTIONS_LOAD \
-    {"rate", "N", "records per second of all producers together (default 0: no limit). Latency counts from the time at which a record is due"}, \
-    {"seconds", "S", "put for this time instead of a number of records. With --records, too, it ends with whichever is reached first"}, {"warmup", "N", "records that are put first and do not count"}
+    {"rate", "N", \
+     "total records per second (default 0: no limit). Latency is measured from each record's " \
+     "scheduled send time"}, \
+    {"duration", "DURATION", \
+     "run for this long instead of a fixed number of records. With --records, the run ends " \
+     "at whichever is reached first"}, \
+    {"warmup", "N", "number of records to write before the measurement starts"}
 #define BENCH_OPTIONS_CONSUMERS \
-    {"consumers", "N", "connections that read records (default 1)"}, {"fan-out", NULL, "each consumer reads the whole stream, not a part of its shards"}
+    {"consumers", "N", "number of consumer connections (default 1)"}, \
+    {"fan-out", NULL, "every consumer reads the whole stream instead of a share of the shards"}
 
 struct bench_defaults { const char *test; uint64_t records, depth; };
 /* Reads the options. 0 or the exit status. */

@@ -55,7 +55,7 @@ static bool file_open(struct disk_file *f, const char *dir, int node)
     snprintf(path, sizeof path, "%s/sluice-bench-%d-%d", dir, (int)getpid(), node);
     f->fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (f->fd < 0) {
-        cli_error("bench disk: cannot make '%s': %s", path, strerror(errno));
+        cli_error("bench disk: cannot create '%s': %s", path, strerror(errno));
         return false;
     }
     unlink(path);
@@ -342,25 +342,33 @@ static int disk(struct cli *c)
 {
     uint64_t nodes, seconds, rate;
     const char *dir = cli_value(c, "dir") != NULL ? cli_value(c, "dir") : ".";
-    if (!cli_number(c, "nodes", 3, 1, NODES_MAX, &nodes) || !cli_number(c, "seconds", 3, 1, 600, &seconds) || !cli_number(c, "rate", 0, 0, 1000000, &rate)) {
+    if (!cli_number(c, "nodes", 3, 1, NODES_MAX, &nodes) ||
+        !cli_duration_in(c, "duration", UNITS_SECOND_MS, 3, 1, 600, &seconds) ||
+        !cli_number(c, "rate", 0, 0, 1000000, &rate)) {
         return CLI_USAGE;
     }
     static const struct { size_t size; unsigned depth; } patterns[] = {{4 << 10, 1}, {64 << 10, 8}, {1 << 20, 4}};
     for (size_t i = 0; i < (rate == 0 ? ARRAY_LEN(patterns) : 1); i++) {
         const struct measure m = {.size = patterns[i].size, .depth = rate == 0 ? patterns[i].depth : DEPTH_MAX, .rate = (unsigned)rate, .seconds = (unsigned)seconds, .nodes = (unsigned)nodes, .curve = cli_flag(c, "curve")};
         if (!measure(&m, dir)) {
-            return cli_error("bench disk: a node ended early");
+            return cli_error("bench disk: a replica process exited early");
         }
     }
     return CLI_DONE;
 }
 
 const struct cli_command cli_bench_disk = {
-    "bench", "disk", "", 0, 0,
-    "Measure how fast this machine can make copies durable on a majority of files. No node is needed. The command "
-    "prints a JSON line each for 1 x 4 KiB, 8 x 64 KiB and 4 x 1 MiB in flight. With --rate it measures commits of "
-    "4 KiB at that rate, and latency counts from the time at which a commit is due.",
-    {{"nodes", "N", "number of copies (default 3)"}, {"dir", "DIR", "folder for the files (default: the current one)"}, {"seconds", "S", "time for each measurement (default 3)"},
-     {"rate", "N", "commits of 4 KiB per second"},
-     {"curve", NULL, "print the whole distribution of latencies, too"}},
+    "bench",
+    "disk",
+    "",
+    0,
+    0,
+    "Measure this machine's majority-commit performance. No node is required. The command prints "
+    "one JSON line each for 1 x 4 KiB, 8 x 64 KiB and 4 x 1 MiB in flight. With --rate, it "
+    "measures 4 KiB commits at that rate, with latency measured from each commit's scheduled time.",
+    {{"nodes", "N", "number of replicas (default 3)"},
+     {"dir", "DIR", "directory for the files (default: the current directory)"},
+     {"duration", "DURATION", "length of each measurement (default 3s)"},
+     {"rate", "N", "4 KiB commits per second"},
+     {"curve", NULL, "also print the full latency distribution"}},
     disk};

@@ -65,7 +65,8 @@ int bench_e2e_open(struct bench_e2e *e, struct cli *c, const char *test)
     struct bench *b = &e->b;
     int status = bench_open(b, c, &(struct bench_defaults){.test = test, .records = 100000, .depth = 1024});
     if (status == 0 && b->record_size < BENCH_STAMP) {
-        status = cli_usage(c, "--record-size: at least %d bytes, for the time of sending", BENCH_STAMP);
+        status = cli_usage(
+            c, "--record-size: must be at least %d bytes, to hold the send timestamp", BENCH_STAMP);
     }
     if (status != 0) {
         return status;
@@ -146,7 +147,12 @@ static int e2e(struct cli *c)
 }
 
 const struct cli_command cli_bench_e2e = {
-    "bench", "e2e", "", 0, 0,
-    "Measure how long records take from a producer to a consumer. ack_p50_ms and ack_p99_ms are the latencies of "
-    "their acknowledgements. The last line is JSON.",
-    {BENCH_OPTIONS_COMMON("100000", "1024"), BENCH_OPTIONS_LOAD, BENCH_OPTIONS_CONSUMERS}, e2e};
+    "bench",
+    "e2e",
+    "",
+    0,
+    0,
+    "Measure latency from producer to consumer. ack_p50_ms and ack_p99_ms are the acknowledgement "
+    "latencies of the same records. The last line of output is JSON.",
+    {BENCH_OPTIONS_COMMON("100000", "1024"), BENCH_OPTIONS_LOAD, BENCH_OPTIONS_CONSUMERS},
+    e2e};

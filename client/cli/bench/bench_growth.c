@@ -375,24 +375,26 @@ static int parse_options(struct growth_bench *g, struct cli *c)
     g->plot = cli_value(c, "plot");
     const char *split = cli_value(c, "split");
     if (split != NULL && strcmp(split, "load") != 0 && strcmp(split, "middle") != 0) {
-        return cli_usage(c, "--split: load or middle, not '%s'", split);
+        return cli_usage(c, "--split: expected load or middle, not '%s'", split);
     }
     const char *exponent = cli_value(c, "exponent");
     char *end = NULL;
     g->exponent = exponent != NULL ? strtod(exponent, &end) : 0.8;
     if ((end != NULL && (end == exponent || *end != '\0')) ||
         !(g->exponent >= 0 && g->exponent <= 5)) {
-        return cli_usage(c, "--exponent: a number from 0 to 5, not '%s'", exponent);
+        return cli_usage(c, "--exponent: expected a number from 0 to 5, not '%s'", exponent);
     }
     if (!cli_number(c, "from", 1, 1, 1000, &g->from) ||
         !cli_number(c, "to", 16, g->from, 1000, &g->to) ||
-        !cli_number(c, "every", 30, 1, 3600, &g->every_s) ||
+        !cli_duration_in(c, "every", UNITS_SECOND_MS, 30, 1, 3600, &g->every_s) ||
         !cli_number(c, "keys", 10000, 1, 10000000, &g->keys) ||
         !cli_size(c, "record-size", 1024, GROWTH_STAMP, 1 << 20, &b->record_size)) {
         return CLI_USAGE;
     }
     build_key_distribution(g);
-    return plan_levels(g) ? 0 : cli_usage(c, "that is more than %d records", RECORDS_MAX);
+    return plan_levels(g)
+               ? 0
+               : cli_usage(c, "these options would write more than %d records", RECORDS_MAX);
 }
 
 static int run_growth_command(struct cli *c)
@@ -425,21 +427,19 @@ const struct cli_command cli_bench_growth = {
     "",
     0,
     0,
-    "Show how a stream on demand follows a load that doubles again and again. The stream has "
-    "throughput limits if the nodes' setting limits is not off. Afterwards every record is read "
-    "back. The last line is JSON.",
-    {{"stream", "NAME", "name of a stream that does not exist yet (default bench-growth)"},
-     {"from", "MB", "load at first, in MB/s (default 1)"},
-     {"to", "MB", "load at the end (default 16)"},
-     {"every", "S", "the load doubles every S seconds (default 30)"},
+    "Measure how an on-demand stream scales as its load doubles. The stream has throughput limits "
+    "unless the nodes' limits setting is off. At the end, every record is read back and verified. "
+    "The last line of output is JSON.",
+    {{"stream", "NAME", "name of the stream to create (default bench-growth)"},
+     {"from", "MB", "initial load in MB/s (default 1)"},
+     {"to", "MB", "final load in MB/s (default 16)"},
+     {"every", "DURATION", "interval at which the load doubles (default 30s)"},
      {"keys", "N", "number of partition keys (default 10000)"},
-     {"exponent", "X",
-      "how uneven the keys are: key number N gets a part of the load that goes by 1/N^X (default "
-      "0.8)"},
-     {"record-size", "BYTES", "data of each record (default 1024)"},
-     {"split", "load|middle", "refuse to run if the nodes' setting scaling-border is another one"},
+     {"exponent", "X", "key skew: the load on key N is proportional to 1/N^X (default 0.8)"},
+     {"record-size", "SIZE", "data size of each record (default 1KiB)"},
+     {"split", "load|middle", "run only if the nodes' scaling-border setting has this value"},
      {"plot", "FILE", "write a plot to this SVG file"},
-     {"keep", NULL, "do not delete the stream at the end"},
+     {"keep", NULL, "keep the stream after the run"},
      {"admin", "LIST",
-      "admin addresses of the nodes, HOST:PORT,... (default: those that the cluster knows)"}},
+      "the nodes' admin addresses, HOST:PORT,... (default: as reported by the cluster)"}},
     run_growth_command};

@@ -15,13 +15,13 @@ static void check_record(struct growth_checker *k, const struct batch_record *r)
 {
     struct growth_bench *g = k->g;
     if (r->data_len < GROWTH_STAMP) {
-        bench_errors(&g->b, 1, "the stream holds a record that is not of this run");
+        bench_errors(&g->b, 1, "the stream contains a record that this run did not write");
         return;
     }
     uint64_t i = get_u64(r->data);
     uint32_t key = get_u32(r->data + 8);
     if (i >= g->n_records || key >= g->keys || key != g->records[i].key) {
-        bench_errors(&g->b, 1, "the stream holds a record that is not of this run");
+        bench_errors(&g->b, 1, "the stream contains a record that this run did not write");
         return;
     }
     g->duplicated += g->records[i].seen;
@@ -84,13 +84,13 @@ static void report_violations(struct growth_bench *g)
         g->lost += g->records[i].acked && !g->records[i].seen;
     }
     if (g->lost > 0) {
-        bench_errors(&g->b, g->lost, "acknowledged records are lost");
+        bench_errors(&g->b, g->lost, "acknowledged records were lost");
     }
     if (g->duplicated > 0) {
-        bench_errors(&g->b, g->duplicated, "records are stored twice");
+        bench_errors(&g->b, g->duplicated, "records were stored twice");
     }
     if (g->out_of_order > 0) {
-        bench_errors(&g->b, g->out_of_order, "records of a key are not in the order of their puts");
+        bench_errors(&g->b, g->out_of_order, "records with the same key are out of order");
     }
 }
 

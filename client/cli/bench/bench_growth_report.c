@@ -70,19 +70,20 @@ static void print_level(const struct growth_level *l, const struct level_result 
     char ms[32];
     printf("%g MB/s: ", l->mb_per_s);
     if (o->throttled == 0) {
-        printf("no record was throttled");
+        printf("no records were throttled");
     } else {
         printf("%llu of %llu records were throttled, ", (unsigned long long)o->throttled,
                (unsigned long long)o->records);
-        printf(o->recovered ? "none after %u s" : "to the end of this load (%u s)", o->last);
+        printf(o->recovered ? "none after %u s" : "until the end of this load step (%u s)",
+               o->last);
     }
-    printf("; 99 %% were acknowledged within %s ms; %u shards at the end.\n",
+    printf("; p99 acknowledgement latency %s ms; %u shards at the end.\n",
            chart_number((double)histogram_quantile(&l->latency, 0.99) / 1e6, ms), o->shards);
     if (l->hot_keys > 0) {
-        printf(l->hot_keys == 1 ? "  %u key alone exceeds a shard: "
-                                : "  %u keys exceed a shard, each alone: ",
+        printf(l->hot_keys == 1 ? "  %u key exceeds the capacity of a shard: "
+                                : "  %u keys each exceed the capacity of a shard: ",
                l->hot_keys);
-        printf("%llu more records were throttled for that.\n", (unsigned long long)o->hot);
+        printf("%llu more records were throttled as a result.\n", (unsigned long long)o->hot);
     }
 }
 
@@ -101,10 +102,10 @@ void growth_print_summary(struct growth_bench *g)
         }
     }
     if (!b->cli->json) {
-        printf("%u splits where the %s, %u merges. Of %llu acknowledged records %llu were lost, "
-               "%llu stored twice, %llu out of their key's order.\n",
-               g->splits, g->split_middle ? "range halves" : "load halves", g->merges,
-               (unsigned long long)b->load.acked, (unsigned long long)g->lost,
+        printf("%u splits at the %s, %u merges. Of %llu acknowledged records, %llu were lost, %llu "
+               "were duplicated and %llu were out of per-key order.\n",
+               g->splits, g->split_middle ? "middle of the key range" : "median of the load",
+               g->merges, (unsigned long long)b->load.acked, (unsigned long long)g->lost,
                (unsigned long long)g->duplicated, (unsigned long long)g->out_of_order);
     }
     b->more = json_pack(
@@ -174,7 +175,7 @@ int growth_plot(const struct growth_bench *g)
             "<rect class=\"bg\" width=\"100%%\" height=\"100%%\" rx=\"8\"/>\n",
             PLOT_WIDTH, 2 * PLOT_HEIGHT, style);
     write_panel(to, 0,
-                &(struct chart_lines){.title = "A load that doubles, and the shards of its stream",
+                &(struct chart_lines){.title = "Shard count as the load doubles",
                                       .x_label = "seconds",
                                       .y_label = "MB/s, shards",
                                       .y_scale = CHART_LOG,
@@ -184,13 +185,13 @@ int growth_plot(const struct growth_bench *g)
                                                  {"open shards", n, v, v + 4 * n, false}},
                                       .n_series = 4});
     write_panel(to, PLOT_HEIGHT,
-                &(struct chart_lines){
-                    .title = "Records that a limit held back",
-                    .x_label = "seconds",
-                    .y_label = "records/s",
-                    .series = {{"throttled", n, v, v + 5 * n, false},
-                               {"of keys that alone exceed a shard", n, v, v + 6 * n, false}},
-                    .n_series = hot ? 2 : 1});
+                &(struct chart_lines){.title = "Throttled records",
+                                      .x_label = "seconds",
+                                      .y_label = "records/s",
+                                      .series = {{"throttled", n, v, v + 5 * n, false},
+                                                 {"from keys that exceed a shard's capacity", n, v,
+                                                  v + 6 * n, false}},
+                                      .n_series = hot ? 2 : 1});
     fputs("</svg>\n", to);
     free(v);
     bool written = ferror(to) == 0;

@@ -14,13 +14,16 @@ static int places_read(struct kinesis_bench *k, struct cli *c)
 {
     const char *list = cli_value(c, "kinesis"), *access_key = c->access_key, *secret = c->secret_key;
     if ((access_key == NULL) != (secret == NULL)) {
-        return cli_usage(c, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: both or none");
+        return cli_usage(c, "set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither");
     }
     for (const char *p = list; *p != '\0'; k->n_places++) {
         size_t n = strcspn(p, ",");
         struct kinesis_place *place = &k->places[k->n_places];
         if (k->n_places == KINESIS_URLS_MAX || !http_url_parse(p, n, &place->url)) {
-            return cli_usage(c, "--kinesis: http://HOST:PORT or https://HOST:PORT is needed, up to %d of them separated by commas, not '%s'", KINESIS_URLS_MAX, list);
+            return cli_usage(c,
+                             "--kinesis: expected up to %d comma-separated URLs (http://HOST:PORT "
+                             "or https://HOST:PORT), not '%s'",
+                             KINESIS_URLS_MAX, list);
         }
         if (!kinesis_signer_init(&place->signer, access_key != NULL ? access_key : "sluice", secret != NULL ? secret : "sluice", c->region != NULL ? c->region : "us-east-1",
                                  place->url.authority)) {
@@ -28,13 +31,16 @@ static int places_read(struct kinesis_bench *k, struct cli *c)
         }
         p += n + (p[n] == ',');
     }
-    return k->n_places > 0 ? 0 : cli_usage(c, "--kinesis: http://HOST:PORT or https://HOST:PORT is needed, not ''");
+    return k->n_places > 0
+               ? 0
+               : cli_usage(c, "--kinesis: expected http://HOST:PORT or https://HOST:PORT, not ''");
 }
 
 static int options_read(struct kinesis_bench *k, struct cli *c)
 {
     if (cli_value(c, "producers") != NULL || cli_value(c, "depth") != NULL) {
-        return cli_usage(c, "with --kinesis, --connections and --batch say how much is under way, not --producers and --depth");
+        return cli_usage(c, "with --kinesis, set the concurrency with --connections and --batch "
+                            "instead of --producers and --depth");
     }
     int status = bench_options(&k->b, c, &(struct bench_defaults){.test = "put", .records = 200000, .depth = 1});
     uint64_t fit = max_u64(1, min_u64(KINESIS_RECORDS_MAX, BODY_DEFAULT / (k->b.record_size + BENCH_KEY)));
@@ -42,11 +48,14 @@ static int options_read(struct kinesis_bench *k, struct cli *c)
         return CLI_USAGE;
     }
     if (k->batch * (k->b.record_size + BENCH_KEY) > BODY_MAX) {
-        return cli_usage(c, "--batch: %llu records of %llu bytes and a key are more than a request may hold, 10 MiB", (unsigned long long)k->batch,
-                         (unsigned long long)k->b.record_size);
+        return cli_usage(c,
+                         "--batch: %llu records of %llu bytes plus their keys exceed the request "
+                         "limit of 10 MiB",
+                         (unsigned long long)k->batch, (unsigned long long)k->b.record_size);
     }
     if (strlen(k->b.stream) > STREAM_NAME_MAX || k->b.stream[strspn(k->b.stream, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-")] != '\0') {
-        return cli_usage(c, "--stream: up to %d letters, digits, '_', '.' and '-'", STREAM_NAME_MAX);
+        return cli_usage(c, "--stream: expected up to %d letters, digits, '_', '.' or '-'",
+                         STREAM_NAME_MAX);
     }
     k->cbor = cli_flag(c, "cbor");
     k->b.load.n_producers = k->n_connections;

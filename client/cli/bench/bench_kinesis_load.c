@@ -53,7 +53,8 @@ static void outcome(void *user, size_t i, const struct kinesis_outcome *o)
     } else if (o->code[0] != '\0' && strcmp(o->code, "InternalFailure") != 0) {
         failed(k, 1, &k->rejected, o->code, o->message);
     } else {
-        failed(k, 1, &k->unknown, o->code[0] != '\0' ? o->code : "an answer says nothing of a record", o->message);
+        failed(k, 1, &k->unknown,
+               o->code[0] != '\0' ? o->code : "a response has no result for a record", o->message);
     }
 }
 
@@ -183,7 +184,8 @@ static void records_answered(struct kinesis_connection *c, const struct http_ans
     if (a->status == 200) {
         c->n_throttled = 0;
         if (!kinesis_outcomes_read(k->cbor, a->body, a->n, c->n, outcome, c)) {
-            all_failed(c, &k->unknown, "an answer cannot be read, or tells of another number of records", "");
+            all_failed(c, &k->unknown, "a response is malformed or has the wrong number of records",
+                       "");
             return;
         }
         c->n = c->n_throttled;
@@ -231,7 +233,7 @@ static void given_up(struct kinesis_connection *c)
     struct kinesis_bench *k = c->k;
     c->state = KINESIS_GIVEN_UP;
     if (c->n > 0) {
-        all_failed(c, &k->rejected, "throttled, then no connection", k->trouble);
+        all_failed(c, &k->rejected, "throttled, then disconnected", k->trouble);
     }
     k->n_given_up++;
     if (c->calling) {
@@ -265,7 +267,7 @@ static void on_gone(struct http_client *h, const char *why)
     k->n_up -= c->state != KINESIS_DOWN;
     down(c, why);
     if (waited && c->n > 0) {
-        all_failed(c, &k->unknown, "a connection ended before the answer", k->trouble);
+        all_failed(c, &k->unknown, "a connection closed before the response", k->trouble);
     }
     if (k->b.load.closing || c->calling) {
         env_stop(k->b.cli->env);
@@ -311,7 +313,7 @@ static void timer(struct env_timer *t)
     } else if (c->state == KINESIS_PAUSED) {
         send_records(c);
     } else if (c->state == KINESIS_WAITING) {
-        http_client_close(&c->http, "no answer for 30 s");
+        http_client_close(&c->http, "no response for 30 s");
     }
 }
 

@@ -143,13 +143,12 @@ const struct cli_command cli_bench_publish = {
     "",
     0,
     0,
-    "Compare a publisher, which takes records from any thread, with puts on a loop. Both put the "
-    "same "
-    "records in turn. publish_to_put is the ratio of their throughputs, and accepted_records_per_s "
-    "is "
-    "how fast the publisher took the records over: medians of the rounds. The last line is JSON.",
+    "Compare the thread-safe publisher with puts on an event loop. The two take turns writing the "
+    "same records. publish_to_put is the ratio of their throughputs, and accepted_records_per_s is "
+    "the rate at which the publisher accepted records; both are medians over the rounds. The last "
+    "line of output is JSON.",
     {BENCH_OPTIONS_COMMON("1000000", "100000"),
-     {"rounds", "N", "how often each puts the records (default 5)"},
-     {"aggregate", "BYTES", "pack records into aggregates of up to so many bytes (default 0: no)"},
-     {"futures", NULL, "ask for the outcome of each record"}},
+     {"rounds", "N", "number of rounds (default 5)"},
+     {"aggregate", "SIZE", "aggregate records up to this size (default 0: no aggregation)"},
+     {"futures", NULL, "request the outcome of each record"}},
     run_publish_command};

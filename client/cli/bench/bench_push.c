@@ -37,7 +37,7 @@ static int register_all(struct push_bench *p)
         }
         if (reply->consumer == NULL) {
             cli_free(reply);
-            return cli_error("the node's answer names no consumer");
+            return cli_error("the node's reply contains no consumer");
         }
         c->ids[c->n] = reply->consumer->id;
         c->map_version = reply->map_version;
@@ -116,12 +116,19 @@ static int push(struct cli *c)
 }
 
 const struct cli_command cli_bench_push = {
-    "bench", "push", "", 0, 0,
-    "Measure how long records take from a producer to registered consumers. Each consumer gets every record. The "
-    "command registers the consumers for this run. ack_p50_ms, ack_p99_ms and ack_p999_ms are the latencies of the "
-    "acknowledgements; mb_per_s is the throughput of all consumers together. The last line is JSON.",
-    {BENCH_OPTIONS_COMMON("100000", "1024"), BENCH_OPTIONS_LOAD,
-     {"consumers", "N", "registered consumers, each with a connection of its own (default 1)"},
-     {"credit", "BYTES", "most bytes on their way to a subscription (default 1m)"},
-     {"backlog", NULL, "put everything before the consumers begin, to measure only their throughput"}},
+    "bench",
+    "push",
+    "",
+    0,
+    0,
+    "Measure latency from producer to registered consumers. The consumers are registered for this "
+    "run, and each receives every record. ack_p50_ms, ack_p99_ms and ack_p999_ms are "
+    "acknowledgement latencies; mb_per_s is the combined throughput of all consumers. The last "
+    "line of output is JSON.",
+    {BENCH_OPTIONS_COMMON("100000", "1024"),
+     BENCH_OPTIONS_LOAD,
+     {"consumers", "N", "number of registered consumers, each with its own connection (default 1)"},
+     {"credit", "SIZE", "maximum data in flight per subscription (default 1MiB)"},
+     {"backlog", NULL,
+      "write all records before the consumers start, to measure only read throughput"}},
     push};

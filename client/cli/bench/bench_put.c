@@ -30,7 +30,7 @@ static int put(struct cli *c)
     static const char *const only[] = {"cbor", "connections", "batch", "ca"};
     for (size_t i = 0; i < ARRAY_LEN(only); i++) {
         if (cli_value(c, only[i]) != NULL) {
-            return cli_usage(c, "--%s is for --kinesis", only[i]);
+            return cli_usage(c, "--%s requires --kinesis", only[i]);
         }
     }
     return run_load(c, &(struct bench_defaults){.test = "put", .records = 200000, .depth = 4096});
@@ -43,14 +43,31 @@ static int latency(struct cli *c)
 }
 
 const struct cli_command cli_bench_put = {
-    "bench", "put", "", 0, 0, "Measure how fast records are acknowledged. The last line is JSON.", 
-    {BENCH_OPTIONS_COMMON("200000", "4096"), BENCH_OPTIONS_LOAD, {"kinesis", "URL,...", "put records with PutRecords to Kinesis endpoints at these URLs"},
-     {"cbor", NULL, "with --kinesis: CBOR instead of JSON"},
-     {"connections", "N", "with --kinesis: number of connections, each with one request at a time (default 1)"},
-     {"batch", "N", "with --kinesis: records per request (default 500, or fewer if they exceed 5 MiB)"},
-     {"ca", "FILE", "with --kinesis: PEM file of trusted certificate authorities (default: $AWS_CA_BUNDLE, or those of the system)"}},
+    "bench",
+    "put",
+    "",
+    0,
+    0,
+    "Measure write throughput. The last line of output is JSON.",
+    {BENCH_OPTIONS_COMMON("200000", "4096"),
+     BENCH_OPTIONS_LOAD,
+     {"kinesis", "URL,...", "write with PutRecords to the Kinesis endpoints at these URLs"},
+     {"cbor", NULL, "with --kinesis: use CBOR instead of JSON"},
+     {"connections", "N",
+      "with --kinesis: number of connections, each with one request at a time (default 1)"},
+     {"batch", "N",
+      "with --kinesis: records per request (default 500, or fewer if they exceed 5 MiB)"},
+     {"ca", "FILE",
+      "with --kinesis: PEM file of trusted CA certificates (default: $AWS_CA_BUNDLE, or the system "
+      "trust store)"}},
     put};
 const struct cli_command cli_bench_latency = {
-    "bench", "latency", "", 0, 0,
-    "Measure how long a record takes to be acknowledged. Without --rate there is one record at a time, with it a steady flow. The last line is JSON.",
-    {BENCH_OPTIONS_COMMON("2000", "1, with --rate 4096"), BENCH_OPTIONS_LOAD}, latency};
+    "bench",
+    "latency",
+    "",
+    0,
+    0,
+    "Measure acknowledgement latency. Records are sent one at a time, or at a steady rate with "
+    "--rate. The last line of output is JSON.",
+    {BENCH_OPTIONS_COMMON("2000", "1, or 4096 with --rate"), BENCH_OPTIONS_LOAD},
+    latency};

@@ -93,7 +93,7 @@ static int read_bench(struct cli *c)
         return status;
     }
     if (have < b->records) { /* too little to read: that much is put first, and not measured */
-        fprintf(stderr, "putting %llu records first\n", (unsigned long long)(b->records - have));
+        fprintf(stderr, "writing %llu records first\n", (unsigned long long)(b->records - have));
         bench_load_quietly(b, b->records - have);
     }
     if (b->errors == 0) {
@@ -106,9 +106,17 @@ static int read_bench(struct cli *c)
 }
 
 const struct cli_command cli_bench_read = {
-    "bench", "read", "", 0, 0,
-    "Measure how fast a stream is read. The command first puts records that are missing, and then reads from the "
-    "trim horizon. The percentiles are of the time between two deliveries of a shard. The last line is JSON.",
-    {BENCH_OPTIONS_COMMON("200000", "4096"), BENCH_OPTIONS_CONSUMERS,
-     {"rate", "N", "records per second that are put meanwhile (default 0: none). ack_p50_ms and ack_p99_ms are the latencies of their acknowledgements"}},
+    "bench",
+    "read",
+    "",
+    0,
+    0,
+    "Measure read throughput. The command first writes any missing records, and then reads from "
+    "the oldest record. The percentiles describe the time between two batches from a shard. The "
+    "last line of output is JSON.",
+    {BENCH_OPTIONS_COMMON("200000", "4096"),
+     BENCH_OPTIONS_CONSUMERS,
+     {"rate", "N",
+      "records per second to write during the read (default 0: none). ack_p50_ms and ack_p99_ms "
+      "are their acknowledgement latencies"}},
     read_bench};

@@ -104,7 +104,8 @@ int bench_readers_open(struct bench *b, struct bench_reading *g, const struct sl
         const Sluice__ShardInfo *shard = stream->shards[i % stream->n_shards];
         const struct sluice_position end = {.kind = SLUICE_AT_OFFSET, .offset = shard->end_offset};
         if (from == NULL && shard->end_offset == CLI_NO_OFFSET) {
-            status = cli_error("bench: it is not known where shard %u of '%s' ends", shard->shard, b->stream);
+            status = cli_error("bench: cannot determine the end of shard %u of '%s'", shard->shard,
+                               b->stream);
             continue;
         }
         int code = open_one(b, g, r, shard->shard, from != NULL ? from : &end, follow);

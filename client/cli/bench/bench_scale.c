@@ -179,7 +179,8 @@ static int scale(struct cli *c)
     struct scale s = {0};
     struct bench *b = &s.b;
     *b = (struct bench){.cli = c, .test = "scale", .stream = cli_value(c, "stream") != NULL ? cli_value(c, "stream") : "bench-scale", .record_size = 1, .no_cost = true};
-    if (!cli_number(c, "shards", 1000, 1, 10000, &b->shards) || !cli_number(c, "seconds", 5, 1, 3600, &s.idle_s)) {
+    if (!cli_number(c, "shards", 1000, 1, 10000, &b->shards) ||
+        !cli_duration_in(c, "duration", UNITS_SECOND_MS, 5, 1, 3600, &s.idle_s)) {
         return CLI_USAGE;
     }
     if (!cli_open(c)) {
@@ -202,9 +203,16 @@ static int scale(struct cli *c)
 }
 
 const struct cli_command cli_bench_scale = {
-    "bench", "scale", "", 0, 0,
-    "Measure how long a stream of many shards takes until it is ready, and what its nodes use while it is idle. The last line is JSON.",
-    {{"stream", "NAME", "name of a stream that does not exist yet (default bench-scale)"}, {"shards", "N", "number of shards (default 1000)"},
-     {"seconds", "S", "time for which the idle nodes are watched (default 5)"}, {"keep", NULL, "do not delete the stream at the end"},
-     {"admin", "LIST", "admin addresses of the nodes, HOST:PORT,... (default: those that the cluster knows)"}},
+    "bench",
+    "scale",
+    "",
+    0,
+    0,
+    "Measure the startup time and idle cost of many shards. The last line of output is JSON.",
+    {{"stream", "NAME", "name of the stream to create (default bench-scale)"},
+     {"shards", "N", "number of shards (default 1000)"},
+     {"duration", "DURATION", "how long to observe the idle nodes (default 5s)"},
+     {"keep", NULL, "keep the stream after the run"},
+     {"admin", "LIST",
+      "the nodes' admin addresses, HOST:PORT,... (default: as reported by the cluster)"}},
     scale};

@@ -236,7 +236,7 @@ static bool all_known(const struct report *r)
             i++;
         }
         if (i == report_tests_n) {
-            fprintf(stderr, "sluice: bench report: there is no run '%.*s'. There are:", (int)n, p);
+            fprintf(stderr, "sluice: bench report: unknown run '%.*s'. Available runs:", (int)n, p);
             for (i = 0; i < report_tests_n; i++) {
                 fprintf(stderr, " %s", report_tests[i].id);
             }
@@ -343,7 +343,7 @@ static int load(struct report *r, const char *from)
         json_t *line = json_loads(text, 0, NULL);
         if (!json_is_object(line)) {
             json_decref(line);
-            status = cli_error("bench report: line %zu of '%s' is no JSON object", n, path);
+            status = cli_error("bench report: line %zu of '%s' is not a JSON object", n, path);
         } else {
             const char *id = report_string(line, "id");
             results = results || (id[0] != '\0' && strcmp(id, "machine") != 0);
@@ -352,7 +352,9 @@ static int load(struct report *r, const char *from)
     }
     free(text);
     fclose(f);
-    return status != 0 || results ? status : cli_error("bench report: '%s' has no results of a report", path);
+    return status != 0 || results
+               ? status
+               : cli_error("bench report: '%s' contains no report results", path);
 }
 
 static int report(struct cli *c)
@@ -363,7 +365,7 @@ static int report(struct cli *c)
         return CLI_USAGE;
     }
     if (r.out == NULL) {
-        return cli_usage(c, "--out: a folder is needed");
+        return cli_usage(c, "--out DIR is required");
     }
     if (!all_known(&r)) {
         return CLI_USAGE;
@@ -373,7 +375,7 @@ static int report(struct cli *c)
     const char *from = cli_value(c, "from");
     int status = from != NULL ? load(&r, from) : 0;
     if (status == 0 && mkdir(r.out, 0777) != 0 && errno != EEXIST) {
-        status = cli_error("bench report: cannot make '%s': %s", r.out, strerror(errno));
+        status = cli_error("bench report: cannot create '%s': %s", r.out, strerror(errno));
     }
     if (status == 0) {
         status = from != NULL ? page(&r) : cli_open(c) ? measure(&r, (unsigned)rounds) : CLI_FAILED;
@@ -386,11 +388,23 @@ static int report(struct cli *c)
 }
 
 const struct cli_command cli_bench_report = {
-    "bench", "report", "", 0, 0,
-    "Run a set of benchmarks and write a page with tables and plots (report.html) and the results of all runs "
-    "(lines.jsonl). It takes some minutes. Its streams are named report-..., have no throughput limits, and are deleted afterwards.",
-    {{"out", "DIR", "folder for the page; created if it does not exist"}, {"quick", NULL, "shorter runs, one round"},
-     {"rounds", "N", "number of rounds; figures are medians over them (default 5)"}, {"only", "ID,ID", "run only these, named as in lines.jsonl (disk, put-1k, latency ...)"},
-     {"dir", "DIR", "folder for the measurements of the bare machine. Use the file system of the nodes' data (default: the folder of --out)"},
-     {"from", "PATH", "measure nothing, and make the page from the results of an earlier report: its folder, or its lines.jsonl"}},
+    "bench",
+    "report",
+    "",
+    0,
+    0,
+    "Run the benchmark suite and write a report. The output is a page with tables and plots "
+    "(report.html) and the results of all runs (lines.jsonl). The suite takes several minutes. It "
+    "creates streams named report-..., without throughput limits, and deletes them afterward.",
+    {{"out", "DIR", "output directory; created if it does not exist"},
+     {"quick", NULL, "use shorter runs and a single round"},
+     {"rounds", "N", "number of rounds; results are medians over the rounds (default 5)"},
+     {"only", "ID,ID",
+      "perform only these runs, named as in lines.jsonl (disk, put-1k, latency, ...)"},
+     {"dir", "DIR",
+      "directory for the disk baseline. Use the file system that holds the nodes' data (default: "
+      "the --out directory)"},
+     {"from", "PATH",
+      "rebuild the page from an earlier report's directory or lines.jsonl, without running "
+      "benchmarks"}},
     report};

@@ -95,7 +95,7 @@ static bool row(FILE *to, const json_t *lines, const char *id)
 static void print_machine(FILE *to, const json_t *m)
 {
     char gib[32];
-    fputs("<h1>Sluice: what it does on this machine</h1><p class=sub>", to);
+    fputs("<h1>Sluice benchmark report</h1><p class=sub>", to);
     chart_text(to, report_string(m, "cpu"));
     fprintf(to, ", %lld cores, %s GiB · Linux ", (long long)json_integer_value(json_object_get(m, "cores")),
             chart_number(json_number_value(json_object_get(m, "memory_gib")), gib));
@@ -111,14 +111,20 @@ static void print_machine(FILE *to, const json_t *m)
     chart_text(to, report_string(m, "time"));
     long long rounds = json_integer_value(json_object_get(m, "rounds"));
     if (rounds > 1) {
-        fprintf(to, "</p><p>Figures are medians of %lld rounds, small ones below them the range. ", rounds);
+        fprintf(to, "</p><p>Results are medians of %lld rounds, with the range in small print. ",
+                rounds);
     } else {
-        fputs("</p><p>Figures are of a single round. ", to);
+        fputs("</p><p>Results are from a single round. ", to);
     }
-    fputs("The bare machine is measured in every round: a leader and two followers over loopback TCP, recycled files, write and fdatasync on each, a commit counts "
-          "when two of three have it, payload bytes once. Ratios are taken within a round. MB is 10<sup>6</sup> bytes.</p>", to);
+    fputs("Every round measures the bare machine as a baseline: a leader and two followers, "
+          "connected by loopback TCP, each call write and fdatasync on recycled files. A commit "
+          "completes when two of the three have synced it, and its payload is counted once. Ratios "
+          "are computed within a round. 1 MB is 10<sup>6</sup> bytes.</p>",
+          to);
     if (json_is_true(json_object_get(m, "quick"))) {
-        fputs("<p class=warn>Made with --quick: short runs show that everything works, not how fast it is.</p>", to);
+        fputs("<p class=warn>Generated with --quick: short runs verify that the benchmarks work, "
+              "but do not measure performance reliably.</p>",
+              to);
     }
     fputs("\n", to);
 }
@@ -137,13 +143,16 @@ static void print_tiles(FILE *to, const json_t *lines)
     fputs("<div class=tiles>", to);
     tile(to, report_figure(lines, "put-1k", "records_per_s"), "records/s", "1 KiB over 12 shards, durable on a majority");
     tile(to, report_figure_of(lines, &(struct report_measure){.id = "put-1k", .field = "mb_per_s", .op = '/', .other_id = "disk-65536", .other_field = "mb_per_s", .factor = 1}),
-         "×", "of what the bare machine commits (64 KiB × 8)");
+         "×", "of the bare machine's throughput (64 KiB × 8)");
     tile(to, report_figure(lines, "latency", "p50_ms"), "ms", "put to acknowledgement, p50 at 1,000/s");
     tile(to, report_figure(lines, "latency", "p99_ms"), "ms", "put to acknowledgement, p99 at 1,000/s");
-    tile(to, report_figure(lines, "e2e", "p50_ms"), "ms", "put to a following reader, p50 at 1,000/s");
+    tile(to, report_figure(lines, "e2e", "p50_ms"), "ms",
+         "put to a tailing reader, p50 at 1,000/s");
     tile(to, report_figure(lines, "read", "mb_per_s"), "MB/s", "replay, one reader");
-    tile(to, report_figure(lines, "put-1k", "server_cpu_us_per_record"), "µs", "processor time of all nodes per 1 KiB record");
-    tile(to, report_figure(lines, "scale", "led_ms"), "ms", "until all shards of a large stream are led");
+    tile(to, report_figure(lines, "put-1k", "server_cpu_us_per_record"), "µs",
+         "CPU time of all nodes per 1 KiB record");
+    tile(to, report_figure(lines, "scale", "led_ms"), "ms",
+         "until all shards of a large stream have leaders");
     fputs("</div>\n", to);
 }
 
@@ -171,7 +180,9 @@ static void print_throughput(FILE *to, const json_t *lines)
     snprintf(name, sizeof name, "bare machine, 64 KiB × 8: %s MB/s", chart_number(bound.median, mb));
     chart_bars(to, &(struct chart_bars){.title = "Acknowledged payload", .x_label = "MB/s", .bars = bars, .n = n, .limit = {.name = bound.n > 0 ? name : NULL, .y = bound.median}});
     fputs("</div>", to);
-    HEAD(to, "Saturating depth", "records/s", "MB/s", "of the bound<br>64 KiB × 8", "server CPU<br>µs/record", "written per<br>payload byte", "largest node<br>MB", "others’<br>cores");
+    HEAD(to, "Saturating depth", "records/s", "MB/s", "share of baseline<br>64 KiB × 8",
+         "server CPU<br>µs/record", "written per<br>payload byte", "largest node<br>MB",
+         "other<br>cores");
     for (size_t i = 0; i < ARRAY_LEN(puts_ids); i++) {
         if (row(to, lines, puts_ids[i])) {
             field(to, lines, puts_ids[i], "records_per_s");
@@ -184,8 +195,10 @@ static void print_throughput(FILE *to, const json_t *lines)
             fputs("</tr>\n", to);
         }
     }
-    fputs("</table></div><p class=hint>Records are incompressible. Processor time and bytes written are of all nodes together, without the pre-writing of segments for "
-          "later. “Others’ cores” is what other processes used meanwhile.</p>\n", to);
+    fputs("</table></div><p class=hint>Records are incompressible. CPU time and bytes written are "
+          "totals for all nodes, and exclude segment preallocation. “Other cores” is the CPU used "
+          "by other processes during the run.</p>\n",
+          to);
 }
 
 static void print_depth(FILE *to, const json_t *lines)
@@ -206,21 +219,36 @@ static void print_depth(FILE *to, const json_t *lines)
         return;
     }
     struct report_figure bound = report_figure(lines, "disk-65536", "mb_per_s");
-    fputs("<h2>Depth: records on their way at once</h2><div class=pair><div class=card>", to);
+    fputs("<h2>Depth: records in flight</h2><div class=pair><div class=card>", to);
     chart_lines(to, &(struct chart_lines){.title = "Throughput, 1 KiB over 12 shards", .narrow = true, .x_label = "unacknowledged records", .y_label = "MB/s", .x_scale = CHART_LOG,
                                           .series = {{"acknowledged", n, depth, mb, true}}, .n_series = 1,
                                           .limit = {.name = bound.n > 0 ? "bare machine, 64 KiB × 8" : NULL, .y = bound.median}});
     fputs("</div><div class=card>", to);
-    chart_lines(to, &(struct chart_lines){.title = "Latency of the acknowledgement", .narrow = true, .x_label = "unacknowledged records", .y_label = "ms", .x_scale = CHART_LOG,
-                                          .y_scale = CHART_LOG, .series = {{"p50", n, depth, p50, true}, {"p99", n, depth, p99, true}}, .n_series = 2});
+    chart_lines(to, &(struct chart_lines){
+                        .title = "Acknowledgement latency",
+                        .narrow = true,
+                        .x_label = "unacknowledged records",
+                        .y_label = "ms",
+                        .x_scale = CHART_LOG,
+                        .y_scale = CHART_LOG,
+                        .series = {{"p50", n, depth, p50, true}, {"p99", n, depth, p99, true}},
+                        .n_series = 2});
     fputs("</div></div>\n", to);
 }
 
 static void print_latency(FILE *to, const json_t *lines)
 {
-    static const struct { const char *id, *name; } all[] = {{"latency", "acknowledged"}, {"e2e", "at a following reader"}, {"disk-4096", "bare machine, 4 KiB × 1"}, {"disk-rate", "bare machine, 4 KiB at 1,000/s"}};
+    static const struct {
+        const char *id, *name;
+    } all[] = {{"latency", "acknowledged"},
+               {"e2e", "at a tailing reader"},
+               {"disk-4096", "bare machine, 4 KiB × 1"},
+               {"disk-rate", "bare machine, 4 KiB at 1,000/s"}};
     double *share = xcalloc(ARRAY_LEN(all) * POINTS_MAX, sizeof(double)), *ms = xcalloc(ARRAY_LEN(all) * POINTS_MAX, sizeof(double));
-    struct chart_lines c = {.title = "Latency at 1,000 records/s of 1 KiB", .x_label = "share of the records that were faster", .y_label = "ms", .x_scale = CHART_NINES,
+    struct chart_lines c = {.title = "Latency at 1,000 records/s of 1 KiB",
+                            .x_label = "percentile",
+                            .y_label = "ms",
+                            .x_scale = CHART_NINES,
                             .y_scale = CHART_LOG};
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
         double *x = share + i * POINTS_MAX, *y = ms + i * POINTS_MAX;
@@ -233,7 +261,9 @@ static void print_latency(FILE *to, const json_t *lines)
         fputs("<h2>Latency</h2><div class=card>", to);
         chart_lines(to, &c);
         fputs("</div>", to);
-        HEAD(to, "", "p50 ms", "p99 ms", "p99.9 ms", "p50 against<br>4 KiB × 1", "p99 against<br>4 KiB × 1", "p99 against<br>4 KiB at 1,000/s", "acknowledged<br>p50 ms", "others’<br>cores");
+        HEAD(to, "", "p50 ms", "p99 ms", "p99.9 ms", "p50 relative to<br>4 KiB × 1",
+             "p99 relative to<br>4 KiB × 1", "p99 relative to<br>4 KiB at 1,000/s",
+             "acknowledged<br>p50 ms", "other<br>cores");
         static const char *const ids[] = {"latency", "e2e"};
         for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
             if (row(to, lines, ids[i])) {
@@ -248,7 +278,9 @@ static void print_latency(FILE *to, const json_t *lines)
                 fputs("</tr>\n", to);
             }
         }
-        fputs("</table></div><p class=hint>Latency counts from the moment at which a record should have been sent, so a stall is seen by all that it delays.</p>\n", to);
+        fputs("</table></div><p class=hint>Latency is measured from each record's scheduled send "
+              "time, so a stall counts against every record that it delays.</p>\n",
+              to);
     }
     free(share);
     free(ms);
@@ -257,7 +289,8 @@ static void print_latency(FILE *to, const json_t *lines)
 static void print_reading(FILE *to, const json_t *lines)
 {
     static const char *const ids[] = {"read", "read-5", "read-writers", "follow-5"};
-    static const char *const names[] = {"one reader", "five readers", "one, while putting", "five, following"};
+    static const char *const names[] = {"one reader", "five readers", "one, during writes",
+                                        "five, tailing"};
     struct chart_bar bars[ARRAY_LEN(ids)];
     size_t n = 0;
     for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
@@ -270,9 +303,13 @@ static void print_reading(FILE *to, const json_t *lines)
         return;
     }
     fputs("<h2>Reading</h2><div class=card>", to);
-    chart_bars(to, &(struct chart_bars){.title = "Delivered to all readers together", .x_label = "MB/s", .bars = bars, .n = n});
+    chart_bars(to, &(struct chart_bars){.title = "Total delivered to all readers",
+                                        .x_label = "MB/s",
+                                        .bars = bars,
+                                        .n = n});
     fputs("</div>", to);
-    HEAD(to, "", "delivered<br>records/s", "delivered<br>MB/s", "server CPU<br>µs/record", "writers’<br>p50 ms", "writers’<br>p99 ms", "largest node<br>MB", "others’<br>cores");
+    HEAD(to, "", "delivered<br>records/s", "delivered<br>MB/s", "server CPU<br>µs/record",
+         "writers’<br>p50 ms", "writers’<br>p99 ms", "largest node<br>MB", "other<br>cores");
     for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
         if (row(to, lines, ids[i])) {
             field(to, lines, ids[i], "records_per_s");
@@ -295,7 +332,13 @@ static void print_scale(FILE *to, const json_t *lines)
         return;
     }
     fputs("<h2>Many shards</h2>", to);
-    static const char *const names[] = {"shards", "answered after<br>ms", "all led after<br>ms", "all written after<br>ms", "replicas", "idle, all nodes<br>cores", "memory per<br>replica, bytes"};
+    static const char *const names[] = {"shards",
+                                        "created after<br>ms",
+                                        "leaders elected after<br>ms",
+                                        "all writable after<br>ms",
+                                        "replicas",
+                                        "idle, all nodes<br>cores",
+                                        "memory per<br>replica, bytes"};
     bool memory = report_figure(lines, "scale", "rss_bytes_per_replica").n > 0; /* only fresh nodes tell it */
     head(to, names, ARRAY_LEN(names) - !memory);
     fprintf(to, "<tr><td>%lld</td>", (long long)json_integer_value(json_object_get(line, "shards")));
@@ -311,16 +354,18 @@ static void print_failures(FILE *to, const json_t *lines)
 {
     const json_t *died = report_line(lines, "kill"), *back = report_line(lines, "catchup");
     if (died != NULL) {
-        fputs("<h2>A node dies</h2>", to);
-        HEAD(to, "shards", "led by the node", "all led again after<br>ms");
+        fputs("<h2>Node failure</h2>", to);
+        HEAD(to, "shards", "led by the node", "leaders reelected after<br>ms");
         fprintf(to, "<tr><td>%lld</td>", (long long)json_integer_value(json_object_get(died, "shards")));
         field(to, lines, "kill", "led_by_it");
         field(to, lines, "kill", "led_ms");
         fputs("</tr></table></div>\n", to);
     }
     if (back != NULL) {
-        fputs("<h2>A node that was down catches up</h2>", to);
-        HEAD(to, "written meanwhile, GB", "seconds", "MB/s", "writers’ p99<br>before, ms", "writers’ p99<br>meanwhile, ms", "largest other node<br>before, MB", "largest other node<br>meanwhile, MB");
+        fputs("<h2>Catch-up after downtime</h2>", to);
+        HEAD(to, "written while down, GB", "seconds", "MB/s", "writers’ p99<br>before, ms",
+             "writers’ p99<br>during, ms", "largest other node<br>before, MB",
+             "largest other node<br>during, MB");
         fputs("<tr><td>", to);
         number(to, json_number_value(json_object_get(back, "bytes")) / 1e9);
         fputs("</td>", to);
@@ -371,8 +416,10 @@ static void print_summary(FILE *to, const json_t *lines)
 
 static void print_commands(FILE *to, const json_t *lines)
 {
-    fputs("<h2>How to repeat</h2><p class=hint>lines.jsonl beside this page holds the line of every run. Each is a command of its own. It makes its stream, without "
-          "limits, if that does not exist:</p><details><summary>the commands</summary>", to);
+    fputs("<h2>Reproducing the results</h2><p class=hint>lines.jsonl, in the same directory as "
+          "this page, contains the result of every run. Each run is a separate command, which "
+          "creates its stream without limits if necessary:</p><details><summary>Commands</summary>",
+          to);
     HEAD(to, "", "command");
     const char *last = "";
     size_t i;

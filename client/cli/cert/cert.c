@@ -24,10 +24,10 @@ static bool take_span(struct cli *c, uint64_t days_otherwise, time_t now, struct
     const char *text = cli_value(c, "from");
     uint64_t from = 0, days;
     if (text != NULL && !cli_parse_time(c, text, &from)) {
-        cli_usage(c, "--from: a time is needed, not '%s'", text);
+        cli_usage(c, "--from: expected a time, not '%s'", text);
         return false;
     }
-    if (!cli_number(c, "days", days_otherwise, 1, DAYS_MAX, &days)) {
+    if (!cli_duration_in(c, "days", UNITS_DAY_MS, days_otherwise, 1, DAYS_MAX, &days)) {
         return false;
     }
     time_t start = text != NULL ? (time_t)(from / 1000) : now;
@@ -44,7 +44,7 @@ static void tell(const struct cli *c, const struct cert_folder *f, const char *f
     }
     char until[32];
     cli_time_text((uint64_t)cert_time(X509_get0_notAfter(x)) * 1000, until);
-    fprintf(stderr, "%s/%s is good until %s\n", f->path, file, until);
+    fprintf(stderr, "%s/%s is valid until %s\n", f->path, file, until);
 }
 
 /* ---- authorities ---- */
@@ -71,7 +71,9 @@ static int create(struct cli *c, struct cert_folder *f, const struct cert_span *
             continue;
         }
         if (cert_file_exists(f, key)) {
-            return cli_error("%s/%s is there without %s: put that back, or move the key away", f->path, key, pem);
+            return cli_error(
+                "%s/%s exists without %s: restore that file, or move the key elsewhere", f->path,
+                key, pem);
         }
         struct cert_authorities a = {.name = kinds[k].name};
         bool ok = add_authority(&a, kinds[k].of, span, now) && cert_authorities_save(&a, f, true);
@@ -84,7 +86,8 @@ static int create(struct cli *c, struct cert_folder *f, const struct cert_span *
             return CLI_FAILED;
         }
     }
-    return made > 0 ? CLI_DONE : cli_error("%s has its authorities; --renew puts new ones beside them", f->path);
+    return made > 0 ? CLI_DONE
+                    : cli_error("%s already has CAs; use --renew to add new ones", f->path);
 }
 
 struct dependents { struct cert_folder *folder; struct cert_authorities *authorities; time_t now; };
@@ -104,7 +107,8 @@ static bool does_without(void *arg, const char *file)
         ok = by == NULL || by == &a->list[0] || cert_time(X509_get0_notAfter(x)) <= d->now || cert_is_revoked(by, x);
     }
     if (!ok) {
-        cli_error("%s/%s still comes from the older authority: make it anew first, or say --force", d->folder->path, file);
+        cli_error("%s/%s is still signed by the old CA: reissue it first, or use --force",
+                  d->folder->path, file);
     }
     X509_free(x);
     return ok;
@@ -122,10 +126,10 @@ static int rotate(struct cli *c, struct cert_folder *f, bool retire, const struc
     }
     if (ok && retire && older == 0) {
         ok = false;
-        cli_error("%s has no older authority", f->path);
+        cli_error("%s has no old CA to retire", f->path);
     } else if (ok && !retire && older == KINDS) {
         ok = false;
-        cli_error("%s has an older authority already: --retire drops it", f->path);
+        cli_error("%s still has an old CA: remove it with --retire first", f->path);
     } else if (ok && retire && !cli_flag(c, "force")) {
         ok = cert_folder_each(f, ".pem", does_without, &(struct dependents){f, both, now});
     }
@@ -156,13 +160,14 @@ static int authority(struct cli *c)
 {
     bool renew = cli_flag(c, "renew"), retire = cli_flag(c, "retire");
     if (renew && retire) {
-        return cli_usage(c, "--renew and --retire are two steps: in between all certificates are made anew");
+        return cli_usage(
+            c, "--renew and --retire are separate steps: reissue all certificates in between");
     }
     if (retire && (cli_value(c, "days") != NULL || cli_value(c, "from") != NULL)) {
-        return cli_usage(c, "--retire makes nothing: no --days, no --from");
+        return cli_usage(c, "--retire cannot be combined with --days or --from");
     }
     if (!retire && cli_flag(c, "force")) {
-        return cli_usage(c, "--force belongs to --retire");
+        return cli_usage(c, "--force requires --retire");
     }
     time_t now;
     struct cert_span span;
@@ -182,12 +187,19 @@ static int authority(struct cli *c)
 }
 
 const struct cli_command cli_cert_authority = {
-    "cert", "authority", "DIR", 1, 1, "Create the certificate authorities of a cluster in a folder. One signs the certificates of nodes, the other those of users.",
-    {{"days", "N", "days until the authorities expire (default 3650)"},
-     {"from", "TIME", "time from which they are valid, as 2027-01-31T12:00:00Z (default: now)"},
-     {"renew", NULL, "create new authorities that sign from now on; the old ones stay trusted"},
-     {"retire", NULL, "stop trusting the old authorities"},
-     {"force", NULL, "do so although certificates in DIR still come from them"}},
+    "cert",
+    "authority",
+    "DIR",
+    1,
+    1,
+    "Create a cluster's certificate authorities. One CA signs node certificates, and the other "
+    "signs user certificates. Both are stored in DIR.",
+    {{"days", "N", "validity period in days (default 3650)"},
+     {"from", "TIME", "start of the validity period, such as 2027-01-31T12:00:00Z (default: now)"},
+     {"renew", NULL, "create new CAs that sign from now on; the old CAs remain trusted"},
+     {"retire", NULL, "stop trusting the old CAs"},
+     {"force", NULL,
+      "with --retire: proceed even if certificates in DIR are signed by the old CAs"}},
     authority};
 
 /* ---- certificates ---- */
@@ -204,7 +216,7 @@ static bool put_name(GENERAL_NAMES *names, int type, ASN1_STRING *value)
     GENERAL_NAME *n = value != NULL ? GENERAL_NAME_new() : NULL;
     if (n == NULL) {
         ASN1_STRING_free(value);
-        return cert_refuse("a name");
+        return cert_refuse("cannot add a subject alternative name");
     }
     GENERAL_NAME_set0_value(n, type, value);
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
@@ -215,7 +227,7 @@ static bool put_name(GENERAL_NAMES *names, int type, ASN1_STRING *value)
     }
     if (sk_GENERAL_NAME_push(names, n) == 0) {
         GENERAL_NAME_free(n);
-        return cert_refuse("a name");
+        return cert_refuse("cannot add a subject alternative name");
     }
     return true;
 }
@@ -258,7 +270,8 @@ static bool put_hosts(const struct cli *c, GENERAL_NAMES *names, const char *lis
             ok = put_text(names, GEN_DNS, host, n);
         } else {
             ok = false;
-            cli_usage(c, "'%.*s' is neither a host name nor an address (without a port)", (int)n, p);
+            cli_usage(c, "'%.*s' is not a valid host name or IP address (do not include a port)",
+                      (int)n, p);
         }
         p += n;
         if (*p == '\0') {
@@ -357,9 +370,12 @@ static int sign(struct cli *c, const struct cert_folder *f, const struct wish *w
     if (if_needed && has_pem && has_key && still_good(f, pem, key_file, w, &a, now)) {
         status = CLI_DONE;
     } else if ((has_pem || has_key) && !if_needed && !cli_flag(c, "force")) {
-        cli_error("%s/%s is there already: --force replaces it, --if-needed only if it must be", f->path, has_pem ? pem : key_file);
+        cli_error("%s/%s already exists: use --force to replace it, or --if-needed to replace it "
+                  "only when necessary",
+                  f->path, has_pem ? pem : key_file);
     } else if (a.list[0].key == NULL) {
-        cli_error("%s/%s.key has not the private key of the authority in %s.pem", f->path, a.name, a.name);
+        cli_error("%s/%s.key does not contain the private key of the CA in %s.pem", f->path, a.name,
+                  a.name);
     } else {
         EVP_PKEY *key = cert_make_key();
         X509 *x = key != NULL ? cert_make(&a.list[0], &w->subject, key, span) : NULL;
@@ -382,7 +398,7 @@ static int make(struct cli *c, struct wish *w, bool named)
     struct cert_folder f;
     int status = CLI_FAILED;
     if (!named || (cli_flag(c, "force") && cli_flag(c, "if-needed"))) {
-        status = named ? cli_usage(c, "--force or --if-needed, not both") : CLI_USAGE;
+        status = named ? cli_usage(c, "--force cannot be combined with --if-needed") : CLI_USAGE;
     } else if (begin(c, &now)) {
         if (!take_span(c, 365, now, &span)) {
             status = CLI_USAGE;
@@ -399,7 +415,7 @@ static int node(struct cli *c)
 {
     uint64_t n;
     if (!cli_parse_number(c->words[1], &n) || n == 0 || n > NODE_MAX) {
-        return cli_usage(c, "a node's number is from 1 to %d, not '%s'", NODE_MAX, c->words[1]);
+        return cli_usage(c, "expected a node ID from 1 to %d, not '%s'", NODE_MAX, c->words[1]);
     }
     char title[32], uri[32];
     snprintf(title, sizeof title, "node %u", (unsigned)n);
@@ -411,23 +427,32 @@ static int node(struct cli *c)
 }
 
 const struct cli_command cli_cert_node = {
-    "cert", "node", "DIR NODE HOST[,HOST...]", 3, 3, "Create the certificate of a node: DIR/node-NODE.pem and its key, DIR/node-NODE.key. HOST is a name or address "
-    "by which clients and other nodes reach the node. The loopback address is added.",
-    {{"days", "N", "days until the certificate expires (default 365)"},
-     {"from", "TIME", "time from which it is valid (default: now)"},
+    "cert",
+    "node",
+    "DIR NODE HOST[,HOST...]",
+    3,
+    3,
+    "Create a node certificate. The command writes DIR/node-NODE.pem and its private key, "
+    "DIR/node-NODE.key. HOST is a name or address at which clients and other nodes reach the node. "
+    "The loopback address is always included.",
+    {{"days", "N", "validity period in days (default 365)"},
+     {"from", "TIME", "start of the validity period (default: now)"},
      {"force", NULL, "replace an existing certificate"},
-     {"if-needed", NULL, "replace an existing certificate only if it names other hosts, comes from an old authority, was revoked, or has less than a third of its time left"}},
+     {"if-needed", NULL,
+      "replace an existing certificate only if its hosts differ, it is signed by an old CA, it was "
+      "revoked, or less than a third of its validity period remains"}},
     node};
 
 static int user(struct cli *c)
 {
     const char *account = cli_value(c, "account") != NULL ? cli_value(c, "account") : "000000000000", *name = c->words[1];
     if (strlen(account) != 12 || strspn(account, "0123456789") != 12) {
-        return cli_usage(c, "--account: 12 digits are needed, not '%s'", account);
+        return cli_usage(c, "--account: expected 12 digits, not '%s'", account);
     }
     size_t n = strlen(name);
     if (n == 0 || n > 64 || strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+=,.@_-") != n) {
-        return cli_usage(c, "a user's name is 1 to 64 letters, digits and +=,.@_-, not '%s'", name);
+        return cli_usage(c, "expected a user name of 1 to 64 letters, digits or +=,.@_-, not '%s'",
+                         name);
     }
     char uri[96];
     snprintf(uri, sizeof uri, "sluice:user:%s:%s", account, name);
@@ -437,12 +462,20 @@ static int user(struct cli *c)
 }
 
 const struct cli_command cli_cert_user = {
-    "cert", "user", "DIR NAME", 2, 2, "Create the certificate with which a user logs in: DIR/user-NAME.pem and its key, DIR/user-NAME.key.",
-    {{"account", "A", "account of the user, 12 digits (default 000000000000)"},
-     {"days", "N", "days until the certificate expires (default 365)"},
-     {"from", "TIME", "time from which it is valid (default: now)"},
+    "cert",
+    "user",
+    "DIR NAME",
+    2,
+    2,
+    "Create a client certificate for a user. The command writes DIR/user-NAME.pem and its private "
+    "key, DIR/user-NAME.key.",
+    {{"account", "ID", "the user's 12-digit account ID (default 000000000000)"},
+     {"days", "N", "validity period in days (default 365)"},
+     {"from", "TIME", "start of the validity period (default: now)"},
      {"force", NULL, "replace an existing certificate"},
-     {"if-needed", NULL, "replace an existing certificate only if it names another account, comes from an old authority, was revoked, or has less than a third of its time left"}},
+     {"if-needed", NULL,
+      "replace an existing certificate only if its account differs, it is signed by an old CA, it "
+      "was revoked, or less than a third of its validity period remains"}},
     user};
 
 /* ---- revoking ---- */
@@ -450,16 +483,18 @@ const struct cli_command cli_cert_user = {
 static int revoke_by(const struct cert_folder *f, struct cert_authorities *a, struct cert_authority *by, X509 *x, const char *file, time_t now)
 {
     if (cert_is_revoked(by, x)) {
-        fprintf(stderr, "%s was revoked before\n", file);
+        fprintf(stderr, "%s is already revoked\n", file);
         return CLI_DONE;
     }
     if (by->key == NULL) {
-        return cli_error("%s/%s.key has not the private key of the authority that made it", f->path, a->name);
+        return cli_error("%s/%s.key does not contain the private key of the issuing CA", f->path,
+                         a->name);
     }
     if (!cert_make_list(by, x, now) || !cert_authorities_save(a, f, false)) {
         return CLI_FAILED;
     }
-    fprintf(stderr, "revoked %s: give every node the new %s/%s.pem\n", file, f->path, a->name);
+    fprintf(stderr, "revoked %s; copy the updated %s/%s.pem to every node\n", file, f->path,
+            a->name);
     return CLI_DONE;
 }
 
@@ -510,7 +545,7 @@ static int revoke(struct cli *c)
         cert_authorities_free(&a);
     }
     if (ok && !found) {
-        cli_error("%s comes from no authority in %s", c->words[1], f.path);
+        cli_error("%s was not issued by a CA in %s", c->words[1], f.path);
     }
     X509_free(x);
     cert_folder_close(&f);
@@ -518,5 +553,12 @@ static int revoke(struct cli *c)
 }
 
 const struct cli_command cli_cert_revoke = {
-    "cert", "revoke", "DIR FILE", 2, 2, "Revoke a certificate and all that it replaced. The command changes the revocation list in DIR/ca.pem or "
-    "DIR/clients-ca.pem. Copy that file to every node.", {{.name = NULL}}, revoke};
+    "cert",
+    "revoke",
+    "DIR FILE",
+    2,
+    2,
+    "Revoke a certificate and those that it replaced. The command updates the revocation list in "
+    "DIR/ca.pem or DIR/clients-ca.pem. Copy that file to every node.",
+    {{.name = NULL}},
+    revoke};

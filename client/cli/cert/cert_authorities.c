@@ -4,7 +4,7 @@
 static bool take_certificate(struct cert_authorities *a, X509 *x)
 {
     if (a->n == CERT_AUTHORITIES_MAX) {
-        cli_error("%s.pem has more than %d authorities", a->name, CERT_AUTHORITIES_MAX);
+        cli_error("%s.pem contains more than %d CA certificates", a->name, CERT_AUTHORITIES_MAX);
         return false;
     }
     X509_up_ref(x);

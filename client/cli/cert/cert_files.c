@@ -61,7 +61,10 @@ BIO *cert_file_read(const struct cert_folder *f, const char *name)
         ok = BIO_write(text, part, (int)n) == n;
         size += (size_t)n;
     }
-    const char *why = !ok ? "no memory" : n < 0 ? strerror(errno) : size > CERT_FILE_MAX ? "too large" : NULL;
+    const char *why = !ok                    ? "out of memory"
+                      : n < 0                ? strerror(errno)
+                      : size > CERT_FILE_MAX ? "too large"
+                                             : NULL;
     explicit_bzero(part, sizeof part);
     close(fd);
     if (why != NULL) {
@@ -90,7 +93,9 @@ bool cert_file_write(const struct cert_folder *f, const char *name, BIO *text, b
     char draft[CERT_NAME_MAX + 8], *p;
     long n = BIO_get_mem_data(text, &p);
     if (n > CERT_FILE_MAX) {
-        return trouble(f, name, "would be larger than the 1 MiB that nodes read; a new authority begins with an empty list");
+        return trouble(f, name,
+                       "would exceed the 1 MiB that nodes accept; a new CA starts with an empty "
+                       "revocation list");
     }
     snprintf(draft, sizeof draft, "%s.new", name);
     if (unlinkat(f->fd, draft, 0) != 0 && errno != ENOENT) { /* of a command that was killed */
@@ -150,7 +155,7 @@ EVP_PKEY *cert_file_key(const struct cert_folder *f, const char *name)
     BIO *text = cert_file_read(f, name);
     EVP_PKEY *key = text != NULL ? PEM_read_bio_PrivateKey(text, NULL, NULL, (void *)"") : NULL;
     if (text != NULL && key == NULL) {
-        trouble(f, name, "no private key found (PEM without a password)");
+        trouble(f, name, "no private key found (expected unencrypted PEM)");
     }
     BIO_free(text);
     return key;

@@ -20,7 +20,7 @@ EVP_PKEY *cert_make_key(void)
 {
     EVP_PKEY *key = EVP_EC_gen("P-256");
     if (key == NULL) {
-        cert_refuse("a private key cannot be made");
+        cert_refuse("cannot generate a private key");
     }
     return key;
 }
@@ -85,7 +85,7 @@ bool cert_make_authority(struct cert_authority *out, const char *of, const struc
     if (x == NULL || !name_authority(x, of) || !extend(x, x, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") || !extend(x, x, NID_key_usage, "critical,keyCertSign,cRLSign") ||
         !extend(x, x, NID_subject_key_identifier, "hash") || X509_sign(x, out->key, EVP_sha256()) == 0) {
         cert_authority_free(out);
-        return cert_refuse("an authority cannot be made");
+        return cert_refuse("cannot create the CA");
     }
     if (!cert_make_list(out, NULL, now)) {
         cert_authority_free(out);
@@ -110,7 +110,8 @@ X509 *cert_make(const struct cert_authority *by, const struct cert_subject *s, E
         within.until = cert_time(end);
     }
     if (within.until <= within.from) {
-        cli_error("the authority ends before the certificate begins: sluice cert authority --renew makes a new one");
+        cli_error("the CA expires before the certificate becomes valid; create a new CA with "
+                  "'sluice cert authority --renew'");
         return NULL;
     }
     X509 *x = begin(key, &within);
@@ -119,7 +120,7 @@ X509 *cert_make(const struct cert_authority *by, const struct cert_subject *s, E
         !extend(by->certificate, x, NID_ext_key_usage, s->server ? "serverAuth,clientAuth" : "clientAuth") || X509_add1_ext_i2d(x, NID_subject_alt_name, s->names, 0, X509V3_ADD_DEFAULT) != 1 ||
         !extend(by->certificate, x, NID_subject_key_identifier, "hash") || !extend(by->certificate, x, NID_authority_key_identifier, "keyid:always") ||
         X509_sign(x, by->key, EVP_sha256()) == 0) {
-        cert_refuse("a certificate cannot be made");
+        cert_refuse("cannot create the certificate");
         X509_free(x);
         return NULL;
     }
@@ -176,7 +177,7 @@ bool cert_make_list(struct cert_authority *a, const X509 *revoke, time_t now)
     ASN1_TIME_free(from);
     if (!ok) {
         X509_CRL_free(list);
-        return cert_refuse("a revocation list cannot be made");
+        return cert_refuse("cannot create the revocation list");
     }
     X509_CRL_free(a->revoked);
     a->revoked = list;

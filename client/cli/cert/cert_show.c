@@ -111,8 +111,11 @@ static void print(const json_t *j, bool early)
     }
     printf("from       %s%s\n", text_of(j, "from"), early ? " (not yet valid)" : "");
     printf(left < 0 ? "until      %s (expired %lld days ago)\n" : "until      %s (%lld days left)\n", text_of(j, "until"), left < 0 ? -left : left);
-    printf("authority  %s%s\n", text_of(j, "authority"), json_is_false(trusted) ? " (not a known one)" : "");
-    printf("revoked    %s\n", json_is_null(revoked) ? "not known" : json_is_true(revoked) ? "yes" : "no");
+    printf("authority  %s%s\n", text_of(j, "authority"),
+           json_is_false(trusted) ? " (unknown CA)" : "");
+    printf("revoked    %s\n", json_is_null(revoked)   ? "unknown"
+                              : json_is_true(revoked) ? "yes"
+                                                      : "no");
     printf("serial     %s\n", text_of(j, "serial"));
 }
 
@@ -208,6 +211,14 @@ static int show(struct cli *c)
 }
 
 const struct cli_command cli_cert_show = {
-    "cert", "show", "FILE|HOST:PORT", 1, 1, "Show the certificates in a file, or the certificate of a server. The command fails if one has expired, is not valid yet, or was revoked.",
-    {{"ca", "FILE", "certificate authorities and revocation lists to check against (default: those beside FILE; for a server $SLUICE_CA)"}},
+    "cert",
+    "show",
+    "FILE|HOST:PORT",
+    1,
+    1,
+    "Show the certificates of a file or server. The command fails if a certificate has expired, is "
+    "not yet valid, or has been revoked.",
+    {{"ca", "FILE",
+      "CA certificates and revocation lists to check against (default: those in the directory of "
+      "FILE, or $SLUICE_CA for a server)"}},
     show};

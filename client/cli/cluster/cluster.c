@@ -72,8 +72,10 @@ static int judge(const Sluice__ClusterStatusReply *r)
     if (from_leader(r)) {
         return CLI_DONE;
     }
-    fprintf(stderr, "sluice: %s: this is what node %u sees itself\n",
-            r->controller_leader == 0 ? "the controller has no leader" : "the controller's leader did not answer", r->answering_node);
+    fprintf(stderr, "sluice: %s: showing the local view of node %u\n",
+            r->controller_leader == 0 ? "the controller has no leader"
+                                      : "the controller's leader did not respond",
+            r->answering_node);
     return CLI_NO_LEADER;
 }
 
@@ -114,7 +116,16 @@ static int cluster_status(struct cli *c)
     return status;
 }
 
-const struct cli_command cli_cluster_status = {"cluster", "status", "", 0, 0, "Show the cluster and its nodes. If the controller has no leader, the command shows what one node knows, and exits with 4.", {{.name = NULL}}, cluster_status};
+const struct cli_command cli_cluster_status = {
+    "cluster",
+    "status",
+    "",
+    0,
+    0,
+    "Show the status of the cluster and its nodes. If the controller has no leader, the command "
+    "shows one node's local view and exits with status 4.",
+    {{.name = NULL}},
+    cluster_status};
 
 static int node_list(struct cli *c)
 {
@@ -127,7 +138,7 @@ static int node_list(struct cli *c)
             print_nodes(r);
             for (size_t i = 0; i < r->n_nodes; i++) {
                 if (r->nodes[i]->drain[0] != '\0') {
-                    printf("\nnode %u drains: %s\n", r->nodes[i]->id, r->nodes[i]->drain);
+                    printf("\nnode %u is draining: %s\n", r->nodes[i]->id, r->nodes[i]->drain);
                 }
             }
         }
@@ -137,13 +148,21 @@ static int node_list(struct cli *c)
     return status;
 }
 
-const struct cli_command cli_node_list = {"node", "list", "", 0, 0, "List the nodes. If the controller has no leader, the command exits with 4.", {{.name = NULL}}, node_list};
+const struct cli_command cli_node_list = {
+    "node",
+    "list",
+    "",
+    0,
+    0,
+    "List the nodes. If the controller has no leader, the command exits with status 4.",
+    {{.name = NULL}},
+    node_list};
 
 static int change(struct cli *c, Sluice__NodeChange__Kind kind, const char *done)
 {
     uint64_t id;
     if (!cli_parse_number(c->words[0], &id) || id == 0 || id > UINT32_MAX) {
-        return cli_usage(c, "a node's number is needed, not '%s'", c->words[0]);
+        return cli_usage(c, "expected a node ID, not '%s'", c->words[0]);
     }
     Sluice__NodeChange m = SLUICE__NODE_CHANGE__INIT;
     m.kind = kind;
@@ -167,12 +186,16 @@ static int change(struct cli *c, Sluice__NodeChange__Kind kind, const char *done
     return status;
 }
 
-static int node_add(struct cli *c) { return change(c, SLUICE__NODE_CHANGE__KIND__ADD, "is added"); }
+static int node_add(struct cli *c)
+{
+    return change(c, SLUICE__NODE_CHANGE__KIND__ADD, "was added");
+}
 
 /* A drain that cannot end says so at once. Who may drain a node may be forbidden to look at the cluster: then nothing is said. */
 static int node_drain(struct cli *c)
 {
-    int status = change(c, SLUICE__NODE_CHANGE__KIND__DRAIN, "is being drained ('sluice cluster status' tells the progress)");
+    int status = change(c, SLUICE__NODE_CHANGE__KIND__DRAIN,
+                        "is draining; run 'sluice cluster status' to see the progress");
     Sluice__Empty m = SLUICE__EMPTY__INIT;
     Sluice__ClusterStatusReply *r;
     if (status != 0 || c->json || cli_ask(c, FRAME_CLUSTER_STATUS, &m.base, NULL, &r, NULL, 0) != 0) {
@@ -180,18 +203,36 @@ static int node_drain(struct cli *c)
     }
     for (size_t i = 0; i < r->n_nodes; i++) {
         if (r->nodes[i]->id == strtoul(c->words[0], NULL, 10) && r->nodes[i]->drain[0] != '\0') {
-            fprintf(stderr, "it waits: %s\n", r->nodes[i]->drain);
+            fprintf(stderr, "the drain is waiting: %s\n", r->nodes[i]->drain);
         }
     }
     cli_free(r);
     return 0;
 }
 
-static int node_undrain(struct cli *c) { return change(c, SLUICE__NODE_CHANGE__KIND__UNDRAIN, "takes replicas again"); }
-static int node_remove(struct cli *c) { return change(c, SLUICE__NODE_CHANGE__KIND__REMOVE, "is removed for good; if it has a certificate, revoke that too ('sluice cert revoke')"); }
+static int node_undrain(struct cli *c)
+{
+    return change(c, SLUICE__NODE_CHANGE__KIND__UNDRAIN, "accepts replicas again");
+}
+static int node_remove(struct cli *c)
+{
+    return change(
+        c, SLUICE__NODE_CHANGE__KIND__REMOVE,
+        "was removed permanently; if it has a certificate, revoke it with 'sluice cert revoke'");
+}
 
 const struct cli_command cli_node_add = {
     "node", "add", "NODE HOST:PORT", 2, 2, "Add a node to the cluster. The new node can then join.", {{"zone", "NAME", "failure zone of the node"}}, node_add};
-const struct cli_command cli_node_drain = {"node", "drain", "NODE", 1, 1, "Move all replicas from a node to others.", {{.name = NULL}}, node_drain};
-const struct cli_command cli_node_undrain = {"node", "undrain", "NODE", 1, 1, "Let a drained node get replicas again.", {{.name = NULL}}, node_undrain};
-const struct cli_command cli_node_remove = {"node", "remove", "NODE", 1, 1, "Remove a drained node from the cluster for good.", {{.name = NULL}}, node_remove};
+const struct cli_command cli_node_drain = {
+    "node", "drain", "NODE", 1, 1, "Move all replicas off a node.", {{.name = NULL}}, node_drain};
+const struct cli_command cli_node_undrain = {
+    "node",           "undrain",   "NODE", 1, 1, "Allow a drained node to host replicas again.",
+    {{.name = NULL}}, node_undrain};
+const struct cli_command cli_node_remove = {"node",
+                                            "remove",
+                                            "NODE",
+                                            1,
+                                            1,
+                                            "Permanently remove a drained node from the cluster.",
+                                            {{.name = NULL}},
+                                            node_remove};

@@ -36,7 +36,10 @@ static void on_gone(struct http_client *h, const char *why)
     env_stop(h->conn.env);
 }
 
-static void too_late(struct env_timer *t) { http_client_close(&container_of(t, struct asking, timer)->http, "no answer"); }
+static void too_late(struct env_timer *t)
+{
+    http_client_close(&container_of(t, struct asking, timer)->http, "no response");
+}
 
 /* 200: ready; another status: not; 0: no answer. What was said is in a->said. */
 static void ask(struct cli *c, struct asking *a, const struct http_url *url, struct tls_context *tls)
@@ -60,7 +63,7 @@ static int health(struct cli *c)
     struct http_url url;
     const char *text = c->words[0];
     if (!http_url_parse(text, strlen(text), &url)) {
-        return cli_usage(c, "the address of an admin port is needed, like http://127.0.0.1:4571, not '%s'", text);
+        return cli_usage(c, "expected an admin URL such as http://127.0.0.1:4571, not '%s'", text);
     }
     struct tls_context *tls = NULL;
     char err[256];
@@ -84,5 +87,15 @@ static int health(struct cli *c)
     return a.status == 200 ? CLI_DONE : CLI_FAILED;
 }
 
-const struct cli_command cli_health_command = {"health", NULL, "URL", 1, 1, "Check whether a node is ready. URL is its admin address. The command exits with 0 if the node is ready, and otherwise prints what the node waits for.",
-                                               {{"ca", "FILE", "PEM file of trusted certificate authorities (default: $SLUICE_CA, $AWS_CA_BUNDLE, or those of the system)"}}, health};
+const struct cli_command cli_health_command = {
+    "health",
+    NULL,
+    "URL",
+    1,
+    1,
+    "Check whether a node is ready. URL is the node's admin address. The command exits with status "
+    "0 if the node is ready, and otherwise prints what it is waiting for.",
+    {{"ca", "FILE",
+      "PEM file of trusted CA certificates (default: $SLUICE_CA, $AWS_CA_BUNDLE, or the system "
+      "trust store)"}},
+    health};

@@ -80,7 +80,7 @@ static void too_late(struct env_timer *t)
     struct asking *all = container_of(t, struct asking, timer);
     for (size_t i = 0; i < all->n; i++) {
         if (all->v[i].http.open) {
-            http_client_close(&all->v[i].http, "no answer");
+            http_client_close(&all->v[i].http, "no response");
         }
     }
 }
@@ -193,7 +193,9 @@ int cli_nodes_find(struct cli *c, const char *admin, struct cli_nodes *out)
 {
     *out = (struct cli_nodes){0};
     if (admin != NULL) {
-        return sluice_endpoints_each(admin, add_address, out) == 0 ? 0 : cli_usage(c, "--admin: host:port,host:port,... is needed, not '%s'", admin);
+        return sluice_endpoints_each(admin, add_address, out) == 0
+                   ? 0
+                   : cli_usage(c, "--admin: expected HOST:PORT,..., not '%s'", admin);
     }
     Sluice__Empty empty = SLUICE__EMPTY__INIT;
     Sluice__ClusterStatusReply *status;

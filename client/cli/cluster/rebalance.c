@@ -56,39 +56,40 @@ static void print_hold_reason(const Sluice__RebalanceReply *r, Sluice__Rebalance
     case HOLD(FREE):
         break;
     case HOLD(EVEN):
-        printf("No %s moves now: the nodes' shares are even.\n", what);
+        printf("No %s moves are needed: the nodes are balanced.\n", what);
         break;
     case HOLD(DEAD):
         printf("No %s moves while node %u is down.\n", what, r->node);
         break;
     case HOLD(DRAINS):
-        printf("No %s moves while node %u drains.\n", what, r->node);
+        printf("No %s moves while node %u is draining.\n", what, r->node);
         break;
     case HOLD(UNWELL):
-        printf("No %s moves while a shard lacks a leader or a replica ('sluice cluster status').\n",
-               what);
+        printf(
+            "No %s moves while a shard lacks a leader or a replica; see 'sluice cluster status'.\n",
+            what);
         break;
     case HOLD(OFF):
-        printf("No %s moves by itself: the setting rebalance is false. 'sluice cluster rebalance' "
-               "has them moved once.\n",
+        printf("No automatic %s moves: the rebalance setting is false. Run 'sluice cluster "
+               "rebalance' to rebalance once.\n",
                what);
         break;
     case HOLD(BUSY):
-        printf("%u replicas are on their way. The next %s follows when one has arrived.\n",
+        printf("%u replicas are being moved. The next %s move starts when one of them finishes.\n",
                r->moving, what);
         break;
     case HOLD(SETTLES):
-        printf("A node came up a moment ago: the next %s moves in %llu s.\n", what,
+        printf("A node started recently: the next %s move starts in %llu s.\n", what,
                (unsigned long long)(wait_ms + 999) / 1000);
         break;
     default:
-        printf("No %s moves now.\n", what);
+        printf("No %s moves at the moment.\n", what);
     }
 }
 
 static void print_moves(const Sluice__RebalanceReply *r)
 {
-    static const char *const heads[] = {"MOVES", "STREAM", "SHARD", "FROM", "TO", "WHY"};
+    static const char *const heads[] = {"TYPE", "STREAM", "SHARD", "FROM", "TO", "REASON"};
     struct cli_table t = {.columns = ARRAY_LEN(heads)};
     for (size_t i = 0; i < ARRAY_LEN(heads); i++) {
         cli_table_cell(&t, "%s", heads[i]);
@@ -104,7 +105,7 @@ static void print_moves(const Sluice__RebalanceReply *r)
     }
     cli_table_print(&t, stdout);
     if (r->more) {
-        printf("Others may follow.\n");
+        printf("More moves may follow.\n");
     }
 }
 
@@ -128,9 +129,9 @@ static int run_rebalance(struct cli *c)
     print_hold_reason(r, r->leaders, "leadership", r->leaders_wait_ms);
     print_hold_reason(r, r->replicas, "replica", r->replicas_wait_ms);
     if (r->n_moves > 0) {
-        printf(m.dry_run ? "One after another these would move:\n\n"
-                         : "One after another these move ('sluice cluster rebalance --dry-run' "
-                           "shows what is left):\n\n");
+        printf(m.dry_run ? "These moves would be made, in order:\n\n"
+                         : "These moves will be made, in order ('sluice cluster rebalance "
+                           "--dry-run' shows those that remain):\n\n");
         print_moves(r);
     }
     cli_free(r);
@@ -143,8 +144,8 @@ const struct cli_command cli_cluster_rebalance = {
     "",
     0,
     0,
-    "Move replicas and leaderships to nodes that have less to do. The cluster does that by itself; "
-    "this begins at once, and also if the setting rebalance is false. At most two replicas move at "
-    "a time, and none while a node drains or is down.",
-    {{"dry-run", NULL, "only show what would move, and why or why not"}},
+    "Move replicas and leaders to less loaded nodes. The cluster rebalances automatically; this "
+    "command starts immediately, even if the rebalance setting is false. At most two replicas move "
+    "at a time, and none move while a node is draining or down.",
+    {{"dry-run", NULL, "show the planned moves and their reasons without making them"}},
     run_rebalance};

@@ -139,13 +139,14 @@ static int top(struct cli *c)
 {
     struct top t = {.cli = c, .view = {.sort = TOP_BY_IN, .shards = !cli_flag(c, "no-shards")}};
     uint64_t interval, count;
-    if (!cli_number(c, "interval", 1, 1, 3600, &interval) || !cli_number(c, "count", 0, 0, UINT64_MAX, &count)) {
+    if (!cli_duration_in(c, "interval", UNITS_SECOND_MS, 1, 1, 3600, &interval) ||
+        !cli_number(c, "count", 0, 0, UINT64_MAX, &count)) {
         return CLI_USAGE;
     }
     const char *sort = cli_value(c, "sort");
     for (size_t i = 0; sort != NULL && i <= ARRAY_LEN(sorts); i++) {
         if (i == ARRAY_LEN(sorts)) {
-            return cli_usage(c, "--sort: name, in, out or behind, not '%s'", sort);
+            return cli_usage(c, "--sort: expected name, in, out or behind, not '%s'", sort);
         }
         if (strcmp(sort, sorts[i]) == 0) {
             t.view.sort = (enum top_sort)i;
@@ -179,11 +180,20 @@ static int top(struct cli *c)
 }
 
 const struct cli_command cli_top_command = {
-    "top", NULL, "", 0, 0,
-    "Show nodes, streams and shards live. Press q to quit, s to show or hide shards, and n, i, o or b to sort. "
-    "IN/S and OUT/S are records per second. BEHIND is the number of log entries that a shard's slowest replica "
-    "lacks. Below stand applications: shards without a worker are not HELD, and shards STAND STILL if their worker has saved nothing for a minute. Nodes on other machines may ask for a user: set $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY of a "
-    "user who may do sluice:GetMetrics.",
-    {{"interval", "SECONDS", "seconds between two updates (default 1)"}, {"count", "N", "quit after N updates (default 0: never)"},
-     {"sort", "BY", "order of the streams: name, in, out or behind (default in)"}, {"no-shards", NULL, "do not show shards"}},
+    "top",
+    NULL,
+    "",
+    0,
+    0,
+    "Show live activity of nodes, streams and shards. Press q to quit, s to show or hide shards, "
+    "and n, i, o or b to sort. IN/S and OUT/S are records per second. BEHIND is the number of log "
+    "entries by which a shard's slowest replica lags. Applications are listed last: LEASED counts "
+    "the shards assigned to a consumer instance, and STALLED counts those whose instance has not "
+    "checkpointed for a minute. Nodes on other machines may require authentication: set "
+    "$AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY for a user with the sluice:GetMetrics "
+    "permission.",
+    {{"interval", "DURATION", "time between updates (default 1s)"},
+     {"count", "N", "quit after N updates (default 0: never)"},
+     {"sort", "BY", "sort streams by name, in, out or behind (default in)"},
+     {"no-shards", NULL, "do not show shards"}},
     top};

@@ -82,8 +82,8 @@ void top_applications(struct cli *c, struct top_look *out)
 
 void top_applications_print(FILE *to, const struct top_look *now)
 {
-    static const char *const names[] = {"APPLICATION",    "WORKERS",     "SHARDS",      "HELD",
-                                        "RECORDS BEHIND", "TIME BEHIND", "STAND STILL", "STATE"};
+    static const char *const names[] = {"APPLICATION",    "INSTANCES",   "SHARDS",  "LEASED",
+                                        "RECORDS BEHIND", "TIME BEHIND", "STALLED", "STATE"};
     struct cli_table t = {.columns = ARRAY_LEN(names)};
     if (now->n_applications == 0) {
         return;

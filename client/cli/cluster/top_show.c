@@ -205,7 +205,7 @@ static void print_streams(FILE *to, const struct top_look *before, const struct 
         cli_table_cell(&t, "%s", s->name);
         cli_table_cell(&t, "%u open", all[i].open);
         if (all[i].leaderless > 0) {
-            cli_table_cell(&t, "%u lack one", all[i].leaderless);
+            cli_table_cell(&t, "%u leaderless", all[i].leaderless);
         } else {
             cli_table_cell(&t, "all");
         }
@@ -236,7 +236,8 @@ void top_print(FILE *to, const struct top_look *before, const struct top_look *n
     fprintf(to, "%u stream%s, %u shard%s, %u without a leader, %u under-replicated\n", now->n_streams_all, now->n_streams_all == 1 ? "" : "s", now->n_shards_all,
             now->n_shards_all == 1 ? "" : "s", now->leaderless, now->under_replicated);
     if (now->seen_by != 0) {
-        fprintf(to, "the controller's leader did not answer: this is what node %u sees itself\n", now->seen_by);
+        fprintf(to, "the controller's leader did not respond: showing the local view of node %u\n",
+                now->seen_by);
     }
     fputc('\n', to);
     print_nodes(to, before, now);
@@ -244,7 +245,8 @@ void top_print(FILE *to, const struct top_look *before, const struct top_look *n
     print_streams(to, before, now, view);
     top_applications_print(to, now);
     if (now->more) {
-        fprintf(to, "(the first %d streams and %d shards)\n", TOP_STREAMS_MAX, TOP_SHARDS_MAX);
+        fprintf(to, "(showing the first %d streams and %d shards)\n", TOP_STREAMS_MAX,
+                TOP_SHARDS_MAX);
     }
 }
 

@@ -22,8 +22,8 @@
 static char *read_secret(struct cli *c, bool interactive)
 {
     char prompt[200];
-    snprintf(prompt, sizeof prompt, "secret of connection '%.100s' (it is not shown; empty: none)",
-             c->words[0]);
+    snprintf(prompt, sizeof prompt,
+             "secret for connection '%.100s' (input is hidden; leave empty for none)", c->words[0]);
     return cli_secret(c, "secret-file", interactive ? prompt : NULL);
 }
 
@@ -87,7 +87,7 @@ static void print_connection(const Sluice__Connection *x)
     printf("tls       %s%s\n", securities[connection_get_security(x)].description,
            x->tls == TLS(NO_VERIFY) ? " (--no-verify)" : "");
     if (x->ca[0] != '\0') {
-        printf("trusts    its own CA certificates\n");
+        printf("ca        custom CA certificates\n");
     }
     printf("created   %s\nupdated   %s\n", created, updated);
     fflush(stdout);
@@ -105,7 +105,7 @@ static int fetch_connections(struct cli *c, const char *name, Sluice__Connection
     int status = cli_request(c, FRAME_CONNECTION_LIST, &m.base, NULL, reply);
     if (status == CLI_DONE && name[0] != '\0' && (*reply)->n_connections == 0) {
         cli_free(*reply);
-        status = cli_error("the node's answer names no connection");
+        status = cli_error("the node's reply contains no connection");
     }
     return status;
 }
@@ -141,7 +141,7 @@ static int run_list(struct cli *c)
 }
 
 const struct cli_command cli_connection_list = {
-    "connection",     "list",  "", 0, 0, "List the connections. Their secrets are never shown.",
+    "connection",     "list",  "", 0, 0, "List the connections. Secrets are never shown.",
     {{.name = NULL}}, run_list};
 
 static int run_describe(struct cli *c)
@@ -209,7 +209,7 @@ static bool apply_tls_options(struct cli *c, Sluice__Connection *x,
     if ((verify || no_verify) && !ends_warning &&
         connection_get_security(x) < CONNECTION_UNVERIFIED) {
         cli_usage(c,
-                  "--%s needs an --address that requires TLS: https://HOST or "
+                  "--%s requires an --address that enforces TLS: https://HOST or "
                   "HOST:PORT/DATABASE?sslmode=require",
                   verify ? "verify" : "no-verify");
         return false;
@@ -242,8 +242,8 @@ static bool apply_options(struct cli *c, Sluice__Connection *x, const Sluice__Co
     cli_forget(secret);
     if (is_new && x->user[0] != '\0' && x->secret[0] == '\0') {
         cli_usage(c,
-                  "user '%s' needs a secret: in a file (--secret-file), in " SECRET_VARIABLE
-                  ", or typed at a terminal",
+                  "user '%s' requires a secret: use --secret-file, set " SECRET_VARIABLE
+                  ", or enter it at a terminal",
                   x->user);
         return false;
     }
@@ -307,8 +307,8 @@ struct cli_command cli_connection_create = {
     "NAME",
     1,
     1,
-    "Keep an address with its secret, so that deliveries can go there. The cluster encrypts the "
-    "secret.",
+    "Store an external system's address and credentials. Jobs refer to the connection by name. The "
+    "cluster encrypts the secret.",
     .run = run_create};
 struct cli_command cli_connection_update = {
     "connection",
@@ -316,9 +316,9 @@ struct cli_command cli_connection_update = {
     "NAME",
     1,
     1,
-    "Change a connection. What is not given stays, the secret too. Deliveries follow within "
-    "seconds.",
+    "Update a connection. Omitted options, including the secret, keep their values. Deliveries "
+    "pick up the change within seconds.",
     .run = run_update};
 const struct cli_command cli_connection_delete = {
-    "connection",     "delete",  "NAME", 1, 1, "Delete a connection that no job needs.",
+    "connection",     "delete",  "NAME", 1, 1, "Delete a connection that no job uses.",
     {{.name = NULL}}, run_delete};

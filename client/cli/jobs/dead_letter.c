@@ -12,11 +12,11 @@ enum { LIST_DEFAULT = 1000, LIST_MAX = 1000000, CELL_MAX = 100 };
 
 #define JOB_OPTION \
     { \
-        "job", "KIND:NAME", "only those of this job, such as delivery:logs" \
+        "job", "KIND:NAME", "select only the dead letters of this job, such as delivery:logs" \
     }
 #define SINCE_OPTION \
     { \
-        "since", "TIME", "only those written at or after this time: " MOMENT_FORMS \
+        "since", "TIME", "select only dead letters written at or after this time: " MOMENT_FORMS \
     }
 
 /* ---- list and show ---- */
@@ -66,7 +66,8 @@ static int run_list(struct cli *c)
     }
     cli_print_list(c, all, &t);
     if (l != NULL) {
-        fprintf(stderr, "sluice: there are more than %" PRIu64 "; raise --limit\n", limit);
+        fprintf(stderr, "sluice: there are more than %" PRIu64 "; raise --limit to list more\n",
+                limit);
         failed_letter_free(l);
     }
     return dead_letter_reader_close(r);
@@ -169,7 +170,7 @@ static int print_replay(const struct letter_replay *p, const char *to)
                 p->replayed, to, p->failed, p->unknown);
     }
     if (p->left_out > 0 && !cli_flag(p->cli, "results")) {
-        fprintf(stderr, "sluice: left out %" PRIu64 " rows of queries; --results replays those\n",
+        fprintf(stderr, "sluice: omitted %" PRIu64 " query rows; use --results to replay them\n",
                 p->left_out);
     }
     return p->unknown > 0 ? CLI_UNKNOWN : p->failed > 0 ? CLI_FAILED : CLI_DONE;
@@ -203,7 +204,7 @@ static int run_replay(struct cli *c)
     const char *name;
     char direct_puts[JOB_FULL_NAME_MAX + 2];
     if (to == NULL || to[0] == '\0' || strcmp(to, c->words[0]) == 0) {
-        return cli_usage(c, "--to: another stream, or delivery:NAME, is needed");
+        return cli_usage(c, "--to is required, and must be a different stream or delivery:NAME");
     }
     if (job_split(to, &name) == SLUICE__JOB_KIND__DELIVERY) {
         job_records_name(to, direct_puts, sizeof direct_puts);
@@ -229,7 +230,7 @@ const struct cli_command cli_dead_letter_list = {
     "STREAM",
     1,
     1,
-    "List the failed records in a dead-letter stream, with their errors.",
+    "List the failed records in a dead-letter stream. Each is shown with its error.",
     {JOB_OPTION, SINCE_OPTION, {"limit", "N", "stop after N records (default 1000)"}},
     run_list};
 const struct cli_command cli_dead_letter_show = {
@@ -238,7 +239,7 @@ const struct cli_command cli_dead_letter_show = {
     "STREAM RECORD",
     2,
     2,
-    "Print the original bytes of a failed record; with -o json, its whole dead letter.",
+    "Print the original bytes of a failed record. With -o json, print the complete dead letter.",
     {JOB_OPTION, SINCE_OPTION},
     run_show};
 const struct cli_command cli_dead_letter_replay = {
@@ -247,10 +248,12 @@ const struct cli_command cli_dead_letter_replay = {
     "STREAM [RECORD]",
     1,
     2,
-    "Put failed records into a stream, with their original keys and bytes. The dead letters stay, "
-    "so a second replay puts them again.",
-    {{"to", "DEST", "a stream, or delivery:NAME for a delivery with direct puts; required"},
+    "Replay failed records into a stream. They keep their original keys and bytes. The dead "
+    "letters are not removed, so a second replay writes them again.",
+    {{"to", "DEST",
+      "destination stream, or delivery:NAME for a delivery that accepts direct puts (required)"},
      JOB_OPTION,
      SINCE_OPTION,
-     {"results", NULL, "replay the rows that queries could not use, instead of source records"}},
+     {"results", NULL,
+      "replay the rows that queries could not process, instead of source records"}},
     run_replay};

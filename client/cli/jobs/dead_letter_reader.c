@@ -108,11 +108,11 @@ static int parse_selection(struct cli *c, struct dead_letter_reader *r)
     const char *since = cli_value(c, "since");
     r->job = cli_value(c, "job");
     if (r->job != NULL && strchr(r->job, ':') == NULL) {
-        return cli_usage(c, "--job: KIND:NAME is needed, such as delivery:logs, not '%s'", r->job);
+        return cli_usage(c, "--job: expected KIND:NAME, such as delivery:logs, not '%s'", r->job);
     }
     r->from.kind = since != NULL ? SLUICE_AT_TIME : SLUICE_TRIM_HORIZON;
     if (since != NULL && !cli_parse_time(c, since, &r->from.time_ms)) {
-        return cli_usage(c, "--since: a time (" MOMENT_FORMS ") is needed, not '%s'", since);
+        return cli_usage(c, "--since: expected a time (" MOMENT_FORMS "), not '%s'", since);
     }
     if (c->n_words > 1) {
         char sequence[SEQNO_TEXT_MAX];
@@ -155,13 +155,13 @@ int dead_letter_reader_close(struct dead_letter_reader *r)
     }
     dead_letter_parts_close(&r->parts);
     if (r->parts.foreign > 0) {
-        fprintf(stderr, "sluice: ignored %" PRIu64 " records that are no dead letters\n",
+        fprintf(stderr, "sluice: ignored %" PRIu64 " records that are not dead letters\n",
                 r->parts.foreign);
     }
     int status = r->status;
     if (read_all && r->parts.incomplete > 0) {
         status = cli_error("%" PRIu64 " dead letters are incomplete: a job is still writing them, "
-                           "or their first parts have expired or lie before --since",
+                                      "or their first parts have expired or precede --since",
                            r->parts.incomplete);
     }
     cli_free(r->stream);

@@ -44,7 +44,7 @@ static int run_list(struct cli *c)
 }
 
 const struct cli_command cli_delivery_list = {
-    "delivery",       "list",  "", 0, 0, "List the deliveries, where they go, and how they are.",
+    "delivery",       "list",  "", 0, 0, "List the deliveries with their destinations and states.",
     {{.name = NULL}}, run_list};
 
 static int run_describe(struct cli *c)
@@ -71,14 +71,8 @@ static int run_describe(struct cli *c)
 }
 
 const struct cli_command cli_delivery_describe = {
-    "delivery",
-    "describe",
-    "NAME",
-    1,
-    1,
-    "Show a delivery: its settings, its state with the reason, and how far it is behind.",
-    {{.name = NULL}},
-    run_describe};
+    "delivery",       "describe",  "NAME", 1, 1, "Show a delivery's settings, status and lag.",
+    {{.name = NULL}}, run_describe};
 
 /* ---- create, update and delete ---- */
 
@@ -133,12 +127,12 @@ static int run_delete(struct cli *c)
         unsigned long long n = s.status.records_behind;
         bool force = cli_flag(c, "force");
         if (!force && strcmp(s.word, "stuck") == 0) {
-            return cli_error("%llu records of %s are not written yet, and it is stuck: %s. Correct "
-                             "that first, or use --force to discard them",
+            return cli_error("%llu records of %s have not been written yet, and the delivery is "
+                             "stuck: %s. Correct that first, or use --force to discard them",
                              n, c->words[0], s.reason);
         }
         fprintf(stderr,
-                force ? "sluice: discarding %llu records that are not written yet\n"
+                force ? "sluice: discarding %llu records that have not been written yet\n"
                       : "sluice: writing the remaining %llu records first\n",
                 n);
     }
@@ -155,21 +149,22 @@ static int run_logs(struct cli *c)
     return cli_job_logs(c, KIND);
 }
 
-struct cli_command cli_delivery_create = {
-    "delivery",
-    "create",
-    "NAME",
-    1,
-    1,
-    "Write the records of a stream to a store, for as long as the delivery exists.",
-    .run = run_create};
+struct cli_command cli_delivery_create = {"delivery",
+                                          "create",
+                                          "NAME",
+                                          1,
+                                          1,
+                                          "Create a delivery from a stream to a data store. It "
+                                          "writes records continuously until it is deleted.",
+                                          .run = run_create};
 struct cli_command cli_delivery_update = {
     "delivery",
     "update",
     "NAME",
     1,
     1,
-    "Change a delivery. What is not given stays. It has the rights of whoever updated it last.",
+    "Update a delivery. Omitted options keep their values. The delivery runs with the permissions "
+    "of the user who last updated it.",
     .run = run_update};
 const struct cli_command cli_delivery_pause = {
     "delivery",
@@ -177,11 +172,11 @@ const struct cli_command cli_delivery_pause = {
     "NAME",
     1,
     1,
-    "Stop writing. Records wait in the stream, while it keeps them.",
+    "Pause a delivery. Records remain in the stream until their retention period ends.",
     {{.name = NULL}},
     run_pause};
 const struct cli_command cli_delivery_resume = {
-    "delivery",       "resume",  "NAME", 1, 1, "Go on where a paused delivery stopped.",
+    "delivery",       "resume",  "NAME", 1, 1, "Resume a paused delivery from where it stopped.",
     {{.name = NULL}}, run_resume};
 const struct cli_command cli_delivery_delete = {
     "delivery",
@@ -189,9 +184,9 @@ const struct cli_command cli_delivery_delete = {
     "NAME",
     1,
     1,
-    "Delete a delivery. What it has written stays. Records that were put to it directly are "
-    "written first.",
-    {{"force", NULL, "discard direct puts that are not written yet"}},
+    "Delete a delivery. Data that it has already written is kept. Pending direct puts are written "
+    "first.",
+    {{"force", NULL, "discard direct puts that have not been written yet"}},
     run_delete};
 const struct cli_command cli_delivery_logs = {
     "delivery",
@@ -199,7 +194,7 @@ const struct cli_command cli_delivery_logs = {
     "NAME",
     1,
     1,
-    "Show what a delivery's workers say: the last 500 lines are kept.",
+    "Show a delivery's log. The last 500 lines are retained.",
     {CLI_JOB_LOGS_OPTIONS},
     run_logs};
 const struct cli_command cli_delivery_skip = {
@@ -208,7 +203,7 @@ const struct cli_command cli_delivery_skip = {
     "NAME [RECORD]",
     1,
     2,
-    "Pass one record without writing it: by default the refused record at which the delivery is "
-    "stuck. It is counted and logged, and stays in the stream.",
-    {{"force", NULL, "also skip a direct put, which is then lost"}},
+    "Skip one record without writing it. The default is the rejected record on which the delivery "
+    "is stuck. The record is counted and logged, and remains in the stream.",
+    {{"force", NULL, "allow skipping a direct put, which discards it permanently"}},
     run_skip};

@@ -83,21 +83,21 @@ void cli_delivery_warn_if_test_fails(struct cli *c)
     cli_free(reply);
 }
 
-const struct cli_command cli_connection_test = {
-    "connection",
-    "test",
-    "NAME",
-    1,
-    1,
-    "Test a connection from a worker, without writing records. The exit status is 1 if it fails.",
-    {{.name = NULL}},
-    run_connection_test};
-const struct cli_command cli_delivery_test = {
-    "delivery",
-    "test",
-    "NAME",
-    1,
-    1,
-    "Test a delivery's destination and backup from a worker, without writing records.",
-    {{.name = NULL}},
-    run_delivery_test};
+const struct cli_command cli_connection_test = {"connection",
+                                                "test",
+                                                "NAME",
+                                                1,
+                                                1,
+                                                "Test a connection from a worker. No records are "
+                                                "written. The exit status is 1 if the test fails.",
+                                                {{.name = NULL}},
+                                                run_connection_test};
+const struct cli_command cli_delivery_test = {"delivery",
+                                              "test",
+                                              "NAME",
+                                              1,
+                                              1,
+                                              "Test a delivery's destination and backup location. "
+                                              "The test runs on a worker and writes no records.",
+                                              {{.name = NULL}},
+                                              run_delivery_test};

@@ -87,7 +87,7 @@ static int run_describe(struct cli *c)
             print_settings(job);
         }
         if (s.sum.records_in > 0) {
-            printf("calls       %llu, of which %llu failed\n", (unsigned long long)s.sum.records_in,
+            printf("calls       %llu (%llu failed)\n", (unsigned long long)s.sum.records_in,
                    (unsigned long long)s.sum.records_failed);
         }
         printf("created     %s\n", created);
@@ -168,8 +168,8 @@ static int create_function(struct cli *c, const struct cli_archive *archive)
     status = status == CLI_DONE ? cli_archive_activate(c, &code) : status;
     if (status != CLI_DONE) {
         fprintf(stderr,
-                "  The function is there, but has no code. 'sluice function update %s' with --zip "
-                "or --folder gives it some.\n",
+                "  The function was created without code. To upload the code, run 'sluice function "
+                "update %s' with --zip or --folder.\n",
                 c->words[0]);
     } else if (!c->json) {
         fprintf(stderr, "created function %s\n", c->words[0]);
@@ -186,7 +186,7 @@ static int run_create(struct cli *c)
         return CLI_FAILED;
     }
     int status = archive.data == NULL && cli_value(c, "http") == NULL
-                     ? cli_usage(c, "--zip, --folder or --http is needed: what shall be called?")
+                     ? cli_usage(c, "one of --zip, --folder or --http is required")
                      : create_function(c, &archive);
     free(archive.data);
     return status;
@@ -213,7 +213,7 @@ static int run_update(struct cli *c)
         return CLI_FAILED;
     }
     if (!settings && archive.data == NULL) {
-        return cli_usage(c, "what shall change?");
+        return cli_usage(c, "nothing to change");
     }
     int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
     if (status != CLI_DONE) {
@@ -224,8 +224,9 @@ static int run_update(struct cli *c)
     bool same = archive.data != NULL && now->function != NULL &&
                 cli_archive_same(&archive, now->function->code);
     if (now->function == NULL) {
-        status = cli_error("you may not see the settings of function %s, and so not change them",
-                           c->words[0]);
+        status =
+            cli_error("cannot update function %s: you do not have permission to read its settings",
+                      c->words[0]);
     }
     /* The archive is stored first: if that is refused, the settings have not changed either. */
     bool uploads = archive.data != NULL && !same;
@@ -250,7 +251,7 @@ static int run_update(struct cli *c)
         cli_print_json(json_pack("{s:s}", "updated", c->words[0]));
     } else if (status == CLI_DONE) {
         fprintf(stderr, "updated function %s%s\n", c->words[0],
-                same ? ", which has this code already" : "");
+                same ? " (the code is unchanged)" : "");
     }
     return status;
 }
@@ -278,7 +279,7 @@ struct cli_command cli_function_create = {
     "NAME",
     1,
     1,
-    "Make a function of code for AWS Lambda, or of an HTTP address.",
+    "Create a function from AWS Lambda code or an HTTP endpoint.",
     .run = run_create};
 struct cli_command cli_function_update = {
     "function",
@@ -286,33 +287,33 @@ struct cli_command cli_function_update = {
     "NAME",
     1,
     1,
-    "Change a function's code or settings. What is not given stays.",
+    "Update a function's code or settings. Omitted options keep their values.",
     .run = run_update};
 const struct cli_command cli_function_list = {
-    "function",       "list",  "", 0, 0, "List the functions, and how they are.",
+    "function",       "list",  "", 0, 0, "List the functions and their states.",
     {{.name = NULL}}, run_list};
 const struct cli_command cli_function_describe = {
+    "function",       "describe",  "NAME", 1, 1, "Show a function's settings and status.",
+    {{.name = NULL}}, run_describe};
+const struct cli_command cli_function_pause = {
     "function",
-    "describe",
+    "pause",
     "NAME",
     1,
     1,
-    "Show a function: its settings, and its state with the reason.",
+    "Pause a function. It accepts no invocations, and its mappings wait.",
     {{.name = NULL}},
-    run_describe};
-const struct cli_command cli_function_pause = {
-    "function",       "pause",  "NAME", 1, 1, "Take no calls for now. Mappings wait.",
-    {{.name = NULL}}, run_pause};
+    run_pause};
 const struct cli_command cli_function_resume = {
-    "function", "resume", "NAME", 1, 1, "Take calls again.", {{.name = NULL}}, run_resume};
+    "function", "resume", "NAME", 1, 1, "Resume a paused function.", {{.name = NULL}}, run_resume};
 const struct cli_command cli_function_delete = {
     "function",
     "delete",
     "NAME",
     1,
     1,
-    "Delete a function with its code and its logs.",
-    {{"force", NULL, "also if mappings or deliveries call it"}},
+    "Delete a function with its code and logs.",
+    {{"force", NULL, "delete the function even if mappings or deliveries use it"}},
     run_delete};
 const struct cli_command cli_function_logs = {
     "function",
@@ -320,6 +321,6 @@ const struct cli_command cli_function_logs = {
     "NAME",
     1,
     1,
-    "Show what a function printed, and what its workers say: the last 500 lines are kept.",
+    "Show a function's output and log. The last 500 lines are retained.",
     {CLI_JOB_LOGS_OPTIONS},
     run_logs};

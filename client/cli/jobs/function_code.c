@@ -37,13 +37,13 @@ static bool validate_archive(const char *name, const struct cli_archive *a)
     err_set(err, "%s", rc != ARCHIVE_EOF ? archive_error_string(in) : "");
     archive_read_free(in);
     if (encrypted) {
-        cli_error("'%s' is encrypted, and workers have no password for it", name);
+        cli_error("'%s' is encrypted; password-protected archives are not supported", name);
     } else if (rc != ARCHIVE_EOF) {
-        cli_error("'%s' is no zip archive that can be read: %s", name, err);
+        cli_error("'%s' is not a readable zip archive: %s", name, err);
     } else if (files == 0) {
-        cli_error("'%s' has no files in it", name);
+        cli_error("'%s' contains no files", name);
     } else if (unpacked > FUNCTION_UNPACKED_MAX) {
-        cli_error("'%s' has %llu MiB of files; %d MiB are the most", name,
+        cli_error("'%s' is %llu MiB uncompressed; the limit is %d MiB", name,
                   (unsigned long long)(unpacked >> 20), FUNCTION_UNPACKED_MAX >> 20);
     } else {
         return true;
@@ -54,7 +54,7 @@ static bool validate_archive(const char *name, const struct cli_archive *a)
 static bool too_large(const char *name, uint64_t size)
 {
     if (size > FUNCTION_ARCHIVE_MAX) {
-        cli_error("'%s' has %llu MiB as a zip archive; %d MiB are the most", name,
+        cli_error("'%s' is %llu MiB as a zip archive; the limit is %d MiB", name,
                   (unsigned long long)((size + (1 << 20) - 1) >> 20), FUNCTION_ARCHIVE_MAX >> 20);
         return true;
     }
@@ -66,7 +66,7 @@ static bool read_file(const char *name, struct cli_archive *out)
     FILE *f = fopen(name, "rb");
     struct stat s;
     if (f == NULL || fstat(fileno(f), &s) != 0 || !S_ISREG(s.st_mode)) {
-        cli_error("cannot read '%s': %s", name, f == NULL ? strerror(errno) : "it is no file");
+        cli_error("cannot read '%s': %s", name, f == NULL ? strerror(errno) : "not a regular file");
         if (f != NULL) {
             fclose(f);
         }
@@ -148,17 +148,17 @@ static bool add_files(struct archive *to, const char *directory)
             files++;
         } else if (f->fts_info != FTS_D && f->fts_info != FTS_DP) {
             good = false;
-            archive_set_error(to, f->fts_errno, "'%s' cannot be packed: %s", f->fts_path,
-                              f->fts_info == FTS_DC ? "it leads back to a folder above"
+            archive_set_error(to, f->fts_errno, "cannot add '%s' to the archive: %s", f->fts_path,
+                              f->fts_info == FTS_DC ? "it links to a parent directory"
                               : f->fts_errno != 0   ? strerror(f->fts_errno)
-                                                    : "it is neither a file nor a folder");
+                                                    : "it is neither a file nor a directory");
         }
     }
     if (tree != NULL) {
         fts_close(tree);
     }
     if (good && files == 0) {
-        archive_set_error(to, ENOENT, "there are no files in it");
+        archive_set_error(to, ENOENT, "it contains no files");
     }
     return good && files > 0;
 }
@@ -176,10 +176,10 @@ static bool zip_directory(const char *directory, struct cli_archive *out)
     bool large = archive_errno(to) == EFBIG;
     archive_write_free(to);
     if (!good && large) {
-        cli_error("folder '%s' has more than %d MiB as a zip archive", directory,
+        cli_error("directory '%s' exceeds %d MiB as a zip archive", directory,
                   FUNCTION_ARCHIVE_MAX >> 20);
     } else if (!good) {
-        cli_error("cannot pack folder '%s': %s", directory, err);
+        cli_error("cannot archive directory '%s': %s", directory, err);
     }
     return good && !too_large(directory, out->size) && validate_archive(directory, out);
 }
@@ -189,7 +189,7 @@ bool cli_archive_read(struct cli *c, struct cli_archive *out)
     const char *zip = cli_value(c, "zip"), *directory = cli_value(c, "folder");
     *out = (struct cli_archive){0};
     if (zip != NULL && directory != NULL) {
-        cli_error("--zip and --folder exclude each other");
+        cli_error("--zip cannot be combined with --folder");
         return false;
     }
     bool good =

@@ -35,12 +35,12 @@ static char *read_event(struct cli *c)
         return xstrdup(value != NULL ? value : "{}");
     }
     if (strchr("{[\"", value[0]) != NULL) {
-        cli_error("--event has a mistake in its JSON: %s", error.text);
+        cli_error("--event is not valid JSON: %s", error.text);
         return NULL;
     }
     char *text = cli_read_text(value, EVENT_MAX_KIB);
     if (text != NULL && !is_json(text, &error)) {
-        cli_error("%s is no JSON: line %d: %s", value, error.line, error.text);
+        cli_error("%s is not valid JSON: line %d: %s", value, error.line, error.text);
         free(text);
         return NULL;
     }
@@ -85,7 +85,7 @@ static void on_reply(const struct sluice_result *r, void *user)
     struct invocation *x = user;
     const Sluice__InvokeReply *m = (const Sluice__InvokeReply *)r->reply;
     if (r->code == 0 && m->crc != 0 && m->crc != crc32c(0, r->payload, r->payload_len)) {
-        x->status = cli_error("the answer was damaged on its way. The function did run");
+        x->status = cli_error("the function ran, but its result was corrupted in transit");
     } else if (r->code != 0) {
         x->status = cli_failed(x->cli, "function invoke", r->code, r->outcome, r->message, r->hint);
     } else {
@@ -102,7 +102,7 @@ static void print_waiting_notice(struct env_timer *t)
 {
     (void)t;
     fputs(
-        "sluice: no answer yet: the function runs, or waits for a free worker, for 30 s at most\n",
+        "sluice: no result yet: the function is running, or waiting up to 30 s for a free worker\n",
         stderr);
 }
 
@@ -144,7 +144,7 @@ const struct cli_command cli_function_invoke = {
     "NAME",
     1,
     1,
-    "Call a function once, and print what it returns.",
-    {{"event", "JSON", "what it is given: JSON, a file that has some, or - (default: {})"},
-     {"tail", NULL, "show the end of what it printed as well"}},
+    "Invoke a function and print its result.",
+    {{"event", "JSON", "the event: JSON text, a JSON file, or - for standard input (default: {})"},
+     {"tail", NULL, "also show the end of the function's log output"}},
     run_invoke};

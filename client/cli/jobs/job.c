@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "client/cli/jobs/job_options.h"
-#include "client/common/moment.h"
 #include "proto/job.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -22,7 +21,7 @@ int cli_job_fetch(struct cli *c, Sluice__JobKind kind, const char *name, const c
     int status = cli_request(c, FRAME_JOB_LIST, &m.base, NULL, reply);
     if (status == CLI_DONE && name[0] != '\0' && (*reply)->n_jobs == 0) {
         cli_free(*reply);
-        status = cli_error("the node's answer names no %s", job_noun(kind));
+        status = cli_error("the node's reply contains no %s", job_noun(kind));
     }
     return status;
 }
@@ -120,8 +119,8 @@ static void await_deletion(struct cli *c, const Sluice__JobInfo *job)
         cli_sleep(c, WAIT_MS);
     }
     fprintf(stderr,
-            "sluice: %s is still being deleted, and keeps its name until then: "
-            "'sluice %s describe' shows what it waits for\n",
+            "sluice: %s is still being deleted, and its name is reserved until then; 'sluice %s "
+            "describe' shows what it is waiting for\n",
             job->name, job_noun(job->kind));
 }
 
@@ -156,27 +155,4 @@ int cli_job_change_state(struct cli *c, Sluice__JobKind kind, Sluice__JobChange_
     m.force = cli_has(c, "force") && cli_flag(c, "force");
     job.kind = kind;
     return cli_job_change(c, &m, &job, done);
-}
-
-/* ---- options ---- */
-
-bool cli_job_start(struct cli *c, Sluice__Position *start, Sluice__Position **at)
-{
-    const char *text = cli_value(c, "start");
-    if (text == NULL) {
-        return true;
-    }
-    *at = start;
-    if (strcmp(text, "trim-horizon") == 0 || strcmp(text, "oldest") == 0 ||
-        strcmp(text, "latest") == 0) {
-        start->kind =
-            text[0] == 'l' ? SLUICE__POSITION__KIND__LATEST : SLUICE__POSITION__KIND__TRIM_HORIZON;
-        return true;
-    }
-    start->kind = SLUICE__POSITION__KIND__AT_TIME;
-    if (!cli_parse_time(c, text, &start->time_ms)) {
-        cli_usage(c, "--start: trim-horizon, latest or a time (" MOMENT_FORMS "), not '%s'", text);
-        return false;
-    }
-    return cli_time_is_past(c, "start", start->time_ms);
 }

@@ -37,9 +37,9 @@ void cli_job_print_origin(const Sluice__JobInfo *job);
 /* Implements `sluice NOUN logs`, including --limit and --follow. Returns the exit status. */
 int cli_job_logs(struct cli *c, Sluice__JobKind kind);
 #define CLI_JOB_LOGS_OPTIONS \
-    {"limit", "N", "only the last N"}, \
+    {"limit", "N", "show only the last N lines"}, \
     { \
-        "follow", NULL, "go on with new lines" \
+        "follow", NULL, "keep printing new lines" \
     }
 
 /* ---- job.c: listing and changing jobs ---- */
@@ -65,12 +65,6 @@ int cli_job_change(struct cli *c, Sluice__JobChange *m, Sluice__JobInfo *job, co
 /* Sends a job change that has no settings: PAUSE, RESUME or DELETE. Returns the exit status. */
 int cli_job_change_state(struct cli *c, Sluice__JobKind kind, Sluice__JobChange__Change what,
                          const char *done);
-
-/* ---- options ---- */
-
-/* Parses --start into `start` and points *at to it. *at is unchanged if the option is absent.
- * Prints an error and returns false if it is invalid. */
-bool cli_job_start(struct cli *c, Sluice__Position *start, Sluice__Position **at);
 
 /* ---- job_skip.c ---- */
 

@@ -119,15 +119,15 @@ static void print_reference_row(const struct job_option *o)
     }
     printf(" | %s%s%s%s | `%s` |\n", help.data,
            (o->flags & JOB_OPTION_REQUIRED) != 0 ? ". Required" : "",
-           (o->flags & JOB_OPTION_CREATE_ONLY) != 0 ? ". Only for `create`" : "",
-           (o->flags & JOB_OPTION_UPDATE_ONLY) != 0 ? ". Only for `update`" : "", o->field);
+           (o->flags & JOB_OPTION_CREATE_ONLY) != 0 ? ". Only with `create`" : "",
+           (o->flags & JOB_OPTION_UPDATE_ONLY) != 0 ? ". Only with `update`" : "", o->field);
     strbuf_free(&help);
 }
 
 /* `first` precedes the options; it may be NULL. */
 static void print_reference_table(const struct job_option *first, const struct job_option *options)
 {
-    puts("| option | meaning | field in the API |\n|---|---|---|");
+    puts("| Option | Description | API field |\n|---|---|---|");
     if (first != NULL) {
         print_reference_row(first);
     }
@@ -139,8 +139,8 @@ static void print_reference_table(const struct job_option *first, const struct j
 
 static void print_permissions(const struct job_descriptor *d)
 {
-    printf("### Permissions for a %s\n\nIts ARN is `arn:aws:%s:REGION:ACCOUNT:%sNAME`.\n\n"
-           "| operation | action |\n|---|---|\n",
+    printf("### Permissions for a %s\n\nThe resource ARN is "
+           "`arn:aws:%s:REGION:ACCOUNT:%sNAME`.\n\n| Operation | Action |\n|---|---|\n",
            d->noun, d->arn_service, d->arn_type);
     for (enum job_operation op = 0; op < JOB_OP_COUNT; op++) {
         const struct job_permission *p = &d->permissions[op];

@@ -27,7 +27,7 @@ static bool parse_time(void *cli, const char *name, const char *text, uint64_t *
     }
     struct strbuf forms = {0};
     job_type_start.write_forms(&forms);
-    cli_usage(cli, "--%s: %s, not '%s'", name, forms.data, text);
+    cli_usage(cli, "--%s: expected %s, not '%s'", name, forms.data, text);
     strbuf_free(&forms);
     return false;
 }
@@ -112,7 +112,7 @@ int cli_job_update(struct cli *c, Sluice__JobKind kind)
     }
     Sluice__JobInfo *job = reply->jobs[0];
     if (job_get_descriptor(job) == NULL) {
-        status = cli_error("you may not see the settings of %s %s, and so not change them",
+        status = cli_error("cannot update %s %s: you do not have permission to read its settings",
                            job_noun(kind), c->words[0]);
     } else {
         status = cli_job_read_options(c, job, false) ? cli_job_send_update(c, job, "updated")

@@ -14,7 +14,8 @@ bool cli_job_parse_record(const struct cli *c, const char *word, char sequence[S
     if (len >= SEQNO_TEXT_MAX || !seqno_parse(sequence, &number) || seqno_is_place(&number) ||
         (word[len] == '.' && (!cli_parse_number(word + len + 1, &index) || index > UINT32_MAX))) {
         cli_usage(c,
-                  "RECORD is a sequence number, with .N for a record in an aggregate, not '%.100s'",
+                  "RECORD must be a sequence number, followed by .N for a record in an aggregate; "
+                  "not '%.100s'",
                   word);
         return false;
     }
@@ -63,11 +64,11 @@ static int find_stuck_record(struct cli *c, const Sluice__JobListReply *jobs,
     }
     cli_free(reply);
     if (found > 1) {
-        return cli_error("several shards are stuck: name the RECORD to skip");
+        return cli_error("several shards are stuck: specify the RECORD to skip");
     }
     return found == 1 ? CLI_DONE
-                      : cli_error("%s %s is not stuck at a refused record. To skip another "
-                                  "record, name it; 'describe' shows where the job waits",
+                      : cli_error("%s %s is not stuck at a rejected record. To skip another "
+                                  "record, specify it; 'describe' shows where the job is waiting",
                                   job_noun(query.kind), query.name);
 }
 
@@ -96,10 +97,10 @@ static int send_skip(struct cli *c, const Sluice__JobInfo *stored, char *sequenc
                                  "sub_sequence_number", (json_int_t)sub));
         return CLI_DONE;
     }
-    fprintf(stderr, "%s %s skips record %s.%" PRIu32 ", unless it has passed it already\n",
+    fprintf(stderr, "%s %s will skip record %s.%" PRIu32 ", unless it has already passed it\n",
             job_noun(job.kind), job.name, sequence, sub);
     if (stream[0] != '\0') {
-        fprintf(stderr, "  To read it: sluice get %s --shard %" PRIu32 " --from %s --limit 1\n",
+        fprintf(stderr, "  To read it: sluice get %s --shard %" PRIu32 " --start %s --limit 1\n",
                 stream, number.shard, sequence);
     }
     return CLI_DONE;
@@ -118,9 +119,10 @@ int cli_job_skip(struct cli *c, Sluice__JobKind kind)
         return status;
     }
     if (jobs->jobs[0]->stream[0] == '\0' && !cli_flag(c, "force")) {
-        status = cli_error("delivery %s takes direct puts, so a skipped record is lost. Keep it "
-                           "with 'sluice delivery update --dead-letter STREAM', or use --force",
-                           c->words[0]);
+        status =
+            cli_error("delivery %s accepts direct puts, so a skipped record would be lost. Keep it "
+                      "with 'sluice delivery update --dead-letter STREAM', or use --force",
+                      c->words[0]);
     } else if (c->n_words == 1) {
         status = find_stuck_record(c, jobs, sequence, &sub);
     }

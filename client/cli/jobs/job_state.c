@@ -88,8 +88,8 @@ static void request_states(struct cli *c, const Sluice__JobStatusQuery *query, s
     int code = cli_ask(c, FRAME_JOB_STATUS, &query->base, NULL, &reply, message, sizeof message);
     /* A node that does not know a request takes it for one between nodes, and refuses it. */
     if (code == SLUICE_E_REFUSED || code == SLUICE_E_NOT_SUPPORTED) {
-        unknown.reason = TEXT("the node is too old to report a job's status: upgrade the nodes, or "
-                              "use the command line of their version");
+        unknown.reason = TEXT("the node is too old to report job status: upgrade the nodes, or use "
+                              "their version of sluice");
     } else {
         unknown.reason = message[0] != '\0' ? message : TEXT(sluice_error_text(code));
     }
@@ -159,7 +159,7 @@ void cli_job_print_lag(const struct cli_job_state *s)
 {
     char time[32];
     if (s->sum.records_expired > 0) {
-        printf("expired     %llu records, before they were read\n",
+        printf("expired     %llu records before they were read\n",
                (unsigned long long)s->sum.records_expired);
     }
     if (s->status.lag_known) {
@@ -182,7 +182,7 @@ void cli_job_print_origin(const Sluice__JobInfo *job)
 {
     char created[32];
     cli_time_text(job->created_ms, created);
-    printf("created     %s\nrights of   %s\n", created,
+    printf("created     %s\nruns as     %s\n", created,
            job->owner != NULL && job->owner->user[0] != '\0' ? job->owner->user : "anyone");
 }
 

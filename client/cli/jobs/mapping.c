@@ -82,7 +82,7 @@ static bool check_filter(struct cli *c)
     json_decref(parsed);
     if (!valid) {
         cli_usage(c,
-                  "--filter: a pattern of JSON such as {\"data\": {\"kind\": [\"order\"]}}, "
+                  "--filter: expected a JSON pattern such as {\"data\": {\"kind\": [\"order\"]}}, "
                   "not '%s'",
                   text);
     }
@@ -94,7 +94,7 @@ static int run_create(struct cli *c)
     int status = check_filter(c) ? cli_job_create(c, KIND) : CLI_USAGE;
     bool gives_up = cli_value(c, "retries") != NULL || cli_value(c, "max-age") != NULL;
     if (status == CLI_DONE && gives_up && cli_value(c, "dead-letter") == NULL) {
-        fputs("warning: records that this mapping gives up are counted and logged, but can be read "
+        fputs("warning: records that this mapping discards are counted and logged, but can be read "
               "only until they expire. To keep them, add --dead-letter STREAM\n",
               stderr);
     }
@@ -133,7 +133,7 @@ struct cli_command cli_mapping_create = {
     "NAME",
     1,
     1,
-    "Call a function with the records of a stream, in batches, in order per key.",
+    "Invoke a function with batches of a stream's records. Per-key order is preserved.",
     .run = run_create};
 struct cli_command cli_mapping_update = {
     "mapping",
@@ -141,34 +141,28 @@ struct cli_command cli_mapping_update = {
     "NAME",
     1,
     1,
-    "Change a mapping. What is not given stays. It has the rights of whoever updated it last.",
+    "Update a mapping. Omitted options keep their values. The mapping runs with the permissions of "
+    "the user who last updated it.",
     .run = run_update};
 const struct cli_command cli_mapping_list = {
-    "mapping",        "list",  "", 0, 0, "List the mappings, and how they are.",
-    {{.name = NULL}}, run_list};
+    "mapping", "list", "", 0, 0, "List the mappings and their states.", {{.name = NULL}}, run_list};
 const struct cli_command cli_mapping_describe = {
-    "mapping",
-    "describe",
-    "NAME",
-    1,
-    1,
-    "Show a mapping: its settings, its state with the reason, and how far it is behind.",
-    {{.name = NULL}},
-    run_describe};
+    "mapping",        "describe",  "NAME", 1, 1, "Show a mapping's settings, status and lag.",
+    {{.name = NULL}}, run_describe};
 const struct cli_command cli_mapping_pause = {
     "mapping",
     "pause",
     "NAME",
     1,
     1,
-    "Stop calling. Records wait in the stream, while it keeps them.",
+    "Pause a mapping. Records remain in the stream until their retention period ends.",
     {{.name = NULL}},
     run_pause};
 const struct cli_command cli_mapping_resume = {
-    "mapping",        "resume",  "NAME", 1, 1, "Go on where a paused mapping stopped.",
+    "mapping",        "resume",  "NAME", 1, 1, "Resume a paused mapping from where it stopped.",
     {{.name = NULL}}, run_resume};
 const struct cli_command cli_mapping_delete = {
-    "mapping",        "delete",  "NAME", 1, 1, "Delete a mapping. The function stays.",
+    "mapping",        "delete",  "NAME", 1, 1, "Delete a mapping. The function is not deleted.",
     {{.name = NULL}}, run_delete};
 const struct cli_command cli_mapping_logs = {
     "mapping",
@@ -176,7 +170,7 @@ const struct cli_command cli_mapping_logs = {
     "NAME",
     1,
     1,
-    "Show what a mapping's workers say: the last 500 lines are kept.",
+    "Show a mapping's log. The last 500 lines are retained.",
     {CLI_JOB_LOGS_OPTIONS},
     run_logs};
 const struct cli_command cli_mapping_skip = {
@@ -185,7 +179,7 @@ const struct cli_command cli_mapping_skip = {
     "NAME [RECORD]",
     1,
     2,
-    "Pass one record without calling the function: by default the record on which it fails. The "
-    "record is counted and logged, and stays in the stream.",
+    "Skip one record without invoking the function. The default is the record on which the "
+    "function fails. The record is counted and logged, and remains in the stream.",
     {{.name = NULL}},
     run_skip};

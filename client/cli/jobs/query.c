@@ -181,7 +181,7 @@ static bool choose_engine(struct cli *c, Sluice__Query *q, uint32_t stored, bool
                           bool *plan)
 {
     if (stored != 0 && q->engine == 0) {
-        cli_usage(c, "a query cannot return to engine 1: create another query");
+        cli_usage(c, "a query cannot be downgraded to engine 1: create a new query");
         return false;
     }
     if (stored == 0 && new_text && cli_value(c, "engine") == NULL) {
@@ -210,14 +210,13 @@ static int update_query(struct cli *c, Sluice__JobInfo *now)
     }
     int status = plan ? query_complete(c, now->query, &planned) : CLI_DONE;
     if (status == CLI_DONE && planned != NULL && planned->partitions != partitions) {
-        status =
-            cli_error("these statements group or join, and no statement of query %s did when it "
-                      "was made: that needs another query",
-                      now->name);
+        status = cli_error("these statements group or join, but query %s was created without "
+                           "grouping or joins: create a new query",
+                           now->name);
     }
     job.query = planned != NULL ? planned : now->query;
     if (status == CLI_DONE && job.query->engine == 0 && cli_flag(c, "no-close-when-idle")) {
-        status = cli_error("--no-close-when-idle needs --engine 2, which discards open windows");
+        status = cli_error("--no-close-when-idle requires --engine 2, which discards open windows");
     }
     if (status == CLI_DONE) {
         job.kind = KIND;
@@ -241,10 +240,12 @@ static int run_update(struct cli *c)
     Sluice__JobListReply *reply;
     int status = cli_job_fetch(c, KIND, c->words[0], "", &reply);
     if (status == CLI_DONE) {
-        status = reply->jobs[0]->query != NULL
-                     ? update_query(c, reply->jobs[0])
-                     : cli_error("you may not see the settings of query %s, and so not change them",
-                                 c->words[0]);
+        status =
+            reply->jobs[0]->query != NULL
+                ? update_query(c, reply->jobs[0])
+                : cli_error(
+                      "cannot update query %s: you do not have permission to read its settings",
+                      c->words[0]);
         cli_free(reply);
     }
     return status;
@@ -256,12 +257,12 @@ static int run_pause(struct cli *c)
 }
 static int run_resume(struct cli *c)
 {
-    Sluice__Position start = SLUICE__POSITION__INIT, *at = NULL;
-    if (!cli_job_start(c, &start, &at)) {
+    Sluice__Position start = SLUICE__POSITION__INIT;
+    if (!cli_start_position(c, &start)) {
         return CLI_USAGE;
     }
-    return at != NULL ? query_resume_from(c, at)
-                      : cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
+    return cli_value(c, "start") != NULL ? query_resume_from(c, &start)
+                                         : cli_job_change_state(c, KIND, CHANGE(RESUME), "resumed");
 }
 static int run_delete(struct cli *c)
 {
@@ -278,8 +279,8 @@ struct cli_command cli_query_create = {
     "NAME [STATEMENTS]",
     1,
     2,
-    "Run SQL for ever: what its statements make of the records is written to streams and "
-    "deliveries.",
+    "Create a continuous query. Its SQL statements process records as they arrive and write the "
+    "results to streams and deliveries.",
     .run = run_create};
 struct cli_command cli_query_update = {
     "query",
@@ -287,43 +288,49 @@ struct cli_command cli_query_update = {
     "NAME [STATEMENTS]",
     1,
     2,
-    "Change a query. What is not given stays. It has the rights of whoever updated it last.",
+    "Update a query. Omitted options keep their values. The query runs with the permissions of the "
+    "user who last updated it.",
     .run = run_update};
 const struct cli_command cli_query_list = {
-    "query",          "list",  "", 0, 0, "List the queries, what they read, and how they are.",
+    "query",          "list",  "", 0, 0, "List the queries with their sources and states.",
     {{.name = NULL}}, run_list};
 const struct cli_command cli_query_describe = {
+    "query",          "describe",  "NAME", 1, 1, "Show a query's SQL, status and lag.",
+    {{.name = NULL}}, run_describe};
+const struct cli_command cli_query_pause = {
     "query",
-    "describe",
+    "pause",
     "NAME",
     1,
     1,
-    "Show a query: its text, its state with the reason, and how far it is behind.",
+    "Pause a query. Records remain in the source streams until their retention period ends.",
     {{.name = NULL}},
-    run_describe};
-const struct cli_command cli_query_pause = {
-    "query",          "pause",  "NAME", 1, 1, "Stop a query. Records wait in their streams.",
-    {{.name = NULL}}, run_pause};
+    run_pause};
 const struct cli_command cli_query_resume = {
     "query",
     "resume",
     "NAME",
     1,
     1,
-    "Go on where a paused query stopped.",
+    "Resume a paused query from where it stopped.",
     {{"start", "POSITION",
-      "begin anew from there instead: oldest, latest or a time. What is read again is written "
-      "again"}},
+      "restart from this position instead: oldest, latest or a time. Records that are read again "
+      "produce their results again"}},
     run_resume};
 const struct cli_command cli_query_delete = {
-    "query",          "delete",  "NAME", 1, 1, "Delete a query. What it has written stays.",
-    {{.name = NULL}}, run_delete};
-const struct cli_command cli_query_logs = {
     "query",
-    "logs",
+    "delete",
     "NAME",
     1,
     1,
-    "Show what a query's workers say: the last 500 lines are kept.",
-    {CLI_JOB_LOGS_OPTIONS},
-    run_logs};
+    "Delete a query. Results that it has already written are kept.",
+    {{.name = NULL}},
+    run_delete};
+const struct cli_command cli_query_logs = {"query",
+                                           "logs",
+                                           "NAME",
+                                           1,
+                                           1,
+                                           "Show a query's log. The last 500 lines are retained.",
+                                           {CLI_JOB_LOGS_OPTIONS},
+                                           run_logs};

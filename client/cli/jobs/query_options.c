@@ -38,12 +38,13 @@ static bool load_table_file(struct cli *c, Sluice__QueryTable *t, const char *pa
 {
     char *text = cli_read_text(path, FILE_KIB);
     if (text == NULL) {
-        cli_usage(c, "--table %s: larger files lie in S3: NAME(COLUMNS)=s3://BUCKET/KEY", t->name);
+        cli_usage(c, "--table %s: load larger files from S3, with NAME(COLUMNS)=s3://BUCKET/KEY",
+                  t->name);
         return false;
     }
     t->data = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
     if (t->data.len == 0) {
-        cli_usage(c, "--table %s: '%s' has nothing in it", t->name, path);
+        cli_usage(c, "--table %s: '%s' is empty", t->name, path);
         return false;
     }
     t->format = detect_table_format(path, t->data.data, t->data.len);
@@ -54,7 +55,7 @@ static bool parse_table_url(struct cli *c, Sluice__QueryTable *t, const char *ur
 {
     const char *bucket = url + 5, *slash = strchr(bucket, '/');
     if (slash == NULL || slash == bucket || slash[1] == '\0') {
-        cli_usage(c, "--table %s: s3://BUCKET/KEY is needed, not '%s'", t->name, url);
+        cli_usage(c, "--table %s: expected s3://BUCKET/KEY, not '%s'", t->name, url);
         return false;
     }
     job_string_set(&t->bucket, bucket, (size_t)(slash - bucket));
@@ -106,8 +107,8 @@ static bool parse_table(struct cli *c, struct job_field tables, const char *text
     const char *from = find_table_source(text);
     if (from == NULL) {
         cli_usage(c,
-                  "--table: NAME=FILE, NAME(COLUMNS)=s3://BUCKET/KEY or NAME(COLUMNS)=postgres:"
-                  "SELECT... is needed, not '%s'",
+                  "--table: expected NAME=FILE, NAME(COLUMNS)=s3://BUCKET/KEY or "
+                  "NAME(COLUMNS)=postgres:SELECT..., not '%s'",
                   text);
         return false;
     }
@@ -117,7 +118,7 @@ static bool parse_table(struct cli *c, struct job_field tables, const char *text
     }
     bool object = strncmp(from, "s3://", 5) == 0, rows = strncmp(from, "postgres:", 9) == 0;
     if ((object || rows) && t->n_columns == 0) {
-        cli_usage(c, "--table %s: its columns are needed, as in '%s(id BIGINT, name VARCHAR)=...'",
+        cli_usage(c, "--table %s: columns are required, as in '%s(id BIGINT, name VARCHAR)=...'",
                   t->name, t->name);
         return false;
     }
@@ -168,7 +169,7 @@ static bool read_statements(struct cli *c, Sluice__Query *q, bool *planned)
 {
     const char *file = cli_value(c, "file");
     if (file != NULL && c->n_words == 2) {
-        cli_usage(c, "--file and the statements themselves exclude each other");
+        cli_usage(c, "--file cannot be combined with statements on the command line");
         return false;
     }
     char *text = file != NULL      ? cli_read_text(file, TEXT_KIB)
@@ -179,7 +180,8 @@ static bool read_statements(struct cli *c, Sluice__Query *q, bool *planned)
         *planned = true;
         free(text);
     } else if (q->text[0] == '\0' && file == NULL) {
-        cli_usage(c, "the statements are needed: as 'INSERT INTO ... SELECT ...', or --file FILE");
+        cli_usage(c,
+                  "SQL statements are required: pass 'INSERT INTO ... SELECT ...' or --file FILE");
     }
     return text != NULL || (file == NULL && q->text[0] != '\0');
 }
@@ -195,7 +197,7 @@ bool query_options_read(struct cli *c, Sluice__JobInfo *job, bool creating, bool
     }
     bool kinesis = q->dialect == SLUICE__QUERY__DIALECT__KINESIS;
     if (kinesis && (q->n_inputs == 0 || q->n_outputs == 0)) {
-        cli_usage(c, "--dialect kinesis: its streams need places, such as --source "
+        cli_usage(c, "--dialect kinesis requires stream mappings, such as --source "
                      "SOURCE_SQL_STREAM_001=orders --target DESTINATION_SQL_STREAM=counts");
         return false;
     }

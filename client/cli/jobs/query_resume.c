@@ -24,8 +24,8 @@ static int require_paused(struct cli *c, bool *may_have_changelog)
         *may_have_changelog = q != NULL && q->engine != 0 && strcasestr(q->text, "latest") != NULL;
         status = reply->jobs[0]->paused
                      ? CLI_DONE
-                     : cli_error("query %s is running: 'sluice query pause %s' first", c->words[0],
-                                 c->words[0]);
+                     : cli_error("query %s is running: run 'sluice query pause %s' first",
+                                 c->words[0], c->words[0]);
         cli_free(reply);
     }
     return status;
@@ -48,8 +48,7 @@ static int wait_for_no_workers(struct cli *c, char *group)
 {
     for (unsigned waited = 0; !has_no_workers(c, group); waited += POLL_MS) {
         if (waited >= IDLE_TIMEOUT_MS) {
-            return cli_error("workers still finish what query %s was about: try again soon",
-                             c->words[0]);
+            return cli_error("workers are still stopping query %s: try again shortly", c->words[0]);
         }
         cli_sleep(c, POLL_MS);
     }

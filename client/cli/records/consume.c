@@ -62,18 +62,14 @@ static int print_records(struct sluice_consumer_shard *s, const struct sluice_co
 
 bool consume_parse_start(struct cli *c, struct sluice_position *start)
 {
-    const char *text = cli_value(c, "from");
-    if (text == NULL || strcmp(text, "trim-horizon") == 0) {
-        start->kind = SLUICE_TRIM_HORIZON;
-    } else if (strcmp(text, "latest") == 0) {
-        start->kind = SLUICE_LATEST;
-    } else if (cli_parse_time(c, text, &start->time_ms)) {
-        start->kind = SLUICE_AT_TIME;
-        return cli_time_is_past(c, "from", start->time_ms);
-    } else {
-        cli_usage(c, "--from: trim-horizon, latest or a time (" MOMENT_FORMS "), not '%s'", text);
+    Sluice__Position parsed = SLUICE__POSITION__INIT;
+    if (!cli_start_position(c, &parsed)) {
         return false;
     }
+    start->kind = parsed.kind == SLUICE__POSITION__KIND__AT_TIME  ? SLUICE_AT_TIME
+                  : parsed.kind == SLUICE__POSITION__KIND__LATEST ? SLUICE_LATEST
+                                                                  : SLUICE_TRIM_HORIZON;
+    start->time_ms = parsed.time_ms;
     return true;
 }
 
@@ -116,22 +112,23 @@ static int run_consume(struct cli *c)
     if (!cli_named(c, 0, "APPLICATION") || !cli_named(c, 1, "STREAM") ||
         !consume_parse_start(c, &o.start) || !cli_number(c, "parallel", 16, 1, 1000, &threads) ||
         !cli_number(c, "batch", 0, 1, UINT32_MAX, &batch_max) ||
-        !cli_number(c, "gather", c->program != NULL && !multilang ? 1000 : 0, 0, 3600000,
-                    &gather_ms) ||
+        !cli_duration_in(c, "gather", 1, c->program != NULL && !multilang ? 1000 : 0, 0, 3600000,
+                         &gather_ms) ||
         !cli_number(c, "shards", 0, 1, 1000, &shards)) {
         return CLI_USAGE;
     }
     if (protocol != NULL && !multilang && strcmp(protocol, "lines") != 0) {
-        return cli_usage(c, "--protocol: lines or multilang, not '%s'", protocol);
+        return cli_usage(c, "--protocol: expected lines or multilang, not '%s'", protocol);
     }
     if (format != NULL && strcmp(format, "data") != 0 && strcmp(format, "json") != 0) {
-        return cli_usage(c, "--format: data or json, not '%s'", format);
+        return cli_usage(c, "--format: expected data or json, not '%s'", format);
     }
     if (multilang && c->program == NULL) {
-        return cli_usage(c, "--protocol multilang needs a program: -- COMMAND ...");
+        return cli_usage(c, "--protocol multilang requires a program: -- COMMAND ...");
     }
     if (multilang && format != NULL) {
-        return cli_usage(c, "--format is for lines: --protocol multilang has a format of its own");
+        return cli_usage(
+            c, "--format cannot be combined with --protocol multilang, which has its own format");
     }
     if (!child_program_exists(&m)) {
         return CLI_FAILED;
@@ -160,23 +157,22 @@ const struct cli_command cli_consume_command = {
     "APPLICATION STREAM[,STREAM...] [-- COMMAND ...]",
     2,
     2,
-    "Work for an application: all that run this command with the same name share the shards, and "
-    "each "
-    "record is processed at least once. Without COMMAND records are printed, one a line. Else each "
-    "portion "
-    "of a shard's records goes to the standard input of COMMAND, one a line. Exit status 0 says "
-    "that they "
-    "are processed; else they come again. The command runs until you stop it.",
-    {{"from", "POSITION",
-      "where a new application begins: trim-horizon (default), latest, or a time: " MOMENT_FORMS},
-     {"format", "data|json", "give only the data (default), or a JSON object for each record"},
+    "Process records as a member of a consumer group. All instances with the same APPLICATION name "
+    "share the shards, and each record is processed at least once. Without COMMAND, records are "
+    "printed one per line. Otherwise, each batch from a shard is passed to the standard input of "
+    "COMMAND, one record per line. Exit status 0 acknowledges the batch; any other status causes a "
+    "retry. The command runs until you stop it.",
+    {{"start", "POSITION",
+      "where a new application starts: oldest (default), latest, or a time: " MOMENT_FORMS},
+     {"format", "data|json", "output only the data (default), or a JSON object per record"},
      {"protocol", "lines|multilang",
-      "multilang: COMMAND is a record processor for AWS's MultiLangDaemon, one for each shard"},
-     {"parallel", "N", "let COMMAND run for up to N shards at a time (default 16)"},
-     {"batch", "N", "limit on records per batch (default: up to 10000, fewer for a slow COMMAND)"},
-     {"gather", "MS",
-      "wait so long between two portions of a shard (default 1000 with COMMAND, else 0)"},
-     {"shards", "N", "take N shards at most (default 1000)"},
-     {"push", NULL, "nodes push new records to a registered consumer, which is made if need be"},
-     {"worker", "NAME", "what lists call this worker (default: the name of this machine)"}},
+      "multilang: run COMMAND as an AWS MultiLangDaemon record processor, one per shard"},
+     {"parallel", "N", "run COMMAND for up to N shards at a time (default 16)"},
+     {"batch", "N", "maximum records per batch (default: up to 10000, fewer if COMMAND is slow)"},
+     {"gather", "DURATION",
+      "time to wait between two batches from a shard (default 1s with COMMAND, otherwise 0)"},
+     {"shards", "N", "lease at most N shards (default 1000)"},
+     {"push", NULL,
+      "receive records by push, through a registered consumer that is created if necessary"},
+     {"worker", "NAME", "name of this consumer instance in listings (default: the host name)"}},
     run_consume};

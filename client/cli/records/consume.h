@@ -24,7 +24,7 @@ int64_t consume_convert_record(const struct sluice_consumer_shard *s,
                                const struct sluice_consumer_record *r, struct batch_record *v,
                                struct sluice_records *one);
 
-/* Parses --from, the start position of a new application. Prints an error and returns false if it
+/* Parses --start, the start position of a new application. Prints an error and returns false if it
  * is invalid. */
 bool consume_parse_start(struct cli *c, struct sluice_position *start);
 

@@ -116,11 +116,11 @@ bool child_start(struct consume_child *c, struct consume_context *m,
     int in[2], out[2] = {-1, -1};
     *c = (struct consume_child){.input = -1, .output = -1};
     if (pipe2(in, O_CLOEXEC) != 0) {
-        cli_error("%s: no pipe: %s", m->command, strerror(errno));
+        cli_error("%s: cannot create a pipe: %s", m->command, strerror(errno));
         return false;
     }
     if (answers && pipe2(out, O_CLOEXEC) != 0) {
-        cli_error("%s: no pipe: %s", m->command, strerror(errno));
+        cli_error("%s: cannot create a pipe: %s", m->command, strerror(errno));
         close(in[0]);
         close(in[1]);
         return false;
@@ -175,8 +175,9 @@ bool child_finish(struct consume_child *c, const struct consume_context *m)
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
         return true;
     }
-    cli_error(
-        WIFSIGNALED(status) ? "%s: '%s' was ended by signal %d" : "%s: '%s' ended with status %d",
-        m->command, m->program[0], WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    cli_error(WIFSIGNALED(status) ? "%s: '%s' was terminated by signal %d"
+                                  : "%s: '%s' exited with status %d",
+              m->command, m->program[0],
+              WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
     return false;
 }

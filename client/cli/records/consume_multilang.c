@@ -137,17 +137,17 @@ static const char *protocol_violation(const struct multilang_session *t, const j
     const char *what = json_string_value(json_object_get(j, "action")),
                *to = json_string_value(json_object_get(j, "responseFor"));
     if (what == NULL) {
-        return "ended while it had work";
+        return "exited with work pending";
     }
     if (strcmp(what, "checkpoint") == 0) {
         return t->refused < REFUSED_MAX
                    ? NULL
-                   : "does not go on: 100 of its checkpoints in a row were refused";
+                   : "is not making progress: 100 consecutive checkpoints were rejected";
     }
     if (strcmp(what, "status") != 0) {
-        return "said something that the protocol does not have";
+        return "sent a message that is not part of the protocol";
     }
-    return to != NULL && strcmp(to, action) == 0 ? NULL : "answered to another action";
+    return to != NULL && strcmp(to, action) == 0 ? NULL : "responded to the wrong action";
 }
 
 /* Sends an action and serves the program's checkpoint requests until it reports completion. Prints

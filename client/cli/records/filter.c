@@ -157,11 +157,10 @@ static enum filter_outcome read_responses(struct filter_call *t)
 static void force_flush(struct filter_call *t)
 {
     if (!__atomic_exchange_n(&t->all->warned, true, __ATOMIC_RELAXED)) {
-        cli_error(
-            "transform: '%s' gathers its answers, or is slow: it is ended and started again for "
-            "each portion of records. Make it write each line at once: sed -u, jq --unbuffered, "
-            "python3 -u, fflush() in awk, or stdbuf -oL before it",
-            t->all->m->program[0]);
+        cli_error("transform: '%s' buffers its output or is slow, so it will be restarted for each "
+                  "batch of records. Make it flush each line: sed -u, jq --unbuffered, python3 -u, "
+                  "fflush() in awk, or stdbuf -oL before the command",
+                  t->all->m->program[0]);
     }
     close_input(t->filter);
 }
@@ -197,33 +196,32 @@ static void report_failure(struct filter_call *t, enum filter_outcome outcome)
     switch (outcome) {
     case ENDED:
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
-            cli_error(
-                "transform: '%s' ended with status 0 after %zu of %zu answers. It must answer each "
-                "line with exactly one, an empty one for nothing: sed -u '/WORD/!s/.*//' instead "
-                "of grep WORD",
-                name, t->responses, t->n);
+            cli_error("transform: '%s' exited with status 0 after %zu of %zu output lines. It must "
+                      "write exactly one line per input line, and an empty line to drop a record: "
+                      "use sed -u '/WORD/!s/.*//' instead of grep WORD",
+                      name, t->responses, t->n);
             break;
         }
-        cli_error(
-            WIFSIGNALED(status) ? "transform: '%s' was ended by signal %d after %zu of %zu answers"
-                                : "transform: '%s' ended with status %d after %zu of %zu answers",
-            name, WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), t->responses, t->n);
+        cli_error(WIFSIGNALED(status)
+                      ? "transform: '%s' was terminated by signal %d after %zu of %zu output lines"
+                      : "transform: '%s' exited with status %d after %zu of %zu output lines",
+                  name, WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status), t->responses,
+                  t->n);
         break;
     case SILENT:
-        cli_error(
-            "transform: '%s' was ended, since it did not answer for %u s after %zu of %zu answers",
-            name, t->all->timeout_s, t->responses, t->n);
+        cli_error("transform: '%s' was terminated because it wrote nothing for %u s, after %zu of "
+                  "%zu output lines",
+                  name, t->all->timeout_s, t->responses, t->n);
         break;
     case TOO_MANY:
-        cli_error(
-            "transform: '%s' answers with more lines than it gets. It must answer each line with "
-            "exactly one, an empty one for nothing; with --format json an array holds many records",
-            name);
+        cli_error("transform: '%s' wrote more lines than it received. It must write exactly one "
+                  "line per input line, and an empty line to drop a record; to emit several "
+                  "records, use --format json and an array",
+                  name);
         consume_abort(m);
         break;
     case TOO_LONG:
-        cli_error("transform: '%s' answered with a line of more than %d MiB", name,
-                  LINE_MAX_BYTES >> 20);
+        cli_error("transform: '%s' wrote a line longer than %d MiB", name, LINE_MAX_BYTES >> 20);
         consume_abort(m);
         break;
     case REJECTED: /* already reported by the callback */

@@ -58,11 +58,17 @@ static int get(struct cli *c)
 }
 
 const struct cli_command cli_get_command = {
-    "get", NULL, "STREAM", 1, 1,
-    "Print the records of a stream, one a line. The records of a shard come in their order, those of different "
-    "shards by arrival time. Without --follow the command stops at the records that were the last when it started.",
-    {{"from", "POSITION", "trim-horizon (default), latest, a sequence number, or a time: " MOMENT_FORMS},
+    "get",
+    NULL,
+    "STREAM",
+    1,
+    1,
+    "Print the records of a stream. Each record is printed on one line. Records are in order "
+    "within a shard, and shards are merged by arrival time. Without --follow, the command stops at "
+    "the position where the stream ended when the command started.",
+    {{"start", "POSITION",
+      "where to start: oldest (default), latest, a sequence number, or a time: " MOMENT_FORMS},
      RECORDS_OPTIONS_SHARD,
-     {"follow", NULL, "wait for new records and print them, too"},
+     {"follow", NULL, "keep printing new records as they arrive"},
      RECORDS_OPTIONS_FORMAT},
     get};

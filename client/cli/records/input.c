@@ -36,7 +36,8 @@ static void decode_block(struct cli_input *i)
     i->from = 0;
     if (!good || (i->ended && !encoding_is_complete(&i->decoder))) {
         snprintf(i->err, sizeof i->err,
-                 "the input begins as %s, but is not %s here; --raw puts the bytes as they are",
+                 "the input has a %s byte order mark, but is not valid %s here; use --raw to write "
+                 "the bytes unchanged",
                  name, name);
     }
 }
@@ -52,7 +53,7 @@ static void read_block(struct env_job *j)
         i->n += r > 0 ? (size_t)r : 0;
         i->ended = r == 0;
         if (r < 0) {
-            snprintf(i->err, sizeof i->err, "the input cannot be read: %s", strerror(errno));
+            snprintf(i->err, sizeof i->err, "cannot read the input: %s", strerror(errno));
         }
         struct pollfd now = {.fd = i->fd, .events = POLLIN};
         bool encoding_known = i->begun || i->raw || !encoding_undecided(i->buffers[0], i->n);

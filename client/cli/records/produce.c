@@ -161,7 +161,7 @@ static int next_line(struct produce_context *p, struct produce_record *r)
     }
     if (got < 0 || (got > 0 && p->keyed && tab == NULL)) {
         snprintf(p->failed, sizeof p->failed,
-                 got < 0 ? "line %llu is too long" : "line %llu has no tab behind its key",
+                 got < 0 ? "line %llu is too long" : "line %llu has no tab after its key",
                  (unsigned long long)p->number + 1);
         return -1;
     }
@@ -182,14 +182,14 @@ static int next_frame(struct produce_context *p, struct produce_record *r)
         r->data_len = big_endian(at + 4);
         if (r->key_len > BATCH_KEY_MAX || r->data_len > BATCH_RECORD_BYTES_MAX) {
             snprintf(p->failed, sizeof p->failed,
-                     "record %llu has lengths that no record can have: %zu and %zu bytes",
+                     "record %llu has invalid key and data lengths: %zu and %zu bytes",
                      (unsigned long long)p->number + 1, r->key_len, r->data_len);
             return -1;
         }
     }
     if (left < FRAME_HEADER || left - FRAME_HEADER < r->key_len + r->data_len) {
         if (p->eof && left > 0) {
-            snprintf(p->failed, sizeof p->failed, "the input ends within record %llu",
+            snprintf(p->failed, sizeof p->failed, "the input ends in the middle of record %llu",
                      (unsigned long long)p->number + 1);
             return -1;
         }
@@ -315,13 +315,14 @@ static int run_produce(struct cli *c)
     p->cli = c;
     p->framed = cli_flag(c, "frames");
     p->keyed = cli_flag(c, "keyed");
-    if (!cli_named(c, 0, "STREAM") || !cli_number(c, "timeout", 30, 1, 1000000000, &timeout_s) ||
+    if (!cli_named(c, 0, "STREAM") ||
+        !cli_duration_in(c, "timeout", UNITS_SECOND_MS, 30, 1, 1000000000, &timeout_s) ||
         !cli_number(c, "unanswered", 65536, 1, 1 << 20, &p->n_slots) ||
         !cli_size(c, "aggregate", 0, 0, 1 << 20, &aggregate)) {
         return CLI_USAGE;
     }
     if (p->framed && p->keyed) {
-        return cli_usage(c, "--keyed is for lines: a frame always has a key");
+        return cli_usage(c, "--keyed cannot be combined with --frames: a frame always has a key");
     }
     if (!cli_open(c)) {
         return CLI_FAILED;
@@ -331,11 +332,11 @@ static int run_produce(struct cli *c)
     if (p->broken) {
         status = p->write_errno == EPIPE
                      ? CLI_FAILED
-                     : cli_error("produce: the outcomes cannot be written: %s; records whose "
-                                 "outcome is missing may be stored",
+                     : cli_error("produce: cannot write the outcomes: %s; records without an "
+                                 "outcome may have been stored",
                                  strerror(p->write_errno));
     } else if (p->failed[0] != '\0') {
-        status = cli_error("produce: %s; nothing behind it was read", p->failed);
+        status = cli_error("produce: %s; the rest of the input was not read", p->failed);
     }
     fflush(stdout);
     _exit(status); /* a helper thread may be blocked on input that never arrives */
@@ -347,23 +348,20 @@ const struct cli_command cli_produce_command = {
     "STREAM",
     1,
     1,
-    "Put records from the standard input, and tell the outcome of each on the standard output, in "
-    "the "
-    "order of the input: 'done SHARD SEQUENCE ATTEMPTS', 'rejected ERROR ATTEMPTS MESSAGE' (surely "
-    "not "
-    "stored) or 'unknown ERROR ATTEMPTS MESSAGE'. This is for programs that have no library: they "
-    "start "
-    "the command and keep both pipes open. Read outcomes while you write records, else both sides "
-    "wait.",
+    "Write records from a program and report each outcome. Records are read from standard input, "
+    "and outcomes are written to standard output in input order: 'done SHARD SEQUENCE ATTEMPTS', "
+    "'rejected ERROR ATTEMPTS MESSAGE' (definitely not stored) or 'unknown ERROR ATTEMPTS "
+    "MESSAGE'. A program without a client library can start this command and keep both pipes open. "
+    "It must read outcomes while it writes records, or both sides will block.",
     {{"keyed", NULL,
-      "each line is a partition key, a tab and the data. Without this a line is data, and records "
-      "are spread evenly"},
+      "each line is a partition key, a tab and the data. By default, the whole line is data, and "
+      "records are spread evenly"},
      {"frames", NULL,
-      "records are not lines but frames: the length of the key and of the data, each 4 bytes, "
-      "big-endian; then key and data. A key of length 0 spreads the record"},
-     {"unanswered", "N", "most records without an outcome; then reading waits (default 65536)"},
-     {"timeout", "SECONDS", "give up a record after this time (default 30)"},
-     {"aggregate", "BYTES",
-      "pack records into aggregates of up to so many bytes (default 0: no). The place in the "
-      "aggregate is the last word of 'done'"}},
+      "read frames instead of lines: the key length and data length (4 bytes each, big-endian), "
+      "then the key and the data. Records with an empty key are spread evenly"},
+     {"unanswered", "N", "stop reading while N records await an outcome (default 65536)"},
+     {"timeout", "DURATION", "stop retrying a record after this time (default 30s)"},
+     {"aggregate", "SIZE",
+      "aggregate records up to this size (default 0: no aggregation). The last field of 'done' is "
+      "then the record's index in its aggregate"}},
     run_produce};

@@ -87,7 +87,11 @@ static void tell_limits(struct putting *p, uint64_t now)
     if (!p->told_limits && now - p->start_ns >= LIMITS_TOLD_S * 1000000000ull && throttled(p) > 0) {
         const char *name = p->cli->words[0];
         p->told_limits = true;
-        note(p, "the limits of stream '%s' slow this down: 1 MB/s and 1,000 records/s per shard. 'sluice shard heat %s' shows whether a single key is too hot. 'sluice stream update %s --limits off' lifts the limits", name, name, name);
+        note(p,
+             "stream '%s' is throttling writes at 1 MB/s or 1,000 records/s per shard. To check "
+             "for a hot key, run 'sluice shard heat %s'. To remove the limits, run 'sluice stream "
+             "update %s --limits off'",
+             name, name, name);
     }
 }
 
@@ -195,7 +199,10 @@ static size_t text_len(struct putting *p)
     bool cr = !p->input.raw && p->line_len > 0 && p->line[p->line_len - 1] == '\r';
     if (cr && !p->crlf && !p->told_crlf) {
         p->told_crlf = true;
-        note(p, "line %llu ends in a carriage return, as Windows saves lines: it is part of the record (--crlf leaves it out)", (unsigned long long)p->n_lines + 1);
+        note(p,
+             "line %llu ends with a carriage return (a Windows line ending), which is stored in "
+             "the record; use --crlf to remove it",
+             (unsigned long long)p->n_lines + 1);
     }
     return p->line_len - cr;
 }
@@ -250,9 +257,10 @@ static void tell_encoding(struct putting *p)
     enum encoding_kind kind = input_encoding(&p->input);
     p->told_encoding = true;
     if (kind == ENCODING_UTF8) {
-        note(p, "the input begins with a byte order mark, which is not put (--raw puts it)");
+        note(p, "removed the byte order mark at the start of the input (use --raw to keep it)");
     } else if (kind != ENCODING_BYTES) {
-        note(p, "the input is %s and is put as UTF-8 (--raw puts its bytes)", encoding_name(kind));
+        note(p, "converting the input from %s to UTF-8 (use --raw to keep the original bytes)",
+             encoding_name(kind));
     }
 }
 
@@ -262,7 +270,8 @@ static bool read_line(struct putting *p)
     while (!p->has_line && !p->eof) {
         int got = lines_next(&p->lines, &p->line, &p->line_len);
         if (got < 0) {
-            fail_line(p, p->n_lines + 1, SLUICE_E_TOO_LARGE, SLUICE_REJECTED, "a line is longer than the largest record");
+            fail_line(p, p->n_lines + 1, SLUICE_E_TOO_LARGE, SLUICE_REJECTED,
+                      "a line exceeds the maximum record size");
             return true;
         }
         p->has_line = got == 1;
@@ -356,8 +365,10 @@ static void write_rest(struct putting *p, const char *file)
         cli_error("cannot write '%s': %s", file, strerror(errno));
         return;
     }
-    fprintf(stderr, "  What is missing is in '%s': put that to go on. It has %lld lines that were read%s, and what was not read.\n", file, (long long)lines,
-            p->unknown > 0 ? ", of which some may be stored" : "");
+    fprintf(stderr,
+            "  To resume, put the file '%s'. It contains %lld unacknowledged lines%s, followed by "
+            "the unread input.\n",
+            file, (long long)lines, p->unknown > 0 ? " (some of which may have been stored)" : "");
 }
 
 /* False: told on stderr. */
@@ -370,11 +381,11 @@ static bool open_rest(struct putting *p, const char *file)
         return false;
     }
     if (fstat(p->input.fd, &in) == 0 && in.st_dev == out.st_dev && in.st_ino == out.st_ino) {
-        cli_error("--rest: '%s' is the input itself", file);
+        cli_error("--rest: '%s' is the input file", file);
         return false;
     }
     if (S_ISREG(out.st_mode) && ftruncate(p->rest_fd, 0) != 0) {
-        cli_error("cannot empty '%s': %s", file, strerror(errno));
+        cli_error("cannot truncate '%s': %s", file, strerror(errno));
         return false;
     }
     p->rest = unacked_open();
@@ -401,11 +412,15 @@ static int report(struct putting *p)
     fprintf(stderr, "%llu line%s acknowledged, %s in %.2f s (%llu/s)%s", (unsigned long long)p->acked, p->acked == 1 ? "" : "s",
             cli_bytes((double)p->acked_bytes, bytes), s, (unsigned long long)acked_per_s(p, env_now_ns(p->cli->env)), cs.retries > 0 ? "" : "\n");
     if (cs.retries > 0) {
-        fprintf(stderr, ", %llu retries%s\n", (unsigned long long)cs.retries, p->throttled > 0 ? ": the stream's limits held lines back" : "");
+        fprintf(stderr, ", %llu retries%s\n", (unsigned long long)cs.retries,
+                p->throttled > 0 ? " (throttled by the stream's limits)" : "");
     }
     if (p->interrupted) {
-        fprintf(stderr, "interrupted: %llu of the %llu lines read were not acknowledged: %llu surely not stored, %llu unknown\n",
-                (unsigned long long)(p->n_lines - p->acked), (unsigned long long)p->n_lines, (unsigned long long)(p->n_lines - p->acked - p->unknown),
+        fprintf(stderr,
+                "interrupted: %llu of the %llu lines read were not acknowledged: %llu definitely "
+                "not stored, %llu unknown\n",
+                (unsigned long long)(p->n_lines - p->acked), (unsigned long long)p->n_lines,
+                (unsigned long long)(p->n_lines - p->acked - p->unknown),
                 (unsigned long long)p->unknown);
         return CLI_INTERRUPTED;
     }
@@ -413,11 +428,15 @@ static int report(struct putting *p)
         return CLI_DONE;
     }
     char what[64];
-    snprintf(what, sizeof what, "line %llu is the first not acknowledged", (unsigned long long)p->first_failed);
+    snprintf(what, sizeof what, "line %llu is the first unacknowledged line",
+             (unsigned long long)p->first_failed);
     int status = cli_failed(p->cli, what, p->failed_code, p->failed_outcome, p->failed_text, "");
     uint64_t behind = p->acked + 1 - p->first_failed; /* all before it are */
     if (behind > 0 && p->rest == NULL) {
-        fprintf(stderr, "  %llu lines behind it are stored, as other shards took them: --rest FILE writes exactly those that are missing.\n", (unsigned long long)behind);
+        fprintf(stderr,
+                "  %llu later lines were stored in other shards. Use --rest FILE to save exactly "
+                "the missing lines.\n",
+                (unsigned long long)behind);
     }
     return p->unknown > 0 ? CLI_UNKNOWN : status;
 }
@@ -430,16 +449,18 @@ static int put(struct cli *c)
     const char *re = cli_value(c, "key-regex"), *file = c->n_words > 1 ? c->words[1] : "-";
     uint64_t timeout_s;
     if (p->key != NULL && re != NULL) {
-        return cli_usage(c, "--key and --key-regex exclude each other");
+        return cli_usage(c, "--key cannot be combined with --key-regex");
     }
     p->deletes = cli_flag(c, "delete");
     if (p->deletes && (p->key != NULL || re != NULL)) {
-        return cli_usage(c, "--delete reads one key per line, so it excludes --key and --key-regex");
+        return cli_usage(
+            c,
+            "--delete reads one key per line, so it cannot be combined with --key or --key-regex");
     }
     if (p->key != NULL && (p->key[0] == '\0' || strlen(p->key) > BATCH_KEY_MAX)) {
-        return cli_usage(c, "--key: 1 to %d bytes", BATCH_KEY_MAX);
+        return cli_usage(c, "--key: expected 1 to %d bytes", BATCH_KEY_MAX);
     }
-    if (!cli_number(c, "timeout", 120, 0, 1000000000, &timeout_s)) {
+    if (!cli_duration_in(c, "timeout", UNITS_SECOND_MS, 120, 0, 1000000000, &timeout_s)) {
         return CLI_USAGE;
     }
     if (re != NULL) {
@@ -454,7 +475,7 @@ static int put(struct cli *c)
     p->input = (struct cli_input){.fd = strcmp(file, "-") == 0 ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC), .raw = cli_flag(c, "raw"), .ready = input_ready};
     p->crlf = cli_flag(c, "crlf");
     if (p->crlf && p->input.raw) {
-        return cli_usage(c, "--crlf and --raw exclude each other");
+        return cli_usage(c, "--crlf cannot be combined with --raw");
     }
     p->crlf = p->crlf || p->deletes; /* a carriage return is never part of a key */
     if (p->input.fd < 0) {
@@ -471,7 +492,7 @@ static int put(struct cli *c)
     bool typed = isatty(p->input.fd) == 1;
     p->draws = isatty(STDERR_FILENO) == 1 && !typed;
     if (typed) {
-        note(p, "each line that you type is put; Ctrl-D ends");
+        note(p, "type one record per line; press Ctrl-D to finish");
     }
     p->start_ns = env_now_ns(c->env);
     p->waiting_max = timeout_s == 0 ? UINT64_MAX : min_u64(timeout_s * WAITING_PER_S, WAITING_MAX);
@@ -522,16 +543,24 @@ static int put(struct cli *c)
 }
 
 const struct cli_command cli_put_command = {
-    "put", NULL, "STREAM [FILE|-]", 1, 2,
-    "Put each line of a file or the standard input as a record. The command repeats failed puts without making "
-    "duplicates, and each shard gets its lines in the order of the input. Without a key the lines are spread "
-    "evenly over the shards. After Ctrl-C the command reads no more lines, and reports which ones were "
-    "acknowledged.",
-    {{"key", "K", "partition key of every record"},
-     {"key-regex", "RE", "take the key from the line: what the first group of this extended regular expression matches, or the whole expression without a group"},
-     {"delete", NULL, "each line is a partition key: put a delete record (empty data) for it"},
-     {"timeout", "SECONDS", "give up a line after this time (default 120; 0: never)"},
-     {"rest", "FILE", "write the lines that were not acknowledged to this file, together with the unread rest of the input. Put the file to go on"},
-     {"crlf", NULL, "lines end with CR LF, and neither belongs to the record"},
-     {"raw", NULL, "do not convert the input: keep a byte order mark, and keep UTF-16"}},
+    "put",
+    NULL,
+    "STREAM [FILE|-]",
+    1,
+    2,
+    "Write each line of a file or standard input as a record. Failed writes are retried without "
+    "creating duplicates, and each shard receives its lines in input order. Without a key, lines "
+    "are spread evenly over the shards. On Ctrl-C, the command stops reading and reports which "
+    "lines were acknowledged.",
+    {{"key", "KEY", "partition key for all records"},
+     {"key-regex", "REGEX",
+      "extract the key from each line with this extended regular expression: the first group, or "
+      "the whole match if there is no group"},
+     {"delete", NULL,
+      "treat each line as a partition key, and write a delete record (empty data) for it"},
+     {"timeout", "DURATION", "stop retrying a line after this time (default 2m; 0: never)"},
+     {"rest", "FILE",
+      "save the unacknowledged lines and the unread input to this file. To resume, put that file"},
+     {"crlf", NULL, "lines end with CR LF; remove both characters"},
+     {"raw", NULL, "do not convert the input: keep a byte order mark and UTF-16 unchanged"}},
     put};

@@ -4,11 +4,11 @@
  * we follow, the map is asked for its children, and they are read on. A shard is paused while enough of its records wait. */
 #include "client/cli/records/records.h"
 
-#include <ctype.h>
 #include <signal.h>
 #include <stdlib.h>
 
 #include "client/common/moment.h"
+#include "proto/jobs/option.h"
 
 enum { BUFFERED_MAX = 4 << 20, OUTPUT_WATCH_MS = 500, MAP_AGAIN_MS = 50 };
 
@@ -314,29 +314,18 @@ static void start_ready(struct records *g)
 
 /* ---- options --------------------------------------------------------------------------------------------------------------- */
 
-/* "trim-horizon", and the AWS tools' TRIM_HORIZON. */
-static bool named(const char *text, const char *name)
-{
-    while (*name != '\0' && (tolower((unsigned char)*text) == *name || (*text == '_' && *name == '-'))) {
-        text++;
-        name++;
-    }
-    return *text == '\0' && *name == '\0';
-}
-
 static bool parse_from(struct cli *c, enum sluice_position_kind otherwise, struct sluice_position *from, bool *sequence)
 {
-    const char *text = cli_value(c, "from");
+    const char *text = cli_value(c, "start");
     struct seqno q;
     *sequence = false;
     *from = (struct sluice_position){.kind = otherwise};
     if (text == NULL) {
         return true;
     }
-    if (named(text, "trim-horizon") || named(text, "earliest")) {
-        from->kind = SLUICE_TRIM_HORIZON;
-    } else if (named(text, "latest")) {
-        from->kind = SLUICE_LATEST;
+    Sluice__Position__Kind named;
+    if (job_parse_position_name(text, &named)) {
+        from->kind = named == SLUICE__POSITION__KIND__LATEST ? SLUICE_LATEST : SLUICE_TRIM_HORIZON;
     } else if (seqno_parse(text, &q)) {
         from->kind = SLUICE_AT_SEQUENCE;
         from->sequence = text;
@@ -344,7 +333,10 @@ static bool parse_from(struct cli *c, enum sluice_position_kind otherwise, struc
     } else if (cli_parse_time(c, text, &from->time_ms)) {
         from->kind = SLUICE_AT_TIME;
     } else {
-        cli_usage(c, "--from: trim-horizon, latest, a sequence number or a time (" MOMENT_FORMS "), not '%s'", text);
+        cli_usage(c,
+                  "--start: expected oldest, latest, a sequence number or a time (" MOMENT_FORMS
+                  "), not '%s'",
+                  text);
         return false;
     }
     return true;
@@ -368,10 +360,10 @@ int records_options(struct records *r, struct cli *c, enum sluice_position_kind 
         return CLI_USAGE;
     }
     if (shard != NULL && !parse_shard(shard, &only)) {
-        return cli_usage(c, "--shard: a shard's number is needed, not '%s'", shard);
+        return cli_usage(c, "--shard: expected a shard ID, not '%s'", shard);
     }
     if (format != NULL && strcmp(format, "data") != 0 && strcmp(format, "json") != 0) {
-        return cli_usage(c, "--format: data or json, not '%s'", format);
+        return cli_usage(c, "--format: expected data or json, not '%s'", format);
     }
     r->out.json = format != NULL ? strcmp(format, "json") == 0 : c->json;
     r->apart = cli_flag(c, "deaggregate");
@@ -387,7 +379,10 @@ static int take_shards(struct records *g, const Sluice__StreamInfo *info)
     if (g->by_sequence && g->whole && info->n_shards > 1) {
         struct seqno q;
         seqno_parse(g->from.sequence, &q);
-        return cli_usage(g->cli, "--from with a sequence number needs --shard (the number is one of shard %u's)", q.shard);
+        return cli_usage(
+            g->cli,
+            "--start with a sequence number requires --shard (this number belongs to shard %u)",
+            q.shard);
     }
     for (size_t i = 0; i < info->n_shards; i++) {
         if (g->whole || info->shards[i]->shard == g->only) {
@@ -405,7 +400,8 @@ static int take_shards(struct records *g, const Sluice__StreamInfo *info)
     for (size_t i = 0; i < info->n_shards; i++) {
         const Sluice__ShardInfo *s = info->shards[i];
         if (find_shard(g, s->shard) != NULL && s->open && s->leader == 0) { /* it may get one in a moment, but who waits shall know for what */
-            fprintf(stderr, "sluice: shard %u has no leader: waiting for one%s\n", s->shard, g->follow ? "" : ", at most a minute");
+            fprintf(stderr, "sluice: shard %u has no leader: waiting for one%s\n", s->shard,
+                    g->follow ? "" : " for up to a minute");
             break;
         }
     }

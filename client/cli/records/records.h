@@ -37,7 +37,7 @@ struct records_source {
 };
 
 /* Where the lines go. */
-struct records_out { char *text; size_t len; bool json, broken; };
+struct records_out { char *text; size_t len; bool json, broken, terminal; };
 
 struct records {
     struct cli *cli;
@@ -45,7 +45,7 @@ struct records {
     void *user;             /* the source's */
     struct sluice_position from;
     bool follow;            /* goes on with what arrives later, and with children */
-    bool whole, by_sequence; /* no --shard; --from is a sequence number */
+    bool whole, by_sequence; /* no --shard; --start is a sequence number */
     uint32_t only;
     uint64_t limit, given;
     bool direct;            /* one shard, nothing to merge */
@@ -65,10 +65,14 @@ struct records {
 };
 
 /* The options that both commands have. */
-#define RECORDS_OPTIONS_SHARD {"shard", "S", "only this shard"}, {"limit", "N", "stop after N records (default 0: no limit)"}
-#define RECORDS_OPTIONS_FORMAT {"format", "data|json", "print only the data (default), or a JSON object for each record"}, \
-    {"deaggregate", NULL, "take records apart that the KPL or a publisher has packed: print the records inside"}
-/* Reads them into *r. otherwise: the position without --from. 0 or CLI_USAGE. */
+#define RECORDS_OPTIONS_SHARD \
+    {"shard", "ID", "read only this shard"}, \
+    {"limit", "N", "stop after N records (default 0: no limit)"}
+#define RECORDS_OPTIONS_FORMAT \
+    {"format", "data|json", "print only the data (default), or a JSON object per record"}, \
+    {"deaggregate", NULL, \
+     "unpack aggregates created by the KPL or a publisher, and print the records in them"}
+/* Reads them into *r. otherwise: the position without --start. 0 or CLI_USAGE. */
 int records_options(struct records *r, struct cli *c, enum sluice_position_kind otherwise);
 /* Writes the records; r's fields up to by_sequence are set. Returns the exit status. */
 int records_run(struct records *r);

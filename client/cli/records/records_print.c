@@ -12,6 +12,7 @@ enum { OUT_BYTES = 256 << 10 };
 void records_out_open(struct records_out *o, bool json)
 {
     *o = (struct records_out){.text = xmalloc(OUT_BYTES), .json = json};
+    o->terminal = isatty(STDOUT_FILENO) == 1;
 }
 
 void records_out_close(struct records_out *o)
@@ -95,7 +96,11 @@ bool records_out_add(struct records_out *o, const struct sluice_records *b, size
         out_add(o, text, strlen(text));
         free(text);
     } else {
-        out_add(o, b->v[i].data, b->v[i].data_len);
+        const uint8_t *data = b->v[i].data;
+        size_t len = b->v[i].data_len;
+        /* On a terminal, a record's own newline would be followed by an empty line. */
+        bool ends_line = o->terminal && len > 0 && data[len - 1] == '\n';
+        out_add(o, data, ends_line ? len - 1 : len);
     }
     out_add(o, "\n", 1);
     return !o->broken;

@@ -139,7 +139,10 @@ static void wait_for_place(struct tail_shard *t, uint64_t next_offset)
     struct env *env = t->shard->all->cli->env;
     if (!all->told_waiting) {
         all->told_waiting = true;
-        fprintf(stderr, "sluice: another reader of consumer '%s' began less than 5 s ago: waiting for its place\n", all->consumer);
+        fprintf(stderr,
+                "sluice: another reader of consumer '%s' subscribed less than 5 s ago; waiting to "
+                "take over\n",
+                all->consumer);
     }
     t->next_offset = next_offset;
     env_timer_start_ms(&t->place, PLACE_AGAIN_MS + env_random_below(env, PLACE_AGAIN_MS));
@@ -230,11 +233,14 @@ static const char *tail_hint(int code)
 {
     switch (code) {
     case SLUICE_E_IN_USE:
-        return "Other readers take this consumer's place again and again. To read beside them, register another consumer.";
+        return "Other readers keep taking over this consumer. To read concurrently, register "
+               "another consumer.";
     case SLUICE_E_SUPERSEDED:
-        return "A program that began later reads as this consumer now. To read beside it, register another consumer.";
+        return "A newer reader has taken over this consumer. To read concurrently, register "
+               "another consumer.";
     case SLUICE_E_EXPIRED:
-        return "Records of that position are older than the stream's retention; --from trim-horizon begins with the oldest that is kept.";
+        return "The records at that position have expired. Use --start oldest to start at the "
+               "oldest retained record.";
     default:
         return "";
     }
@@ -255,8 +261,10 @@ static int no_consumer(struct cli *c, const char *name)
         cli_free(reply);
     }
     bool found = near.name[0] != '\0';
-    return cli_error("tail: stream '%s' has no consumer '%s'%s%s%s; 'sluice consumer register %s %s' makes it", c->words[0], name, found ? " (did you mean '" : "", near.name, found ? "'?)" : "",
-                     c->words[0], name);
+    return cli_error("tail: stream '%s' has no consumer '%s'%s%s%s; create it with 'sluice "
+                     "consumer register %s %s'",
+                     c->words[0], name, found ? " (did you mean '" : "", near.name,
+                     found ? "'?)" : "", c->words[0], name);
 }
 
 /* The consumer's number, asked for once rather than by each subscription. 0 or the exit status. */
@@ -292,7 +300,7 @@ static int tail(struct cli *c)
         return status;
     }
     if (consumer == NULL || consumer[0] == '\0') {
-        return cli_usage(c, "--consumer is needed: the name of a registered consumer");
+        return cli_usage(c, "--consumer is required: the name of a registered consumer");
     }
     status = find_consumer(c, consumer, &t);
     status = status == 0 ? records_run(&g) : status;
@@ -301,11 +309,16 @@ static int tail(struct cli *c)
 }
 
 const struct cli_command cli_tail_command = {
-    "tail", NULL, "STREAM", 1, 1,
-    "Print the records of a stream, one a line, as a registered consumer. The node pushes new records at once. The "
-    "command runs until you stop it, or until all shards are closed and read.",
-    {{"consumer", "NAME", "name of the registered consumer; required"},
-     {"from", "POSITION", "latest (default), trim-horizon, a sequence number, or a time: " MOMENT_FORMS},
+    "tail",
+    NULL,
+    "STREAM",
+    1,
+    1,
+    "Print records as they are pushed to a registered consumer. Each record is printed on one "
+    "line. The command runs until you stop it, or until all shards are closed and fully read.",
+    {{"consumer", "NAME", "name of the registered consumer (required)"},
+     {"start", "POSITION",
+      "where to start: latest (default), oldest, a sequence number, or a time: " MOMENT_FORMS},
      RECORDS_OPTIONS_SHARD,
      RECORDS_OPTIONS_FORMAT},
     tail};

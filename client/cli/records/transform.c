@@ -58,10 +58,11 @@ static bool put_output(const struct filter_batch *p, size_t i, const struct slui
 {
     int code = sluice_transform_put(p->shard, r);
     if (code == SLUICE_E_TOO_LARGE || code == SLUICE_E_INVALID) {
-        return report_record_error(p, i,
-                                   code == SLUICE_E_INVALID
-                                       ? "the answer's key has more than 1,024 bytes"
-                                       : "the answer is larger than a record of the target may be");
+        return report_record_error(
+            p, i,
+            code == SLUICE_E_INVALID
+                ? "the output's key is longer than 1,024 bytes"
+                : "the output exceeds the target stream's maximum record size");
     }
     return code == 0; /* the library reports other errors */
 }
@@ -101,10 +102,9 @@ static bool put_object(const struct filter_batch *p, size_t i, const json_t *j)
     if (good) {
         good = put_output(p, i, &r);
     } else {
-        abort_on_record(
-            p, i,
-            "the answer is not an object with \"data\" (or \"data_base64\") and perhaps \"key\", "
-            "nor an array of such");
+        abort_on_record(p, i,
+                        "the output must be an object with \"data\" (or \"data_base64\") and an "
+                        "optional \"key\", or an array of such objects");
     }
     free(key);
     free(data);
@@ -118,7 +118,7 @@ static bool put_json_response(const struct filter_batch *p, size_t i, const char
     bool good = true;
     if (j == NULL) {
         char what[300];
-        snprintf(what, sizeof what, "the answer is not JSON: %s", err.text);
+        snprintf(what, sizeof what, "the output is not valid JSON: %s", err.text);
         return abort_on_record(p, i, what);
     }
     if (json_is_array(j)) {
@@ -137,11 +137,9 @@ static bool on_response(void *arg, size_t i, const char *line, size_t len)
     struct filter_batch *p = arg;
     if (i == p->records->n) {
         return (len == p->first_len && memcmp(line, p->first, len) == 0) ||
-               abort_on_record(
-                   p, 0,
-                   "it has got two different answers. The command must answer each line with "
-                   "exactly "
-                   "one line, and the same record always with the same");
+               abort_on_record(p, 0,
+                               "the command returned two different outputs for this record. It "
+                               "must be deterministic, and write exactly one line per input line");
     }
     if (i == 0) {
         p->first = xmalloc(len + 1);
@@ -187,7 +185,8 @@ static bool add_record(struct strbuf *t, const struct filter_batch *p, size_t i)
     len -= len > 0 && data[len - 1] == '\n'; /* strip the record's own trailing newline */
     if (len > 0 && memchr(data, '\n', len) != NULL) {
         return abort_on_record(
-            p, i, "it has several lines, so it cannot be given as one: use --format json");
+            p, i,
+            "the record contains a newline, so it cannot be passed as one line: use --format json");
     }
     add_line(t, data, len);
     return true;
@@ -238,15 +237,15 @@ static int run_transform(struct cli *c)
     if (!cli_named(c, 0, "APPLICATION") || !cli_named(c, 1, "FROM") || !cli_named(c, 2, "TO") ||
         !consume_parse_start(c, &o.consumer.start) ||
         !cli_number(c, "parallel", 4, 1, 1000, &threads) ||
-        !cli_number(c, "timeout", 60, 1, 86400, &timeout_s) ||
+        !cli_duration_in(c, "timeout", UNITS_SECOND_MS, 60, 1, 86400, &timeout_s) ||
         !cli_number(c, "shards", 0, 1, 1000, &shards)) {
         return CLI_USAGE;
     }
     if (format != NULL && strcmp(format, "data") != 0 && strcmp(format, "json") != 0) {
-        return cli_usage(c, "--format: data or json, not '%s'", format);
+        return cli_usage(c, "--format: expected data or json, not '%s'", format);
     }
     if (c->program == NULL && (format != NULL || cli_value(c, "timeout") != NULL)) {
-        return cli_usage(c, "--format and --timeout are for a program: -- COMMAND ...");
+        return cli_usage(c, "--format and --timeout require a program: -- COMMAND ...");
     }
     if (!child_program_exists(&t.consume)) {
         return CLI_FAILED;
@@ -272,22 +271,20 @@ const struct cli_command cli_transform_command = {
     "APPLICATION FROM[,FROM...] TO [-- COMMAND ...]",
     3,
     3,
-    "Write the records of streams to another stream, exactly once. Without COMMAND they are "
-    "copied. Else "
-    "COMMAND gets each record as a line, and answers with one line: what becomes of it, or an "
-    "empty line "
-    "for nothing. It runs on, and must give the same answer to the same record. All that run this "
-    "command "
-    "with the same APPLICATION share the shards. It runs until you stop it.",
-    {{"from", "POSITION",
-      "where a new application begins: trim-horizon (default), latest, or a time: " MOMENT_FORMS},
+    "Copy or transform records into another stream, exactly once. Without COMMAND, records are "
+    "copied. Otherwise, COMMAND reads one record per line and writes one line for each: the new "
+    "record, or an empty line to drop it. COMMAND keeps running between records and must be "
+    "deterministic. All instances with the same APPLICATION name share the shards. The command "
+    "runs until you stop it.",
+    {{"start", "POSITION",
+      "where a new application starts: oldest (default), latest, or a time: " MOMENT_FORMS},
      {"format", "data|json",
-      "a line is the data alone (default), or a JSON object. Then the answer is an object with "
-      "\"data\" "
-      "and perhaps \"key\", an array of such, or null"},
-     {"timeout", "SECONDS", "end COMMAND if it does not answer for so long (default 60)"},
-     {"parallel", "N", "work on N shards at a time, each with a COMMAND of its own (default 4)"},
-     {"shards", "N", "take N shards at most (default 1000)"},
-     {"push", NULL, "nodes push new records to a registered consumer, which is made if need be"},
-     {"worker", "NAME", "what lists call this worker (default: the name of this machine)"}},
+      "pass each record as plain data (default) or as a JSON object. With json, the output is an "
+      "object with \"data\" and an optional \"key\", an array of such objects, or null"},
+     {"timeout", "DURATION", "terminate COMMAND if it writes no output for this long (default 1m)"},
+     {"parallel", "N", "process N shards at a time, each with its own COMMAND process (default 4)"},
+     {"shards", "N", "lease at most N shards (default 1000)"},
+     {"push", NULL,
+      "receive records by push, through a registered consumer that is created if necessary"},
+     {"worker", "NAME", "name of this consumer instance in listings (default: the host name)"}},
     run_transform};

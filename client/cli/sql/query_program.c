@@ -27,7 +27,7 @@ static bool find_sibling_program(char path[4096 + 16])
 
 static int report_exec_error(int code)
 {
-    return code == ENOENT ? cli_error("sluice-query is missing: install the package of that name")
+    return code == ENOENT ? cli_error("sluice-query is missing: install the sluice-query package")
                           : cli_error("cannot run sluice-query: %s", strerror(code));
 }
 
@@ -108,11 +108,12 @@ int query_program_call(const char *const *arguments, const ProtobufCMessage *req
     if (code != 0) {
         status = report_exec_error(code);
     } else if (WIFSIGNALED(wait_status)) {
-        status = cli_error("sluice-query was ended by signal %d", WTERMSIG(wait_status));
+        status = cli_error("sluice-query was terminated by signal %d", WTERMSIG(wait_status));
     } else if (WEXITSTATUS(wait_status) == 0) {
         m = read_reply(out, reply_type);
         status = m != NULL ? CLI_DONE
-                           : cli_error("sluice-query gave no answer: is it of another version?");
+                           : cli_error("sluice-query returned no result; check that its version "
+                                       "matches this command");
     }
     if (in >= 0) {
         close(in);

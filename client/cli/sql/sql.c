@@ -3,18 +3,29 @@
 #include "client/cli/sql/sql.h"
 
 enum { ARGUMENTS = 2 * CLI_OPTIONS_MAX + CLI_WORDS_MAX + 8 };
+enum { MEMORY_MIB_MIN = 64, MEMORY_MIB_MAX = 1 << 20 }; /* the limits of sluice-query */
 
 static int run_sql(struct cli *c)
 {
-    static const char *const passed[] = {"format", "to", "file", "follow", "memory"};
+    static const char *const passed[] = {"format", "to", "file", "follow"};
     const char *arguments[ARGUMENTS] = {"sluice-query", "sql"};
     char names[ARRAY_LEN(passed)][16];
+    char memory[UNITS_TEXT_MAX];
+    uint64_t memory_mib;
     unsigned n = 2;
     if (cli_flag(c, "remote")) {
         return sql_remote(c);
     }
     if (cli_value(c, "rows") != NULL || cli_value(c, "timeout") != NULL) {
-        return cli_usage(c, "--rows and --timeout are for statements that run elsewhere: --remote");
+        return cli_usage(c, "--rows and --timeout require --remote");
+    }
+    if (!cli_size_in_mib(c, "memory", 0, MEMORY_MIB_MIN, MEMORY_MIB_MAX, &memory_mib)) {
+        return CLI_USAGE;
+    }
+    if (memory_mib != 0) {
+        snprintf(memory, sizeof memory, "%llu", (unsigned long long)memory_mib);
+        arguments[n++] = "--memory";
+        arguments[n++] = memory;
     }
     for (size_t i = 0; i < ARRAY_LEN(passed); i++) {
         const char *value = cli_value(c, passed[i]);
@@ -46,15 +57,16 @@ const struct cli_command cli_sql_command = {
     "[STATEMENT]",
     0,
     1,
-    "Answer questions about streams in SQL: each stream is a table. Without STATEMENT they are "
-    "read "
-    "from the standard input; on a terminal you type them. Needs the package sluice-query.",
-    {{"format", "table|list|csv|json", "how rows are written (default table)"},
-     {"to", "FILE", "write to this file; .csv, .tsv, .json, .jsonl or .parquet selects the format"},
+    "Query streams with SQL. Each stream is a table. Without STATEMENT, statements are read from "
+    "standard input, interactively on a terminal. Requires the sluice-query package.",
+    {{"format", "table|list|csv|json", "output format (default table)"},
+     {"to", "FILE",
+      "write the result to this file; the extension (.csv, .tsv, .json, .jsonl or .parquet) "
+      "selects the format"},
      {"file", "FILE", "run the statements in this file first"},
-     {"follow", NULL, "run a SELECT again as records arrive, once a second"},
-     {"memory", "MIB", "bound for what statements keep in memory (default 1024, remote 256)"},
-     {"remote", NULL, "let a worker of the cluster run the statement, with your rights"},
-     {"rows", "N", "remote: cut the result off behind so many rows (default 10000)"},
-     {"timeout", "SECONDS", "remote: how long it may take, up to 300 (default 30)"}},
+     {"follow", NULL, "rerun a SELECT once per second as records arrive"},
+     {"memory", "SIZE", "memory limit for statements (default 1GiB, or 256MiB with --remote)"},
+     {"remote", NULL, "run the statement on one of the cluster's workers, with your permissions"},
+     {"rows", "N", "with --remote: maximum number of rows (default 10000)"},
+     {"timeout", "DURATION", "with --remote: time limit, up to 5m (default 30s)"}},
     run_sql};

@@ -41,7 +41,7 @@ static bool parse_format(const struct cli *c, Sluice__Statement__Format *out)
             return true;
         }
     }
-    cli_usage(c, "there is no format '%s': table, list, csv or json", wanted);
+    cli_usage(c, "unknown format '%s': expected table, list, csv or json", wanted);
     return false;
 }
 
@@ -49,10 +49,10 @@ static bool parse_format(const struct cli *c, Sluice__Statement__Format *out)
 static void print_result_warnings(const Sluice__StatementReply *m)
 {
     if (m->cut == SLUICE__STATEMENT_REPLY__CUT__ROWS) {
-        fprintf(stderr, "sluice: there are more than these %llu rows: --rows takes more\n",
+        fprintf(stderr, "sluice: the result was truncated at %llu rows; raise --rows to see more\n",
                 (unsigned long long)m->rows);
     } else if (m->cut != SLUICE__STATEMENT_REPLY__CUT__WHOLE) {
-        fputs("sluice: the result was cut off at 6 MiB: ask for less at once\n", stderr);
+        fputs("sluice: the result was truncated at 6 MiB; select fewer rows or columns\n", stderr);
     }
     if (m->misfit[0] != '\0') {
         fprintf(stderr, "sluice: %s\n", m->misfit);
@@ -65,12 +65,11 @@ static void on_reply(const struct sluice_result *r, void *user)
     const Sluice__StatementReply *m = (const Sluice__StatementReply *)r->reply;
     a->code = r->code;
     if (r->code == 0 && m->crc != crc32c(0, r->payload, r->payload_len)) {
-        a->status = cli_error("the answer was damaged on its way. Run the statement again");
+        a->status = cli_error("the result was corrupted in transit. Run the statement again");
     } else if (r->code == 0) {
         bool written = cli_write(STDOUT_FILENO, r->payload, r->payload_len);
         print_result_warnings(m);
-        a->status =
-            written ? CLI_DONE : cli_error("the result is not complete: %s", strerror(errno));
+        a->status = written ? CLI_DONE : cli_error("the result is incomplete: %s", strerror(errno));
     } else if ((r->code == SLUICE_E_INVALID || r->code == SLUICE_E_REFUSED) &&
                r->message[0] != '\0') {
         /* an error in the statement itself */
@@ -100,10 +99,9 @@ static int run_statement(struct cli *c, const Sluice__Statement *m)
     int code = send_statement(&a, m);
     for (unsigned waited = 0; code == 0 && a.code == SLUICE_E_BUSY; waited += RETRY_MS) {
         if (waited == 0) {
-            fprintf(
-                stderr,
-                "sluice: the workers run as many statements as they may; waiting for up to %d s\n",
-                BUSY_MS / 1000);
+            fprintf(stderr,
+                    "sluice: all workers are at their statement limit; waiting for up to %d s\n",
+                    BUSY_MS / 1000);
         }
         if (waited >= BUSY_MS) {
             return cli_error("sql: all workers have been busy for %d s", BUSY_MS / 1000);
@@ -121,17 +119,18 @@ int sql_remote(struct cli *c)
     Sluice__Statement m = SLUICE__STATEMENT__INIT;
     for (size_t i = 0; i < ARRAY_LEN(local); i++) {
         if (cli_value(c, local[i]) != NULL) {
-            return cli_usage(c, "--%s needs the engine here: it does not go with --remote",
-                             local[i]);
+            return cli_usage(
+                c, "--%s requires the local SQL engine, and cannot be combined with --remote",
+                local[i]);
         }
     }
     if (c->n_words != 1) {
-        return cli_usage(c, "--remote takes one statement, as an argument");
+        return cli_usage(c, "--remote requires exactly one statement as an argument");
     }
     if (!parse_format(c, &m.format) ||
-        !cli_number(c, "timeout", SECONDS, 1, SECONDS_MAX, &seconds) ||
+        !cli_duration_in(c, "timeout", UNITS_SECOND_MS, SECONDS, 1, SECONDS_MAX, &seconds) ||
         !cli_number(c, "rows", ROWS, 1, ROWS_MAX, &rows) ||
-        !cli_number(c, "memory", MEMORY_MIB, MEMORY_MIB_MIN, MEMORY_MIB_MAX, &memory)) {
+        !cli_size_in_mib(c, "memory", MEMORY_MIB, MEMORY_MIB_MIN, MEMORY_MIB_MAX, &memory)) {
         return CLI_USAGE;
     }
     m.text = (char *)(uintptr_t)c->words[0];

@@ -52,7 +52,7 @@ int app_fetch(struct cli *c, const char *name, bool quiet, struct app_descriptio
         }
         if (reply->application == NULL) {
             cli_free(reply);
-            return cli_error("the node's answer names no application");
+            return cli_error("the node's reply contains no application");
         }
         add_reply(d, reply);
         more = reply->application->more && reply->application->n_leases > 0;
@@ -191,7 +191,7 @@ static int list_one(struct cli *c, const char *name, json_t *all, struct cli_tab
 
 static int list(struct cli *c)
 {
-    static const char *const titles[] = {"NAME",           "STREAMS",     "WORKERS",
+    static const char *const titles[] = {"NAME",           "STREAMS",     "INSTANCES",
                                          "RECORDS BEHIND", "TIME BEHIND", NULL};
     json_t *all = json_array();
     struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
@@ -223,13 +223,7 @@ static int list(struct cli *c)
 }
 
 const struct cli_command cli_app_list = {
-    "app",
-    "list",
-    "",
-    0,
-    0,
-    "List the applications, with their streams and how far they are behind.",
-    {{.name = NULL}},
+    "app", "list", "", 0, 0, "List the applications with their streams and lag.", {{.name = NULL}},
     list};
 
 /* ---- describe ---- */
@@ -266,26 +260,27 @@ static void print_info(const struct app_description *d)
     struct app_lag lag = app_lag(d);
     char text[1024], behind[32];
     join_strings(x->streams, x->n_streams, text, sizeof text);
+    bool at_time = x->start != NULL && x->start->kind == SLUICE__POSITION__KIND__AT_TIME;
     printf("name     %s\nstreams  %s\nstart    %s\n", x->name, text,
-           json_string_value(json_object_get(j, "start")));
+           at_time ? json_string_value(json_object_get(j, "start")) : "oldest");
     printf("run      %llu\n", (unsigned long long)x->run);
-    printf("shards   %zu, %lld of them with a worker, %lld read to their end\n", d->n_leases,
+    printf("shards   %zu (%lld leased, %lld finished)\n", d->n_leases,
            (long long)json_integer_value(json_object_get(j, "held")),
            (long long)json_integer_value(json_object_get(j, "done")));
     if (lag.known) {
         printf("behind   %llu records, %s\n", (unsigned long long)lag.records,
                cli_duration(lag.millis, behind));
     } else {
-        printf("behind   not known: some shards do not answer\n");
+        printf("behind   unknown: some shards did not respond\n");
     }
     for (size_t i = 0; i < x->n_workers; i++) {
-        printf("worker   %s: %u shards, seen %s ago\n", x->workers[i]->name, x->workers[i]->leases,
-               cli_duration(x->workers[i]->seen_ms_ago, behind));
+        printf("instance %s: %u shards, last seen %s ago\n", x->workers[i]->name,
+               x->workers[i]->leases, cli_duration(x->workers[i]->seen_ms_ago, behind));
     }
     for (size_t i = 0; i < d->n_leases; i++) {
         const Sluice__Lease *l = d->leases[i];
         if (l->still_ms != 0) {
-            printf("still    shard %u of %s: its worker %s has saved nothing for %s\n",
+            printf("stalled  shard %u of %s: instance %s has not checkpointed for %s\n",
                    l->id->shard, l->id->stream, l->worker, cli_duration(l->still_ms, behind));
         }
     }
@@ -308,15 +303,14 @@ static int describe(struct cli *c)
     return status;
 }
 
-const struct cli_command cli_app_describe = {
-    "app",
-    "describe",
-    "NAME",
-    1,
-    1,
-    "Show an application: its streams, its workers, and what went wrong.",
-    {{.name = NULL}},
-    describe};
+const struct cli_command cli_app_describe = {"app",
+                                             "describe",
+                                             "NAME",
+                                             1,
+                                             1,
+                                             "Show an application's streams, instances and errors.",
+                                             {{.name = NULL}},
+                                             describe};
 
 /* ---- leases and lag ---- */
 
@@ -325,14 +319,14 @@ static void state_text(const Sluice__Lease *l, char out[160])
 {
     char text[32];
     if (l->still_ms != 0) {
-        snprintf(out, 160, "its checkpoint stands still for %s", cli_duration(l->still_ms, text));
+        snprintf(out, 160, "stalled: no checkpoint for %s", cli_duration(l->still_ms, text));
         return;
     }
     snprintf(out, 160, "%s",
              is_done(l)              ? "done"
              : l->waiting[0] != '\0' ? l->waiting
-             : l->wanted             ? "moves to another worker"
-             : l->worker[0] != '\0'  ? "read"
+             : l->wanted             ? "moving to another instance"
+             : l->worker[0] != '\0'  ? "reading"
                                      : "free");
 }
 
@@ -355,7 +349,8 @@ static json_t *lease_json(const Sluice__Lease *l)
 
 static int leases(struct cli *c)
 {
-    static const char *const titles[] = {"STREAM", "SHARD", "WORKER", "CHECKPOINT", "STATE", NULL};
+    static const char *const titles[] = {"STREAM",     "SHARD", "INSTANCE",
+                                         "CHECKPOINT", "STATE", NULL};
     struct app_description d;
     struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
     json_t *all = json_array();
@@ -380,15 +375,16 @@ static int leases(struct cli *c)
     return print_or_drop(c, status, all, &t);
 }
 
-const struct cli_command cli_app_leases = {"app",
-                                           "leases",
-                                           "NAME",
-                                           1,
-                                           1,
-                                           "List the shards of an application: who reads them, and "
-                                           "from which offset another worker would go on.",
-                                           {{.name = NULL}},
-                                           leases};
+const struct cli_command cli_app_leases = {
+    "app",
+    "leases",
+    "NAME",
+    1,
+    1,
+    "List an application's shard leases. For each shard, the output shows the consumer instance "
+    "that reads it and the checkpoint from which another instance would resume.",
+    {{.name = NULL}},
+    leases};
 
 static int by_lag_descending(const void *a, const void *b)
 {
@@ -401,7 +397,7 @@ static int by_lag_descending(const void *a, const void *b)
 
 static int lag(struct cli *c)
 {
-    static const char *const titles[] = {"STREAM", "SHARD", "WORKER", "RECORDS",
+    static const char *const titles[] = {"STREAM", "SHARD", "INSTANCE", "RECORDS",
                                          "TIME",   "STATE", NULL};
     struct app_description d;
     struct cli_table t = {.columns = ARRAY_LEN(titles) - 1};
@@ -434,7 +430,7 @@ const struct cli_command cli_app_lag = {
     "NAME",
     1,
     1,
-    "Show how far an application is behind, for each shard, the latest one first. Records count "
-    "until they are checkpointed.",
+    "Show an application's lag per shard. The shard with the highest lag is listed first. Records "
+    "count as lag until they are checkpointed.",
     {{.name = NULL}},
     lag};

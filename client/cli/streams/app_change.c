@@ -7,34 +7,23 @@
 
 static int run_reset(struct cli *c)
 {
-    const char *to = cli_value(c, "to");
     char group[APP_GROUP_NAME];
     Sluice__ApplicationReset m = SLUICE__APPLICATION_RESET__INIT;
     Sluice__Position start = SLUICE__POSITION__INIT;
     const struct sluice_call_options o = {.stream = group};
     Sluice__ApplicationReply *reply;
-    if (to == NULL) {
-        return cli_usage(c, "--to is missing: where shall the application begin?");
+    if (cli_value(c, "start") == NULL) {
+        return cli_usage(c, "--start is required: oldest, latest or a time");
     }
-    if (strcmp(to, "trim-horizon") == 0) {
-        start.kind = SLUICE__POSITION__KIND__TRIM_HORIZON;
-    } else if (strcmp(to, "latest") == 0) {
-        start.kind = SLUICE__POSITION__KIND__LATEST;
-    } else if (cli_parse_time(c, to, &start.time_ms)) {
-        start.kind = SLUICE__POSITION__KIND__AT_TIME;
-        if (!cli_time_is_past(c, "to", start.time_ms)) {
-            return CLI_USAGE;
-        }
-    } else {
-        return cli_usage(c, "--to: trim-horizon, latest or a time (" MOMENT_FORMS "), not '%s'",
-                         to);
+    if (!cli_start_position(c, &start)) {
+        return CLI_USAGE;
     }
     if (strncmp(c->words[0], "query:", 6) == 0) {
         /* A query's hidden stream holds partial results, which a plain reset would count twice. */
-        return cli_error(
-            "app reset: this is how query %s reads. To let it begin anew: 'sluice query "
-            "pause %s', then 'sluice query resume %s --start POSITION'",
-            c->words[0] + 6, c->words[0] + 6, c->words[0] + 6);
+        return cli_error("app reset: this application belongs to query %s. To restart the query "
+                         "from another position, run 'sluice query pause %s' and then 'sluice "
+                         "query resume %s --start POSITION'",
+                         c->words[0] + 6, c->words[0] + 6, c->words[0] + 6);
     }
     app_group(c->words[0], group);
     m.start = &start;
@@ -45,7 +34,10 @@ static int run_reset(struct cli *c)
                 json_pack("{s:s, s:I}", "reset", c->words[0], "run",
                           reply->application != NULL ? (json_int_t)reply->application->run : 0));
         } else {
-            fprintf(stderr, "reset %s: its workers go on from there within seconds\n", c->words[0]);
+            fprintf(stderr,
+                    "reset %s: its consumer instances will continue from the new position within "
+                    "seconds\n",
+                    c->words[0]);
         }
         cli_free(reply);
     }
@@ -58,8 +50,9 @@ const struct cli_command cli_app_reset = {
     "NAME",
     1,
     1,
-    "Let an application read all shards anew from another position. Its workers may go on running.",
-    {{"to", "POSITION", "trim-horizon, latest or a time: " MOMENT_FORMS}},
+    "Move an application to another position in all shards. Its consumer instances can keep "
+    "running.",
+    {{"start", "POSITION", "the new position: oldest, latest, or a time: " MOMENT_FORMS}},
     run_reset};
 
 /* Checks that a stream exists, so that a wrong name is reported before anything changes. Returns
@@ -77,7 +70,7 @@ static int require_stream(struct cli *c, char *stream)
     }
     return cli_error("app streams: stream '%s': %s", stream,
                      code == SLUICE_E_NOT_FOUND
-                         ? "there is no such stream; 'sluice stream list' tells which there are"
+                         ? "the stream does not exist; see 'sluice stream list'"
                      : message[0] != '\0' ? message
                                           : sluice_error_text(code));
 }
@@ -95,9 +88,10 @@ static int run_streams(struct cli *c)
     m.streams = xcalloc(strlen(names) + 1, sizeof *m.streams);
     for (char *rest = names, *one; status == CLI_DONE && (one = strsep(&rest, ",")) != NULL;) {
         m.streams[m.n_streams++] = one;
-        status = one[0] != '\0' ? require_stream(c, one)
-                                : cli_usage(c, "name the streams as in orders,payments, not '%s'",
-                                            c->words[1]);
+        status = one[0] != '\0'
+                     ? require_stream(c, one)
+                     : cli_usage(c, "expected stream names such as orders,payments, not '%s'",
+                                 c->words[1]);
     }
     app_group(c->words[0], group);
     status = status == CLI_DONE ? cli_request(c, FRAME_APPLICATION_STREAMS, &m.base, &o, &reply)
@@ -111,8 +105,8 @@ static int run_streams(struct cli *c)
     if (c->json) {
         cli_print_json(json_pack("{s:s, s:s}", "application", c->words[0], "streams", c->words[1]));
     } else {
-        fprintf(stderr, "%s reads %s now: start its next workers with these names\n", c->words[0],
-                c->words[1]);
+        fprintf(stderr, "%s now reads %s; start new consumer instances with these stream names\n",
+                c->words[0], c->words[1]);
     }
     return CLI_DONE;
 }
@@ -123,9 +117,9 @@ const struct cli_command cli_app_streams = {
     "NAME STREAM[,STREAM...]",
     2,
     2,
-    "Let an application read these streams from now on. Its workers may go on running. Streams "
-    "that "
-    "stay keep their checkpoints, new ones begin where the application once began.",
+    "Change the streams that an application reads. Its consumer instances can keep running. "
+    "Remaining streams keep their checkpoints, and new streams start at the application's original "
+    "start position.",
     {{.name = NULL}},
     run_streams};
 
@@ -140,9 +134,9 @@ static int run_delete(struct cli *c)
         size_t workers = d.info != NULL ? d.info->n_workers : 0;
         app_free(&d);
         if (workers > 0) {
-            return cli_error(
-                "application '%s' has %zu live worker%s: stop them first, or use --force",
-                c->words[0], workers, workers == 1 ? "" : "s");
+            return cli_error("application '%s' has %zu live consumer instance%s: stop them first, "
+                             "or use --force",
+                             c->words[0], workers, workers == 1 ? "" : "s");
         }
         if (status != CLI_DONE) {
             return status;
@@ -168,6 +162,7 @@ const struct cli_command cli_app_delete = {
     "NAME",
     1,
     1,
-    "Delete an application and its checkpoints. Its streams stay.",
-    {{"force", NULL, "do so although it has live workers: they stop"}},
+    "Delete an application and its checkpoints. Its streams are not deleted.",
+    {{"force", NULL,
+      "delete the application even if it has live consumer instances, which then stop"}},
     run_delete};

@@ -28,7 +28,7 @@ static int register_one(struct cli *c)
         return status;
     }
     if (reply->consumer == NULL) {
-        status = cli_error("the node's answer names no consumer");
+        status = cli_error("the node's reply contains no consumer");
     } else if (c->json) {
         cli_print_json(consumer_json(reply->consumer));
     } else {
@@ -39,7 +39,13 @@ static int register_one(struct cli *c)
 }
 
 const struct cli_command cli_consumer_register = {
-    "consumer", "register", "STREAM NAME", 2, 2, "Register a consumer of a stream. Nodes push records to it, and it shares its throughput with no other reader.",
+    "consumer",
+    "register",
+    "STREAM NAME",
+    2,
+    2,
+    "Register a push consumer. Nodes push the stream's records to it, with dedicated throughput "
+    "(enhanced fan-out).",
     {{"tags", "KEY=VALUE,...", "tags to set"}},
     register_one};
 
@@ -91,4 +97,11 @@ static int remove_one(struct cli *c)
 }
 
 const struct cli_command cli_consumer_remove = {
-    "consumer", "remove", "STREAM NAME", 2, 2, "Remove a registered consumer. It gets no more records.", {{.name = NULL}}, remove_one};
+    "consumer",
+    "remove",
+    "STREAM NAME",
+    2,
+    2,
+    "Remove a registered consumer. Its subscriptions end.",
+    {{.name = NULL}},
+    remove_one};

@@ -60,8 +60,8 @@ static int run_heat(struct cli *c)
     }
     json_t *all = json_array();
     struct cli_table t = {.columns = 7};
-    static const char *const heads[] = {"SHARD",     "LOAD",        "KIB/S", "RECORDS/S",
-                                        "REFUSED/S", "HOTTEST KEY", "SHARE"};
+    static const char *const heads[] = {"SHARD",       "LOAD",        "KIB/S", "RECORDS/S",
+                                        "THROTTLED/S", "HOTTEST KEY", "SHARE"};
     for (size_t i = 0; i < ARRAY_LEN(heads); i++) {
         cli_table_cell(&t, "%s", heads[i]);
     }
@@ -101,10 +101,9 @@ const struct cli_command cli_shard_heat = {
     "STREAM",
     1,
     1,
-    "Show how much is written to each open shard, averaged over about a minute. LOAD is the part "
-    "of "
-    "the shard's limit. REFUSED/S are the records that the limit refused. HOTTEST KEY is a single "
-    "partition key that makes more than a tenth of the load.",
+    "Show the write load of each open shard. Values are averaged over about a minute. LOAD is the "
+    "share of the shard's limit. THROTTLED/S is the rate of records rejected by the limit. HOTTEST "
+    "KEY is a partition key that accounts for more than a tenth of the load.",
     {{.name = NULL}},
     run_heat};
 
@@ -204,10 +203,9 @@ static void print_current_load(const Sluice__StreamLoadReply *r)
         records += h != NULL ? h->records_per_s : 0;
         refused += h != NULL ? h->refused_records_per_s : 0;
     }
-    printf("Now %.1f MiB/s and %llu records/s are written to %zu open shards",
+    printf("Current load: %.1f MiB/s and %llu records/s on %zu open shards",
            (double)bytes / 1048576, (unsigned long long)records, r->n_shards);
-    printf(refused > 0 ? "; %llu records/s of them are refused by the limits.\n" : ".\n",
-           (unsigned long long)refused);
+    printf(refused > 0 ? "; %llu records/s are throttled.\n" : ".\n", (unsigned long long)refused);
 }
 
 static void print_hot_keys(const Sluice__StreamLoadReply *r)
@@ -217,10 +215,9 @@ static void print_hot_keys(const Sluice__StreamLoadReply *r)
         if (h != NULL && h->n_keys > 0 && h->keys[0]->permille > 500 && h->load_permille > 600) {
             char key[64];
             key_text(h->keys[0], key, sizeof key);
-            printf(
-                "The partition key '%s' makes %u %% of the load of shard %u. A split cannot divide "
-                "it: spread its records over several keys.\n",
-                key, h->keys[0]->permille / 10, r->shards[i]->shard);
+            printf("Partition key '%s' accounts for %u%% of the load on shard %u. A split cannot "
+                   "divide one key: spread its records over several keys.\n",
+                   key, h->keys[0]->permille / 10, r->shards[i]->shard);
         }
     }
 }
@@ -237,15 +234,15 @@ static void print_capacity(const Sluice__StreamLoadReply *r)
     printf("Its capacity is %.4g MiB/s or %llu records/s: ", (double)bytes / 1048576,
            (unsigned long long)(r->wanted_shards * r->shard_records_per_s));
     if (bytes - min_u64(bytes, r->shard_bytes_per_s) < (uint64_t)r->warm_mibps << 20) {
-        printf("so much warm throughput was asked for.\n");
+        printf("the configured warm throughput.\n");
     } else if (r->wanted_shards > ON_DEMAND_SHARDS_MIN) {
         printf("twice the highest load of the last 30 days (%.1f MiB/s and %u records/s), "
                "rounded up.\n",
                kib / 1024.0, records);
     } else {
-        printf("what every stream on demand has.\n");
+        printf("the minimum for an on-demand stream.\n");
     }
-    printf("It needs %u open shards for that, and has %zu.\n", r->wanted_shards, r->n_shards);
+    printf("This requires %u open shards; the stream has %zu.\n", r->wanted_shards, r->n_shards);
 }
 
 static void print_time(uint64_t ms)
@@ -263,9 +260,9 @@ static void print_decision(const Sluice__ScalingDecision *d, bool past)
         printf("  ");
     }
     if (d->merge && d->n_shards == 2) {
-        printf("shards %u and %u are merged: %s\n", d->shards[0], d->shards[1], reason_text(d));
+        printf("merge shards %u and %u: %s\n", d->shards[0], d->shards[1], reason_text(d));
     } else {
-        printf(d->merge ? "shard %u and its neighbour are merged: %s\n" : "shard %u is split: %s\n",
+        printf(d->merge ? "merge shard %u and its neighbor: %s\n" : "split shard %u: %s\n",
                d->n_shards > 0 ? d->shards[0] : 0, reason_text(d));
     }
 }
@@ -299,23 +296,24 @@ static int run_explain(struct cli *c)
         return CLI_DONE;
     }
     if (r->on_demand) {
-        printf("Stream %s is on demand: the cluster splits and merges its shards.\n", c->words[0]);
+        printf("Stream %s is on-demand: the cluster splits and merges its shards automatically.\n",
+               c->words[0]);
         print_capacity(r);
     } else {
-        printf("Stream %s is provisioned: its %zu open shards are yours to split and merge.\n",
+        printf("Stream %s is provisioned: you split and merge its %zu open shards manually.\n",
                c->words[0], r->n_shards);
     }
     print_current_load(r);
     print_hot_keys(r);
     if (r->n_decisions + r->n_events > 0) {
-        printf("Lately:\n");
+        printf("Recent changes:\n");
         print_history(r);
     }
     if (r->on_demand) {
         if (r->n_decisions == 0) {
-            printf("Nothing was split or merged yet.\n");
+            printf("No shards have been split or merged yet.\n");
         }
-        printf(r->n_next > 0 ? "Next:\n" : "The cluster has nothing to split or merge now.\n");
+        printf(r->n_next > 0 ? "Next:\n" : "No splits or merges are planned.\n");
         for (size_t i = 0; i < r->n_next; i++) {
             print_decision(r->next[i], false);
         }
@@ -324,13 +322,13 @@ static int run_explain(struct cli *c)
     return CLI_DONE;
 }
 
-const struct cli_command cli_stream_explain = {"stream",
-                                               "explain",
-                                               "NAME",
-                                               1,
-                                               1,
-                                               "Explain the capacity of a stream: how much it can "
-                                               "take and why, what the cluster split or merged "
-                                               "lately, and what it would do next.",
-                                               {{.name = NULL}},
-                                               run_explain};
+const struct cli_command cli_stream_explain = {
+    "stream",
+    "explain",
+    "NAME",
+    1,
+    1,
+    "Explain a stream's capacity and scaling decisions. The output shows the capacity and its "
+    "basis, recent splits and merges, and what the cluster plans to do next.",
+    {{.name = NULL}},
+    run_explain};

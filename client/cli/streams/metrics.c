@@ -211,15 +211,14 @@ static int print_metrics(struct cli *c, const struct metrics_span *span, Sluice_
         }
     }
     if (json_array_size(all) == 0) {
-        fprintf(
-            stderr,
-            "sluice: nothing was measured of it in that time; the last minute may be missing\n");
+        fprintf(stderr, "sluice: no metrics were recorded in that period; the last minute may not "
+                        "be available yet\n");
     } else if (!c->json) {
         char from[32];
         char to[32];
         cli_time_text(span->from_ms, from);
         cli_time_text(span->to_ms, to);
-        printf("from %s to %s; a bar is %u minute%s\n", from, to, span->period_s / 60,
+        printf("from %s to %s; each bar is %u minute%s\n", from, to, span->period_s / 60,
                span->period_s > 60 ? "s" : "");
     }
     if (n > 0) {
@@ -245,8 +244,8 @@ static uint32_t period_for(const struct metrics_span *s, uint64_t now_ms)
 
 static bool parse_span(struct cli *c, struct metrics_span *s)
 {
-    const char *from = cli_value(c, "from");
-    const char *to = cli_value(c, "to");
+    const char *from = cli_value(c, "since");
+    const char *to = cli_value(c, "until");
     if (!cli_open_loop(c)) {
         return false;
     }
@@ -254,11 +253,11 @@ static bool parse_span(struct cli *c, struct metrics_span *s)
     *s = (struct metrics_span){.from_ms = now_ms - SPAN_MS, .to_ms = now_ms};
     if ((from != NULL && !cli_parse_time(c, from, &s->from_ms)) ||
         (to != NULL && !cli_parse_time(c, to, &s->to_ms))) {
-        cli_usage(c, "--from, --to: a time (" MOMENT_FORMS ") is needed");
+        cli_usage(c, "--since, --until: expected a time (" MOMENT_FORMS ")");
         return false;
     }
     if (s->from_ms >= s->to_ms) {
-        cli_usage(c, "--from must lie before --to, and both before now");
+        cli_usage(c, "--since must be earlier than --until, and both must be in the past");
         return false;
     }
     s->period_s = period_for(s, now_ms);
@@ -283,9 +282,9 @@ static int run_metrics(struct cli *c)
     }
     const char *metric = cli_value(c, "metric");
     if (status == CLI_DONE && names.n == 0 && metric != NULL) {
-        status = cli_error("nothing was measured of stream '%s' that is called '%s'; without "
-                           "--metric all is shown",
-                           c->words[0], metric);
+        status =
+            cli_error("stream '%s' has no data for metric '%s'; omit --metric to show all metrics",
+                      c->words[0], metric);
     }
     status = status == CLI_DONE ? print_metrics(c, &span, names.v, names.n) : status;
     names_free(&names);
@@ -298,10 +297,9 @@ const struct cli_command cli_stream_metrics = {
     "STREAM",
     1,
     1,
-    "Show what the cluster measured of a stream, as CloudWatch has it: a line with a chart for "
-    "each "
-    "metric. The last minute may be missing. -o json has every period.",
-    {{"from", "TIME", "from then on (default: -3h); " MOMENT_FORMS},
-     {"to", "TIME", "until then (default: now)"},
-     {"metric", "NAME", "this metric alone, such as IncomingBytes"}},
+    "Show a stream's metrics. Each CloudWatch metric is shown on one line with a chart. The last "
+    "minute may not be available yet. Use -o json to get every period.",
+    {{"since", "TIME", "start of the period (default: -3h): " MOMENT_FORMS},
+     {"until", "TIME", "end of the period (default: now)"},
+     {"metric", "NAME", "show only this metric, such as IncomingBytes"}},
     run_metrics};

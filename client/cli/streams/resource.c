@@ -20,7 +20,8 @@ bool cli_tags(struct cli *c, const char *option, bool values, struct cli_tags *o
     for (char *item = strsep(&rest, ","); item != NULL; item = strsep(&rest, ",")) {
         char *equals = values ? strchr(item, '=') : NULL;
         if (item[0] == '\0' || (values && (equals == NULL || equals == item))) {
-            cli_usage(c, "--%s: %s is needed, not '%s'", option, values ? "KEY=VALUE,KEY=VALUE,..." : "KEY,KEY,...", text);
+            cli_usage(c, "--%s: expected %s, not '%s'", option,
+                      values ? "KEY=VALUE,KEY=VALUE,..." : "KEY,KEY,...", text);
             cli_tags_free(out);
             return false;
         }
@@ -112,10 +113,15 @@ static int tag(struct cli *c)
 }
 
 const struct cli_command cli_stream_tag = {
-    "stream", "tag", "NAME", 1, 1, "Set, remove and list the tags of a stream. The command prints all tags that the stream has afterwards.",
+    "stream",
+    "tag",
+    "NAME",
+    1,
+    1,
+    "Set, remove or list a stream's tags. The command prints the resulting tags.",
     {{"set", "KEY=VALUE,...", "tags to set"},
      {"remove", "KEY,...", "tags to remove"},
-     {"consumer", "NAME", "change this consumer, not the stream"}},
+     {"consumer", "NAME", "apply to this registered consumer instead of the stream"}},
     tag};
 
 /* ---- policies ---- */
@@ -137,9 +143,11 @@ char *cli_read_text(const char *file, unsigned kib)
     char *text = wrong == NULL ? encoding_to_utf8(raw, raw_n, &n) : NULL;
     free(raw);
     if (wrong == NULL && text == NULL) {
-        wrong = "it begins with the byte order mark of UTF-16 or UTF-32, but is neither; save it as UTF-8";
+        wrong = "it has a UTF-16 or UTF-32 byte order mark, but is not valid in that encoding; "
+                "save it as UTF-8";
     } else if (text != NULL && memchr(text, 0, n) != NULL) {
-        wrong = "it has NUL bytes, as binary files and UTF-16 without a byte order mark do; save it as UTF-8";
+        wrong = "it contains NUL bytes, so it is binary or UTF-16 without a byte order mark; save "
+                "it as UTF-8";
     }
     while (wrong == NULL && n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r')) {
         n--;
@@ -148,7 +156,7 @@ char *cli_read_text(const char *file, unsigned kib)
         wrong = "it is too long";
     }
     if (wrong != NULL) {
-        cli_error("%s cannot be used: %s (at most %u KiB of text)", file, wrong, kib);
+        cli_error("cannot use %s: %s (expected at most %u KiB of text)", file, wrong, kib);
         free(text);
         return NULL;
     }
@@ -161,7 +169,7 @@ static int policy(struct cli *c)
     const char *file = cli_value(c, "set");
     bool drop = cli_flag(c, "delete");
     if (file != NULL && drop) {
-        return cli_usage(c, "--set and --delete exclude each other");
+        return cli_usage(c, "--set cannot be combined with --delete");
     }
     char *text = file != NULL ? cli_read_text(file, 20) : NULL;
     if (file != NULL && text == NULL) {
@@ -186,15 +194,24 @@ static int policy(struct cli *c)
     } else if (file == NULL && !drop && reply->policy[0] != '\0') {
         puts(reply->policy);
     } else {
-        fprintf(stderr, "%s\n", drop ? "the policy is deleted" : file != NULL ? "the policy is set" : "there is no policy");
+        fprintf(stderr, "%s\n",
+                drop           ? "deleted the policy"
+                : file != NULL ? "set the policy"
+                               : "no policy is set");
     }
     cli_free(reply);
     return CLI_DONE;
 }
 
 const struct cli_command cli_stream_policy = {
-    "stream", "policy", "NAME", 1, 1, "Print, set or delete the policy of a stream. It allows or denies access in addition to the policies of users.",
-    {{"set", "FILE", "set the policy from this JSON file; - is the standard input"},
+    "stream",
+    "policy",
+    "NAME",
+    1,
+    1,
+    "Print, set or delete a stream's resource policy. It allows or denies access in addition to "
+    "user policies.",
+    {{"set", "FILE", "set the policy from this JSON file; use - for standard input"},
      {"delete", NULL, "delete the policy"},
-     {"consumer", "NAME", "change this consumer, not the stream"}},
+     {"consumer", "NAME", "apply to this registered consumer instead of the stream"}},
     policy};

@@ -61,7 +61,16 @@ static int list(struct cli *c)
     return cli_print_list(c, all, &t);
 }
 
-const struct cli_command cli_shard_list = {"shard", "list", "STREAM", 1, 1, "List the shards of a stream with their leaders, replicas and offsets. BEHIND is the number of bytes that the slowest replica lacks.", {{.name = NULL}}, list};
+const struct cli_command cli_shard_list = {
+    "shard",
+    "list",
+    "STREAM",
+    1,
+    1,
+    "List a stream's shards, leaders, replicas and offsets. BEHIND is the number of bytes by which "
+    "the slowest replica lags.",
+    {{.name = NULL}},
+    list};
 
 /* A shard by number or by the name that the AWS tools use. */
 static bool parse_shard(struct cli *c, unsigned word, uint32_t *shard)
@@ -69,7 +78,7 @@ static bool parse_shard(struct cli *c, unsigned word, uint32_t *shard)
     const char *text = c->words[word];
     uint64_t n;
     if (!cli_parse_number(strncmp(text, "shardId-", 8) == 0 ? text + 8 : text, &n) || n > UINT32_MAX) {
-        cli_usage(c, "a shard's number is needed, not '%s'", text);
+        cli_usage(c, "expected a shard ID, not '%s'", text);
         return false;
     }
     *shard = (uint32_t)n;
@@ -102,10 +111,10 @@ static int reshard(struct cli *c, const Sluice__StreamReshard *m, const char *wh
     if (c->json) {
         cli_print_json(json_pack("{s:s, s:I, s:O}", "stream", c->words[0], "shard", (json_int_t)m->shard, "children", children));
     } else if (json_array_size(children) == 0) {
-        fprintf(stderr, "the %s of shard %u has begun\n", what, m->shard);
+        fprintf(stderr, "started the %s of shard %u\n", what, m->shard);
     } else {
         char *text = json_dumps(children, JSON_COMPACT);
-        fprintf(stderr, "%s: the keys of shard %u are in %s now\n", what, m->shard, text);
+        fprintf(stderr, "%s: the keys of shard %u are now in %s\n", what, m->shard, text);
         free(text);
     }
     json_decref(children);
@@ -125,7 +134,7 @@ static int split(struct cli *c)
     const char *text = cli_value(c, "at");
     if (text != NULL) {
         if (!hash_from_decimal(text, &at)) {
-            return cli_usage(c, "--at: a hash key is a number below 2^128, not '%s'", text);
+            return cli_usage(c, "--at: expected a hash key below 2^128, not '%s'", text);
         }
         m.hash = (ProtobufCBinaryData){.len = 16, .data = at.b};
     }
@@ -133,10 +142,15 @@ static int split(struct cli *c)
 }
 
 const struct cli_command cli_shard_split = {
-    "shard", "split", "STREAM SHARD", 2, 2,
-    "Split a shard into two new ones, each with a part of its keys. Producers and readers go on meanwhile. The "
-    "command waits until the new shards take records.",
-    {{"at", "HASH", "first hash key of the upper new shard (default: the middle)"}, {"no-wait", NULL, "do not wait"}},
+    "shard",
+    "split",
+    "STREAM SHARD",
+    2,
+    2,
+    "Split a shard in two. Each new shard takes part of the key range. Producers and consumers "
+    "keep running. The command waits until the new shards accept records.",
+    {{"at", "HASH", "first hash key of the upper shard (default: the middle of the range)"},
+     {"no-wait", NULL, "do not wait for the operation to finish"}},
     split};
 
 static int merge(struct cli *c)
@@ -151,10 +165,14 @@ static int merge(struct cli *c)
 }
 
 const struct cli_command cli_shard_merge = {
-    "shard", "merge", "STREAM A B", 3, 3,
-    "Merge two neighbouring shards into a new one. The keys of B must begin where those of A end. Producers and "
-    "readers go on meanwhile. The command waits until the new shard takes records.",
-    {{"no-wait", NULL, "do not wait"}},
+    "shard",
+    "merge",
+    "STREAM A B",
+    3,
+    3,
+    "Merge two adjacent shards. The key range of B must begin where that of A ends. Producers and "
+    "consumers keep running. The command waits until the new shard accepts records.",
+    {{"no-wait", NULL, "do not wait for the operation to finish"}},
     merge};
 
 static int transfer(struct cli *c)
@@ -175,11 +193,18 @@ static int transfer(struct cli *c)
         if (c->json) {
             cli_print_json(json_pack("{s:I}", "shard", (json_int_t)shard));
         } else {
-            fprintf(stderr, "the leadership of shard %u was handed over\n", shard);
+            fprintf(stderr, "transferred the leadership of shard %u\n", shard);
         }
     }
     return status;
 }
 
 const struct cli_command cli_shard_transfer = {
-    "shard", "transfer", "STREAM SHARD", 2, 2, "Move the leadership of a shard to another replica.", {{"to", "NODE", "node that is to lead (default: any)"}}, transfer};
+    "shard",
+    "transfer",
+    "STREAM SHARD",
+    2,
+    2,
+    "Transfer a shard's leadership to another replica.",
+    {{"to", "NODE", "node that becomes the leader (default: any replica)"}},
+    transfer};

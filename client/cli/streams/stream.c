@@ -58,15 +58,21 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
         open += sh->open;
         leaderless += sh->open && sh->leader == 0;
     }
-    printf("name        %s\nstatus      %s\nid          %s\ncreated     %s\nmode        %s%s\nshards      %zu (%u open%s)\nreplicas    %u\nretention   %u h\nlimits      %s\n"
+    printf("name        %s\nstatus      %s\nid          %s\ncreated     %s\nmode        "
+           "%s%s\nshards      %zu (%u open%s)\nreplicas    %u\nretention   %u h\nlimits      %s\n"
            "records     %s%llu%s\nrecord max  %u KiB\nconsumers   %u\n",
-           s->name, status_text((int)s->status), id, created, s->on_demand ? "on demand" : "provisioned", s->spread ? ", distribution auto" : "", s->n_shards > 0 ? s->n_shards : s->shard_count, open, leaderless > 0 ? ", some without a leader" : "",
-           s->replicas, s->retention_hours, s->limits_off ? "off" : "kinesis", known ? "" : "at least ", (unsigned long long)records, known ? "" : " (not every shard has a leader that answers)",
-           s->record_max / 1024, s->consumers);
+           s->name, status_text((int)s->status), id, created,
+           s->on_demand ? "on demand" : "provisioned", s->spread ? ", distribution auto" : "",
+           s->n_shards > 0 ? s->n_shards : s->shard_count, open,
+           leaderless > 0 ? ", some without a leader" : "", s->replicas, s->retention_hours,
+           s->limits_off ? "off" : "kinesis", known ? "" : "at least ", (unsigned long long)records,
+           known ? "" : " (some shard leaders did not respond)", s->record_max / 1024,
+           s->consumers);
     if (s->key[0] != '\0') {
         char key[37];
         cli_uuid(&s->key_id, key);
-        printf("key         %s\nkey's id    %s\n", s->key, key); /* the name may mean another one by now */
+        printf("key         %s\nkey's id    %s\n", s->key,
+               key); /* the name may mean another one by now */
     }
     for (size_t i = 0; i < s->n_tags; i++) {
         printf("%-12s%s = %s\n", i == 0 ? "tags" : "", s->tags[i]->key, s->tags[i]->value);
@@ -80,7 +86,7 @@ static bool parse_limits(struct cli *c, Sluice__StreamUpdate__Limits *out)
     const char *limits = cli_value(c, "limits");
     bool off = limits != NULL && strcmp(limits, "off") == 0;
     if (limits != NULL && !off && strcmp(limits, "kinesis") != 0) {
-        cli_usage(c, "--limits: kinesis or off, not '%s'", limits);
+        cli_usage(c, "--limits: expected kinesis or off, not '%s'", limits);
         return false;
     }
     *out = limits == NULL ? SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED : off ? SLUICE__STREAM_UPDATE__LIMITS__OFF : SLUICE__STREAM_UPDATE__LIMITS__KINESIS;
@@ -93,7 +99,7 @@ static bool parse_distribution(struct cli *c, Sluice__StreamUpdate__Distribution
     const char *text = cli_value(c, "distribution");
     bool spread = text != NULL && strcmp(text, "auto") == 0;
     if (text != NULL && !spread && strcmp(text, "keys") != 0) {
-        cli_usage(c, "--distribution: auto or keys, not '%s'", text);
+        cli_usage(c, "--distribution: expected auto or keys, not '%s'", text);
         return false;
     }
     *out = text == NULL ? SLUICE__STREAM_UPDATE__DISTRIBUTION__AS_IS
@@ -112,7 +118,7 @@ static int set_limits(struct cli *c, Sluice__StreamUpdate__Limits limits)
     int status = limits != SLUICE__STREAM_UPDATE__LIMITS__UNCHANGED ? cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply) : CLI_DONE;
     cli_free(reply);
     if (status != CLI_DONE) {
-        cli_error("the stream '%s' was created, but its limits are the cluster's default", m.name);
+        cli_error("stream '%s' was created, but with the cluster's default limits", m.name);
     }
     return status;
 }
@@ -129,10 +135,24 @@ static bool may_describe(struct cli *c)
     return code != SLUICE_E_DENIED;
 }
 
+static bool parse_mode(struct cli *c, bool *on_demand)
+{
+    const char *mode = cli_value(c, "mode");
+    *on_demand = mode != NULL && strcmp(mode, "on-demand") == 0;
+    if (mode != NULL && !*on_demand && strcmp(mode, "provisioned") != 0) {
+        cli_usage(c, "--mode: expected provisioned or on-demand, not '%s'", mode);
+        return false;
+    }
+    return true;
+}
+
 static int create(struct cli *c)
 {
+    bool on_demand;
     uint64_t shards, hours, replicas, record_max, warm;
-    if (!cli_number(c, "shards", cli_flag(c, "on-demand") ? 0 : 1, 1, 10000, &shards) || !cli_number(c, "retention-hours", 0, 24, 8760, &hours) ||
+    if (!parse_mode(c, &on_demand) ||
+        !cli_number(c, "shards", on_demand ? 0 : 1, 1, 10000, &shards) ||
+        !cli_duration_in(c, "retention", UNITS_HOUR_MS, 0, 24, 8760, &hours) ||
         !cli_number(c, "replicas", 0, 1, 7, &replicas) || !cli_size(c, "record-max", 0, RECORD_LEAST, RECORD_MOST, &record_max) ||
         !cli_number(c, "warm", 0, 0, WARM_MOST, &warm)) {
         return CLI_USAGE;
@@ -142,15 +162,15 @@ static int create(struct cli *c)
     if (!parse_limits(c, &limits) || !parse_distribution(c, &distribution)) {
         return CLI_USAGE;
     }
-    if (cli_flag(c, "on-demand") && cli_value(c, "shards") != NULL) {
-        return cli_usage(c, "--on-demand and --shards exclude each other");
+    if (on_demand && cli_value(c, "shards") != NULL) {
+        return cli_usage(c, "--shards cannot be combined with --mode on-demand");
     }
     bool spread = distribution == SLUICE__STREAM_UPDATE__DISTRIBUTION__AUTO;
-    if (spread && !cli_flag(c, "on-demand")) {
-        return cli_usage(c, "--distribution auto needs --on-demand");
+    if (spread && !on_demand) {
+        return cli_usage(c, "--distribution auto requires --mode on-demand");
     }
-    if (warm != 0 && !cli_flag(c, "on-demand")) {
-        return cli_usage(c, "--warm needs --on-demand");
+    if (warm != 0 && !on_demand) {
+        return cli_usage(c, "--warm requires --mode on-demand");
     }
     Sluice__StreamCreate m = SLUICE__STREAM_CREATE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
@@ -158,7 +178,7 @@ static int create(struct cli *c)
     m.warm_mibps = (uint32_t)warm;
     m.retention_hours = (uint32_t)hours;
     m.replicas = (uint32_t)replicas;
-    m.on_demand = cli_flag(c, "on-demand");
+    m.on_demand = on_demand;
     m.spread = spread;
     m.record_max = (uint32_t)record_max;
     struct cli_tags tags;
@@ -179,14 +199,18 @@ static int create(struct cli *c)
         return status;
     }
     if (!may_describe(c)) {
-        fprintf(stderr, "created %s; waiting for it needs kinesis:DescribeStream\n", c->words[0]);
+        fprintf(stderr,
+                "created %s; waiting until it is active requires the kinesis:DescribeStream "
+                "permission\n",
+                c->words[0]);
         if (c->json) {
             cli_print_json(json_pack("{s:s}", "name", c->words[0]));
         }
         return CLI_DONE;
     }
     if (!cli_flag(c, "no-wait") && !cli_wait_active(c, c->words[0], ACTIVE_WAIT_MS)) {
-        return cli_error("the stream '%s' was created, but not every shard has a leader after %d s", c->words[0], ACTIVE_WAIT_MS / 1000);
+        return cli_error("stream '%s' was created, but not every shard has a leader after %d s",
+                         c->words[0], ACTIVE_WAIT_MS / 1000);
     }
     status = cli_describe(c, c->words[0], &reply);
     /* Another node may answer than the one waited for, with a map that is a moment older. */
@@ -208,15 +232,28 @@ static int create(struct cli *c)
 }
 
 const struct cli_command cli_stream_create = {
-    "stream", "create", "NAME", 1, 1, "Create a stream and wait until its shards have leaders.",
+    "stream",
+    "create",
+    "NAME",
+    1,
+    1,
+    "Create a stream. The command waits until its shards have leaders.",
     {{"shards", "N", "number of shards (default 1)"},
-     {"on-demand", NULL, "the cluster splits and merges its shards, 4 at first"},
-     {"distribution", "auto|keys", "auto, with --on-demand: records are spread evenly over the shards; keys: each key has its shard (default)"},
-     {"warm", "N", "with --on-demand: MiB/s that the stream can take from the start"},
-     {"retention-hours", "H", "time for which records are kept, 24 to 8760 hours (default 24)"},
-     {"replicas", "R", "copies of each shard (default: the setting replicas)"},
-     {"limits", "kinesis|off", "write limits of each shard: 1 MiB/s and 1,000 records/s, or none (default: the setting limits)"},
-     {"record-max", "SIZE", "largest record with its key, 1m to 10m (default: the setting record-max)"},
+     {"mode", "provisioned|on-demand",
+      "provisioned (default): you choose the number of shards; on-demand: the cluster splits and "
+      "merges them, starting with 4"},
+     {"distribution", "auto|keys",
+      "keys (default): the partition key selects the shard; auto (on-demand only): records are "
+      "spread evenly over the shards"},
+     {"warm", "N", "on-demand only: throughput in MiB/s that the stream can accept from the start"},
+     {"retention", "DURATION", "how long records are retained, 24h to 365d (default 24h)"},
+     {"replicas", "N", "replicas per shard (default: the nodes' replicas setting)"},
+     {"limits", "kinesis|off",
+      "write limits per shard: 1 MiB/s and 1,000 records/s, or none (default: the nodes' limits "
+      "setting)"},
+     {"record-max", "SIZE",
+      "maximum size of a record and its key, 1MiB to 10MiB (default: the nodes' record-max "
+      "setting)"},
      {"tags", "KEY=VALUE,...", "tags to set"},
      {"no-wait", NULL, "do not wait for leaders"}},
     create};
@@ -224,13 +261,15 @@ const struct cli_command cli_stream_create = {
 static int update(struct cli *c)
 {
     uint64_t hours, shards, record_max, warm;
-    if (!cli_number(c, "retention-hours", 0, 24, 8760, &hours) || !cli_number(c, "shards", 0, 1, 10000, &shards) ||
+    if (!cli_duration_in(c, "retention", UNITS_HOUR_MS, 0, 24, 8760, &hours) ||
+        !cli_number(c, "shards", 0, 1, 10000, &shards) ||
         !cli_size(c, "record-max", 0, RECORD_LEAST, RECORD_MOST, &record_max) || !cli_number(c, "warm", 0, 0, WARM_MOST, &warm)) {
         return CLI_USAGE;
     }
     const char *mode = cli_value(c, "mode");
-    if (mode != NULL && strcmp(mode, "provisioned") != 0 && strcmp(mode, "on-demand") != 0) {
-        return cli_usage(c, "--mode: provisioned or on-demand, not '%s'", mode);
+    bool on_demand;
+    if (!parse_mode(c, &on_demand)) {
+        return CLI_USAGE;
     }
     Sluice__StreamUpdate__Limits limits;
     Sluice__StreamUpdate__Distribution distribution;
@@ -242,7 +281,7 @@ static int update(struct cli *c)
         return cli_usage(c, "nothing to change");
     }
     if (cli_flag(c, "no-wait") && shards == 0) {
-        return cli_usage(c, "--no-wait is about --shards");
+        return cli_usage(c, "--no-wait requires --shards");
     }
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
@@ -253,7 +292,8 @@ static int update(struct cli *c)
     m.warm = cli_value(c, "warm") != NULL;
     m.warm_mibps = (uint32_t)warm;
     if (mode != NULL) {
-        m.mode = strcmp(mode, "on-demand") == 0 ? SLUICE__STREAM_UPDATE__MODE__ON_DEMAND : SLUICE__STREAM_UPDATE__MODE__PROVISIONED;
+        m.mode = on_demand ? SLUICE__STREAM_UPDATE__MODE__ON_DEMAND
+                           : SLUICE__STREAM_UPDATE__MODE__PROVISIONED;
     }
     Sluice__StreamReply *reply = NULL;
     int status = settings ? cli_request(c, FRAME_STREAM_UPDATE, &m.base, NULL, &reply) : CLI_DONE;
@@ -271,7 +311,8 @@ static int update(struct cli *c)
         } else if (!c->json) {
             fprintf(stderr, "updated %s\n", c->words[0]);
             if (warm > 0) {
-                fprintf(stderr, "'sluice stream explain %s' tells when its shards are ready\n", c->words[0]);
+                fprintf(stderr, "run 'sluice stream explain %s' to see when its shards are ready\n",
+                        c->words[0]);
             }
         }
         cli_free(reply);
@@ -280,14 +321,27 @@ static int update(struct cli *c)
 }
 
 const struct cli_command cli_stream_update = {
-    "stream", "update", "NAME", 1, 1, "Change a stream's settings.",
-    {{"retention-hours", "H", "time for which records are kept, 24 to 8760 hours"},
-     {"limits", "kinesis|off", "write limits of each shard: 1 MiB/s and 1,000 records/s, or none"},
-     {"record-max", "SIZE", "largest record with its key, 1m to 10m"},
-     {"mode", "provisioned|on-demand", "provisioned: you choose the number of shards; on-demand: the cluster does"},
-     {"distribution", "auto|keys", "auto, on demand only: new records are spread evenly over the shards; keys: each key has its shard"},
-     {"warm", "N", "on demand only: MiB/s that the stream can take even if less was written lately. 0 ends it"},
-     {"shards", "N", "new number of open shards, from half to twice the present one. All get equal parts of the keys"},
+    "stream",
+    "update",
+    "NAME",
+    1,
+    1,
+    "Update a stream's settings.",
+    {{"retention", "DURATION", "how long records are retained, 24h to 365d"},
+     {"limits", "kinesis|off", "write limits per shard: 1 MiB/s and 1,000 records/s, or none"},
+     {"record-max", "SIZE", "maximum size of a record and its key, 1MiB to 10MiB"},
+     {"mode", "provisioned|on-demand",
+      "provisioned: you choose the number of shards; on-demand: the cluster splits and merges "
+      "them"},
+     {"distribution", "auto|keys",
+      "keys: the partition key selects the shard; auto (on-demand only): new records are spread "
+      "evenly over the shards"},
+     {"warm", "N",
+      "on-demand only: throughput in MiB/s that the stream can accept regardless of its recent "
+      "load; 0 turns this off"},
+     {"shards", "N",
+      "new number of open shards, from half to twice the current number. The key range is divided "
+      "equally"},
      {"no-wait", NULL, "do not wait for the new shards"}},
     update};
 
@@ -342,7 +396,9 @@ static int describe(struct cli *c)
     return status;
 }
 
-const struct cli_command cli_stream_describe = {"stream", "describe", "NAME", 1, 1, "Show a stream.", {{.name = NULL}}, describe};
+const struct cli_command cli_stream_describe = {
+    "stream",         "describe", "NAME", 1, 1, "Show a stream's settings and status.",
+    {{.name = NULL}}, describe};
 
 static int delete(struct cli *c)
 {
@@ -366,9 +422,16 @@ static int delete(struct cli *c)
     return status;
 }
 
-const struct cli_command cli_stream_delete = {"stream", "delete", "NAME", 1, 1, "Delete a stream, its records and its consumers.",
-                                              {{"keep-if-consumers", NULL, "do not delete the stream if it has registered consumers"},
-                                               {"force", NULL, "delete it even if an application or a delivery reads it"}}, delete};
+const struct cli_command cli_stream_delete = {
+    "stream",
+    "delete",
+    "NAME",
+    1,
+    1,
+    "Delete a stream, its records and its consumers.",
+    {{"keep-if-consumers", NULL, "do not delete the stream if it has registered consumers"},
+     {"force", NULL, "delete the stream even if an application or delivery reads it"}},
+    delete};
 
 /* Until every node knows the new key: the stream takes no other change before. Who answers may have an older map. */
 static bool wait_for_key(struct cli *c, const char *stream, const char *key)
@@ -392,7 +455,8 @@ static int encrypt(struct cli *c)
 {
     bool stop = cli_flag(c, "stop");
     if (stop == (c->n_words == 2)) {
-        return cli_usage(c, stop ? "--stop takes no key" : "a key is needed, or --stop");
+        return cli_usage(c,
+                         stop ? "--stop does not take a key" : "either KEY or --stop is required");
     }
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
     m.name = (char *)(uintptr_t)c->words[0];
@@ -408,15 +472,24 @@ static int encrypt(struct cli *c)
     }
     cli_free(reply);
     if (!wait_for_key(c, c->words[0], m.key)) {
-        return cli_error("the key of '%s' is changed, but not every node has told within %d s that it knows", c->words[0], ACTIVE_WAIT_MS / 1000);
+        return cli_error(
+            "changed the key of stream '%s', but not all nodes confirmed it within %d s",
+            c->words[0], ACTIVE_WAIT_MS / 1000);
     }
     if (!c->json) {
-        fprintf(stderr, "%s is encrypted by %s from now on\n", c->words[0], stop ? "the cluster's own key" : c->words[1]);
+        fprintf(stderr, "new records of %s are encrypted with %s\n", c->words[0],
+                stop ? "the cluster's default key" : c->words[1]);
     }
     return CLI_DONE;
 }
 
 const struct cli_command cli_stream_encrypt = {
-    "stream", "encrypt", "NAME [KEY]", 1, 2, "Encrypt new records of a stream with a KMS key. KEY is its id, ARN or alias. Stored records stay as they are.",
-    {{"stop", NULL, "use the cluster's own key again"}},
+    "stream",
+    "encrypt",
+    "NAME [KEY]",
+    1,
+    2,
+    "Encrypt a stream's new records with a KMS key. KEY is a key ID, ARN or alias. Existing "
+    "records are not re-encrypted.",
+    {{"stop", NULL, "return to the cluster's default key"}},
     encrypt};

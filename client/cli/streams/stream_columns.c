@@ -32,7 +32,7 @@ static int print_columns(struct cli *c, const Sluice__StreamColumns *all)
         cli_table_cell(&t, "%s", x->path);
     }
     if (!c->json && all->n_columns == 0) {
-        fprintf(stderr, "%s has no declared columns: SQL finds them by its newest records\n",
+        fprintf(stderr, "%s has no declared columns: SQL infers them from the newest records\n",
                 c->words[0]);
         cli_table_free(&t);
         json_decref(list);
@@ -70,7 +70,7 @@ static int run_columns(struct cli *c)
     Sluice__StreamColumns none = SLUICE__STREAM_COLUMNS__INIT, *wanted = NULL, *all = NULL;
     Sluice__StreamReply *reply;
     if (infer + clear + given > 1) {
-        return cli_usage(c, "COLUMNS, --infer and --clear exclude each other");
+        return cli_usage(c, "use only one of COLUMNS, --infer and --clear");
     }
     if (infer + clear + given == 0) {
         int status = fetch_columns(c, &reply);
@@ -99,8 +99,8 @@ const struct cli_command cli_stream_columns = {
     "NAME [COLUMNS]",
     1,
     2,
-    "Show or declare the columns that SQL sees in a stream, such as 'id BIGINT, price DOUBLE'. "
-    "Without them SQL finds them by the newest records.",
-    {{"infer", NULL, "declare them as the newest records have them"},
-     {"clear", NULL, "they are not declared any more"}},
+    "Show or declare a stream's SQL columns. COLUMNS is a list such as 'id BIGINT, price DOUBLE'. "
+    "If none are declared, SQL infers them from the newest records.",
+    {{"infer", NULL, "declare the columns inferred from the newest records"},
+     {"clear", NULL, "remove the declaration"}},
     run_columns};

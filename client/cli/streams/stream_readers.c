@@ -45,14 +45,14 @@ static int check_application(struct cli *c, const char *name, struct stream_read
     if (code != 0) {
         return sluice_error_retry(code) == SLUICE_RETRY_NEVER
                    ? CLI_DONE
-                   : cli_error("stream '%s' stays: whether application '%s' reads it cannot be "
-                               "told now (%s). Try again, or use --force",
+                   : cli_error("stream '%s' was not deleted: cannot determine whether application "
+                               "'%s' reads it (%s). Try again, or use --force",
                                r->stream, name, err[0] != '\0' ? err : sluice_error_text(code));
     }
     const Sluice__ApplicationInfo *x = reply->application;
     for (size_t i = 0; x != NULL && x->n_workers > 0 && i < x->n_streams; i++) {
         if (strcmp(x->streams[i], r->stream) == 0) {
-            add_reader(r, "application '%.128s' (%zu live worker%s)", name, x->n_workers,
+            add_reader(r, "application '%.128s' (%zu live instance%s)", name, x->n_workers,
                        x->n_workers == 1 ? "" : "s");
             break;
         }
@@ -126,6 +126,6 @@ int app_check_no_readers(struct cli *c, const char *stream)
     if (r.n > NAMED_MAX) {
         snprintf(more, sizeof more, " and %u more", r.n - NAMED_MAX);
     }
-    return cli_error("stream '%s' is read by %s%s: end what reads it first, or use --force", stream,
-                     r.text, more);
+    return cli_error("stream '%s' is read by %s%s: delete these readers first, or use --force",
+                     stream, r.text, more);
 }

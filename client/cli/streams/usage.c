@@ -69,7 +69,7 @@ static int fetch_usage(struct cli *c, Sluice__Usage m, struct usage_list *out)
         more = reply->next.len > 0;
         if (out->n > SUBJECTS_MAX) {
             list_free(out);
-            return cli_error("usage: more than %d streams and consumers: name a stream",
+            return cli_error("usage: more than %d streams and consumers: specify a stream",
                              SUBJECTS_MAX);
         }
     }
@@ -228,7 +228,7 @@ static uint64_t month_start_ms(uint64_t now_ms)
 static bool parse_time_option(struct cli *c, const char *option, const char *text, uint64_t *ms)
 {
     if (text != NULL && !cli_parse_time(c, text, ms)) {
-        cli_usage(c, "--%s: a time (" MOMENT_FORMS ") is needed, not '%s'", option, text);
+        cli_usage(c, "--%s: expected a time (" MOMENT_FORMS "), not '%s'", option, text);
         return false;
     }
     return true;
@@ -236,20 +236,20 @@ static bool parse_time_option(struct cli *c, const char *option, const char *tex
 
 static bool parse_range(struct cli *c, Sluice__Usage *m)
 {
-    const char *from = cli_value(c, "from");
-    const char *to = cli_value(c, "to");
+    const char *from = cli_value(c, "since");
+    const char *to = cli_value(c, "until");
     const char *by = cli_value(c, "by");
-    if (!parse_time_option(c, "from", from, &m->from_ms) ||
-        !parse_time_option(c, "to", to, &m->to_ms)) {
+    if (!parse_time_option(c, "since", from, &m->from_ms) ||
+        !parse_time_option(c, "until", to, &m->to_ms)) {
         return false;
     }
     if (to != NULL && from != NULL && m->from_ms > m->to_ms) {
-        cli_usage(c, "--from %s is later than --to %s", from, to);
+        cli_usage(c, "--since %s is later than --until %s", from, to);
         return false;
     }
     if (by != NULL && strcmp(by, "total") != 0 && strcmp(by, "day") != 0 &&
         strcmp(by, "hour") != 0) {
-        cli_usage(c, "--by: total, day or hour, not '%s'", by);
+        cli_usage(c, "--by: expected total, day or hour, not '%s'", by);
         return false;
     }
     m->by = by == NULL || by[0] == 't' ? SLUICE__USAGE__BY__TOTAL
@@ -319,7 +319,9 @@ static int run_usage(struct cli *c)
     if (m.from_ms < all.complete_from_ms) {
         char when[32];
         cli_time_text(all.complete_from_ms, when);
-        fprintf(stderr, "sluice: the cluster had no room for usage before %s\n", when);
+        fprintf(stderr,
+                "sluice: usage before %s is incomplete because the metric history was full\n",
+                when);
     }
     list_free(&all);
     return status;
@@ -331,12 +333,12 @@ const struct cli_command cli_usage_command = {
     "[STREAM]",
     0,
     1,
-    "Show what streams and their registered consumers used: the numbers that AWS charges for. The "
-    "last minute may be missing. -o csv and -o json have all numbers.",
-    {{"from", "TIME",
-      "from this hour on (default: the beginning of the month, UTC); " MOMENT_FORMS},
-     {"to", "TIME", "until then (default: now)"},
+    "Show the usage of streams and registered consumers. Usage is reported in the units that AWS "
+    "bills. The last minute may not be available yet. Use -o csv or -o json to get all values.",
+    {{"since", "TIME",
+      "first hour to include (default: the start of the month, UTC): " MOMENT_FORMS},
+     {"until", "TIME", "end of the period (default: now)"},
      {"by", "SPAN",
-      "a line for each hour or day, or one with the total (default). Hours are kept "
-      "for 35 days, days for 13 months"}},
+      "print one line per hour, one per day, or the total (default). Hourly data is retained for "
+      "35 days, and daily data for 13 months"}},
     run_usage};

@@ -68,7 +68,7 @@ static bool parse_value(struct tree_parser *p, const char *name, size_t name_len
 {
     struct json_tree *t = p->tree;
     if (depth > JSON_TREE_DEPTH_MAX || t->n == JSON_TREE_NODES_MAX) {
-        p->problem = "the record has more than 500 levels or 1,000,000 values";
+        p->problem = "the record has more than 500 nesting levels or 1,000,000 values";
         return false;
     }
     if (json_reader_ended(&p->reader)) { /* also skips the whitespace before the value */

@@ -88,7 +88,7 @@ static struct column_type *add_child(struct widening *w, struct column_type *t, 
                                      size_t len)
 {
     if (name != NULL && (len == 0 || len > COLUMN_NAME_MAX || memchr(name, '\0', len) != NULL)) {
-        w->problem = "a field's name is empty, longer than 255 bytes or has a NUL";
+        w->problem = "a field name is empty, is longer than 255 bytes, or contains a NUL byte";
         return NULL;
     }
     if (w->types_left == 0 || w->name_bytes_left < len) {

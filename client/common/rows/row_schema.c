@@ -9,7 +9,7 @@
 #include "proto/base.h"
 #include "proto/util/json_escape.h"
 
-static const char key_twice[] = "has a key twice, or keys that differ only in case";
+static const char key_twice[] = "has duplicate keys, or keys that differ only in case";
 
 bool row_schema_declare(struct row_schema *s, const char *name, const char *type, const char *path)
 {
@@ -85,7 +85,7 @@ static bool write_collection(struct row_writer *w, const struct column_type *t,
 {
     bool map = t->kind == COLUMN_MAP;
     if (map && !keys_are_unique(v)) {
-        return writer_fail(w, t, v, "has a key twice");
+        return writer_fail(w, t, v, "has a duplicate key");
     }
     strbuf_putc(w->out, map ? '{' : '[');
     JSON_FOR_EACH(child, v) {
@@ -178,7 +178,7 @@ static bool write_value(struct row_writer *w, const struct column_type *t,
     const char *problem;
     switch (t->kind) {
     case COLUMN_UNKNOWN:
-        return writer_fail(w, t, v, "has no column");
+        return writer_fail(w, t, v, "has no matching column");
     case COLUMN_ARRAY:
         return v->type == JSON_IS_LIST ? write_collection(w, t, v)
                                        : writer_fail(w, t, v, "is not an array");
@@ -296,7 +296,7 @@ static bool write_row(const struct row_schema *s, const struct json_node *docume
         i++;
     }
     if (i == root->n_children) {
-        return err_fail(err, "the record has a value for none of the columns");
+        return err_fail(err, "the record has no value for any column");
     }
     struct row_writer w = {.origin = s->origin, .out = out};
     if (!write_fields(&w, root, values, true, &i)) {
@@ -304,7 +304,7 @@ static bool write_row(const struct row_schema *s, const struct json_node *docume
     }
     strbuf_putc(out, '\n');
     return out->len - start <= ROW_BYTES_MAX ||
-           err_fail(err, "the row would have more than %d bytes", ROW_BYTES_MAX);
+           err_fail(err, "the row would exceed %d bytes", ROW_BYTES_MAX);
 }
 
 bool row_schema_write(const struct row_schema *s, const struct json_tree *record,

@@ -10,14 +10,14 @@
 
 enum { TEXT_MAX = 64, DATE_LEN = 10, NS_PER_S = 1000000000 };
 
-static const char not_time[] = "is not a time in ISO 8601 or since 1970";
-static const char too_fine[] = "is finer than a nanosecond";
+static const char not_time[] = "is not an ISO 8601 or Unix timestamp";
+static const char too_fine[] = "is more precise than a nanosecond";
 
 static const char *parse_epoch(const struct exact_number *x, struct row_time *out)
 {
     int digits = exact_number_magnitude(x);
     if (digits > 19 || digits == 11 || digits == 14 || digits == 17) {
-        return "has a size that fits no unit of time since 1970";
+        return "is out of range for a Unix timestamp in any unit";
     }
     /* the power of ten that converts the number to nanoseconds */
     int shift = digits <= 10 ? 9 : digits <= 13 ? 6 : digits <= 16 ? 3 : 0;
@@ -96,7 +96,9 @@ const char *row_time_parse(const struct json_node *v, struct row_time *out)
 {
     struct exact_number x;
     if (parse_compact_date(v->text, v->len, out)) {
-        return v->type == JSON_IS_TEXT ? NULL : "could be a date or seconds since 1970";
+        return v->type == JSON_IS_TEXT
+                   ? NULL
+                   : "is ambiguous: it could be a date or a Unix timestamp in seconds";
     }
     if (!exact_number_parse(v->text, v->len, &x)) {
         return parse_text(v->text, v->len, out);

@@ -45,16 +45,16 @@ static void errors_are_reported(void **state)
 {
     (void)state;
     static const char *const wrong[][2] = {
-        {"", "a column is wanted at ''"},
-        {"id BIGINT,", "a column is wanted at ''"},
+        {"", "such as id BIGINT at ''"},
+        {"id BIGINT,", "such as id BIGINT at ''"},
         {"id", "column id needs a type"},
         {"id BIGINT; DROP TABLE x", "column id needs a type"},
-        {"\"id BIGINT", "a column is wanted at '\"id"},
-        {"id BIGINT '$.a", "the path of column id has no end"},
-        {"id BIGINT '$.a' x", "a comma is wanted at 'x'"},
-        {"id X( '', b Y", "the type of column id has a bracket without its partner"},
-        {"id X), b Y", "the type of column id has a bracket without its partner"},
-        {"id BIGINT, ID BIGINT", "two columns are called ID"},
+        {"\"id BIGINT", "such as id BIGINT at '\"id"},
+        {"id BIGINT '$.a", "the path of column id is not terminated"},
+        {"id BIGINT '$.a' x", "expected a comma at 'x'"},
+        {"id X( '', b Y", "the type of column id has an unmatched bracket"},
+        {"id X), b Y", "the type of column id has an unmatched bracket"},
+        {"id BIGINT, ID BIGINT", "duplicate column name ID"},
     };
     for (size_t i = 0; i < ARRAY_LEN(wrong); i++) {
         char err[ERR_MAX] = "";

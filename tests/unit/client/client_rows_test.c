@@ -82,17 +82,17 @@ static void scalars_are_exact_or_refused(void **state)
         {"timestamp", "-0.5", "1969-12-31 23:59:59.500000000"},
         {"timestamp", "\"20170207\"", "2017-02-07 00:00:00.000000000"},
         {"timestamp", "20170207", "!could be a date"},
-        {"timestamp", "\"20170207120000\"", "!fits no unit"},
-        {"timestamp", "\"2017\"", "!not a time"},
+        {"timestamp", "\"20170207120000\"", "!out of range for a Unix timestamp"},
+        {"timestamp", "\"2017\"", "!not an ISO 8601 or Unix timestamp"},
         {"timestamp", "\"2026-01-31t12:00:00,25+02:00\"", "2026-01-31 10:00:00.250000000"},
         {"timestamp", "\"2026/01/31 12:00:00 -0130\"", "2026-01-31 13:30:00.000000000"},
         {"timestamp", "\"2026-01-31 12:00 UTC\"", "2026-01-31 12:00:00.000000000"},
-        {"timestamp", "\"2026-01-31 12:00:00 CET\"", "!not a time"},
-        {"timestamp", "\"2026-02-31T12:00:00Z\"", "!not a time"},
+        {"timestamp", "\"2026-01-31 12:00:00 CET\"", "!not an ISO 8601 or Unix timestamp"},
+        {"timestamp", "\"2026-02-31T12:00:00Z\"", "!not an ISO 8601 or Unix timestamp"},
         {"timestamp", "\"0000-01-01T00:00:00Z\"", "!out of range"},
         {"timestamp(9)", "\"9999-12-31\"", "!out of range"},
         {"date", "\"9999-12-31\"", "9999-12-31"},
-        {"date", "\"10-11-12\"", "!not a time"},
+        {"date", "\"10-11-12\"", "!not an ISO 8601 or Unix timestamp"},
         {"date", "\"2026-01-31T12:00:00Z\"", "!has a time of day"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -114,8 +114,8 @@ static void fields_are_found(void **state)
     assert_column("json", "$", "\xef\xbb\xbf {} ", "\"{}\"");
     assert_column("", "", "{\"v\":null}", "null");
     assert_column("", "", "{\"v\":\"a\",\"v\":\"a\",\"w\":1,\"w\":2}", "\"a\"");
-    assert_column("", "", "{\"v\":\"a\",\"v\":\"b\"}", "!a key twice");
-    assert_column("", "", "{\"w\":1}", "!none of the columns");
+    assert_column("", "", "{\"v\":\"a\",\"v\":\"b\"}", "!duplicate key");
+    assert_column("", "", "{\"w\":1}", "!no value for any column");
     assert_column("", "", "[{\"v\":1}]", "!not a JSON object");
     assert_column("", "", "{\"v\":\"\xff\"}", "!not valid JSON");
     assert_column("", "", "", "!empty");
@@ -132,7 +132,7 @@ static void nested_types_are_checked(void **state)
     assert_column(type, "", "{\"v\":[{\"A B\":1,\"x\":2,\"m\":{\"\":true}},null]}",
                   "[{\"a b\":\"1\",\"m\":{\"\":\"true\"}},null]");
     assert_column(type, "", "{\"v\":[{\"a b\":1.5}]}", "!column 'v', field 'a b' (int)");
-    assert_column(type, "", "{\"v\":[{\"m\":{\"k\":true,\"k\":false}}]}", "!a key twice");
+    assert_column(type, "", "{\"v\":[{\"m\":{\"k\":true,\"k\":false}}]}", "!duplicate key");
     assert_column(type, "", "{\"v\":{}}", "!not an array");
     static const char *const invalid[] = {"array<int",    "array<>",  "map<int,int>",
                                           "struct<>",     "int53",    "struct<a:int,A:int>",
@@ -167,7 +167,7 @@ static void a_schema_only_widens(void **state)
 {
     (void)state;
     struct row_schema s = ROW_SCHEMA_INIT(COLUMN_INFERRED);
-    assert_rows(&s, "{\"e\":[],\"n\":null}", "!none of the columns");
+    assert_rows(&s, "{\"e\":[],\"n\":null}", "!no value for any column");
     assert_rows(&s, "{\"id\":1,\"price\":10,\"day\":\"10-11-12\",\"e\":[]}",
                 "{\"0\":\"1\",\"1\":\"10\",\"2\":\"10-11-12\"}");
     assert_schema(&s, "struct<id:int53,price:int53,day:string>");

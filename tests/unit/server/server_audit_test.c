@@ -374,11 +374,11 @@ static void story_forged(uint64_t seed)
     found_out(w, &c, (const unsigned[]){1, 2, 3, 4, 5, 6, 7, 8, 0}, "");
     found_out(w, &c, (const unsigned[]){1, 2, 3, 5, 6, 7, 8, 0}, "000000000001.log:4: line 4 is missing before it");
     found_out(w, &c, (const unsigned[]){2, 3, 4, 5, 6, 7, 8, 0}, "000000000001.log:1:");
-    found_out(w, &c, (const unsigned[]){1, 2, 4, 3, 5, 6, 7, 8, 0}, "000000000001.log:3: line 3 is missing before it\n000000000001.log:4: line 3 stands behind line 4");
-    found_out(w, &c, (const unsigned[]){1, 2, 3, 4, 5, 2, 6, 7, 8, 0}, "000000000001.log:6: line 2 stands behind line 5");
-    found_out(w, &c, (const unsigned[]){1, 2, 3, 4, 5, 6, 7, 0}, "000000000001.log:8: the log is cut off: lines 8 to 8 are missing");
-    found_out(w, &c, (const unsigned[]){1, 2, 3, 4, 5, 6, 7, 8, 8, 0}, "000000000001.log:9: line 8 stands behind line 8");
-    found_out(w, &c, (const unsigned[]){0}, "000000000001.log:1: the log is cut off: lines 1 to 8 are missing");
+    found_out(w, &c, (const unsigned[]){1, 2, 4, 3, 5, 6, 7, 8, 0}, "000000000001.log:3: line 3 is missing before it\n000000000001.log:4: line 3 follows line 4");
+    found_out(w, &c, (const unsigned[]){1, 2, 3, 4, 5, 2, 6, 7, 8, 0}, "000000000001.log:6: line 2 follows line 5");
+    found_out(w, &c, (const unsigned[]){1, 2, 3, 4, 5, 6, 7, 0}, "000000000001.log:8: the log is truncated: lines 8 to 8 are missing");
+    found_out(w, &c, (const unsigned[]){1, 2, 3, 4, 5, 6, 7, 8, 8, 0}, "000000000001.log:9: line 8 follows line 8");
+    found_out(w, &c, (const unsigned[]){0}, "000000000001.log:1: the log is truncated: lines 1 to 8 are missing");
     /* Whatever byte it is. */
     for (size_t i = 0; i < c.n; i += 23) {
         char *p = &c.data[i], was = *p;
@@ -432,12 +432,12 @@ static void story_cut(uint64_t seed)
     sim_process_crash(w->host, SIM_CRASH_KILL);
     struct copy c;
     load(w, &c);
-    found_out(w, &c, (const unsigned[]){1, 2, 3, 4, 5, 0}, "000000000001.log:6: the log is cut off");
+    found_out(w, &c, (const unsigned[]){1, 2, 3, 4, 5, 0}, "000000000001.log:6: the log is truncated");
     start(w);
     changes(w, 2);
     sim_process_crash(w->host, SIM_CRASH_KILL);
     CHECK(sim_process_start(w->host, look, w) == 0);
-    CHECK(strstr(w->found, "000000000009.log:1: the node itself found at its start: line 8, the last one, was gone or changed") != NULL);
+    CHECK(strstr(w->found, "000000000009.log:1: the node reported at startup: line 8, the last one, was gone or changed") != NULL);
     CHECK(strstr(w->found, "lines 6 to 8 are missing before it") != NULL && w->sum.findings == 2);
 }
 
@@ -475,7 +475,7 @@ static void story_rot(uint64_t seed)
     changes(w, 1);
     sim_process_crash(w->host, SIM_CRASH_KILL);
     CHECK(sim_process_start(w->host, look, w) == 0);
-    CHECK(w->events == 6 && strstr(w->found, "the node itself found at its start: the key of the log was gone or damaged") != NULL);
+    CHECK(w->events == 6 && strstr(w->found, "the node reported at startup: the key of the log was gone or damaged") != NULL);
 }
 
 static void run(void (*story)(uint64_t), uint64_t seeds)

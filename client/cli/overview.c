@@ -1,0 +1,95 @@
+/* overview.c: `sluice --help`, which lists the command groups in two columns of a terminal with 80
+ * columns and 24 lines, and the list of one group's commands. */
+#include "client/cli/cli.h"
+
+enum { NAME_WIDTH = 12, COLUMN_WIDTH = 40 };
+
+/* A row without a name is a heading. */
+struct overview_row {
+    const char *name, *summary;
+};
+
+static const struct overview_row left_rows[] = {
+    {NULL, "Cluster"},
+    {"cluster", "Status, backup, restore"},
+    {"node", "Add, drain, remove nodes"},
+    {"top", "Watch live activity"},
+    {"health", "Check a node's readiness"},
+    {NULL, "Streams"},
+    {"stream", "Manage streams"},
+    {"shard", "Split and merge shards"},
+    {"consumer", "Register push consumers"},
+    {"app", "Manage consumer groups"},
+    {NULL, "Records"},
+    {"put", "Write lines as records"},
+    {"get", "Print records"},
+    {"tail", "Follow pushed records"},
+    {"produce", "Write from a program"},
+    {"consume", "Read in a consumer group"},
+    {"transform", "Transform exactly once"},
+};
+
+static const struct overview_row right_rows[] = {
+    {NULL, "Processing"},
+    {"sql", "Query streams with SQL"},
+    {"query", "Manage continuous queries"},
+    {"delivery", "Deliver to data stores"},
+    {"function", "Manage functions"},
+    {"mapping", "Feed streams to functions"},
+    {"connection", "Store addresses, secrets"},
+    {"dead-letter", "Replay failed records"},
+    {NULL, "Security"},
+    {"user", "Manage users, access keys"},
+    {"policy", "Manage access policies"},
+    {"key", "Manage encryption keys"},
+    {"cert", "Manage TLS certificates"},
+    {"audit", "Read and verify audit logs"},
+    {NULL, "Measurement"},
+    {"usage", "Report usage per stream"},
+    {"bench", "Run benchmarks"},
+};
+
+/* Returns the number of characters printed. */
+static int print_row(const struct overview_row *row, FILE *to)
+{
+    if (row->name == NULL) {
+        return fprintf(to, "%s:", row->summary);
+    }
+    return fprintf(to, "  %-*s%s", NAME_WIDTH, row->name, row->summary);
+}
+
+void cli_help_overview(FILE *to)
+{
+    _Static_assert(ARRAY_LEN(left_rows) >= ARRAY_LEN(right_rows), "the left column is the longer");
+    fputs(CLI_USAGE_LINE "\n", to);
+    for (size_t i = 0; i < ARRAY_LEN(left_rows); i++) {
+        int width = print_row(&left_rows[i], to);
+        if (i < ARRAY_LEN(right_rows)) {
+            fprintf(to, "%*s", COLUMN_WIDTH - width, "");
+            print_row(&right_rows[i], to);
+        }
+        fputc('\n', to);
+    }
+    fputs("\nRun 'sluice COMMAND --help' for a group's commands or a command's options.\n"
+          "Run 'sluice help --all' for all commands, global options and exit statuses.\n",
+          to);
+}
+
+bool cli_help_group(const char *noun, FILE *to)
+{
+    bool found = false;
+    for (const struct cli_command *const *k = cli_commands; *k != NULL; k++) {
+        if (strcmp((*k)->noun, noun) != 0) {
+            continue;
+        }
+        if (!found) {
+            fprintf(to, "Usage: sluice %s COMMAND ...\n\nCommands:\n", noun);
+        }
+        found = true;
+        cli_help_line(*k, to);
+    }
+    if (found) {
+        fprintf(to, "\nRun 'sluice %s COMMAND --help' for a command's options.\n", noun);
+    }
+    return found;
+}
