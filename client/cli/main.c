@@ -30,6 +30,7 @@ const struct cli_command *const cli_commands[] = {
     &cli_user_key_create, &cli_user_key_list, &cli_user_key_delete, &cli_user_key_enable, &cli_user_key_disable,
     &cli_policy_set, &cli_policy_list, &cli_policy_show, &cli_policy_delete, &cli_policy_attach, &cli_policy_detach,
     &cli_audit_show, &cli_audit_verify,
+    &cli_dev_command,
     &cli_cluster_status, &cli_cluster_rebalance, &cli_cluster_backup, &cli_cluster_restore,
     &cli_node_list, &cli_node_add, &cli_node_drain, &cli_node_undrain, &cli_node_remove,
     &cli_usage_command, &cli_top_command, &cli_health_command,

@@ -11,6 +11,7 @@ struct overview_row {
 
 static const struct overview_row left_rows[] = {
     {NULL, "Cluster"},
+    {"dev", "Run a local cluster"},
     {"cluster", "Status, backup, restore"},
     {"node", "Add, drain, remove nodes"},
     {"top", "Watch live activity"},

@@ -1,0 +1,225 @@
+/* children.c: see children.h. */
+#include "client/cli/dev/children.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "client/cli/cli.h"
+
+enum {
+    POLL_MS = 100,
+    COMMAND_TIMEOUT_S = 120,
+    STOP_TIMEOUT_S = 30, /* a worker may take 20 s to finish its writes */
+    EXIT_NOT_STARTED = 127
+};
+
+void dev_children_init(struct dev_children *c, const char *log_directory)
+{
+    *c = (struct dev_children){.log_directory = log_directory};
+    sigemptyset(&c->signals);
+    sigaddset(&c->signals, SIGINT);
+    sigaddset(&c->signals, SIGTERM);
+    sigaddset(&c->signals, SIGCHLD);
+    struct sigaction hangup;
+    if (sigaction(SIGHUP, NULL, &hangup) != 0 || hangup.sa_handler != SIG_IGN) { /* honor nohup */
+        sigaddset(&c->signals, SIGHUP);
+    }
+    signal(SIGCHLD, SIG_DFL); /* if it were ignored, exit statuses would be lost */
+    sigprocmask(SIG_BLOCK, &c->signals, NULL);
+}
+
+/* Returns the next signal, or -1 if none arrives within `ms`. */
+static int signal_wait(const struct dev_children *c, unsigned ms)
+{
+    const struct timespec timeout = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
+    return sigtimedwait(&c->signals, NULL, &timeout);
+}
+
+/* ---- starting ---- */
+
+static _Noreturn void child_main(const struct dev_child_options *o, pid_t parent, int error_fd)
+{
+    /* SIGKILL is safe for the node and the worker: both recover as they do after a crash. */
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent || setsid() < 0 ||
+        dup2(error_fd, STDERR_FILENO) < 0) {
+        _exit(EXIT_NOT_STARTED);
+    }
+    int null_fd = open("/dev/null", O_RDWR);
+    if (null_fd < 0 || dup2(null_fd, STDIN_FILENO) < 0 || dup2(null_fd, STDOUT_FILENO) < 0) {
+        _exit(EXIT_NOT_STARTED);
+    }
+    closefrom(STDERR_FILENO + 1);
+    sigset_t none;
+    sigemptyset(&none);
+    signal(SIGTERM, SIG_DFL);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    if (o->argv == NULL) {
+        sluice_assert(o->run != NULL);
+        _exit(o->run(o->user));
+    }
+    execv(o->argv[0], (char *const *)(uintptr_t)o->argv);
+    dprintf(STDERR_FILENO, "cannot run %s: %s\n", o->argv[0], strerror(errno));
+    _exit(EXIT_NOT_STARTED);
+}
+
+/* Returns the child's pid, or -1 with errno set. */
+static pid_t child_fork(const struct dev_child_options *o, int error_fd)
+{
+    pid_t parent = getpid(), pid = fork();
+    if (pid == 0) {
+        child_main(o, parent, error_fd);
+    }
+    return pid;
+}
+
+bool dev_children_start(struct dev_children *c, const struct dev_child_options *o)
+{
+    sluice_assert(c->n < DEV_CHILDREN_MAX);
+    struct dev_child *child = &c->all[c->n];
+    *child = (struct dev_child){.title = o->title, .essential = o->essential};
+    char previous[PATH_MAX + 2];
+    snprintf(child->log, sizeof child->log, "%s/%s", c->log_directory, o->log);
+    snprintf(previous, sizeof previous, "%s.1", child->log);
+    int fd = rename(child->log, previous) == 0 || errno == ENOENT
+                 ? open(child->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600)
+                 : -1;
+    if (fd < 0) {
+        cli_error("cannot create %s: %s", child->log, strerror(errno));
+        return false;
+    }
+    child->pid = child_fork(o, fd);
+    if (child->pid < 0) {
+        cli_error("cannot start %s: %s", o->title, strerror(errno));
+    } else {
+        c->n++;
+    }
+    close(fd);
+    return child->pid > 0;
+}
+
+/* ---- watching ---- */
+
+/* Returns the last line of a log, in `buffer`, or "" if the log is empty or unreadable. */
+static const char *log_last_line(const char *path, char buffer[ERR_MAX])
+{
+    ssize_t n = 0;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        off_t size = lseek(fd, 0, SEEK_END);
+        n = pread(fd, buffer, ERR_MAX - 1, size >= ERR_MAX ? size - (ERR_MAX - 1) : 0);
+        close(fd);
+    }
+    while (n > 0 && buffer[n - 1] == '\n') {
+        n--;
+    }
+    buffer[n > 0 ? n : 0] = '\0';
+    const char *newline = strrchr(buffer, '\n');
+    return newline != NULL ? newline + 1 : buffer;
+}
+
+static void child_report_exit(const struct dev_child *child, int status)
+{
+    if (WIFSIGNALED(status)) {
+        cli_error("%s was killed by signal %d (%s); see %s", child->title, WTERMSIG(status),
+                  strsignal(WTERMSIG(status)), child->log);
+    } else if (WEXITSTATUS(status) == 0) {
+        cli_error("%s has stopped; see %s", child->title, child->log);
+    } else {
+        char buffer[ERR_MAX];
+        const char *line = log_last_line(child->log, buffer);
+        cli_error("%s exited with status %d; see %s%s%s", child->title, WEXITSTATUS(status),
+                  child->log, line[0] != '\0' ? "\n  " : "", line);
+    }
+}
+
+bool dev_children_wait(struct dev_children *c, unsigned ms)
+{
+    int received = c->stop_requested || c->failed ? -1 : signal_wait(c, ms);
+    c->stop_requested |= received > 0 && received != SIGCHLD;
+    for (unsigned i = 0; i < c->n && !c->stop_requested && !c->failed; i++) {
+        struct dev_child *child = &c->all[i];
+        int status;
+        if (child->pid != 0 && waitpid(child->pid, &status, WNOHANG) == child->pid) {
+            child->pid = 0;
+            c->failed = child->essential;
+            child_report_exit(child, status);
+        }
+    }
+    return !c->stop_requested && !c->failed;
+}
+
+/* Waits for a command to exit, and sets *status. Kills it and returns false if it times out or the
+ * caller should stop. */
+static bool command_wait(struct dev_children *c, pid_t pid, int *status)
+{
+    for (unsigned ms = 0; ms < COMMAND_TIMEOUT_S * 1000 && dev_children_wait(c, POLL_MS);
+         ms += POLL_MS) {
+        if (waitpid(pid, status, WNOHANG) == pid) {
+            return true;
+        }
+    }
+    kill(-pid, SIGKILL); /* its own children */
+    kill(pid, SIGKILL);
+    waitpid(pid, status, 0);
+    return false;
+}
+
+int dev_children_run(struct dev_children *c, const char *const *argv, char err[ERR_MAX])
+{
+    int status, result = -1, fd = memfd_create("stderr", MFD_CLOEXEC);
+    pid_t pid = fd >= 0 ? child_fork(&(struct dev_child_options){.argv = argv}, fd) : -1;
+    if (pid < 0) {
+        err_set(err, "cannot run %s: %s", argv[0], strerror(errno));
+    } else if (!command_wait(c, pid, &status)) {
+        err_set(err, "%s did not finish within %d s", argv[0], COMMAND_TIMEOUT_S);
+    } else if (WIFSIGNALED(status)) {
+        err_set(err, "%s was killed by signal %d", argv[0], WTERMSIG(status));
+    } else {
+        ssize_t n = pread(fd, err, ERR_MAX - 1, 0);
+        err[n > 0 ? n : 0] = '\0';
+        err[strcspn(err, "\n")] = '\0';
+        result = WEXITSTATUS(status);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    return result;
+}
+
+/* ---- stopping ---- */
+
+/* Sends SIGTERM and waits. Returns false if the child is still running after the timeout, or if the
+ * user pressed Ctrl-C again, which sets *interrupted. */
+static bool child_terminate(const struct dev_children *c, const struct dev_child *child,
+                            bool *interrupted)
+{
+    kill(child->pid, SIGTERM);
+    for (unsigned ms = 0; ms < STOP_TIMEOUT_S * 1000; ms += POLL_MS) {
+        if (waitpid(child->pid, NULL, WNOHANG) == child->pid) {
+            return true;
+        }
+        if (signal_wait(c, POLL_MS) == SIGINT) {
+            *interrupted = true;
+            return false;
+        }
+    }
+    cli_error("%s did not stop within %d s and was killed", child->title, STOP_TIMEOUT_S);
+    return false;
+}
+
+void dev_children_stop(struct dev_children *c)
+{
+    /* Without the node, the other children would only wait for their requests to time out. */
+    bool at_once = c->n > 0 && c->all[0].pid == 0;
+    while (c->n > 0) {
+        const struct dev_child *child = &c->all[--c->n];
+        if (child->pid != 0 && (at_once || !child_terminate(c, child, &at_once))) {
+            kill(child->pid, SIGKILL);
+            waitpid(child->pid, NULL, 0);
+        }
+    }
+}

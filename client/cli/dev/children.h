@@ -1,0 +1,56 @@
+/* children.h: starts, watches and stops the child processes of `sluice dev`.
+ *
+ * The caller must have only one thread. Each child has its own session, so that Ctrl-C reaches only
+ * the caller, which then stops the children in order. The kernel kills them if the caller dies. */
+#ifndef SLUICE_CLI_DEV_CHILDREN_H
+#define SLUICE_CLI_DEV_CHILDREN_H
+
+#include <limits.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "proto/util/err.h"
+
+enum { DEV_CHILDREN_MAX = 4 };
+
+struct dev_child_options {
+    const char *title;       /* in messages: "the node" */
+    const char *log;         /* name of its log file, which receives its standard error */
+    bool essential;          /* the cluster cannot continue without it */
+    const char *const *argv; /* the program's path and arguments; NULL: call `run` instead */
+    int (*run)(void *user);  /* returns the exit status */
+    void *user;
+};
+
+struct dev_child {
+    const char *title;
+    char log[PATH_MAX];
+    bool essential;
+    pid_t pid; /* 0 once it has exited */
+};
+
+struct dev_children {
+    const char *log_directory;
+    sigset_t signals;
+    struct dev_child all[DEV_CHILDREN_MAX];
+    unsigned n;
+    bool stop_requested; /* by SIGINT, SIGTERM or SIGHUP */
+    bool failed;         /* an essential child has exited, and the error has been printed */
+};
+
+/* Blocks the signals that the other functions wait for. `log_directory` is not copied. */
+void dev_children_init(struct dev_children *c, const char *log_directory);
+/* Starts a child, and keeps its previous log with the suffix ".1". Prints an error and returns
+ * false on failure. */
+bool dev_children_start(struct dev_children *c, const struct dev_child_options *o);
+/* Waits for up to `ms`, and reports children that exit. Returns false if the caller should stop. */
+bool dev_children_wait(struct dev_children *c, unsigned ms);
+/* Runs a short command and returns its exit status, with the first line of its standard error in
+ * `err`. Returns -1 if it crashes or times out, or if the caller should stop. */
+int dev_children_run(struct dev_children *c, const char *const *argv, char err[ERR_MAX]);
+/* Stops the children in reverse order. Kills them after a timeout or another Ctrl-C, or if the
+ * first child, on which the others depend, has exited. */
+void dev_children_stop(struct dev_children *c);
+
+#endif

@@ -1,0 +1,206 @@
+/* host.c: see host.h. */
+#include "client/cli/dev/host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "client/cli/cli.h"
+
+/* ---- the directory ---- */
+
+/* Creates a directory and its parents. Returns false with errno set. */
+static bool directory_create(const char *path)
+{
+    char *parent = xstrdup(path);
+    for (char *slash = parent; (slash = strchr(slash + 1, '/')) != NULL;) {
+        *slash = '\0';
+        mkdir(parent, 0777); /* a failure shows below */
+        *slash = '/';
+    }
+    free(parent);
+    return mkdir(path, 0777) == 0 || errno == EEXIST;
+}
+
+static bool report_directory_error(const char *path)
+{
+    if (errno == EWOULDBLOCK) {
+        cli_error("another 'sluice dev' is using %s: stop it, or choose another directory with "
+                  "--dir",
+                  path);
+    } else {
+        cli_error("cannot use the directory %s: %s. Choose another one with --dir", path,
+                  strerror(errno));
+    }
+    return false;
+}
+
+/* Returns a descriptor that holds the directory's lock, or -1 with errno set. */
+static int directory_lock(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        int code = errno;
+        close(fd);
+        errno = code;
+        return -1;
+    }
+    return fd;
+}
+
+bool dev_directory_check_unused(const char *path)
+{
+    int fd = directory_lock(path);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return fd >= 0 || errno == ENOENT || report_directory_error(path);
+}
+
+static bool subdirectory_create(char path[DEV_PATH_MAX], const char *root, const char *name)
+{
+    snprintf(path, DEV_PATH_MAX, "%.*s/%.12s", DEV_ROOT_MAX, root, name);
+    return directory_create(path) || report_directory_error(path);
+}
+
+bool dev_directory_open(struct dev_directory *d, const char *path)
+{
+    char root[PATH_MAX];
+    if (!directory_create(path) || realpath(path, root) == NULL || directory_lock(root) < 0) {
+        return report_directory_error(path);
+    }
+    if (strlen(root) > DEV_ROOT_MAX) {
+        cli_error("the path %s is longer than %d bytes: choose another directory with --dir", root,
+                  DEV_ROOT_MAX);
+        return false;
+    }
+    memcpy(d->root, root, strlen(root) + 1);
+    return subdirectory_create(d->data, root, "node-data") &&
+           subdirectory_create(d->logs, root, "logs") &&
+           subdirectory_create(d->files, root, "files") &&
+           subdirectory_create(d->functions, root, "worker-cache") &&
+           subdirectory_create(d->runtimes, root, "runtimes");
+}
+
+/* ---- programs ---- */
+
+bool dev_program_self(char path[PATH_MAX])
+{
+    if (realpath("/proc/self/exe", path) == NULL) {
+        cli_error("cannot resolve /proc/self/exe: %s. Is /proc mounted?", strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+static bool program_is_in(const char *directory, size_t len, const char *name, char path[PATH_MAX])
+{
+    struct stat status;
+    return len > 0 && snprintf(path, PATH_MAX, "%.*s/%s", (int)len, directory, name) < PATH_MAX &&
+           stat(path, &status) == 0 && S_ISREG(status.st_mode) && access(path, X_OK) == 0;
+}
+
+bool dev_program_find(const char *self, const char *name, char path[PATH_MAX])
+{
+    const char *slash = strrchr(self, '/');
+    if (slash != NULL && program_is_in(self, (size_t)(slash - self), name, path)) {
+        return true;
+    }
+    for (const char *list = getenv("PATH"); list != NULL && *list != '\0';) {
+        size_t len = strcspn(list, ":");
+        if (program_is_in(list, len, name, path)) {
+            return true;
+        }
+        list += len + (list[len] == ':');
+    }
+    return false;
+}
+
+/* ---- ports ---- */
+
+static struct sockaddr_in loopback_address(uint16_t port)
+{
+    return (struct sockaddr_in){
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+}
+
+bool dev_port_check(uint16_t port, const char *option)
+{
+    const struct sockaddr_in address = loopback_address(port);
+    const int on = 1;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool usable = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+                  bind(fd, (const struct sockaddr *)&address, sizeof address) == 0;
+    if (!usable && errno == EADDRINUSE) {
+        cli_error("port %u is already in use: stop the program that uses it, or choose another "
+                  "port with --%s",
+                  port, option);
+    } else if (!usable) {
+        cli_error("cannot listen on " DEV_HOST ":%u: %s. Choose another port with --%s", port,
+                  strerror(errno), option);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    return usable;
+}
+
+bool dev_node_is_ready(uint16_t console_port)
+{
+    static const char request[] =
+        "GET /health/ready HTTP/1.1\r\nHost: " DEV_HOST "\r\nConnection: close\r\n\r\n";
+    static const char expected[] = "HTTP/1.1 200";
+    const struct sockaddr_in address = loopback_address(console_port);
+    const struct timeval timeout = {.tv_sec = 1};
+    char response[sizeof expected] = "";
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return false;
+    }
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+    bool received = connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 &&
+                    send(fd, request, sizeof request - 1, MSG_NOSIGNAL) > 0 &&
+                    recv(fd, response, sizeof response - 1, MSG_WAITALL) > 0;
+    close(fd);
+    return received && strcmp(response, expected) == 0;
+}
+
+/* ---- the environment ---- */
+
+static bool has_prefix(const char *string, const char *prefix)
+{
+    return strncmp(string, prefix, strlen(prefix)) == 0;
+}
+
+static const char *variable_or(const char *name, const char *otherwise)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : otherwise;
+}
+
+bool dev_environment_reset(const char *endpoint)
+{
+    bool matches = strcmp(variable_or("SLUICE_ENDPOINTS", DEV_HOST ":4570"), endpoint) == 0 &&
+                   variable_or("SLUICE_CA", NULL) == NULL;
+    /* Query engines run in the root directory, where a relative path would not resolve. */
+    char duckdb[PATH_MAX];
+    if (realpath(variable_or("SLUICE_DUCKDB", ""), duckdb) != NULL) {
+        setenv("SLUICE_DUCKDB", duckdb, 1);
+    }
+    char **kept = environ;
+    for (char **entry = environ; *entry != NULL; entry++) {
+        if (has_prefix(*entry, "SLUICE_DUCKDB=") ||
+            !(has_prefix(*entry, "SLUICE_") || has_prefix(*entry, "AWS_"))) {
+            *kept++ = *entry;
+        }
+    }
+    *kept = NULL;
+    setenv("SLUICE_ENDPOINTS", endpoint, 1);
+    return matches;
+}
