@@ -412,7 +412,8 @@ static int report(struct putting *p)
     fprintf(stderr, "%llu line%s acknowledged, %s in %.2f s (%llu/s)%s", (unsigned long long)p->acked, p->acked == 1 ? "" : "s",
             cli_bytes((double)p->acked_bytes, bytes), s, (unsigned long long)acked_per_s(p, env_now_ns(p->cli->env)), cs.retries > 0 ? "" : "\n");
     if (cs.retries > 0) {
-        fprintf(stderr, ", %llu retries%s\n", (unsigned long long)cs.retries,
+        fprintf(stderr, ", %llu %s%s\n", (unsigned long long)cs.retries,
+                cs.retries == 1 ? "retry" : "retries",
                 p->throttled > 0 ? " (throttled by the stream's limits)" : "");
     }
     if (p->interrupted) {

@@ -79,7 +79,7 @@ void shard_remove_skipped(struct delivery_shard *s)
             log_shard(s,
                       "skipped record %s.%" PRIu32
                       " on request; to read it: sluice get %s --shard %" PRIu32
-                      " --from %s --limit 1",
+                      " --start %s --limit 1",
                       skip->sequence_number, skip->sub_sequence_number, s->latest->stream, s->shard,
                       skip->sequence_number);
         }

@@ -144,7 +144,7 @@ static bool exclude_record(struct mapping_shard *s, struct key_group *l,
     }
     mapping_log(s,
                 "skipped record %s.%" PRIu32 " on request; to read it: sluice get %s --shard "
-                "%" PRIu32 " --from %s --limit 1",
+                "%" PRIu32 " --start %s --limit 1",
                 sequence, r->sub, s->source.stream, s->source.shard, sequence);
     if (l->n == 0) {
         l->attempts = l->invokes = 0; /* the rest of its batch starts with all its retries */

@@ -33,7 +33,7 @@ static void log_discard(const struct mapping_shard *s, const struct key_group *l
     } else {
         snprintf(place, sizeof place,
                  "To read that range before it expires: sluice get %s --shard %" PRIu32
-                 " --from %s --limit %" PRIu64,
+                 " --start %s --limit %" PRIu64,
                  s->source.stream, s->source.shard, first, f->last.offset - f->first.offset + 1);
     }
     mapping_log(s, "%" PRIu64 " records from %s to %s are discarded%s: %.400s. %s", f->n, first,

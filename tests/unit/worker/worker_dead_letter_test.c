@@ -112,7 +112,7 @@ static void test_skip_passes_the_named_record(void **state)
     assert_int_equal(g->counted.records_out, 4);
     assert_string_equal(g->store[0].data, "1,2,3,4,");
     assert_int_equal(g->counted.records_skipped, 1);
-    assert_non_null(strstr(g->log, "sluice get orders --shard 0 --from "));
+    assert_non_null(strstr(g->log, "sluice get orders --shard 0 --start "));
     assert_counts_add_up(g);
     scene_close(g);
 }

@@ -304,7 +304,7 @@ static void test_halves(void **state)
     }
     advance_clock(g, 1000);
     assert_non_null(strstr(g->log, "1 records from"));
-    assert_non_null(strstr(g->log, "sluice get orders --shard 0 --from "));
+    assert_non_null(strstr(g->log, "sluice get orders --shard 0 --start "));
     static const size_t rest[] = {1, 2, 4};
     for (size_t i = 0; i < ARRAY_LEN(rest); i++) {
         assert_int_equal(g->calls[0].n, rest[i]);
