@@ -161,7 +161,7 @@ int dead_letter_reader_close(struct dead_letter_reader *r)
     int status = r->status;
     if (read_all && r->parts.incomplete > 0) {
         status = cli_error("%" PRIu64 " dead letters are incomplete: a job is still writing them, "
-                                      "or their first parts have expired or precede --since",
+                           "or their first parts have expired or precede --since",
                            r->parts.incomplete);
     }
     cli_free(r->stream);
