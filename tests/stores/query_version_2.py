@@ -11,6 +11,7 @@ from query_engine import (
     CLOSE,
     ERRORS,
     HIDDEN,
+    OF_NO_RECORD,
     OPEN_TASK,
     OUTPUT,
     RECORD,
@@ -42,12 +43,14 @@ def make_query(text, version=2, streams="a", fields=()):
     return message((1, text), *inputs, *([(ENGINE, 2)] if version == 2 else []), *fields)
 
 
-def read_outputs(body, n):
-    """Yields (target, partition, key, data)."""
+def read_outputs(body, n, only_record=None):
+    """Yields (target, partition, key, data), of all outputs or of one record's."""
     at = 0
     for _ in range(n):
-        _, target, partition, key_len, data_len = OUTPUT.unpack_from(body, at)
+        record, target, partition, key_len, data_len = OUTPUT.unpack_from(body, at)
         at += OUTPUT.size + key_len + data_len
+        if only_record not in (None, record):
+            continue
         yield (
             target,
             partition,
@@ -213,6 +216,19 @@ def long_windows_do_not_hold_results_back():
         q = Query(text, version=version, shards=2)
         q.wait(0)
         same(q.put(0.5, {"id": 1}) + q.put(1, shard=1), [{"n": 1}])
+
+
+def a_repeated_batch_still_sends_the_clock():
+    q = Query("INSERT INTO out SELECT count(*) AS n FROM tumble(a, INTERVAL 10 SECOND)")
+    same(q.put(1, {"id": 1}), [])
+    # Another worker reads the record again after the window has ended. The record's blocks are
+    # duplicates, which the hidden stream drops.
+    q.open_task(200, "a", 0, (0, TOP))
+    cut, data = struct.pack("=Q", 0), b'{"id": 1}'
+    body = cut + RECORD.pack(0, (NOW + 1) * 1000, 0, 1, len(data), 0) + b"k" + data
+    head, reply = q.engine.call(RUN, 200, n=1, a=(NOW + 11) * 1000, b=1, body=body)
+    q.deliver([(p, block) for _, p, _, block in read_outputs(reply, head[3], OF_NO_RECORD)])
+    same([row for _, row in q.records], [{"n": 1}])
 
 
 def a_window_after_a_join_waits_for_a_lagging_shard():
@@ -474,6 +490,7 @@ CASES = [
     filtered_rows_advance_the_watermark,
     the_status_names_a_shard_that_lags,
     long_windows_do_not_hold_results_back,
+    a_repeated_batch_still_sends_the_clock,
     a_window_after_a_join_waits_for_a_lagging_shard,
     sessions_are_joined_by_rows_out_of_order,
     a_late_record_is_reported_once,

@@ -95,6 +95,13 @@ static bool push_records(struct engine_task *t, size_t from, size_t until)
     return ok && push_inner(e);
 }
 
+/* Returns true if an earlier attempt has written blocks for the batch's last record. New blocks for
+ * that record may be dropped as duplicates, so they must not be the only ones with a new clock. */
+static bool ends_in_duplicate(const struct engine_input *in)
+{
+    return in->n_cuts > 0 && in->cuts[in->n_cuts - 1] >= in->records[in->n - 1].offset;
+}
+
 static bool run_records(struct engine_task *t, const struct engine_input *in, size_t from,
                         size_t until);
 
@@ -125,7 +132,7 @@ static bool run_segment(struct engine_task *t, const struct engine_input *in, si
     }
     bool at_end = until == in->n && in->tip_ms != 0;
     uint64_t clock_ms = in->records[until - 1].time_ms;
-    if (at_end && !in->ended && engine_is_version_2(e)) {
+    if (at_end && !in->ended && engine_is_version_2(e) && !ends_in_duplicate(in)) {
         clock_ms = max_u64(clock_ms, in->tip_ms); /* saves a block for the clock */
     }
     t->sent_clock = to_us(clock_ms);
