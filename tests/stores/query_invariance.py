@@ -59,10 +59,13 @@ UPDATING = (
 
 def make_records(rng: random.Random) -> Records:
     """Returns records that are in order up to the delay, and often have equal event times."""
-    records = {}
+    records, keys = {}, []
     for number, name in enumerate(("orders", "payments", "accounts")):
         rows = grammar.rows_of(rng, name, rng.choice((60, 150)), number * 10**6, grammar.BEGIN_MS)
+        keys = keys or [row.values["k"] for row in rows]
         for row in rows:
+            if name == "payments":  # they share the orders' keys, so that joins have results
+                row.values["k"] = rng.choice(keys)
             row.values["t"] -= row.values["t"] % 1_000_000
             row.deletes = name == "accounts" and rng.random() < 0.25
         records[name] = [(row.key.encode(), row.json(rng)) for row in rows]
