@@ -7,6 +7,8 @@
  *   POST /api/records  read records in human-readable form (records.c)
  *   POST /api/put      put one record
  *   POST /api/job      the state and log that workers report for a job (jobs.c)
+ *   POST /api/job_kinds, job_build, query_plan
+ *                      what the forms for jobs need (job_kinds.h, job_build.c, query_plan.c)
  *   POST /api/audit    the newest lines of this node's audit log (audit.c)
  *   POST /api/may      which of several requests would be allowed:
  *                      {"asks": [{"request": NAME, "message": {...}}, ...]};

@@ -12,6 +12,21 @@ static json_t *finish_string(struct strbuf *text)
     return value;
 }
 
+/* Returns the kind of input that a form needs for the option. */
+static const char *get_control(const struct job_option *o)
+{
+    if (o->type->parse == NULL) {
+        return "external"; /* job_build does not apply it */
+    }
+    if (o->arg == NULL) {
+        return o->type->summarized ? "alias" : "flag"; /* an alias sets another option's field */
+    }
+    return o->file_kib != 0              ? "file"
+           : o->type == &job_type_choice ? "choice"
+           : o->type == &job_type_start  ? "position"
+                                         : "text";
+}
+
 static json_t *option_to_json(const struct job_option *o)
 {
     struct strbuf help = {0}, fallback = {0};
@@ -21,13 +36,18 @@ static json_t *option_to_json(const struct job_option *o)
     for (size_t i = 0; job_option_get_word(o, i) != NULL; i++) {
         json_array_append_new(words, json_string(job_option_get_word(o, i)));
     }
-    return json_pack("{s:s, s:s?, s:o, s:s, s:I, s:I, s:o, s:o, s:b, s:b, s:b}", "name", o->name,
-                     "value", o->arg, "help", finish_string(&help), "field", o->field, "min",
-                     (json_int_t)o->min, "max", (json_int_t)o->max, "default",
-                     finish_string(&fallback), "words", words, "required",
-                     (o->flags & JOB_OPTION_REQUIRED) != 0, "create_only",
-                     (o->flags & JOB_OPTION_CREATE_ONLY) != 0, "api_only",
-                     (o->flags & JOB_OPTION_API_ONLY) != 0);
+    json_t *option = json_pack("{s:s, s:s?, s:o, s:s, s:I, s:I, s:o, s:o, s:b, s:b, s:b}", "name",
+                               o->name, "value", o->arg, "help", finish_string(&help), "field",
+                               o->field, "min", (json_int_t)o->min, "max", (json_int_t)o->max,
+                               "default", finish_string(&fallback), "words", words, "required",
+                               (o->flags & JOB_OPTION_REQUIRED) != 0, "create_only",
+                               (o->flags & JOB_OPTION_CREATE_ONLY) != 0, "api_only",
+                               (o->flags & JOB_OPTION_API_ONLY) != 0);
+    json_object_update_new(option, json_pack("{s:s, s:s, s:s?, s:b, s:b}", "summary", o->help,
+                                             "control", get_control(o), "refers_to", o->refers_to,
+                                             "repeated", (o->flags & JOB_OPTION_REPEATED) != 0,
+                                             "summarized", o->type->summarized));
+    return option;
 }
 
 static json_t *options_to_json(const struct job_option *options)
@@ -52,6 +72,18 @@ static json_t *permissions_to_json(const struct job_descriptor *d)
     return all;
 }
 
+static json_t *destination_to_json(const struct job_destination *d)
+{
+    static const char *const addresses[] = {[DESTINATION_URL] = "url",
+                                            [DESTINATION_DATABASE] = "database",
+                                            [DESTINATION_DIRECTORY] = "directory"};
+    const ProtobufCEnumValue *kind =
+        protobuf_c_enum_descriptor_get_value(&sluice__connection__kind__descriptor, (int)d->kind);
+    return json_pack("{s:s, s:s, s:o, s:o, s:s, s:s, s:b}", "name", d->noun, "title", d->title,
+                     "target", option_to_json(&d->target), "options", options_to_json(d->options),
+                     "kind", kind->name, "address", addresses[d->address], "has_auth", d->has_auth);
+}
+
 json_t *job_kinds_to_json(void)
 {
     json_t *kinds = json_array(), *destinations = json_array();
@@ -62,11 +94,7 @@ json_t *job_kinds_to_json(void)
                                                permissions_to_json(d)));
     }
     for (size_t i = 0; destination_get(i) != NULL; i++) {
-        const struct job_destination *d = destination_get(i);
-        json_array_append_new(destinations,
-                              json_pack("{s:s, s:s, s:o, s:o}", "name", d->noun, "title", d->title,
-                                        "target", option_to_json(&d->target), "options",
-                                        options_to_json(d->options)));
+        json_array_append_new(destinations, destination_to_json(destination_get(i)));
     }
     return json_pack("{s:o, s:o, s:o}", "kinds", kinds, "destinations", destinations,
                      "connection_options", options_to_json(connection_options));

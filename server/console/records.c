@@ -21,10 +21,12 @@
 
 #include "client/aggregate.h"
 #include "proto/base.h"
+#include "proto/base64.h"
 #include "proto/error.h"
 #include "proto/frame.h"
 #include "proto/utf8.h"
 #include "proto/util/err.h"
+#include "proto/util/strbuf.h"
 #include "server/console/console_impl.h"
 #include "server/state/cluster_map.h"
 #include "sluice.pb-c.h"
@@ -537,6 +539,7 @@ void records_request(struct console_call *k)
 struct console_put {
     struct console_call *call;
     struct sluice_producer *producer;
+    struct strbuf key, data;
     bool sent;
 };
 
@@ -546,6 +549,8 @@ static void console_put_free(void *work)
     if (p->producer != NULL) {
         sluice_producer_close(p->producer);
     }
+    strbuf_free(&p->key);
+    strbuf_free(&p->data);
     free(p);
 }
 
@@ -558,8 +563,9 @@ static void put_done(const struct sluice_put_result *r, void *user)
         console_fail(k, r->code, r->message, NULL);
     } else {
         sluice_put_sequence(r, number);
-        console_reply(k, json_pack("{s:i,s:s,s:I}", "shard", (int)r->shard, "sequence", number,
-                                   "time_ms", (json_int_t)r->time_ms));
+        console_reply(k, json_pack("{s:i,s:s,s:I,s:I}", "shard", (int)r->shard, "sequence", number,
+                                   "time_ms", (json_int_t)r->time_ms, "offset",
+                                   (json_int_t)r->offset));
     }
 }
 
@@ -567,9 +573,8 @@ static void try_put(struct sluice_producer *producer, void *user)
 {
     struct console_put *p = user;
     struct console_call *k = p->call;
-    const char *data = console_text(k, "data"), *key = console_text(k, "key");
     const struct sluice_record r = {
-        .key = key, .key_len = strlen(key), .data = data, .data_len = strlen(data)};
+        .key = p->key.data, .key_len = p->key.len, .data = p->data.data, .data_len = p->data.len};
     if (p->sent || k->http == NULL) {
         return;
     }
@@ -582,14 +587,40 @@ static void try_put(struct sluice_producer *producer, void *user)
     }
 }
 
+/* Reads the member `name`, or decodes the member `encoded_name`. Returns false if the call has
+ * failed. */
+static bool read_put_bytes(struct console_call *k, const char *name, const char *encoded_name,
+                           struct strbuf *out)
+{
+    const char *encoded = console_text(k, encoded_name);
+    size_t n = strlen(encoded), decoded = 0, bad_at;
+    char err[ERR_MAX];
+    strbuf_puts(out, console_text(k, name));
+    if (n > 0 && out->len > 0) {
+        err_set(err, "'%s' and '%s' cannot be combined", name, encoded_name);
+    } else if (base64_decode((uint8_t *)strbuf_reserve(out, n), encoded, n, &decoded, &bad_at) !=
+               BASE64_OK) {
+        err_set(err, "'%s' is not valid base64", encoded_name);
+    } else {
+        strbuf_commit(out, decoded);
+        return true;
+    }
+    console_fail(k, SLUICE_E_INVALID, err, NULL);
+    return false;
+}
+
 void put_request(struct console_call *k)
 {
-    static const struct console_member members[] = {
-        {"stream", CONSOLE_TEXT, 0, 0}, {"key", CONSOLE_TEXT, 0, 0}, {"data", CONSOLE_TEXT, 0, 0}};
+    static const struct console_member members[] = {{"stream", CONSOLE_TEXT, 0, 0},
+                                                    {"key", CONSOLE_TEXT, 0, 0},
+                                                    {"data", CONSOLE_TEXT, 0, 0},
+                                                    {"key_base64", CONSOLE_TEXT, 0, 0},
+                                                    {"data_base64", CONSOLE_TEXT, 0, 0}};
     if (!console_check_input(k, members, ARRAY_LEN(members))) {
         return;
     }
-    if (!json_is_string(json_object_get(k->input, "data"))) {
+    if (!json_is_string(json_object_get(k->input, "data")) &&
+        !json_is_string(json_object_get(k->input, "data_base64"))) {
         console_fail(k, SLUICE_E_INVALID, "'data' is missing", NULL);
         return;
     }
@@ -606,6 +637,10 @@ void put_request(struct console_call *k)
     p->call = k;
     k->work = p;
     k->end = console_put_free;
+    if (!read_put_bytes(k, "key", "key_base64", &p->key) ||
+        !read_put_bytes(k, "data", "data_base64", &p->data)) {
+        return;
+    }
     const struct sluice_producer_options o = {
         .delivery_timeout_ms = TIMEOUT_MS, .writable = try_put, .user = p};
     int code = front_producer_open(client, s->name, &o, &p->producer);

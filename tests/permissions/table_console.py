@@ -54,6 +54,11 @@ def records(t):
     return {"stream": t.stream, "from": "oldest", "limit": 1}
 
 
+def query_plan(t):
+    source = {"stream": "source", "columns": [{"name": "v", "type": "VARCHAR"}]}
+    return {"query": {"text": "INSERT INTO target SELECT v FROM source", "inputs": [source]}}
+
+
 def public(path):
     return console(path, "", lambda t: {}, public=True, own_account=True)
 
@@ -89,6 +94,8 @@ ROUTES = [
         "log",
     ),
     console("/api/job_kinds", "", lambda t: {}, own_account=True),
+    console("/api/job_build", "", lambda t: {"kind": "query"}, own_account=True),
+    console("/api/query_plan", "kinesisanalytics:RunStatement *", query_plan, own_account=True),
     console("/api/audit", "sluice:GetAuditLog *", lambda t: {}),
     console("/api/may", "kinesis:DeleteStream stream", may, verdict=may_verdict),
     session("GET"),

@@ -1,0 +1,71 @@
+/* The call `query_plan`: {"query": Query}. A worker validates a continuous query whose inputs have
+ * their columns. The response is the output of `sluice-query plan`. Nothing is stored. */
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "proto/error.h"
+#include "proto/jobs/descriptor.h"
+#include "server/console/console_impl.h"
+#include "server/console/message_json.h"
+#include "server/work/work.h"
+
+static void cancel_check(void *work)
+{
+    if (work != NULL) {
+        work_cancel(work);
+    }
+}
+
+static void on_plan(void *arg, struct work_result *r)
+{
+    struct console_call *k = arg;
+    k->work = NULL;
+    json_t *plan = r->code == 0 ? json_loadb(r->payload, r->len, 0, NULL) : NULL;
+    if (r->code != 0) {
+        console_fail(k, r->code, r->err, NULL);
+    } else if (plan == NULL) {
+        console_fail(k, SLUICE_E_INTERNAL, "the worker returned an invalid plan", NULL);
+    } else {
+        console_reply(k, plan);
+    }
+}
+
+/* Returns the request's query, or NULL and fills `err`. */
+static Sluice__Query *read_query(const struct console_call *k, char err[ERR_MAX])
+{
+    const json_t *object = json_object_get(k->input, "query");
+    if (!json_is_object(object)) {
+        err_set(err, "'query' must be an object");
+        return NULL;
+    }
+    Sluice__JobInfo job = SLUICE__JOB_INFO__INIT;
+    job.kind = SLUICE__JOB_KIND__QUERY;
+    job.query = (Sluice__Query *)message_from_json(&sluice__query__descriptor, object, err);
+    if (job.query != NULL && !job_ok(&job, err)) {
+        sluice__query__free_unpacked(job.query, NULL);
+        return NULL;
+    }
+    return job.query;
+}
+
+void query_plan_request(struct console_call *k)
+{
+    static const struct console_member members[] = {{"query", CONSOLE_ANY, 0, 0}};
+    char err[ERR_MAX];
+    if (!console_check_input(k, members, ARRAY_LEN(members)) ||
+        !console_authorize(k, "kinesisanalytics:RunStatement")) {
+        return;
+    }
+    Sluice__Query *query = read_query(k, err);
+    if (query == NULL) {
+        console_fail(k, SLUICE_E_INVALID, err, NULL);
+        return;
+    }
+    size_t size = sluice__query__get_packed_size(query);
+    uint8_t *packed = xmalloc(size + 1);
+    sluice__query__pack(query, packed);
+    k->end = cancel_check;
+    k->work = work_check_query(k->console->lane, packed, size, on_plan, k);
+    free(packed);
+    sluice__query__free_unpacked(query, NULL);
+}
