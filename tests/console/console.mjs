@@ -40,9 +40,9 @@ const pages = [
   ["#/deliveries", "orders → s3://archive/orders/"],
   ["#/deliveries/archive", "cannot write", "dark"],
   ["#/functions", "provided.al2023"],
-  ["#/functions/echo", "Call it"],
-  ["#/mappings", "There is none yet"],
-  ["#/queries/per-region", "Newest out"],
+  ["#/functions/echo", "Test with an event"],
+  ["#/mappings", "No mappings yet"],
+  ["#/queries/per-region", "Recent output in"],
   ["#/sql", "Tables:", "dark"],
   ["#/usage", "orders"],
   ["#/access", "looker", "dark"],
@@ -156,9 +156,9 @@ await check("a query that has read all says so, and that it is paused", async ()
 });
 await check("a function is called", async () => {
   await go(page, "#/functions/echo");
-  await page.getByText("Call it").click();
+  await page.getByText("Test with an event").click();
   await page.fill("[name=event]", '{"said": "<b>hi</b>"}');
-  await page.getByRole("button", { name: "Call", exact: true }).click();
+  await page.getByRole("button", { name: "Invoke", exact: true }).click();
   await see(page, '{"heard": {"said": "<b>hi</b>"}}');
   clean(page);
 });
@@ -192,7 +192,7 @@ await check("SQL answers", async () => {
   await page.fill("textarea", "SELECT count(*) AS found FROM orders WHERE region = 'eu'");
   await page.getByRole("button", { name: "Run" }).click();
   await page.locator("td", { hasText: /^3\d\d$|^\d{4,}$/ }).waitFor();
-  must((await page.getByText("No worker runs SQL").count()) === 0, "it says that no worker runs SQL");
+  must((await page.getByText("No worker is available").count()) === 0, "it says that no worker runs SQL");
 });
 await check("a mistake in SQL is told in the statement's own words, and no old result stays", async () => {
   await page.fill("textarea", "SELECT nope FROM orders");

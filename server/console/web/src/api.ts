@@ -36,6 +36,10 @@ let clockOffsetMs = 0; // node clock minus browser clock, accurate to a second
 /** Returns the time by the node's clock, which timestamps its records and metrics. */
 export const nodeTime = (): number => Date.now() + clockOffsetMs;
 
+/** Waits between two requests. */
+export const pause = (ms: number): Promise<void> =>
+  new Promise((resolve) => window.setTimeout(resolve, ms));
+
 async function send<T>(
   method: string,
   path: string,
@@ -54,8 +58,8 @@ async function send<T>(
     if (signal?.aborted) throw e;
     throw new ApiError(
       "NO_CONNECTION",
-      "this node does not answer",
-      "another node's console shows the same cluster",
+      "this node is not responding",
+      "Open the console on another node.",
       0,
       true,
     );

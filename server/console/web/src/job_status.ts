@@ -44,8 +44,8 @@ export const statuses = async (query: Query, signal: AbortSignal): Promise<JobSt
 type Label = [text: string, color: "good" | "warn" | "bad" | ""];
 const unknown: Label = ["unknown", ""];
 const jobLabels: Record<string, Label> = {
-  CREATING: ["being created", "warn"],
-  DELETING: ["being deleted", "warn"],
+  CREATING: ["creating", "warn"],
+  DELETING: ["deleting", "warn"],
   PAUSED: ["paused", "warn"],
   WAITING: ["waiting", "warn"],
   RUNNING: ["running", "good"],
@@ -53,10 +53,10 @@ const jobLabels: Record<string, Label> = {
 };
 const shardLabels: Record<string, Label> = {
   NO_WORKER: ["no worker", "warn"],
-  AFTER_PARENT: ["waits for its parent", ""],
+  AFTER_PARENT: ["waiting for parent shard", ""],
   UP_TO_DATE: ["up to date", "good"],
-  COLLECTING: ["collecting", "good"],
-  CATCHING_UP: ["running", "good"],
+  COLLECTING: ["buffering", "good"],
+  CATCHING_UP: ["catching up", "good"],
   STUCK: ["stuck", "bad"],
   ENDED: ["ended", ""],
 };
@@ -74,11 +74,11 @@ export function reason(s: JobStatus): Child {
 
 export function lagText(s: JobStatus): string {
   if (!s.lag_known) return "unknown";
-  if (s.records_behind === 0) return "nothing";
+  if (s.records_behind === 0) return "none";
   return `${plural(s.records_behind, "record")}, ${duration(s.millis_behind)}`;
 }
 
 export function lagFigure(s: JobStatus): HTMLElement {
-  if (!s.lag_known) return figure("–", "behind: unknown");
-  return figure(duration(s.millis_behind), `behind, ${plural(s.records_behind, "record")}`);
+  if (!s.lag_known) return figure("–", "lag unknown");
+  return figure(duration(s.millis_behind), `lag, ${plural(s.records_behind, "record")}`);
 }

@@ -14,6 +14,16 @@ const ALLOWED_TTL_MS = 60000; // cache lifetime of a positive result
 const DENIED_TTL_MS = 3000; // short, since a resource that does not exist yet is also denied
 const cache = new WeakMap<Session, Map<string, { yes: boolean; until: number }>>();
 
+/** Like may(), without the cache. A request to a stream that does not exist is never permitted. */
+export async function checkPermissions(asks: PermissionCheck[]): Promise<boolean[]> {
+  const allowed: boolean[] = [];
+  for (let at = 0; at < asks.length; at += CHECKS_MAX) {
+    const part = asks.slice(at, at + CHECKS_MAX);
+    allowed.push(...(await call<{ may: boolean[] }>("may", { asks: part })).may);
+  }
+  return allowed;
+}
+
 /** Returns, for each request, whether the user is permitted to send it. Results are cached. */
 export async function may(who: Session, ...asks: PermissionCheck[]): Promise<boolean[]> {
   if (!who.auth && !who.read_only) return asks.map(() => true);
@@ -21,15 +31,25 @@ export async function may(who: Session, ...asks: PermissionCheck[]): Promise<boo
   cache.set(who, results);
   const now = Date.now();
   const uncached = asks.filter((a) => (results.get(JSON.stringify(a))?.until ?? 0) <= now);
-  for (let at = 0; at < uncached.length; at += CHECKS_MAX) {
-    const part = uncached.slice(at, at + CHECKS_MAX);
-    const allowed = (await call<{ may: boolean[] }>("may", { asks: part })).may;
-    part.forEach((a, i) =>
-      results.set(JSON.stringify(a), {
-        yes: allowed[i]!,
-        until: now + (allowed[i] ? ALLOWED_TTL_MS : DENIED_TTL_MS),
-      }),
-    );
-  }
+  const allowed = await checkPermissions(uncached);
+  uncached.forEach((a, i) =>
+    results.set(JSON.stringify(a), {
+      yes: allowed[i]!,
+      until: now + (allowed[i] ? ALLOWED_TTL_MS : DENIED_TTL_MS),
+    }),
+  );
   return asks.map((a) => results.get(JSON.stringify(a))!.yes);
+}
+
+/**
+ * Returns true if the user may create an object under some name. A policy may allow only names such
+ * as "team-*", so this also tries the names of `existing` objects.
+ */
+export async function mayCreate(
+  who: Session,
+  existing: string[],
+  request: (name: string) => PermissionCheck,
+): Promise<boolean> {
+  const names = ["*", ...existing].slice(0, CHECKS_MAX);
+  return (await may(who, ...names.map(request))).includes(true);
 }

@@ -3,6 +3,8 @@ import { applicationActivity } from "../activity";
 import { call } from "../api";
 import { h, update } from "../dom";
 import { duration, number, plural } from "../format";
+import { refreshablePoll } from "../jobs/refresh";
+import { resetApplication, resetPermission } from "../jobs/reset";
 import { type Page, poll } from "../live";
 import { may } from "../may";
 import type { Where } from "../pages";
@@ -44,37 +46,49 @@ function behind(a: Application): { records: number; ms: number } | null {
 function lag(a: Application): string {
   const b = behind(a);
   return b === null
-    ? "not known"
+    ? "unknown"
     : b.records === 0
-      ? "nothing"
+      ? "none"
       : `${plural(b.records, "record")}, ${duration(b.ms)}`;
 }
 function lagFigure(a: Application): HTMLElement {
   const b = behind(a);
   return b === null
-    ? figure("–", "behind: not known")
-    : figure(duration(b.ms), `behind, ${plural(b.records, "record")}`);
+    ? figure("–", "lag unknown")
+    : figure(duration(b.ms), `lag, ${plural(b.records, "record")}`);
 }
 
 function detail(name: string, where: Where): Page {
   const errorView = errorBanner();
   const summary = h("div");
   const charts = applicationActivity(where.session, name);
+  const buttons = h("span");
+  const notice = h("div", { role: "status" });
   const body = h("div");
-  const close = poll(
+  const reset = async (): Promise<void> => {
+    update(notice);
+    if (await resetApplication(name))
+      update(notice, h("div.verdict.good", {}, "The position was reset."));
+    refresh();
+  };
+  const { close, refresh } = refreshablePoll(
     2000,
     async (signal) => {
       const a = await describe(name, signal);
       charts.add(a);
+      // A plain reset would make a query count its partial results twice.
+      const mayReset =
+        !name.startsWith("query:") && (await may(where.session, resetPermission(name)))[0];
+      update(buttons, mayReset && h("button", { onclick: reset }, "Reset position…"));
       update(
         summary,
         h(
           "div.figures",
           {},
           lagFigure(a),
-          figure(a.workers.length, "workers"),
+          figure(a.workers.length, "consumer instances"),
           figure(a.leases.length, "shards"),
-          figure(a.streams.join(", "), "reads"),
+          figure(a.streams.join(", "), "source streams"),
         ),
         a.notes.map((n) => h("div.verdict.warn", {}, n)),
       );
@@ -87,29 +101,29 @@ function detail(name: string, where: Where): Page {
               { name: "Stream", cell: (l: Lease) => l.id.stream },
               { name: "Shard", cell: (l: Lease) => l.id.shard, number: true },
               {
-                name: "Worker",
+                name: "Consumer instance",
                 cell: (l: Lease) =>
                   l.worker ||
-                  h("span.quiet", {}, l.checkpoint?.ended ? "done" : l.waiting || "nobody"),
+                  h("span.quiet", {}, l.checkpoint?.ended ? "finished" : l.waiting || "unassigned"),
               },
               {
-                name: "Records behind",
+                name: "Lag (records)",
                 cell: (l: Lease) => (l.lag_known ? number(l.records_behind) : "–"),
                 number: true,
               },
               {
-                name: "Time behind",
+                name: "Lag (time)",
                 cell: (l: Lease) =>
                   l.lag_known && l.records_behind > 0 ? duration(l.millis_behind) : "–",
               },
               {
                 name: "",
                 cell: (l: Lease) =>
-                  l.still_ms > 0 && tag(`has not moved for ${duration(l.still_ms)}`, "bad"),
+                  l.still_ms > 0 && tag(`stalled for ${duration(l.still_ms)}`, "bad"),
               },
             ],
             a.leases,
-            "No shard was ever read.",
+            "No shards have been read yet.",
           ),
         ),
       );
@@ -120,8 +134,16 @@ function detail(name: string, where: Where): Page {
     element: h(
       "div",
       {},
-      h("div.head", {}, h("h1", {}, name), h("span.quiet", {}, "application")),
+      h(
+        "div.head",
+        {},
+        h("h1", {}, name),
+        h("span.quiet", {}, "application"),
+        h("span.grow"),
+        buttons,
+      ),
       errorView.element,
+      notice,
       summary,
       charts.element,
       body,
@@ -173,18 +195,18 @@ export function applications(where: Where): Page {
                     a.name.replace(/^@/, ""),
                   ),
               },
-              { name: "Reads", cell: (a: Application) => a.streams.join(", ") },
+              { name: "Streams", cell: (a: Application) => a.streams.join(", ") },
               {
-                name: "Workers",
+                name: "Instances",
                 cell: (a: Application) => a.workers.length || tag("none", "warn"),
               },
-              { name: "Behind", cell: lag },
+              { name: "Lag", cell: lag },
             ],
             all,
-            "No application reads here yet.",
+            "No applications yet.",
           ),
         shown.length < own.length &&
-          h("p.quiet", {}, "Others: ", own.filter((n) => !shown.includes(n)).join(", ")),
+          h("p.quiet", {}, "Other applications: ", own.filter((n) => !shown.includes(n)).join(", ")),
       );
     },
     errorView.show,
@@ -197,7 +219,7 @@ export function applications(where: Where): Page {
         "div.head",
         {},
         h("h1", {}, "Applications"),
-        h("span.quiet", {}, "Programs that share streams, and how far behind they are."),
+        h("span.quiet", {}, "Consumer groups and their lag."),
       ),
       errorView.element,
       body,

@@ -1,58 +1,100 @@
-// Lists connections: the addresses and credentials that deliveries and functions refer to. The API
-// never returns their secrets.
+// The Connections page: the addresses and credentials that deliveries and functions refer to. The
+// API never returns their secrets.
 import { call } from "../api";
 import { h, update } from "../dom";
 import { time } from "../format";
-import { type Page, poll } from "../live";
-import { table, tag } from "../parts";
-
-interface Connection {
-  name: string;
-  kind: string;
-  address: string;
-  user: string;
-  by_default: boolean;
-  updated_ms: number;
-  tls: "UNSET" | "VERIFY" | "NO_VERIFY";
-  warning: string;
-}
+import { connectionForm } from "../jobs/connection_form";
+import { connectionTester, testRequest } from "../jobs/connection_test";
+import { confirmAction } from "../jobs/dialog";
+import { type Connection, connectionChange, listConnections } from "../jobs/model";
+import { refreshablePoll } from "../jobs/refresh";
+import type { Page } from "../live";
+import { may, mayCreate } from "../may";
+import type { Where } from "../pages";
+import { errorBanner, table, tag } from "../parts";
 
 const address = (c: Connection) => [
-  h("code", {}, c.address),
+  h("code.wrap", {}, c.address),
   c.tls === "NO_VERIFY" && [" ", tag("not verified", "warn")],
   c.warning !== "" && h("p", {}, tag("warning", "warn"), " ", c.warning),
 ];
 
-export function connections(): Page {
-  const element = h("section.card.spaced");
-  const close = poll(
+const confirmDeletion = (name: string): Promise<boolean> =>
+  confirmAction({
+    title: `Delete connection ${name}?`,
+    body: h("p", {}, "Its address and secret are deleted. This cannot be undone."),
+    action: "Delete connection",
+    run: () => call("connection_change", connectionChange(name, "DELETE").message),
+  });
+
+function list(where: Where): Page {
+  const errorView = errorBanner();
+  const create = h("span");
+  const body = h("section.card.spaced");
+  const tester = connectionTester();
+  const buttons = (name: string, [test, edit, remove]: boolean[]): HTMLElement => {
+    const named = (label: string) => ({ "aria-label": `${label} ${name}` });
+    const href = `#/connections/${encodeURIComponent(name)}`;
+    const onTest = () => tester.run(testRequest({ name }));
+    const onDelete = () => confirmDeletion(name).then(polling.refresh);
+    return h(
+      "div.buttons",
+      {},
+      test && h("button.small", { ...named("Test"), onclick: onTest }, "Test"),
+      edit && h("a.button.small", { ...named("Edit"), href }, "Edit"),
+      remove && h("button.small.danger", { ...named("Delete"), onclick: onDelete }, "Delete"),
+    );
+  };
+  const polling = refreshablePoll(
     10000,
     async (signal) => {
-      const { connections: all } = await call<{ connections: Connection[] }>(
-        "connection_list",
-        {},
-        signal,
+      const all = await listConnections("", signal);
+      const names = all.map((c) => c.name);
+      const checks = names.map((name) => [
+        testRequest({ name }),
+        connectionChange(name, "UPDATE"),
+        connectionChange(name, "DELETE"),
+      ]);
+      const allowed = await may(where.session, ...checks.flat());
+      const rows = all.map((c, i) => ({ ...c, allowed: allowed.slice(3 * i, 3 * i + 3) }));
+      const creates = await mayCreate(where.session, names, (n) => connectionChange(n, "CREATE"));
+      update(
+        create,
+        creates && h("a.button.main", { href: "#/connections?create" }, "Create connection"),
       );
       update(
-        element,
-        h("h2", {}, "Connections"),
-        table(
+        body,
+        table<(typeof rows)[number]>(
           [
-            {
-              name: "Connection",
-              cell: (c: Connection) => [c.name, c.by_default && [" ", tag("default")]],
-            },
+            { name: "Connection", cell: (c) => [c.name, c.by_default && [" ", tag("default")]] },
             { name: "Kind", cell: (c) => c.kind.toLowerCase() },
             { name: "Address", cell: address },
             { name: "User", cell: (c) => c.user || "–" },
-            { name: "Changed", cell: (c) => time(c.updated_ms) },
+            { name: "Updated", cell: (c) => time(c.updated_ms) },
+            { name: "Actions", cell: (c) => buttons(c.name, c.allowed) },
           ],
-          all,
-          "There is none yet: 'sluice connection create' makes one.",
+          rows,
+          "No connections yet.",
         ),
       );
     },
-    () => undefined,
+    errorView.show,
   );
-  return { element, close };
+  const about = h("span.quiet", {}, "Addresses and credentials of external systems.");
+  return {
+    element: h(
+      "div",
+      {},
+      h("div.head", {}, h("h1", {}, "Connections"), about, h("span.grow"), create),
+      errorView.element,
+      tester.element,
+      body,
+    ),
+    close: polling.close,
+  };
+}
+
+export function connections(where: Where): Page {
+  const name = where.path[0] ?? null;
+  return name !== null || where.query.has("create") ? connectionForm(name, where) : list(where);
 }

@@ -4,8 +4,16 @@ import { jobActivity } from "../activity";
 import { type ApiError, call, type Session } from "../api";
 import { type Child, fill, h, update } from "../dom";
 import { ago, bytes, number, time } from "../format";
+import { jobActions } from "../jobs/actions";
+import { takeNotices } from "../jobs/errors";
+import { labelOf } from "../jobs/fields";
+import { jobForm } from "../jobs/job_form";
+import {
+  describeJob, type Job, jobChange, type Kind, kinds, listJobs, runStatement, type Setting,
+} from "../jobs/model";
+import { refreshablePoll } from "../jobs/refresh";
 import { type Page, poll } from "../live";
-import { type PermissionCheck, may } from "../may";
+import { may, mayCreate } from "../may";
 import type { PageKind, Where } from "../pages";
 import {
   type JobStatus, lagFigure, lagText, reason, type ShardStatus, shardTag, stateTag, statuses,
@@ -13,48 +21,9 @@ import {
 import { figure, table, errorBanner } from "../parts";
 import { type Sampled, samples } from "../samples";
 import { connections } from "./connections";
+import { deadLetters } from "./dead_letters";
 
-interface Job {
-  kind: string; name: string; version: number; created_ms: number; updated_ms: number; paused: boolean; deleting: boolean; ready: boolean;
-  stream: string; owner?: { user: string };
-  query?: { text: string; inputs: { stream: string }[]; outputs: { stream: string }[]; errors: string };
-  /** From the reply's `descriptions`, which the node derives from the job's descriptor. */
-  summary: string;
-  settings: Setting[];
-}
-interface Setting { option: string; value: string; default: boolean; help: string }
 interface Line { time_ms: number; worker: string; text: string }
-
-interface Kind {
-  noun: string;
-  many: string;
-  kind: string;
-  path: string;
-  action: string;
-  about: string;
-  create: string;
-}
-
-const kinds: Kind[] = [
-  {
-    noun: "delivery", many: "Deliveries", kind: "DELIVERY", path: "deliveries", action: "firehose:ListDeliveryStreams",
-    about: "Records into stores and endpoints.", create: "sluice delivery create",
-  },
-  {
-    noun: "function", many: "Functions", kind: "FUNCTION", path: "functions", action: "lambda:ListFunctions",
-    about: "Code that workers run, or that is called over HTTP.", create: "sluice function create",
-  },
-  {
-    noun: "mapping", many: "Mappings", kind: "MAPPING", path: "mappings", action: "lambda:ListEventSourceMappings",
-    about: "Streams that call functions with batches of records.", create: "sluice mapping create",
-  },
-  {
-    noun: "query", many: "Queries", kind: "QUERY", path: "queries", action: "kinesisanalytics:ListApplications",
-    about: "SQL that goes on while records arrive.", create: "sluice query create",
-  },
-];
-
-const itself = (k: Kind, name: string): PermissionCheck => ({ request: "job_list", message: { kind: k.kind, name } });
 
 /** Returns the last lines of a job's log; none if the user may not read it, or it is too new. */
 async function logOf(who: Session, k: Kind, name: string, signal: AbortSignal): Promise<Line[]> {
@@ -67,16 +36,13 @@ async function logOf(who: Session, k: Kind, name: string, signal: AbortSignal): 
   }
 }
 
-async function listJobs(request: object, signal: AbortSignal) {
-  type Reply = { jobs: Job[]; descriptions: Partial<Job>[]; next: string };
-  const { jobs, descriptions, next } = await call<Reply>("job_list", request, signal);
-  return { jobs: jobs.map((j, i): Job => ({ ...j, ...descriptions[i] })), next };
-}
-
 function settingsCard(j: Job): HTMLElement {
   const value = (s: Setting) => (s.default ? h("span.quiet", {}, s.value) : h("code", {}, s.value));
   const columns = [
-    { name: "Option", cell: (s: Setting) => h("span", { title: s.help }, s.option) },
+    {
+      name: "Setting",
+      cell: (s: Setting) => h("span", { title: `--${s.option}: ${s.help}` }, labelOf(s.option)),
+    },
     { name: "Value", cell: value },
   ];
   return h("section.card.wide", {}, h("h2", {}, "Settings"), table(columns, j.settings, "None."));
@@ -101,9 +67,9 @@ function streamsOf(j: Job): Sampled[] {
   const out = j.query?.outputs.map((o) => o.stream) ?? [];
   for (const m of (j.query?.text ?? "").matchAll(/\bINSERT\s+INTO\s+(?:"([^"]+)"|([\w.-]+))/gi)) out.push(m[1] ?? m[2]!);
   const all = [
-    ...[j.stream, ...(j.query?.inputs.map((i) => i.stream) ?? [])].map((stream) => ({ stream, what: "Newest in" })),
-    ...out.map((stream) => ({ stream, what: "Newest out:" })),
-    { stream: j.query?.errors ?? "", what: "Newest errors:" },
+    ...[j.stream, ...(j.query?.inputs.map((i) => i.stream) ?? [])].map((stream) => ({ stream, what: "Recent input from" })),
+    ...out.map((stream) => ({ stream, what: "Recent output in" })),
+    { stream: j.query?.errors ?? "", what: "Recent errors in" },
   ];
   return all.filter((s, i) => s.stream !== "" && all.findIndex((x) => x.stream === s.stream) === i);
 }
@@ -115,21 +81,21 @@ function invokeForm(name: string): HTMLElement {
   const event = h("textarea", { name: "event", rows: 3, spellcheck: false });
   event.value = '{"hello": "world"}';
   const result = h("div", { role: "status" });
-  const button = h("button.main", { type: "submit" }, "Call");
+  const button = h("button.main", { type: "submit" }, "Invoke");
   return h(
     "details.card.spaced",
     {},
-    h("summary", {}, "Call it"),
+    h("summary", {}, "Test with an event"),
     h(
       "form",
       {
         onsubmit: (e: SubmitEvent) => {
           e.preventDefault();
           button.disabled = true;
-          fill(result, h("p.quiet", {}, "It runs …"));
+          fill(result, h("p.quiet", {}, "Running…"));
           call<{ error: string; tail: string; payload?: string }>("invoke", { function: name, tail: true, payload: event.value })
             .then(
-              (r) => fill(result, h(r.error ? "p.trouble" : "p.quiet", {}, r.error ? `It failed: ${r.error}` : "It answered:"), h("pre", {}, r.payload ?? ""), r.tail && [h("p.quiet", {}, "It printed:"), h("pre", {}, unhex(r.tail))]),
+              (r) => fill(result, h(r.error ? "p.trouble" : "p.quiet", {}, r.error ? `Error: ${r.error}` : "Response:"), h("pre", {}, r.payload ?? ""), r.tail && [h("p.quiet", {}, "Log output:"), h("pre", {}, unhex(r.tail))]),
               (error: ApiError) => fill(result, h("p.trouble", {}, error.message)),
             )
             .finally(() => { button.disabled = false; });
@@ -148,15 +114,15 @@ function figures(k: Kind, status: JobStatus): Child {
   return c && h(
     "div.figures",
     {},
-    figure(number(c.records_in), reads ? "records in" : "calls"),
-    reads && figure(number(c.records_out), `out, ${bytes(c.bytes_out)}`),
+    figure(number(c.records_in), reads ? "records read" : "invocations"),
+    reads && figure(number(c.records_out), `written, ${bytes(c.bytes_out)}`),
     reads && lagFigure(status),
     figure(number(c.records_failed), "failed"),
     k.kind === "QUERY" && figure(number(c.records_processed), "processed"),
     k.kind === "QUERY" && figure(number(c.records_late), "late"),
     k.kind === "QUERY" && figure(bytes(status.state_bytes ?? 0), "state"),
     reads && k.kind !== "QUERY" && figure(number(c.records_dropped), "filtered"),
-    k.kind === "DELIVERY" && figure(number(c.records_duplicate), "duplicate"),
+    k.kind === "DELIVERY" && figure(number(c.records_duplicate), "duplicates"),
     k.kind === "DELIVERY" && figure(number(c.records_skipped), "skipped"),
     figure(number(c.records_expired), "expired unread"),
     figure(number(c.retries), "retries"),
@@ -166,7 +132,7 @@ function figures(k: Kind, status: JobStatus): Child {
 const shardColumns = (job: JobStatus) => [
   {
     name: "Stream",
-    cell: (s: ShardStatus) => (s.stream.startsWith(">") ? h("span.quiet", {}, "its own") : s.stream),
+    cell: (s: ShardStatus) => (s.stream.startsWith(">") ? h("span.quiet", {}, "internal") : s.stream),
   },
   { name: "Shard", cell: (s: ShardStatus) => s.shard, number: true },
   { name: "State", cell: (s: ShardStatus) => (job.state === "PAUSED" ? stateTag(job) : shardTag(s)) },
@@ -178,24 +144,16 @@ const shardColumns = (job: JobStatus) => [
 function detail(k: Kind, name: string, where: Where): Page {
   const errorView = errorBanner();
   const title = h("span");
-  const buttons = h("span");
   const summary = h("div");
   const charts = jobActivity(where.session, k.noun, name);
   const body = h("div");
-  const change = (what: string): void => {
-    void call("job_change", { change: what, job: { kind: k.kind, name } }).then(
-      () => { if (what === "DELETE") location.hash = `#/${k.path}`; },
-      (e: ApiError) => errorView.show(e),
-    );
-  };
-  let allowed = [false, false];
+  const actions = jobActions(where.session, k, where.query.has("test"), () => refresh());
   let touched: Sampled[] = [];
   const newest = h("div");
   let sampled: Page | null = null; // created once the job's streams are known
   const calls = h("div");
   if (k.kind === "FUNCTION") void may(where.session, { request: "invoke", message: { function: name } }).then(([yes]) => yes && fill(calls, invokeForm(name)), errorView.show);
-  void may(where.session, ...["PAUSE", "DELETE"].map((c) => ({ request: "job_change", message: { change: c, job: { kind: k.kind, name } } }))).then((a) => { allowed = a; }, errorView.show);
-  const close = poll(
+  const { close, refresh } = refreshablePoll(
     2000,
     async (signal) => {
       const [listed, lines] = await Promise.all([
@@ -204,7 +162,7 @@ function detail(k: Kind, name: string, where: Where): Page {
       ]);
       const j = listed.jobs[0];
       if (!j) {
-        update(body, h("p.empty", {}, `There is no ${k.noun} ${name}.`));
+        update(body, h("p.empty", {}, `The ${k.noun} ${name} does not exist.`));
         return;
       }
       touched = streamsOf(j);
@@ -214,11 +172,7 @@ function detail(k: Kind, name: string, where: Where): Page {
       }
       const status = (await statuses({ kind: k.kind, name, shards: true }, signal))[0]!;
       update(title, stateTag(status), " ", h("span.quiet", {}, j.summary));
-      update(
-        buttons,
-        allowed[0] && !j.deleting && h("button", { onclick: () => change(j.paused ? "RESUME" : "PAUSE") }, j.paused ? "Resume" : "Pause"), " ",
-        allowed[1] && !j.deleting && h("button", { onclick: () => { if (window.confirm(`Delete ${k.noun} ${name}?`)) change("DELETE"); } }, "Delete"),
-      );
+      await actions.show(j, status);
       charts.add(status);
       update(
         summary,
@@ -241,7 +195,7 @@ function detail(k: Kind, name: string, where: Where): Page {
               status.by_shard
                 .filter((s) => s.state !== "NO_SHARD")
                 .sort((a, b) => a.stream.localeCompare(b.stream) || a.shard - b.shard),
-              status.counts ? "No worker has started it yet." : "Unknown.",
+              status.counts ? "No worker has started this job yet." : "Unknown.",
             ),
           ),
           settingsCard(j),
@@ -251,16 +205,32 @@ function detail(k: Kind, name: string, where: Where): Page {
             h("h2", {}, "Log"),
             lines.length > 0
               ? h("pre.log", { tabindex: 0 }, lines.slice(-100).map((l) => `${time(l.time_ms)}  ${l.worker}  ${l.text}\n`).join(""))
-              : h("p.empty", {}, "Nothing was logged."),
+              : h("p.empty", {}, "The log is empty."),
           ),
         ),
-        h("p.quiet", {}, `Made ${time(j.created_ms)}, version ${j.version}, with the rights of ${j.owner?.user || "its maker"}.`),
+        h(
+          "p.quiet",
+          {},
+          `Created ${time(j.created_ms)}, version ${j.version}.`,
+          j.owner?.user && ` Runs with the permissions of ${j.owner.user}.`,
+        ),
       );
     },
     errorView.show,
   );
   return {
-    element: h("div", {}, h("div.head", {}, h("h1", {}, name), title, h("span.grow"), buttons), errorView.element, calls, summary, charts.element, body, newest),
+    element: h(
+      "div",
+      {},
+      h("div.head", {}, h("h1", {}, name), title, h("span.grow"), actions.buttons),
+      errorView.element,
+      actions.messages,
+      calls,
+      summary,
+      charts.element,
+      body,
+      newest,
+    ),
     close(): void {
       close();
       charts.close();
@@ -273,33 +243,52 @@ function list(k: Kind, where: Where): Page {
   const errorView = errorBanner();
   const body = h("section.card.spaced");
   let mine = new Set<string>(); // jobs whose pages the user may open
-  const addresses = k.kind === "DELIVERY" && where.session.may["sluice:ListConnections"] ? connections() : null;
+  const create = h("span");
   const columns = [
     { name: k.noun[0]!.toUpperCase() + k.noun.slice(1), cell: ([j]: Row) => (mine.has(j.name) ? h("a", { href: `#/${k.path}/${encodeURIComponent(j.name)}` }, j.name) : j.name) },
     {
       name: "State",
       cell: ([, s]: Row) => [stateTag(s), s.reason !== "" && h("div.quiet", {}, s.reason)],
     },
-    ...(k.kind === "FUNCTION" ? [] : [{ name: "Behind", cell: ([, s]: Row) => lagText(s) }]),
-    { name: "What it does", cell: ([j]: Row) => j.summary },
-    { name: "Changed", cell: ([j]: Row) => time(j.updated_ms) },
+    ...(k.kind === "FUNCTION" ? [] : [{ name: "Lag", cell: ([, s]: Row) => lagText(s) }]),
+    { name: "Summary", cell: ([j]: Row) => j.summary },
+    { name: "Updated", cell: ([j]: Row) => time(j.updated_ms) },
   ];
   const close = poll(
     3000,
     async (signal) => {
       const jobs = await all(k, signal);
-      const seen = await may(where.session, ...jobs.map(([j]) => itself(k, j.name)));
+      const seen = await may(where.session, ...jobs.map(([j]) => describeJob(k, j.name)));
       mine = new Set(jobs.filter((_, i) => seen[i]).map(([j]) => j.name));
-      update(body, table(columns, jobs, `There is none yet: '${k.create}' makes one.`));
+      const names = jobs.map(([j]) => j.name);
+      const creates =
+        (await mayCreate(where.session, names, (name) => jobChange(k, name, "CREATE"))) &&
+        (k.noun !== "query" || (await may(where.session, runStatement))[0]);
+      const href = `#/${k.path}?create`;
+      update(create, creates && h("a.button.main", { href }, `Create ${k.noun}`));
+      update(body, table(columns, jobs, `No ${k.many.toLowerCase()} yet.`));
     },
     errorView.show,
   );
-  return { element: h("div", {}, h("div.head", {}, h("h1", {}, k.many), h("span.quiet", {}, k.about)), errorView.element, body, addresses?.element), close: () => { close(); addresses?.close(); } };
+  const about = h("span.quiet", {}, k.about);
+  const head = h("div.head", {}, h("h1", {}, k.many), about, h("span.grow"), create);
+  return { element: h("div", {}, head, errorView.element, takeNotices(), body), close };
 }
 
-export const jobPages: PageKind[] = kinds.map((k) => ({
-  path: k.path,
-  name: k.many,
-  action: k.action,
-  open: (where) => (where.path[0] === undefined ? list(k, where) : detail(k, where.path[0], where)),
-}));
+function openPage(k: Kind, where: Where): Page {
+  const name = where.path[0];
+  if (name !== undefined)
+    return where.query.has("edit") ? jobForm(k, name, where) : detail(k, name, where);
+  return where.query.has("create") ? jobForm(k, null, where) : list(k, where);
+}
+
+export const jobPages: PageKind[] = [
+  ...kinds.map((k): PageKind => ({
+    path: k.path,
+    name: k.many,
+    action: k.action,
+    open: (where) => openPage(k, where),
+  })),
+  { path: "connections", name: "Connections", action: "sluice:ListConnections", open: connections },
+  { path: "dead-letters", name: "Dead letters", action: null, open: deadLetters },
+];

@@ -1,10 +1,13 @@
 // The SQL page: an editor and a result table that can refresh itself. Workers run the statements.
-import { type ApiError, call, session } from "../api";
+import { type ApiError, call, type Session, session } from "../api";
 import { fill, h, update } from "../dom";
 import { duration, plural } from "../format";
+import { nameInput, textInput } from "../jobs/fields";
+import { jobChange, kinds, listJobs, runStatement } from "../jobs/model";
 import { type Page, poll } from "../live";
+import { may, mayCreate } from "../may";
 import type { Where } from "../pages";
-import { table } from "../parts";
+import { form, table } from "../parts";
 import { allStreams } from "./streams";
 
 interface StatementResult {
@@ -30,48 +33,45 @@ const keepDigits = (_key: string, value: unknown, context?: { source?: string })
 const numeric = /INT|DOUBLE|DECIMAL|FLOAT/;
 const quoted = (name: string): string =>
   /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
-const shell = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 
-/**
- * Renders the CLI commands that turn the statement into a continuous query. The console cannot
- * create the query itself, because only the CLI can resolve its columns.
- */
-function keepRunning(statement: () => string): HTMLElement {
-  const name = h("input", { name: "query", value: "my-query", size: 14, oninput: () => write() });
-  const into = h("input", { name: "into", value: "results", size: 14, oninput: () => write() });
-  const command = h("pre", { tabindex: 0 });
-  const write = (): void => {
-    const select = statement().trim().replace(/;$/, "");
-    command.textContent = `sluice stream create ${shell(into.value)}\nsluice query create ${shell(name.value)} ${shell(`INSERT INTO ${quoted(into.value)}\n${select}`)}`;
+/** Renders the form that opens the statement as a new continuous query. */
+function continuousQuery(statement: () => string): HTMLElement {
+  const name = nameInput("query");
+  const into = textInput("into", { required: true, pattern: "[a-zA-Z0-9_.\\-]+" });
+  const openForm = (): void => {
+    // Always quoted, since a stream may be named like a keyword.
+    const text = `INSERT INTO "${into.value}"\n${statement().trim().replace(/;$/, "")}`;
+    location.hash = `#/queries?${new URLSearchParams({ create: "", name: name.value, text })}`;
   };
-  const element = h(
+  return h(
     "details.card.spaced",
     {},
-    h("summary", {}, "Keep it running"),
+    h("summary", {}, "Create a continuous query from this statement"),
     h(
       "p",
       {},
       "A continuous query writes each new result to a stream. For one result per minute, use ",
       h("code", {}, "FROM tumble(orders, INTERVAL 1 MINUTE)"),
-      " in place of ",
+      " instead of ",
       h("code", {}, "FROM orders"),
       ".",
     ),
-    h(
-      "div.row",
-      {},
-      h("label", {}, "Name", name),
-      h("label", {}, "Into the stream", into),
-      h(
-        "button",
-        { onclick: () => void navigator.clipboard?.writeText(command.textContent ?? "") },
-        "Copy",
-      ),
+    form(
+      "Continue",
+      openForm,
+      h("label", {}, "Query name", name),
+      h("label", {}, "Output stream", into),
     ),
-    command,
   );
-  element.addEventListener("toggle", write);
-  return element;
+}
+
+/** Adds the form to `parent` if the user may create queries. */
+async function offerContinuousQuery(who: Session, parent: Element, statement: () => string) {
+  const k = kinds.find((kind) => kind.noun === "query")!;
+  if (!who.may[k.action] || !(await may(who, runStatement))[0]) return;
+  const names = (await listJobs({ kind: k.kind })).jobs.map((j) => j.name);
+  if (await mayCreate(who, names, (name) => jobChange(k, name, "CREATE")))
+    parent.append(continuousQuery(statement));
 }
 
 export function sql(where: Where): Page {
@@ -92,6 +92,8 @@ export function sql(where: Where): Page {
   const errorView = h("pre.trouble", { role: "alert" });
   const rows = h("section.card", { hidden: true });
   const names = h("p.quiet");
+  const continuous = h("div");
+  offerContinuousQuery(where.session, continuous, () => text.value).catch(() => undefined);
 
   const show = (a: StatementResult, fresh: boolean): void => {
     const lines = (a.payload ?? "").split("\n").filter(Boolean);
@@ -119,7 +121,7 @@ export function sql(where: Where): Page {
     abort = new AbortController();
     const signal = abort.signal;
     window.clearTimeout(timer);
-    if (!again.checked) fill(note, "Running …");
+    if (!again.checked) fill(note, "Running…");
     try {
       const a = await call<StatementResult>(
         "statement",
@@ -130,7 +132,7 @@ export function sql(where: Where): Page {
       show(a, again.checked);
       fill(
         note,
-        `${plural(a.rows, "row")}${a.cut === "WHOLE" ? "" : ", and there are more"}; ${plural(a.read_records, "record")} read in ${duration(a.took_ms)}.${a.misfit ? ` ${a.misfit}` : ""}`,
+        `${plural(a.rows, "row")}${a.cut === "WHOLE" ? "" : " (truncated)"}; ${plural(a.read_records, "record")} read in ${duration(a.took_ms)}.${a.misfit ? ` ${a.misfit}` : ""}`,
       );
     } catch (e) {
       if (signal.aborted) return;
@@ -157,13 +159,13 @@ export function sql(where: Where): Page {
           h(
             "div.verdict.warn",
             {},
-            h("b", {}, "No worker runs SQL at this node"),
+            h("b", {}, "No worker is available to run SQL"),
             h(
               "span",
               {},
               "Start ",
               h("code", {}, "sluice-worker"),
-              ", with the package sluice-query beside it.",
+              " on a machine where sluice-query is installed.",
             ),
           ),
       );
@@ -178,7 +180,7 @@ export function sql(where: Where): Page {
       if (text.value === "" && all[0]) text.value = newest(all[0].name);
       fill(
         names,
-        all.length > 0 ? "Tables: " : "There is no stream to ask yet.",
+        all.length > 0 ? "Tables: " : "No streams to query yet.",
         all.slice(0, 30).map((s) => [
           h(
             "button.small",
@@ -211,7 +213,7 @@ export function sql(where: Where): Page {
         h(
           "span.quiet",
           {},
-          "Each stream is a table, and the members of its JSON records are the columns.",
+          "Each stream is a table, and the fields of its JSON records are the columns.",
         ),
       ),
       noWorkerWarning,
@@ -228,8 +230,8 @@ export function sql(where: Where): Page {
           "div.row",
           {},
           h("button.main", { type: "submit" }, "Run"),
-          h("label.line", {}, again, "Watch rows arrive"),
-          h("span.quiet", {}, "Ctrl+Enter runs it, too."),
+          h("label.line", {}, again, "Refresh automatically"),
+          h("span.quiet", {}, "Press Ctrl+Enter to run."),
         ),
       ),
       names,
@@ -237,7 +239,7 @@ export function sql(where: Where): Page {
       note,
       rows,
       h("br"),
-      keepRunning(() => text.value),
+      continuous,
     ),
     close: () => {
       close();

@@ -1,0 +1,139 @@
+// The statements and tables in a query's form. It saves a query as client/cli/jobs/query.c does.
+import { call, type Session } from "../api";
+import { h } from "../dom";
+import { may } from "../may";
+import { confirmAction } from "./dialog";
+import { FieldError, leaveNotice } from "./errors";
+import { labeled, plainField, showField } from "./fields";
+import { type FormContext, type FormPart, hasChanges, type Submission } from "./form_part";
+import { type Query, runStatement } from "./model";
+import { planQuery } from "./query_plan";
+import { tablesEditor } from "./query_tables";
+
+const EXAMPLE = `INSERT INTO totals
+SELECT region, count(*) AS orders
+FROM tumble(orders, INTERVAL 1 MINUTE)
+GROUP BY region`;
+
+/** Offers to create the output streams. Returns false if the user declines. */
+async function createOutputs(who: Session, names: string[]): Promise<boolean> {
+  for (const name of names) {
+    const request = { request: "stream_create", message: { name, shards: 1 } };
+    if (!(await may(who, request))[0])
+      throw new FieldError("statements", `The output stream ${name} does not exist.`);
+    const created = await confirmAction({
+      title: `Create stream ${name}?`,
+      body: h("p", {}, "The query writes to this stream, which does not exist. It gets one shard."),
+      action: "Create stream",
+      harmless: true,
+      run: () => call(request.request, request.message),
+    });
+    if (!created) return false;
+  }
+  return true;
+}
+
+/** Asks before a change that can discard the state. Returns false if the user declines. */
+async function confirmStateLoss(stored: Query, next: Query): Promise<boolean> {
+  const keepsState =
+    next.text === stored.text &&
+    next.engine === stored.engine &&
+    !next.state_lifetime_ms === !stored.state_lifetime_ms;
+  if (stored.partitions === 0 || keepsState) return true;
+  return confirmAction({
+    title: "Discard the query's state?",
+    body: h(
+      "p",
+      {},
+      "This change can discard open windows, groups and joins. To rebuild them from the source " +
+        "streams afterward, pause the query and restart it from the oldest record.",
+    ),
+    action: "Save and discard",
+  });
+}
+
+/** Returns the engine to plan with. New statements get the newest one by default. */
+function requestedEngine(s: Submission, next: Query): number | "newest" {
+  const stored = s.stored?.query;
+  if (stored && stored.engine !== 0 && next.engine === 0)
+    throw new FieldError("engine", "A query cannot return to engine 1. Create another query.");
+  const isNew = !stored || (stored.engine === 0 && next.text !== stored.text);
+  return isNew && !("engine" in s.options) ? "newest" : next.engine;
+}
+
+async function saveQuery(who: Session, s: Submission, edits: Partial<Query>): Promise<boolean> {
+  const stored = s.stored?.query;
+  const job = await s.build({ ...stored, ...edits });
+  let query = job.query!;
+  const changesInputs =
+    Object.keys(edits).length > 0 || ["dialect", "source", "target"].some((o) => o in s.options);
+  if (query.dialect !== "KINESIS") {
+    if (changesInputs) query = { ...query, inputs: [], outputs: [] }; // the statements name them
+  } else if (query.inputs.length === 0 || query.outputs.length === 0) {
+    const message = "The Kinesis dialect needs at least one source and one target.";
+    throw new FieldError(query.inputs.length === 0 ? "source" : "target", message);
+  }
+  const engine = requestedEngine(s, query);
+  let planned = { query, missingStreams: [] as string[], notices: [] as string[] };
+  if (changesInputs || engine !== stored?.engine) {
+    s.progress("Planning the query…");
+    planned = await planQuery(who, query, engine, stored?.inputs ?? []);
+    query = planned.query;
+  }
+  if (stored && query.partitions !== stored.partitions)
+    throw new FieldError(
+      "statements",
+      "These statements group or join records, but the query was created without partitions. " +
+        "Create another query for them.",
+    );
+  if (stored && !(await confirmStateLoss(stored, query))) return false;
+  if (!(await createOutputs(who, planned.missingStreams))) return false;
+  if (!stored) query.start ??= { kind: "TRIM_HORIZON" };
+  await s.send({ ...job, query });
+  planned.notices.forEach(leaveNotice);
+  return true;
+}
+
+export async function queryPart(x: FormContext): Promise<FormPart> {
+  const [mayPlan] = await may(x.session, runStatement);
+  const area = h("textarea", {
+    name: "statements",
+    rows: 8,
+    spellcheck: "false",
+    required: true,
+    readonly: !mayPlan,
+    placeholder: EXAMPLE,
+  });
+  const help = mayPlan
+    ? "One or more INSERT INTO … SELECT statements, separated by semicolons"
+    : "Changing the statements requires the permission kinesisanalytics:RunStatement";
+  const text = plainField(labeled("Statements", area, help), area);
+  text.element.classList.add("full");
+  if (x.opened === null) area.value = x.parameters.get("text") ?? "";
+  const tables = tablesEditor();
+  x.fields.delete("connection"); // each table has its own field
+  const dialect = x.fields.get("dialect")!.control;
+  const showDialect = (): void => {
+    for (const name of ["source", "target"])
+      showField(x.fields.get(name)!, dialect.value === "kinesis");
+  };
+  dialect.addEventListener("change", showDialect);
+  showDialect();
+  return {
+    before: text.element,
+    after: mayPlan && tables.element,
+    otherFields: [text],
+    load(job) {
+      text.load([job.query!.text]);
+      tables.load(job.query!.tables);
+      showDialect();
+    },
+    async save(s) {
+      const edits: Partial<Query> = {};
+      if (s.stored === null || text.changed()) edits.text = area.value;
+      if (tables.changed()) edits.tables = await tables.read();
+      if (!hasChanges(s) && Object.keys(edits).length === 0) return "";
+      return (await saveQuery(x.session, s, edits)) ? "" : null;
+    },
+  };
+}

@@ -1,0 +1,226 @@
+// Jobs and connections as the API returns them, and their descriptors (/api/job_kinds).
+import { call } from "../api";
+import type { PermissionCheck } from "../may";
+
+export interface Column {
+  name: string;
+  type: string;
+  path?: string;
+  inferred?: boolean;
+}
+export interface QueryInput {
+  name?: string;
+  stream: string;
+  columns: Column[];
+}
+export interface QueryTable {
+  name: string;
+  columns: Column[];
+  connection: string;
+  bucket?: string;
+  object?: string;
+  sql?: string;
+  /** The contents of a file, in hexadecimal. */
+  data?: string;
+  format?: string;
+  separator?: string;
+  refresh_ms?: number;
+}
+export interface Query {
+  text: string;
+  dialect: string;
+  inputs: QueryInput[];
+  outputs: { stream: string }[];
+  tables: QueryTable[];
+  errors: string;
+  dead_letter: string;
+  partitions: number;
+  /** 2, or 0 for version 1. */
+  engine: number;
+  state_lifetime_ms: number;
+  start?: object;
+}
+export interface FunctionCode {
+  sha256: string;
+  size: number;
+  first_offset: number;
+}
+export interface Setting {
+  option: string;
+  value: string;
+  default: boolean;
+  help: string;
+}
+export interface Job {
+  kind: string;
+  name: string;
+  id: string;
+  version: number;
+  created_ms: number;
+  updated_ms: number;
+  paused: boolean;
+  deleting: boolean;
+  draining: boolean;
+  ready: boolean;
+  stream: string;
+  owner?: { user: string };
+  tags: object[];
+  delivery?: { to: string; connection: string; dead_letter: string };
+  function?: { connection: string; code?: FunctionCode };
+  mapping?: { dead_letter: string; gives_up: boolean; age_ms: number };
+  query?: Query;
+  /** From the reply's `descriptions`, which the node derives from the job's descriptor. */
+  summary: string;
+  settings: Setting[];
+}
+export interface Connection {
+  name: string;
+  kind: string;
+  address: string;
+  user: string;
+  by_default: boolean;
+  updated_ms: number;
+  tls: "UNSET" | "VERIFY" | "NO_VERIFY";
+  warning: string;
+}
+
+export interface Kind {
+  noun: "delivery" | "function" | "mapping" | "query";
+  many: string;
+  kind: string;
+  path: string;
+  /** The IAM action that lists jobs of this kind. */
+  action: string;
+  about: string;
+  /** The options that a form shows first. The others are under "Advanced settings". */
+  basic: string[];
+}
+
+export const kinds: Kind[] = [
+  {
+    noun: "delivery",
+    many: "Deliveries",
+    kind: "DELIVERY",
+    path: "deliveries",
+    action: "firehose:ListDeliveryStreams",
+    about: "Write streams to object stores, databases and HTTP endpoints.",
+    basic: ["from", "start", "to", "connection", "every", "dead-letter"],
+  },
+  {
+    noun: "function",
+    many: "Functions",
+    kind: "FUNCTION",
+    path: "functions",
+    action: "lambda:ListFunctions",
+    about: "Code that runs on workers, or an HTTP endpoint that they call.",
+    basic: ["runtime", "handler", "http"],
+  },
+  {
+    noun: "mapping",
+    many: "Mappings",
+    kind: "MAPPING",
+    path: "mappings",
+    action: "lambda:ListEventSourceMappings",
+    about: "Invoke a function with batches of records from a stream.",
+    basic: ["from", "start", "function", "batch", "retries", "dead-letter"],
+  },
+  {
+    noun: "query",
+    many: "Queries",
+    kind: "QUERY",
+    path: "queries",
+    action: "kinesisanalytics:ListApplications",
+    about: "Continuous SQL queries, which process records as they arrive.",
+    basic: ["start", "dead-letter"],
+  },
+];
+
+export const jobHref = (k: Kind, name: string): string => `#/${k.path}/${encodeURIComponent(name)}`;
+
+export const deadLetterStream = (j: Job): string =>
+  (j.delivery ?? j.mapping ?? j.query)?.dead_letter ?? "";
+
+export async function listJobs(request: object, signal?: AbortSignal) {
+  type Reply = { jobs: Job[]; descriptions: Partial<Job>[]; next: string };
+  const { jobs, descriptions, next } = await call<Reply>("job_list", request, signal);
+  return { jobs: jobs.map((j, i): Job => ({ ...j, ...descriptions[i] })), next };
+}
+
+export async function allJobs(k: Kind, signal?: AbortSignal): Promise<Job[]> {
+  const found: Job[] = [];
+  let after = "";
+  do {
+    const page = await listJobs({ kind: k.kind, after }, signal);
+    found.push(...page.jobs);
+    after = page.next;
+  } while (after !== "");
+  return found;
+}
+
+export const fetchJob = async (k: Kind, name: string, signal?: AbortSignal): Promise<Job> =>
+  (await listJobs({ kind: k.kind, name }, signal)).jobs[0]!;
+
+/** Returns the connection of that name, or all of them if the name is empty. */
+export const listConnections = async (name: string, signal?: AbortSignal): Promise<Connection[]> =>
+  (await call<{ connections: Connection[] }>("connection_list", { name }, signal)).connections;
+
+// ---- requests that serve both as permission checks and as messages ----
+
+export const describeJob = (k: Kind, name: string): PermissionCheck => ({
+  request: "job_list",
+  message: { kind: k.kind, name },
+});
+
+export const jobChange = (k: Kind, name: string, change: string) => ({
+  request: "job_change",
+  message: { change, job: { kind: k.kind, name } },
+});
+
+export const connectionChange = (name: string, change: string) => ({
+  request: "connection_change",
+  message: { change, connection: { name } },
+});
+
+/** Planning a query and inferring its columns need the permission to run statements. */
+export const runStatement: PermissionCheck = { request: "statement" };
+
+// ---- descriptors ----
+
+export interface Option {
+  name: string;
+  /** The syntax of the value, such as "TIME"; null for a flag. */
+  value: string | null;
+  /** `summary`, followed by the accepted values and the default. */
+  help: string;
+  summary: string;
+  field: string;
+  default: string;
+  words: string[];
+  control: "text" | "flag" | "choice" | "position" | "file" | "alias" | "external";
+  refers_to: string | null;
+  required: boolean;
+  repeated: boolean;
+  /** True if the stored value is not displayed, because it may be secret. */
+  summarized: boolean;
+  create_only: boolean;
+  api_only: boolean;
+}
+export interface Destination {
+  name: string;
+  title: string;
+  /** The value of Connection.kind and Delivery.to. */
+  kind: string;
+  target: Option;
+  options: Option[];
+  address: "url" | "database" | "directory";
+  has_auth: boolean;
+}
+export interface Descriptors {
+  kinds: { name: string; options: Option[] }[];
+  destinations: Destination[];
+  connection_options: Option[];
+}
+
+let descriptors: Descriptors | undefined;
+export const loadDescriptors = async (signal: AbortSignal): Promise<Descriptors> =>
+  (descriptors ??= await call<Descriptors>("job_kinds", {}, signal));

@@ -1,0 +1,140 @@
+// Completes a continuous query so that workers can run it. The steps are those of the command line
+// (client/query/shell/compose.c), and tests/console/jobs.mjs compares the results.
+import { ApiError, call, type Session } from "../api";
+import { may } from "../may";
+import { FieldError } from "./errors";
+import type { Query, QueryInput } from "./model";
+import { describeSource, findStreams } from "./query_sources";
+
+const LEVEL_QUERIES = 9; // feature levels of the cluster
+const LEVEL_ENGINE_2 = 10;
+
+interface Target {
+  stream?: string;
+  delivery?: string;
+}
+interface Plan {
+  partitions: number;
+  targets: Target[];
+  relations: { kind: string; of: number }[];
+  statements: {
+    relation: number;
+    feeds: { relation: number }[];
+    into: number;
+    result_key?: string;
+  }[];
+}
+export interface PlannedQuery {
+  query: Query;
+  /** The output streams that do not exist. */
+  missingStreams: string[];
+  notices: string[];
+}
+
+const textError = (message: string): FieldError => new FieldError("statements", message);
+
+const noColumns = (stream: string): string =>
+  `Stream ${stream} has no records from which to infer its columns. Put a record into it, or ` +
+  `declare the columns with: sluice stream columns ${stream} 'id BIGINT, ...'`;
+
+function isRead(plan: Plan, input: number): boolean {
+  return plan.statements
+    .flatMap((s) => (s.feeds.length > 0 ? s.feeds : [s]))
+    .map(({ relation }) => plan.relations[relation])
+    .some((r) => (r?.kind === "source" || r?.kind === "latest") && r.of === input);
+}
+
+/** Returns false if the user may not describe the target, since they may still write to it. */
+async function isMissing(who: Session, t: Target): Promise<boolean> {
+  const check = t.stream
+    ? { request: "stream_describe", message: { name: t.stream } }
+    : { request: "job_list", message: { kind: "DELIVERY", name: t.delivery } };
+  if (!(await may(who, check))[0]) return false;
+  return call(check.request, check.message).then(
+    () => false,
+    (e: ApiError) => e.status === 404,
+  );
+}
+
+async function findMissingStreams(who: Session, plan: Plan, q: Query): Promise<string[]> {
+  const missing: string[] = [];
+  for (const t of plan.targets) {
+    if (q.inputs.some((input) => input.stream === t.stream))
+      throw textError(`The query cannot write to ${t.stream}, because it reads that stream.`);
+    if (!(await isMissing(who, t))) continue;
+    if (!t.stream) throw textError(`The output delivery ${t.delivery} does not exist.`);
+    missing.push(t.stream);
+  }
+  return missing;
+}
+
+function describeResults(plan: Plan): string[] {
+  if (plan.targets.length === 0)
+    return ["This query writes no results. Add a statement INSERT INTO stream SELECT …"];
+  return plan.statements
+    .filter((s) => s.result_key !== undefined)
+    .map((s) => {
+      const { stream, delivery } = plan.targets[s.into]!;
+      return `${stream ?? delivery} receives upserts and delete records, keyed by ${s.result_key}.`;
+    });
+}
+
+function chooseEngine(requested: number | "newest", level: number): number {
+  // A new cluster has a low level for a moment. If it stays low, nodes refuse any query.
+  const supported = level >= LEVEL_ENGINE_2 || (level > 0 && level < LEVEL_QUERIES);
+  if (requested === "newest") return supported ? 2 : 0;
+  if (requested !== 0 && !supported)
+    throw new FieldError("engine", `Engine ${requested} is available once all nodes are upgraded.`);
+  return requested;
+}
+
+async function requestPlan(query: Query, emptyStreams: string[]): Promise<Plan> {
+  try {
+    // An input that turns out to be unused may have the name of the error stream.
+    return await call<Plan>("query_plan", { query: { ...query, errors: "" } });
+  } catch (e) {
+    if (!(e instanceof ApiError) || e.status !== 400 || e.message.startsWith("--")) throw e;
+    const message = e.message.replace(/^(\d+):(\d+):/, "Line $1, column $2:");
+    throw textError([message, ...emptyStreams.map(noColumns)].join("\n"));
+  }
+}
+
+/**
+ * Finds the query's inputs unless it lists them, adds their columns, plans it, and sets the number
+ * of partitions. `storedInputs` keep their order, on which the query's saved state depends.
+ */
+export async function planQuery(
+  who: Session,
+  draft: Query,
+  engine: number | "newest",
+  storedInputs: QueryInput[],
+): Promise<PlannedQuery> {
+  const query = structuredClone(draft);
+  const searches = query.inputs.length === 0;
+  if (searches) {
+    const found = await findStreams(query);
+    const kept = storedInputs.map((input) => input.stream).filter((s) => found.includes(s));
+    query.inputs = [...new Set([...kept, ...found])].map((stream) => ({ stream, columns: [] }));
+  }
+  if (query.inputs.length === 0)
+    throw textError("No FROM clause names a stream that exists and that you may read.");
+  const emptyStreams: string[] = [];
+  let level = 0;
+  for (const input of query.inputs) {
+    const source = await describeSource(input.stream);
+    level = source.featureLevel;
+    if (input.columns.length > 0) continue;
+    input.columns = source.columns;
+    if (source.empty) emptyStreams.push(input.stream);
+  }
+  query.engine = chooseEngine(engine, level);
+  if (query.engine < 2)
+    for (const column of query.inputs.flatMap((input) => input.columns)) column.inferred = false;
+  const plan = await requestPlan(query, emptyStreams);
+  if (searches) query.inputs = query.inputs.filter((_, i) => isRead(plan, i));
+  const empty = query.inputs.find((input) => emptyStreams.includes(input.stream));
+  if (empty) throw textError(noColumns(empty.stream));
+  query.partitions ||= plan.partitions;
+  const missingStreams = await findMissingStreams(who, plan, query);
+  return { query, missingStreams, notices: describeResults(plan) };
+}
