@@ -165,6 +165,9 @@ await check("the stream list shows throughput and size", async () => {
     .getByText(new RegExp(`^${ABOUT_40}$`))
     .waitFor(SLOW);
   await cell(page, "sized", "Size").getByText("10 KiB").waitFor(SLOW);
+  await cell(page, "status-per-5s", "Records/s")
+    .getByText(/^0\.\d+$/)
+    .waitFor(SLOW);
   await page.fill("[name=filter]", "LATE");
   equal(await page.locator("tbody tr").count(), 1);
 });
@@ -232,7 +235,7 @@ await check("a user with few permissions sends no request that is denied", async
   await other.context().close();
 });
 
-/** Makes the page's API report 300 streams with 600 deliveries. Returns the requests it receives. */
+/** Mocks the API with 300 streams and 600 deliveries. Returns the requests that it receives. */
 async function simulateLargeAccount(other) {
   const names = (prefix, n) => Array.from({ length: n }, (_, i) => `${prefix}-${1000 + i}`);
   const streams = names("s", 300).map((name) => ({

@@ -10,12 +10,19 @@ export interface WriteRate {
   records: number;
   throttled: number;
   shards: number;
+  /** The number of shards whose load is too low to be reported. */
+  quiet: number;
 }
 
 const LOADS_PER_POLL = 12;
 const SHARDS_PER_COST = 100; // a response grows with the number of shards
 const RETENTIONS_MAX = 8;
 const USAGE_PAGES_MAX = 10;
+const HISTORY_POLL_MS = 15000;
+// A shard reports no load below a thousandth of its limit.
+const QUIET_RECORDS_PER_S = 1;
+const QUIET_BYTES_PER_S = 1049;
+const MINUTE_MS = 60000;
 const HOUR_MS = 3600000;
 
 async function requestRate(name: string, signal: AbortSignal): Promise<WriteRate> {
@@ -29,14 +36,46 @@ async function requestRate(name: string, signal: AbortSignal): Promise<WriteRate
     records: Math.max(0, sum("records_per_s") - throttled),
     throttled,
     shards: shards.length,
+    quiet: shards.filter((s) => !s.heat).length,
   };
 }
 
-/** Tracks the write rates of the streams that the user may monitor. */
+type MinuteRates = Map<string, { bytes: number; records: number }>;
+
+/** Returns the write rates of up to 250 streams in the last minute that all nodes have reported. */
+async function requestLastMinute(names: string[], signal: AbortSignal): Promise<MinuteRates> {
+  const to = (Math.floor(nodeTime() / MINUTE_MS) - 1) * MINUTE_MS;
+  const queries = names.flatMap((value) =>
+    ["IncomingBytes", "IncomingRecords"].map((metric) => ({
+      name: { name_space: "AWS/Kinesis", metric, dimensions: [{ name: "StreamName", value }] },
+      from_ms: to - MINUTE_MS,
+      to_ms: to,
+      period_s: 60,
+    })),
+  );
+  type Reply = { results: { rows: { sum: number }[] }[] };
+  const { results } = await call<Reply>("metrics", { queries }, signal);
+  const rate = (i: number): number => (results[i]?.rows.at(-1)?.sum ?? 0) / 60;
+  return new Map(names.map((name, i) => [name, { bytes: rate(2 * i), records: rate(2 * i + 1) }]));
+}
+
+/**
+ * Tracks the write rates of the streams that the user may monitor. The metric history supplies what
+ * quiet shards do not report.
+ */
 export function writeRates(session: Session): Rotation<WriteRate> {
   const rates = rotation(LOADS_PER_POLL, requestRate, (r) => 1 + r.shards / SHARDS_PER_COST);
+  let lastMinute: MinuteRates = new Map();
+  let historyAt = -Infinity;
   return {
-    get: rates.get,
+    get(name): WriteRate | null | undefined {
+      const [live, past] = [rates.get(name), lastMinute.get(name)];
+      if (!live || !past) return live;
+      const complete = (field: "bytes" | "records", limit: number): number =>
+        Math.max(live[field], Math.min(past[field], live[field] + live.quiet * limit));
+      const records = complete("records", QUIET_RECORDS_PER_S);
+      return { ...live, records, bytes: complete("bytes", QUIET_BYTES_PER_S) };
+    },
     async refresh(names, signal): Promise<void> {
       const checks = names.map((name) => ({ request: "stream_load", message: { name } }));
       const allowed = await may(session, ...checks);
@@ -44,6 +83,11 @@ export function writeRates(session: Session): Rotation<WriteRate> {
         names.filter((_, i) => allowed[i]),
         signal,
       );
+      const quiet = names.filter((name) => rates.get(name)?.quiet);
+      const due = performance.now() - historyAt >= HISTORY_POLL_MS;
+      if (quiet.length === 0 || !due || !session.may["cloudwatch:GetMetricData"]) return;
+      lastMinute = await requestLastMinute(quiet, signal);
+      historyAt = performance.now();
     },
   };
 }
