@@ -18,6 +18,10 @@ export interface Chart {
 
 const HEIGHT = 170;
 const DAY_S = 86400;
+// The distances between ticks on the time axis, in seconds.
+const timeSteps = [0.25, 0.5, 1, 2, 5, 10, 30, 60, 120, 360, 720, 1440, 2880, 10080, 20160].map(
+  (minutes) => minutes * 60,
+);
 const powers = Array.from({ length: 50 }, (_, i) => 2 ** i);
 
 export interface ChartOptions {
@@ -78,7 +82,13 @@ export function chart(
           {
             ...axis,
             size: 28,
-            space: 70,
+            space: 60,
+            incrs: timeSteps,
+            splits: (_, __, from, to, step) => {
+              const first = Math.ceil(from / step);
+              const length = Math.floor(to / step) - first + 1;
+              return Array.from({ length }, (_, i) => (first + i) * step);
+            },
             values: (_, ticks, __, ___, step) =>
               ticks.map((s) =>
                 step >= DAY_S || s % DAY_S === 0

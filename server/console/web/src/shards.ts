@@ -82,7 +82,8 @@ export function rangeBar(shards: ShardInfo[], loads: ShardLoad[], width: number)
         svg(
           "title",
           {},
-          `shard ${b.shard.shard}: ${percent(heat(by.get(b.shard.shard)))} of its limit${b.shard.leader ? `, led by node ${b.shard.leader}` : ", no leader"}`,
+          `shard ${b.shard.shard}: ${percent(heat(by.get(b.shard.shard)))} of its limit`,
+          b.shard.leader ? `, led by node ${b.shard.leader}` : ", no leader",
         ),
         svg("rect", {
           x: b.x,
@@ -186,7 +187,8 @@ export function lineage(
         svg(
           "title",
           {},
-          `shard ${s.shard}, created ${time(s.created_s * 1000)}${from}${s.open ? "" : `, closed ${time(s.ended_ms)}`}`,
+          `shard ${s.shard}, created ${time(s.created_s * 1000)}${from}`,
+          !s.open && `, closed ${time(s.ended_ms)}`,
         ),
         svg("rect", {
           x: b.x,
@@ -208,9 +210,9 @@ export const legend = (): HTMLElement =>
     {},
     "Width: share of the hash key range. Load: ",
     h("span", { style: `background: ${color(0)}` }),
-    " low, ",
+    "\u00a0low, ",
     h("span", { style: `background: ${color(0.5)}` }),
-    " 50%, ",
+    "\u00a050%, ",
     h("span", { style: `background: ${color(1)}` }),
-    " at limit.",
+    "\u00a0at limit.",
   );

@@ -70,7 +70,7 @@ function evaluateHealth(s: ClusterStatus, stuck: number): Verdict {
     };
   if (s.under_replicated > 0)
     return { kind: "warn", text: "Replication is in progress", more: copies };
-  const healthy = `${plural(s.nodes.length, "node")} up. Every shard has a leader and all its replicas.`;
+  const healthy = "Every shard has a leader and all its replicas.";
   return stuck > 0
     ? {
         kind: "warn",
@@ -341,7 +341,8 @@ export function overview(where: Where): Page {
     if (
       kind === "DRAIN" &&
       !window.confirm(
-        `Move all replicas of node ${n.id} to other nodes? You can then stop or remove it.${warning}`,
+        `Move all replicas of node ${n.id} to other nodes? ` +
+          `You can then stop or remove it.${warning}`,
       )
     )
       return;

@@ -137,7 +137,7 @@ function byName(): HTMLElement {
   );
 }
 
-/** Lists the streams page by page. Rates and sizes are requested only for the page that is shown. */
+/** Lists the streams page by page. Rates and sizes are requested only for the current page. */
 function streamList(session: Session): Page & { filter: HTMLElement } {
   const errorView = errorBanner();
   const body = h("section.card", {}, h("p.empty", {}, "Loading…"));
@@ -169,7 +169,8 @@ function streamList(session: Session): Page & { filter: HTMLElement } {
     const count = matching().length;
     if (first >= count) first = 0;
     const empty = all.length === 0 ? "No streams yet." : "No stream matches the filter.";
-    const note = "Size is the uncompressed data written within the retention period, per replica.";
+    const note =
+      "Size is the uncompressed data written within the retention period, before replication.";
     update(
       body,
       table(columns(rates.get, sizes), shown(), empty),

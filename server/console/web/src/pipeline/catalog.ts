@@ -110,7 +110,7 @@ async function listAll(session: Session, send: Send): Promise<Catalog> {
   return catalog;
 }
 
-/** Returns a function that returns the current catalog, usually at the cost of one small request. */
+/** Returns a function that returns the current catalog, usually with one small request. */
 export function catalogLoader(session: Session): (signal: AbortSignal) => Promise<Catalog> {
   let last: { catalog: Catalog; version: number; at: number; requests: number } | null = null;
   const kind = listableKinds(session)[0]?.toUpperCase();

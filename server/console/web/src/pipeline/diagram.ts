@@ -49,8 +49,8 @@ function drawVertex(v: Vertex, health: Health, at: Point, width: number, dim: bo
   const inner = width - 2 * PADDING;
   const text = (style: string, y: number, value: string, font = "11px"): Child =>
     svg("text", { class: style, x: PADDING, y }, fit(value, inner, font));
-  // Errors take the place of the lag in records, which the tooltip still has.
-  const lag = health.lag && `lag ${health.lag.split(", ")[0]}`;
+  // The lag in records does not fit, so only the tooltip has it.
+  const lag = health.lag === "none" ? "no lag" : health.lag && `lag ${health.lag.split(", ")[0]}`;
   const last = health.errors
     ? svg(
         "text",

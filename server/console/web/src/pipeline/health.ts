@@ -42,8 +42,10 @@ const jobStates: Record<string, [string, Level]> = {
   STUCK: ["stuck", "bad"],
 };
 
-const perSecond = (rate: number | null, unit: string): string =>
-  `${rate === null ? "–" : number(rate < 10 ? Math.round(rate * 10) / 10 : Math.round(rate))} ${unit}/s`;
+function perSecond(rate: number | null, unit: string): string {
+  if (rate === null) return `– ${unit}/s`;
+  return `${number(rate < 10 ? Math.round(rate * 10) / 10 : Math.round(rate))} ${unit}/s`;
+}
 
 function describeLag(sample: Pick<Sample, "lagRecords" | "lagMs"> | undefined): string {
   if (sample === undefined || sample.lagRecords === null) return "unknown";
