@@ -28,15 +28,15 @@ for (const [verb, ...shards] of [
   sluice(["shard", verb, "web-logs", ...shards]);
 }
 sluice(["put", "web-logs"], '{"ts": "2020-01-01T00:00:00Z", "status": 200}\n'.repeat(3));
-await page.waitForTimeout(110000);
+await page.waitForTimeout(95000);
 
-await capture("pipeline", "#/pipeline", "status_counts", 600);
-await capture("charts", "#/deliveries/archive", "Lag in time", 620);
-await capture("stream", "#/streams/web-logs", "alerting", 1000);
+await capture("pipeline", "#/pipeline", "records flowing", 560);
+await capture("charts", "#/deliveries/archive", "Lag in time", 700);
+await capture("stream", "#/streams/web-logs", "alerting", 960);
 await capture("records", "#/streams/web-logs?tab=records", "newest first", 700, () =>
   page.locator("table.records button").nth(2).click(),
 );
-await capture("cluster", "#/", "Record errors", 1130, () =>
+await capture("cluster", "#/", "Record errors", 1100, () =>
   page.selectOption("[name=span]", "0.25"),
 );
 await finish();
