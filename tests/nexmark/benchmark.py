@@ -23,7 +23,7 @@ from flink import Flink
 
 RATE = 2500  # events per second of event time, at 1 times the keys
 SHARDS = 2  # also Flink's parallelism and the query's partitions
-BUSY_SHARE = 0.1  # of a core; below it, a system may have finished
+BUSY_SHARE = 0.4  # of a core; below it, a system may have finished. An idle Flink uses up to 0.2
 SETTLE_S = 2.5  # longer than Flink's mini-batch latency
 MIB = 1 << 20
 
