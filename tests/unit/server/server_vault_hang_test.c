@@ -41,7 +41,7 @@ static void changed(void *arg)
         w->said++;
         __atomic_store_n(&w->token->hangs, true, __ATOMIC_RELEASE);
     } else if (w->said == 1 && s.trouble[0] != '\0') {
-        assert_string_equal(s.trouble, "the hanging token does not answer");
+        assert_string_equal(s.trouble, "the hanging token is not responding");
         w->said += s.open;
     }
     if (w->said == 2 && !s.open) {
