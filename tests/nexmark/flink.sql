@@ -43,11 +43,11 @@ JOIN (
     GROUP BY seller, window_start, window_end
 ) a ON a.seller = p.id AND a.window_start = p.window_start AND a.window_end = p.window_end;
 
--- q11:
-SELECT bidder, count(*) AS bids, SESSION_START(ts, INTERVAL '10' SECOND) AS since,
-    SESSION_END(ts, INTERVAL '10' SECOND) AS till
+-- q11: Flink also merges sessions that only touch, so its gap is one millisecond shorter
+SELECT bidder, count(*) AS bids, SESSION_START(ts, INTERVAL '9.999' SECOND) AS since,
+    SESSION_END(ts, INTERVAL '9.999' SECOND) AS till
 FROM bid
-GROUP BY bidder, SESSION(ts, INTERVAL '10' SECOND);
+GROUP BY bidder, SESSION(ts, INTERVAL '9.999' SECOND);
 
 -- q12:
 SELECT bidder, count(*) AS bids, window_start, window_end
