@@ -68,14 +68,27 @@ void consumer_checkpoint_saved(struct lease *l, const struct lease_checkpoint *p
     l->shard.note_len = l->saved.note_len;
 }
 
-void consumer_add_counts(struct sluice_consumer_shard *s, const Sluice__JobState *counts)
+static struct lease_counters *get_counters(struct lease *l)
 {
-    struct lease *l = container_of(s, struct lease, shard);
     if (l->counters == NULL) {
         l->counters = xmalloc(sizeof *l->counters);
         *l->counters = (struct lease_counters){SLUICE__JOB_COUNTS__INIT, SLUICE__JOB_COUNTS__INIT};
     }
-#define X(counter) l->counters->staged.counter += counts->counter;
+    return l->counters;
+}
+
+void consumer_resume_counts(struct lease *l, const Sluice__JobCounts *reported)
+{
+    struct lease_counters *counters = get_counters(l);
+#define X(counter) counters->done.counter = reported->counter;
+    JOB_RECORD_COUNTERS(X)
+#undef X
+}
+
+void consumer_add_counts(struct sluice_consumer_shard *s, const Sluice__JobState *counts)
+{
+    struct lease_counters *counters = get_counters(container_of(s, struct lease, shard));
+#define X(counter) counters->staged.counter += counts->counter;
     JOB_RECORD_COUNTERS(X)
 #undef X
 }

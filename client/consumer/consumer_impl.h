@@ -290,6 +290,9 @@ bool consumer_checkpoint_pending(const struct lease *l);
 void consumer_checkpoint_lost(struct lease *l);
 /* drops the checkpoint waiters without calling them */
 void consumer_checkpoint_close(struct lease *l);
+/* Continues a lease's cumulative counts. A release is not durable, so a new leader may return a
+ * released lease to this consumer with the same counter. */
+void consumer_resume_counts(struct lease *l, const Sluice__JobCounts *reported);
 /* records that the cluster has stored p */
 void consumer_checkpoint_saved(struct lease *l, const struct lease_checkpoint *p);
 /* stores a copy of the note */

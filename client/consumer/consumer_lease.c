@@ -60,6 +60,9 @@ struct lease *consumer_lease_add(struct sluice_consumer *c, const Sluice__Lease 
     l->counter = m->counter;
     l->stream = stream_get(c->client, m->id->stream);
     l->had_checkpoint = m->started;
+    if (m->holder_counts != NULL) {
+        consumer_resume_counts(l, m->holder_counts);
+    }
     if (m->started && m->checkpoint != NULL) {
         l->started = true;
         l->next.offset = m->checkpoint->offset;

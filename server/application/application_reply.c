@@ -16,6 +16,7 @@ struct lease_message {
     Sluice__LeaseId id;
     Sluice__Checkpoint checkpoint;
     Sluice__Position start;
+    Sluice__JobCounts holder_counts;
     uint32_t parents[PARENTS_MAX];
     char waiting[80];
 };
@@ -104,6 +105,8 @@ void application_reply_sync(struct application *a, const struct application_batc
             struct lease_message *message = list_add(&list, t, l);
             if (l->listed_in_sync != q->worker->sync_count) {
                 message->checkpoint.note = (ProtobufCBinaryData){l->note_len, l->note};
+                message->lease.holder_counts =
+                    lease_counts_encode(&l->holder_counts, &message->holder_counts);
             }
         }
     }

@@ -1,4 +1,5 @@
 /* Tests checkpoint notes and idle callbacks (see also client_consumer_test.c). */
+#include "client/consumer/consumer_host.h"
 #include "tests/unit/client/client_consumer_fixture.h"
 
 static unsigned saves_done;
@@ -216,6 +217,36 @@ static void test_a_program_hears_that_nothing_comes(void **state)
     scene_close(g);
 }
 
+static int count_records(struct worker *w, struct sluice_consumer_shard *s,
+                         const struct sluice_consumer_records *r)
+{
+    Sluice__JobState counts = SLUICE__JOB_STATE__INIT;
+    counts.records_in = r->n;
+    consumer_add_counts(s, &counts);
+    w->next[s->shard] += r->n;
+    return 0;
+}
+
+static bool is_saved_to_end(struct scene *g)
+{
+    return g->app.leases[0].offset == g->fake->shards[0].end;
+}
+
+/* A new leader can return a released lease to its former holder. The cluster ignores counts that
+ * are lower than those it already has from that holder. */
+static void test_counts_continue_when_a_lease_returns(void **state)
+{
+    (void)state;
+    struct scene *g = scene_open(1, false);
+    fake_fill(g->fake, 0, 1, 100);
+    g->app.leases[0].records_in = 500;
+    g->workers[0].process = count_records;
+    start_worker(g, 0, (struct sluice_consumer_options){.checkpoint_ms = 10});
+    await(g, is_saved_to_end);
+    assert_int_equal(g->app.leases[0].records_in, 600);
+    scene_close(g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -225,6 +256,7 @@ int main(void)
         cmocka_unit_test(test_a_shard_is_lost_while_checkpoints_fail),
         cmocka_unit_test(test_a_stalled_callback_is_reported),
         cmocka_unit_test(test_a_program_hears_that_nothing_comes),
+        cmocka_unit_test(test_counts_continue_when_a_lease_returns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,6 +17,7 @@ struct fake_lease {
     bool ended;
     const char *only; /* name prefix of the workers that may take the lease; NULL for any worker */
     unsigned checkpoints;
+    uint64_t records_in; /* the cumulative count that the holder has reported */
     uint8_t note[4096];
     size_t note_len;
 };
@@ -65,6 +66,7 @@ static inline void fake_sync(struct fake_application *a, struct fake_conn *c, co
     Sluice__Lease leases[FAKE_SHARDS], *list[FAKE_SHARDS];
     Sluice__LeaseId ids[FAKE_SHARDS];
     Sluice__Checkpoint checkpoints[FAKE_SHARDS];
+    Sluice__JobCounts counts[FAKE_SHARDS];
     Sluice__Position start = SLUICE__POSITION__INIT;
     start.kind = m->start->kind;
     for (uint32_t i = 0; i < FAKE_SHARDS; i++) {
@@ -104,6 +106,9 @@ static inline void fake_sync(struct fake_application *a, struct fake_conn *c, co
         start.kind = s->has_parent ? SLUICE__POSITION__KIND__TRIM_HORIZON : m->start->kind;
         o->start = &start;
         o->wanted = l->wanted;
+        sluice__job_counts__init(&counts[i]);
+        counts[i].records_in = l->records_in;
+        o->holder_counts = l->records_in > 0 ? &counts[i] : NULL;
         list[r.n_leases++] = o;
     }
     r.run = a->run;
@@ -147,6 +152,7 @@ static inline void fake_save(struct fake_application *a, struct fake_conn *c, co
             for (size_t k = 0; k < l->note_len; k++) {
                 l->note[k] = o->checkpoint->note.data[k];
             }
+            l->records_in = o->counts != NULL ? o->counts->records_in : l->records_in;
             l->checkpoints++;
         }
     }

@@ -38,6 +38,7 @@ struct application_run {
     uint64_t read[SHARDS];
     bool done[SHARDS];
     unsigned grants, refused;
+    unsigned returned_counts; /* leases that came with the counts that their holder had reported */
     bool mute; /* workers send no checkpoints */
 };
 
@@ -130,6 +131,7 @@ static void send_checkpoints(struct application_run *p, unsigned at)
     Sluice__ApplicationCheckpoint__One ones[SHARDS], *list[SHARDS];
     Sluice__LeaseId ids[SHARDS];
     Sluice__Checkpoint points[SHARDS];
+    Sluice__JobCounts counts[SHARDS];
     char name[16];
     snprintf(name, sizeof name, "w%u", at);
     m.stream_id = (ProtobufCBinaryData){16, p->w->stream_id};
@@ -149,6 +151,9 @@ static void send_checkpoints(struct application_run *p, unsigned at)
             ones[n].id = &ids[n];
             ones[n].counter = h->counter;
             ones[n].checkpoint = &points[n];
+            sluice__job_counts__init(&counts[n]);
+            counts[n].records_in = h->offset;
+            ones[n].counts = &counts[n];
             list[n] = &ones[n];
             p->done[i] |= h->ended; /* set now, because the reply may be lost */
             k->in_flight[n] = (struct sent_checkpoint){
@@ -186,6 +191,10 @@ static void accept_lease(struct application_run *p, unsigned at, const Sluice__L
         for (unsigned i = 0; m != NULL && i < m->n_parents; i++) {
             CHECK(p->done[m->parents[i]]);
         }
+    }
+    if (l->holder_counts != NULL) {
+        CHECK(l->checkpoint != NULL && l->holder_counts->records_in == l->checkpoint->offset);
+        p->returned_counts++;
     }
     h->until = until;
     for (unsigned i = 0; i < p->n_workers && until > now_ms(p->w);
@@ -542,6 +551,14 @@ STORY(the_lag_is_known_also_while_nobody_reads)
     CHECK(millis >= 25000);
 }
 
+/* These workers list only released leases, as if they had forgotten the others. */
+STORY(an_unlisted_lease_comes_with_its_counts)
+{
+    struct application_run *p = start_application(w, 1);
+    run_workers(p, 5000);
+    CHECK(p->returned_counts > 0);
+}
+
 STORY(a_reset_restarts_all_shards)
 {
     struct application_run *p = start_application(w, 2);
@@ -644,6 +661,7 @@ int main(void)
         cmocka_unit_test(shards_that_split_go_on_with_their_children),
         cmocka_unit_test(a_leader_that_was_replaced_renews_no_lease),
         cmocka_unit_test(the_lag_is_known_also_while_nobody_reads),
+        cmocka_unit_test(an_unlisted_lease_comes_with_its_counts),
         cmocka_unit_test(a_reset_restarts_all_shards),
         cmocka_unit_test(a_storm_never_makes_two_holders),
     };
