@@ -39,7 +39,7 @@ struct application_run {
     bool done[SHARDS];
     unsigned grants, refused;
     unsigned returned_counts; /* leases that came with the counts that their holder had reported */
-    bool mute; /* workers send no checkpoints */
+    bool mute;                /* workers send no checkpoints */
 };
 
 static uint64_t random_below(struct application_run *p, uint64_t n)
