@@ -90,10 +90,10 @@ static void test_errors(void **state)
         const char *path, *code, *words;
         uint64_t retry_after_ms;
     } cases[] = {
-        {"/busy", "HttpEndpoint.DestinationException", "answers 503: not now", 3000},
+        {"/busy", "HttpEndpoint.DestinationException", "status 503: not now", 3000},
         {"/wrong", "HttpEndpoint.InvalidResponseFromDestination", "without the requestId", 0},
         {"/moved", "HttpEndpoint.DestinationException", "redirect", 0},
-        {"/key?a=b", "HttpEndpoint.DestinationException", "answers 401: not now", 0},
+        {"/key?a=b", "HttpEndpoint.DestinationException", "status 401: not now", 0},
     };
     struct test_batch *m = test_batch_open();
     test_batch_add(m, "one");
