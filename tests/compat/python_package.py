@@ -43,7 +43,7 @@ def calls(client):
             "a stream that exists",
             lambda: client.create_stream("orders", 3),
             "EXISTS",
-            "stream 'orders' exists already",
+            "stream 'orders' already exists",
         ),
         (
             "a stream that does not",
