@@ -14,15 +14,14 @@ await() { for _ in $(seq 600); do "$@" && return; sleep 0.1; done; false; }
 has_lines() { [ "$(sluice get "$1" | wc -l)" = "$2" ]; }
 
 sluiced 2>node.log &
-node=$!
 await sluice stream create logs
-grep -q '/my programs/.*/libcrypto.so.3' "/proc/$node/maps"
+ldd sluice-*/bin/sluiced | grep '/my programs/.*/libcrypto.so.3'
 grep -aqE 'OpenSSL (3\.([5-9]|[1-9][0-9])|[4-9])\.' sluice-*/lib/sluice/libcrypto.so.3
 
 seq 100 | sed 's/.*/{"n":&}/' >input.json
 sluice-agent --stream logs "$PWD/input.json" 2>agent.log &
 await has_lines logs 100
-sluice sql --format csv 'SELECT sum(n) AS total FROM logs' | grep -x 5050
+sluice sql --format csv 'SELECT sum(n) AS total FROM logs' | tr -d '\r' | grep -x 5050
 
 mkdir files
 sluice-worker --file-directory "$PWD/files" --functions off 2>worker.log &
