@@ -12,8 +12,8 @@ static const char *const default_messages[TROUBLES] = {
     [TROUBLE_TLS] = NULL,
     [TROUBLE_WANTS_TLS] =
         "the node closed the connection immediately: it may require TLS (ca, SLUICE_CA)",
-    [TROUBLE_NO_NODE] = "the server is not a Sluice node: check that this is the port of the "
-                        "node's 'listen' setting",
+    [TROUBLE_NO_NODE] = ("the server is not a Sluice node: check that this is the port of the "
+                         "node's 'listen' setting"),
     [TROUBLE_NO_HELLO] = ("the server accepted the connection but did not reply to the handshake: "
                           "check that this is the port of the node's 'listen' setting"),
     [TROUBLE_MALFORMED] = "the node sent a malformed message",
