@@ -11,7 +11,7 @@ import random
 import threading
 import time
 import urllib.parse
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from .cluster import CLIENT
 
@@ -35,32 +35,11 @@ class Object:
     at: int
     writes: int = 1
     changed: bool = False
-    parts: tuple[bytes, ...] = ()  # the separate records of a request to the HTTP endpoint
 
 
 def failed_records(content: bytes) -> bytes:
     """Returns the concatenated records of an object that lists failed records as JSON lines."""
     return b''.join(base64.b64decode(json.loads(line)['rawData']) for line in content.splitlines())
-
-
-def remove_regrouped(objects: list[Object], sent_alone: set[bytes]) -> list[Object]:
-    """Removes from each request the records that the delivery's last attempt has stored again.
-
-    A last attempt resends a failed request in smaller ones, starting with its first record alone.
-    Those have new ids, so they repeat the records of a request whose response was lost. All other
-    repeats under a new id remain, and are anomalies.
-    """
-
-    def is_regrouped(o: Object) -> bool:
-        return len(o.parts) > 1 and o.parts[0] in sent_alone
-
-    result = [o for o in objects if not is_regrouped(o)]
-    stored = {part for o in result for part in o.parts}
-    for o in filter(is_regrouped, objects):
-        if records := b''.join(part for part in o.parts if part not in stored):
-            result.append(replace(o, records=records))
-        stored.update(o.parts)
-    return result
 
 
 class Store:
@@ -71,7 +50,6 @@ class Store:
         # Starting in 'cut' gives every run at least one retry.
         self._mode, self._until, self._faults_stopped = 'cut', 0.0, False
         self._objects: dict[tuple[str, str], Object] = {}
-        self.sent_alone: set[bytes] = set()  # records that had a request of their own
         self._server = http.server.ThreadingHTTPServer(
             (CLIENT, 0), type('Bound', (Handler,), {'store': self})
         )
@@ -94,11 +72,9 @@ class Store:
                 self._until = now + self._rng.uniform(*MODE_S)
             return self._mode, self._rng.uniform(*SLOW_S) if self._mode == 'slow' else 0
 
-    def put_object(
-        self, bucket: str, name: str, records: bytes, parts: tuple[bytes, ...] = ()
-    ) -> None:
+    def put_object(self, bucket: str, name: str, records: bytes) -> None:
         with self._lock:
-            new = Object(bucket, name, records, time.monotonic_ns(), parts=parts)
+            new = Object(bucket, name, records, time.monotonic_ns())
             old = self._objects.get((bucket, name))
             if old:
                 new.writes, new.changed = old.writes + 1, old.changed or old.records != records
@@ -106,7 +82,7 @@ class Store:
 
     def objects(self) -> list[Object]:
         with self._lock:
-            return remove_regrouped(list(self._objects.values()), self.sent_alone)
+            return list(self._objects.values())
 
     def close(self) -> None:
         self._server.shutdown()
@@ -122,10 +98,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def _serve(self) -> None:
         mode, seconds = self.store.mode()
         body = self.rfile.read(int(self.headers['Content-Length']))
+        response = b'{"message": "not now"}'
         time.sleep(seconds)
-        stores = mode not in ('busy', 'deaf')
-        accepted = self._handle_body(body, stores)
-        response = accepted if stores else b'{"message": "not now"}'
+        if mode not in ('busy', 'deaf'):
+            response = self._store_body(body)
         if mode in ('cut', 'deaf'):
             self.close_connection = True
             return
@@ -134,21 +110,19 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(response)
 
-    def _handle_body(self, body: bytes, stores: bool) -> bytes:
+    def _store_body(self, body: bytes) -> bytes:
         bucket, _, key = urllib.parse.unquote(self.path).lstrip('/').partition('/')
         if key.endswith('.gz') or self.headers['Content-Encoding'] == 'gzip':
             body = gzip.decompress(body)
         if self.command == 'PUT':
-            if stores:
-                records = failed_records(body) if 'failed/' in key else body
-                self.store.put_object(bucket, key, records)
+            self.store.put_object(bucket, key, failed_records(body) if 'failed/' in key else body)
             return b''
         request = json.loads(body)
-        parts = tuple(base64.b64decode(record['data']) for record in request['records'])
-        if len(parts) == 1:
-            self.store.sent_alone.add(parts[0])
-        if stores:
-            self.store.put_object(bucket, request['requestId'], b''.join(parts), parts)
+        self.store.put_object(
+            bucket,
+            request['requestId'],
+            b''.join(base64.b64decode(record['data']) for record in request['records']),
+        )
         return json.dumps(
             {'requestId': request['requestId'], 'timestamp': request['timestamp']}
         ).encode()
