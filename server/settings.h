@@ -22,6 +22,9 @@ enum server_rule {
     SERVER_RULE_NUMBERS = 128 /* F33: a child's numbers lie above its parents' */
 };
 
+struct env;
+struct object_store;
+
 enum { SETTING_MAX = 1024 }; /* bytes of a text, its end included */
 
 struct settings {
@@ -39,6 +42,10 @@ struct settings {
     struct seal_watch *test_seal_watch;                                    /* tests only: server/keys/seal.h */
     uint64_t test_balance_ms;                                              /* tests only: rounds of the balance, and how long nodes must be up before it; 0: as in reconciler_balance.c */
     uint64_t test_scrub_rest_ms;                                           /* tests only: between two rounds of the scrubber; 0: a day */
+    /* tests only: opens the simulator's object store instead of the one that the URL names */
+    struct object_store *(*test_store_open)(struct env *env, void *arg);
+    void *test_store_arg;
+    uint32_t test_page_refs; /* tests only: references in a page of a manifest; 0: the default */
     uint32_t snapshot_bytes, trailing_bytes;                               /* 0: defaults */
 };
 

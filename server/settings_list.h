@@ -146,6 +146,15 @@
     X(SIZE, fetch_memory, "fetch-memory", 134217728, 1048576, 1099511627776, NODE, \
       "Memory limit for fetch responses that readers have not received yet. At the limit, " \
       "further fetches wait.") \
+    X(TEXT, store_directory, "store-directory", "", 0, 0, NODE, \
+      "Directory under which the cluster's object store may lie if its URL starts with " \
+      "file://. All nodes must see the same files there.") \
+    X(SIZE, store_rate, "store-rate", 268435456, 0, 1099511627776, NODE, \
+      "Maximum bytes per second that the node uploads to the object store. 0 means unlimited.") \
+    X(SIZE, store_cache, "store-cache", 268435456, 1048576, 1099511627776, NODE, \
+      "Memory limit for records that the node has read from the object store.") \
+    X(SIZE, store_extent, "store-extent", 16777216, 4096, 67108864, NODE, \
+      "Target size of the objects in which records are uploaded to the object store.") \
     X(SIZE, memory, "memory", 1073741824, 67108864, 1099511627776, NODE, \
       "Memory limit for Raft logs, buffers and requests. At the limit, the node applies " \
       "backpressure to clients.") \

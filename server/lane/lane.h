@@ -30,6 +30,8 @@ struct keyring;
 struct access;
 struct settings;
 struct work_queue;
+struct lane_store;
+struct lane_tier;
 
 enum {
     LANE_TICK_MS = 100,
@@ -82,6 +84,8 @@ struct lane {
     struct meters meters;           /* for the history of metrics */
     struct kinesis *kinesis;        /* while its port is served; NULL: none */
     struct work_queue *work;        /* lane 0: what waits for workers (server/work/work.h). NULL: nothing ever did */
+    struct lane_store *store;       /* server/store/lane_store.h; NULL: the cluster has none */
+    struct lane_tier *tier;         /* uploads and cached objects (server/shard/tier.h), or NULL */
     unsigned job_gathers;           /* lane 0: status requests in flight (job_gather.h) */
     /* work */
     struct env_timer tick;

@@ -63,6 +63,34 @@
       "nodes' clocks.") \
     X(closed_total, "shards_closed_total", "counter", \
       "Shards led by this node that were closed by a split or merge.") \
+    X(store_uploads_total, "store_uploads_total", "counter", \
+      "Objects uploaded to the object store and read back intact.") \
+    X(store_uploaded_bytes_total, "store_uploaded_bytes_total", "counter", \
+      "Bytes of the objects uploaded to the object store.") \
+    X(store_upload_failures_total, "store_upload_failures_total", "counter", \
+      "Uploads that failed or were not read back intact. They are repeated.") \
+    X(store_backlog_bytes, "store_backlog_bytes", "gauge", \
+      "Estimated bytes of records that shards led by this node have not uploaded yet.") \
+    X(store_shards_behind, "store_shards_behind", "gauge", \
+      "Shards led by this node with records that are more than two hours old and not uploaded.") \
+    X(store_released_bytes, "store_released_bytes", "gauge", \
+      "Approximate bytes of records of shards led by this node that only the object store has.") \
+    X(store_releases_total, "store_releases_total", "counter", \
+      "Number of times that a replica deleted its local copy of uploaded records.") \
+    X(store_reads_total, "store_reads_total", "counter", \
+      "Requests for records or their index sent to the object store.") \
+    X(store_read_bytes_total, "store_read_bytes_total", "counter", \
+      "Bytes of records and their index read from the object store.") \
+    X(store_read_failures_total, "store_read_failures_total", "counter", \
+      "Reads that failed because the object store was unavailable.") \
+    X(store_damaged_total, "store_damaged_total", "counter", \
+      "Reads that found an object missing or damaged in the object store.") \
+    X(store_repairs_total, "store_repairs_total", "counter", \
+      "Number of times that a shard uploaded records again because the store had lost them.") \
+    X(store_deleted_total, "store_deleted_total", "counter", \
+      "Objects deleted from the object store because their records expired or were deleted.") \
+    X(store_cache_bytes, "store_cache_bytes", "gauge", \
+      "Memory used by data read from the object store.") \
     X(memory_bytes, "memory_bytes", "gauge", "Memory in use that counts toward the memory setting.")
 /* clang-format on */
 

@@ -1,0 +1,104 @@
+/* object_store.h: an object store as an event loop uses it: put, ranged get, list and delete.
+ *
+ * A store belongs to one loop. Its functions are called there, and `done` runs there, never within
+ * the call that submitted the request. A backend does its blocking work on threads of its own, so
+ * a store that hangs delays nothing else. Every request ends within OBJECT_TIMEOUT_MS of its start
+ * and is not retried. Requests are independent and may complete in any order.
+ *
+ * The backends are server/store/store_s3.c and store_directory.c, and the simulator's. Names are
+ * relative to the store's prefix, and consist of lower-case letters, digits, '.', '-' and '/'. */
+#ifndef SLUICE_OBJECT_STORE_H
+#define SLUICE_OBJECT_STORE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "proto/util/err.h"
+
+enum {
+    OBJECT_NAME_MAX = 160, /* including the NUL */
+    OBJECT_LIST_MAX = 1000,
+    OBJECT_BYTES_MAX = 256 << 20,
+    OBJECT_TIMEOUT_MS = 60000
+};
+
+/* The first object of every store. A directory store fails all other requests with -EIO while this
+ * object is absent, so that an unmounted directory is not mistaken for an empty store. */
+#define OBJECT_STORE_MARKER "sluice-store"
+
+enum object_op {
+    /* Stores `data` durably under `name`. An existing object is kept, with -EEXIST. */
+    OBJECT_PUT,
+    /* Reads up to `len` bytes from `offset` into a new `data`, and sets `len` to their number,
+     * which is smaller only at or beyond the object's end. -ENOENT if there is no such object. A
+     * directory store bypasses the page cache. */
+    OBJECT_GET,
+    /* Returns in `entries`, in byte order, the first `len` (at most OBJECT_LIST_MAX) objects whose
+     * names start with `name` and are above `after`. It returns fewer only if there are no more.
+     * Names of OBJECT_NAME_MAX bytes or more are left out. */
+    OBJECT_LIST,
+    /* Deletes the objects in `entries` (at most OBJECT_LIST_MAX). A missing one is no error. */
+    OBJECT_DELETE
+};
+
+struct object_entry {
+    char name[OBJECT_NAME_MAX];
+    uint64_t bytes;
+};
+
+struct object_store;
+struct object_request;
+/* The callback owns the request, and frees it. */
+typedef void (*object_done_cb)(struct object_request *r);
+
+struct object_request {
+    enum object_op op;
+    char name[OBJECT_NAME_MAX], after[OBJECT_NAME_MAX];
+    uint64_t offset;
+    size_t len;
+    uint8_t *data; /* freed with the request; set it to NULL to take it over */
+    struct object_entry *entries; /* the same */
+    size_t n_entries;
+    /* 0, -EEXIST or -ENOENT as above, -EACCES if the store refuses the credentials, or -EIO. After
+     * -EIO the outcome of a put or deletion is unknown, and it may still take effect later. */
+    int status;
+    char error[ERR_MAX]; /* the reason for a status other than 0; it contains no secret */
+    void *user;
+    /* The rest is private to the store. */
+    object_done_cb done;
+    struct object_store *store;
+    atomic_bool cancelled;
+    void *backend;
+};
+
+/* Returns a request that is zeroed except for the operation and the name. */
+struct object_request *object_request_new(enum object_op op, const char *name);
+/* Frees a request that is not in flight. Accepts NULL. */
+void object_request_free(struct object_request *r);
+
+/* The store owns the request until it calls `done`. */
+void object_store_submit(struct object_store *store, struct object_request *r, object_done_cb done,
+                         void *user);
+/* Abandons a request in flight without waiting: `done` is not called, and the store frees the
+ * request. A put or deletion may still take effect. Accepts NULL. */
+void object_request_cancel(struct object_request *r);
+/* Releases the store without waiting. Requests in flight still complete, and can be cancelled. Once
+ * all have done either, the store never touches the loop again. Accepts NULL. */
+void object_store_close(struct object_store *store);
+
+/* ---- backends ---- */
+
+struct object_store_ops {
+    void (*submit)(struct object_store *store, struct object_request *r);
+    void (*cancel)(struct object_store *store, struct object_request *r);
+    void (*close)(struct object_store *store);
+};
+
+/* The first member of a backend's own struct. */
+struct object_store {
+    const struct object_store_ops *ops;
+};
+
+#endif
