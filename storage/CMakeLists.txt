@@ -1,9 +1,9 @@
 # The door to the operating system is a library of its own, which clients use too.
 file(GLOB ENV_UV_SOURCES CONFIGURE_DEPENDS env_uv*.c)
 file(GLOB ENV_TLS_SOURCES CONFIGURE_DEPENDS env_tls*.c)
-file(GLOB ENV_SIM_SOURCES CONFIGURE_DEPENDS env_sim*.c)
+file(GLOB ENV_SIM_SOURCES CONFIGURE_DEPENDS env_sim*.c object_store_sim.c)
 file(GLOB STORAGE_SOURCES CONFIGURE_DEPENDS *.c)
-list(FILTER STORAGE_SOURCES EXCLUDE REGEX "/env_(uv|sim|tls)[^/]*\\.c$")
+list(FILTER STORAGE_SOURCES EXCLUDE REGEX "/(env_(uv|sim|tls)[^/]*|object_store_sim)\\.c$")
 
 add_library(sluice_env_uv STATIC ${ENV_UV_SOURCES})
 target_link_libraries(sluice_env_uv PUBLIC sluice_proto PRIVATE PkgConfig::UV PkgConfig::CRYPTO Threads::Threads)
@@ -11,7 +11,7 @@ target_link_libraries(sluice_env_uv PUBLIC sluice_proto PRIVATE PkgConfig::UV Pk
 add_library(sluice_env_tls STATIC ${ENV_TLS_SOURCES})
 target_link_libraries(sluice_env_tls PUBLIC sluice_proto PRIVATE PkgConfig::SSL PkgConfig::CRYPTO)
 add_library(sluice_env_sim STATIC ${ENV_SIM_SOURCES})
-target_link_libraries(sluice_env_sim PUBLIC sluice_proto)
+target_link_libraries(sluice_env_sim PUBLIC sluice_proto PRIVATE sluice_storage)
 if(STORAGE_SOURCES)
     add_library(sluice_storage STATIC ${STORAGE_SOURCES})
     target_link_libraries(sluice_storage PUBLIC sluice_proto)

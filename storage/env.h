@@ -272,6 +272,7 @@ struct env_ops {
     uint64_t (*boot_ns)(struct env *); /* NULL: as clock_ns */
     uint64_t (*rested_ns)(struct env *); /* NULL: it always rests */
     void (*file_uncache)(struct env *, struct env_file *, uint64_t pos, uint64_t len); /* NULL: there is no page cache */
+    uint64_t (*disk_size)(struct env *, const char *path); /* NULL: unknown */
 };
 
 /* Who watches the places of env_points.h. `passed` runs at each passage, on whatever thread that is. */
@@ -383,6 +384,11 @@ static inline int env_lock(struct env *e, const char *path, struct env_file **ou
 static inline void env_usage(struct env *e, struct env_usage *out) { e->ops->usage(e, out); }
 /* Bytes that may be written yet; 0 too if no more files can be made. */
 static inline int env_disk_free(struct env *e, const char *path, uint64_t *bytes) { return e->ops->disk_free(e, path, bytes); }
+/* Returns the used plus the free bytes of the file system, or 0 if they are unknown. */
+static inline uint64_t env_disk_size(struct env *e, const char *path)
+{
+    return e->ops->disk_size != NULL ? e->ops->disk_size(e, path) : 0;
+}
 
 static inline void env_io_submit(struct env *e, enum env_queue q, struct env_io *io, env_io_cb cb) { io->cb = cb; e->ops->io_submit(e, q, io); }
 static inline void env_job_submit(struct env *e, enum env_queue q, struct env_job *j, env_job_work work, env_job_cb cb)

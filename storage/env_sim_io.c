@@ -261,6 +261,13 @@ uint64_t sim_store_room(const struct sim_store *d)
     return capacity > d->used ? capacity - d->used : 0;
 }
 
+uint64_t sim_disk_capacity(struct env *e, const char *path)
+{
+    (void)path;
+    const struct sim_store *d = store_of(sim_loop_of(e));
+    return d->opt.capacity != 0 ? d->opt.capacity : (uint64_t)1 << 40;
+}
+
 int sim_disk_free(struct env *e, const char *path, uint64_t *bytes)
 {
     (void)path;

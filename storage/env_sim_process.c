@@ -441,6 +441,7 @@ static const struct env_ops sim_ops = {
     .rename = sim_rename,
     .unlink = sim_unlink,
     .lock = sim_lock,
+    .disk_size = sim_disk_capacity,
     .disk_free = sim_disk_free,
     .usage = sim_usage,
     .io_submit = sim_io_submit,

@@ -292,6 +292,7 @@ static const struct env_ops ops = {
     .rename = env_uv_rename,
     .unlink = env_uv_unlink,
     .lock = env_uv_lock,
+    .disk_size = env_uv_disk_size,
     .disk_free = env_uv_disk_free,
     .usage = env_uv_usage,
     .io_submit = env_uv_io_submit,

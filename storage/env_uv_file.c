@@ -417,6 +417,17 @@ int env_uv_disk_free(struct env *env, const char *path, uint64_t *bytes)
     return 0;
 }
 
+uint64_t env_uv_disk_size(struct env *env, const char *path)
+{
+    (void)env;
+    struct statvfs st;
+    if (statvfs(path, &st) != 0) {
+        return 0;
+    }
+    /* Like df, this leaves out the blocks that are reserved for root. */
+    return (uint64_t)(st.f_blocks - st.f_bfree + st.f_bavail) * st.f_frsize;
+}
+
 void env_uv_usage(struct env *env, struct env_usage *out)
 {
     *out = (struct env_usage){.log_dropped = env_uv_log_dropped()};
