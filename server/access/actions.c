@@ -449,6 +449,30 @@ static void restore(struct actions *a)
     need(a, &makes_policies);
 }
 
+/* The controller's leader authorizes the use of a connection (controller_store_set.c). */
+static void store_change(struct actions *a)
+{
+    static const struct action_choice change = {{CLUSTER("sluice:Backup")}};
+    static const char *const kinds[] = {"set",     "pause",   "resume",
+                                        "exclude", "include", "take over"};
+    const Sluice__StoreChange *m = (const Sluice__StoreChange *)a->message;
+    const char *object = m->change == SLUICE__STORE_CHANGE__CHANGE__SET ? m->url : m->stream;
+    if (strchr(object, '@') != NULL) {
+        object = ""; /* an invalid URL, which may contain a password */
+    }
+    detail(a, "object store: %s%s%s",
+           (unsigned)m->change < ARRAY_LEN(kinds) ? kinds[m->change] : "change",
+           object[0] != '\0' ? " " : "", object);
+    need(a, &change);
+}
+
+static void store_describe(struct actions *a)
+{
+    static const struct action_choice read = {
+        {CLUSTER("sluice:GetClusterStatus"), CLUSTER("sluice:Backup")}};
+    need(a, &read);
+}
+
 bool actions_read(struct actions *a, uint8_t kind, const void *message, size_t n)
 {
     static void (*const needs[])(struct actions *) = {

@@ -1,5 +1,6 @@
 /* The controller group on this node: its replica, its machine, proposals, and the maps that the node reads. */
 #include "server/control/controller_impl.h"
+#include "server/control/controller_store.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -373,6 +374,7 @@ static void on_tick(struct env_timer *t)
     reports_tick(c);
     controller_usage_tick(c);
     controller_history_tick(c);
+    controller_store_tick(c);
     if (controller_ready(c) && controller_machine_initialized(c->machine)) {
         reconciler_tick(c);
     }
@@ -445,6 +447,7 @@ int controller_open(struct controller **out, const struct controller_options *o,
     if (rc != 0) {
         goto fail_timer;
     }
+    controller_store_open(c);
     env_timer_start_ms(&c->tick, 1);
     *out = c;
     return 0;
@@ -468,6 +471,7 @@ static void free_if_closed(struct controller *c)
     reports_close(c);
     controller_access_close(c);
     controller_history_close(c);
+    controller_store_free(c);
     controller_machine_free(c->machine);
     cluster_map_unref(c->map);
     void (*done)(void *) = c->close_done;
@@ -506,6 +510,7 @@ void controller_close(struct controller *c, void (*done)(void *arg), void *arg)
     c->closing_left = 3;
     calls_close(c);
     c->closing = true;
+    controller_store_close(c);
     env_timer_close(&c->tick);
     if (env_timer_init(c->o.env, &c->tick, close_hold) == 0) {
         env_timer_start_ms(&c->tick, 1);

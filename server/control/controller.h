@@ -34,6 +34,14 @@ typedef void (*usage_counted)(void *arg, struct usage_count *all, size_t n);
 struct meter_point;
 typedef void (*chronicle_measured)(void *arg, struct meter_point *all, size_t n);
 
+/* Bytes of the records of a shard that this node leads. */
+struct store_usage {
+    uint8_t stream_id[16];
+    uint64_t local_bytes, stored_bytes;
+};
+/* The callee frees `all`. */
+typedef void (*store_usage_cb)(void *arg, struct store_usage *all, size_t n);
+
 struct controller_options {
     struct node_shared *node;
     struct env *env;
@@ -60,6 +68,8 @@ struct controller_options {
     uint64_t (*flush_ms)(void *arg);         /* what even the quickest flush took lately, of the slowest lane */
     void (*usage)(void *arg, usage_counted done, void *done_arg); /* asks the lanes; done is called later, exactly once */
     void (*chronicle)(void *arg, chronicle_measured done, void *done_arg); /* the same; the lanes forget what they give */
+    /* Queries the lanes, and calls `done` later, exactly once. */
+    void (*store_usage)(void *arg, store_usage_cb done, void *done_arg);
 };
 enum { REPLICA_HOT_KEYS = 4 };
 /* What is written to a shard (server/shard/heat.h), as its leader tells it. */
@@ -137,6 +147,11 @@ void controller_peer_lost(struct controller *c, uint32_t node);
 /* Counts for metrics: shards whose leader is unknown / with fewer live replicas than wanted. Exact on the controller's leader (is_leader true), else 0. */
 struct controller_stats { uint64_t streams, shards, usage_bytes, chronicle_bytes, reshards, leaderless, under_replicated, nodes, nodes_alive; bool is_leader; };
 void controller_stats(const struct controller *c, struct controller_stats *out);
+/* The state of the object store, each 0 or 1. Only the controller's leader sets `failing`. */
+struct store_stats {
+    uint64_t configured, paused, fenced, failing;
+};
+void controller_store_stats(struct controller *c, struct store_stats *out);
 /* A stream's load, and what the cluster made of it. Of splits and merges those since this node leads the controller, by enum scaling_reason. */
 struct stream_stats {
     char name[NAME_MAX_LEN + 1], account[16];

@@ -153,7 +153,7 @@ static bool add_item_at(struct backup_page *p, const struct cluster_map *map, ui
     }
     i -= map->n_streams;
     for (unsigned k = 0; k < ARRAY_LEN(states); k++) {
-        unsigned n = states[k] != NULL ? states[k]->n : 0;
+        unsigned n = access_state_jobs_end(states[k]); /* omits the object store */
         if (i < n) {
             add_object(p, &states[k]->objects[i]);
             return true;

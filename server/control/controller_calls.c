@@ -6,6 +6,7 @@
 #include "server/access/delegation.h"
 #include "server/audit/audit.h"
 #include "server/control/controller_impl.h"
+#include "server/control/controller_store.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 
@@ -134,6 +135,9 @@ static bool read_known(const struct call *call)
 {
     const struct cluster_map *map = call->c->map;
     if (call->kind == FRAME_STREAM_LIST || call->kind == FRAME_REBALANCE || call->kind == FRAME_USAGE || call->kind == FRAME_METRICS) {
+        return true;
+    }
+    if (call->kind == FRAME_STORE_DESCRIBE) {
         return true;
     }
     if (call->kind == FRAME_KEY_LIST) {
@@ -270,7 +274,8 @@ static bool forward(struct call *call, uint64_t timeout_ms)
     return true;
 }
 
-static bool only_leader_knows(uint8_t kind) { return kind == FRAME_CLUSTER_STATUS || kind == FRAME_STREAM_LOAD || kind == FRAME_REBALANCE || kind == FRAME_USAGE; }
+static bool only_leader_knows(uint8_t kind) { return kind == FRAME_CLUSTER_STATUS || kind == FRAME_STREAM_LOAD || kind == FRAME_REBALANCE || kind == FRAME_USAGE
+    || kind == FRAME_STORE_DESCRIBE; }
 
 static void call_step(struct call *call)
 {
@@ -512,6 +517,9 @@ void controller_request(struct controller *c, uint8_t kind, uint64_t correlation
         break;
     case FRAME_CHRONICLE_REPORT:
         controller_history_handle_report(c, correlation, message, len, reply, arg);
+        break;
+    case FRAME_STORE_PROBE:
+        controller_store_handle_probe(c, correlation, message, len, reply, arg);
         break;
     case FRAME_FORM:
         take_form(c, correlation, message, len, as, reply, arg);

@@ -1,6 +1,7 @@
 /* Checks and defaults of control requests, on the node that has the client: what is passed on is complete (request id, account). */
 #include "proto/aws_partition.h"
 #include "server/control/controller_impl.h"
+#include "server/control/controller_store.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -367,6 +368,7 @@ static int check(struct call *call, void *message, const char **why)
     case FRAME_ACCESS_CHANGE: return check_access(call, message, why);
     case FRAME_JOB_CHANGE: return check_job(call, message, why);
     case FRAME_CONNECTION_CHANGE: return check_connection(call, message, why);
+    case FRAME_STORE_CHANGE: return check_store_change(call, message, why);
     default: return SLUICE_E_OK;
     }
 }

@@ -1,5 +1,6 @@
 /* Answers: streams, their shards with leader hints, nodes. Made from this node's own copy of the controller's state. */
 #include "server/control/controller_impl.h"
+#include "server/control/controller_store.h"
 #include "proto/unpack.h"
 
 #include <stdlib.h>
@@ -241,6 +242,10 @@ void call_read(struct call *call)
     }
     if (call->kind == FRAME_JOB_LIST || call->kind == FRAME_JOB_TASK || call->kind == FRAME_CONNECTION_LIST) {
         read_jobs(call);
+        return;
+    }
+    if (call->kind == FRAME_STORE_DESCRIBE) {
+        read_store(call);
         return;
     }
     if (call->kind == FRAME_USAGE) {

@@ -39,7 +39,7 @@ struct job_change {
 
 static unsigned count_jobs(const struct access_state *s)
 {
-    return s != NULL ? s->n - access_state_position(s, ACCESS_JOB, "", "") : 0;
+    return access_state_jobs_end(s) - access_state_position(s, ACCESS_JOB, "", "");
 }
 
 /* Encodes the job's next version into the log entry, without name and account, which the object

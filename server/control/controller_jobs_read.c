@@ -94,8 +94,9 @@ const struct access_object *job_first(const struct cluster_map *map, const char 
                                       const void *what)
 {
     const struct access_state *s = map->jobs;
+    const unsigned end = access_state_jobs_end(s);
     for (unsigned i = access_state_position(s, ACCESS_JOB, account, "");
-         s != NULL && i < s->n && strcmp(s->objects[i].account, account) == 0; i++) {
+         i < end && strcmp(s->objects[i].account, account) == 0; i++) {
         const struct access_object *o = &s->objects[i];
         Sluice__JobInfo *job = sluice__job_info__unpack(unpack_memory(), o->n, o->body);
         bool found = job != NULL && !job_has_ended(job) && is(what, o, job);
@@ -220,7 +221,9 @@ static uint32_t count_source_shards(const struct cluster_map *map, const struct 
     return n;
 }
 
-_Static_assert(JOB_WORKER_LEVEL == (int)FEATURE_LEVEL, "workers of this version run all jobs");
+/* Level 11 adds nothing to jobs. */
+_Static_assert(JOB_WORKER_LEVEL == 10 && FEATURE_LEVEL == 11,
+               "workers of this version run all jobs");
 
 /* Replies with one page of jobs, ordered by account, kind and name. The pagination cursor is
  * "ACCOUNT/KIND:NAME". */
@@ -235,7 +238,8 @@ static void reply_with_job_list(struct call *call, const Sluice__JobList *m)
     size_t bytes = 0;
     reply.shards = xcalloc(limit, sizeof *reply.shards);
     reply.shared_connections = m->all_accounts && map->level >= FEATURE_LEVEL_DELEGATION;
-    for (unsigned i = access_state_position(s, ACCESS_JOB, "", ""); s != NULL && i < s->n; i++) {
+    const unsigned end = access_state_jobs_end(s);
+    for (unsigned i = access_state_position(s, ACCESS_JOB, "", ""); i < end; i++) {
         const struct access_object *o = &s->objects[i];
         const char *name;
         Sluice__JobKind kind = job_split(o->name, &name);

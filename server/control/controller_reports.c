@@ -222,6 +222,7 @@ static void build(struct controller *c, struct report *x, bool complete, bool ne
     m->address = x->address;
     m->reach = (char *)(uintptr_t)reach(c);
     env_disk_free(c->o.env, s->data, &m->disk_free);
+    m->disk_size = env_disk_size(c->o.env, s->data);
     m->vault = x->vault_list;
     m->n_vault = keys_vault(c->o.keys, x->vault);
     for (unsigned i = 0; i < m->n_vault; i++) {
@@ -543,6 +544,7 @@ int reports_take(struct controller *c, const Sluice__Report *m, bool *want_compl
     n->map_version = m->map_version;
     n->stopping = m->stopping;
     n->disk_free = m->disk_free;
+    n->disk_size = m->disk_size;
     n->flush_ms = m->flush_ms;
     n->disk_full = m->disk_full;
     n->keys_closed = m->keys_closed;

@@ -1,5 +1,6 @@
 /* What each control request does on the controller's leader. */
 #include "server/control/controller_impl.h"
+#include "server/control/controller_store.h"
 
 #include <stdlib.h>
 #include <stdio.h>
@@ -13,7 +14,8 @@
 struct lead { struct call *call; void (*applied)(struct call *call, const struct controller_result *r); };
 
 /* A stream's placement, the root that a key's material was sealed by, or a user may have changed meanwhile. */
-bool call_conflicts(const struct call *call) { return call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_KEY_CHANGE || call->kind == FRAME_ACCESS_CHANGE || call->kind == FRAME_JOB_CHANGE || call->kind == FRAME_CONNECTION_CHANGE || call->kind == FRAME_RESTORE; }
+bool call_conflicts(const struct call *call) { return call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_KEY_CHANGE || call->kind == FRAME_ACCESS_CHANGE || call->kind == FRAME_JOB_CHANGE || call->kind == FRAME_CONNECTION_CHANGE || call->kind == FRAME_RESTORE
+    || call->kind == FRAME_STORE_CHANGE; }
 
 static void lead_done(void *arg, int code, const struct controller_result *r)
 {
@@ -572,6 +574,9 @@ void call_lead(struct call *call)
         break;
     case FRAME_BACKUP:
         lead_backup(call);
+        break;
+    case FRAME_STORE_CHANGE:
+        lead_store_change(call);
         break;
     case FRAME_RESTORE:
         lead_restore(call);

@@ -145,7 +145,8 @@ static void reconcile_job(struct controller *c, const struct cluster_map *map,
 void reconcile_jobs(struct controller *c, const struct cluster_map *map)
 {
     const struct access_state *s = map->jobs;
-    for (unsigned i = access_state_position(s, ACCESS_JOB, "", ""); s != NULL && i < s->n; i++) {
+    const unsigned end = access_state_jobs_end(s);
+    for (unsigned i = access_state_position(s, ACCESS_JOB, "", ""); i < end; i++) {
         reconcile_job(c, map, &s->objects[i]);
     }
 }

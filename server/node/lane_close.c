@@ -7,6 +7,7 @@
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
+#include "server/store/lane_store.h"
 #include "server/work/work.h"
 
 enum { LAST_TURNS_MS = 5 };
@@ -33,6 +34,7 @@ void lane_close_step(struct lane *l)
         return;
     }
     l->drained = true;
+    lane_store_close(l);
     lane_run(l->node->lanes[0], tell_drained, NULL);
 }
 

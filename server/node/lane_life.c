@@ -17,6 +17,7 @@
 #include "server/native/connection.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
+#include "server/store/lane_store.h"
 #include "server/work/work.h"
 
 struct lane *lane_make(struct node *n, unsigned number)
@@ -440,6 +441,7 @@ static void map_here(struct lane *l, void *arg)
         cluster_map_unref(l->map);
     }
     l->map = map;
+    lane_store_update(l);
     struct links *links = groups_links(l->groups);
     for (unsigned i = 0; i < map->n_nodes; i++) {
         const struct map_node *n = &map->nodes[i];
@@ -475,6 +477,7 @@ static void keyring_here(struct lane *l, void *arg)
 {
     sealer_keyring(l->sealer, arg);
     keyring_unref(arg);
+    lane_store_update(l);
     struct shard *s;
     LIST_FOREACH (s, &l->shards, others) {
         shard_put_pump(s); /* what waited for them */

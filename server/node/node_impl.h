@@ -116,6 +116,8 @@ void node_metrics_gather(struct node *n, void (*done)(void *arg, const struct no
 /* ---- node_usage.c ---- */
 /* What all lanes counted for the ledger of usage; done on lane 0. */
 void node_usage_gather(struct node *n, usage_counted done, void *arg);
+/* node_store.c: collects the bytes of the shards that the node leads; `done` runs on lane 0. */
+void node_store_gather(void *node, store_usage_cb done, void *arg);
 /* node_history.c */
 void node_history_gather(struct node *n, chronicle_measured done, void *arg);
 

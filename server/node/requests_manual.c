@@ -62,6 +62,8 @@ static const struct {
     {FRAME_DIRECT_TRIM, "Discard direct puts that a delivery has already written"},
     {FRAME_BACKUP, "Back up the controller's state"},
     {FRAME_RESTORE, "Restore keys, users, connections and jobs from a backup"},
+    {FRAME_STORE_CHANGE, "Set, pause, resume or take over the object store, or exclude a stream"},
+    {FRAME_STORE_DESCRIBE, "Get the object store's configuration, state and bytes per stream"},
     {FRAME_INVOKE, "Invoke a function"},
     {FRAME_STATEMENT, "Run an SQL statement"},
 };

@@ -58,7 +58,8 @@ void access_state_unref(const struct access_state *s)
 
 uint32_t access_body_max(enum access_type type, const char *name)
 {
-    return type == ACCESS_JOB && strncmp(name, "query:", 6) == 0 ? ACCESS_QUERY_MAX : ACCESS_BODY_MAX;
+    bool large = type == ACCESS_STORE || (type == ACCESS_JOB && strncmp(name, "query:", 6) == 0);
+    return large ? ACCESS_QUERY_MAX : ACCESS_BODY_MAX;
 }
 
 /* ---- order ---- */
@@ -94,7 +95,7 @@ const struct access_object *access_state_find(const struct access_state *s, enum
 
 static bool named(enum access_type type, const char *account, const char *name)
 {
-    return type >= ACCESS_USER && type <= ACCESS_JOB && strlen(account) == 12 && strspn(account, "0123456789") == 12 && name[0] != '\0';
+    return type >= ACCESS_USER && type <= ACCESS_STORE && strlen(account) == 12 && strspn(account, "0123456789") == 12 && name[0] != '\0';
 }
 
 void access_entry_encode(const struct access_entry *e, struct out_buffer *out)

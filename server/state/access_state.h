@@ -22,7 +22,8 @@ enum access_type {
     ACCESS_ENDPOINT = 3, /* a private endpoint; body: names of the policies that bind it, like a user's */
     /* in the state of jobs: */
     ACCESS_CONNECTION = 4, /* body: Sluice__Connection, its secret sealed */
-    ACCESS_JOB = 5         /* body: Sluice__JobInfo. Name: "delivery:" and the job's (JOB_NAME_MAX) */
+    ACCESS_JOB = 5,        /* body: Sluice__JobInfo. Name: "delivery:" and the job's (JOB_NAME_MAX) */
+    ACCESS_STORE = 6       /* the object store's configuration (server/store/store_config.h) */
 };
 static inline bool access_type_of_jobs(enum access_type t) { return t > ACCESS_ENDPOINT; }
 enum { ACCESS_OBJECTS_MAX = 20000, ACCESS_BODY_MAX = 32768, ACCESS_QUERY_MAX = 256 << 10, ACCESS_BYTES_MAX = 6 << 20, ACCESS_NAME_MAX = 128 }; /* all of it goes to another node in one record, with the rest of the controller's state */
@@ -51,6 +52,11 @@ void access_state_unref(const struct access_state *s);
 const struct access_object *access_state_find(const struct access_state *s, enum access_type type, const char *account, const char *name); /* s may be NULL */
 /* Where it is, or would be: an object of an account and those after it are found from name "". */
 unsigned access_state_position(const struct access_state *s, enum access_type type, const char *account, const char *name);
+/* Returns the position after the last job. */
+static inline unsigned access_state_jobs_end(const struct access_state *s)
+{
+    return access_state_position(s, ACCESS_STORE, "", "");
+}
 
 /* The entry (feature level 4): u8 type | text account | text name | u64 known | u32 n | body. known: index of the object that it replaces; 0: there is none yet. n = 0: it goes. */
 struct access_entry { enum access_type type; char account[13]; char name[ACCESS_NAME_MAX + 1]; uint64_t known; const uint8_t *body; uint32_t n; };

@@ -71,6 +71,8 @@
  *   STREAM_CREATE_AUTO as STREAM_CREATE_WITH
  *   CONSUMER_REGISTER  ... | u64 created_ms | long policy
  *
+ * Feature level 11: JOB entries of type ACCESS_STORE (server/store/store_config.h).
+ *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
 #define SLUICE_CONTROLLER_ENTRY_H
@@ -89,9 +91,9 @@
 #include "server/state/map_scaling.h"
 #include "server/state/usage_report.h"
 
-enum { CONTROLLER_ENTRY_VERSION = 1, FEATURE_LEVEL_FIRST = 1, FEATURE_LEVEL = 10 }; /* FEATURE_LEVEL: what this program can do */
+enum { CONTROLLER_ENTRY_VERSION = 1, FEATURE_LEVEL_FIRST = 1, FEATURE_LEVEL = 11 }; /* FEATURE_LEVEL: what this program can do */
 enum { FEATURE_LEVEL_SCALING = 6, FEATURE_LEVEL_APPLICATIONS = 7, FEATURE_LEVEL_JOBS = 8, FEATURE_LEVEL_CHRONICLE = 8, FEATURE_LEVEL_QUERIES = 9, FEATURE_LEVEL_MANY_NODES = 9 /* versions before it take 16 members of the controller's group */ };
-enum { FEATURE_LEVEL_DELEGATION = 10, FEATURE_LEVEL_RESTORE = 10 };
+enum { FEATURE_LEVEL_DELEGATION = 10, FEATURE_LEVEL_RESTORE = 10, FEATURE_LEVEL_STORE = 11 };
 enum { STREAM_SHARDS_MAX = 10000, STREAM_REPLICAS_MAX = 5, CLUSTER_SHARDS_MAX = 60000, CLUSTER_STREAMS_MAX = 10000 };
 
 enum controller_entry_kind {

@@ -1,0 +1,273 @@
+/* controller_store_change.c: STORE_CHANGE on the controller's leader. Changes are made one at a
+ * time, and each replaces the whole configuration. */
+#include "server/control/controller_store.h"
+
+#include <stdlib.h>
+
+#include "proto/connection.h"
+#include "proto/unpack.h"
+#include "server/keys/keys.h"
+
+#define CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
+
+enum { STORE_URL_MAX = 1024, CLAIM_WAIT_MS = 1500 };
+
+static bool names_stream(const Sluice__StoreChange *m)
+{
+    return m->change == CHANGE(EXCLUDE) || m->change == CHANGE(INCLUDE);
+}
+
+static const char *check_set(const Sluice__StoreChange *m)
+{
+    if (strlen(m->url) > STORE_URL_MAX ||
+        (strncmp(m->url, "s3://", 5) != 0 && strncmp(m->url, "file:///", 8) != 0)) {
+        return "the store's URL must be s3://BUCKET[/PREFIX] or file:///PATH, of at most 1024 "
+               "bytes";
+    }
+    if (m->local_hours > STORE_HOURS_MAX || m->keep_deleted_hours > STORE_HOURS_MAX) {
+        return "the times for local and deleted records are limited to 8760 hours";
+    }
+    if (m->connection[0] != '\0' && (m->no_connection || m->url[0] == 'f')) {
+        return m->no_connection ? "specify either a connection or no connection"
+                                : "a directory needs no connection";
+    }
+    return strlen(m->connection) > JOB_NAME_MAX ? "the connection's name is too long" : NULL;
+}
+
+int check_store_change(struct call *call, const Sluice__StoreChange *m, const char **err)
+{
+    call->level = FEATURE_LEVEL_STORE;
+    *err = NULL;
+    if ((unsigned)m->change > CHANGE(TAKE_OVER)) {
+        *err = "unknown change of the object store";
+    } else if (m->change == CHANGE(SET)) {
+        *err = check_set(m);
+    } else if (names_stream(m) && !stream_name_ok(m->stream)) {
+        *err = "a stream name must have 1 to 128 characters from a-z A-Z 0-9 _ . -";
+    }
+    return *err != NULL ? SLUICE_E_INVALID : SLUICE_E_OK;
+}
+
+/* ---- committing ---- */
+
+void store_change_reply_waiting(struct controller *c, bool force)
+{
+    struct store_control *s = c->store;
+    struct call *call = s->waiting;
+    if (call == NULL ||
+        !(force || s->claim.confirmed || controller_now(c) >= s->waiting_until_ms)) {
+        return;
+    }
+    s->waiting = NULL;
+    call->pending--;
+    if (call->answered) {
+        call_retry(call, SLUICE_E_SHUTTING_DOWN); /* only frees it */
+    } else {
+        store_reply_changed(call);
+    }
+}
+
+static void on_applied(struct call *call, const struct controller_result *r)
+{
+    struct controller *c = call->c;
+    if (r->code != SLUICE_E_OK) {
+        call_error(call, r->code,
+                   r->code == SLUICE_E_LIMIT
+                       ? "the cluster is limited to 6 MiB of jobs and connections"
+                       : NULL);
+        return;
+    }
+    Sluice__StoreChange *m =
+        sluice__store_change__unpack(unpack_memory(), call->len, call->message);
+    bool claims = m->change == CHANGE(SET) || m->change == CHANGE(TAKE_OVER);
+    sluice__store_change__free_unpacked(m, NULL);
+    store_control_config(c);
+    if (claims && c->store->waiting == NULL && !c->closing) {
+        /* Other clusters are refused only once the claim is in the store. */
+        call->pending++;
+        call->state = CALL_ORDERED;
+        c->store->waiting = call;
+        c->store->waiting_until_ms = controller_now(c) + CLAIM_WAIT_MS;
+    } else {
+        store_reply_changed(call);
+    }
+}
+
+void store_change_commit(struct call *call, const Sluice__StoreConfig *next)
+{
+    Sluice__StoreChange *m =
+        sluice__store_change__unpack(unpack_memory(), call->len, call->message);
+    struct controller_entry e;
+    uint8_t *body = store_control_make_entry(call->c, STORE_CONFIG_NAME, next, &e);
+    memcpy(e.request_id, m->request_id.data, 16);
+    sluice__store_change__free_unpacked(m, NULL);
+    if (e.access.n > access_body_max(ACCESS_STORE, STORE_CONFIG_NAME)) {
+        call_error(call, SLUICE_E_LIMIT, "the object store's configuration is limited to 256 KiB");
+    } else {
+        call_propose(call, &e, on_applied);
+    }
+    free(body);
+}
+
+/* ---- SET ---- */
+
+/* Returns the S3 connection with its secret, if the caller may use it. Otherwise returns NULL,
+ * with the error in `*code` and `err`. */
+static Sluice__Connection *open_connection(const struct call *call, const Sluice__StoreChange *m,
+                                           int *code, char err[ERR_MAX])
+{
+    const struct rights r = call_rights(call);
+    *code = rights_on_connection(&r, &call->caller, "sluice:UseConnection", m->account,
+                                 m->connection, err);
+    if (*code != SLUICE_E_OK) {
+        return NULL;
+    }
+    const struct access_object *o =
+        connection_find(call->c->map, m->account, m->connection, SLUICE__CONNECTION__KIND__S3);
+    struct keyring *ring = keys_keyring(call->c->o.keys);
+    if (o == NULL) {
+        *code = err_code(SLUICE_E_NOT_FOUND, err, "there is no connection %s of kind s3",
+                         m->connection);
+        return NULL;
+    }
+    *code = SLUICE_E_KEY_UNAVAILABLE;
+    Sluice__Connection *x = ring != NULL ? connection_shown(o, ring, code) : NULL;
+    if (x == NULL) {
+        err_set(err, "cannot decrypt the secret of connection %s: %s", m->connection,
+                sluice_error_text(*code));
+    }
+    return x;
+}
+
+/* Replaces the address and credentials. The strings stay those of `x`, and `sealed` is emptied. */
+static void copy_connection(Sluice__StoreConfig *next, const Sluice__Connection *x)
+{
+    next->connection = x->name;
+    next->address = x->address;
+    next->user = x->user;
+    next->region = x->region;
+    next->ca = x->ca;
+    next->no_verify = x->tls == SLUICE__CONNECTION__TLS__NO_VERIFY;
+    next->sealed = (ProtobufCBinaryData){0};
+}
+
+static void set_with_connection(struct call *call, const Sluice__StoreChange *m,
+                                Sluice__StoreConfig *next)
+{
+    struct controller *c = call->c;
+    char err[ERR_MAX] = "";
+    int code;
+    Sluice__Connection *x = open_connection(call, m, &code, err);
+    if (x == NULL) {
+        call_error(call, code, err[0] != '\0' ? err : NULL);
+        return;
+    }
+    copy_connection(next, x);
+    if (x->secret[0] != '\0') {
+        code = store_config_seal(keys_keyring(c->o.keys), c->o.env, x->secret, &next->sealed);
+        explicit_bzero(x->secret, strlen(x->secret));
+    }
+    if (code != SLUICE_E_OK) {
+        call_error(call, code, NULL);
+    } else {
+        store_setup_start(call, next, false);
+    }
+    free(next->sealed.data);
+    sluice__connection__free_unpacked(x, NULL);
+}
+
+static void lead_set(struct call *call, Sluice__StoreChange *m, const Sluice__StoreConfig *old)
+{
+    Sluice__StoreConfig next = SLUICE__STORE_CONFIG__INIT;
+    uint64_t token = env_random_u64(call->c->o.env);
+    if (old != NULL) {
+        next = *old;
+    } else {
+        next.local_hours = STORE_LOCAL_HOURS;
+        next.keep_deleted_hours = STORE_KEEP_DELETED_HOURS;
+        next.owner = 1;
+        next.serial = 1;
+        next.tokens = &token;
+        next.n_tokens = 1;
+        next.claimed_ms = controller_time(call->c);
+    }
+    for (size_t n = strlen(m->url); n > strlen("file:///") && m->url[n - 1] == '/'; n--) {
+        m->url[n - 1] = '\0';
+    }
+    next.url = m->url;
+    next.plain |= m->plain;
+    next.local_hours = m->set_local_hours ? m->local_hours : next.local_hours;
+    next.keep_deleted_hours = m->set_keep_deleted ? m->keep_deleted_hours : next.keep_deleted_hours;
+    if (m->connection[0] != '\0') {
+        set_with_connection(call, m, &next);
+        return;
+    }
+    if (m->no_connection || m->url[0] == 'f') {
+        copy_connection(&next, &(Sluice__Connection)SLUICE__CONNECTION__INIT);
+    }
+    store_setup_start(call, &next, false);
+}
+
+/* ---- other changes ---- */
+
+static void lead_exclusion(struct call *call, const Sluice__StoreChange *m,
+                           const Sluice__StoreConfig *old)
+{
+    const struct cluster_map *map = call->c->map;
+    const struct map_stream *s = cluster_map_stream(map, m->account, m->stream);
+    if (s == NULL) {
+        char err[ERR_MAX];
+        err_set(err, "there is no stream %s", m->stream);
+        call_error(call, SLUICE_E_NOT_FOUND, err);
+        return;
+    }
+    Sluice__StoreConfig next = *old;
+    uint8_t *ids = xmalloc(old->excluded.len + 16);
+    next.excluded = (ProtobufCBinaryData){.data = ids};
+    for (size_t at = 0; at + 16 <= old->excluded.len; at += 16) {
+        const struct map_stream *other = cluster_map_stream_by_id(map, old->excluded.data + at);
+        if (other != NULL && other != s) { /* forgets deleted streams */
+            memcpy(ids + next.excluded.len, other->id, 16);
+            next.excluded.len += 16;
+        }
+    }
+    if (m->change == CHANGE(EXCLUDE)) {
+        size_t at = store_config_excluded_position(&next, s->id);
+        memmove(ids + at + 16, ids + at, next.excluded.len - at);
+        memcpy(ids + at, s->id, 16);
+        next.excluded.len += 16;
+    }
+    store_change_commit(call, &next);
+    free(ids);
+}
+
+void lead_store_change(struct call *call)
+{
+    struct controller *c = call->c;
+    if (c->store->setup != NULL || c->store->waiting != NULL ||
+        controller_proposing(c, CONTROLLER_JOB) || call_has_earlier(call)) {
+        call_wait(call);
+        return;
+    }
+    const Sluice__StoreConfig *old = store_control_config(c);
+    Sluice__StoreChange *m =
+        sluice__store_change__unpack(unpack_memory(), call->len, call->message);
+    struct controller_result known = {0};
+    if (controller_machine_known_request(c->machine, m->request_id.data, &known)) {
+        on_applied(call, &known);
+    } else if (m->change == CHANGE(SET)) {
+        lead_set(call, m, old);
+    } else if (old == NULL) {
+        call_error(call, SLUICE_E_NOT_FOUND,
+                   "the cluster has no object store: run 'sluice store set' first");
+    } else if (m->change == CHANGE(TAKE_OVER)) {
+        store_setup_start(call, old, true);
+    } else if (names_stream(m)) {
+        lead_exclusion(call, m, old);
+    } else {
+        Sluice__StoreConfig next = *old;
+        next.paused = m->change == CHANGE(PAUSE);
+        store_change_commit(call, &next);
+    }
+    sluice__store_change__free_unpacked(m, NULL);
+}
