@@ -15,6 +15,7 @@
 #include "client/remote/sign.h"
 #include "proto/base.h"
 #include "proto/error.h"
+#include "proto/util/strbuf.h"
 
 enum {
     CONNECT_MS = 5000,
@@ -22,6 +23,7 @@ enum {
     CONNECTIONS_MAX = 64,
     RESPONSE_MAX = 1 << 20,
     RETRY_AFTER_MAX_S = 3600,
+    SUBDOMAIN_MAX = 63,
     /* interval between checks for cancellation while all connections are in use */
     CANCEL_POLL_MS = 100
 };
@@ -134,18 +136,24 @@ int remote_open(const struct remote_options *o, struct remote **out, const char 
     r->o = (struct remote_options){
         .user = copy_option(o->user),
         .secret = copy_option(o->secret),
+        .session_token = copy_option(o->session_token),
         .region = copy_option(o->region != NULL && o->region[0] != '\0' ? o->region : "us-east-1"),
         .service = copy_option(o->service),
         .ca = copy_option(o->ca),
         .no_verify = o->no_verify,
+        .no_proxy = o->no_proxy,
         .connect_ms = o->connect_ms > 0 ? o->connect_ms : CONNECT_MS,
         .timeout_ms = o->timeout_ms > 0 ? o->timeout_ms : TIMEOUT_MS,
         .connections_max = o->connections_max > 0 ? o->connections_max : CONNECTIONS_MAX,
     };
     r->idle = xcalloc(r->o.connections_max, sizeof *r->idle);
     *err = parse_address(r, o->address);
-    if (*err == NULL && r->o.service != NULL && (r->o.user == NULL || r->o.secret == NULL)) {
+    if (*err == NULL && r->o.service != NULL && !o->key_per_request &&
+        (r->o.user == NULL || r->o.secret == NULL)) {
         *err = "this service requires signed requests: specify an access key and a secret key";
+    }
+    if (*err == NULL && o->session_token != NULL && strpbrk(o->session_token, "\r\n") != NULL) {
+        *err = "the session token contains a line break";
     }
     if (*err != NULL) {
         remote_close(r);
@@ -167,8 +175,12 @@ void remote_close(struct remote *r)
     if (r->o.secret != NULL) {
         explicit_bzero((char *)(uintptr_t)r->o.secret, strlen(r->o.secret));
     }
-    const char *const texts[] = {r->o.user, r->o.secret, r->o.region, r->o.service,     r->o.ca,
-                                 r->origin, r->host,     r->prefix,   r->default_target};
+    if (r->o.session_token != NULL) {
+        explicit_bzero((char *)(uintptr_t)r->o.session_token, strlen(r->o.session_token));
+    }
+    const char *const texts[] = {r->o.session_token, r->o.user,        r->o.secret, r->o.region,
+                                 r->o.service,       r->o.ca,          r->origin,   r->host,
+                                 r->prefix,          r->default_target};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         free((char *)(uintptr_t)texts[i]);
     }
@@ -271,10 +283,21 @@ static bool is_single_line(const char *s)
     return s == NULL || strpbrk(s, "\r\n") == NULL;
 }
 
+/* Returns true if s consists of DNS labels in lower case, so that it cannot end a URL's host. */
+static bool is_subdomain(const char *s)
+{
+    size_t n = strspn(s, "abcdefghijklmnopqrstuvwxyz0123456789-.");
+    return n > 0 && n <= SUBDOMAIN_MAX && s[n] == '\0' && s[0] != '.' && s[n - 1] != '.' &&
+           strstr(s, "..") == NULL;
+}
+
 /* Checks the path, query and headers, which may contain user input, for characters that would alter
  * the request. Returns NULL if they are safe, or a static error message. */
 static const char *validate_request(const struct remote_request *q)
 {
+    if (q->subdomain != NULL && !is_subdomain(q->subdomain)) {
+        return "a bucket in a host name must have 1 to 63 characters from a-z 0-9 . -";
+    }
     if (q->path != NULL && (q->path[0] != '/' || strpbrk(q->path, "?# \r\n") != NULL)) {
         return "the request's path is not encoded";
     }
@@ -304,7 +327,7 @@ static void add_header(struct curl_slist **list, const char *name, const char *v
 }
 
 static struct curl_slist *build_headers(struct remote *r, const struct remote_request *q,
-                                        const char *path, const char **err)
+                                        const char *host, const char *path, const char **err)
 {
     /* avoid waiting for 100 Continue */
     struct curl_slist *list = curl_slist_append(NULL, "Expect:");
@@ -320,17 +343,22 @@ static struct curl_slist *build_headers(struct remote *r, const struct remote_re
     if (r->o.service != NULL) {
         struct remote_header signature_headers[SIGN_HEADERS];
         char text[SIGN_TEXT];
+        const struct remote_key key =
+            q->key != NULL ? *q->key
+                           : (struct remote_key){r->o.user, r->o.secret, r->o.session_token};
+        bool temporary = key.session_token != NULL && key.session_token[0] != '\0';
         const struct sign_request s = {
             .method = q->method,
             .path = path,
             .query = q->query != NULL ? q->query : "",
-            .host = r->host,
+            .host = host,
             .headers = q->headers,
             .n_headers = q->n_headers,
             .body = q->body,
             .body_len = q->body_len,
-            .user = r->o.user,
-            .secret = r->o.secret,
+            .user = key.id,
+            .secret = key.secret,
+            .session_token = temporary ? key.session_token : NULL,
             .region = r->o.region,
             .service = r->o.service,
             .tls = r->tls,
@@ -343,8 +371,11 @@ static struct curl_slist *build_headers(struct remote *r, const struct remote_re
         for (size_t i = 0; i < SIGN_HEADERS; i++) {
             add_header(&list, signature_headers[i].name, signature_headers[i].value);
         }
+        if (temporary) {
+            add_header(&list, "X-Amz-Security-Token", key.session_token);
+        }
     }
-    add_header(&list, "Host", r->host);
+    add_header(&list, "Host", host);
     return list;
 }
 
@@ -378,6 +409,9 @@ static void configure_handle(struct remote *r, CURL *c, struct remote_transfer *
     curl_easy_setopt(c, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, r->o.no_verify ? 0L : 1L);
     curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, r->o.no_verify ? 0L : 2L);
+    if (r->o.no_proxy) {
+        curl_easy_setopt(c, CURLOPT_PROXY, "");
+    }
     if (r->o.ca != NULL) {
         struct curl_blob ca = {.data = (void *)(uintptr_t)r->o.ca, .len = strlen(r->o.ca)};
         curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &ca);
@@ -466,16 +500,20 @@ static int map_curl_error(struct remote *r, CURL *c, CURLcode code,
 static int send_and_wait(struct remote *r, CURL *c, const struct remote_request *q,
                          struct remote_response *a)
 {
-    const char *query = q->query != NULL ? q->query : "", *err = NULL;
-    size_t origin_len = strlen(r->origin);
-    size_t n =
-        origin_len + strlen(r->prefix) + strlen(q->path != NULL ? q->path : r->default_target) + 1;
-    char *url = xmalloc(n + 1 + strlen(query)), error[CURL_ERROR_SIZE] = "";
-    n = (size_t)snprintf(url, n, "%s%s%s", r->origin, q->path != NULL ? r->prefix : "",
-                         q->path != NULL ? q->path : r->default_target);
-    struct curl_slist *headers = build_headers(r, q, url + origin_len, &err);
-    if (query[0] != '\0') {
-        snprintf(url + n, strlen(query) + 2, "?%s", query);
+    const char *err = NULL;
+    char error[CURL_ERROR_SIZE] = "";
+    struct strbuf host = {0}, url = {0};
+    if (q->subdomain != NULL) {
+        strbuf_printf(&host, "%s.", q->subdomain);
+    }
+    strbuf_puts(&host, r->host);
+    strbuf_printf(&url, "%s://%s", r->tls ? "https" : "http", host.data);
+    size_t origin_len = url.len;
+    strbuf_printf(&url, "%s%s", q->path != NULL ? r->prefix : "",
+                  q->path != NULL ? q->path : r->default_target);
+    struct curl_slist *headers = build_headers(r, q, host.data, url.data + origin_len, &err);
+    if (q->query != NULL && q->query[0] != '\0') {
+        strbuf_printf(&url, "?%s", q->query);
     }
     int status = 0;
     if (err != NULL) {
@@ -483,7 +521,7 @@ static int send_and_wait(struct remote *r, CURL *c, const struct remote_request 
     } else {
         struct remote_transfer call = {
             q, {.a = a, .max = q->response_max > 0 ? q->response_max : RESPONSE_MAX}};
-        configure_handle(r, c, &call, url, headers, error);
+        configure_handle(r, c, &call, url.data, headers, error);
         CURLcode code = curl_easy_perform(c);
         long http = 0;
         curl_easy_getinfo(c, CURLINFO_RESPONSE_CODE, &http);
@@ -501,7 +539,8 @@ static int send_and_wait(struct remote *r, CURL *c, const struct remote_request 
         curl_easy_reset(c); /* drop the handle's pointers to local variables */
     }
     curl_slist_free_all(headers);
-    free(url);
+    strbuf_free(&host);
+    strbuf_free(&url);
     return status;
 }
 

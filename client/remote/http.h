@@ -24,10 +24,13 @@ struct remote_options {
     const char *address;
     /* Basic authentication credentials, or the access key and secret key for SigV4 */
     const char *user, *secret;
-    const char *region;  /* SigV4 region; default us-east-1 */
+    const char *session_token; /* of a temporary SigV4 key */
+    bool key_per_request;      /* each signed request has a `key`, so `user` is not needed */
+    const char *region;        /* SigV4 region; default us-east-1 */
     const char *service; /* SigV4 service name, such as "s3"; if unset, requests are not signed */
     const char *ca;      /* CA certificates as PEM text, not a path; default: the system's */
     bool no_verify;      /* accept any certificate of an https server */
+    bool no_proxy;       /* ignore the proxies that the environment names */
     uint32_t connect_ms; /* connection timeout; 0 means 5,000 */
     uint32_t timeout_ms; /* timeout for a whole request; 0 means 60,000 */
     /* maximum concurrent connections, beyond which calls wait; 0 means 64 */
@@ -46,6 +49,11 @@ const char *remote_get_system_ca_file(void);
 
 struct remote_header {
     const char *name, *value;
+};
+
+struct remote_key {
+    const char *id, *secret;
+    const char *session_token; /* NULL or "" if there is none */
 };
 
 struct remote_request {
@@ -68,6 +76,8 @@ struct remote_request {
     /* optional callback, polled several times a second; returns true to abort the call */
     bool (*cancelled)(void *user);
     void *user;
+    const struct remote_key *key; /* signs the request in place of the remote's key; may be NULL */
+    const char *subdomain;        /* DNS labels that precede the address's host; may be NULL */
 };
 
 struct remote_response {
@@ -85,7 +95,7 @@ struct remote_response {
  *
  * Returns 0 if a response arrived, whatever its status. Otherwise returns SLUICE_E_TIMEOUT,
  * _NO_CONNECTION, _TOO_LARGE, _UNAUTHENTICATED (TLS failure), _SHUTTING_DOWN (cancelled) or
- * _INVALID (the path, query or a header has characters that would alter the request). */
+ * _INVALID (the subdomain, path, query or a header has characters that would alter the request). */
 int remote_call(struct remote *r, const struct remote_request *q, struct remote_response *a);
 void remote_response_free(struct remote_response *a);
 /* Returns the value of the response header `name` (in lower case), or NULL if it is absent. The

@@ -5,33 +5,53 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/remote/s3_response.h"
+#include "client/remote/aws_credentials.h"
+#include "client/remote/s3_impl.h"
 #include "proto/base.h"
 #include "proto/base64.h"
 #include "proto/error.h"
 #include "proto/md5.h"
 #include "proto/sigv4.h"
+#include "proto/util/strbuf.h"
 
 enum {
     PART_BYTES = 16 << 20, /* part size of a multipart upload; S3 allows 10,000 parts */
     PARTS_MAX = 10000,
     ETAG_MAX = 80,
-    CHECKSUM_SIZE = 25,   /* an MD5 in base64, with its NUL */
-    ABORT_MS = 5000,      /* timeout for aborting a multipart upload */
-    ERROR_MAX = 64 << 10, /* maximum size of an error response */
-    LIST_MAX = 4 << 20    /* maximum size of a listing: 1,000 encoded keys of 1,024 characters */
+    ABORT_MS = 5000 /* timeout for aborting a multipart upload */
 };
+
+static const char bucket_placeholder[] = "://{bucket}.";
 
 struct s3 {
     struct remote *remote;
+    struct aws_credentials *credentials; /* NULL if the remote has its own key */
+    bool virtual_hosted;
 };
 
 int s3_open(const struct remote_options *o, struct s3 **out, const char **err)
 {
+    return s3_open_with(o, NULL, out, err);
+}
+
+int s3_open_with(const struct remote_options *o, struct aws_credentials *credentials,
+                 struct s3 **out, const char **err)
+{
     struct remote_options signed_options = *o;
     signed_options.service = "s3";
+    signed_options.key_per_request = credentials != NULL;
     struct s3 *s = xcalloc(1, sizeof *s);
+    s->credentials = credentials;
+    struct strbuf address = {0};
+    const char *colon = o->address != NULL ? strchr(o->address, ':') : NULL;
+    if (colon != NULL && strncmp(colon, bucket_placeholder, strlen(bucket_placeholder)) == 0) {
+        strbuf_printf(&address, "%.*s://%s", (int)(colon - o->address), o->address,
+                      colon + strlen(bucket_placeholder));
+        signed_options.address = address.data;
+        s->virtual_hosted = true;
+    }
     int e = remote_open(&signed_options, &s->remote, err);
+    strbuf_free(&address);
     if (e != 0) {
         free(s);
         return e;
@@ -73,7 +93,7 @@ static char *object_path(const char *bucket, const char *key)
     return path;
 }
 
-static void set_error(struct s3_error *err, const char *code, const char *message)
+void s3_set_error(struct s3_error *err, const char *code, const char *message)
 {
     snprintf(err->code, sizeof err->code, "%s", code);
     snprintf(err->message, sizeof err->message, "%s", message);
@@ -91,8 +111,7 @@ static int status_to_code(int status, const char *code)
                                             : SLUICE_E_INVALID;
 }
 
-/* Reports a response with status 2xx that does not prove success. */
-static int fail_unconfirmed(struct s3_error *err, const char *what)
+int s3_fail_unconfirmed(struct s3_error *err, const char *what)
 {
     snprintf(err->code, sizeof err->code, "InvalidResponse");
     snprintf(err->message, sizeof err->message,
@@ -113,27 +132,56 @@ static bool has_blank_body(const struct remote_response *a)
     return strspn((const char *)a->body, " \t\r\n") == a->body_len;
 }
 
-/* Sends one request. Parses the response's body into *xml, unless it is a successful GET's. Returns
- * 0 if the status is 2xx and the body is no error, and the caller must then free the response `a`.
- * Otherwise returns a SLUICE_E_ code and fills err; a->status stays valid. */
-static int s3_call(struct s3 *s, const char *bucket, const char *key, struct remote_request *q,
-                   struct remote_response *a, struct s3_response *xml, struct s3_error *err)
+/* Sends the request, signed with the current key of the credential chain if the client has one. */
+static int send_signed(struct s3 *s, const struct remote_request *q, struct remote_response *a)
+{
+    if (s->credentials == NULL) {
+        return remote_call(s->remote, q, a);
+    }
+    struct aws_key key;
+    char err[ERR_MAX];
+    int e = aws_credentials_get(s->credentials, q->cancel, &key, err);
+    if (e != 0) {
+        snprintf(a->error, sizeof a->error, "%.*s", (int)sizeof a->error - 1, err);
+        return e;
+    }
+    const struct remote_key signing_key = {key.id, key.secret, key.token};
+    struct remote_request with_key = *q;
+    with_key.key = &signing_key;
+    e = remote_call(s->remote, &with_key, a);
+    explicit_bzero(&key, sizeof key);
+    return e;
+}
+
+/* Returns true if the store's error code means that a newer key could succeed. */
+static bool is_stale_key(const char *code)
+{
+    return strcmp(code, "ExpiredToken") == 0 || strcmp(code, "TokenRefreshRequired") == 0 ||
+           strcmp(code, "InvalidToken") == 0 || strcmp(code, "InvalidAccessKeyId") == 0;
+}
+
+int s3_call(struct s3 *s, const char *bucket, const char *key, struct remote_request *q,
+            struct remote_response *a, struct s3_response *xml, struct s3_error *err)
 {
     *err = (struct s3_error){.code = ""};
     *a = (struct remote_response){0};
     char *path = object_path(bucket, key);
     if (path == NULL) {
-        set_error(err, "InvalidName",
-                  strlen(key) > S3_KEY_MAX
-                      ? "the object key exceeds 1,024 bytes"
-                      : "the bucket name is empty, too long, or contains a slash");
+        s3_set_error(err, "InvalidName",
+                     strlen(key) > S3_KEY_MAX
+                         ? "the object key exceeds 1,024 bytes"
+                         : "the bucket name is empty, too long, or contains a slash");
         return SLUICE_E_INVALID;
     }
     q->path = path;
-    int e = remote_call(s->remote, q, a);
+    if (s->virtual_hosted && bucket != NULL) {
+        q->subdomain = bucket;
+        q->path = key[0] != '\0' ? strchr(path + 1, '/') : "/";
+    }
+    int e = send_signed(s, q, a);
     free(path);
     if (e != 0) {
-        set_error(err, sluice_error_name(e), a->error);
+        s3_set_error(err, sluice_error_name(e), a->error);
         remote_response_free(a);
         return e;
     }
@@ -147,14 +195,18 @@ static int s3_call(struct s3 *s, const char *bucket, const char *key, struct rem
     }
     char number[64];
     snprintf(number, sizeof number, "HTTP %d", a->status);
-    set_error(err, xml->code[0] != '\0' ? xml->code : number,
-              xml->message[0] != '\0' ? xml->message
-              : a->status >= 300 && a->status < 400
-                  ? "the store redirects to another address: set that address and its "
-                    "region in the connection"
-                  : "the store returned no error message");
+    s3_set_error(err, xml->code[0] != '\0' ? xml->code : number,
+                 xml->message[0] != '\0' ? xml->message
+                 : a->status >= 300 && a->status < 400
+                     ? "the store redirects to another address: set that address and its "
+                       "region in the connection"
+                     : "the store returned no error message");
     /* a multipart upload can fail with status 200 */
     e = status_to_code(good ? 500 : a->status, xml->code);
+    if (s->credentials != NULL && is_stale_key(xml->code)) {
+        aws_credentials_invalidate(s->credentials);
+        e = SLUICE_E_UNAUTHENTICATED;
+    }
     remote_response_free(a);
     return e;
 }
@@ -174,12 +226,12 @@ static size_t content_headers(const struct s3_object *o, struct remote_header he
 }
 
 /* The store verifies the body against this header. Buckets with Object Lock require it. */
-static struct remote_header make_checksum(const void *body, size_t len, char text[CHECKSUM_SIZE])
+struct remote_header s3_make_checksum(const void *body, size_t len, char text[S3_CHECKSUM_SIZE])
 {
     uint8_t digest[16];
     md5(len > 0 ? body : "", len, digest);
     base64_encode(text, digest, sizeof digest);
-    text[CHECKSUM_SIZE - 1] = '\0';
+    text[S3_CHECKSUM_SIZE - 1] = '\0';
     return (struct remote_header){"Content-MD5", text};
 }
 
@@ -208,8 +260,8 @@ static int put_part(struct s3 *s, const struct s3_object *o, const char *upload,
                                .body = (const char *)o->data + from,
                                .body_len = min_u64(o->len - from, PART_BYTES),
                                .cancel = o->cancel};
-    char checksum[CHECKSUM_SIZE];
-    const struct remote_header checksum_header = make_checksum(q.body, q.body_len, checksum);
+    char checksum[S3_CHECKSUM_SIZE];
+    const struct remote_header checksum_header = s3_make_checksum(q.body, q.body_len, checksum);
     q.headers = &checksum_header;
     q.n_headers = 1;
     struct remote_response a;
@@ -224,7 +276,7 @@ static int put_part(struct s3 *s, const struct s3_object *o, const char *upload,
     snprintf(etag, sizeof etag, "%.*s", known ? (int)len : 0, known ? header : "");
     remote_response_free(&a);
     if (!known) {
-        return fail_unconfirmed(err, "does not confirm the uploaded part with an ETag");
+        return s3_fail_unconfirmed(err, "does not confirm the uploaded part with an ETag");
     }
     *list = xrealloc(*list, *n + capacity);
     *n += (size_t)snprintf(*list + *n, capacity,
@@ -248,7 +300,7 @@ static int put_parts(struct s3 *s, const struct s3_object *o, struct s3_error *e
     }
     remote_response_free(&a);
     if (xml.upload[0] == '\0') {
-        return fail_unconfirmed(err, "has no id for the multipart upload");
+        return s3_fail_unconfirmed(err, "has no id for the multipart upload");
     }
     char upload[3 * S3_TOKEN_MAX + 16] = "uploadId=";
     size_t n = strlen(upload);
@@ -274,7 +326,7 @@ static int put_parts(struct s3 *s, const struct s3_object *o, struct s3_error *e
             remote_response_free(&a);
         }
         if (e == 0 && (strcmp(xml.root, "CompleteMultipartUploadResult") != 0 || !xml.has_etag)) {
-            e = fail_unconfirmed(err, "does not confirm that the multipart upload is complete");
+            e = s3_fail_unconfirmed(err, "does not confirm that the multipart upload is complete");
         }
     }
     free(list);
@@ -300,22 +352,26 @@ static int confirm_object(struct s3 *s, const struct s3_object *o, struct s3_err
     const char *size = e == 0 ? remote_response_header(&a, "content-length", &len) : NULL;
     bool stored = size != NULL ? strtoull(size, NULL, 10) == o->len : a.status == 501;
     remote_response_free(&a);
-    return stored ? 0 : fail_unconfirmed(err, "has no ETag, and the object cannot be found");
+    return stored ? 0 : s3_fail_unconfirmed(err, "has no ETag, and the object cannot be found");
 }
 
 int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err)
 {
     if (o->len > (size_t)PART_BYTES * PARTS_MAX) {
-        set_error(err, "EntityTooLarge", "the object exceeds the limit of 10,000 parts of 16 MiB");
+        s3_set_error(err, "EntityTooLarge",
+                     "the object exceeds the limit of 10,000 parts of 16 MiB");
         return SLUICE_E_TOO_LARGE;
     }
-    if (o->len > PART_BYTES) {
+    if (o->len > PART_BYTES && !o->if_absent) {
         return put_parts(s, o, err);
     }
-    struct remote_header headers[3];
-    char checksum[CHECKSUM_SIZE];
+    struct remote_header headers[4];
+    char checksum[S3_CHECKSUM_SIZE];
     size_t n_headers = content_headers(o, headers);
-    headers[n_headers++] = make_checksum(o->data, o->len, checksum);
+    headers[n_headers++] = s3_make_checksum(o->data, o->len, checksum);
+    if (o->if_absent) {
+        headers[n_headers++] = (struct remote_header){"If-None-Match", "*"};
+    }
     struct remote_response a;
     struct s3_response xml;
     struct remote_request q = {.method = "PUT",
@@ -325,13 +381,17 @@ int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err)
                                .body_len = o->len,
                                .cancel = o->cancel};
     int e = s3_call(s, o->bucket, o->key, &q, &a, &xml, err);
+    if (e != 0 && o->if_absent && a.status == 412) {
+        return SLUICE_E_EXISTS;
+    }
     if (e != 0) {
-        return e;
+        /* S3 responds with 409 while another conditional write of the key is in flight. */
+        return o->if_absent && a.status == 409 ? SLUICE_E_BUSY : e;
     }
     bool blank = has_blank_body(&a), has_etag = has_header(&a, "etag");
     remote_response_free(&a);
     if (!blank) {
-        return fail_unconfirmed(err, "also a body, which S3 does not send for an upload");
+        return s3_fail_unconfirmed(err, "also a body, which S3 does not send for an upload");
     }
     return has_etag ? 0 : confirm_object(s, o, err);
 }
@@ -341,20 +401,20 @@ int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err)
 int s3_get(struct s3 *s, const char *bucket, const char *key, size_t max, uint8_t **data,
            size_t *len, struct s3_error *err)
 {
-    struct remote_request q = {.method = "GET", .response_max = max_u64(max, ERROR_MAX)};
+    struct remote_request q = {.method = "GET", .response_max = max_u64(max, S3_ERROR_MAX)};
     struct remote_response a;
     struct s3_response xml;
     int e = s3_call(s, bucket, key, &q, &a, &xml, err);
     if (e == 0 && a.body_len > max) {
         remote_response_free(&a);
-        set_error(err, "TooLarge", "the object exceeds the size limit");
+        s3_set_error(err, "TooLarge", "the object exceeds the size limit");
         return SLUICE_E_TOO_LARGE;
     }
     /* Without either of the last two headers, a broken connection looks like the object's end. */
     if (e == 0 && (a.status != 200 || !has_header(&a, "etag") ||
                    !(has_header(&a, "content-length") || has_header(&a, "transfer-encoding")))) {
         remote_response_free(&a);
-        return fail_unconfirmed(err, "is not a whole object with its ETag and length");
+        return s3_fail_unconfirmed(err, "is not a whole object with its ETag and length");
     }
     if (e == 0) {
         *data = a.body;
@@ -367,7 +427,13 @@ int s3_get(struct s3 *s, const char *bucket, const char *key, size_t max, uint8_
 
 int s3_delete(struct s3 *s, const char *bucket, const char *key, struct s3_error *err)
 {
-    struct remote_request q = {.method = "DELETE"};
+    return s3_delete_one(s, bucket, key, NULL, err);
+}
+
+int s3_delete_one(struct s3 *s, const char *bucket, const char *key, const atomic_bool *cancel,
+                  struct s3_error *err)
+{
+    struct remote_request q = {.method = "DELETE", .cancel = cancel};
     struct remote_response a;
     struct s3_response xml;
     int e = s3_call(s, bucket, key, &q, &a, &xml, err);
@@ -376,7 +442,8 @@ int s3_delete(struct s3 *s, const char *bucket, const char *key, struct s3_error
     }
     bool blank = has_blank_body(&a);
     remote_response_free(&a);
-    return blank ? 0 : fail_unconfirmed(err, "also a body, which S3 does not send for a deletion");
+    return blank ? 0
+                 : s3_fail_unconfirmed(err, "also a body, which S3 does not send for a deletion");
 }
 
 int s3_list(struct s3 *s, const char *bucket, const char *prefix,
@@ -385,7 +452,7 @@ int s3_list(struct s3 *s, const char *bucket, const char *prefix,
 {
     size_t n = strlen(prefix);
     if (n > S3_KEY_MAX) {
-        set_error(err, "KeyTooLongError", "the key prefix exceeds 1,024 bytes");
+        s3_set_error(err, "KeyTooLongError", "the key prefix exceeds 1,024 bytes");
         return SLUICE_E_INVALID;
     }
     char encoded[3 * S3_KEY_MAX + 1], token[3 * S3_TOKEN_MAX + 1] = "";
@@ -395,7 +462,7 @@ int s3_list(struct s3 *s, const char *bucket, const char *prefix,
         snprintf(query, sizeof query, "%s%s%sencoding-type=url&list-type=2&prefix=%s",
                  token[0] != '\0' ? "continuation-token=" : "", token, token[0] != '\0' ? "&" : "",
                  encoded);
-        struct remote_request q = {.method = "GET", .query = query, .response_max = LIST_MAX};
+        struct remote_request q = {.method = "GET", .query = query, .response_max = S3_LIST_MAX};
         struct remote_response a;
         struct s3_response xml;
         int e = s3_call(s, bucket, "", &q, &a, &xml, err);
@@ -405,7 +472,7 @@ int s3_list(struct s3 *s, const char *bucket, const char *prefix,
         s3_response_parse(a.body, a.body_len, &xml, each, user);
         remote_response_free(&a);
         if (strcmp(xml.root, "ListBucketResult") != 0 || (xml.truncated && xml.next[0] == '\0')) {
-            return fail_unconfirmed(err, "is not a complete list of objects");
+            return s3_fail_unconfirmed(err, "is not a complete list of objects");
         }
         if (xml.next[0] == '\0') {
             return 0;
@@ -419,7 +486,7 @@ int s3_list(struct s3 *s, const char *bucket, const char *prefix,
 int s3_check_access(struct s3 *s, const char *bucket, const atomic_bool *cancel,
                     struct s3_error *err)
 {
-    struct remote_request q = {.method = "HEAD", .cancel = cancel, .response_max = LIST_MAX};
+    struct remote_request q = {.method = "HEAD", .cancel = cancel, .response_max = S3_LIST_MAX};
     struct remote_response a;
     struct s3_response xml;
     int e = 0;
@@ -441,5 +508,5 @@ int s3_check_access(struct s3 *s, const char *bucket, const atomic_bool *cancel,
     remote_response_free(&a);
     return strcmp(xml.root, bucket != NULL ? "ListBucketResult" : "ListAllMyBucketsResult") == 0
                ? 0
-               : fail_unconfirmed(err, "is not an S3 listing");
+               : s3_fail_unconfirmed(err, "is not an S3 listing");
 }

@@ -2,7 +2,8 @@
  *
  * Functions return 0, an error of remote_call() or, if the store rejects the request,
  * SLUICE_E_NOT_FOUND, _DENIED, _INVALID or _BUSY (retryable: 429, 5xx). `err` then has the store's
- * own code and message.
+ * own code and message. SLUICE_E_UNAUTHENTICATED also means that the credential chain has no key
+ * that the store accepts; a retry may succeed.
  *
  * A status of 2xx is not enough for success. If the response lacks what S3 returns for that
  * request, the result is SLUICE_E_BUSY with the code "InvalidResponse": the outcome is unknown. */
@@ -11,14 +12,20 @@
 
 #include "client/remote/http.h"
 
+struct aws_credentials;
 struct s3;
 struct s3_error {
     char code[64], message[256];
 };
 
-/* Creates a client that uses path-style addressing, which every store supports. Returns 0, or a
- * SLUICE_E_ code with a static message in *err. */
+/* Creates a client. If the address's host begins with "{bucket}.", requests name the bucket there
+ * (virtual-hosted style), and otherwise in the path. Returns 0, or a SLUICE_E_ code with a static
+ * message in *err. */
 int s3_open(const struct remote_options *o, struct s3 **out, const char **err);
+/* Like s3_open(), but unless `credentials` is NULL, the key comes from there instead of from `o`.
+ * The credentials must outlive the client. The server at the address receives the session token. */
+int s3_open_with(const struct remote_options *o, struct aws_credentials *credentials,
+                 struct s3 **out, const char **err);
 void s3_close(struct s3 *s);
 
 struct s3_object {
@@ -28,18 +35,56 @@ struct s3_object {
     size_t len;
     const char *type, *encoding; /* Content-Type and Content-Encoding; NULL to omit */
     const atomic_bool *cancel;
+    /* Uses one request at any size, and returns SLUICE_E_EXISTS if the key exists. The existing
+     * object may be this very one, if a broken connection made libcurl repeat the request. Some
+     * stores ignore the condition. */
+    bool if_absent;
 };
 int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err);
 /* Downloads an object of at most max bytes. The caller frees *data. Returns 0 or a SLUICE_E_
  * code. */
 int s3_get(struct s3 *s, const char *bucket, const char *key, size_t max, uint8_t **data,
            size_t *len, struct s3_error *err);
+
+struct s3_range {
+    const char *bucket, *key;
+    uint64_t offset;
+    size_t len; /* at least 1 */
+    const atomic_bool *cancel;
+};
+struct s3_part {
+    uint8_t *data; /* the caller frees it */
+    size_t len;
+    uint64_t object_size; /* unknown, and 0, if len is 0 */
+};
+/* Downloads a range of an object. The part is shorter only if the object ends before the range
+ * does, and empty if it ends before the range begins. Returns 0 or a SLUICE_E_ code. */
+int s3_get_range(struct s3 *s, const struct s3_range *r, struct s3_part *out, struct s3_error *err);
+
 int s3_delete(struct s3 *s, const char *bucket, const char *key, struct s3_error *err);
+/* Deletes any number of objects, 1,000 per request, or one by one if the store lacks bulk deletion.
+ * A missing object is no error. After an error, any of the objects may have been deleted. */
+int s3_delete_many(struct s3 *s, const char *bucket, const char *const *keys, size_t n,
+                   const atomic_bool *cancel, struct s3_error *err);
+
 /* Calls each() for every object whose key starts with `prefix`, in key order, until it returns
  * false. Returns 0 or a SLUICE_E_ code. */
 int s3_list(struct s3 *s, const char *bucket, const char *prefix,
             bool (*each)(void *user, const char *key, uint64_t bytes), void *user,
             struct s3_error *err);
+
+struct s3_listing {
+    const char *bucket, *prefix;
+    const char *after; /* only keys that sort after this one are listed; NULL for all */
+    size_t max;        /* maximum number of keys; 0 for no limit */
+    bool (*each)(void *user, const char *key, uint64_t bytes);
+    void *user;
+    const atomic_bool *cancel;
+};
+/* Like s3_list(), but also verifies that the keys ascend and are in the requested range. After an
+ * error, the caller must discard the keys that it has received. */
+int s3_list_after(struct s3 *s, const struct s3_listing *l, struct s3_error *err);
+
 /* Checks that the key may list a bucket, or all buckets if `bucket` is NULL. Changes nothing.
  * Returns SLUICE_E_NOT_SUPPORTED if the store does not implement the request. */
 int s3_check_access(struct s3 *s, const char *bucket, const atomic_bool *cancel,

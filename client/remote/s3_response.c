@@ -188,3 +188,27 @@ bool s3_response_parse(const void *p, size_t n, struct s3_response *out,
     free(r);
     return ok;
 }
+
+/* Reads `before` and then a number of at most 18 digits, and advances *p. */
+static bool read_number_after(const char **p, const char *end, const char *before, uint64_t *out)
+{
+    size_t n = strlen(before);
+    if ((size_t)(end - *p) < n || memcmp(*p, before, n) != 0) {
+        return false;
+    }
+    const char *digits = *p + n;
+    *out = 0;
+    for (*p = digits; *p < end && *p - digits < 18 && isdigit((unsigned char)**p); (*p)++) {
+        *out = *out * 10 + (uint64_t)(**p - '0');
+    }
+    return *p > digits;
+}
+
+bool s3_content_range_parse(const char *p, size_t n, struct s3_content_range *out)
+{
+    const char *end = p + n;
+    return read_number_after(&p, end, "bytes ", &out->first) &&
+           read_number_after(&p, end, "-", &out->last) &&
+           read_number_after(&p, end, "/", &out->size) && p == end && out->first <= out->last &&
+           out->last < out->size;
+}

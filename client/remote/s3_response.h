@@ -22,4 +22,11 @@ struct s3_response {
 bool s3_response_parse(const void *p, size_t n, struct s3_response *out,
                        bool (*each)(void *user, const char *key, uint64_t bytes), void *user);
 
+struct s3_content_range {
+    uint64_t first, last, size; /* first <= last < size */
+};
+/* Parses "bytes FIRST-LAST/SIZE", the value of a Content-Range header. Returns false if it is
+ * invalid. */
+bool s3_content_range_parse(const char *p, size_t n, struct s3_content_range *out);
+
 #endif

@@ -65,7 +65,7 @@ bool sign_request(const struct sign_request *q, struct remote_header headers[SIG
         hash_to_hex(q->body, q->body_len, payload);
     }
 
-    struct remote_header all[SIGN_HEADERS_MAX + 3];
+    struct remote_header all[SIGN_HEADERS_MAX + 4];
     size_t n = q->n_headers;
     if (n > 0) {
         memcpy(all, q->headers, n * sizeof all[0]);
@@ -73,6 +73,9 @@ bool sign_request(const struct sign_request *q, struct remote_header headers[SIG
     all[n++] = (struct remote_header){"host", q->host};
     all[n++] = (struct remote_header){"x-amz-date", stamp};
     all[n++] = (struct remote_header){"x-amz-content-sha256", payload};
+    if (q->session_token != NULL) {
+        all[n++] = (struct remote_header){"x-amz-security-token", q->session_token};
+    }
     qsort(all, n, sizeof all[0], compare_header_names);
 
     /* For S3 the canonical request has the path as sent; for other services it is encoded once

@@ -17,6 +17,7 @@ struct sign_request {
     const void *body;
     size_t body_len;
     const char *user, *secret, *region, *service;
+    const char *session_token; /* NULL, or the X-Amz-Security-Token that the caller sends */
     bool tls; /* with TLS, S3 payloads are not signed, because TLS already protects them */
     uint64_t now_s;
 };

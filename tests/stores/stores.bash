@@ -92,3 +92,22 @@ strict_store_start() {
     started_pids+=($!)
     until_ok 10 bash -c "exec 3<>/dev/tcp/127.0.0.1/$store_port" 2>/dev/null
 }
+
+# mocks_start: starts mock_s3.py (STORE_S3, with $work/s3.requests as its log) and
+# mock_credentials.py (STORE_CREDENTIALS). Replaces the caller's AWS variables, so that the
+# credential chain can reach nothing but these mocks.
+mocks_start() {
+    unset "${!AWS_@}"
+    STORE_S3=http://127.0.0.1:$(free_port)
+    /usr/bin/python3 "$stores/mock_s3.py" "${STORE_S3##*:}" "$work/s3.requests" >"$work/s3.log" 2>&1 &
+    started_pids+=($!)
+    until_ok 10 curl -s -o /dev/null "$STORE_S3" || return 1
+    STORE_CREDENTIALS=http://127.0.0.1:$(free_port)
+    /usr/bin/python3 "$stores/mock_credentials.py" "${STORE_CREDENTIALS##*:}" \
+        >"$work/credentials.log" 2>&1 &
+    started_pids+=($!)
+    export STORE_S3 STORE_CREDENTIALS AWS_ENDPOINT_URL_STS=$STORE_CREDENTIALS/sts \
+        AWS_EC2_METADATA_SERVICE_ENDPOINT=$STORE_CREDENTIALS/machine \
+        AWS_CONFIG_FILE=$work/no-config AWS_SHARED_CREDENTIALS_FILE=$work/no-credentials
+    until_ok 10 curl -s -o /dev/null "$STORE_CREDENTIALS"
+}

@@ -1,0 +1,450 @@
+/* aws_sources.c: see aws_sources.h. */
+#include "client/remote/aws_sources.h"
+
+#include <arpa/inet.h>
+#include <curl/curl.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "client/remote/aws_parse.h"
+#include "client/remote/http.h"
+#include "proto/base.h"
+#include "proto/sigv4.h"
+#include "proto/util/strbuf.h"
+
+enum {
+    FILE_MAX = 1 << 20,
+    RESPONSE_MAX = 64 << 10,
+    LOCAL_CONNECT_MS = 1000, /* the container and instance services are on this machine */
+    LOCAL_TIMEOUT_MS = 3000,
+    STS_TIMEOUT_MS = 10000,
+    ROLE_NAME_MAX = 64
+};
+
+static const struct {
+    const char *name;
+    size_t at;
+} variables[] = {
+#define X(field, name) {name, offsetof(struct aws_environment, field)},
+    AWS_VARIABLES(X)
+#undef X
+};
+
+static char *join_strings(const char *a, const char *b)
+{
+    struct strbuf out = {0};
+    strbuf_printf(&out, "%s%s", a, b);
+    return strbuf_detach(&out);
+}
+
+static void free_secret(char *text)
+{
+    if (text != NULL) {
+        explicit_bzero(text, strlen(text));
+    }
+    free(text);
+}
+
+/* ---- the environment ---- */
+
+static char **get_variable(struct aws_environment *e, size_t i)
+{
+    return (char **)(void *)((char *)e + variables[i].at);
+}
+
+void aws_environment_init(struct aws_environment *e, char *const *environment, bool environment_key)
+{
+    *e = (struct aws_environment){0};
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
+        size_t n = strlen(variables[i].name);
+        for (char *const *p = environment; *p != NULL && *get_variable(e, i) == NULL; p++) {
+            if (strncmp(*p, variables[i].name, n) == 0 && (*p)[n] == '=' && (*p)[n + 1] != '\0') {
+                *get_variable(e, i) = xstrdup(*p + n + 1);
+            }
+        }
+    }
+    if (!environment_key) {
+        free_secret(e->key_id);
+        free_secret(e->secret);
+        e->key_id = e->secret = NULL;
+    }
+    if (e->credentials_file == NULL && e->home != NULL) {
+        e->credentials_file = join_strings(e->home, "/.aws/credentials");
+    }
+    if (e->config_file == NULL && e->home != NULL) {
+        e->config_file = join_strings(e->home, "/.aws/config");
+    }
+}
+
+void aws_environment_deinit(struct aws_environment *e)
+{
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
+        free_secret(*get_variable(e, i));
+    }
+}
+
+/* ---- files ---- */
+
+/* Reads a text file into *text, which the caller frees. Returns 0 or an errno. */
+static int read_text_file(const char *path, char **text)
+{
+    *text = NULL;
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return errno;
+    }
+    setbuf(file, NULL); /* leaves no copy of a secret in a buffer */
+    char *buffer = xmalloc(FILE_MAX + 1);
+    size_t n = fread(buffer, 1, FILE_MAX + 1, file);
+    int code = ferror(file) ? (errno != 0 ? errno : EIO) : n > FILE_MAX ? EFBIG : 0;
+    fclose(file);
+    if (code == 0) {
+        *text = xcalloc(1, n + 1);
+        memcpy(*text, buffer, n);
+    }
+    explicit_bzero(buffer, n);
+    free(buffer);
+    return code;
+}
+
+/* Returns the file's contents without trailing whitespace, or NULL with a message in `err`. */
+static char *read_token_file(const char *path, char err[ERR_MAX])
+{
+    char *token;
+    int code = read_text_file(path, &token);
+    if (token == NULL) {
+        err_set(err, "cannot read %s: %s", path, strerrordesc_np(code));
+        return NULL;
+    }
+    for (size_t n = strlen(token); n > 0 && strchr(" \t\r\n", token[n - 1]) != NULL; n--) {
+        token[n - 1] = '\0';
+    }
+    return token;
+}
+
+/* The selected profile, and the contents of the two files that its strings point into. */
+struct aws_profile_files {
+    const char *name;
+    struct aws_profile profile;
+    char *texts[2];
+};
+
+/* The caller must call free_profile() in all cases. */
+static bool load_profile(const struct aws_environment *e, struct aws_profile_files *p,
+                         char err[ERR_MAX])
+{
+    *p = (struct aws_profile_files){.name = e->profile != NULL ? e->profile : "default"};
+    const char *const paths[] = {e->config_file, e->credentials_file}; /* the last one prevails */
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        int code = paths[i] != NULL ? read_text_file(paths[i], &p->texts[i]) : ENOENT;
+        /* A service often has a home directory that it cannot enter. */
+        bool absent = code == ENOENT || code == ENOTDIR ||
+                      (code == EACCES && e->home != NULL && access(e->home, X_OK) != 0 &&
+                       strncmp(paths[i], e->home, strlen(e->home)) == 0);
+        if (p->texts[i] != NULL) {
+            aws_parse_profile(p->texts[i], p->name, i == 0, &p->profile);
+        } else if (!absent) {
+            return err_fail(err, "cannot read %s: %s", paths[i], strerrordesc_np(code));
+        }
+    }
+    return p->profile.found || e->profile == NULL ||
+           err_fail(err, "the profile '%s' of AWS_PROFILE does not exist", p->name);
+}
+
+static void free_profile(struct aws_profile_files *p)
+{
+    if (p->profile.secret != NULL) {
+        explicit_bzero(p->profile.secret, strlen(p->profile.secret));
+    }
+    free(p->texts[0]);
+    free(p->texts[1]);
+}
+
+void aws_sources_visit_files(const struct aws_environment *e,
+                             void (*visit)(void *user, const char *path), void *user)
+{
+    struct aws_profile_files p;
+    char ignored[ERR_MAX];
+    load_profile(e, &p, ignored);
+    const char *const paths[] = {e->config_file, e->credentials_file, e->identity_file,
+                                 e->container_token_file, p.profile.identity_file};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        if (paths[i] != NULL) {
+            visit(user, paths[i]);
+        }
+    }
+    free_profile(&p);
+}
+
+/* ---- requests ---- */
+
+static void free_response(struct remote_response *a)
+{
+    if (a->body != NULL) {
+        explicit_bzero(a->body, a->body_len);
+    }
+    remote_response_free(a);
+}
+
+/* Sends one request to `source`. A service on this machine is `local`, and never reached through a
+ * proxy. Returns true if the status is 200. The caller frees *a in all cases. */
+static bool call_source(const char *source, const char *url, bool local, struct remote_request q,
+                        struct remote_response *a, char err[ERR_MAX])
+{
+    const struct remote_options options = {.address = url,
+                                           .no_proxy = local,
+                                           .connect_ms = local ? LOCAL_CONNECT_MS : 0,
+                                           .timeout_ms = local ? LOCAL_TIMEOUT_MS : STS_TIMEOUT_MS};
+    struct remote *remote;
+    const char *problem;
+    *a = (struct remote_response){0};
+    if (remote_open(&options, &remote, &problem) != 0) {
+        return err_fail(err, "%s: %s", source, problem);
+    }
+    q.response_max = RESPONSE_MAX;
+    int code = remote_call(remote, &q, a);
+    remote_close(remote);
+    if (code != 0) {
+        return err_fail(err, "%s: %s", source, a->error);
+    }
+    return a->status == 200 || err_fail(err, "%s: HTTP status %d", source, a->status);
+}
+
+static bool fetch_json_key(const char *source, const char *url, struct remote_request q,
+                           struct aws_key *out, char err[ERR_MAX])
+{
+    struct remote_response a;
+    bool ok = call_source(source, url, true, q, &a, err) &&
+              (aws_parse_json_key(a.body, a.body_len, out) ||
+               err_fail(err, "%s: the response contains no valid key", source));
+    free_response(&a);
+    return ok;
+}
+
+/* ---- web identity ---- */
+
+char *aws_sources_get_sts_url(const struct aws_environment *e, const char *profile_region)
+{
+    if (e->sts_endpoint != NULL || e->endpoint != NULL) {
+        return xstrdup(e->sts_endpoint != NULL ? e->sts_endpoint : e->endpoint);
+    }
+    const char *region = e->region != NULL           ? e->region
+                         : e->default_region != NULL ? e->default_region
+                         : profile_region != NULL    ? profile_region
+                                                     : "us-east-1";
+    struct strbuf url = {0};
+    strbuf_printf(&url, "https://sts.%s.amazonaws.com%s/", region,
+                  strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+    return strbuf_detach(&url);
+}
+
+static void add_form_field(struct strbuf *form, const char *name, const char *value)
+{
+    size_t n = strlen(value);
+    strbuf_printf(form, "&%s=", name);
+    strbuf_commit(form, sigv4_encode(strbuf_reserve(form, 3 * n), value, n, false));
+}
+
+/* Exchanges the token for a key of the role. The file is read each time, because it is rotated. */
+static bool fetch_web_identity(const struct aws_environment *e, const struct aws_profile *role,
+                               const atomic_bool *cancel, struct aws_key *out, char err[ERR_MAX])
+{
+    if (role->role_arn == NULL) {
+        return err_fail(err, "web identity: a token file is set, but no role ARN");
+    }
+    char *token = read_token_file(role->identity_file, err);
+    if (token == NULL) {
+        return false;
+    }
+    struct strbuf form = {0};
+    strbuf_puts(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15");
+    add_form_field(&form, "RoleArn", role->role_arn);
+    add_form_field(&form, "RoleSessionName",
+                   role->session_name != NULL ? role->session_name : "sluice");
+    add_form_field(&form, "WebIdentityToken", token);
+    free_secret(token);
+    const struct remote_header type = {"Content-Type", "application/x-www-form-urlencoded"};
+    const struct remote_request q = {.method = "POST",
+                                     .headers = &type,
+                                     .n_headers = 1,
+                                     .body = form.data,
+                                     .body_len = form.len,
+                                     .cancel = cancel};
+    struct remote_response a;
+    char *url = aws_sources_get_sts_url(e, role->region), code[AWS_ERROR_CODE_MAX + 1] = "";
+    bool accepted = call_source("web identity", url, false, q, &a, err);
+    bool valid = a.status != 0 && aws_parse_sts_key(a.body, a.body_len, out, code);
+    if (accepted && !valid) {
+        err_set(err, "web identity: the response contains no valid key");
+    }
+    if (code[0] != '\0') {
+        err_append(err, " (%s)", code);
+    }
+    free_response(&a);
+    free(url);
+    free_secret(strbuf_detach(&form));
+    return accepted && valid;
+}
+
+/* ---- container role ---- */
+
+/* Returns true for loopback addresses, and for those of the ECS and EKS agents. */
+static bool is_container_host(const char *host)
+{
+    static const char *const hosts[] = {"localhost", "[::1]", "169.254.170.2", "169.254.170.23",
+                                        "[fd00:ec2::23]"};
+    for (size_t i = 0; i < ARRAY_LEN(hosts); i++) {
+        if (strcasecmp(host, hosts[i]) == 0) {
+            return true;
+        }
+    }
+    struct in_addr address;
+    return inet_pton(AF_INET, host, &address) == 1 && ntohl(address.s_addr) >> 24 == 127;
+}
+
+char *aws_sources_get_container_url(const struct aws_environment *e)
+{
+    char *url = e->container_path != NULL ? join_strings("http://169.254.170.2", e->container_path)
+                                          : xstrdup(e->container_url);
+    char *host = NULL;
+    CURLU *parts = curl_url();
+    bool ok = parts != NULL && curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
+              curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
+              (strncmp(url, "https://", 8) == 0 || is_container_host(host));
+    curl_free(host);
+    curl_url_cleanup(parts);
+    if (!ok) {
+        free(url);
+        return NULL;
+    }
+    return url;
+}
+
+static bool fetch_container_role(const struct aws_environment *e, const atomic_bool *cancel,
+                                 struct aws_key *out, char err[ERR_MAX])
+{
+    char *token = NULL;
+    if (e->container_token_file != NULL &&
+        (token = read_token_file(e->container_token_file, err)) == NULL) {
+        return false;
+    }
+    const struct remote_header header = {"Authorization",
+                                         token != NULL ? token : e->container_token};
+    const struct remote_request q = {
+        .method = "GET", .headers = &header, .n_headers = header.value != NULL, .cancel = cancel};
+    char *url = aws_sources_get_container_url(e);
+    bool ok = url != NULL ? fetch_json_key("container role", url, q, out, err)
+                          : err_fail(err, "container role: the URL must use https, or name a "
+                                          "loopback address or the ECS or EKS agent");
+    free(url);
+    free_secret(token);
+    return ok;
+}
+
+/* ---- instance role ---- */
+
+char *aws_sources_get_metadata_url(const struct aws_environment *e)
+{
+    bool ipv6 = e->metadata_mode != NULL && strcasecmp(e->metadata_mode, "IPv6") == 0;
+    return xstrdup(e->metadata_endpoint != NULL ? e->metadata_endpoint
+                   : ipv6                       ? "http://[fd00:ec2::254]"
+                                                : "http://169.254.169.254");
+}
+
+/* Requests the name of the instance's role, and then its key. */
+static bool fetch_instance_key(const char *url, const char *token, const atomic_bool *cancel,
+                               struct aws_key *out, char err[ERR_MAX])
+{
+    static const char roles[] = "/latest/meta-data/iam/security-credentials/";
+    static const char name_characters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+=,.@_-";
+    const struct remote_header header = {"X-aws-ec2-metadata-token", token};
+    struct remote_request q = {
+        .method = "GET", .path = roles, .headers = &header, .n_headers = 1, .cancel = cancel};
+    struct remote_response a;
+    bool ok = call_source("instance role", url, true, q, &a, err);
+    const char *name = ok ? (const char *)a.body : "";
+    size_t n = strcspn(name, "\r\n");
+    if (a.status == 404 ||
+        (ok && (n == 0 || n > ROLE_NAME_MAX || strspn(name, name_characters) != n))) {
+        ok = err_fail(err, "instance role: this instance has no role");
+    }
+    if (ok) {
+        char path[sizeof roles + ROLE_NAME_MAX];
+        snprintf(path, sizeof path, "%s%.*s", roles, (int)n, name);
+        q.path = path;
+        ok = fetch_json_key("instance role", url, q, out, err);
+    }
+    free_response(&a);
+    return ok;
+}
+
+static bool fetch_instance_role(const struct aws_environment *e, const atomic_bool *cancel,
+                                struct aws_key *out, char err[ERR_MAX])
+{
+    if (e->metadata_disabled != NULL && strcasecmp(e->metadata_disabled, "true") == 0) {
+        return err_fail(err, "no key, profile, web identity or container role is configured, and "
+                             "AWS_EC2_METADATA_DISABLED is true");
+    }
+    const struct remote_header ttl = {"X-aws-ec2-metadata-token-ttl-seconds", "60"};
+    const struct remote_request q = {.method = "PUT",
+                                     .path = "/latest/api/token",
+                                     .headers = &ttl,
+                                     .n_headers = 1,
+                                     .cancel = cancel};
+    struct remote_response a;
+    char *url = aws_sources_get_metadata_url(e);
+    bool ok = call_source("no other source is configured; instance role (IMDSv2)", url, true, q, &a,
+                          err) &&
+              fetch_instance_key(url, (const char *)a.body, cancel, out, err);
+    free_response(&a);
+    free(url);
+    return ok;
+}
+
+/* ---- the chain ---- */
+
+static bool fetch_after_environment(const struct aws_environment *e,
+                                    const struct aws_profile_files *files,
+                                    const atomic_bool *cancel, struct aws_key *out,
+                                    char err[ERR_MAX])
+{
+    const struct aws_profile *p = &files->profile;
+    if (p->identity_file != NULL) {
+        return fetch_web_identity(e, p, cancel, out, err);
+    }
+    if (p->role_arn != NULL || p->unsupported != NULL) {
+        return err_fail(err, "profile '%s': %s is not supported; use a key or a web identity",
+                        files->name, p->unsupported != NULL ? p->unsupported : "role_arn alone");
+    }
+    if (p->key_id != NULL || p->secret != NULL) {
+        return aws_key_set(out, p->key_id, p->secret, p->session_token) ||
+               err_fail(err, "profile '%s': the key is incomplete or invalid", files->name);
+    }
+    if (e->identity_file != NULL) {
+        const struct aws_profile role = {.identity_file = e->identity_file,
+                                         .role_arn = e->role_arn,
+                                         .session_name = e->session_name,
+                                         .region = p->region};
+        return fetch_web_identity(e, &role, cancel, out, err);
+    }
+    return e->container_path != NULL || e->container_url != NULL
+               ? fetch_container_role(e, cancel, out, err)
+               : fetch_instance_role(e, cancel, out, err);
+}
+
+bool aws_sources_fetch(const struct aws_environment *e, const atomic_bool *cancel,
+                       struct aws_key *out, char err[ERR_MAX])
+{
+    if (e->key_id != NULL || e->secret != NULL) {
+        return aws_key_set(out, e->key_id, e->secret, e->session_token) ||
+               err_fail(err, "AWS_ACCESS_KEY_ID or AWS_SECRET_ACCESS_KEY is missing or invalid");
+    }
+    struct aws_profile_files files;
+    bool ok = load_profile(e, &files, err) && fetch_after_environment(e, &files, cancel, out, err);
+    free_profile(&files);
+    return ok;
+}

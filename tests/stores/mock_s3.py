@@ -1,0 +1,188 @@
+"""An S3 store in memory that verifies signatures, and can hang, fail and lie.
+
+Usage: mock_s3.py PORT LOG. Every bucket except "missing" exists. The name of a bucket selects a
+fault; see Store.inject_fault() and the uses of self.bucket. The secret of an access key ID is
+"secret-ID". An ID that begins with ASIA needs the session token "token-ID". LOG gets one line for
+each authenticated request: method, host, path and access key ID.
+"""
+
+import base64
+import hashlib
+import hmac
+import http.server
+import re
+import sys
+import threading
+from urllib.parse import parse_qsl, quote, unquote
+from xml.etree import ElementTree
+
+AUTHORIZATION = re.compile(r"Credential=([^/]+)/(\S+), SignedHeaders=(\S+), Signature=(\w+)")
+objects: dict[tuple[str, str], bytes] = {}
+lock = threading.Lock()
+
+
+class Store(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def respond(
+        self, body: bytes = b"", status: int = 200, headers: dict[str, str] | None = None
+    ) -> None:
+        self.send_response(status)
+        for name, value in {"ETag": '"e"', "Content-Length": len(body), **(headers or {})}.items():
+            self.send_header(name, str(value))
+        self.end_headers()
+        if self.command != "HEAD":
+            self.wfile.write(body)
+
+    def fail(self, status: int, code: str) -> None:
+        self.respond(f"<Error><Code>{code}</Code><Message>mock</Message></Error>".encode(), status)
+
+    def authenticate(self, path: str, query: str) -> str | None:
+        """Returns the access key ID, or None if the signature or the session token is wrong."""
+        match = AUTHORIZATION.search(self.headers.get("Authorization", ""))
+        if match is None:
+            return None
+        key_id, scope, names, signature = match.groups()
+        lines = "".join(f"{name}:{self.headers[name]}\n" for name in names.split(";"))
+        payload = hashlib.sha256(self.body).hexdigest()
+        canonical = "\n".join([self.command, path, sort_query(query), lines, names, payload])
+        digest = hashlib.sha256(canonical.encode()).hexdigest()
+        text = "\n".join(["AWS4-HMAC-SHA256", self.headers["X-Amz-Date"], scope, digest])
+        key = f"AWS4secret-{key_id}".encode()
+        for part in [*scope.split("/"), text]:
+            key = hmac.digest(key, part.encode(), "sha256")
+        token = self.headers["X-Amz-Security-Token"] if "x-amz-security-token" in names else None
+        expected = f"token-{key_id}" if key_id.startswith("ASIA") else None
+        return key_id if key.hex() == signature and token == expected else None
+
+    def inject_fault(self, key_id: str) -> bool:
+        """Returns True if the bucket's fault takes the place of the response."""
+        if self.bucket == "hangs":
+            self.rfile.read(1)  # until the client disconnects
+        elif self.bucket == "disconnects":
+            pass
+        elif self.bucket == "fails":
+            self.fail(503, "SlowDown")
+        elif self.bucket == "denies":
+            self.fail(403, "AccessDenied")
+        elif self.bucket == "missing":
+            self.fail(404, "NoSuchBucket")
+        elif self.bucket == "no-store":
+            self.respond(b"<html>Not found</html>", 404)
+        elif self.bucket == "portal":
+            self.respond(b"<html>Please log in</html>")
+        elif self.bucket == "conflicts":
+            self.fail(409, "ConditionalRequestConflict")
+        elif self.bucket == "revokes" and key_id.endswith("-1"):
+            self.fail(400, "ExpiredToken")
+        else:
+            return False
+        self.close_connection = self.bucket in ("hangs", "disconnects")
+        return True
+
+    def put_object(self, key: str) -> None:
+        if self.headers["If-None-Match"] == "*" and (self.bucket, key) in objects:
+            return self.fail(412, "PreconditionFailed")
+        if self.bucket != "drops":
+            objects[self.bucket, key] = self.body[::-1] if self.bucket == "changes" else self.body
+        self.respond()
+
+    def get_object(self, key: str) -> None:
+        data = objects.get((self.bucket, key))
+        if data is None:
+            return self.fail(404, "NoSuchKey")
+        match = re.fullmatch(r"bytes=(\d+)-(\d+)", self.headers.get("Range", ""))
+        if match is None or self.bucket == "ignores-range":
+            return self.respond(data)
+        first, end = int(match[1]), min(int(match[2]) + 1, len(data))
+        if first >= len(data):
+            return self.fail(416, "InvalidRange")
+        if self.bucket == "shifts":
+            first, end = first - 1, end - 1
+        end -= self.bucket == "shortens"
+        headers = {"Content-Range": f"bytes {first}-{end - 1}/{len(data)}"}
+        if self.bucket == "cuts":
+            headers["Content-Length"] = str(end - first)
+            self.close_connection, end = True, end - 1
+        self.respond(data[first:end], 206, headers)
+
+    def list_objects(self, query: dict[str, str]) -> None:
+        start = "" if self.bucket == "ignores-start" else query.get("start-after", "")
+        after = unquote(query.get("continuation-token", "")) or start
+        prefix = query.get("prefix", "")
+        keys = sorted(k for b, k in objects if b == self.bucket and k.startswith(prefix))
+        keys = [k for k in keys if k > after]
+        page = keys[: 1 if self.bucket == "repeats" else min(int(query.get("max-keys", 1000)), 400)]
+        xml = "<ListBucketResult><EncodingType>url</EncodingType>"
+        for key in page[::-1] if self.bucket == "reverses" else page:
+            size = len(objects[self.bucket, key])
+            xml += f"<Contents><Key>{quote(key)}</Key><Size>{size}</Size></Contents>"
+        if len(page) < len(keys) or self.bucket == "endless":
+            token = "!" if self.bucket in ("repeats", "endless") else quote(page[-1])
+            xml += "<IsTruncated>true</IsTruncated>"
+            xml += f"<NextContinuationToken>{token}</NextContinuationToken>"
+        self.respond(f"{xml}</ListBucketResult>".encode())
+
+    def delete_objects(self) -> None:
+        if self.bucket == "no-bulk":
+            return self.fail(501, "NotImplemented")
+        keys = [e.text or "" for e in ElementTree.fromstring(self.body).findall(".//{*}Key")]
+        if len(keys) > 1000:
+            return self.fail(400, "MalformedXML")
+        error = ""
+        if self.bucket == "keeps":
+            error = f"<Error><Key>{keys.pop()}</Key><Code>AccessDenied</Code></Error>"
+        for key in keys:
+            objects.pop((self.bucket, key), None)
+        self.respond(f"<DeleteResult>{error}</DeleteResult>".encode())
+
+    def serve(self) -> None:
+        self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        path, _, query = self.path.partition("?")
+        host = self.headers["Host"].partition(":")[0]
+        if host.endswith(".localhost"):
+            self.bucket, key = host.removesuffix(".localhost"), unquote(path[1:])
+        else:
+            self.bucket, _, key = unquote(path[1:]).partition("/")
+        key_id = self.authenticate(path, query)
+        if key_id is None:
+            return self.fail(403, "SignatureDoesNotMatch")
+        with open(sys.argv[2], "a") as log:
+            print(self.command, host, path, key_id, file=log)
+        checksum = base64.b64encode(hashlib.md5(self.body).digest()).decode()
+        if self.command in ("PUT", "POST") and self.headers["Content-MD5"] != checksum:
+            return self.fail(400, "BadDigest")
+        if self.inject_fault(key_id):
+            return
+        with lock:
+            if self.command == "PUT":
+                self.put_object(key)
+            elif self.command == "POST":
+                self.delete_objects()
+            elif self.command == "DELETE":
+                objects.pop((self.bucket, key), None)
+                self.respond(status=204)
+            elif key:
+                self.get_object(key)
+            elif self.bucket:
+                self.list_objects(dict(parse_qsl(query)))
+            else:
+                self.respond(b"<ListAllMyBucketsResult></ListAllMyBucketsResult>")
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = serve
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+def sort_query(query: str) -> str:
+    pairs = sorted(parse_qsl(query, keep_blank_values=True))
+    return "&".join(f"{quote(name, safe='')}={quote(value, safe='')}" for name, value in pairs)
+
+
+class Server(http.server.ThreadingHTTPServer):
+    request_queue_size = 128
+
+
+Server(("127.0.0.1", int(sys.argv[1])), Store).serve_forever()
