@@ -64,6 +64,10 @@ const char *job_get_file_directory(const struct job *j)
 {
     return j->worker->settings->file_directory;
 }
+const struct s3_role *job_get_s3_role(const struct job *j)
+{
+    return &j->worker->s3_role;
+}
 struct memory *job_memory(struct job *j)
 {
     return &j->worker->memory;

@@ -42,6 +42,9 @@ int main(int argc, char **argv)
     if (code != 0) {
         return code > 0 ? 0 : fail_settings(err);
     }
+    if (!s3_role_check_grants(settings.s3_role_buckets, err)) {
+        return fail_settings(err);
+    }
     signal(SIGPIPE, SIG_IGN);
     sigset_t stop_signals;
     sigemptyset(&stop_signals);

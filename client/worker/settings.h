@@ -32,6 +32,9 @@
     X(file_directory, "file-directory", "", \
       "Directory under which deliveries may write files, in a subdirectory for each account. " \
       "It must exist. Empty: file deliveries are disabled on this worker.") \
+    X(s3_role_buckets, "s3-role-buckets", "", \
+      "Buckets for which S3 connections with --auth worker may use this worker's AWS " \
+      "credentials, as \"CONNECTION=ADDRESS/BUCKET,...\". Both names may end with *. Empty: none.") \
     X(statements, "statements", "4", \
       "Maximum number of concurrent ad hoc SQL statements, each with up to 1 GiB of memory. 0: " \
       "disabled.") \

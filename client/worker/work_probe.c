@@ -31,7 +31,8 @@ static void test_destination(struct work_task *t, const char *role, const Sluice
         .delivery = d,
         .connections = (const Sluice__Connection *const *)task->connections,
         .n_connections = task->n_connections,
-        .file_directory = t->worker->settings->file_directory};
+        .file_directory = t->worker->settings->file_directory,
+        .s3_role = &t->worker->s3_role};
     const struct sink *sink = sink_find(d->to);
     char message[ERR_MAX] = "this worker cannot test this type of connection: upgrade it";
     enum sink_test_result result = SINK_TEST_INCONCLUSIVE;

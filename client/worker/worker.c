@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/remote/aws_credentials.h"
 #include "client/worker/functions/functions.h"
 #include "proto/base.h"
 #include "proto/job.h"
@@ -71,6 +72,9 @@ void worker_open(struct worker *w, const struct worker_settings *s)
         w->client.access_key = environment.access_key;
         w->client.secret_key = environment.secret_key;
     }
+    /* A key that logs in to the cluster is not an AWS key. */
+    w->s3_role = (struct s3_role){s->s3_role_buckets,
+                                  aws_credentials_open(environ, w->client.access_key == NULL)};
     snprintf(w->name, sizeof w->name, "%.*s", (int)sizeof w->name - 1, s->name);
     if (w->name[0] == '\0') {
         gethostname(w->name, sizeof w->name - 1);
@@ -191,6 +195,7 @@ void worker_close(struct worker *w)
     thread_pool_close(w->processing);
     job_loops_close(w);
     functions_close();
+    aws_credentials_close(w->s3_role.credentials);
     placement_free(&w->placement);
     free(w->catalog.specs);
     pthread_mutex_destroy(&w->lock);

@@ -23,6 +23,7 @@
 #include "client/worker/log.h"
 #include "client/worker/memory.h"
 #include "client/worker/placement.h"
+#include "client/worker/s3_connection.h"
 #include "client/worker/settings.h"
 #include "proto/util/err.h"
 
@@ -56,6 +57,7 @@ struct job_loop {
 struct worker {
     const struct worker_settings *settings;
     struct sluice_client_options client;
+    struct s3_role s3_role;
     struct memory memory;
     char name[128];
     struct env *root;

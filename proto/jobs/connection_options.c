@@ -16,8 +16,9 @@ const struct job_option connection_options[] = {
      "read from the SLUICE_SECRET environment variable or from the terminal",
      "secret", .type = &job_type_external, .refers_to = "file"},
     {"auth", "METHOD",
-     "how the secret is sent to a webhook: authorization, signature or header:NAME", "auth",
-     .type = &job_type_string, .max = 128, .title = "the authentication method"},
+     "authentication method: key, session or worker for S3; authorization, signature or "
+     "header:NAME for a webhook",
+     "auth", .type = &job_type_string, .max = 128, .title = "the authentication method"},
     {"region", "REGION", "S3 region", "region", .type = &job_type_string},
     {"ca", "FILE", "PEM file with the CA certificates used to verify the server", "ca",
      .type = &job_type_string, .default_text = "the worker's CA certificates", .refers_to = "file",

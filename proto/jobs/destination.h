@@ -49,7 +49,7 @@ struct job_destination {
     enum destination_address address;
     bool url_has_secret;    /* the path or query of the URL often contains a token */
     bool secret_needs_user; /* a connection without a user does not prompt for a secret */
-    bool has_auth;          /* the connection may choose how its secret is sent */
+    bool has_auth;          /* the connection may choose how it authenticates */
     /* Validates what is specific to this kind of connection. May be NULL. */
     bool (*check_connection)(const Sluice__Connection *c, char err[ERR_MAX]);
 };

@@ -12,6 +12,7 @@
 
 #include "proto/connection.h"
 #include "proto/jobs/destination.h"
+#include "proto/jobs/s3_auth.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
 #include "server/control/own_connection.h"
@@ -317,7 +318,8 @@ static int encode_connection(struct connection_change *x, const Sluice__Connecti
     uint8_t sealed[KEYRING_PLAIN_MAX + KEYRING_BLOB];
     next.updated_ms = controller_time(x->c);
     next.created_ms = old != NULL ? old->created_ms : next.updated_ms;
-    next.sealed = old != NULL ? old->sealed : (ProtobufCBinaryData){0};
+    bool has_secret = old != NULL && s3_auth_get(&next) != S3_AUTH_WORKER;
+    next.sealed = has_secret ? old->sealed : (ProtobufCBinaryData){0};
     next.tls = connection_choose_tls(old, &next);
     if (authorize_default(x, old, &next) != SLUICE_E_OK) {
         return SLUICE_E_DENIED;
@@ -502,6 +504,9 @@ int check_connection(struct call *call, const Sluice__ConnectionChange *m, const
     const Sluice__Connection *x = m->connection;
     const struct job_destination *d = x != NULL ? destination_find(x->kind) : NULL;
     call->level = (unsigned)max_u64(FEATURE_LEVEL_JOBS, d != NULL ? d->feature_level : 0);
+    if (x != NULL && x->auth[0] != '\0') { /* released nodes do not know the field */
+        call->level = (unsigned)max_u64(call->level, destination_webhook.feature_level);
+    }
     *err = call->reason;
     if (x == NULL || (unsigned)m->change > CHANGE(DELETE)) {
         *err = "a connection can only be created, updated or deleted";

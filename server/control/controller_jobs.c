@@ -11,6 +11,7 @@
 
 #include "proto/filter/filter.h"
 #include "proto/jobs/descriptor.h"
+#include "proto/jobs/s3_auth.h"
 #include "proto/seqno.h"
 #include "proto/unpack.h"
 #include "proto/util/err.h"
@@ -498,6 +499,8 @@ static int check_own_connection(struct call *call, const Sluice__JobChange *m, c
                "match its destination";
     } else if (strlen(m->connection->secret) > KEYRING_PLAIN_MAX) {
         *err = "a secret is limited to 4096 bytes";
+    } else if (s3_auth_get(m->connection) == S3_AUTH_WORKER) {
+        *err = "a connection with --auth worker must be created separately from its delivery";
     } else if (connection_ok(m->connection, call->reason)) {
         return SLUICE_E_OK;
     }

@@ -52,7 +52,7 @@ static char *load_as_string(const Sluice__QueryTable *t)
     uint8_t *data;
     size_t len;
     err[0] = '\0';
-    if (!table_load(t, make_task(), &never_cancelled, &data, &len, err)) {
+    if (!table_load(t, make_task(), NULL, &never_cancelled, &data, &len, err)) {
         assert_true(err[0] != '\0');
         return NULL;
     }

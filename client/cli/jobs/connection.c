@@ -10,6 +10,7 @@
 #include "client/cli/jobs/job_options.h"
 #include "proto/connection.h"
 #include "proto/jobs/destination.h"
+#include "proto/jobs/s3_auth.h"
 #include "proto/util/err.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -230,6 +231,9 @@ static bool apply_options(struct cli *c, Sluice__Connection *x, const Sluice__Co
     if (!connection_ok(x, err) || !connection_check_security(x, err)) {
         cli_usage(c, "%s", err);
         return false;
+    }
+    if (s3_auth_get(x) == S3_AUTH_WORKER && cli_value(c, "secret-file") == NULL) {
+        return true;
     }
     bool needs_new_secret =
         !is_new && (cli_value(c, "address") != NULL || connection_needs_secret(stored, x) != NULL);

@@ -242,7 +242,8 @@ static int target_open(struct delivery_target *p, const Sluice__Delivery *d, boo
                                    .connections =
                                        (const Sluice__Connection *const *)task->connections,
                                    .n_connections = task->n_connections,
-                                   .file_directory = job_get_file_directory(r->job)};
+                                   .file_directory = job_get_file_directory(r->job),
+                                   .s3_role = job_get_s3_role(r->job)};
     void *open = sink->open(&o, err);
     *p = (struct delivery_target){.sink = open != NULL ? sink : NULL, .open = open};
     return open != NULL ? 0 : -1;

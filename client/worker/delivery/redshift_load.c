@@ -259,23 +259,29 @@ static bool run_copy(struct redshift_sink *r, struct database_session *u, const 
     char *path = NULL;
     sluice_assert(asprintf(&path, "s3://%s/%s", r->bucket, key) > 0);
     /* A fixed buffer leaves no copy of the secret behind. Quoting at most doubles a value. */
-    size_t size = 128 + strlen(r->table) + strlen(r->columns) + strlen(r->options) +
+    size_t size = 160 + strlen(r->table) + strlen(r->columns) + strlen(r->options) +
                   2 * (strlen(path) + strlen(r->region)) +
-                  (r->secret != NULL ? 2 * (strlen(r->key_id) + strlen(r->secret)) : 0);
+                  (r->secret != NULL ? 2 * (strlen(r->key_id) + strlen(r->secret)) : 0) +
+                  (r->session_token != NULL ? 2 * strlen(r->session_token) : 0);
     char *sql = xcalloc(1, size);
     FILE *out = fmemopen(sql, size, "w");
     sluice_assert(out != NULL);
     setbuf(out, NULL);
     fprintf(out, "COPY %s%s", r->table, r->columns);
-    bool ok = write_clause(out, u->c, "FROM", path) &&
-              (r->secret == NULL || (write_clause(out, u->c, "ACCESS_KEY_ID", r->key_id) &&
-                                     write_clause(out, u->c, "SECRET_ACCESS_KEY", r->secret))) &&
-              (r->region[0] == '\0' || write_clause(out, u->c, "REGION", r->region));
+    bool ok =
+        write_clause(out, u->c, "FROM", path) &&
+        (r->secret == NULL || (write_clause(out, u->c, "ACCESS_KEY_ID", r->key_id) &&
+                               write_clause(out, u->c, "SECRET_ACCESS_KEY", r->secret))) &&
+        (r->session_token == NULL || write_clause(out, u->c, "SESSION_TOKEN", r->session_token)) &&
+        (r->region[0] == '\0' || write_clause(out, u->c, "REGION", r->region));
     fprintf(out, " %s", r->options);
     fclose(out);
     ok = ok && database_execute(u, sql);
     if (!ok && r->secret != NULL) {
         redact_secret(u->error, r->secret);
+    }
+    if (!ok && r->session_token != NULL) {
+        redact_secret(u->error, r->session_token);
     }
     explicit_bzero(sql, size);
     free(sql);

@@ -30,6 +30,7 @@ struct redshift_sink {
     char *bucket, *region;
     /* access key that COPY uses to read the staging bucket; NULL if it uses an IAM role */
     char *key_id, *secret;
+    const char *session_token; /* in the allocation of `secret`; NULL for a long-term key */
     Sluice__DeliveryObjects__Compression compression;
     bool loads_documents; /* COPY maps the fields of JSON objects to columns */
     bool ignores_case;    /* it does so regardless of their case */

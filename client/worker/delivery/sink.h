@@ -93,6 +93,7 @@ struct sink_batch {
 };
 
 struct job;
+struct s3_role;
 struct sink_options {
     struct job *job; /* for state that the job's workers share; NULL in test() */
     bool backup;     /* the sink is the delivery's backup, not its destination */
@@ -103,7 +104,8 @@ struct sink_options {
     /* the job's connections, including their secrets */
     const Sluice__Connection *const *connections;
     size_t n_connections;
-    const char *file_directory; /* the worker's setting; NULL or "" if it writes no files */
+    const char *file_directory;    /* the worker's setting; NULL or "" if it writes no files */
+    const struct s3_role *s3_role; /* the worker's own AWS credentials; may be NULL */
 };
 
 enum sink_test_result {

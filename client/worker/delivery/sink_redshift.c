@@ -7,7 +7,9 @@
 
 #include "client/worker/delivery/redshift_load.h"
 #include "client/worker/delivery/sink_outcome.h"
+#include "client/worker/s3_connection.h"
 #include "proto/base.h"
+#include "proto/jobs/s3_auth.h"
 #include "proto/job.h"
 #include "proto/util/err.h"
 
@@ -114,7 +116,8 @@ static void redshift_close(void *sink)
     }
     s3_close(r->s3);
     if (r->secret != NULL) {
-        explicit_bzero(r->secret, strlen(r->secret));
+        size_t token_len = r->session_token != NULL ? 1 + strlen(r->session_token) : 0;
+        explicit_bzero(r->secret, strlen(r->secret) + token_len);
     }
     char *const strings[] = {r->table,  r->marker_table, r->columns, r->options,
                              r->bucket, r->key_id,       r->secret,  r->region};
@@ -133,6 +136,11 @@ static const char *validate_settings(const struct sink_options *o)
     if (sink_connection(o, d->staging_connection) == NULL || d->objects == NULL ||
         d->objects->bucket[0] == '\0') {
         return "Redshift loads from S3: the delivery needs a staging connection and a bucket";
+    }
+    if (s3_auth_get(sink_connection(o, d->staging_connection)) == S3_AUTH_WORKER &&
+        delivery_sends_staging_key(d)) {
+        return "the worker's credentials are never sent to Redshift: specify an IAM_ROLE in the "
+               "COPY options";
     }
     switch (d->objects->compression) {
     case SLUICE__DELIVERY_OBJECTS__COMPRESSION__NONE:
@@ -154,7 +162,6 @@ static void *redshift_open(const struct sink_options *o, char err[ERR_MAX])
     }
     const Sluice__Delivery *d = o->delivery;
     const Sluice__Connection *staging = sink_connection(o, d->staging_connection);
-    const struct remote_options remote = sink_remote_options(staging);
     const struct object_partition_key *parts;
     struct redshift_sink *r = xcalloc(1, sizeof *r);
     r->columns = format_column_list(d->table);
@@ -167,7 +174,7 @@ static void *redshift_open(const struct sink_options *o, char err[ERR_MAX])
     r->bucket = xstrdup(d->objects->bucket);
     if (delivery_sends_staging_key(d)) {
         r->key_id = xstrdup(staging->user);
-        r->secret = xstrdup(staging->secret);
+        r->secret = s3_connection_copy_secret(staging, &r->session_token);
     }
     r->region = xstrdup(staging->region);
     r->compression = d->objects->compression;
@@ -179,8 +186,8 @@ static void *redshift_open(const struct sink_options *o, char err[ERR_MAX])
         ; /* object_names_open() has filled `err` */
     } else if (object_names_partition_keys(r->names, &parts) > 0) {
         err_set(err, "the prefix of staged objects cannot depend on records");
-    } else if (s3_open(&remote, &r->s3, &problem) != 0) {
-        err_set(err, "connection '%.60s': %.150s", staging->name, problem);
+    } else if ((r->s3 = s3_connection_open(staging, r->bucket, o->s3_role, 0, err)) == NULL) {
+        ; /* s3_connection_open() has filled `err` */
     } else if ((r->database = database_open(sink_connection(o, d->connection), err)) != NULL) {
         return r;
     }

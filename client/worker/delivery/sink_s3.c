@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/remote/s3.h"
 #include "client/worker/delivery/object_writer.h"
 #include "client/worker/delivery/sink_outcome.h"
+#include "client/worker/s3_connection.h"
 #include "proto/base.h"
 #include "proto/error.h"
 
@@ -52,18 +52,6 @@ static enum object_put_result put_object(void *sink, const struct stored_object 
                : OBJECT_UNAVAILABLE;
 }
 
-static struct s3 *open_client(const Sluice__Connection *c, uint32_t timeout_ms, char err[ERR_MAX])
-{
-    struct remote_options remote = sink_remote_options(c);
-    const char *problem = "";
-    struct s3 *s3 = NULL;
-    remote.timeout_ms = timeout_ms;
-    if (s3_open(&remote, &s3, &problem) != 0) {
-        err_set(err, "connection '%.60s': %.180s", c->name, problem);
-    }
-    return s3;
-}
-
 static void s3_sink_close(void *sink)
 {
     struct s3_sink *p = sink;
@@ -90,7 +78,7 @@ static void *s3_sink_open(const struct sink_options *o, char err[ERR_MAX])
     const struct object_store store = {
         .self = p, .name = p->name, .long_key_code = "S3.KeyTooLongError", .put = put_object};
     p->writer = object_writer_open(o, &store, err);
-    p->s3 = p->writer != NULL ? open_client(c, 0, err) : NULL;
+    p->s3 = p->writer != NULL ? s3_connection_open(c, p->bucket, o->s3_role, 0, err) : NULL;
     if (p->s3 == NULL) {
         s3_sink_close(p);
         return NULL;
@@ -108,8 +96,8 @@ static enum sink_test_result s3_sink_test(const struct sink_options *o, const at
                                           char message[ERR_MAX])
 {
     const char *bucket = o->delivery->objects != NULL ? o->delivery->objects->bucket : NULL;
-    struct s3 *s3 =
-        open_client(sink_connection(o, o->delivery->connection), SINK_TEST_TIMEOUT_MS, message);
+    struct s3 *s3 = s3_connection_open(sink_connection(o, o->delivery->connection), bucket,
+                                       o->s3_role, SINK_TEST_TIMEOUT_MS, message);
     if (s3 == NULL) {
         return SINK_TEST_FAILED;
     }

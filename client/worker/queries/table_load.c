@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/remote/s3.h"
 #include "client/worker/delivery/database.h"
 #include "client/worker/delivery/sink_outcome.h"
+#include "client/worker/s3_connection.h"
 #include "proto/base.h"
 #include "proto/error.h"
 #include "proto/util/csv.h"
@@ -69,17 +69,14 @@ bool table_unpack(uint8_t **data, size_t *len, char err[ERR_MAX])
 
 /* ---- S3 ---- */
 
-static bool load_object(const Sluice__QueryTable *t, const Sluice__Connection *c, uint8_t **data,
-                        size_t *len, char err[ERR_MAX])
+static bool load_object(const Sluice__QueryTable *t, const Sluice__Connection *c,
+                        const struct s3_role *role, uint8_t **data, size_t *len, char err[ERR_MAX])
 {
-    struct remote_options o = sink_remote_options(c);
-    const char *problem = "";
-    struct s3 *s;
-    o.timeout_ms = OBJECT_MS;
-    struct s3_error refused = {.code = ""};
-    if (s3_open(&o, &s, &problem) != 0) {
-        return err_fail(err, "connection '%.60s': %.180s", c->name, problem);
+    struct s3 *s = s3_connection_open(c, t->bucket, role, OBJECT_MS, err);
+    if (s == NULL) {
+        return false;
     }
+    struct s3_error refused = {.code = ""};
     int code = s3_get(s, t->bucket, t->object, TABLE_BYTES_MAX, data, len, &refused);
     s3_close(s);
     if (code == SLUICE_E_TOO_LARGE) {
@@ -207,7 +204,8 @@ static const Sluice__Connection *find_connection(const Sluice__JobTaskReply *tas
 }
 
 bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
-                const atomic_bool *cancel, uint8_t **data, size_t *len, char err[ERR_MAX])
+                const struct s3_role *role, const atomic_bool *cancel, uint8_t **data, size_t *len,
+                char err[ERR_MAX])
 {
     bool ok;
     const Sluice__Connection *c = find_connection(task, t->connection);
@@ -225,7 +223,7 @@ bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
     } else if (t->sql[0] != '\0') {
         return load_rows(t, c, cancel, data, len, err);
     } else {
-        ok = load_object(t, c, data, len, err);
+        ok = load_object(t, c, role, data, len, err);
     }
     if (ok && !table_unpack(data, len, err)) {
         free(*data);

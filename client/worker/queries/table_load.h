@@ -11,13 +11,16 @@
 #include "proto/util/err.h"
 #include "sluice.pb-c.h"
 
+struct s3_role;
+
 enum { TABLE_BYTES_MAX = 64 << 20 };
 
 /* Loads a table from the source in its settings: an S3 object, a SELECT in PostgreSQL, or inline
  * data. Decompresses gzip. Blocks, but returns soon after *cancel is set. The caller frees *data.
- * Returns false and fills `err` on failure. */
+ * `role` may be NULL. Returns false and fills `err` on failure. */
 bool table_load(const Sluice__QueryTable *t, const Sluice__JobTaskReply *task,
-                const atomic_bool *cancel, uint8_t **data, size_t *len, char err[ERR_MAX]);
+                const struct s3_role *role, const atomic_bool *cancel, uint8_t **data, size_t *len,
+                char err[ERR_MAX]);
 
 /* If *data begins with gzip's magic number, frees it and replaces it with the decompressed bytes.
  * Returns false and fills `err` on failure. */

@@ -111,7 +111,8 @@ static void table_refresh(struct query_tables *t, uint32_t number, uint64_t load
     if (!reserve_table_memory(t)) {
         return;
     }
-    bool ok = table_load(one->settings, t->task, &t->cancel, &data, &len, err) &&
+    bool ok = table_load(one->settings, t->task, job_get_s3_role(t->run->job), &t->cancel, &data,
+                         &len, err) &&
               write_table(t, number, load, data, len, err);
     free(data);
     memory_release(job_memory(t->run->job), TABLE_BYTES_MAX);
