@@ -288,6 +288,32 @@ uint64_t batch_log_bytes(const struct batch_log *b)
     return b->bytes;
 }
 
+bool batch_log_time(const struct batch_log *b, uint64_t offset, uint64_t *earliest_ms,
+                    uint64_t *latest_ms)
+{
+    struct locator l;
+    if (!batch_log_find(b, offset, &l)) {
+        return false;
+    }
+    *earliest_ms = *latest_ms = l.time_ms;
+    return true;
+}
+
+bool batch_log_ready(const struct batch_log *b, const struct batch_query *q)
+{
+    (void)b;
+    (void)q;
+    return true; /* all locators are in memory */
+}
+
+void batch_log_load(struct batch_log *b, const struct batch_query *q, void (*done)(void *arg),
+                    void *arg)
+{
+    (void)done;
+    (void)arg;
+    sluice_assert(!batch_log_ready(b, q));
+}
+
 /* ---- reading ---- */
 
 static uint64_t sum_counts(const struct batch_read *r, unsigned from)
@@ -357,6 +383,7 @@ int batch_read_begin(struct batch_log *b, struct batch_read *r)
     r->log = b;
     r->n = 0;
     r->pending = 0;
+    r->loaded_index = false;
     r->status = 0;
     r->next_offset = r->offset;
     uint64_t end = min_u64(b->next, r->limit);

@@ -54,6 +54,23 @@ void batch_log_moved(struct batch_log *b, uint64_t offset, const struct place *f
 uint64_t batch_log_older_than(const struct batch_log *b, uint64_t time_ms);
 uint64_t batch_log_bytes(const struct batch_log *b);   /* payload bytes stored */
 
+/* Returns limits for the time of the batch that holds `offset`, without reading the disk. They are
+ * equal if its locator is in memory. Returns false if this replica does not have the batch. */
+bool batch_log_time(const struct batch_log *b, uint64_t offset, uint64_t *earliest_ms,
+                    uint64_t *latest_ms);
+
+/* The locators that a caller needs in memory for exact results. */
+struct batch_query {
+    uint64_t offset;     /* the batch there and the time of the one before it; UINT64_MAX: none */
+    uint64_t time_ms[2]; /* arguments of batch_log_find_time() or batch_log_older_than(); 0: none */
+};
+/* Returns true if the functions above give exact results for the query now. */
+bool batch_log_ready(const struct batch_log *b, const struct batch_query *q);
+/* Loads the locators for a query that is not ready, and calls `done` later. The query is ready
+ * during that call. The log must stay open until then. `done` may be NULL. */
+void batch_log_load(struct batch_log *b, const struct batch_query *q, void (*done)(void *arg),
+                    void *arg);
+
 /* Where batch_read_begin() from `offset` on would end; `offset` itself if it would read nothing. */
 uint64_t batch_log_reach(const struct batch_log *b, uint64_t offset, uint64_t max_bytes, uint64_t limit);
 
@@ -71,6 +88,7 @@ struct batch_read {
     struct journal_read reads[BATCH_READ_MAX]; /* out: data and place.len of each; pinned until batch_read_end() */
     uint32_t counts[BATCH_READ_MAX]; /* out: records of each */
     uint64_t next_offset;      /* out: after the last batch */
+    bool loaded_index;         /* out: it waited for locators, which stay in memory until its end */
     unsigned pending;          /* own */
     struct batch_log *log;     /* own */
 };

@@ -16,7 +16,7 @@ enum { QUERIES_IN_FLIGHT_MAX = 64 /* per application */, REPLY_TIMEOUT_MS = 1000
 /* A lag query for one shard. It moves between lanes, so it refers to the application by group id
  * instead of by pointer. */
 struct lag_query {
-    struct lane *from;
+    struct lane *from, *replica_lane;
     uint64_t application, round;
     uint8_t stream_id[16];
     uint32_t shard, node; /* node: the node to query if there is no local replica */
@@ -54,14 +54,26 @@ static void on_query_done(struct lane *l, void *arg)
 
 /* ---- local replica ---- */
 
+static void query_local_replica(struct lane *l, void *arg);
+
+static void resume_local_query(void *arg)
+{
+    struct lag_query *q = arg;
+    query_local_replica(q->replica_lane, q);
+}
+
 static void query_local_replica(struct lane *l, void *arg)
 {
     struct lag_query *q = arg;
+    q->replica_lane = l;
     struct shard *s = shard_find(l, q->group);
     q->known =
         s != NULL && s->phase == SHARD_RUNNING && s->state.opened &&
         (s->leading || (group_joined(s->group) && group_contact_age_ms(s->group) < SHARD_STALE_MS));
     if (q->known) {
+        if (!shard_place_ready(s, q->kind, q->offset, q->time_ms, resume_local_query, q)) {
+            return;
+        }
         uint64_t offset = shard_place(s, q->kind, q->offset, q->time_ms);
         q->readable_offset = offset;
         q->records = s->state.next - offset;

@@ -390,13 +390,22 @@ bool shard_answer_if_stale(struct shard *s, struct request *r)
     return false;
 }
 
-uint64_t shard_first_readable(const struct shard *s)
+uint64_t shard_horizon_ms(const struct shard *s)
 {
     uint64_t retention_ms = settings_retention_ms(&s->lane->node->settings, s->state.settings.retention_hours);
     if (!s->state.opened || s->state.time_ms <= retention_ms || s->direct >= DIRECT_PUTS) {
+        return 0;
+    }
+    return s->state.time_ms - retention_ms;
+}
+
+uint64_t shard_first_readable(const struct shard *s)
+{
+    uint64_t horizon_ms = shard_horizon_ms(s);
+    if (horizon_ms == 0) {
         return s->state.first;
     }
-    uint64_t older = batch_log_older_than(s->batches, s->state.time_ms - retention_ms);
+    uint64_t older = batch_log_older_than(s->batches, horizon_ms);
     return min_u64(max_u64(s->state.first, older), s->state.next);
 }
 

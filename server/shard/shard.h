@@ -129,6 +129,8 @@ void shard_not_leader(struct shard *s, struct request *r);
 bool shard_answer_if_stale(struct shard *s, struct request *r);
 /* First offset that may be read: by the trim point and by log time (F32). */
 uint64_t shard_first_readable(const struct shard *s);
+/* Returns the time before which records have expired, or 0 if none expire by time. */
+uint64_t shard_horizon_ms(const struct shard *s);
 /* True if the request names this shard's incarnation; else it was answered. */
 bool shard_request_ok(struct shard *s, struct request *r);
 /* Something happened that needs the tick: a shard that rests costs nothing. */
@@ -196,6 +198,16 @@ void shard_push_deny(struct lane *l, uint64_t id);
 /* shard_read.c */
 void shard_position(struct shard *s, struct request *r);
 void shard_resolve(struct shard *s, struct request *r);
+/* Returns true if the index is in memory that the trim horizon, `offset` (UINT64_MAX: none) and a
+ * search for `time_ms` (0: none) need. Otherwise it pins the shard, loads the index, and calls
+ * `resume`, which starts over: the shard may be closing by then. */
+bool shard_index_ready(struct shard *s, uint64_t offset, uint64_t time_ms,
+                       void (*resume)(void *arg), void *arg);
+/* Like shard_index_ready() for `offset` alone. The horizon is then exact if it is near `offset`. */
+bool shard_offset_ready(struct shard *s, uint64_t offset, void (*resume)(void *arg), void *arg);
+/* Calls shard_index_ready() for the arguments of shard_place(). */
+bool shard_place_ready(struct shard *s, int kind, uint64_t offset, uint64_t time_ms,
+                       void (*resume)(void *arg), void *arg);
 /* The offset of a position whose kind is TRIM_HORIZON, AT_TIME or AT_OFFSET, by what this replica has. */
 uint64_t shard_place(struct shard *s, int kind, uint64_t offset, uint64_t time_ms);
 /* Runs `then` when a quorum confirmed this node as the leader; else answers. `then` begins with shard_confirmed(): false: it was answered. */

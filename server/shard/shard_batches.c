@@ -320,7 +320,12 @@ static void read_finished(struct shard_batches_read *read)
 
 static void read_done(struct batch_read *read)
 {
-    read_finished(container_of(read, struct shard_batches_read, read));
+    struct shard_batches_read *r = container_of(read, struct shard_batches_read, read);
+    /* The horizon may have been an estimate until this read loaded the index. */
+    if (read->loaded_index && read->offset < shard_first_readable(r->owner->shard)) {
+        read->status = -ENOENT;
+    }
+    read_finished(r);
 }
 
 enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t connection, uint64_t offset, uint64_t max_bytes, uint64_t limit)

@@ -48,8 +48,15 @@ uint64_t shard_expiry_time(struct shard *s)
 }
 
 /* Does the log itself show that a wrong clock led from some place on, and that `now_ms` is the true time? */
-static bool log_was_ahead(const struct shard *s, uint64_t now_ms)
+static bool log_was_ahead(struct shard *s, uint64_t now_ms)
 {
+    struct batch_query query = {.offset = UINT64_MAX, .time_ms = {now_ms}};
+    if (!batch_log_ready(s->batches, &query)) {
+        batch_log_load(s->batches, &query, NULL, NULL);
+        s->control_due = true; /* the next tick checks again */
+        shard_stir(s);
+        return false;
+    }
     const struct lane *l = s->lane;
     uint64_t last = s->time_in_flight;
     struct locator wrong = { .time_ms = last };

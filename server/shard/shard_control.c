@@ -97,6 +97,20 @@ static uint64_t expired_to(const struct shard *s, uint64_t now_ms)
     return now_ms > retention_ms ? batch_log_older_than(s->batches, now_ms - retention_ms) : 0;
 }
 
+/* Returns true if expired_to() is exact. Otherwise it starts loading the index. */
+static bool expiry_is_exact(const struct shard *s, uint64_t now_ms)
+{
+    uint64_t retention_ms =
+        settings_retention_ms(&s->lane->node->settings, s->state.settings.retention_hours);
+    struct batch_query q = {.offset = UINT64_MAX,
+                            .time_ms = {now_ms - min_u64(now_ms, retention_ms)}};
+    bool ready = batch_log_ready(s->batches, &q);
+    if (!ready) {
+        batch_log_load(s->batches, &q, NULL, NULL);
+    }
+    return ready;
+}
+
 /* The children's number, in CLOSE and in what writers are told. */
 static bool propose_close(struct shard *s, const struct map_shard *m)
 {
@@ -153,6 +167,10 @@ void shard_control_step(struct shard *s)
             if (s->fences_due && shard_fence_forget(s, &e)) {
                 propose(s, &e);
             }
+            return;
+        }
+        if (!expiry_is_exact(s, shard_expiry_time(s))) {
+            stay_due(s);
             return;
         }
         /* What expired under the old settings is trimmed by the same entry: raising the retention never brings it back (F32). */

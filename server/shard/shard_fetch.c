@@ -76,9 +76,9 @@ static bool start_waiting(struct shard *s, struct request *r)
 
 uint64_t shard_millis_behind(const struct shard *s, uint64_t offset)
 {
-    struct locator l;
-    uint64_t now = env_wall_ms(s->lane->env);
-    return offset < s->state.next && batch_log_find(s->batches, offset, &l) && l.time_ms < now ? now - l.time_ms : 0;
+    uint64_t now = env_wall_ms(s->lane->env), earliest, latest;
+    bool found = offset < s->state.next && batch_log_time(s->batches, offset, &earliest, &latest);
+    return found && earliest < now ? now - earliest : 0;
 }
 
 static void fill_reply(struct shard *s, Sluice__FetchReply *reply, uint64_t next_offset)
@@ -220,11 +220,17 @@ static void beyond_confirmed(struct group_fresh *g, int status)
     }
 }
 
+static void resume_step(void *arg)
+{
+    struct request *r = arg;
+    step(r->shard_at, r, true);
+}
+
 static void step(struct shard *s, struct request *r, bool may_wait)
 {
     struct fetch *f = &r->u.fetch;
     end_timer(r); /* whatever follows, the request may be gone after it */
-    if (shard_answer_if_stale(s, r)) {
+    if (shard_answer_if_stale(s, r) || !shard_offset_ready(s, f->offset, resume_step, r)) {
         return;
     }
     bool lost = shard_position_is_lost(s, f->offset, f->previous_ms);

@@ -391,6 +391,12 @@ static void take(struct shard *s, struct request *r)
     begin(s, r);
 }
 
+static void resume_subscribe(void *arg)
+{
+    struct request *r = arg;
+    shard_subscribe(r->shard_at, r);
+}
+
 static void beyond_confirmed(struct group_fresh *g, int status)
 {
     struct request *r = container_of(g, struct request, fresh);
@@ -399,6 +405,8 @@ static void beyond_confirmed(struct group_fresh *g, int status)
         shard_not_leader(s, r);
     } else if (status != 0) {
         request_error(r, status, NULL, 0, 50);
+    } else if (!shard_index_ready(s, r->u.subscribe.offset, 0, resume_subscribe, r)) {
+        return;
     } else if (shard_position_is_lost(s, r->u.subscribe.offset, r->u.subscribe.previous_ms)) {
         request_error(r, SLUICE_E_REWOUND, NULL, 0, 0);
     } else if (r->u.subscribe.offset > s->state.next) {
@@ -416,6 +424,9 @@ void shard_subscribe(struct shard *s, struct request *r)
     }
     if (!s->ready || !s->state.opened || s->phase != SHARD_RUNNING) {
         shard_not_leader(s, r);
+        return;
+    }
+    if (!shard_index_ready(s, r->u.subscribe.offset, 0, resume_subscribe, r)) {
         return;
     }
     bool lost = shard_position_is_lost(s, r->u.subscribe.offset, r->u.subscribe.previous_ms);

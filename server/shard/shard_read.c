@@ -1,5 +1,6 @@
 /* shard_read.c: positions and outcomes: what a reader starts from, and what became of a producer's batch. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/base.h"
@@ -29,6 +30,55 @@ bool shard_confirmed(struct shard *s, struct request *r, int status)
         request_error(r, status, NULL, 0, 50);
     }
     return status == 0;
+}
+
+/* ---- waiting for the index ---- */
+
+struct index_waiter {
+    struct shard *shard;
+    void (*resume)(void *arg);
+    void *arg;
+};
+
+static void on_index_loaded(void *arg)
+{
+    struct index_waiter w = *(struct index_waiter *)arg;
+    free(arg);
+    w.resume(w.arg);
+    shard_unpin(w.shard);
+}
+
+static bool query_ready(struct shard *s, const struct batch_query *q, void (*resume)(void *arg),
+                        void *arg)
+{
+    if (batch_log_ready(s->batches, q)) {
+        return true;
+    }
+    struct index_waiter *w = xmalloc(sizeof *w);
+    *w = (struct index_waiter){.shard = s, .resume = resume, .arg = arg};
+    shard_pin(s);
+    batch_log_load(s->batches, q, on_index_loaded, w);
+    return false;
+}
+
+bool shard_index_ready(struct shard *s, uint64_t offset, uint64_t time_ms,
+                       void (*resume)(void *arg), void *arg)
+{
+    struct batch_query q = {.offset = offset, .time_ms = {shard_horizon_ms(s), time_ms}};
+    return query_ready(s, &q, resume, arg);
+}
+
+bool shard_offset_ready(struct shard *s, uint64_t offset, void (*resume)(void *arg), void *arg)
+{
+    return query_ready(s, &(struct batch_query){.offset = offset}, resume, arg);
+}
+
+bool shard_place_ready(struct shard *s, int kind, uint64_t offset, uint64_t time_ms,
+                       void (*resume)(void *arg), void *arg)
+{
+    offset = kind == SLUICE__POSITION__KIND__AT_OFFSET ? offset : 0;
+    time_ms = kind == SLUICE__POSITION__KIND__AT_TIME ? time_ms : 0;
+    return shard_index_ready(s, max_u64(offset, s->state.first), time_ms, resume, arg);
 }
 
 /* ---- positions ---- */
@@ -84,6 +134,14 @@ static void sequence_confirmed(struct group_fresh *g, int status)
     }
 }
 
+static void resume_sequence(void *arg)
+{
+    struct request *r = arg;
+    if (!shard_answer_if_stale(r->shard_at, r)) {
+        at_sequence(r->shard_at, r, false);
+    }
+}
+
 /* sure: this node leads and has applied everything that was committed when the request came. */
 static void at_sequence(struct shard *s, struct request *r, bool sure)
 {
@@ -109,6 +167,10 @@ static void at_sequence(struct shard *s, struct request *r, bool sure)
         return;
     }
     uint64_t offset = after ? seqno_after(&q) : q.offset;
+    r->shard_at = s;
+    if (!shard_index_ready(s, offset, 0, resume_sequence, r)) {
+        return;
+    }
     uint64_t first = shard_first_readable(s);
     if (offset < first) {
         request_error(r, SLUICE_E_EXPIRED, NULL, 0, 0);
@@ -126,6 +188,26 @@ uint64_t shard_place(struct shard *s, int kind, uint64_t offset, uint64_t time_m
         offset = batch_log_find_time(s->batches, time_ms, &l) ? l.offset : s->state.next;
     }
     return min_u64(max_u64(offset, shard_first_readable(s)), s->state.next);
+}
+
+static void answer_place(struct shard *s, struct request *r);
+
+static void resume_place(void *arg)
+{
+    struct request *r = arg;
+    if (!shard_answer_if_stale(r->shard_at, r)) {
+        answer_place(r->shard_at, r);
+    }
+}
+
+static void answer_place(struct shard *s, struct request *r)
+{
+    int kind = r->u.position.kind;
+    uint64_t offset = r->u.position.offset, time_ms = r->u.position.time_ms;
+    r->shard_at = s;
+    if (shard_place_ready(s, kind, offset, time_ms, resume_place, r)) {
+        answer_position(s, r, shard_place(s, kind, offset, time_ms));
+    }
 }
 
 void shard_position(struct shard *s, struct request *r)
@@ -146,7 +228,7 @@ void shard_position(struct shard *s, struct request *r)
     case SLUICE__POSITION__KIND__AFTER_SEQUENCE: at_sequence(s, r, false); return;
     case SLUICE__POSITION__KIND__TRIM_HORIZON:
     case SLUICE__POSITION__KIND__AT_TIME:
-    case SLUICE__POSITION__KIND__AT_OFFSET: answer_position(s, r, shard_place(s, r->u.position.kind, r->u.position.offset, r->u.position.time_ms)); return;
+    case SLUICE__POSITION__KIND__AT_OFFSET: answer_place(s, r); return;
     default: request_error(r, SLUICE_E_INVALID, "unknown kind of position", 0, 0); return;
     }
 }

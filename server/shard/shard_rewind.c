@@ -8,19 +8,19 @@
 
 uint64_t shard_previous_ms(const struct shard *s, uint64_t offset)
 {
-    struct locator previous;
+    uint64_t earliest, latest;
     if (offset == 0) {
         return 0;
     }
-    return batch_log_find(s->batches, offset - 1, &previous) ? previous.time_ms : s->state.time_ms;
+    return batch_log_time(s->batches, offset - 1, &earliest, &latest) ? latest : s->state.time_ms;
 }
 
 bool shard_position_is_lost(const struct shard *s, uint64_t offset, uint64_t previous_ms)
 {
-    struct locator previous;
+    uint64_t earliest, latest;
     if (previous_ms == 0 || offset == 0) {
         return false;
     }
     return offset > s->state.next ||
-           (batch_log_find(s->batches, offset - 1, &previous) && previous.time_ms > previous_ms);
+           (batch_log_time(s->batches, offset - 1, &earliest, &latest) && earliest > previous_ms);
 }
