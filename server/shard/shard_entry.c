@@ -103,6 +103,20 @@ size_t shard_entry_encode(const struct shard_entry *e, uint8_t out[SHARD_ENTRY_M
     case SHARD_ENTRY_FORGET:
         fence_source_encode(&e->gone, body);
         return SHARD_ENTRY_HEADER + FENCE_SOURCE_SIZE;
+    case SHARD_ENTRY_STORED:
+        object_ref_encode(&e->object, body);
+        return SHARD_ENTRY_HEADER + OBJECT_REF_SIZE;
+    case SHARD_ENTRY_PAGED:
+        object_ref_encode(&e->object, body);
+        put_u64(body + OBJECT_REF_SIZE, e->salt);
+        return SHARD_ENTRY_HEADER + OBJECT_REF_SIZE + 8;
+    case SHARD_ENTRY_RELEASE:
+        put_u64(body, e->trim);
+        put_u64(body + 8, e->offset);
+        return SHARD_ENTRY_HEADER + 16;
+    case SHARD_ENTRY_RETRACT:
+        put_u64(body, e->offset);
+        return SHARD_ENTRY_HEADER + 8;
     case SHARD_ENTRY_ITEMS: break;
     }
     sluice_assert(!"entry kind");
@@ -163,6 +177,18 @@ bool shard_entry_decode(struct shard_entry *e, const uint8_t *data, size_t n)
         }
         fence_source_decode(&e->gone, body);
         return true;
+    case SHARD_ENTRY_STORED:
+        return len == OBJECT_REF_SIZE && object_ref_decode(&e->object, body);
+    case SHARD_ENTRY_PAGED:
+        e->salt = len == OBJECT_REF_SIZE + 8 ? get_u64(body + OBJECT_REF_SIZE) : 0;
+        return len == OBJECT_REF_SIZE + 8 && object_ref_decode(&e->object, body);
+    case SHARD_ENTRY_RELEASE:
+        e->trim = len == 16 ? get_u64(body) : 0;
+        e->offset = len == 16 ? get_u64(body + 8) : 0;
+        return len == 16;
+    case SHARD_ENTRY_RETRACT:
+        e->offset = len == 8 ? get_u64(body) : 0;
+        return len == 8;
     case SHARD_ENTRY_OPEN:
         return len >= SHARD_IDENTITY_SIZE && shard_identity_decode(&e->identity, body) && take_settings(&e->settings, body + SHARD_IDENTITY_SIZE, len - SHARD_IDENTITY_SIZE);
     }

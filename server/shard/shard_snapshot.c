@@ -12,6 +12,7 @@ enum {
     SNAPSHOT_VERSION_FENCES = 3,
     FLAG_OPENED = 1,
     FLAG_CLOSED = 2,
+    FLAG_MANIFEST = 4,
     AT_IDENTITY = 8,
     AT_SETTINGS = AT_IDENTITY + SHARD_IDENTITY_SIZE,
     AT_FIRST = AT_SETTINGS + SHARD_SETTINGS_SIZE,
@@ -19,7 +20,7 @@ enum {
     AT_TIME = AT_NEXT + 8,
     AT_RESHARD = AT_TIME + 8,
     AT_CHILDREN = AT_RESHARD + 8,
-    AT_DEDUPE = AT_CHILDREN + 12,
+    FIXED_SIZE = AT_CHILDREN + 12,
     CRC_SIZE = 4
 };
 
@@ -30,14 +31,17 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     size_t key = shard_settings_key(settings), dedupe = dedupe_encoded_size(s->dedupe), items = s->items != NULL ? items_encoded_size(s->items) : 0;
     size_t fences = fences_encoded_size(dedupe_fences(s->dedupe)), more = items > 0 ? items : fences;
     sluice_assert(items == 0 || fences == 0);
-    size_t n = AT_DEDUPE + dedupe + (more > 0 ? more + 4 : 0) + key + CRC_SIZE;
+    bool tiered = s->manifest.n > 0;
+    size_t at_dedupe = FIXED_SIZE + (tiered ? manifest_encoded_size(&s->manifest) : 0);
+    size_t n = at_dedupe + dedupe + (more > 0 ? more + 4 : 0) + key + CRC_SIZE;
     uint8_t *out = calloc(1, n);
     if (out == NULL || n > UINT32_MAX) {
         free(out);
         return NULL;
     }
     put_u16(out, items > 0 ? SNAPSHOT_VERSION_ITEMS : fences > 0 ? SNAPSHOT_VERSION_FENCES : SNAPSHOT_VERSION);
-    put_u16(out + 2, (uint16_t)((s->opened ? FLAG_OPENED : 0) | (s->closed ? FLAG_CLOSED : 0)));
+    put_u16(out + 2, (uint16_t)((s->opened ? FLAG_OPENED : 0) | (s->closed ? FLAG_CLOSED : 0) |
+                                (tiered ? FLAG_MANIFEST : 0)));
     put_u32(out + 4, (uint32_t)n);
     shard_identity_encode(&s->identity, out + AT_IDENTITY);
     memcpy(out + AT_SETTINGS, settings, sizeof settings);
@@ -48,14 +52,17 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     put_u32(out + AT_CHILDREN, s->n_children);
     put_u32(out + AT_CHILDREN + 4, s->children[0]);
     put_u32(out + AT_CHILDREN + 8, s->children[1]);
-    dedupe_encode(s->dedupe, out + AT_DEDUPE);
+    if (tiered) {
+        manifest_encode(&s->manifest, out + FIXED_SIZE);
+    }
+    dedupe_encode(s->dedupe, out + at_dedupe);
     if (items > 0) {
-        items_encode(s->items, out + AT_DEDUPE + dedupe);
+        items_encode(s->items, out + at_dedupe + dedupe);
     } else {
-        fences_encode(dedupe_fences(s->dedupe), out + AT_DEDUPE + dedupe);
+        fences_encode(dedupe_fences(s->dedupe), out + at_dedupe + dedupe);
     }
     if (more > 0) {
-        put_u32(out + AT_DEDUPE + dedupe + more, (uint32_t)more);
+        put_u32(out + at_dedupe + dedupe + more, (uint32_t)more);
     }
     memcpy(out + n - CRC_SIZE - key, s->settings.key, key);
     put_u32(out + n - CRC_SIZE, crc32c(0, out, n - CRC_SIZE));
@@ -65,7 +72,7 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
 
 static bool frame_ok(const uint8_t *data, size_t n)
 {
-    return n >= AT_DEDUPE + CRC_SIZE && get_u16(data) >= SNAPSHOT_VERSION && get_u16(data) <= SNAPSHOT_VERSION_FENCES && get_u32(data + 4) == n && get_u32(data + n - CRC_SIZE) == crc32c(0, data, n - CRC_SIZE) &&
+    return n >= FIXED_SIZE + CRC_SIZE && get_u16(data) >= SNAPSHOT_VERSION && get_u16(data) <= SNAPSHOT_VERSION_FENCES && get_u32(data + 4) == n && get_u32(data + n - CRC_SIZE) == crc32c(0, data, n - CRC_SIZE) &&
            get_u64(data + AT_FIRST) <= get_u64(data + AT_NEXT);
 }
 
@@ -76,7 +83,12 @@ bool shard_snapshot_range(const uint8_t *data, size_t n, uint64_t *first, uint64
     }
     *first = get_u64(data + AT_FIRST);
     *next = get_u64(data + AT_NEXT);
-    return true;
+    if ((get_u16(data + 2) & FLAG_MANIFEST) == 0) {
+        return true;
+    }
+    struct cursor manifest = {.p = data + FIXED_SIZE, .left = n - CRC_SIZE - FIXED_SIZE};
+    *first = cursor_u64(&manifest);
+    return !manifest.bad && *first <= *next;
 }
 
 /* From the end of what follows the fixed part, whose length is *n: what is left of it then is the producers'. */
@@ -100,13 +112,13 @@ bool shard_snapshot_decode(struct shard_state *s, const uint8_t *data, size_t n)
         return false;
     }
     uint16_t flags = get_u16(data + 2);
-    if ((flags & ~(FLAG_OPENED | FLAG_CLOSED)) != 0) {
+    if ((flags & ~(FLAG_OPENED | FLAG_CLOSED | FLAG_MANIFEST)) != 0) {
         return false;
     }
     s->opened = (flags & FLAG_OPENED) != 0;
     s->closed = (flags & FLAG_CLOSED) != 0;
     size_t key = shard_settings_key(data + AT_SETTINGS);
-    if (n < AT_DEDUPE + key + CRC_SIZE ||
+    if (n < FIXED_SIZE + key + CRC_SIZE ||
         (s->opened && (!shard_identity_decode(&s->identity, data + AT_IDENTITY) || !shard_settings_decode(&s->settings, data + AT_SETTINGS, data + n - CRC_SIZE - key)))) {
         return false;
     }
@@ -120,11 +132,19 @@ bool shard_snapshot_decode(struct shard_state *s, const uint8_t *data, size_t n)
     if (s->n_children > SHARD_CHILDREN_MAX) {
         return false;
     }
-    size_t dedupe = n - CRC_SIZE - key - AT_DEDUPE;
-    if (get_u16(data) != SNAPSHOT_VERSION && !take_more(s, data + AT_DEDUPE, &dedupe, get_u16(data) == SNAPSHOT_VERSION_FENCES)) {
+    struct cursor rest = {.p = data + FIXED_SIZE, .left = n - CRC_SIZE - key - FIXED_SIZE};
+    if ((flags & FLAG_MANIFEST) != 0) {
+        manifest_decode(&s->manifest, &rest, s->first, s->next);
+    }
+    if (rest.bad) {
         return false;
     }
-    if (dedupe_decode(s->dedupe, data + AT_DEDUPE, dedupe) != dedupe) {
+    manifest_trim(&s->manifest, s->first);
+    size_t dedupe = rest.left;
+    if (get_u16(data) != SNAPSHOT_VERSION && !take_more(s, rest.p, &dedupe, get_u16(data) == SNAPSHOT_VERSION_FENCES)) {
+        return false;
+    }
+    if (dedupe_decode(s->dedupe, rest.p, dedupe) != dedupe) {
         return false;
     }
     if (s->opened && !s->closed) { /* a closed one forgets nobody */

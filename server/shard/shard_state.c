@@ -19,6 +19,7 @@ void shard_state_deinit(struct shard_state *s)
     s->dedupe = NULL;
     items_free(s->items);
     s->items = NULL;
+    manifest_deinit(&s->manifest);
 }
 
 bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k)
@@ -75,7 +76,18 @@ static unsigned trim(struct shard_state *s, uint64_t to)
         return 0;
     }
     s->first = to;
+    manifest_trim(&s->manifest, to);
     return SHARD_EFFECT_TRIM;
+}
+
+static unsigned release(struct shard_state *s, uint64_t to)
+{
+    to = min_u64(to, s->manifest.stored);
+    if (to <= s->manifest.released) {
+        return 0;
+    }
+    s->manifest.released = to;
+    return SHARD_EFFECT_RELEASE;
 }
 
 static unsigned write_items(struct shard_state *s, const struct shard_entry *e)
@@ -128,6 +140,22 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
         return 0;
     case SHARD_ENTRY_CLOCK:
         s->time_ms = e->time_ms;
+        manifest_cap_times(&s->manifest, e->time_ms);
+        return 0;
+    case SHARD_ENTRY_STORED:
+        if (e->object.to <= s->next) {
+            manifest_add(&s->manifest, &e->object, s->time_ms);
+        }
+        return 0;
+    case SHARD_ENTRY_PAGED:
+        manifest_add_page(&s->manifest, &e->object, e->salt);
+        return 0;
+    case SHARD_ENTRY_RELEASE: {
+        unsigned effects = trim(s, e->trim);
+        return effects | release(s, e->offset);
+    }
+    case SHARD_ENTRY_RETRACT:
+        manifest_retract(&s->manifest, e->offset, s->first);
         return 0;
     case SHARD_ENTRY_ITEMS:
         return write_items(s, e);

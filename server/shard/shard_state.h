@@ -21,6 +21,7 @@ struct shard_state {
     uint64_t time_ms;                 /* log time: of the last entry; only CLOCK sets it back */
     uint64_t reshard;                 /* of the CLOSE entry */
     uint32_t n_children, children[SHARD_CHILDREN_MAX];
+    struct manifest manifest;         /* replicas have the offsets [manifest.released, next) */
     struct dedupe *dedupe;
     struct items *items;              /* NULL: none was ever written */
     bool ignore_producers;            /* simulator: rule F20 switched off */
@@ -28,6 +29,7 @@ struct shard_state {
 
 /* What an entry changed, for the replica around the machine. */
 enum shard_effect { SHARD_EFFECT_TRIM = 1, SHARD_EFFECT_OPEN = 2, SHARD_EFFECT_SETTINGS = 4, SHARD_EFFECT_CLOSE = 8,
+                    SHARD_EFFECT_RELEASE = 64,
                     SHARD_EFFECT_CONFLICT = 16, SHARD_EFFECT_FULL = 32 }; /* the last two: an ITEMS entry changed nothing, and why */
 
 void shard_state_init(struct shard_state *s);
@@ -41,7 +43,8 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e);
 bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k);
 
 /* ---- snapshot (shard_snapshot.c) ----
- * u16 version | u16 flags (1 opened, 2 closed) | u32 length of all | identity | settings | u64 first | u64 next | u64 time | u64 reshard | u32 n_children | u32 children[2]
+ * u16 version | u16 flags (1 opened, 2 closed, 4 manifest) | u32 length of all | identity | settings | u64 first | u64 next | u64 time | u64 reshard | u32 n_children | u32 children[2]
+ * | [flag 4: manifest (manifest.h), if it has references]
  * | dedupe (dedupe.h) | [version 2: items (items.h) | u32 their length] | [version 3: fenced producers (fences.h) | u32 their length]
  * | [16 B id of the KMS key: shard_entry.h] | u32 CRC32C of all before
  * Version 1 is written where there is neither; nowhere are both. */
@@ -49,7 +52,7 @@ bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k);
 uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len);
 /* Into an initialized, empty state. False: malformed (the state is then to be thrown away). */
 bool shard_snapshot_decode(struct shard_state *s, const uint8_t *data, size_t n);
-/* Only the range of offsets. */
+/* Only the range of offsets that replicas have: from `released` on. */
 bool shard_snapshot_range(const uint8_t *data, size_t n, uint64_t *first, uint64_t *next);
 
 #endif
