@@ -145,6 +145,7 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
     case SHARD_ENTRY_STORED:
         if (e->object.to <= s->next) {
             manifest_add(&s->manifest, &e->object, s->time_ms);
+            manifest_trim(&s->manifest, s->first); /* it may overlap an earlier one's last records */
         }
         return 0;
     case SHARD_ENTRY_PAGED:

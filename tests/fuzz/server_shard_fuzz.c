@@ -48,7 +48,7 @@ static void snapshot(const uint8_t *p, size_t n)
     bool range = shard_snapshot_range(p, n, &first, &next);
     if (shard_snapshot_decode(&s, p, n)) {
         sluice_assert(range);
-        sluice_assert(first == s.first && next == s.next);
+        sluice_assert(first == s.manifest.released && first >= s.first && next == s.next);
         sluice_assert(s.first <= s.next);
         uint32_t len;
         uint8_t *again = shard_snapshot_encode(&s, &len);
