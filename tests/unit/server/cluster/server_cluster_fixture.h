@@ -202,7 +202,7 @@ static inline unsigned await_leader(struct world *w, unsigned not_this)
 
 /* ---- raw clients ---- */
 
-struct got { uint8_t kind; uint64_t correlation; uint8_t *message; size_t len, payload_len; };
+struct got { uint8_t kind; uint64_t correlation; uint8_t *message, *payload; size_t len, payload_len; };
 enum { GOT_MAX = 512 };
 struct client {
     struct world *w;
@@ -252,8 +252,12 @@ static inline void client_read(struct env_conn *conn, void *data, ssize_t n)
         CHECK(c->n_got < GOT_MAX);
         struct got *g = &c->got[c->n_got++];
         *g = (struct got){.kind = f.kind, .correlation = f.correlation, .len = f.message_len, .payload_len = f.payload_len};
-        g->message = xmalloc(f.message_len + 1);
+        g->message = xmalloc(f.message_len + f.payload_len + 1);
         memcpy(g->message, f.message, f.message_len);
+        g->payload = g->message + f.message_len;
+        if (f.payload_len > 0) {
+            memcpy(g->payload, f.payload, f.payload_len);
+        }
         check_batches(f.payload, f.kind == FRAME_FETCH_REPLY ? f.payload_len : 0);
     }
 }

@@ -1,0 +1,368 @@
+/* Tests the rules for records in the object store (server/shard/README.md). */
+#include "server_tier_fixture.h"
+
+#include "server/shard/tier_impl.h"
+
+static struct lane_metrics *metrics_of(struct world *w, unsigned node)
+{
+    return &w->nodes[node].node->shared.lanes[0]->metrics;
+}
+
+static struct answer position_at(struct world *w, unsigned node, uint64_t time_ms)
+{
+    Sluice__Position m = SLUICE__POSITION__INIT;
+    m.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
+    m.kind = SLUICE__POSITION__KIND__AT_TIME;
+    m.time_ms = time_ms;
+    return decode(ask(w, node, FRAME_POSITION, &m));
+}
+
+static void check_every_replica(struct world *w)
+{
+    for (unsigned node = 0; node < 3; node++) {
+        CHECK(position(dial(w, node), SLUICE__POSITION__KIND__TRIM_HORIZON, "").offset == 0);
+        check_all_readable(w, node, 0);
+        check_all_readable(w, node, end_offset() / 2 + 1);
+    }
+}
+
+static void release_and_read(struct world *w)
+{
+    tier_open(w);
+    put_batches(w, 300, 50);
+    await_released(w, end_offset());
+    const struct shard *s = leading_shard(w);
+    CHECK(s->state.first == 0 && shard_local_bytes(s) == 0);
+    CHECK(shard_stored_bytes(s) > end_offset() * RECORD_BYTES);
+    CHECK(s->state.manifest.refs[0].level >= 2);
+    put_batches(w, 10, 0);
+    check_every_replica(w);
+    CHECK(object_sim_stats(tier.store)->overwrites == 0);
+}
+
+static bool store_has_plain_records(void)
+{
+    uint8_t record[RECORD_BYTES];
+    size_t len;
+    memset(record, 1, sizeof record);
+    const uint8_t *object = object_sim_read(tier.store, object_with(RECORDS, false), &len);
+    return memmem(object, len, record, sizeof record) != NULL;
+}
+
+STORY(released_records_are_read_from_every_replica)
+{
+    release_and_read(w);
+    CHECK(!store_has_plain_records());
+}
+
+STORY(so_are_unencrypted_records)
+{
+    tier.plain = true;
+    release_and_read(w);
+    CHECK(store_has_plain_records());
+}
+
+STORY(time_searches_and_lag_cover_released_records)
+{
+    tier_open(w);
+    put_batches(w, 200, 150);
+    await_released(w, end_offset() / 2);
+    put_batches(w, 10, 100);
+    for (uint64_t i = 0; i < tier.batches; i++) {
+        CHECK(position_at(w, i % 3, tier.times_ms[i] + 1).offset == (i + 1) * RECORDS);
+        CHECK(position_at(w, i % 3, tier.times_ms[i]).offset == i * RECORDS);
+    }
+    CHECK(position_at(w, 0, 1).offset == 0);
+    restart(w, 0, SIM_CRASH_KILL);
+    const struct shard *s = shard_on(w, 0);
+    for (uint64_t i = 0; i < tier.batches; i++) {
+        uint64_t age = env_wall_ms(s->lane->env) - tier.times_ms[i];
+        uint64_t estimate = shard_millis_behind(s, i * RECORDS);
+        CHECK(estimate + 1000 > age && estimate < age + 1000);
+    }
+}
+
+STORY(a_subscriber_gets_released_records)
+{
+    tier_open(w);
+    put_batches(w, 60, 0);
+    await_released(w, end_offset());
+    put_batches(w, 5, 0);
+    Sluice__ConsumerRegister consumer = SLUICE__CONSUMER_REGISTER__INIT;
+    consumer.stream = "s";
+    consumer.name = "c";
+    unsigned node = await_leader(w, NO_NODE);
+    CHECK(decode(ask(w, node, FRAME_CONSUMER_REGISTER, &consumer)).code == 0);
+    run_ms(w, 500);
+    Sluice__Subscribe m = SLUICE__SUBSCRIBE__INIT;
+    m.stream_id = m.subscriber = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
+    m.consumer_id = cluster_map_stream_by_id(w->nodes[node].node->map, w->stream_id)->consumers->id;
+    m.credit = 1 << 20;
+    m.heartbeat_ms = 100;
+    set_faults(&(struct object_sim_faults){.delay_ns = {100 * MS, 200 * MS}});
+    struct client *c = dial(w, node);
+    client_send(c, FRAME_SUBSCRIBE, &m, NULL, 0);
+    uint64_t offset = 0;
+    for (unsigned seen = 2; offset < end_offset(); seen++) {
+        while (c->n_got <= seen) {
+            run_ms(w, 10);
+        }
+        Sluice__Push *push = sluice__push__unpack(NULL, c->got[seen].len, c->got[seen].message);
+        CHECK(c->got[seen].kind == FRAME_PUSH && push->ended == 0);
+        check_records(&c->got[seen], offset, push->next_offset);
+        offset = push->next_offset;
+        sluice__push__free_unpacked(push, NULL);
+    }
+}
+
+STORY(t1_only_what_was_read_back_counts_as_stored)
+{
+    tier_open(w);
+    const struct object_sim_faults lies[] = {
+        {.ops = 1 << OBJECT_PUT, .prefix = STORE_EXTENTS, .drop_ppm = OBJECT_SIM_ALWAYS},
+        {.ops = 1 << OBJECT_PUT, .prefix = STORE_EXTENTS, .change_ppm = OBJECT_SIM_ALWAYS}};
+    for (size_t i = 0; i < ARRAY_LEN(lies); i++) {
+        set_faults(&lies[i]);
+        put_batches(w, 30, 1000);
+        CHECK(leading_shard(w)->state.manifest.stored == 0);
+    }
+    const struct lane_metrics *m = metrics_of(w, leader(w));
+    CHECK(m->store_upload_failures_total > 0 && m->store_shards_behind == 1);
+    set_faults(NULL);
+    await_released(w, end_offset());
+    check_every_replica(w);
+    uint64_t covered = 0; /* the failed uploads were deleted */
+    for (size_t i = 0, n = list_extents(); i < n; i++) {
+        struct object_ref ref = ref_of(tier.objects[i].name);
+        covered += ref.level == 0 ? ref.to - ref.from : 0;
+    }
+    CHECK(covered == end_offset());
+}
+
+static void lose_object_before_release(struct world *w, bool page)
+{
+    tier_open(w);
+    put_batches(w, 100, 0);
+    run_ms(w, 6000);
+    CHECK(leading_shard(w)->state.manifest.released == 0);
+    CHECK(object_sim_delete(tier.store, object_with(40, page)));
+    await_released(w, end_offset());
+    CHECK(metrics_of(w, leader(w))->store_repairs_total == 1);
+    check_every_replica(w);
+}
+
+STORY(an_extent_that_is_lost_before_its_release_is_uploaded_again)
+{
+    lose_object_before_release(w, false);
+}
+
+STORY(so_are_the_records_of_a_lost_page)
+{
+    lose_object_before_release(w, true);
+}
+
+STORY(t2_late_uploads_of_deposed_leaders_change_nothing)
+{
+    tier_open(w);
+    set_faults(&(struct object_sim_faults){.prefix = STORE_EXTENTS,
+                                           .delay_ns = {1 * MS, 900 * MS},
+                                           .late_ppm = 100000,
+                                           .late_ns = {1000 * MS, 30000 * MS}});
+    for (unsigned round = 0; round < 6; round++) {
+        put_batches(w, 40, 150);
+        unsigned old = await_leader(w, NO_NODE);
+        cut_off(w, old, true);
+        await_leader(w, old);
+        put_batches(w, 40, 150);
+        cut_off(w, old, false);
+    }
+    set_faults(NULL);
+    await_released(w, end_offset());
+    run_ms(w, 30000);
+    check_every_replica(w);
+    CHECK(object_sim_stats(tier.store)->overwrites == 0);
+}
+
+STORY(t3_readers_miss_nothing_through_crashes_and_new_replicas)
+{
+    tier_open(w);
+    for (unsigned round = 0; round < 9; round++) {
+        unsigned node = round % 3;
+        node_down(w, node, round % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_KILL);
+        if (round % 4 == 3) {
+            sim_disk_wipe(w->nodes[node].host);
+        }
+        put_batches(w, 60, 100 + 37 * round);
+        node_up(w, node);
+        run_ms(w, 500);
+        for (unsigned i = 0; i < 200 && (shard_on(w, node) == NULL || !replicas_agree(w)); i++) {
+            run_ms(w, 100);
+        }
+        int code;
+        uint64_t offset = 0;
+        for (unsigned i = 0; (offset = read_from(w, node, offset, &code)) < end_offset(); i++) {
+            CHECK(i < 50 && (code == SLUICE_E_STALE || code == SLUICE_E_BUSY));
+            run_ms(w, 200);
+        }
+        run_ms(w, 3000);
+    }
+    CHECK(leading_shard(w)->state.manifest.released > end_offset() / 2);
+    check_every_replica(w);
+}
+
+/* Checks that a reader gets everything except the records of one object, and an error for those. */
+static void check_damage_is_reported(struct world *w, const char *name)
+{
+    struct object_ref ref = ref_of(name);
+    int code;
+    restart(w, 1, SIM_CRASH_KILL);
+    uint64_t reached = read_from(w, 1, 0, &code);
+    CHECK(code == SLUICE_E_CORRUPT && ref.from <= reached && reached < ref.to);
+    struct client *c = dial(w, 1);
+    const struct got *g = client_await(c, fetch_send(c, reached, 0), 5000);
+    CHECK(memmem(g->message, g->len, name, strlen(name)) != NULL);
+    CHECK(metrics_of(w, 1)->store_damaged_total > 0);
+    check_all_readable(w, 1, ref.to);
+}
+
+STORY(t4_a_damaged_object_is_an_error_that_names_it)
+{
+    tier.plain = true; /* so that no authentication tag helps */
+    tier_open(w);
+    put_batches(w, 100, 0);
+    await_released(w, end_offset());
+    for (unsigned damage = 0; damage < 8; damage++) {
+        char name[OBJECT_NAME_MAX];
+        size_t len, other_len;
+        bool page = damage >= 4;
+        snprintf(name, sizeof name, "%s", object_with(110, page));
+        uint8_t *object = object_sim_read(tier.store, name, &len);
+        uint8_t *intact = memcpy(xmalloc(len), object, len);
+        const uint8_t *other = object_sim_read(tier.store, object_with(200, page), &other_len);
+        switch (damage % 4) {
+        case 0: object[len / 2] ^= 1; break;
+        case 1: object_sim_shorten(tier.store, name, len - 1); break;
+        case 2: object_sim_write(tier.store, name, other, other_len); break;
+        default: object_sim_delete(tier.store, name);
+        }
+        check_damage_is_reported(w, name);
+        object_sim_write(tier.store, name, intact, len);
+        free(intact);
+        run_ms(w, 1500);
+        check_all_readable(w, 1, 0);
+    }
+}
+
+STORY(t5_t6_objects_are_deleted_when_their_records_expire_and_not_before)
+{
+    tier_open(w);
+    set_retention(w, 24);
+    for (unsigned hour = 0; hour < 32; hour++) {
+        put_batches(w, 10, HOUR_MS / 10);
+        const struct shard *s = leading_shard(w);
+        uint64_t horizon_ms = env_wall_ms(s->lane->env) - 24 * HOUR_MS, first = s->state.first;
+        CHECK(first == 0 || tier.times_ms[first / RECORDS - 1] < horizon_ms);
+        CHECK(tier.times_ms[first / RECORDS] + 3 * HOUR_MS > horizon_ms);
+        if (hour % 5 == 0) {
+            restart(w, leader(w), SIM_CRASH_POWER);
+        }
+    }
+    set_retention(w, RETENTION_HOURS);
+    run_ms(w, 4 * HOUR_MS);
+    uint64_t first = leading_shard(w)->state.first;
+    CHECK(first > 0);
+    check_all_readable(w, 0, first);
+    CHECK(fetch(dial(w, 0), first - 1, 0).code == SLUICE_E_EXPIRED);
+    for (size_t i = 0, n = list_extents(); i < n; i++) {
+        CHECK(ref_of(tier.objects[i].name).to > first);
+    }
+    set_retention(w, 24);
+    run_ms(w, 26 * HOUR_MS);
+    CHECK(leading_shard(w)->state.first == end_offset() && list_extents() == 0);
+}
+
+STORY(t7_an_outage_affects_only_reads_of_released_records)
+{
+    tier_open(w);
+    uint64_t latency = put_batches(w, 100, 0);
+    await_released(w, end_offset());
+    uint64_t released = end_offset();
+    set_faults(&(struct object_sim_faults){.hang_ppm = OBJECT_SIM_ALWAYS});
+    restart(w, 0, SIM_CRASH_KILL);
+    run_ms(w, 15000);
+    struct client *old_reader = dial(w, 0);
+    uint64_t request = fetch_send(old_reader, 0, 0);
+    CHECK(put_batches(w, 200, 500) <= latency + 5);
+    CHECK(decode(client_got(old_reader, request)).code == SLUICE_E_BUSY);
+    CHECK(position_at(w, 0, tier.times_ms[5]).code == SLUICE_E_BUSY);
+    CHECK(position_at(w, 0, tier.times_ms[150]).offset == 150 * RECORDS);
+    CHECK(leading_shard(w)->state.manifest.released == released);
+    check_all_readable(w, 0, released);
+
+    unsigned node = leader(w);
+    fetch_send(dial(w, node), 0, 0);
+    run_ms(w, 100);
+    node_stop(w->nodes[node].node);
+    run_ms(w, 3000);
+    CHECK(!sim_process_up(w->nodes[node].host) && w->nodes[node].exit_code == 0);
+    node_up(w, node);
+    set_faults(NULL);
+    await_released(w, end_offset());
+    run_ms(w, OBJECT_TIMEOUT_MS);
+    check_every_replica(w);
+}
+
+STORY(t11_a_shard_deletes_nothing_from_a_store_that_has_a_newer_owner)
+{
+    tier_open(w);
+    set_retention(w, 24);
+    put_batches(w, 50, 0);
+    await_released(w, end_offset());
+    size_t objects = list_extents();
+    while (leading_shard(w)->state.first == 0) {
+        run_ms(w, 1000);
+    }
+    /* The newer owner appears after the shard has begun its sweep, so no fence comes in time. */
+    const struct lane_tier *lane = leading_shard(w)->lane->tier;
+    while (lane->sweeping == NULL) {
+        run_ms(w, 1);
+    }
+    object_sim_write(tier.store, STORE_OWNERS "00000009-0000000000000001-0000000000000001", "", 0);
+    run_ms(w, 6 * HOUR_MS);
+    CHECK(list_extents() == objects);
+}
+
+STORY(an_excluded_stream_keeps_new_records_locally_and_reads_old_ones)
+{
+    tier_open(w);
+    put_batches(w, 50, 0);
+    await_released(w, end_offset());
+    uint64_t released = end_offset();
+    change_store(w, SLUICE__STORE_CHANGE__CHANGE__EXCLUDE);
+    put_batches(w, 50, 1000);
+    CHECK(leading_shard(w)->state.manifest.stored == released);
+    check_every_replica(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(released_records_are_read_from_every_replica),
+        cmocka_unit_test(so_are_unencrypted_records),
+        cmocka_unit_test(time_searches_and_lag_cover_released_records),
+        cmocka_unit_test(a_subscriber_gets_released_records),
+        cmocka_unit_test(t1_only_what_was_read_back_counts_as_stored),
+        cmocka_unit_test(an_extent_that_is_lost_before_its_release_is_uploaded_again),
+        cmocka_unit_test(so_are_the_records_of_a_lost_page),
+        cmocka_unit_test(t2_late_uploads_of_deposed_leaders_change_nothing),
+        cmocka_unit_test(t3_readers_miss_nothing_through_crashes_and_new_replicas),
+        cmocka_unit_test(t4_a_damaged_object_is_an_error_that_names_it),
+        cmocka_unit_test(t5_t6_objects_are_deleted_when_their_records_expire_and_not_before),
+        cmocka_unit_test(t7_an_outage_affects_only_reads_of_released_records),
+        cmocka_unit_test(t11_a_shard_deletes_nothing_from_a_store_that_has_a_newer_owner),
+        cmocka_unit_test(an_excluded_stream_keeps_new_records_locally_and_reads_old_ones)};
+    if (getenv("TEST") != NULL) {
+        cmocka_set_test_filter(getenv("TEST"));
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
