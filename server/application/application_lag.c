@@ -74,7 +74,10 @@ static void query_local_replica(struct lane *l, void *arg)
         if (!shard_place_ready(s, q->kind, q->offset, q->time_ms, resume_local_query, q)) {
             return;
         }
-        uint64_t offset = shard_place(s, q->kind, q->offset, q->time_ms);
+        /* It does not wait for the object store: the next round finds the answer cached. */
+        uint64_t offset = q->offset;
+        q->known = shard_place(s, q->kind, &offset, q->time_ms, NULL) == TIER_READY;
+        offset = min_u64(offset, s->state.next);
         q->readable_offset = offset;
         q->records = s->state.next - offset;
         q->millis = shard_millis_behind(s, offset);

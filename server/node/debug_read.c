@@ -84,7 +84,7 @@ static void start_here(struct lane *l, void *arg)
     d->shard = s;
     shard_pin(s);
     d->end = s->state.next;
-    d->read.offset = s->state.first;
+    d->read.offset = s->state.manifest.released;
     next(d);
 }
 

@@ -258,6 +258,7 @@ static void tick(struct env_timer *t)
             shard_retention_step(s);
         }
     }
+    tier_tick(l, retention);
     if (l->ticks % (APPLICATION_TICK_MS / LANE_TICK_MS) == 0 && !l->closing) {
         application_tick(l);
     }

@@ -6,10 +6,6 @@
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
 
-/* Until server/shard/tier.h exists. */
-uint64_t shard_local_bytes(const struct shard *s) __attribute__((weak));
-uint64_t shard_stored_bytes(const struct shard *s) __attribute__((weak));
-
 struct store_gather {
     unsigned lanes_left;
     struct store_usage *all;
@@ -47,7 +43,7 @@ static void collect_on_lane(struct lane *l, void *arg)
     for (struct shard *s = LIST_FIRST(&l->shards); s != NULL; s = LIST_NEXT(s, others)) {
         const struct map_shard *known =
             l->map != NULL ? cluster_map_shard_by_group(l->map, s->group_id) : NULL;
-        if (known != NULL && s->phase == SHARD_RUNNING && s->ready && shard_local_bytes != NULL) {
+        if (known != NULL && s->phase == SHARD_RUNNING && s->ready) {
             struct store_usage *u = &p->shards[p->n++];
             memcpy(u->stream_id, known->stream->id, 16);
             u->local_bytes = shard_local_bytes(s);

@@ -39,10 +39,10 @@ static uint32_t chain_checksum(uint32_t checksum, const struct batch_header *h)
 
 void extent_builder_init(struct extent_builder *b, const struct extent_shard *shard, uint64_t bytes)
 {
-    *b = (struct extent_builder){
-        .shard = *shard,
-        .block_bytes = (uint32_t)min_u64(bytes / BLOCKS_MIN, EXTENT_BLOCK_BYTES),
-        .first_ms = UINT64_MAX};
+    *b = (struct extent_builder){.shard = *shard,
+                                 .block_bytes =
+                                     (uint32_t)min_u64(bytes / BLOCKS_MIN, EXTENT_BLOCK_BYTES),
+                                 .first_ms = UINT64_MAX};
 }
 
 bool extent_builder_add(struct extent_builder *b, const void *batch, size_t len)

@@ -266,10 +266,10 @@ uint32_t manifest_page_decode(const struct object_ref *ref, const uint8_t *data,
         return 0;
     }
     uint32_t n = get_u16(data + 10);
-    bool ok = n > 0 && n <= MANIFEST_PAGE_REFS &&
-              len == PAGE_HEADER + (size_t)n * OBJECT_REF_SIZE &&
-              decode_refs(refs, n, data + PAGE_HEADER) && have_one_level(refs, n, ref->level - 1u) &&
-              refs[0].from == ref->from && refs[n - 1].to == ref->to;
+    bool ok =
+        n > 0 && n <= MANIFEST_PAGE_REFS && len == PAGE_HEADER + (size_t)n * OBJECT_REF_SIZE &&
+        decode_refs(refs, n, data + PAGE_HEADER) && have_one_level(refs, n, ref->level - 1u) &&
+        refs[0].from == ref->from && refs[n - 1].to == ref->to;
     return ok ? n : 0;
 }
 

@@ -105,7 +105,8 @@ struct request {
     union {
         struct put put;
         struct fetch fetch;
-        struct { int kind; bool shared; uint64_t time_ms, offset; char sequence[64]; } position;
+        struct { int kind; bool shared; uint64_t time_ms, offset; char sequence[64];
+                 struct tier_waiter store; } position;
         struct { struct dedupe_key key; bool confirmed; } resolve;
         struct subscribe subscribe;
         struct items_proposal items;

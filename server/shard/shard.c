@@ -92,12 +92,13 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
     if (e.kind != SHARD_ENTRY_TICK && e.kind != SHARD_ENTRY_CLOCK) {
         env_point(s->lane->env, point_of(e.kind));
     }
-    if (effects & SHARD_EFFECT_TRIM) {
-        batch_log_trim(s->batches, s->state.first);
+    if (effects & (SHARD_EFFECT_TRIM | SHARD_EFFECT_RELEASE)) {
+        batch_log_trim(s->batches, s->state.manifest.released);
         if (s->group != NULL) {
-            group_trim(s->group, s->state.first);
+            group_trim(s->group, s->state.manifest.released);
         }
-        s->lane->metrics.trims_total++;
+        s->lane->metrics.trims_total += (effects & SHARD_EFFECT_TRIM) != 0;
+        s->lane->metrics.store_releases_total += (effects & SHARD_EFFECT_RELEASE) != 0;
     }
     if (effects & SHARD_EFFECT_OPEN) {
         s->opened_ms = env_now_ms(s->lane->env);
@@ -170,6 +171,7 @@ static void sink_role(void *arg)
         heat_free(s->heat);
         s->heat = NULL;
         s->heat_since_ms = 0;
+        tier_stop_leading(s);
     }
     s->term = term;
     s->leading = leading;
@@ -243,6 +245,7 @@ static void finish_close(struct shard *s)
     l->n_shards--;
     l->metrics.time_ahead -= s->time_ahead;
     count_fences(s, 0);
+    tier_free(s);
     batch_log_close(s->batches);
     shard_state_deinit(&s->state);
     free(s->in_flight);
@@ -312,6 +315,7 @@ void shard_close(struct shard *s, bool remove, void (*closed)(struct lane *l))
     shard_put_reject_queue(s, code);
     shard_fetch_reject(s, code);
     shard_push_reject(s, code);
+    tier_stop(s);
     if (s->above != NULL) {
         s->above->role(s->above);
     }
@@ -395,6 +399,9 @@ uint64_t shard_horizon_ms(const struct shard *s)
     uint64_t retention_ms = settings_retention_ms(&s->lane->node->settings, s->state.settings.retention_hours);
     if (!s->state.opened || s->state.time_ms <= retention_ms || s->direct >= DIRECT_PUTS) {
         return 0;
+    }
+    if (s->state.first < s->state.manifest.released) {
+        return 0; /* released records expire only when the leader trims them (T3) */
     }
     return s->state.time_ms - retention_ms;
 }

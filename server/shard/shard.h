@@ -39,6 +39,7 @@ enum shard_phase { SHARD_RUNNING, SHARD_CLOSING };
 
 struct heat;
 struct heat_rates;
+struct shard_tier;
 
 /* Where the lane counts the shard's figures of this minute (shard_usage.c). */
 struct shard_meters {
@@ -61,6 +62,7 @@ struct shard {
     void (*closed)(struct lane *l);
     struct group *group;          /* NULL until group_open() returned */
     struct batch_log *batches;
+    struct shard_tier *tier;      /* tier.h; NULL until the cluster has an object store */
     struct shard_state state;
     const struct recovered_group *recovered; /* during group_open() only */
     /* As of the last role callback. */
@@ -208,8 +210,10 @@ bool shard_offset_ready(struct shard *s, uint64_t offset, void (*resume)(void *a
 /* Calls shard_index_ready() for the arguments of shard_place(). */
 bool shard_place_ready(struct shard *s, int kind, uint64_t offset, uint64_t time_ms,
                        void (*resume)(void *arg), void *arg);
-/* The offset of a position whose kind is TRIM_HORIZON, AT_TIME or AT_OFFSET, by what this replica has. */
-uint64_t shard_place(struct shard *s, int kind, uint64_t offset, uint64_t time_ms);
+/* Turns *offset into that of a position whose kind is TRIM_HORIZON, AT_TIME or AT_OFFSET, by what
+ * this replica has. Only AT_TIME can need the object store (tier.h). `w` may be NULL. */
+enum tier_status shard_place(struct shard *s, int kind, uint64_t *offset, uint64_t time_ms,
+                             struct tier_waiter *w);
 /* Runs `then` when a quorum confirmed this node as the leader; else answers. `then` begins with shard_confirmed(): false: it was answered. */
 void shard_confirm_leader(struct shard *s, struct request *r, group_fresh_done then);
 bool shard_confirmed(struct shard *s, struct request *r, int status);
@@ -227,6 +231,8 @@ void shard_items_applied(struct shard *s, uint64_t index, uint64_t term, unsigne
 /* shard_control.c */
 void shard_control_step(struct shard *s);             /* proposes OPEN or SETTINGS if they are due */
 void shard_retention_step(struct shard *s);           /* proposes a TRIM if something has expired */
+/* Returns an offset below which all records have expired at now_ms, under the current settings. */
+uint64_t shard_expired_to(struct shard *s, uint64_t now_ms);
 void shard_nudge(struct shard *s);                    /* proposes an entry for its own sake: a TICK */
 
 /* ---- shard_rewind.c ---- */

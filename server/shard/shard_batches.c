@@ -168,9 +168,21 @@ static bool took_batch(struct shard_batches_read *read, void *at, size_t len)
     if (read->code == SLUICE_E_CORRUPT) {
         log_error(&s->lane->log, "cannot decrypt a batch", "group=%llu offset=%llu reason=\"%s\"",
                   (unsigned long long)s->group_id, (unsigned long long)read->opened_to, read->why);
+    }
+    if (read->code == SLUICE_E_CORRUPT && read->stored == NULL) {
         batch_log_spoil(s->batches, read->opened_to, &r->reads[read->n_opened].place); /* another replica may have a good one */
     }
     return false;
+}
+
+static void unpin_batches(struct shard_batches_read *read)
+{
+    if (read->stored != NULL) {
+        tier_read_end(read->stored);
+        read->stored = NULL;
+        read->read.n = 0;
+    }
+    batch_read_end(&read->read);
 }
 
 static void all_opened(struct shard_batches_read *read)
@@ -179,7 +191,7 @@ static void all_opened(struct shard_batches_read *read)
         read->code = 0; /* the next read begins with the one that did not open */
     }
     read->read.next_offset = read->opened_to;
-    batch_read_end(&read->read);
+    unpin_batches(read);
     read_over(read);
 }
 
@@ -301,7 +313,7 @@ static void read_finished(struct shard_batches_read *read)
         read->opened_to -= r->counts[i];
         sealed |= batch_is_sealed(r->reads[i].data);
     }
-    if (!sealed) {
+    if (!sealed && read->stored == NULL) { /* a slow client must not pin the store's cache */
         read->n = r->n;
         read->bytes = bytes;
         read_over(read);
@@ -328,12 +340,44 @@ static void read_done(struct batch_read *read)
     read_finished(r);
 }
 
+static void store_has_answered(struct tier_waiter *w)
+{
+    struct shard_batches *b = container_of(w, struct shard_batches, store);
+    b->room(b);
+}
+
+/* Looks for released records in the cache. Unless they are there, the reader waits or is refused. */
+static enum tier_status find_released(struct shard_batches *b, uint64_t offset,
+                                      struct tier_object **stored, uint32_t *first_len)
+{
+    b->store.wake = store_has_answered;
+    enum tier_status status = tier_find(b->shard, offset, &b->store, stored, first_len);
+    if (status != TIER_READY) {
+        b->claim.turn = false;
+    }
+    if (status == TIER_FAILED) {
+        const char *why;
+        int code = tier_failure(b->shard, &why);
+        b->refused(b, code, why);
+    }
+    return status;
+}
+
 enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t connection, uint64_t offset, uint64_t max_bytes, uint64_t limit)
 {
     struct shard *s = b->shard;
     struct lane *l = s->lane;
     struct locator first;
-    uint64_t least = batch_log_find(s->batches, offset, &first) ? first.place.len : 0;
+    uint32_t least = 0;
+    struct tier_object *stored = NULL;
+    if (offset >= s->state.first && offset < s->state.manifest.released) {
+        enum tier_status status = find_released(b, offset, &stored, &least);
+        if (status != TIER_READY) {
+            return status == TIER_WAITS ? SHARD_BATCHES_WAITS : SHARD_BATCHES_READS;
+        }
+    } else if (batch_log_find(s->batches, offset, &first)) {
+        least = first.place.len;
+    }
     uint64_t want = max_u64(max_bytes, 1);
     uint64_t room = fetch_room_claim(&l->fetch_room, &b->claim, connection, least, want, env_now_ms(l->env));
     room_changed(l);
@@ -348,6 +392,7 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
         return SHARD_BATCHES_NO_MEMORY;
     }
     read->owner = b;
+    read->stored = stored;
     read->n = read->n_opened = 0;
     read->bytes = 0;
     read->opened = NULL;
@@ -359,7 +404,10 @@ enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t co
     read->read.done = read_done;
     b->read = read;
     shard_pin(s);
-    if (batch_read_begin(s->batches, &read->read) == 1) {
+    if (stored != NULL) {
+        tier_read(s, stored, &read->read);
+        read_finished(read);
+    } else if (batch_read_begin(s->batches, &read->read) == 1) {
         read_finished(read);
     }
     return SHARD_BATCHES_READS;
@@ -370,7 +418,12 @@ int shard_batches_code(const struct shard_batches *b, const char **why)
     *why = b->read->why;
     switch (b->read->read.status) {
     case 0: return b->read->code;
-    case -ENOENT: return SLUICE_E_EXPIRED;
+    case -ENOENT:
+        if (b->read->read.offset < shard_first_readable(b->shard)) {
+            return SLUICE_E_EXPIRED;
+        }
+        *why = "these records have just left this replica"; /* released is not expired (T3) */
+        return SLUICE_E_STALE;
     case -EAGAIN: *why = "these records are still being copied to this replica"; return SLUICE_E_STALE;
     case -ENOMEM: return SLUICE_E_MEMORY;
     case -EIO:
@@ -402,10 +455,11 @@ void shard_batches_end(struct shard_batches *b)
     struct shard_batches_read *read = b->read;
     b->read = NULL;
     if (read != NULL) {
-        batch_read_end(&read->read);
+        unpin_batches(read);
         free(read->opened);
         free(read);
     }
+    tier_waiter_cancel(&b->store);
     b->claim.turn = false;
     if (b->claim.account != NULL) {
         fetch_room_release(&s->lane->fetch_room, &b->claim);

@@ -10,6 +10,7 @@
 #include <sys/uio.h>
 
 #include "server/lane/fetch_room.h"
+#include "server/shard/tier.h"
 #include "storage/batch_log.h"
 
 struct lane;
@@ -23,6 +24,7 @@ struct shard_batches_read {
     unsigned n;
     uint64_t bytes;
     struct shard_batches *owner;
+    struct tier_object *stored;          /* pins released batches until they are copied, or NULL */
     /* Of sealed ones. */
     uint8_t *opened;                     /* NULL: there are none */
     unsigned n_opened;
@@ -34,6 +36,7 @@ struct shard_batches_read {
 /* One reader's. Zeroed at first, but for shard and the callbacks. */
 struct shard_batches {
     struct fetch_claim claim;
+    struct tier_waiter store;            /* waits for the object store, without holding any room */
     struct shard *shard;
     struct shard_batches_read *read;                                        /* NULL: nothing was begun */
     void (*room)(struct shard_batches *b);                                  /* it has its turn: ask again, or let it pass */
@@ -43,11 +46,15 @@ struct shard_batches {
 
 enum shard_batches_begun {
     SHARD_BATCHES_NO_MEMORY, /* nothing was begun */
-    SHARD_BATCHES_WAITS,     /* for room */
+    SHARD_BATCHES_WAITS,     /* for room, or for the object store */
     SHARD_BATCHES_READS      /* or has read: the owner may have ended it */
 };
 /* Reads from `offset` up to max_bytes (at least one batch), no batch at or above `limit`. */
 enum shard_batches_begun shard_batches_read(struct shard_batches *b, uint64_t connection, uint64_t offset, uint64_t max_bytes, uint64_t limit);
+static inline bool shard_batches_waits(const struct shard_batches *b)
+{
+    return b->claim.waiting || b->store.waiting;
+}
 /* 0, or the error of a read that ended; *why may be set to NULL. */
 int shard_batches_code(const struct shard_batches *b, const char **why);
 /* What limits count of a read that succeeded: keys and data of the records from `from` on, unpacked. Of a batch in part its share. */

@@ -90,14 +90,13 @@ static void fill_settings(const struct shard *s, const struct map_stream *stream
     memcpy(out->key, stream->key, sizeof out->key);
 }
 
-/* What has expired by now under the settings in force. */
-static uint64_t expired_to(const struct shard *s, uint64_t now_ms)
+uint64_t shard_expired_to(struct shard *s, uint64_t now_ms)
 {
     uint64_t retention_ms = settings_retention_ms(&s->lane->node->settings, s->state.settings.retention_hours);
-    return now_ms > retention_ms ? batch_log_older_than(s->batches, now_ms - retention_ms) : 0;
+    return now_ms > retention_ms ? tier_older_than(s, now_ms - retention_ms) : 0;
 }
 
-/* Returns true if expired_to() is exact. Otherwise it starts loading the index. */
+/* Returns true if shard_expired_to() is exact. Otherwise it starts loading the index. */
 static bool expiry_is_exact(const struct shard *s, uint64_t now_ms)
 {
     uint64_t retention_ms =
@@ -164,7 +163,7 @@ void shard_control_step(struct shard *s)
         const struct map_stream *stream = cluster_map_stream_by_id(s->lane->map, s->state.identity.stream_id);
         struct shard_entry e = { .kind = SHARD_ENTRY_SETTINGS, .time_ms = shard_time(s) };
         if (stream == NULL || stream->settings.version <= s->state.settings.version) {
-            if (s->fences_due && shard_fence_forget(s, &e)) {
+            if ((s->fences_due && shard_fence_forget(s, &e)) || tier_next_entry(s, &e)) {
                 propose(s, &e);
             }
             return;
@@ -174,7 +173,7 @@ void shard_control_step(struct shard *s)
             return;
         }
         /* What expired under the old settings is trimmed by the same entry: raising the retention never brings it back (F32). */
-        e.trim = shard_is_direct(s) ? 0 : expired_to(s, shard_expiry_time(s));
+        e.trim = shard_is_direct(s) ? 0 : shard_expired_to(s, shard_expiry_time(s));
         fill_settings(s, stream, &e.settings);
         propose(s, &e);
         return;
@@ -219,7 +218,7 @@ static void trim_expired(struct shard *s)
     } else if (!direct) {
         return;
     }
-    uint64_t to = min_u64(direct ? s->direct_done : expired_to(s, now_ms), s->state.next);
+    uint64_t to = min_u64(direct ? s->direct_done : shard_expired_to(s, now_ms), s->state.next);
     if (to <= s->state.first) {
         return;
     }

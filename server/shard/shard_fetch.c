@@ -77,7 +77,12 @@ static bool start_waiting(struct shard *s, struct request *r)
 uint64_t shard_millis_behind(const struct shard *s, uint64_t offset)
 {
     uint64_t now = env_wall_ms(s->lane->env), earliest, latest;
-    bool found = offset < s->state.next && batch_log_time(s->batches, offset, &earliest, &latest);
+    bool found = offset >= s->state.first && offset < s->state.manifest.released;
+    if (found) {
+        earliest = tier_estimate_time(s, offset);
+    } else {
+        found = offset < s->state.next && batch_log_time(s->batches, offset, &earliest, &latest);
+    }
     return found && earliest < now ? now - earliest : 0;
 }
 

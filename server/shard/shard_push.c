@@ -229,7 +229,7 @@ static void step(struct subscription *u)
     uint64_t now = env_now_ms(s->lane->env), wait_ms = u->heartbeat_ms;
     bool serving = s->ready && s->phase == SHARD_RUNNING;
     group_note_reader(s->group);
-    if (serving && !u->batches.claim.waiting) {
+    if (serving && !shard_batches_waits(&u->batches)) {
         if (u->offset < shard_first_readable(s)) {
             end(u, SLUICE_E_EXPIRED, NULL);
             return;

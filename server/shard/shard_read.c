@@ -179,15 +179,23 @@ static void at_sequence(struct shard *s, struct request *r, bool sure)
     answer_position(s, r, offset);
 }
 
-uint64_t shard_place(struct shard *s, int kind, uint64_t offset, uint64_t time_ms)
+enum tier_status shard_place(struct shard *s, int kind, uint64_t *offset, uint64_t time_ms,
+                             struct tier_waiter *w)
 {
     struct locator l;
     if (kind == SLUICE__POSITION__KIND__TRIM_HORIZON) {
-        offset = 0;
+        *offset = 0;
     } else if (kind == SLUICE__POSITION__KIND__AT_TIME) {
-        offset = batch_log_find_time(s->batches, time_ms, &l) ? l.offset : s->state.next;
+        enum tier_status status = tier_find_time(s, time_ms, w, offset);
+        if (status != TIER_READY) {
+            return status;
+        }
+        if (*offset == UINT64_MAX) {
+            *offset = batch_log_find_time(s->batches, time_ms, &l) ? l.offset : s->state.next;
+        }
     }
-    return min_u64(max_u64(offset, shard_first_readable(s)), s->state.next);
+    *offset = min_u64(max_u64(*offset, shard_first_readable(s)), s->state.next);
+    return TIER_READY;
 }
 
 static void answer_place(struct shard *s, struct request *r);
@@ -200,13 +208,27 @@ static void resume_place(void *arg)
     }
 }
 
+static void store_has_answered(struct tier_waiter *w)
+{
+    resume_place(container_of(w, struct request, u.position.store));
+}
+
 static void answer_place(struct shard *s, struct request *r)
 {
     int kind = r->u.position.kind;
     uint64_t offset = r->u.position.offset, time_ms = r->u.position.time_ms;
     r->shard_at = s;
-    if (shard_place_ready(s, kind, offset, time_ms, resume_place, r)) {
-        answer_position(s, r, shard_place(s, kind, offset, time_ms));
+    if (!shard_place_ready(s, kind, offset, time_ms, resume_place, r)) {
+        return;
+    }
+    r->u.position.store = (struct tier_waiter){.wake = store_has_answered};
+    enum tier_status status = shard_place(s, kind, &offset, time_ms, &r->u.position.store);
+    if (status == TIER_READY) {
+        answer_position(s, r, offset);
+    } else if (status == TIER_FAILED) {
+        const char *why;
+        int code = tier_failure(s, &why);
+        request_error(r, code, why, 0, code == SLUICE_E_BUSY ? 1000 : 0);
     }
 }
 

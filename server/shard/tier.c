@@ -119,7 +119,8 @@ void tier_tick(struct lane *l, bool review)
         struct lane_metrics *m = &l->metrics;
         m->store_released_bytes = m->store_backlog_bytes = m->store_shards_behind = 0;
         struct shard *s;
-        LIST_FOREACH (s, &l->shards, others) {
+        LIST_FOREACH(s, &l->shards, others)
+        {
             review_shard(s);
         }
         tier_sweep_next(t);

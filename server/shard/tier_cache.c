@@ -51,13 +51,22 @@ static void set_bytes(struct tier_object *o, uint64_t bytes)
     o->tier->lane->metrics.store_cache_bytes = c->data_bytes + c->meta_bytes;
 }
 
-static void remove_object(struct tier_object *o)
+/* Lookups no longer find the object afterward. */
+static void remove_ids(struct tier_object *o)
 {
     struct id_table *by_id = &o->tier->cache.by_id;
-    sluice_assert(o->pins == 0 && LIST_EMPTY(&o->waiters));
     for (uint32_t i = 0; i < (o->is_data ? o->n : 1); i++) {
-        id_table_take(by_id, id_of(&o->ref, o->is_data ? &o->blocks[i] : NULL));
+        uint64_t id = id_of(&o->ref, o->is_data ? &o->blocks[i] : NULL);
+        if (id_table_get(by_id, id) == o) {
+            id_table_take(by_id, id);
+        }
     }
+}
+
+static void remove_object(struct tier_object *o)
+{
+    sluice_assert(o->pins == 0 && LIST_EMPTY(&o->waiters));
+    remove_ids(o);
     TAILQ_REMOVE(queue_of(o), o, queue);
     set_bytes(o, 0);
     object_request_cancel(o->request);
@@ -74,7 +83,8 @@ void tier_cache_deinit(struct lane_tier *t)
     struct tier_objects *queues[] = {&t->cache.loading, &t->cache.data, &t->cache.meta};
     for (size_t i = 0; i < ARRAY_LEN(queues); i++) {
         struct tier_object *o, *next;
-        TAILQ_FOREACH_SAFE (o, queues[i], queue, next) {
+        TAILQ_FOREACH_SAFE(o, queues[i], queue, next)
+        {
             remove_object(o);
         }
     }
@@ -87,7 +97,8 @@ static bool make_room(struct tier_cache *c, bool is_data, uint64_t bytes)
     const uint64_t *used = is_data ? &c->data_bytes : &c->meta_bytes;
     uint64_t max = is_data ? c->max - c->max / META_SHARE : c->max / META_SHARE;
     struct tier_object *o, *next;
-    TAILQ_FOREACH_SAFE (o, is_data ? &c->data : &c->meta, queue, next) {
+    TAILQ_FOREACH_SAFE(o, is_data ? &c->data : &c->meta, queue, next)
+    {
         if (*used + bytes <= max) {
             break;
         }
@@ -129,7 +140,8 @@ static bool is_overdue(const struct tier_object *o)
 void tier_cache_tick(struct lane_tier *t)
 {
     struct tier_object *o;
-    TAILQ_FOREACH (o, &t->cache.loading, queue) {
+    TAILQ_FOREACH(o, &t->cache.loading, queue)
+    {
         if (!is_overdue(o)) {
             break;
         }
@@ -216,7 +228,15 @@ static void load_done(struct object_request *r)
         note_failure(o, r);
     }
     object_request_free(r);
+    /* Some of several blocks may be intact, so readers then request their own. */
+    bool inconclusive = o->code == SLUICE_E_CORRUPT && o->is_data && o->n > 1;
+    if (inconclusive) {
+        remove_ids(o);
+    }
     wake_waiters(o);
+    if (inconclusive) {
+        remove_object(o);
+    }
 }
 
 static enum tier_status fail(struct shard *s, int code, const char *why)
@@ -237,7 +257,8 @@ static unsigned count_loads(const struct tier_cache *c)
 {
     unsigned n = 0;
     const struct tier_object *o;
-    TAILQ_FOREACH (o, &c->loading, queue) {
+    TAILQ_FOREACH(o, &c->loading, queue)
+    {
         n++;
     }
     return n;
@@ -352,10 +373,6 @@ enum tier_status tier_cache_data(struct shard *s, const struct tier_object *inde
                                  struct tier_waiter *w, struct tier_object **out)
 {
     struct tier_object *o = find_current(index->tier, &index->ref, &index->blocks[block], 0);
-    if (o != NULL && o->code != 0 && o->n > 1 && o->pins == 0) {
-        remove_object(o); /* the damage may be in another of its blocks */
-        o = NULL;
-    }
     if (o == NULL) {
         o = load(s, &index->ref, &index->blocks[block], 1);
     } else if (o->unread) {

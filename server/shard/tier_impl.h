@@ -145,7 +145,7 @@ bool tier_upload_entry(struct shard *s, struct shard_entry *e);
 void tier_upload_stop(struct shard *s);
 /* Returns the estimated size of the batches from `offset` on. */
 uint64_t tier_bytes_from(const struct shard *s, uint64_t offset);
-/* Returns true if a record from `offset` on is older than age_ms. */
+/* Returns true if the record at `offset` may be older than age_ms. */
 bool tier_has_older(struct shard *s, uint64_t offset, uint64_t age_ms);
 
 /* ---- tier_release.c ---- */

@@ -157,7 +157,8 @@ void tier_sweep_next(struct lane_tier *t)
     if (t->sweeping != NULL) {
         return;
     }
-    LIST_FOREACH (s, &t->lane->shards, others) {
+    LIST_FOREACH(s, &t->lane->shards, others)
+    {
         if (s->tier != NULL && s->tier->sweep_to > s->tier->swept && tier_may_write(s)) {
             t->sweeping = s;
             t->sweep_after[0] = '\0';

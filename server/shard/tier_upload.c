@@ -296,8 +296,9 @@ uint64_t tier_bytes_from(const struct shard *s, uint64_t offset)
 
 bool tier_has_older(struct shard *s, uint64_t offset, uint64_t age_ms)
 {
-    uint64_t now = offset < s->state.next ? shard_time(s) : 0;
-    return now > age_ms && batch_log_older_than(s->batches, now - age_ms) > offset;
+    uint64_t earliest_ms, latest_ms;
+    return offset < s->state.next && batch_log_time(s->batches, offset, &earliest_ms, &latest_ms) &&
+           earliest_ms + age_ms < shard_time(s);
 }
 
 /* Returns the offset at which the next extent begins. */
@@ -316,7 +317,8 @@ static bool is_extent_due(struct shard *s)
         return false;
     }
     return s->state.closed || tier_bytes_from(s, from) >= s->lane->node->settings.store_extent ||
-           tier_has_older(s, from, s->tier->short_of_space ? min_u64(age_ms, URGENT_AGE_MS) : age_ms);
+           tier_has_older(s, from,
+                          s->tier->short_of_space ? min_u64(age_ms, URGENT_AGE_MS) : age_ms);
 }
 
 static uint32_t page_refs(const struct shard *s)
@@ -436,7 +438,8 @@ static bool end_settled_uploads(struct shard *s)
         end_upload(t->page);
     }
     struct tier_upload *u, *next;
-    TAILQ_FOREACH_SAFE (u, &t->extents, others, next) {
+    TAILQ_FOREACH_SAFE(u, &t->extents, others, next)
+    {
         if (u->step == BUILDING || (u->ref.from <= stored && stored < u->ref.to)) {
             break;
         }

@@ -114,7 +114,9 @@ static void names_sort_by_offset_and_are_parsed_strictly(void **state)
     struct object_ref parsed;
     assert_true(object_ref_parse_name(&parsed, name));
     assert_true(parsed.from == 9 && parsed.to == 0x100 && parsed.owner == 2);
-    const char *others[] = {"", "notes.txt", "0000000000000009-0000000000000100-00000002",
+    const char *others[] = {"",
+                            "notes.txt",
+                            "0000000000000009-0000000000000100-00000002",
                             "0000000000000009-0000000000000100-00000002-0000000000000abc.bak",
                             "0000000000000009-0000000000000009-00000002-0000000000000abc",
                             "0000000000000009-0000000000000100-00000002-0000000000000ABC"};
@@ -269,12 +271,23 @@ static void apply_random_entry(struct shard_state *s, uint64_t *seed)
     uint64_t offset = s->first + draw(seed, m->stored - s->first + 3);
     uint64_t from = m->stored + 1 - min_u64(m->stored + 1, draw(seed, 4));
     switch (draw(seed, 40)) {
-    case 0: apply(s, (struct shard_entry){.kind = SHARD_ENTRY_TRIM, .trim = offset}); break;
-    case 1: apply(s, (struct shard_entry){.kind = SHARD_ENTRY_RELEASE, .offset = offset}); break;
-    case 2: apply(s, (struct shard_entry){.kind = SHARD_ENTRY_RETRACT, .offset = offset}); break;
-    case 3: apply(s, (struct shard_entry){.kind = SHARD_ENTRY_CLOCK, .time_ms = offset}); break;
-    case 4: apply(s, (struct shard_entry){.kind = SHARD_ENTRY_TICK, .time_ms = s->next}); break;
-    default: store(s, from, from + 1 + draw(seed, 9));
+    case 0:
+        apply(s, (struct shard_entry){.kind = SHARD_ENTRY_TRIM, .trim = offset});
+        break;
+    case 1:
+        apply(s, (struct shard_entry){.kind = SHARD_ENTRY_RELEASE, .offset = offset});
+        break;
+    case 2:
+        apply(s, (struct shard_entry){.kind = SHARD_ENTRY_RETRACT, .offset = offset});
+        break;
+    case 3:
+        apply(s, (struct shard_entry){.kind = SHARD_ENTRY_CLOCK, .time_ms = offset});
+        break;
+    case 4:
+        apply(s, (struct shard_entry){.kind = SHARD_ENTRY_TICK, .time_ms = s->next});
+        break;
+    default:
+        store(s, from, from + 1 + draw(seed, 9));
     }
     if (manifest_find_page(m, 3) < m->n && draw(seed, 3) == 0) {
         apply(s, page_entry(s, 3));

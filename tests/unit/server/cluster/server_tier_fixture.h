@@ -54,8 +54,8 @@ static inline void change_store(struct world *w, Sluice__StoreChange__Change cha
 {
     Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
     m.change = change;
-    m.url = "s3://bucket/prefix";
-    m.stream = "s";
+    m.url = (char *)"s3://bucket/prefix";
+    m.stream = (char *)"s";
     m.set_local_hours = true;
     m.local_hours = 1;
     m.plain = tier.plain;
@@ -65,7 +65,7 @@ static inline void change_store(struct world *w, Sluice__StoreChange__Change cha
 static inline void set_retention(struct world *w, uint32_t hours)
 {
     Sluice__StreamUpdate m = SLUICE__STREAM_UPDATE__INIT;
-    m.name = "s";
+    m.name = (char *)"s";
     m.retention_hours = hours;
     CHECK(decode(ask(w, await_leader(w, NO_NODE), FRAME_STREAM_UPDATE, &m)).code == 0);
 }

@@ -89,8 +89,8 @@ STORY(a_subscriber_gets_released_records)
     await_released(w, end_offset());
     put_batches(w, 5, 0);
     Sluice__ConsumerRegister consumer = SLUICE__CONSUMER_REGISTER__INIT;
-    consumer.stream = "s";
-    consumer.name = "c";
+    consumer.stream = (char *)"s";
+    consumer.name = (char *)"c";
     unsigned node = await_leader(w, NO_NODE);
     CHECK(decode(ask(w, node, FRAME_CONSUMER_REGISTER, &consumer)).code == 0);
     run_ms(w, 500);
@@ -240,10 +240,17 @@ STORY(t4_a_damaged_object_is_an_error_that_names_it)
         uint8_t *intact = memcpy(xmalloc(len), object, len);
         const uint8_t *other = object_sim_read(tier.store, object_with(200, page), &other_len);
         switch (damage % 4) {
-        case 0: object[len / 2] ^= 1; break;
-        case 1: object_sim_shorten(tier.store, name, len - 1); break;
-        case 2: object_sim_write(tier.store, name, other, other_len); break;
-        default: object_sim_delete(tier.store, name);
+        case 0:
+            object[len / 2] ^= 1;
+            break;
+        case 1:
+            object_sim_shorten(tier.store, name, len - 1);
+            break;
+        case 2:
+            object_sim_write(tier.store, name, other, other_len);
+            break;
+        default:
+            object_sim_delete(tier.store, name);
         }
         check_damage_is_reported(w, name);
         object_sim_write(tier.store, name, intact, len);
@@ -281,6 +288,11 @@ STORY(t5_t6_objects_are_deleted_when_their_records_expire_and_not_before)
     CHECK(leading_shard(w)->state.first == end_offset() && list_extents() == 0);
 }
 
+static void on_stopped(void *env)
+{
+    env_stop(env);
+}
+
 STORY(t7_an_outage_affects_only_reads_of_released_records)
 {
     tier_open(w);
@@ -302,7 +314,7 @@ STORY(t7_an_outage_affects_only_reads_of_released_records)
     unsigned node = leader(w);
     fetch_send(dial(w, node), 0, 0);
     run_ms(w, 100);
-    node_stop(w->nodes[node].node);
+    node_stop(w->nodes[node].node, on_stopped, node_env(w->nodes[node].node));
     run_ms(w, 3000);
     CHECK(!sim_process_up(w->nodes[node].host) && w->nodes[node].exit_code == 0);
     node_up(w, node);
