@@ -6,9 +6,9 @@
 
 #include <cmocka.h>
 
-#include "golden.h"
 #include "server/shard/extent.h"
 #include "server/shard/shard_state.h"
+#include "tests/unit/golden.h"
 
 static const struct extent_shard SHARD = {.stream_id = {1, 2, 3}, .shard = 7};
 
