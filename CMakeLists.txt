@@ -13,7 +13,7 @@ project(sluice VERSION 0.2.0 LANGUAGES C)
 #   libcurl      calls of another key service that locks it (server/keys/vault_kms.c alone): one every five minutes, which may block on a helper thread, over TLS with the system's
 #                certificates. A client of our own would be a second HTTP and TLS stack to keep right for that.
 #                Also all requests of client/remote, beside the nodes
-#   expat        answers of S3, which are XML; used by client/remote alone
+#   expat        answers of S3, which are XML; used by client/remote alone, which the node links for its object store
 #   libseccomp   the filter of system calls that a node puts itself under; used by server/node/sandbox_calls.c alone. It knows the calls of each processor
 #   jansson      JSON output of the CLI and status pages; configuration and lines of the log agent
 #   PCRE2        users' patterns on log lines, with a bound on the work of a match; used by client/agent alone
@@ -24,7 +24,7 @@ project(sluice VERSION 0.2.0 LANGUAGES C)
 option(SLUICE_ASAN "AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(SLUICE_TSAN "ThreadSanitizer" OFF)
 option(SLUICE_FUZZ "build the fuzz targets (clang only)" OFF)
-option(SLUICE_CLI "build the sluice command (needs libarchive and expat)" ON)
+option(SLUICE_CLI "build the sluice command (needs libarchive)" ON)
 option(SLUICE_WORKER "build sluice-worker (needs libpq, ICU, jq, snappy and others)" ON)
 option(SLUICE_AGENT "build sluice-agent (needs PCRE2 and SQLite)" ON)
 option(SLUICE_SQL "build sluice-query (needs libedit)" ON)

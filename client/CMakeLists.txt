@@ -17,9 +17,9 @@ target_link_libraries(sluice_common PUBLIC sluice_client PRIVATE PkgConfig::CRYP
 add_library(sluice_block STATIC query/engine/block.c)
 target_link_libraries(sluice_block PUBLIC sluice_proto)
 
+add_subdirectory(remote) # the node uses it for its object store
 if(SLUICE_CLI OR SLUICE_WORKER)
     pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET GLOBAL libarchive)
-    add_subdirectory(remote)
 endif()
 if(SLUICE_CLI)
     add_subdirectory(cli)

@@ -1,5 +1,6 @@
 /* main.c: sluiced: settings, an event loop, a node. Exit codes: 0 stopped as asked, 1 failed, 2 usage, 10.. enum env_exit (storage/env.h). */
 #include <errno.h>
+#include <openssl/crypto.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -196,6 +197,8 @@ int main(int argc, char **argv)
     struct settings settings;
     bool wants_help;
     char text[ERR_MAX];
+    /* The object store's threads are not joined, so they may still use TLS during exit(). */
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
     if (argc == 2 && strcmp(argv[1], "--list-crash-points") == 0) {
         for (unsigned p = 0; p < POINTS; p++) {
             printf("%-30s %s\n", env_point_name(p), env_point_text(p));

@@ -29,10 +29,10 @@ struct aws_credentials {
     char err[ERR_MAX];   /* of the last attempt */
 };
 
-struct aws_credentials *aws_credentials_open(char *const *environment, bool environment_key)
+struct aws_credentials *aws_credentials_open(char *const *environment, unsigned options)
 {
     struct aws_credentials *c = xcalloc(1, sizeof *c);
-    aws_environment_init(&c->environment, environment, environment_key);
+    aws_environment_init(&c->environment, environment, options);
     pthread_mutex_init(&c->lock, NULL);
     pthread_cond_init(&c->refreshed, NULL);
     return c;

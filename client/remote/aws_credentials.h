@@ -33,9 +33,15 @@ struct aws_key {
 
 struct aws_credentials;
 
+/* Options of aws_credentials_open(). */
+enum {
+    AWS_SKIP_ENVIRONMENT_KEY = 1 << 0, /* source 1 is not used */
+    AWS_HOME_NEEDS_PROFILE = 1 << 1    /* the files in ~/.aws are read only if AWS_PROFILE is set */
+};
+
 /* Copies the variables that the chain uses from `environment`, which has the form of environ(7).
- * Does no I/O. Without `environment_key`, source 1 is skipped. */
-struct aws_credentials *aws_credentials_open(char *const *environment, bool environment_key);
+ * Does no I/O. */
+struct aws_credentials *aws_credentials_open(char *const *environment, unsigned options);
 /* No call may be in flight. `c` may be NULL. */
 void aws_credentials_close(struct aws_credentials *c);
 

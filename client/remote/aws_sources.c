@@ -55,7 +55,7 @@ static char **get_variable(struct aws_environment *e, size_t i)
     return (char **)(void *)((char *)e + variables[i].at);
 }
 
-void aws_environment_init(struct aws_environment *e, char *const *environment, bool environment_key)
+void aws_environment_init(struct aws_environment *e, char *const *environment, unsigned options)
 {
     *e = (struct aws_environment){0};
     for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
@@ -66,7 +66,11 @@ void aws_environment_init(struct aws_environment *e, char *const *environment, b
             }
         }
     }
-    if (!environment_key) {
+    if ((options & AWS_HOME_NEEDS_PROFILE) != 0 && e->profile == NULL) {
+        free(e->home);
+        e->home = NULL;
+    }
+    if ((options & AWS_SKIP_ENVIRONMENT_KEY) != 0) {
         free_secret(e->key_id);
         free_secret(e->secret);
         e->key_id = e->secret = NULL;

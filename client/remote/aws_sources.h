@@ -37,8 +37,7 @@ struct aws_environment {
 };
 
 /* Takes the arguments of aws_credentials_open(). Fills in the default paths of profile files. */
-void aws_environment_init(struct aws_environment *e, char *const *environment,
-                          bool environment_key);
+void aws_environment_init(struct aws_environment *e, char *const *environment, unsigned options);
 void aws_environment_deinit(struct aws_environment *e);
 
 /* Gets a key from the first source that is configured. Blocks. Returns false and fills `err` on

@@ -73,8 +73,8 @@ void worker_open(struct worker *w, const struct worker_settings *s)
         w->client.secret_key = environment.secret_key;
     }
     /* A key that logs in to the cluster is not an AWS key. */
-    w->s3_role = (struct s3_role){s->s3_role_buckets,
-                                  aws_credentials_open(environ, w->client.access_key == NULL)};
+    unsigned options = w->client.access_key != NULL ? AWS_SKIP_ENVIRONMENT_KEY : 0;
+    w->s3_role = (struct s3_role){s->s3_role_buckets, aws_credentials_open(environ, options)};
     snprintf(w->name, sizeof w->name, "%.*s", (int)sizeof w->name - 1, s->name);
     if (w->name[0] == '\0') {
         gethostname(w->name, sizeof w->name - 1);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/connection.h"
+#include "proto/jobs/s3_auth.h"
 #include "proto/unpack.h"
 #include "server/keys/keys.h"
 
@@ -135,6 +136,14 @@ static Sluice__Connection *open_connection(const struct call *call, const Sluice
     if (x == NULL) {
         err_set(err, "cannot decrypt the secret of connection %s: %s", m->connection,
                 sluice_error_text(*code));
+    } else if (s3_auth_get(x) == S3_AUTH_SESSION) {
+        *code = err_code(SLUICE_E_INVALID, err,
+                         "connection %s has a temporary key, which would expire: use a long-term "
+                         "key or the nodes' own credentials",
+                         m->connection);
+        explicit_bzero(x->secret, strlen(x->secret));
+        sluice__connection__free_unpacked(x, NULL);
+        return NULL;
     }
     return x;
 }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "proto/base.h"
+#include "server/store/store_backends.h"
 #include "storage/env.h"
 
 #ifdef SLUICE_SANITIZED
@@ -79,6 +80,11 @@ static void allow_file(const struct rules *r, const char *file, uint64_t access)
     free(real);
 }
 
+static void allow_credential_file(void *rules, const char *path)
+{
+    allow_file(rules, path, FS_READ);
+}
+
 /* What libc, OpenSSL and libcurl read while the node runs: names of hosts, certificates of authorities, modules, the time zone. */
 static void allow_system(const struct rules *r)
 {
@@ -124,6 +130,8 @@ static bool restrict_files(const struct settings *s, bool token)
     for (size_t i = 0; i < ARRAY_LEN(named); i++) {
         allow_file(&r, named[i], FS_READ);
     }
+    allow(&r, s->store_directory, FS_READ | FS_CHANGE);
+    store_s3_visit_files(allow_credential_file, &r);
     allow_system(&r);
     if (token) {
         allow(&r, "/", ~(uint64_t)LANDLOCK_ACCESS_FS_EXECUTE);
@@ -166,7 +174,7 @@ int sandbox_enter(struct env *env, const struct settings *s, char text[256])
     drop_powers();
     prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); /* the two others ask for it */
     bool files = restrict_files(s, token);
-    bool calls = sandbox_calls(token);
+    bool calls = sandbox_calls(token, s->store_directory[0] != '\0');
     if (!files || !calls) {
         snprintf(text, 256, "the sandbox is incomplete: this kernel cannot restrict %s",
                  files   ? "system calls (seccomp)"

@@ -11,6 +11,9 @@
  * really lies in if that is a link: they had better hold nothing else. A vault that is a PKCS#11 token (setting vault) brings code of others, which opens files, devices and local
  * sockets of its own: then no files are withheld, but still no program can be started.
  *
+ * For the object store, the process may also change store-directory, and read the directories of
+ * the credential files that its AWS_ environment variables name.
+ *
  * Builds with a sanitizer (SLUICE_SANITIZED) have no sandbox: what they add to the program traces it, and starts others. */
 #ifndef SLUICE_SANDBOX_H
 #define SLUICE_SANDBOX_H
@@ -25,7 +28,8 @@ struct env;
  * 0: `text` is "", or says what this kernel can't do; the rest holds. Else nothing is changed: the data folder can't be made, `text` says why; a code of env_mkdir(). */
 int sandbox_enter(struct env *env, const struct settings *s, char text[256]);
 
-/* The part of the system calls (sandbox_calls.c). `token`: with those that a PKCS#11 module may need. false: the kernel has no seccomp. */
-bool sandbox_calls(bool token);
+/* The part of the system calls (sandbox_calls.c). `token`: with those that a PKCS#11 module may need. false: the kernel has no seccomp.
+ * `links` permits hard links, with which a directory store names its objects. */
+bool sandbox_calls(bool token, bool links);
 
 #endif

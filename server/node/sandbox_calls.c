@@ -90,7 +90,7 @@ static bool allow(scmp_filter_ctx filter, struct condition c)
            seccomp_rule_add_array(filter, SCMP_ACT_ALLOW, call, n, parts) == 0;
 }
 
-bool sandbox_calls(bool token)
+bool sandbox_calls(bool token, bool links)
 {
     scmp_filter_ctx filter = seccomp_init(REFUSED);
     if (filter == NULL) {
@@ -107,6 +107,7 @@ bool sandbox_calls(bool token)
     for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
         ok = ok && allow(filter, conditions[i]);
     }
+    ok = ok && (!links || allow(filter, (struct condition){.call = "linkat"}));
     const uint32_t self = (uint32_t)getpid();
     ok = ok && allow(filter, (struct condition){"kill", {{0, ~0u, self}}}) &&
          allow(filter, (struct condition){"tgkill", {{0, ~0u, self}}}) && seccomp_load(filter) == 0;

@@ -11,9 +11,6 @@
 /* Differs from the contexts of connections and access keys, which begin with an account. */
 #define SECRET_CONTEXT "sluice:object-store"
 
-/* Until a backend is linked. */
-#pragma weak store_open
-
 const struct access_object *store_find_object(const struct cluster_map *map, const char *name)
 {
     return map != NULL ? access_state_find(map->jobs, ACCESS_STORE, STORE_ACCOUNT, name) : NULL;
@@ -128,8 +125,6 @@ struct object_store *store_config_open(const Sluice__StoreConfig *m, const struc
         err_set(err, "cannot decrypt the object store's secret: %s", sluice_error_text(code));
     } else if (settings->test_store_open != NULL) {
         store = settings->test_store_open(env, settings->test_store_arg);
-    } else if (store_open == NULL) {
-        err_set(err, "this program has no object store backend");
     } else {
         store = store_open(env, settings, &options, err);
     }

@@ -13,6 +13,7 @@ struct store_options {
      * uses the standard credential chain, and without `address` Amazon S3. */
     const char *address, *user, *secret, *region, *ca;
     bool no_verify;
+    uint32_t timeout_ms; /* of a request; 0 selects one just below OBJECT_TIMEOUT_MS */
 };
 
 /* Checks and copies the options, without any I/O. A directory must lie under the setting

@@ -19,7 +19,7 @@
 enum { VARIABLES_MAX = 16, POLL_US = 20000, POLLS_MAX = 1500 };
 
 /* `variables` are separated by spaces, and @ stands for the mock's URL. */
-static struct aws_credentials *open_chain(const char *variables, bool environment_key)
+static struct aws_credentials *open_chain(const char *variables, unsigned options)
 {
     struct strbuf all = {0}, text = {0};
     strbuf_printf(&all, "%s " METADATA "unexpected AWS_ENDPOINT_URL=@/unexpected", variables);
@@ -31,7 +31,7 @@ static struct aws_credentials *open_chain(const char *variables, bool environmen
         assert_true(i + 1 < VARIABLES_MAX);
         environment[i] = strsep(&rest, " ");
     }
-    struct aws_credentials *c = aws_credentials_open(environment, environment_key);
+    struct aws_credentials *c = aws_credentials_open(environment, options);
     strbuf_free(&all);
     strbuf_free(&text);
     return c;
@@ -56,7 +56,7 @@ static const char *get_id(struct aws_credentials *c, char out[ERR_MAX])
 static void expect_result(const char *variables, const char *expected)
 {
     char result[ERR_MAX];
-    struct aws_credentials *c = open_chain(variables, true);
+    struct aws_credentials *c = open_chain(variables, 0);
     if (strstr(get_id(c, result), expected) == NULL || strstr(result, "secret-") != NULL) {
         fail_msg("%s: '%s' instead of '%s'", variables, result, expected);
     }
@@ -105,7 +105,13 @@ static void test_first_configured_source_is_used(void **state)
                   "AWS_SESSION_TOKEN=token-ASIA-v",
                   "ASIA-v");
     char id[ERR_MAX];
-    struct aws_credentials *c = open_chain(KEY "HOME=.", false);
+    struct aws_credentials *c = open_chain(KEY "HOME=.", AWS_SKIP_ENVIRONMENT_KEY);
+    assert_string_equal(get_id(c, id), "file");
+    aws_credentials_close(c);
+    c = open_chain("HOME=. " METADATA "homeless", AWS_HOME_NEEDS_PROFILE);
+    assert_string_equal(get_id(c, id), "ASIA-homeless-1");
+    aws_credentials_close(c);
+    c = open_chain("HOME=. AWS_PROFILE=default", AWS_HOME_NEEDS_PROFILE);
     assert_string_equal(get_id(c, id), "file");
     aws_credentials_close(c);
 }
@@ -207,7 +213,7 @@ static void test_refresh(void **state)
 {
     (void)state;
     char result[ERR_MAX];
-    struct aws_credentials *c = open_chain(CONTAINER "brief", true);
+    struct aws_credentials *c = open_chain(CONTAINER "brief", 0);
     await_change(c, "ASIA-brief-1", result);
     assert_string_equal(result, "ASIA-brief-2");
     aws_credentials_close(c);
@@ -219,7 +225,7 @@ static void test_key_outlives_failed_refresh(void **state)
     (void)state;
     char result[ERR_MAX];
     struct timespec now;
-    struct aws_credentials *c = open_chain(CONTAINER "outage", true);
+    struct aws_credentials *c = open_chain(CONTAINER "outage", 0);
     int64_t expires_s = await_change(c, "ASIA-outage-1", result);
     clock_gettime(CLOCK_REALTIME, &now);
     assert_non_null(strstr(result, "HTTP status 500"));
@@ -247,7 +253,7 @@ static void test_concurrent_callers(void **state)
 {
     (void)state;
     for (int hangs = 0; hangs <= 1; hangs++) {
-        struct aws_credentials *c = open_chain(hangs ? CONTAINER "hangs" : CONTAINER "slow", true);
+        struct aws_credentials *c = open_chain(hangs ? CONTAINER "hangs" : CONTAINER "slow", 0);
         struct key_request requests[4] = {0};
         for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
             requests[i].credentials = c;
@@ -269,7 +275,7 @@ static void test_concurrent_callers(void **state)
 static void test_rejected_key_is_replaced(void **state)
 {
     (void)state;
-    struct aws_credentials *c = open_chain(CONTAINER "revoked", true);
+    struct aws_credentials *c = open_chain(CONTAINER "revoked", 0);
     const struct remote_options options = {.address = getenv("STORE_S3")};
     const struct s3_object o = {.bucket = "revokes", .key = "k", .data = "x", .len = 1};
     const char *problem;

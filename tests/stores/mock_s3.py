@@ -84,8 +84,7 @@ class Store(http.server.BaseHTTPRequestHandler):
     def put_object(self, key: str) -> None:
         if self.headers["If-None-Match"] == "*" and (self.bucket, key) in objects:
             return self.fail(412, "PreconditionFailed")
-        if self.bucket != "drops":
-            objects[self.bucket, key] = self.body[::-1] if self.bucket == "changes" else self.body
+        objects[self.bucket, key] = self.body
         self.respond()
 
     def get_object(self, key: str) -> None:

@@ -20,7 +20,7 @@ struct idle_evaluator {
 };
 
 struct object_writer {
-    struct object_store store;
+    struct object_target store;
     struct object_names *names;
     Sluice__DeliveryObjects__Compression compression;
     bool lines;
@@ -84,7 +84,7 @@ void object_writer_close(struct object_writer *p)
 }
 
 struct object_writer *object_writer_open(const struct sink_options *o,
-                                         const struct object_store *store, char err[ERR_MAX])
+                                         const struct object_target *store, char err[ERR_MAX])
 {
     const Sluice__DeliveryObjects *objects = o->delivery->objects;
     struct object_writer *p = xcalloc(1, sizeof *p);

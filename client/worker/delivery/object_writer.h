@@ -27,7 +27,7 @@ struct object_error {
     char message[ERR_MAX];
 };
 
-struct object_store {
+struct object_target {
     void *self;
     const char *name;          /* for messages: "bucket 'logs'" */
     const char *long_key_code; /* the error code for a key that exceeds Firehose's limit */
@@ -40,7 +40,7 @@ struct object_writer;
 /* Returns NULL and fills `err` if the settings are invalid. What `store` points to must outlive the
  * writer. */
 struct object_writer *object_writer_open(const struct sink_options *o,
-                                         const struct object_store *store, char err[ERR_MAX]);
+                                         const struct object_target *store, char err[ERR_MAX]);
 /* Writes a batch and sets the outcome of each record. Thread-safe. */
 void object_writer_write(struct object_writer *p, struct sink_batch *b);
 /* Accepts NULL. */

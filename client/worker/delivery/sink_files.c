@@ -92,7 +92,7 @@ static void *files_open(const struct sink_options *o, char err[ERR_MAX])
     p->directory = directory;
     p->fixed_len = strlen(directory) + get_literal_len(objects->prefix);
     snprintf(p->name, sizeof p->name, "connection '%.64s'", o->delivery->connection);
-    const struct object_store store = {
+    const struct object_target store = {
         .self = p, .name = p->name, .long_key_code = "Files.ENAMETOOLONG", .put = put_file};
     p->writer = object_writer_open(o, &store, err);
     if (p->writer == NULL) {

@@ -75,7 +75,7 @@ static void *s3_sink_open(const struct sink_options *o, char err[ERR_MAX])
     struct s3_sink *p = xcalloc(1, sizeof *p);
     p->bucket = xstrdup(objects->bucket);
     snprintf(p->name, sizeof p->name, "bucket '%.63s'", p->bucket);
-    const struct object_store store = {
+    const struct object_target store = {
         .self = p, .name = p->name, .long_key_code = "S3.KeyTooLongError", .put = put_object};
     p->writer = object_writer_open(o, &store, err);
     p->s3 = p->writer != NULL ? s3_connection_open(c, p->bucket, o->s3_role, 0, err) : NULL;

@@ -24,6 +24,7 @@
 
 #include "proto/base.h"
 #include "server/node/sandbox.h"
+#include "server/store/store_open.h"
 #include "storage/env_uv.h"
 
 static char folder[] = "/tmp/sluice-sandbox-XXXXXX"; /* holds data/, certs/, real/, other/ */
@@ -147,6 +148,38 @@ static void the_rest_works(void)
     free(memset(malloc(64 << 20), 1, 64 << 20));
 }
 
+static void on_store_request(struct object_request *r)
+{
+    expect(r->status == 0, r->error);
+    env_stop(r->user);
+}
+
+static void store_works(void)
+{
+    static const enum object_op ops[] = {OBJECT_PUT, OBJECT_GET, OBJECT_LIST, OBJECT_DELETE};
+    struct settings s;
+    struct env *env;
+    char url[400], err[ERR_MAX];
+    settings_defaults(&s);
+    snprintf(s.store_directory, sizeof s.store_directory, "%s", in("store"));
+    snprintf(url, sizeof url, "file://%s", in("store/a/b"));
+    expect(env_uv_open(&env) == 0, "a loop is opened");
+    struct object_store *store = store_open(env, &s, &(struct store_options){.url = url}, err);
+    for (size_t i = 0; i < ARRAY_LEN(ops); i++) {
+        struct object_request *r = object_request_new(ops[i], OBJECT_STORE_MARKER);
+        r->data = xcalloc(1, r->len = 10);
+        r->entries = xcalloc(r->n_entries = 1, sizeof *r->entries);
+        snprintf(r->entries[0].name, OBJECT_NAME_MAX, "%s", OBJECT_STORE_MARKER);
+        object_store_submit(store, r, on_store_request, env);
+        env_uv_run(env);
+        object_request_free(r);
+    }
+    expect(open(in("token/file"), O_RDONLY) >= 0, "the web identity token is read");
+    refused(open(in(".aws/credentials"), O_RDONLY), "keys in the home directory are read");
+    expect(linkat(AT_FDCWD, in("other/file"), AT_FDCWD, in("store/link"), 0) == -1 && errno == EXDEV,
+           "a foreign file cannot be linked into the store");
+}
+
 /* In a process of its own, which must find nothing wrong. */
 static void sandboxed(void (*play)(void))
 {
@@ -163,6 +196,12 @@ static void sandboxed(void (*play)(void))
         snprintf(s.data, sizeof s.data, "%s", in("data"));
         snprintf(s.tls_cert, sizeof s.tls_cert, "%s", in("certs/link.pem"));
         snprintf(s.vault_file, sizeof s.vault_file, "%s", in("vault/file"));
+        if (play == store_works) {
+            snprintf(s.store_directory, sizeof s.store_directory, "%s", in("store"));
+            clearenv();
+            setenv("HOME", folder, 1);
+            setenv("AWS_WEB_IDENTITY_TOKEN_FILE", in("token/file"), 1);
+        }
         if (env_uv_open(&env) != 0 || sandbox_enter(env, &s, text) != 0) {
             _exit(100);
         }
@@ -185,6 +224,7 @@ static void sandboxed(void (*play)(void))
 static void test_system_calls_are_refused(void **state) { (void)state; sandboxed(calls_are_refused); }
 static void test_paths_are_refused(void **state) { (void)state; sandboxed(paths_are_refused); }
 static void test_the_rest_works(void **state) { (void)state; sandboxed(the_rest_works); }
+static void test_store_works(void **state) { (void)state; sandboxed(store_works); }
 
 static int begin(void **state)
 {
@@ -192,12 +232,14 @@ static int begin(void **state)
     if (mkdtemp(folder) == NULL) {
         return -1;
     }
-    const char *const folders[] = {"data", "certs", "real", "other", "vault"};
+    const char *const folders[] = {"data", "certs", "real", "other", "vault", "store", "token", ".aws"};
     for (size_t i = 0; i < ARRAY_LEN(folders); i++) {
         assert_int_equal(mkdir(in(folders[i]), 0700), 0);
     }
     write_file(in("data/file"));
     write_file(in("other/file"));
+    write_file(in("token/file"));
+    write_file(in(".aws/credentials"));
     write_file(in("real/node.pem"));
     return symlink(in("real/node.pem"), in("certs/link.pem"));
 }
@@ -216,6 +258,7 @@ int main(void)
         cmocka_unit_test(test_system_calls_are_refused),
         cmocka_unit_test(test_paths_are_refused),
         cmocka_unit_test(test_the_rest_works),
+        cmocka_unit_test(test_store_works),
     };
     return cmocka_run_group_tests(tests, begin, end);
 }

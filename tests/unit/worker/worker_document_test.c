@@ -102,7 +102,7 @@ static void documents_go_to_their_own_partitions(void **state)
     delivery.objects = &settings;
     struct object_writer *w =
         object_writer_open(&(struct sink_options){.delivery = &delivery},
-                           &(struct object_store){NULL, "memory", "LongKey", put_in_memory}, err);
+                           &(struct object_target){NULL, "memory", "LongKey", put_in_memory}, err);
     assert_non_null(w);
     struct test_batch *m = TEST_BATCH("{'p':'a'}\n{'p':'a','n':1.10}\n{'p':'c'}\n", "{'p':'a'}",
                                       "{'p':'a'}{'q':1}", "{'p':'a'} junk");
