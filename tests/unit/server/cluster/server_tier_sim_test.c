@@ -210,6 +210,24 @@ STORY(t3_readers_miss_nothing_through_crashes_and_new_replicas)
     check_every_replica(w);
 }
 
+STORY(a_new_replica_copies_the_local_records_and_no_others)
+{
+    tier_open(w);
+    put_batches(w, 100, 0);
+    await_released(w, end_offset());
+    uint64_t released = end_offset();
+    change_store(w, SLUICE__STORE_CHANGE__CHANGE__PAUSE);
+    put_batches(w, 50, 0);
+    node_down(w, 2, SIM_CRASH_KILL);
+    sim_disk_wipe(w->nodes[2].host);
+    node_up(w, 2);
+    run_ms(w, 20000);
+    const struct shard *s = shard_on(w, 2);
+    CHECK(s != NULL && group_joined(s->group) && batch_log_first(s->batches) == released);
+    CHECK(shard_local_bytes(s) == shard_local_bytes(leading_shard(w)));
+    check_all_readable(w, 2, 0);
+}
+
 /* Checks that a reader gets everything except the records of one object, and an error for those. */
 static void check_damage_is_reported(struct world *w, const char *name)
 {
@@ -241,7 +259,7 @@ STORY(t4_a_damaged_object_is_an_error_that_names_it)
         const uint8_t *other = object_sim_read(tier.store, object_with(200, page), &other_len);
         switch (damage % 4) {
         case 0:
-            object[len / 2] ^= 1;
+            object[BATCH_HEADER_SIZE + 50] ^= 1;
             break;
         case 1:
             object_sim_shorten(tier.store, name, len - 1);
@@ -368,6 +386,7 @@ int main(void)
         cmocka_unit_test(so_are_the_records_of_a_lost_page),
         cmocka_unit_test(t2_late_uploads_of_deposed_leaders_change_nothing),
         cmocka_unit_test(t3_readers_miss_nothing_through_crashes_and_new_replicas),
+        cmocka_unit_test(a_new_replica_copies_the_local_records_and_no_others),
         cmocka_unit_test(t4_a_damaged_object_is_an_error_that_names_it),
         cmocka_unit_test(t5_t6_objects_are_deleted_when_their_records_expire_and_not_before),
         cmocka_unit_test(t7_an_outage_affects_only_reads_of_released_records),
