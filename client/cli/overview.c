@@ -14,7 +14,7 @@ static const struct overview_row left_rows[] = {
     {"dev", "Run a local cluster"},
     {"cluster", "Status, backup, restore"},
     {"node", "Add, drain, remove nodes"},
-    {"top", "Watch live activity"},
+    {"store", "Manage the object store"},
     {"health", "Check a node's readiness"},
     {NULL, "Streams"},
     {"stream", "Manage streams"},
@@ -46,6 +46,7 @@ static const struct overview_row right_rows[] = {
     {"cert", "Manage TLS certificates"},
     {"audit", "Read and verify audit logs"},
     {NULL, "Measurement"},
+    {"top", "Watch live activity"},
     {"usage", "Report usage per stream"},
     {"bench", "Run benchmarks"},
 };

@@ -166,7 +166,8 @@ static int write_backup(struct cli *c, struct backup_header *h, const struct bac
         printf("%s\n", where);
         fprintf(
             stderr,
-            "The backup can be decrypted only with the passphrase. It does not contain records.\n");
+            "The backup can be decrypted only with the passphrase. It does not contain records.\n"
+            "It restores neither an object store's configuration nor the records in the store.\n");
     }
     free(file);
     free(packed);
@@ -200,7 +201,8 @@ const struct cli_command cli_cluster_backup = {
     1,
     1,
     "Back up the cluster's metadata to an encrypted file. The backup contains stream settings, "
-    "users, policies, keys, connections, deliveries and functions, but no records. TO is a "
+    "users, policies, keys, connections, deliveries and functions, but no records. It omits the "
+    "object store's configuration, and cannot restore the records in that store. TO is a "
     "directory or s3://BUCKET/PREFIX.",
     {BACKUP_STORE_OPTIONS},
     run_backup};

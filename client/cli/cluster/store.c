@@ -1,0 +1,301 @@
+/* sluice store: sets and operates the object store that holds older records. */
+#include "client/cli/cli.h"
+
+#include <inttypes.h>
+
+#include "proto/utf8.h"
+
+#define TEXT(s) ((char *)(uintptr_t)(s))
+#define CHANGE(name) SLUICE__STORE_CHANGE__CHANGE__##name
+#define STATE(name) SLUICE__STORE_REPLY__STATE__##name
+
+enum { HOURS_MAX = 8760, TIMEOUT_MS = 30000 }; /* a node tests a store for up to 10 s */
+
+static const char *get_state_word(const Sluice__StoreReply *r)
+{
+    static const char *const words[] = {"none", "active", "paused", "fenced"};
+    return (unsigned)r->state < ARRAY_LEN(words) ? words[r->state] : "unknown";
+}
+
+/* Errors may quote the store's responses. Returns `text`, without control characters. */
+static const char *sanitize(char *text)
+{
+    utf8_tame(text, strlen(text), "");
+    return text;
+}
+
+static json_t *format_state_json(Sluice__StoreReply *r)
+{
+    if (r->state == STATE(NONE)) {
+        return json_pack("{s:s}", "state", get_state_word(r));
+    }
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:b, s:I, s:I, s:s, s:s, s:i}", "state",
+                     get_state_word(r), "url", sanitize(r->url), "connection", r->connection,
+                     "address", sanitize(r->address), "region", sanitize(r->region), "local_hours",
+                     (int)r->local_hours, "keep_deleted_hours", (int)r->keep_deleted_hours, "plain",
+                     r->plain, "owner", (json_int_t)r->owner, "claimed_ms",
+                     (json_int_t)r->claimed_ms, "fenced", sanitize(r->fenced), "error",
+                     sanitize(r->error), "pending_deletions", (int)r->tombstones);
+}
+
+static void print_problems(Sluice__StoreReply *r, FILE *to)
+{
+    if (r->state == STATE(FENCED)) {
+        fprintf(to,
+                "Fenced: %s.\nNothing is uploaded, released or deleted. Stop the other cluster, "
+                "then run 'sluice store take-over'.\n",
+                sanitize(r->fenced));
+    }
+    if (r->error[0] != '\0') {
+        fprintf(to, "Error: %s\n", sanitize(r->error));
+    }
+}
+
+/* ---- changes ---- */
+
+static int send_change(struct cli *c, const Sluice__StoreChange *m)
+{
+    const struct sluice_call_options o = {.timeout_ms = TIMEOUT_MS, .patient = true};
+    Sluice__StoreReply *r;
+    int status = cli_request(c, FRAME_STORE_CHANGE, &m->base, &o, &r);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    if (c->json) {
+        cli_print_json(format_state_json(r));
+    } else if (m->stream[0] != '\0') {
+        printf("stream '%s' is %s the object store\n", m->stream,
+               m->change == CHANGE(EXCLUDE) ? "excluded from" : "included in");
+    } else {
+        printf("object store %s is %s\n", sanitize(r->url), get_state_word(r));
+        print_problems(r, stderr);
+    }
+    cli_free(r);
+    return CLI_DONE;
+}
+
+static int run_set(struct cli *c)
+{
+    Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    const char *connection = cli_value(c, "connection");
+    uint64_t local, keep;
+    if (!cli_duration_in(c, "local-hours", UNITS_HOUR_MS, 0, 0, HOURS_MAX, &local) ||
+        !cli_duration_in(c, "keep-deleted", UNITS_HOUR_MS, 0, 0, HOURS_MAX, &keep)) {
+        return CLI_USAGE;
+    }
+    m.no_connection = cli_flag(c, "no-connection");
+    if (connection != NULL && (m.no_connection || connection[0] == '\0')) {
+        return cli_usage(c, "specify either --connection with a name, or --no-connection");
+    }
+    m.url = TEXT(c->words[0]);
+    m.connection = connection != NULL ? TEXT(connection) : m.connection;
+    m.set_local_hours = cli_value(c, "local-hours") != NULL;
+    m.local_hours = (uint32_t)local;
+    m.set_keep_deleted = cli_value(c, "keep-deleted") != NULL;
+    m.keep_deleted_hours = (uint32_t)keep;
+    m.plain = cli_flag(c, "plain");
+    return send_change(c, &m);
+}
+
+static int run_simple_change(struct cli *c, Sluice__StoreChange__Change change)
+{
+    Sluice__StoreChange m = SLUICE__STORE_CHANGE__INIT;
+    m.change = change;
+    m.stream = c->n_words > 0 ? TEXT(c->words[0]) : m.stream;
+    return send_change(c, &m);
+}
+
+static int run_pause(struct cli *c)
+{
+    return run_simple_change(c, CHANGE(PAUSE));
+}
+
+static int run_resume(struct cli *c)
+{
+    return run_simple_change(c, CHANGE(RESUME));
+}
+
+static int run_exclude(struct cli *c)
+{
+    return run_simple_change(c, CHANGE(EXCLUDE));
+}
+
+static int run_include(struct cli *c)
+{
+    return run_simple_change(c, CHANGE(INCLUDE));
+}
+
+static int run_take_over(struct cli *c)
+{
+    return run_simple_change(c, CHANGE(TAKE_OVER));
+}
+
+/* ---- describe ---- */
+
+static void print_description_json(Sluice__StoreReply *r)
+{
+    json_t *all = format_state_json(r), *nodes = json_array(), *streams = json_array();
+    for (size_t i = 0; i < r->n_nodes; i++) {
+        Sluice__StoreNode *n = r->nodes[i];
+        json_array_append_new(nodes,
+                              json_pack("{s:i, s:b, s:s}", "id", (int)n->id, "short_of_space",
+                                        n->short_of_space, "error", sanitize(n->error)));
+    }
+    for (size_t i = 0; i < r->n_streams; i++) {
+        const Sluice__StoreStream *s = r->streams[i];
+        char id[33];
+        cli_hex(&s->id, id);
+        json_array_append_new(streams, json_pack("{s:s, s:s, s:b, s:I, s:I}", "name", s->name, "id",
+                                                 id, "excluded", s->excluded, "local_bytes",
+                                                 (json_int_t)s->local_bytes, "stored_bytes",
+                                                 (json_int_t)s->stored_bytes));
+    }
+    json_object_set_new(all, "local_bytes", json_integer((json_int_t)r->local_bytes));
+    json_object_set_new(all, "stored_bytes", json_integer((json_int_t)r->stored_bytes));
+    json_object_set_new(all, "nodes", nodes);
+    json_object_set_new(all, "streams", streams);
+    cli_print_json(all);
+}
+
+static void print_streams(const Sluice__StoreReply *r)
+{
+    static const char *const headings[] = {"STREAM", "TIERING", "LOCAL", "STORED"};
+    struct cli_table t = {.columns = ARRAY_LEN(headings)};
+    char bytes[32];
+    for (size_t i = 0; i < ARRAY_LEN(headings); i++) {
+        cli_table_cell(&t, "%s", headings[i]);
+    }
+    for (size_t i = 0; i < r->n_streams; i++) {
+        const Sluice__StoreStream *s = r->streams[i];
+        cli_table_cell(&t, "%s", s->name);
+        cli_table_cell(&t, "%s", s->excluded ? "excluded" : "included");
+        cli_table_cell(&t, "%s", cli_bytes((double)s->local_bytes, bytes));
+        cli_table_cell(&t, "%s", cli_bytes((double)s->stored_bytes, bytes));
+    }
+    putchar('\n');
+    cli_table_print(&t, stdout);
+}
+
+static void print_description(Sluice__StoreReply *r)
+{
+    char local[32], stored[32], claimed[32];
+    cli_time_text(r->claimed_ms, claimed);
+    printf("url:           %s\nstate:         %s\n", sanitize(r->url), get_state_word(r));
+    if (r->connection[0] != '\0') {
+        printf("connection:    %s (copied), %s\n", r->connection, sanitize(r->address));
+    }
+    printf("local hours:   %" PRIu32 "\n", r->local_hours);
+    printf("keep deleted:  %" PRIu32 " h (streams and shards pending: %" PRIu32 ")\n",
+           r->keep_deleted_hours, r->tombstones);
+    printf("encryption:    %s\n", r->plain ? "not required (--plain)" : "required");
+    printf("owner:         %" PRIu32 ", last claimed %s\n", r->owner, claimed);
+    printf("records:       %s local (one replica), %s stored\n",
+           cli_bytes((double)r->local_bytes, local), cli_bytes((double)r->stored_bytes, stored));
+    print_problems(r, stdout);
+    for (size_t i = 0; i < r->n_nodes; i++) {
+        Sluice__StoreNode *n = r->nodes[i];
+        if (n->short_of_space) {
+            printf("Node %" PRIu32
+                   " is short of disk space, so its shards release records early.\n",
+                   n->id);
+        }
+        if (n->error[0] != '\0') {
+            printf("Node %" PRIu32 ": %s\n", n->id, sanitize(n->error));
+        }
+    }
+    if (r->n_streams > 0) {
+        print_streams(r);
+    }
+}
+
+static int run_describe(struct cli *c)
+{
+    Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
+    Sluice__StoreReply *r;
+    int status = cli_request(c, FRAME_STORE_DESCRIBE, &m.base, NULL, &r);
+    if (status != CLI_DONE) {
+        return status;
+    }
+    if (c->json) {
+        print_description_json(r);
+    } else if (r->state == STATE(NONE)) {
+        puts("The cluster has no object store. Set one with 'sluice store set'.");
+    } else {
+        print_description(r);
+    }
+    cli_free(r);
+    return CLI_DONE;
+}
+
+const struct cli_command cli_store_set = {
+    "store",
+    "set",
+    "URL",
+    1,
+    1,
+    "Set the object store that holds older records. URL is s3://BUCKET[/PREFIX], or file:///PATH "
+    "under the nodes' store-directory setting. Every live node tests the store first, and the "
+    "prefix must be unused. Run the command again to change credentials or times; omitted options "
+    "keep their values. To move the store, pause it, copy all its objects, set the new URL and "
+    "resume. A store cannot be removed.",
+    {{"connection", "NAME",
+      "S3 connection whose address and credentials are copied; later changes to it have no effect"},
+     {"no-connection", NULL,
+      "use Amazon S3 with each node's AWS credential chain (the default at first)"},
+     {"local-hours", "N", "hours for which records also stay on the nodes' disks (default 24)"},
+     {"keep-deleted", "DURATION",
+      "how long a deleted stream's objects are kept, in whole hours (default 72h)"},
+     {"plain", NULL, "accept nodes with encryption = false, which upload unencrypted records"}},
+    run_set};
+const struct cli_command cli_store_describe = {
+    "store",
+    "describe",
+    "",
+    0,
+    0,
+    "Show the object store's configuration and state. Each stream is listed with the bytes of one "
+    "local replica and the bytes in the store.",
+    {{.name = NULL}},
+    run_describe};
+const struct cli_command cli_store_pause = {
+    "store",
+    "pause",
+    "",
+    0,
+    0,
+    "Pause uploads, releases of local records, and deletions in the store. Reads continue. "
+    "Requests in flight may still complete, and the nodes' disks fill until you resume.",
+    {{.name = NULL}},
+    run_pause};
+const struct cli_command cli_store_resume = {
+    "store",          "resume",  "", 0, 0, "Resume uploads, releases and deletions.",
+    {{.name = NULL}}, run_resume};
+const struct cli_command cli_store_exclude = {
+    "store",
+    "exclude",
+    "STREAM",
+    1,
+    1,
+    "Stop uploading a stream's records. Those that are already stored remain readable until they "
+    "expire.",
+    {{.name = NULL}},
+    run_exclude};
+const struct cli_command cli_store_include = {
+    "store",
+    "include",
+    "STREAM",
+    1,
+    1,
+    "Upload an excluded stream's records again. New streams are included by default.",
+    {{.name = NULL}},
+    run_include};
+const struct cli_command cli_store_take_over = {
+    "store",
+    "take-over",
+    "",
+    0,
+    0,
+    "Make this cluster the store's owner, and fence any other cluster that uses it. This cluster "
+    "then deletes objects that it has no use for, including those that only the other one needs.",
+    {{.name = NULL}},
+    run_take_over};
