@@ -101,6 +101,41 @@ groups:
         annotations:
           summary: "A node's clock was set incorrectly."
           description: "Check time synchronization on all nodes."
+      - alert: SluiceStoreUploadsFail
+        expr: increase(sluice_store_upload_failures_total[10m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Uploads to the object store are failing, so records accumulate on the local disks."
+          description: "Check the store, and the node's log for the reason."
+      - alert: SluiceStoreBehind
+        expr: sluice_store_shards_behind > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Some shards have old records that are not in the object store yet."
+          description: "Run 'sluice store describe', and check the store's speed and store-rate."
+      - alert: SluiceStoreDamaged
+        expr: increase(sluice_store_damaged_total[1h]) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "An object is missing or damaged in the object store, so some records cannot be read."
+          description: "Restore the object that the node's log names, and check the bucket's lifecycle rules."
+      - alert: SluiceStoreFenced
+        expr: max by (job) (sluice_store_fenced) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "Another cluster has claimed the object store, so this one uploads and deletes nothing."
+          description: "Stop the other cluster, then run 'sluice store take-over'."
+      - alert: SluiceStoreFailing
+        expr: max by (job) (sluice_store_failing) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster cannot confirm that it owns the object store, or cannot delete objects."
+          description: "Run 'sluice store describe' to see the reason."
       - alert: SluiceVaultClosed
         expr: sluice_vault_open == 0
         for: 5m

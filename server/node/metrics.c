@@ -111,6 +111,14 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
       "Refused requests omitted from the audit log because too many arrived within a second.") \
     X(audit_failures, "audit_failures_total", "counter", "Failed writes to the audit log.") \
     X(audit_bytes, "audit_bytes", "gauge", "Size of the audit log.") \
+    X(store.configured, "store_configured", "gauge", \
+      "1 if the cluster has an object store, otherwise 0.") \
+    X(store.paused, "store_paused", "gauge", "1 if the object store is paused, otherwise 0.") \
+    X(store.fenced, "store_fenced", "gauge", \
+      "1 if another cluster has claimed the object store, otherwise 0.") \
+    X(store.failing, "store_failing", "gauge", \
+      "1 if the latest ownership check or cleanup of the object store failed, otherwise 0. Set " \
+      "only on the controller's leader.") \
     X(map_version, "map_version", "gauge", "Version of the cluster map on this node.") \
     X(streams, "streams", "gauge", "Streams in the cluster.") \
     X(shards, "shards", "gauge", \

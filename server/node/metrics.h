@@ -35,6 +35,7 @@ struct node_metrics {
     bool has_certificate;
     uint64_t vault_open, vault_calls, vault_failures, keys, own_key_age_s, unlocked_bytes; /* keys_stats() */
     uint64_t audit_usable, audit_events, audit_denied, audit_unauthenticated, audit_suppressed, audit_failures, audit_bytes; /* audit_stats() */
+    struct store_stats store;
     bool ready, controller_leader;
     struct application_stats *applications; /* of all lanes: those that this node leads */
     size_t n_applications, applications_max; /* max: so many have metrics of their own */

@@ -72,6 +72,7 @@ static void add_node(struct gather *g)
     if (n->controller != NULL) {
         struct controller_stats s = { 0 };
         controller_stats(n->controller, &s);
+        controller_store_stats(n->controller, &m->store);
         m->streams = s.streams;
         m->shards = s.shards;
         m->reshards = s.reshards;

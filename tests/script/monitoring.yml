@@ -47,3 +47,69 @@ tests:
             exp_annotations:
               summary: "A job cannot deliver its records. They remain in the source stream."
               description: "Run 'sluice delivery describe' or 'sluice query describe' to see the reason."
+
+  # Node 1's uploads keep failing, and its shards fall behind. Node 2 has a single failure.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_store_upload_failures_total{job="a",instance="1"}', values: '0+2x60'}
+      - {series: 'sluice_store_upload_failures_total{job="a",instance="2"}', values: '0x5 1x55'}
+      - {series: 'sluice_store_shards_behind{job="a",instance="1"}', values: '0x10 4x50'}
+      - {series: 'sluice_store_shards_behind{job="a",instance="2"}', values: '0x10 1x5 0x45'}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: SluiceStoreUploadsFail}
+      - {eval_time: 35m, alertname: SluiceStoreBehind}
+      - eval_time: 35m
+        alertname: SluiceStoreUploadsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: "1"}
+            exp_annotations:
+              summary: "Uploads to the object store are failing, so records accumulate on the local disks."
+              description: "Check the store, and the node's log for the reason."
+      - eval_time: 45m
+        alertname: SluiceStoreBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, instance: "1"}
+            exp_annotations:
+              summary: "Some shards have old records that are not in the object store yet."
+              description: "Run 'sluice store describe', and check the store's speed and store-rate."
+
+  # One read of a damaged object is enough.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_store_damaged_total{job="a",instance="1"}', values: '0x10 1x90'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: SluiceStoreDamaged}
+      - {eval_time: 80m, alertname: SluiceStoreDamaged}
+      - eval_time: 12m
+        alertname: SluiceStoreDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, instance: "1"}
+            exp_annotations:
+              summary: "An object is missing or damaged in the object store, so some records cannot be read."
+              description: "Restore the object that the node's log names, and check the bucket's lifecycle rules."
+
+  # A fenced cluster raises one alert. In another, failures continue under a new controller leader.
+  - interval: 1m
+    input_series:
+      - {series: 'sluice_store_fenced{job="a",instance="1"}', values: '0x10 1x50'}
+      - {series: 'sluice_store_fenced{job="a",instance="2"}', values: '0x10 1x50'}
+      - {series: 'sluice_store_fenced{job="b",instance="8"}', values: '0x60'}
+      - {series: 'sluice_store_failing{job="b",instance="8"}', values: '1x19 0x40'}
+      - {series: 'sluice_store_failing{job="b",instance="9"}', values: '0x19 1x40'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: SluiceStoreFenced}
+      - {eval_time: 25m, alertname: SluiceStoreFailing}
+      - eval_time: 12m
+        alertname: SluiceStoreFenced
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations:
+              summary: "Another cluster has claimed the object store, so this one uploads and deletes nothing."
+              description: "Stop the other cluster, then run 'sluice store take-over'."
+      - eval_time: 35m
+        alertname: SluiceStoreFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: b}
+            exp_annotations:
+              summary: "The cluster cannot confirm that it owns the object store, or cannot delete objects."
+              description: "Run 'sluice store describe' to see the reason."
