@@ -7,6 +7,7 @@
 
 #include "proto/base.h"
 #include "proto/crypt.h"
+#include "server/store/store_claim.h"
 
 enum { PAGE_VERSION = 1, PAGE_HEADER = 24, MANIFEST_HEADER = 20 };
 
@@ -58,25 +59,12 @@ void object_ref_name(const struct object_ref *ref, char out[OBJECT_REF_NAME_MAX]
              ref->owner, ref->checksum, ref->level > 0 ? PAGE_SUFFIX : "");
 }
 
-/* Reads exactly `digits` lower-case hexadecimal digits, and advances *text. */
-static bool parse_hex(const char **text, size_t digits, uint64_t *out)
-{
-    if (strspn(*text, "0123456789abcdef") != digits) {
-        return false;
-    }
-    *out = 0;
-    for (; digits > 0; digits--, (*text)++) {
-        *out = *out << 4 | (uint64_t)(**text <= '9' ? **text - '0' : **text - 'a' + 10);
-    }
-    return true;
-}
-
 bool object_ref_parse_name(struct object_ref *ref, const char *name)
 {
-    static const size_t digits[] = {16, 16, 8, 16};
+    static const unsigned digits[] = {16, 16, 8, 16};
     uint64_t fields[ARRAY_LEN(digits)];
     for (size_t i = 0; i < ARRAY_LEN(digits); i++) {
-        if ((i > 0 && *name++ != '-') || !parse_hex(&name, digits[i], &fields[i])) {
+        if ((i > 0 && *name++ != '-') || !store_parse_hex(&name, digits[i], &fields[i])) {
             return false;
         }
     }
