@@ -63,7 +63,6 @@ tiering_story() {
     must "$mib MiB more are written" put_part 2 "$mib"
     must "all records leave the disks" until_ok 30 is_released
     must "node 1 stops" exits 0 "$cluster" stop 1 --dir "$dir"
-    export AWS_ENDPOINT_URL_KINESIS=${KINESIS_ENDPOINTS##*,}
     check "sluice get reads every record once, each key in order" read_natively "$mib"
     check "so does boto3" read_with_boto3 "$mib"
 }

@@ -6,6 +6,7 @@ kinesis STREAM    prints a stream's records through the Kinesis API, parents fir
 """
 
 import base64
+import os
 import random
 import sys
 
@@ -36,7 +37,7 @@ def check(parts, mib):
 
 
 def print_stream(stream):
-    kinesis = boto3.client("kinesis")
+    kinesis = boto3.client("kinesis", endpoint_url=os.environ["KINESIS_ENDPOINTS"].split(",")[-1])
     for shard in kinesis.list_shards(StreamName=stream)["Shards"]:
         iterator = kinesis.get_shard_iterator(
             StreamName=stream, ShardId=shard["ShardId"], ShardIteratorType="TRIM_HORIZON"
