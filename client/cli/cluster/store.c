@@ -187,7 +187,9 @@ static void print_description(Sluice__StoreReply *r)
     printf("local hours:   %" PRIu32 "\n", r->local_hours);
     printf("keep deleted:  %" PRIu32 " h (streams and shards pending: %" PRIu32 ")\n",
            r->keep_deleted_hours, r->tombstones);
-    printf("encryption:    %s\n", r->plain ? "not required (--plain)" : "required");
+    if (r->plain) {
+        puts("plain:         nodes may upload unencrypted records");
+    }
     printf("owner:         %" PRIu32 ", last claimed %s\n", r->owner, claimed);
     printf("records:       %s local (one replica), %s stored\n",
            cli_bytes((double)r->local_bytes, local), cli_bytes((double)r->stored_bytes, stored));
