@@ -15,7 +15,18 @@ persistence:
   size: 20Gi
   storageClass: ""     # default: the Kubernetes cluster's default class
 
-# The node's default limits (the memory, cache and fetch-memory settings) add up to 1.25 GiB.
+store:
+  # Name of a ReadWriteMany volume claim for a directory store. All nodes mount it at /store, which
+  # becomes their store-directory. S3 needs no volume.
+  existingClaim: ""
+
+serviceAccount:
+  # Annotations of the nodes' service account, for access to S3 with a web identity. Example:
+  # {eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/sluice"}
+  annotations: {}
+
+# The node's default limits (the memory, cache and fetch-memory settings) add up to 1.25 GiB. With
+# an object store, store-cache adds 256 MiB.
 resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 2Gi}

@@ -37,6 +37,8 @@ replicaCount: 5
 settings: {memory: 4294967296, account: 123456789012, log-format: json, stop-timeout-ms: 60000, rebalance: false}
 tls: {certManager: {enabled: true, issuerRef: {name: company, kind: ClusterIssuer}}, hosts: [streams.example, 10.0.0.1]}
 persistence: {size: 1Ti, storageClass: fast}
+store: {existingClaim: shared}
+serviceAccount: {annotations: {eks.amazonaws.com/role-arn: role}}
 worker: {settings: {memory: 1GiB}}
 service: {type: LoadBalancer, annotations: {a: b}}
 metrics: {serviceMonitor: {enabled: true, labels: {release: prometheus}}, prometheusRule: {enabled: true}, dashboard: {enabled: true}}
@@ -53,6 +55,9 @@ END
 fits "everything at once" -f "$work/all.yaml"
 check "large numbers stay what they are" eval 'grep -q "value: \"4294967296\"" "$work/rendered.yaml" && ! grep -q "e+" "$work/rendered.yaml"'
 check "the alerts are those of deploy/monitoring" grep -q 'alert: SluiceNodeNotReady' "$work/rendered.yaml"
+for text in 'claimName: "shared"' 'SLUICE_STORE_DIRECTORY, value: /store' 'role-arn: role'; do
+    check "the object store's values give $text" grep -q "$text" "$work/rendered.yaml"
+done
 check "the grace period is longer than stop-timeout-ms" grep -q 'terminationGracePeriodSeconds: 95' "$work/rendered.yaml"
 
 release=$(printf 'a%.0s' {1..51})-b

@@ -78,6 +78,9 @@ spec:
             - {name: SLUICE_TLS, value: "off"}
             - {name: SLUICE_AUTH, value: "off"}
             {{- end }}
+            {{- if and .Values.store.existingClaim (not (hasKey .Values.settings "store-directory")) }}
+            - {name: SLUICE_STORE_DIRECTORY, value: /store}
+            {{- end }}
             {{- include "sluice.settings" (list "SLUICE_" .Values.settings) | nindent 12 }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
@@ -105,9 +108,15 @@ spec:
             - {name: data, mountPath: /var/lib/sluice}
             - {name: scripts, mountPath: /scripts, readOnly: true}
             - {name: run, mountPath: /run/sluice, readOnly: true}
+            {{- if .Values.store.existingClaim }}
+            - {name: store, mountPath: /store}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         {{- include "sluice.volumes" (list . (printf "%s-scripts" $name)) | nindent 8 }}
+        {{- with .Values.store.existingClaim }}
+        - {name: store, persistentVolumeClaim: {claimName: {{ . | quote }}}}
+        {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata: {name: data}
