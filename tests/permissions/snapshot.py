@@ -76,11 +76,19 @@ def shard_state(world):
     return state
 
 
+def store_state(world):
+    """Returns the object store's configuration, which is not part of a backup."""
+    store = world.native("store_describe", account=ACCOUNT, stream=world.victim.stream)
+    excluded = [stream.get("excluded", False) for stream in store.get("streams", [])]
+    return [store.get(key) for key in ("state", "url", "local_hours", "owner")], excluded
+
+
 def take(world):
     state = controller_state(world) | key_state(world) | shard_state(world)
     for name in world.victim.stream, world.victim.output_stream:
         shards = world.native("stream_describe", account=ACCOUNT, name=name)["stream"]["shards"]
         state[f"shards of {name}"] = [(one.get("shard"), one.get("open")) for one in shards]
+    state["object store"] = store_state(world)
     nodes = world.native("cluster_status")["nodes"]
     state["nodes"] = [(one["id"], one.get("state") == "DRAINING") for one in nodes if one["id"] < 9]
     path = world.victim.function_path(world.victim.connection)

@@ -4,7 +4,7 @@ import functools
 
 import snapshot
 import wire
-from common import DENIED
+from common import DENIED, NOT_FOUND
 from entry import Entry
 from tenant import VICTIM_RECORDS
 
@@ -161,6 +161,22 @@ def reshard(kind, action, **fields):
         f"kinesis:{action} output_stream",
         lambda t: stream(t, name=t.output_stream, kind=kind, **fields),
         fresh="output_stream",
+    )
+
+
+def store_change(name, build=lambda t: {}, needs="", undo="", **options):
+    """Returns an entry for a change of the object store. `undo` reverts the control's change."""
+
+    def cleanup(t, _):
+        t.native("store_change", change=undo, **build(t))
+
+    return native(
+        f"store_change.{name}",
+        f"sluice:Backup *;{needs}",
+        lambda t: {"account": t.account, "change": name.split()[0], **build(t)},
+        cleanup=cleanup if undo else None,
+        shared=True,
+        **options,
     )
 
 
@@ -404,6 +420,27 @@ CLUSTER = [
         "tag, policy, user policy, columns, settings, description, address",  # no secrets
     ),
     native("restore", f"sluice:Restore *;{ADMINISTRATOR}", restore),
+    native("store_describe", "sluice:GetClusterStatus|Backup *", lambda t: {"account": t.account}),
+    store_change(
+        "SET",
+        lambda t: {
+            "url": t.world.store_url,
+            "set_local_hours": True,
+            "local_hours": 24 + next(t.world.serial) % 8000,
+        },
+    ),
+    store_change(
+        "SET connection",
+        lambda t: {"url": "s3://bucket", "connection": t.connection},
+        "sluice:UseConnection connection",
+        control=NOT_FOUND,  # the tenant's connection is not of kind S3
+    ),
+    store_change("PAUSE", undo="RESUME"),
+    store_change("RESUME"),
+    store_change("EXCLUDE", lambda t: {"stream": t.stream}, undo="INCLUDE"),
+    store_change("INCLUDE", lambda t: {"stream": t.stream}),
+    store_change("TAKE_OVER"),
+    for_nodes("store_probe"),
     for_nodes("forward", forward),
     for_nodes("report", lambda t: {"node": 1, "stopping": True}),
     for_nodes("form", lambda t: {"node": 4, "blank": True}),

@@ -26,6 +26,7 @@ class World:
     def __init__(self, directory, build, cluster_script):
         self.directory, self.build = pathlib.Path(directory), pathlib.Path(build)
         self.cluster_script = cluster_script
+        self.store_url = f"file://{self.directory.parent}/store"
         self.nodes = sorted(client_native.NODES)
         self.markers, self.endpoint = Markers(), Endpoint()
         self.serial = itertools.count(1)
@@ -169,6 +170,7 @@ class World:
         secret = self.markers.get("cluster", "connection secret")
         self.create_connection("default-s3", "S3", "", secret, user="u", by_default=True)
         self.create_connection("only-search", "OPENSEARCH", "", secret, user="u")
+        self.native("store_change", change="SET", url=self.store_url)
         self.victim.create_all()
         self.foreign.create_stream(self.foreign.name)
         self.create_job_user()
