@@ -10,6 +10,7 @@ import type { Where } from "../pages";
 import { type Column, figure, table, tag, errorBanner } from "../parts";
 import { monitor } from "../pipeline/monitor";
 import { recordErrors, type StuckJob, stuckJobs } from "../pipeline/record_errors";
+import { storeCard } from "../store";
 import { traffic } from "../traffic";
 import type { ClusterStatus, NodeInfo, ShardInfo, StreamInfo, StreamLoad } from "../types";
 
@@ -379,6 +380,7 @@ export function overview(where: Where): Page {
     onChange: draw,
     onError: logError,
   });
+  const store = storeCard(where.session);
   const stops = [
     jobs.close,
     subscribe(draw),
@@ -407,11 +409,13 @@ export function overview(where: Where): Page {
       h("div.head", {}, h("h1", {}, "Cluster")),
       errorView.element,
       content,
+      store?.element,
       charts?.element,
       past,
     ),
     close(): void {
       stops.forEach((stop) => stop());
+      store?.close();
       charts?.close();
     },
   };

@@ -10,6 +10,7 @@ import { card, figure, table, tag, errorBanner } from "../parts";
 import { streamFlows } from "../pipeline/stream_flows";
 import { records } from "../records";
 import { color, heat, legend, lineage, rangeBar } from "../shards";
+import { storeCard } from "../store";
 import { traffic } from "../traffic";
 import type { ShardInfo, StreamInfo, StreamLoad } from "../types";
 import { settings } from "./stream_settings";
@@ -277,6 +278,7 @@ function shards(
   const charts = where.session.may["cloudwatch:GetMetricData"]
     ? traffic(() => Promise.resolve([name]))
     : null;
+  const store = storeCard(where.session, name);
   const close = poll(
     2000,
     async (signal) => {
@@ -299,10 +301,11 @@ function shards(
     errorView,
   );
   return {
-    element: h("div", {}, top, flows.element, body, charts?.element),
+    element: h("div", {}, top, flows.element, body, store?.element, charts?.element),
     close(): void {
       close();
       flows.close();
+      store?.close();
       charts?.close();
     },
   };
