@@ -37,7 +37,10 @@ enum object_op {
     OBJECT_GET,
     /* Returns in `entries`, in byte order, the first `len` (at most OBJECT_LIST_MAX) objects whose
      * names start with `name` and are above `after`. It returns fewer only if there are no more.
-     * Names of OBJECT_NAME_MAX bytes or more are left out. */
+     * Names of OBJECT_NAME_MAX bytes or more are left out.
+     *
+     * SeaweedFS sorts a directory by its name without the slash. With objects under "a/", `after`
+     * must therefore not be "a", and no other name may start with "a-" or "a.". */
     OBJECT_LIST,
     /* Deletes the objects in `entries` (at most OBJECT_LIST_MAX). A missing one is no error. */
     OBJECT_DELETE

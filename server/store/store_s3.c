@@ -99,10 +99,7 @@ static int list_objects(struct s3_store *s, struct object_request *r, struct s3_
         if (strncmp(r->after, r->name, strlen(r->name)) != 0) {
             return 0; /* every name with the prefix sorts before `after` */
         }
-        /* SeaweedFS skips a whole directory if the key ends with its slash. Every character of a
-         * valid name sorts after '!'. */
-        bool is_directory = r->after[strlen(r->after) - 1] == '/';
-        strbuf_printf(&state.after, "%s%s%s", s->prefix, r->after, is_directory ? "!" : "");
+        strbuf_printf(&state.after, "%s%s", s->prefix, r->after);
     }
     r->entries = xcalloc(r->len + 1, sizeof *r->entries);
     int code = 0;

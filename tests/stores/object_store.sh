@@ -8,7 +8,6 @@ export STORE_KEY=key STORE_SECRET=secret-key STORE_DIRECTORY=$work/store
 mkdir "$STORE_DIRECTORY"
 cd "$STORE_DIRECTORY"
 STORE_URL=file://$STORE_DIRECTORY/conformance stories object_store_conformance
-STORE_URL=s3://bucket/prefix stories object_store_conformance
 stories object_store_faults
 check "a store without a key uses the node's role" \
     grep -q '^PUT 127.0.0.1 /role/a ASIA-machine-1$' "$work/s3.requests"

@@ -94,7 +94,7 @@ static void test_list(void **state)
     expect_names(store, list_request("e/", "e/1/b", 1), "e/10/a ");
     expect_names(store, list_request("e/", "e/1/aa", 1), "e/1/b ");
     expect_names(store, list_request("e/", "e/2/", 100), "e/2/b e/3 ");
-    expect_names(store, list_request("e/", "e/2", 100), "e/2/b e/3 ");
+    expect_names(store, list_request("e/", "e/15/z", 100), "e/2/b e/3 ");
     expect_names(store, list_request("", "e/2/b", 2), "e/3 e0 ");
     expect_names(store, list_request("e/2/", "a", 100), "e/2/b ");
     expect_names(store, list_request("e/", "f", 100), "");

@@ -242,6 +242,7 @@ static void test_directory_leaves_nothing_behind(void **state)
     assert_int_equal(mkdir("clean/0", 0700) | mkdir("clean/1", 0700) | mkdir("clean/2", 0700), 0);
     expect_names(store, list_request("", "", 1), "a-b ");
     expect_names(store, list_request("", "", 10), "a-b a/b/c sluice-store ");
+    expect_names(store, list_request("", "a/b", 1), "a/b/c ");
     expect_status(store, delete_request("a/b/c"), 0);
     assert_int_equal(access("clean/a", F_OK), -1);
     assert_int_equal(unlink("clean/~tmp/active"), 0);
