@@ -260,8 +260,8 @@ static void complete_finished_call(struct store_threads *s, struct store_call *c
     complete_request(s, r);
 }
 
-/* Takes one call at a time, because a callback may cancel the others. Calls that finish meanwhile
- * beyond the limit wait for the next turn, so that callbacks which resubmit cannot hold the loop. */
+/* Takes one call at a time, because a callback may cancel the others. Calls beyond the limit wait
+ * for the next turn, so that callbacks which resubmit cannot hold the loop. */
 static void on_wakeup(struct env_msg *m)
 {
     struct store_threads *s = container_of(m, struct store_threads, wakeup);

@@ -4,5 +4,5 @@ network=own
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 
 must "the mocks run" mocks_start
-cd "$work"
+cd "$work" || exit
 stories aws_credentials

@@ -6,7 +6,7 @@ network=own
 must "the mocks run" mocks_start
 export STORE_KEY=key STORE_SECRET=secret-key STORE_DIRECTORY=$work/store
 mkdir "$STORE_DIRECTORY"
-cd "$STORE_DIRECTORY"
+cd "$STORE_DIRECTORY" || exit
 STORE_URL=file://$STORE_DIRECTORY/conformance stories object_store_conformance
 stories object_store_faults
 check "a store without a key uses the node's role" \

@@ -18,7 +18,8 @@ refuses() { exits 1 "$sluice" store set "$2" --connection "$3" && says "$1"; }
 check "a temporary key is refused" refuses 'temporary key' s3://bucket/a session
 check "a missing bucket is refused" refuses NoSuchBucket s3://missing/a role
 check "the store is set" exits 0 "$sluice" store set s3://bucket/a --connection role
-check "the node has used its role" grep -q '^PUT .* /bucket/a/owner/.* ASIA-sts-' "$work/s3.requests"
+check "the node has used its role" \
+    grep -q '^PUT .* /bucket/a/owner/.* ASIA-sts-' "$work/s3.requests"
 
 "$sluice" store set s3://hangs/a --connection role >/dev/null 2>&1 &
 started_pids+=($!)

@@ -99,7 +99,8 @@ strict_store_start() {
 mocks_start() {
     unset "${!AWS_@}"
     STORE_S3=http://127.0.0.1:$(free_port)
-    /usr/bin/python3 "$stores/mock_s3.py" "${STORE_S3##*:}" "$work/s3.requests" >"$work/s3.log" 2>&1 &
+    /usr/bin/python3 "$stores/mock_s3.py" "${STORE_S3##*:}" "$work/s3.requests" \
+        >"$work/s3.log" 2>&1 &
     started_pids+=($!)
     until_ok 10 curl -s -o /dev/null "$STORE_S3" || return 1
     STORE_CREDENTIALS=http://127.0.0.1:$(free_port)
@@ -112,7 +113,7 @@ mocks_start() {
     until_ok 10 curl -s -o /dev/null "$STORE_CREDENTIALS"
 }
 
-# seaweedfs_start DIRECTORY: starts SeaweedFS from the directory that tests/stores/seaweedfs printed,
+# seaweedfs_start DIRECTORY: starts SeaweedFS from the directory that tests/stores/seaweedfs prints,
 # with the bucket "bucket". Sets STORE_S3, STORE_KEY and STORE_SECRET. Its ports are fixed, so the
 # script needs its own network.
 seaweedfs_start() {
