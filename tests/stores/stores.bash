@@ -132,6 +132,17 @@ seaweedfs_start() {
             -s3.config=s3.json >"$work/weed.log" 2>&1
     ) &
     started_pids+=($!)
-    until_ok 30 curl -sf -o /dev/null -X PUT --aws-sigv4 aws:amz:us-east-1:s3 \
-        -u "$STORE_KEY:$STORE_SECRET" -H 'X-Amz-Content-Sha256: UNSIGNED-PAYLOAD' "$STORE_S3/bucket"
+    # Once a new server has set up its locks, it stalls conditional puts for about 15 s.
+    until_ok 12 seaweedfs_put bucket && until_ok 12 grep -q 'LockRing: applying' "$work/weed.log" &&
+        until_ok 12 seaweedfs_put bucket/first --data x &&
+        until_ok 12 seaweedfs_put bucket/second -H 'If-None-Match: *' --data x
+}
+
+# seaweedfs_put PATH CURL-OPTION...: succeeds if the bucket or object exists afterward.
+seaweedfs_put() {
+    local status
+    status=$(curl -s -o "$work/weed/response" -w '%{http_code}' -X PUT "${@:2}" \
+        --aws-sigv4 aws:amz:us-east-1:s3 -u "$STORE_KEY:$STORE_SECRET" \
+        -H 'X-Amz-Content-Sha256: UNSIGNED-PAYLOAD' "$STORE_S3/$1")
+    [[ $status =~ ^(200|409|412)$ ]] || { sleep 0.5 && return 1; }
 }

@@ -26,7 +26,7 @@ tiering_start() {
     must "three nodes start" cluster_up "$dir" --nodes 3 --workers 0 --set limits=off \
         --set time-scale=3600 --set "store-directory=$work/store" --set store-extent=1MiB \
         --set store-cache=16MiB --set segment-first=1MiB --set segment-max=1MiB --set pool-max=0 \
-        --set disk-reserve=4MiB
+        --set disk-reserve=20MiB
 }
 
 put_part() { # NUMBER MIB
@@ -35,6 +35,11 @@ put_part() { # NUMBER MIB
 }
 
 is_active() { "$sluice" -o json stream describe year | jq -e '.status == "ACTIVE"' >/dev/null; }
+
+has_room() {
+    "$sluice" -o json store describe |
+        jq -e '.local_bytes < 16777216 and all(.nodes[]; .short_of_space | not)' >/dev/null
+}
 
 is_released() {
     "$sluice" -o json store describe | jq -e '.local_bytes == 0 and .stored_bytes > 0' >/dev/null
@@ -54,11 +59,13 @@ tiering_story() {
     must "the store is set" exits 0 "$sluice" store set "$@" --local-hours 1
     must "a stream is created" exits 0 "$sluice" stream create year --shards 1 --retention 365d
     must "$mib MiB are written" put_part 0 "$mib"
+    must "the disks have room for new shards" until_ok 30 has_room
     must "the shard splits" exits 0 "$sluice" shard split year 0
     must "the split ends" until_ok 20 is_active
     must "node 2 is killed" exits 0 "$cluster" kill 2 --dir "$dir"
     must "$mib MiB more are written" put_part 1 "$mib"
     must "node 2 starts" exits 0 "$cluster" start 2 --dir "$dir"
+    must "all disks have room again" until_ok 30 has_room
     must "the shards merge" exits 0 "$sluice" shard merge year 1 2
     must "$mib MiB more are written" put_part 2 "$mib"
     must "all records leave the disks" until_ok 30 is_released

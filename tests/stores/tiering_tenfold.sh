@@ -11,14 +11,14 @@ network=own
 . "$(dirname "${BASH_SOURCE[0]}")/stores.bash"
 . "$stores/tiering.bash"
 
-disk_mib=48
+disk_mib=60
 tiering_start
 must "each node has a disk of $disk_mib MiB" shrink_disks $disk_mib
 store=("file://$work/store/cluster")
 if [ -n "${seaweedfs:-}" ]; then
     must "SeaweedFS runs" seaweedfs_start "$seaweedfs"
     must "a connection is created" exits 0 env SLUICE_SECRET="$STORE_SECRET" "$sluice" \
-        connection create weed --kind s3 --address "$STORE_ADDRESS" --user "$STORE_USER"
+        connection create weed --kind s3 --address "$STORE_S3" --user "$STORE_KEY"
     store=(s3://bucket/cluster --connection weed)
 fi
 tiering_story $((10 * disk_mib / 3)) "${store[@]}"
