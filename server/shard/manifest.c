@@ -94,18 +94,18 @@ static void encode_refs(const struct object_ref *refs, uint32_t n, uint8_t *out)
 
 /* ---- changes ---- */
 
-void manifest_deinit(struct manifest *m)
+void manifest_deinit(struct shard_manifest *m)
 {
     free(m->refs);
-    *m = (struct manifest){0};
+    *m = (struct shard_manifest){0};
 }
 
-static uint64_t end_of(const struct manifest *m, uint32_t i)
+static uint64_t end_of(const struct shard_manifest *m, uint32_t i)
 {
     return i + 1 < m->n ? m->refs[i + 1].from : m->stored;
 }
 
-static void remove_refs(struct manifest *m, uint32_t at, uint32_t count)
+static void remove_refs(struct shard_manifest *m, uint32_t at, uint32_t count)
 {
     if (count > 0) {
         m->n -= count;
@@ -113,14 +113,14 @@ static void remove_refs(struct manifest *m, uint32_t at, uint32_t count)
     }
 }
 
-static void remove_refs_from(struct manifest *m, uint64_t offset)
+static void remove_refs_from(struct shard_manifest *m, uint64_t offset)
 {
     while (m->n > 0 && m->refs[m->n - 1].from >= offset) {
         m->n--;
     }
 }
 
-void manifest_cap_times(struct manifest *m, uint64_t time_ms)
+void manifest_cap_times(struct shard_manifest *m, uint64_t time_ms)
 {
     for (uint32_t i = 0; i < m->n; i++) {
         m->refs[i].first_ms = min_u64(m->refs[i].first_ms, time_ms);
@@ -128,7 +128,7 @@ void manifest_cap_times(struct manifest *m, uint64_t time_ms)
     }
 }
 
-void manifest_add(struct manifest *m, const struct object_ref *extent, uint64_t now_ms)
+void manifest_add(struct shard_manifest *m, const struct object_ref *extent, uint64_t now_ms)
 {
     /* `from` can be lower, because a trim can move `stored` into the middle of a batch. */
     if (extent->level != 0 || extent->from > m->stored || extent->to <= m->stored ||
@@ -143,7 +143,7 @@ void manifest_add(struct manifest *m, const struct object_ref *extent, uint64_t 
     manifest_cap_times(m, now_ms);
 }
 
-void manifest_trim(struct manifest *m, uint64_t first)
+void manifest_trim(struct shard_manifest *m, uint64_t first)
 {
     uint32_t expired = 0;
     while (expired < m->n && end_of(m, expired) <= first) {
@@ -154,14 +154,14 @@ void manifest_trim(struct manifest *m, uint64_t first)
     m->stored = max_u64(m->stored, first);
 }
 
-void manifest_retract(struct manifest *m, uint64_t to, uint64_t first)
+void manifest_retract(struct shard_manifest *m, uint64_t to, uint64_t first)
 {
     m->stored = min_u64(m->stored, max_u64(to, m->released));
     remove_refs_from(m, m->stored);
     manifest_trim(m, first);
 }
 
-uint64_t manifest_bytes(const struct manifest *m, uint64_t from, uint64_t to)
+uint64_t manifest_bytes(const struct shard_manifest *m, uint64_t from, uint64_t to)
 {
     double bytes = 0;
     for (uint32_t i = 0; i < m->n; i++) {
@@ -186,14 +186,14 @@ static bool have_one_level(const struct object_ref *refs, uint32_t n, unsigned l
     return true;
 }
 
-static bool can_page(const struct manifest *m, uint32_t at, uint32_t count)
+static bool can_page(const struct shard_manifest *m, uint32_t at, uint32_t count)
 {
     return count >= 2 && count <= MANIFEST_PAGE_REFS && at + count <= m->n &&
            m->refs[at].level < MANIFEST_LEVEL_MAX &&
            have_one_level(m->refs + at, count, m->refs[at].level);
 }
 
-uint32_t manifest_find_page(const struct manifest *m, uint32_t count)
+uint32_t manifest_find_page(const struct shard_manifest *m, uint32_t count)
 {
     for (uint32_t at = 0; at + count <= m->n; at++) {
         if (m->refs[at].level == m->refs[at + count - 1].level && can_page(m, at, count)) {
@@ -203,8 +203,8 @@ uint32_t manifest_find_page(const struct manifest *m, uint32_t count)
     return m->n;
 }
 
-uint8_t *manifest_page_encode(const struct manifest *m, uint32_t at, uint32_t count, uint64_t salt,
-                              struct object_ref *ref)
+uint8_t *manifest_page_encode(const struct shard_manifest *m, uint32_t at, uint32_t count,
+                              uint64_t salt, struct object_ref *ref)
 {
     const struct object_ref *refs = m->refs + at;
     size_t len = PAGE_HEADER + (size_t)count * OBJECT_REF_SIZE;
@@ -227,7 +227,7 @@ uint8_t *manifest_page_encode(const struct manifest *m, uint32_t at, uint32_t co
     return page;
 }
 
-void manifest_add_page(struct manifest *m, const struct object_ref *page, uint64_t salt)
+void manifest_add_page(struct shard_manifest *m, const struct object_ref *page, uint64_t salt)
 {
     uint32_t at = 0;
     while (at < m->n && m->refs[at].from != page->from) {
@@ -263,12 +263,12 @@ uint32_t manifest_page_decode(const struct object_ref *ref, const uint8_t *data,
 
 /* ---- snapshots ---- */
 
-size_t manifest_encoded_size(const struct manifest *m)
+size_t manifest_encoded_size(const struct shard_manifest *m)
 {
     return MANIFEST_HEADER + (size_t)m->n * OBJECT_REF_SIZE;
 }
 
-void manifest_encode(const struct manifest *m, uint8_t *out)
+void manifest_encode(const struct shard_manifest *m, uint8_t *out)
 {
     put_u64(out, m->released);
     put_u64(out + 8, m->stored);
@@ -276,7 +276,7 @@ void manifest_encode(const struct manifest *m, uint8_t *out)
     encode_refs(m->refs, m->n, out + MANIFEST_HEADER);
 }
 
-void manifest_decode(struct manifest *m, struct cursor *c, uint64_t first, uint64_t next)
+void manifest_decode(struct shard_manifest *m, struct cursor *c, uint64_t first, uint64_t next)
 {
     m->released = cursor_u64(c);
     m->stored = cursor_u64(c);

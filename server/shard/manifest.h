@@ -42,41 +42,41 @@ bool object_ref_parse_name(struct object_ref *ref, const char *name);
 
 /* Zeroed, it is the manifest of a new shard. The shard's `first` <= released <= stored <= its
  * `next`, and the references cover [first, stored). */
-struct manifest {
+struct shard_manifest {
     uint64_t released; /* replicas no longer have the records below this offset */
     uint64_t stored;   /* the store has the records below this offset */
     struct object_ref *refs;
     uint32_t n;
 };
 
-void manifest_deinit(struct manifest *m);
+void manifest_deinit(struct shard_manifest *m);
 /* Appends an extent if it continues the manifest. `now_ms` is the log's time. */
-void manifest_add(struct manifest *m, const struct object_ref *extent, uint64_t now_ms);
+void manifest_add(struct shard_manifest *m, const struct object_ref *extent, uint64_t now_ms);
 /* Forgets what lies below the shard's new first offset. */
-void manifest_trim(struct manifest *m, uint64_t first);
+void manifest_trim(struct shard_manifest *m, uint64_t first);
 /* Lowers `stored` to `to`, but not below `released`, so that the records are uploaded again. */
-void manifest_retract(struct manifest *m, uint64_t to, uint64_t first);
+void manifest_retract(struct shard_manifest *m, uint64_t to, uint64_t first);
 /* Lowers all later times to `time_ms`, to which the log's time was set back. */
-void manifest_cap_times(struct manifest *m, uint64_t time_ms);
+void manifest_cap_times(struct shard_manifest *m, uint64_t time_ms);
 /* Returns the approximate size of the stored batches in [from, to). */
-uint64_t manifest_bytes(const struct manifest *m, uint64_t from, uint64_t to);
+uint64_t manifest_bytes(const struct shard_manifest *m, uint64_t from, uint64_t to);
 
 /* Returns the index of the first of `count` consecutive references of one level, or m->n. */
-uint32_t manifest_find_page(const struct manifest *m, uint32_t count);
+uint32_t manifest_find_page(const struct shard_manifest *m, uint32_t count);
 /* Encodes `count` references from index `at` as a page, and describes it in *ref, except for the
  * owner. The caller frees the result, which has ref->meta_len bytes. */
-uint8_t *manifest_page_encode(const struct manifest *m, uint32_t at, uint32_t count, uint64_t salt,
-                              struct object_ref *ref);
+uint8_t *manifest_page_encode(const struct shard_manifest *m, uint32_t at, uint32_t count,
+                              uint64_t salt, struct object_ref *ref);
 /* Replaces references by the page, if it holds exactly these. */
-void manifest_add_page(struct manifest *m, const struct object_ref *page, uint64_t salt);
+void manifest_add_page(struct shard_manifest *m, const struct object_ref *page, uint64_t salt);
 /* Decodes the page that `ref` names, and returns the number of its references, or 0 if the data is
  * not that page. */
 uint32_t manifest_page_decode(const struct object_ref *ref, const uint8_t *data, size_t len,
                               struct object_ref refs[MANIFEST_PAGE_REFS]);
 
-size_t manifest_encoded_size(const struct manifest *m);
-void manifest_encode(const struct manifest *m, uint8_t *out);
+size_t manifest_encoded_size(const struct shard_manifest *m);
+void manifest_encode(const struct shard_manifest *m, uint8_t *out);
 /* Decodes the manifest, which is not empty, of a shard with the offsets [first, next). */
-void manifest_decode(struct manifest *m, struct cursor *c, uint64_t first, uint64_t next);
+void manifest_decode(struct shard_manifest *m, struct cursor *c, uint64_t first, uint64_t next);
 
 #endif

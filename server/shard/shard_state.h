@@ -21,7 +21,7 @@ struct shard_state {
     uint64_t time_ms;                 /* log time: of the last entry; only CLOCK sets it back */
     uint64_t reshard;                 /* of the CLOSE entry */
     uint32_t n_children, children[SHARD_CHILDREN_MAX];
-    struct manifest manifest;         /* replicas have the offsets [manifest.released, next) */
+    struct shard_manifest manifest;         /* replicas have the offsets [manifest.released, next) */
     struct dedupe *dedupe;
     struct items *items;              /* NULL: none was ever written */
     bool ignore_producers;            /* simulator: rule F20 switched off */

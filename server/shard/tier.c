@@ -89,7 +89,7 @@ static bool is_short_of_space(const struct shard *s)
 static void review_shard(struct shard *s)
 {
     struct lane *l = s->lane;
-    const struct manifest *m = &s->state.manifest;
+    const struct shard_manifest *m = &s->state.manifest;
     if (s->phase != SHARD_RUNNING || !s->state.opened || s->state.settings.items ||
         shard_is_direct(s)) {
         return;

@@ -50,7 +50,7 @@ struct tier_waiter {
 /* Has no effect unless the waiter is waiting. */
 void tier_waiter_cancel(struct tier_waiter *w);
 
-/* The reason for TIER_FAILED: SLUICE_E_BUSY, or SLUICE_E_CORRUPT if an object is missing or damaged.
+/* The reason for TIER_FAILED: SLUICE_E_BUSY, or SLUICE_E_CORRUPT if an object is lost or damaged.
  * The text is overwritten by the next failure, and is valid as long as the shard. */
 int tier_failure(const struct shard *s, const char **why);
 

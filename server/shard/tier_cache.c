@@ -13,7 +13,7 @@ enum {
     META_SHARE = 8,
     UNREAD_SHARE = 2,
     FAILURE_MS = 1000,
-    PATIENCE_MS = 10000, /* readers then get an error, while the load goes on for their retry */
+    WAIT_TIMEOUT_MS = 10000, /* readers then get an error, while the load goes on for their retry */
     LOADS_MAX = 256
 };
 
@@ -134,7 +134,7 @@ static void wake_waiters(struct tier_object *o)
 
 static bool is_overdue(const struct tier_object *o)
 {
-    return now_ms(o->tier) - o->began_ms > PATIENCE_MS;
+    return now_ms(o->tier) - o->began_ms > WAIT_TIMEOUT_MS;
 }
 
 void tier_cache_tick(struct lane_tier *t)

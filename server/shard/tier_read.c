@@ -1,4 +1,4 @@
-/* tier_read.c: finds released records by offset or time, through the manifest's tree; see tier.h. */
+/* tier_read.c: finds released records by offset or time in the manifest's tree; see tier.h. */
 #include "proto/base.h"
 #include "server/shard/tier_impl.h"
 
@@ -83,7 +83,7 @@ static bool enter_time(struct tier_path *path, const struct object_ref *refs, ui
     return false;
 }
 
-static struct tier_path root_of(const struct manifest *m, uint64_t end)
+static struct tier_path root_of(const struct shard_manifest *m, uint64_t end)
 {
     return (struct tier_path){.ref.last_ms = UINT64_MAX, .end = min_u64(m->stored, end)};
 }
@@ -91,7 +91,7 @@ static struct tier_path root_of(const struct manifest *m, uint64_t end)
 enum tier_status tier_locate(struct shard *s, uint64_t offset, uint64_t since_ms,
                              struct tier_waiter *w, struct tier_path *path)
 {
-    const struct manifest *m = &s->state.manifest;
+    const struct shard_manifest *m = &s->state.manifest;
     sluice_assert(offset >= s->state.first && offset < m->stored);
     *path = root_of(m, UINT64_MAX);
     enter_offset(path, m->refs, m->n, offset);
@@ -181,7 +181,7 @@ void tier_read_end(struct tier_object *data)
 static enum tier_status locate_time(struct shard *s, uint64_t start, uint64_t time_ms,
                                     struct tier_waiter *w, struct tier_path *path)
 {
-    const struct manifest *m = &s->state.manifest;
+    const struct shard_manifest *m = &s->state.manifest;
     for (; start < m->released; start = path->end) {
         *path = root_of(m, m->released);
         bool found = enter_time(path, m->refs, m->n, start, time_ms);
@@ -281,7 +281,7 @@ static const struct tier_object *peek_ready(const struct shard *s, const struct 
 
 uint64_t tier_estimate_time(const struct shard *s, uint64_t offset)
 {
-    const struct manifest *m = &s->state.manifest;
+    const struct shard_manifest *m = &s->state.manifest;
     struct tier_path path = root_of(m, UINT64_MAX);
     enter_offset(&path, m->refs, m->n, offset);
     const struct tier_object *meta = peek_ready(s, &path.ref, NULL);

@@ -1,7 +1,7 @@
 /* tier_release.c: a leader decides which uploaded records the replicas may delete.
  *
  * It first reads each extent's index, and the pages above it, from the store again. If one is
- * missing or damaged, it retracts the manifest to that point, and the records are uploaded anew. */
+ * missing or damaged, it retracts the manifest to that point, so that the upload is repeated. */
 #include <inttypes.h>
 
 #include "proto/base.h"
@@ -49,7 +49,7 @@ static void check_extents(struct tier_waiter *w)
 {
     struct shard_tier *t = container_of(w, struct shard_tier, release_waiter);
     struct shard *s = t->shard;
-    const struct manifest *m = &s->state.manifest;
+    const struct shard_manifest *m = &s->state.manifest;
     enum tier_status status = TIER_READY;
     t->checked = max_u64(t->checked, m->released);
     while (status == TIER_READY && t->checks_left > 0 &&
@@ -82,7 +82,7 @@ static uint64_t release_limit(struct shard *s)
 void tier_release_review(struct shard *s)
 {
     struct shard_tier *t = shard_tier(s);
-    const struct manifest *m = &s->state.manifest;
+    const struct shard_manifest *m = &s->state.manifest;
     if (!tier_may_write(s) || t->release_waiter.waiting || m->released == m->stored) {
         return;
     }

@@ -1,7 +1,7 @@
 /* tier_upload.c: a leader uploads extents and pages, reads them back (T1), and proposes the entries
  * that add them to the manifest.
  *
- * A shard builds one extent at a time, while earlier ones are still in flight. Shards take turns. */
+ * A shard builds one extent at a time, while earlier ones are in flight. Shards take turns. */
 #include <errno.h>
 
 #include "proto/base.h"
@@ -329,7 +329,7 @@ static uint32_t page_refs(const struct shard *s)
 
 static bool is_page_due(const struct shard *s)
 {
-    const struct manifest *m = &s->state.manifest;
+    const struct shard_manifest *m = &s->state.manifest;
     return s->tier->page == NULL && manifest_find_page(m, page_refs(s)) < m->n;
 }
 
@@ -359,7 +359,7 @@ static struct tier_upload *new_upload(struct shard *s)
 
 static void start_page(struct shard *s)
 {
-    const struct manifest *m = &s->state.manifest;
+    const struct shard_manifest *m = &s->state.manifest;
     struct tier_upload *u = s->tier->page = new_upload(s);
     uint32_t count = page_refs(s);
     uint8_t *page = manifest_page_encode(m, manifest_find_page(m, count), count, u->salt, &u->ref);

@@ -243,7 +243,7 @@ static void a_million_extents_need_few_references(void **state)
 {
     (void)state;
     enum { EXTENTS = 1000000 };
-    struct manifest m = {0};
+    struct shard_manifest m = {0};
     for (uint64_t i = 0; i < EXTENTS; i++) {
         manifest_add(&m, &(struct object_ref){.from = i, .to = i + 1, .bytes = 1}, 0);
         uint32_t at;
@@ -267,7 +267,7 @@ static uint64_t draw(uint64_t *seed, uint64_t below)
 
 static void apply_random_entry(struct shard_state *s, uint64_t *seed)
 {
-    const struct manifest *m = &s->manifest;
+    const struct shard_manifest *m = &s->manifest;
     uint64_t offset = s->first + draw(seed, m->stored - s->first + 3);
     uint64_t from = m->stored + 1 - min_u64(m->stored + 1, draw(seed, 4));
     switch (draw(seed, 40)) {
@@ -300,7 +300,7 @@ static void any_log_gives_a_gapless_manifest_that_its_snapshot_restores(void **s
     for (uint64_t run = 1; run <= 20; run++) {
         uint64_t seed = run;
         struct shard_state s, copy;
-        const struct manifest *m = &s.manifest;
+        const struct shard_manifest *m = &s.manifest;
         open_shard(&s, 100000);
         for (unsigned step = 0; step < 1000; step++) {
             apply_random_entry(&s, &seed);
