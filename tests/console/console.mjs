@@ -84,6 +84,18 @@ for (const [route, text, dark] of pages) {
   });
 }
 
+await check("the object store is shown for the cluster and for a stream", async () => {
+  for (const route of ["#/", "#/streams/orders"]) {
+    await go(page, route);
+    await see(page, route === "#/" ? "streams and shards to delete" : "Shard lineage");
+    const local = page.locator(".figure", { hasText: "local, per replica" });
+    must(/^[1-9]/.test(await local.innerText()), `no local bytes on ${route}`);
+    await accessible(page);
+    await page.setViewportSize({ width: 360, height: 740 });
+    await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
+    await page.setViewportSize({ width: 1280, height: 860 });
+  }
+});
 await check("a record is put, found, and taken apart", async () => {
   await go(page, "#/streams/orders?tab=records");
   await page.getByText("Put a record").click();

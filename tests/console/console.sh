@@ -13,7 +13,10 @@ SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb") || { say "FAI
 export SLUICE_DUCKDB # for the workers
 
 dir=$work/cluster
-must "three nodes start" cluster_up "$dir" --nodes 3 --workers 1
+mkdir "$work/objects"
+must "three nodes start" cluster_up "$dir" --nodes 3 --workers 1 \
+    --set store-directory="$work/objects"
+must "an object store" "$sluice" store set "file://$work/objects"
 must "a stream" "$sluice" stream create orders --shards 4 --tags team=shop
 check "a shard is split" "$sluice" shard split orders 1
 check "another is merged" "$sluice" shard merge orders 2 3

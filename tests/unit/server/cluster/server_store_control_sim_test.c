@@ -314,6 +314,8 @@ STORY(late_puts_outages_and_new_leaders_never_fence)
     const struct object_sim_faults read_only = {.ops = 1 << OBJECT_PUT, .deny = true};
     open_cluster(w, 3);
     CHECK(set_store(w, URL) == 0);
+    struct object_entry first;
+    CHECK(object_sim_list(store, STORE_OWNERS, &first, 1) == 1);
     for (unsigned round = 0; round < 12; round++) {
         object_sim_set_faults(store, OBJECT_SIM_ALL, &unreliable);
         run_ms(w, 20000);
@@ -338,7 +340,9 @@ STORY(late_puts_outages_and_new_leaders_never_fence)
     CHECK(get_config(w)->serial <= serial + 1); /* an outage does not fill the log */
     CHECK(strstr(describe_store(w)->error, "cannot write the claim") != NULL);
     object_sim_set_faults(store, OBJECT_SIM_ALL, NULL);
+    object_sim_write(store, first.name, "", 0); /* so late that its token has been forgotten */
     run_ms(w, 4 * CLAIM_MS);
+    CHECK(count_objects(first.name) == 0);
     const Sluice__StoreReply *r = describe_store(w);
     CHECK(r->state == STATE(ACTIVE) && r->error[0] == '\0' && get_config(w)->serial > serial + 1);
     CHECK(count_objects(STORE_OWNERS) <= 2 && object_sim_stats(store)->overwrites == 0);
