@@ -1,6 +1,7 @@
 /* history_rows.c: see history_rows.h. */
 #include "server/state/history_rows.h"
 
+#include <float.h>
 #include <math.h>
 
 #include "proto/base.h"
@@ -10,8 +11,10 @@ enum { ROW_BYTES_MIN = 2 };
 
 /* ---- numbers ---- */
 
+/* A sum that has overflowed is stored as the largest finite number. */
 static void out_number(struct out_buffer *out, double v)
 {
+    v = isinf(v) ? copysign(DBL_MAX, v) : v;
     if (fabs(v) < 0x1p60 && v == (double)(int64_t)v) {
         out_varint(out, zigzag((uint64_t)(int64_t)v) << 1);
         return;
@@ -194,7 +197,7 @@ void history_rows_decode(struct history_rows *r, struct cursor *c)
     struct history_row row = {0};
     for (uint64_t i = 0; i < n && !rows.bad; i++) {
         uint64_t more = decode_row(&row.stat, &rows);
-        rows.bad |= more == 0 || more > UINT32_MAX;
+        rows.bad |= (more == 0 && i > 0) || more > UINT64_MAX / 2 - row.at;
         row.at += more;
         if (!rows.bad) {
             append_row(r, &row);

@@ -2,11 +2,11 @@
 #include "server/state/metric_history.h"
 
 #include "proto/base.h"
-#include "server/limits.h"
 #include "server/varint.h"
 
 enum {
     SERIES_BYTES = 160,
+    REPORTER_BYTES_MIN = 6,
     SHARES = 64 /* retention is shortened in steps of 1/SHARES */,
     SLACK = 8
 };
@@ -349,7 +349,7 @@ void history_encode(const struct metric_history *h, struct out_buffer *out)
 static void decode_reporters(struct metric_history *h, struct cursor *c)
 {
     uint64_t n = cursor_varint(c);
-    c->bad |= n > NODES_MAX;
+    c->bad |= n > c->left / REPORTER_BYTES_MIN; /* removed nodes stay in the list */
     h->heard = n > 0 && !c->bad ? xcalloc(n, sizeof *h->heard) : NULL;
     for (uint64_t i = 0; i < n && !c->bad; i++) {
         struct history_reporter *x = &h->heard[h->n_heard++];

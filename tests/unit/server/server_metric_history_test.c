@@ -219,9 +219,70 @@ static void names(void **state)
     }
 }
 
+static void assert_restores(const struct metric_history *h)
+{
+    struct out_buffer first = {0};
+    struct out_buffer second = {0};
+    struct metric_history copy;
+    history_encode(h, &first);
+    struct cursor c = {.p = first.data, .left = first.len};
+    history_decode(&copy, &c);
+    assert_true(!c.bad && c.left == 0);
+    history_encode(&copy, &second);
+    assert_int_equal(first.len, second.len);
+    assert_memory_equal(first.data, second.data, first.len);
+    metric_history_deinit(&copy);
+    free(first.data);
+    free(second.data);
+}
+
+/* A machine without a battery-backed clock starts in the first hour of 1970. */
+static void restores_rows_of_any_time(void **state)
+{
+    (void)state;
+    const uint64_t times_ms[] = {0, HOUR_MS / 2, UINT64_MAX / 2};
+    for (size_t i = 0; i < ARRAY_LEN(times_ms); i++) {
+        struct metric_history h = {0};
+        report_point(&h, 1, "m", times_ms[i], 1, times_ms[i]);
+        assert_int_equal(h.n, 1);
+        assert_restores(&h);
+        metric_history_deinit(&h);
+    }
+}
+
+static void restores_sums_that_overflowed(void **state)
+{
+    (void)state;
+    struct metric_history h = {0};
+    for (uint64_t i = 0; i < 2; i++) {
+        report_point(&h, 2 * i + 1, "high", began_ms, 1.5e308, began_ms);
+        report_point(&h, 2 * i + 2, "low", began_ms, -1.5e308, began_ms);
+    }
+    assert_restores(&h);
+    metric_history_deinit(&h);
+}
+
+static void restores_after_many_nodes_have_reported(void **state)
+{
+    (void)state;
+    struct metric_history h = {0};
+    for (uint32_t node = 1; node <= 200; node++) {
+        history_apply_report(&h, &(struct history_report){.node = node, .life = 1, .number = 1},
+                             began_ms);
+    }
+    assert_int_equal(h.n_heard, 200);
+    assert_restores(&h);
+    metric_history_deinit(&h);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(adds_up), cmocka_unit_test(gets_old),
-                                       cmocka_unit_test(has_bounds), cmocka_unit_test(names)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(adds_up),
+                                       cmocka_unit_test(gets_old),
+                                       cmocka_unit_test(has_bounds),
+                                       cmocka_unit_test(names),
+                                       cmocka_unit_test(restores_rows_of_any_time),
+                                       cmocka_unit_test(restores_sums_that_overflowed),
+                                       cmocka_unit_test(restores_after_many_nodes_have_reported)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
