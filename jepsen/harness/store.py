@@ -50,6 +50,7 @@ class Store:
         # Starting in 'cut' gives every run at least one retry.
         self._mode, self._until, self._faults_stopped = 'cut', 0.0, False
         self._objects: dict[tuple[str, str], Object] = {}
+        self._first_request: dict[tuple[str, int], str] = {}
         self._server = http.server.ThreadingHTTPServer(
             (CLIENT, 0), type('Bound', (Handler,), {'store': self})
         )
@@ -79,6 +80,11 @@ class Store:
             if old:
                 new.writes, new.changed = old.writes + 1, old.changed or old.records != records
             self._objects[bucket, name] = new
+
+    def is_first_request(self, batch: str, number: int, request_id: str) -> bool:
+        """Returns whether no request with another id has delivered this record."""
+        with self._lock:
+            return self._first_request.setdefault((batch, number), request_id) == request_id
 
     def objects(self) -> list[Object]:
         with self._lock:
@@ -118,11 +124,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.store.put_object(bucket, key, failed_records(body) if 'failed/' in key else body)
             return b''
         request = json.loads(body)
-        self.store.put_object(
-            bucket,
-            request['requestId'],
-            b''.join(base64.b64decode(record['data']) for record in request['records']),
-        )
+        batch, first = self.headers['Sluice-Batch-Id'], int(self.headers['Sluice-Batch-Remaining'])
+        records = [  # deduplicated as the manual tells an endpoint to do
+            base64.b64decode(record['data'])
+            for i, record in enumerate(request['records'])
+            if self.store.is_first_request(batch, first - i, request['requestId'])
+        ]
+        if records:
+            self.store.put_object(bucket, request['requestId'], b''.join(records))
         return json.dumps(
             {'requestId': request['requestId'], 'timestamp': request['timestamp']}
         ).encode()

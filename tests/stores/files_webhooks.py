@@ -256,6 +256,10 @@ def one_record_does_not_fail_the_others():
         assert ["500" in line["errorMessage"] for line in lines] == [True, True, False]
         received = b"".join(r.body for r in requests[name] if r.status == 200)
         assert received.replace(b"\n", b"") == b"".join(good), name
+    assert len({r.headers["Sluice-Batch-Id"] for r in requests["firehose"]}) == 1
+    for request in requests["firehose"]:
+        remaining = records[-int(request.headers["Sluice-Batch-Remaining"]) :]
+        assert b"".join(remaining).startswith(request.body)
 
 
 def an_outage_costs_few_requests():

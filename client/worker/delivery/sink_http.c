@@ -5,6 +5,9 @@
  *
  * The response must have status 200 and the same requestId. The id is derived from the request's
  * records, so a retry has the same id even from another worker, and endpoints can deduplicate.
+ * The last attempt regroups the records under new ids, so two more headers number the records
+ * independently of their grouping.
+ *
  * Status 413 splits the request; a single record that is still too large is refused.
  *
  * A stream's records may be larger than Firehose allows. Each such record is sent alone, and is
@@ -27,7 +30,7 @@ enum {
     ATTRIBUTES_MAX = 8192,        /* largest header that common servers accept */
     RECORDS_MAX = 10000,          /* Firehose's limit on the records in a request */
     RECORD_BYTES_MAX = 1024000,   /* Firehose's limit on a record */
-    HEADERS_MAX = 7
+    HEADERS_MAX = 9
 };
 
 #define RECORD_WRAPPER "{\"data\":\"\"},"
@@ -168,6 +171,15 @@ static enum sink_send_result send_records(void *sink, struct sink_batch *b, size
     if (h->attributes[0] != '\0') {
         headers[n_headers++] =
             (struct remote_header){"X-Amz-Firehose-Common-Attributes", h->attributes};
+    }
+    /* Records are counted from the batch's end, because a retry passes only those that remain. They
+     * are consecutive unless refused records are retried, and then there is no last attempt. */
+    char batch_id[HTTP_REQUEST_ID_SIZE], remaining[24];
+    if (!b->retries_refused) {
+        http_endpoint_make_id(b, b->n - 1, 1, batch_id);
+        snprintf(remaining, sizeof remaining, "%zu", b->n - from);
+        headers[n_headers++] = (struct remote_header){"Sluice-Batch-Id", batch_id};
+        headers[n_headers++] = (struct remote_header){"Sluice-Batch-Remaining", remaining};
     }
     if (h->gzip) {
         headers[n_headers++] = (struct remote_header){"Content-Encoding", "gzip"};
