@@ -162,7 +162,8 @@ static int make_key(struct token *t, struct session *s, const uint8_t id[16], ch
 
 static CK_MECHANISM gcm(CK_GCM_PARAMS *p, struct nonce *nonce)
 {
-    *p = (CK_GCM_PARAMS){.iv_ptr = nonce->bytes, .iv_len = nonce->n, .iv_bits = 8 * nonce->n, .tag_bits = 8 * CRYPT_TAG};
+    *p = (CK_GCM_PARAMS){.pIv = nonce->bytes, .ulIvLen = nonce->n, .ulIvBits = 8 * nonce->n,
+                         .ulTagBits = 8 * CRYPT_TAG};
     return (CK_MECHANISM){CKM_AES_GCM, p, sizeof *p};
 }
 

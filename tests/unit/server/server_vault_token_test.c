@@ -169,18 +169,18 @@ static CK_RV fips_encrypt_init(CK_SESSION_HANDLE session, CK_MECHANISM *how, CK_
     static const uint8_t zeros[16];
     CK_GCM_PARAMS own = *(CK_GCM_PARAMS *)how->pParameter;
     CK_MECHANISM mechanism = {CKM_AES_GCM, &own, sizeof own};
-    if (fips.mode == WANTS_ZEROS && memcmp(own.iv_ptr, zeros, own.iv_len) != 0) {
+    if (fips.mode == WANTS_ZEROS && memcmp(own.pIv, zeros, own.ulIvLen) != 0) {
         return CKR_MECHANISM_PARAM_INVALID;
     }
     if (fips.mode != OUR_NONCE) {
         fips.nonce_n = fips.mode == APPENDS_16 ? 16 : 12;
         memset(fips.nonce, 0x5a, sizeof fips.nonce);
         if (fips.mode == WANTS_ZEROS) {
-            memcpy(own.iv_ptr, fips.nonce, 12);
+            memcpy(own.pIv, fips.nonce, 12);
         }
-        own.iv_ptr = fips.nonce;
-        own.iv_len = fips.nonce_n;
-        own.iv_bits = 8 * fips.nonce_n;
+        own.pIv = fips.nonce;
+        own.ulIvLen = fips.nonce_n;
+        own.ulIvBits = 8 * fips.nonce_n;
     }
     return fips.real->C_EncryptInit(session, &mechanism, key);
 }
