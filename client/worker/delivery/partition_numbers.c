@@ -2,6 +2,7 @@
 #include "client/worker/delivery/partition_numbers.h"
 
 #include <float.h>
+#include <math.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -111,4 +112,45 @@ bool partition_numbers_altered_in(const char *text, const char *value)
         }
     }
     return false;
+}
+
+/* Consumes the number. jv_number_value() rounds to 17 digits first, so it may miss the nearest
+ * double. */
+static jv round_number(jv number)
+{
+    double value = jv_number_value(number);
+    jv digits = jv_dump_string(number, 0);
+    if (isfinite(value)) {
+        value = strtod(jv_string_value(digits), NULL);
+    }
+    jv_free(digits);
+    return jv_number(value);
+}
+
+/* Consumes the value. jq's parser limits the depth of the recursion. */
+static jv round_all_numbers(jv value)
+{
+    jv_kind kind = jv_get_kind(value);
+    if (kind == JV_KIND_NUMBER) {
+        return round_number(value);
+    }
+    if (kind != JV_KIND_ARRAY && kind != JV_KIND_OBJECT) {
+        return value;
+    }
+    jv keys = jv_keys_unsorted(jv_copy(value));
+    for (int i = 0, n = jv_array_length(jv_copy(keys)); i < n; i++) {
+        jv key = jv_array_get(jv_copy(keys), i);
+        jv member = round_all_numbers(jv_get(jv_copy(value), jv_copy(key)));
+        value = jv_set(value, key, member);
+    }
+    jv_free(keys);
+    return value;
+}
+
+jv partition_numbers_to_doubles(jv value)
+{
+    jv probe = jv_dump_string(jv_parse("1.0"), 0);
+    bool keeps_digits = strcmp(jv_string_value(probe), "1") != 0;
+    jv_free(probe);
+    return keeps_digits ? round_all_numbers(value) : value;
 }

@@ -22,4 +22,8 @@ jv partition_numbers_parse(const char *text, enum number_form form);
 /* Returns true if `value` contains a long number of `text` with altered digits. */
 bool partition_numbers_altered_in(const char *text, const char *value);
 
+/* Replaces each number in `value`, which it consumes, with the nearest double. jq 1.6 does that
+ * while it parses, but jq 1.7 keeps the digits, so 1.50 would go to another partition than 1.5. */
+jv partition_numbers_to_doubles(jv value);
+
 #endif

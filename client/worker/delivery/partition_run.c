@@ -191,7 +191,7 @@ static jv run_queries(jq_state *jq, jv record)
     if (!jv_is_valid(record)) {
         return record;
     }
-    jq_start(jq, record, 0);
+    jq_start(jq, partition_numbers_to_doubles(record), 0);
     return jq_next(jq);
 }
 
