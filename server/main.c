@@ -219,6 +219,9 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN); /* until the node runs: it reads its certificates at the start anyway */
     signal(SIGTTOU, SIG_IGN); /* a job in the background goes on when it writes to a terminal that wants none of that */
+    if (rc == 0 && settings.sandbox) {
+        sandbox_prepare();
+    }
     struct daemon d = { 0 };
     int opened = env_uv_open(&d.env);
     if (opened != 0) {

@@ -150,6 +150,13 @@ static void drop_powers(void)
     }
 }
 
+void sandbox_prepare(void)
+{
+    if (!SANITIZED) {
+        sandbox_refuse_io_uring();
+    }
+}
+
 int sandbox_enter(struct env *env, const struct settings *s, char text[256])
 {
     text[0] = 0;

@@ -21,11 +21,19 @@
 
 struct env;
 
+/* Call this before the first event loop is opened, if sandbox_enter() will follow. libuv 1.45 and
+ * later create an io_uring for each loop if they can, and abort when the sandbox then refuses its
+ * calls. The sandbox cannot allow them, because a ring's operations bypass seccomp. */
+void sandbox_prepare(void);
+
 /* Makes the data folder if it is missing, and enters. Before any thread is started and before any file of the node is open; the settings are checked.
  * 0: `text` is "", or says what this kernel can't do; the rest holds. Else nothing is changed: the data folder can't be made, `text` says why; a code of env_mkdir(). */
 int sandbox_enter(struct env *env, const struct settings *s, char text[256]);
 
 /* The part of the system calls (sandbox_calls.c). `token`: with those that a PKCS#11 module may need. false: the kernel has no seccomp. */
 bool sandbox_calls(bool token);
+
+/* Makes io_uring_setup() fail from now on. Does nothing if the kernel has no seccomp. */
+void sandbox_refuse_io_uring(void);
 
 #endif

@@ -90,6 +90,16 @@ static bool allow(scmp_filter_ctx filter, struct condition c)
            seccomp_rule_add_array(filter, SCMP_ACT_ALLOW, call, n, parts) == 0;
 }
 
+void sandbox_refuse_io_uring(void)
+{
+    scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
+    if (filter != NULL && seccomp_rule_add(filter, REFUSED, SCMP_SYS(io_uring_setup), 0) == 0 &&
+        seccomp_attr_set(filter, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_KILL_PROCESS) == 0) {
+        seccomp_load(filter); /* sandbox_enter() reports a kernel without seccomp */
+    }
+    seccomp_release(filter);
+}
+
 bool sandbox_calls(bool token)
 {
     scmp_filter_ctx filter = seccomp_init(REFUSED);
