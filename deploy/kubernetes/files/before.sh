@@ -9,7 +9,7 @@ fi
 if ! api GET "/apis/apps/v1/namespaces/$NAMESPACE/statefulsets/$NAME/scale?pretty=true" \
     >"$run/scale"; then
     [ "$(cat "$run/status")" = 404 ] && exit 0
-    log "Kubernetes does not say how many nodes there are: $(cat "$run/answer")"
+    log "cannot get the StatefulSet's replica count from Kubernetes: $(cat "$run/answer")"
     exit 1
 fi
 present=$(sed -n '/"spec"/,/}/s/.*"replicas": *\([0-9]*\).*/\1/p' "$run/scale" | head -n 1)
@@ -21,7 +21,7 @@ trap 'for n in $leaving; do sluice node undrain "$n" >&2 || true; done; exit 1' 
 n=$present
 while [ "$n" -gt "$REPLICAS" ]; do
     state=$(state_of "$n") ||
-        { log "the cluster does not answer: nothing is changed"; exit 1; }
+        { log "the cluster is not responding, so no nodes were removed"; exit 1; }
     if [ "$state" != unknown ]; then
         sluice node drain "$n" >&2
         leaving="$leaving $n"

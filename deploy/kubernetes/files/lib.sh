@@ -36,7 +36,7 @@ create_secret() {
     } >"$run/secret.json"
     if ! api POST "/api/v1/namespaces/$NAMESPACE/secrets" "$run/secret.json" >/dev/null &&
         [ "$(cat "$run/status")" != 409 ]; then
-        log "the secret $name cannot be made: $(cat "$run/answer")"
+        log "cannot create the secret $name: $(cat "$run/answer")"
         return 1
     fi
     rm -f "$run/secret.json"

@@ -10,7 +10,7 @@ certificate user admin --account "$ACCOUNT"
 : >"$run/zone"
 if [ -n "$ZONE_LABEL" ]; then
     if ! api GET "/api/v1/nodes/$KUBERNETES_NODE?pretty=true" >"$run/labels"; then
-        log "the zone of $KUBERNETES_NODE is unknown: $(cat "$run/answer")"
+        log "cannot read the zone label of $KUBERNETES_NODE: $(cat "$run/answer")"
         exit 1
     fi
     sed -n "s|^ *\"$ZONE_LABEL\": \"\([^\"]*\)\".*|\1|p" "$run/labels" | head -n 1 >"$run/zone"
