@@ -17,34 +17,36 @@ extern "C" {
     X(OK, 0, DONE, NEVER, "done", "") \
     X(INVALID, 1, REJECTED, NEVER, "invalid argument", "correct the request") \
     X(NOT_FOUND, 2, REJECTED, NEVER, "no such stream, shard or node", "check the name and the account") \
-    X(EXISTS, 3, REJECTED, NEVER, "exists already", \
+    X(EXISTS, 3, REJECTED, NEVER, "already exists", \
       "choose another name, or use the existing resource") \
     X(NOT_LEADER, 4, REJECTED, ELSEWHERE, "this node does not lead the shard", \
       "send the request to the leader") \
     X(NOT_READY, 5, REJECTED, SAME, "the shard has no leader yet", \
       "retry; if the error persists, check that a majority of the nodes are running") \
-    X(THROTTLED, 6, REJECTED, SAME, "the shard's throughput limit is exceeded", \
+    X(THROTTLED, 6, REJECTED, SAME, "the shard's throughput limit was exceeded", \
       "reduce the rate, add shards, or disable the stream's limits") \
-    X(BUSY, 7, REJECTED, SAME, "too many requests are unanswered", \
+    X(BUSY, 7, REJECTED, SAME, "too many requests are in flight", \
       "reduce the number of requests in flight") \
     X(NO_SPACE, 8, REJECTED, SAME, "the node refuses writes because its disk is nearly full", "free disk space on the node or lower the retention") \
     X(CLOSED, 9, REJECTED, NEVER, "the shard is closed for writes", "describe the stream again and write to the shard's children") \
-    X(WRONG_SHARD, 10, REJECTED, NEVER, "a record's hash key lies outside the shard", \
+    X(WRONG_SHARD, 10, REJECTED, NEVER, "a record's hash key is outside the shard's range", \
       "describe the stream again and write to the shard that owns the key") \
-    X(TOO_LARGE, 11, REJECTED, NEVER, "a record, batch or frame exceeds its limit", \
+    X(TOO_LARGE, 11, REJECTED, NEVER, "a record, batch or frame is too large", \
       "send smaller records, or raise the stream's maximum record size") \
     X(PRODUCER_FENCED, 12, REJECTED, NEVER, "a newer epoch of this producer exists", \
       "stop this producer; another instance has taken over") \
     X(PRODUCER_UNKNOWN, 13, REJECTED, NEVER, "the producer is unknown or has expired", "start a new epoch at sequence 0") \
-    X(SEQUENCE_GAP, 14, REJECTED, NEVER, "batches are missing before this one", "send the producer's batches in order") \
-    X(SEQUENCE_OLD, 15, UNKNOWN, NEVER, "the shard no longer remembers a sequence this old", \
+    X(SEQUENCE_GAP, 14, REJECTED, NEVER, "earlier batches from this producer are missing", \
+      "send the producer's batches in order") \
+    X(SEQUENCE_OLD, 15, UNKNOWN, NEVER, "the batch's sequence is too old to check for duplicates", \
       "read the shard to check whether the records were written") \
     X(UNKNOWN_OUTCOME, 16, UNKNOWN, SAME_UNKNOWN, "the outcome is unknown because the shard's leader changed", \
       "resend the batch with the same producer sequence") \
-    X(TIMEOUT, 17, UNKNOWN, SAME_UNKNOWN, "the outcome is unknown because no answer came in time", \
-      "retry; a producer must use the same sequence") \
-    X(EXPIRED, 18, REJECTED, NEVER, "the position lies before the trim horizon", "read from the trim horizon") \
-    X(STALE, 19, REJECTED, ELSEWHERE, "this replica has no contact with the shard's leader", \
+    X(TIMEOUT, 17, UNKNOWN, SAME_UNKNOWN, "the outcome is unknown because the request timed out", \
+      "retry; a producer must resend the batch with the same sequence") \
+    X(EXPIRED, 18, REJECTED, NEVER, "the position is before the trim horizon", \
+      "read from the trim horizon") \
+    X(STALE, 19, REJECTED, ELSEWHERE, "this replica has lost contact with the shard's leader", \
       "retry on another replica") \
     X(CORRUPT, 20, REJECTED, ELSEWHERE, "this node found damaged data", \
       "retry on another replica") \
@@ -61,28 +63,33 @@ extern "C" {
       "check the addresses in the cluster setting") \
     X(REFUSED, 28, REJECTED, NEVER, "refused", "") \
     X(NO_CONNECTION, 29, REJECTED, ELSEWHERE, "cannot reach the node", \
-      "check the address and that the node is running") \
+      "check that the address is correct and that the node is running") \
     X(INTERNAL, 30, UNKNOWN, SAME_UNKNOWN, "internal error", "check the node's log") \
-    X(AHEAD, 31, REJECTED, ELSEWHERE, "the position lies beyond what this replica has", \
+    X(AHEAD, 31, REJECTED, ELSEWHERE, "the position is past the end of this replica", \
       "retry on another replica") \
-    X(MEMORY, 32, REJECTED, SAME, "the node's memory limit is reached", \
+    X(MEMORY, 32, REJECTED, SAME, "the node has reached its memory limit", \
       "reduce the data in flight, or raise the memory setting") \
-    X(OLDER_COPY, 33, REJECTED, NEVER, "the node's disk is an older copy of itself", \
-      "do not start this copy; rejoin the node with an empty data directory") \
+    X(OLDER_COPY, 33, REJECTED, NEVER, "the node's data directory is an outdated copy", \
+      "do not use this copy; restart the node with an empty data directory") \
     X(NOT_ACTIVE, 34, REJECTED, NEVER, "the stream is not active: it is being created or changed", "wait until the stream is active") \
-    X(LIMIT, 35, REJECTED, NEVER, "the largest allowed number is reached", \
+    X(LIMIT, 35, REJECTED, NEVER, "a resource limit has been reached", \
       "delete resources that you no longer need") \
     X(IN_USE, 36, REJECTED, NEVER, "still in use", "remove whatever depends on it first") \
-    X(SUPERSEDED, 37, REJECTED, NEVER, "another subscriber of this consumer took over", \
+    X(SUPERSEDED, 37, REJECTED, NEVER, \
+      "another subscriber took over this consumer's subscription", \
       "register a separate consumer for each application") \
     X(KEY_NOT_FOUND, 38, REJECTED, NEVER, "no such key", "check the key's name and the account") \
-    X(KEY_DISABLED, 39, REJECTED, NEVER, "the key is disabled", "enable it: sluice key enable") \
-    X(KEY_STATE, 40, REJECTED, NEVER, "the key is about to be deleted, or has no material yet", "cancel the deletion (sluice key cancel-deletion), or import the material (sluice key import)") \
-    X(KEY_UNAVAILABLE, 41, REJECTED, SAME, "this node cannot open the cluster's keys now", \
+    X(KEY_DISABLED, 39, REJECTED, NEVER, "the key is disabled", \
+      "enable the key with 'sluice key enable'") \
+    X(KEY_STATE, 40, REJECTED, NEVER, "the key is pending deletion or has no key material", \
+      "cancel the deletion (sluice key cancel-deletion), or import the material (sluice key " \
+      "import)") \
+    X(KEY_UNAVAILABLE, 41, REJECTED, SAME, "this node currently cannot open the cluster's keys", \
       "check that the node's PKCS#11 token or external KMS is available") \
-    X(UNAUTHENTICATED, 42, REJECTED, NEVER, "no credentials, or wrong ones", \
+    X(UNAUTHENTICATED, 42, REJECTED, NEVER, "missing or invalid credentials", \
       "authenticate with a user's certificate or access key") \
-    X(DENIED, 43, REJECTED, NEVER, "not allowed", "a policy must allow it: sluice policy attach") \
+    X(DENIED, 43, REJECTED, NEVER, "not allowed", \
+      "grant the permission with 'sluice policy attach'") \
     X(REWOUND, 44, REJECTED, NEVER, "the cluster was restored to an earlier state", \
       "resume from the first record that arrived after the last one you read")
 

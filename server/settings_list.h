@@ -34,8 +34,8 @@
     X(BOOL, join, "join", 0, 0, 1, FIRST, \
       "Join the running cluster listed in the cluster setting instead of forming a new one.") \
     X(NUMBER, lanes, "lanes", 0, 0, 64, NODE, \
-      "Number of event-loop threads. 0 starts one per available CPU, but no more than an " \
-      "existing data directory already has.") \
+      "Number of event-loop threads. With 0, the node starts one per available CPU, but an " \
+      "existing data directory does not gain any lanes.") \
     X(TEXT, accept_loss, "accept-loss", "", 0, 0, NODE, \
       "Start the node even though acknowledged records are missing, and accept their loss. The " \
       "log shows the value to use: \"LANE:POSITION\". Separate multiple values with commas.") \
@@ -48,8 +48,9 @@
       "The cluster's own account ID (12 digits). Used for requests that do not specify an " \
       "account.") \
     X(TEXT, tls, "tls", "", 0, 0, NODE, \
-      "on uses TLS on all ports and between nodes; off uses plaintext. If empty, TLS is on when " \
-      "tls-cert is set; otherwise the node uses plaintext and accepts only loopback addresses.") \
+      "Whether to use TLS on all ports and between nodes (on) or plaintext (off). If empty, TLS " \
+      "is on when tls-cert is set; otherwise the node uses plaintext and accepts only loopback " \
+      "addresses.") \
     X(TEXT, tls_cert, "tls-cert", "", 0, 0, NODE, \
       "PEM file with this node's certificate, followed by any intermediate certificates. The " \
       "node reloads the file when it changes.") \
@@ -61,8 +62,8 @@
       "PEM file with the CA certificates and revocation lists used to verify users. If empty, " \
       "authentication with client certificates is disabled.") \
     X(TEXT, auth, "auth", "", 0, 0, NODE, \
-      "on requires clients to authenticate and enforces policies; off gives every client full " \
-      "access. If empty, authentication is on when the node uses TLS.") \
+      "Whether to authenticate clients and enforce policies (on) or give every client full " \
+      "access (off). If empty, authentication is on when the node uses TLS.") \
     X(BOOL, strict_keys, "strict-keys", 0, 0, 1, NODE, \
       "Enforce KMS key permissions as AWS does: the key policy controls who may use a key, and " \
       "clients of an encrypted stream need permission to use its key. Must be the same on all " \
@@ -84,8 +85,8 @@
     X(TEXT, kinesis_tls_key, "kinesis-tls-key", "", 0, 0, NODE, \
       "PEM file with the unencrypted private key for kinesis-tls-cert.") \
     X(BOOL, encryption, "encryption", 1, 0, 1, NODE, \
-      "Encrypt streams that have no KMS key with the cluster's own key. If false, shards led by " \
-      "this node store and replicate the records of those streams unencrypted.") \
+      "Use the cluster's own key to encrypt streams that have no KMS key. If false, shards led " \
+      "by this node store and replicate the records of those streams unencrypted.") \
     X(TEXT, vault, "vault", "file", 0, 0, NODE, \
       "How to protect the vault, the file that gives this node access to the cluster's keys: " \
       "file (file permissions only), passphrase, pkcs11:URI (a PKCS#11 token) or " \
@@ -105,14 +106,15 @@
     X(BOOL, core_dumps, "core-dumps", 0, 0, 1, NODE, \
       "Allow a core dump when the process crashes. Core files contain records and keys.") \
     X(TEXT, limits, "limits", "kinesis", 0, 0, BOTH, \
-      "kinesis enforces the per-shard throughput limits (the shard-... settings and " \
-      "push-bytes-per-s); off disables them.") \
+      "Whether to enforce the per-shard throughput limits (kinesis) or not (off). The shard-... " \
+      "settings and push-bytes-per-s define the limits.") \
     X(NUMBER, time_scale, "time-scale", 1, 1, 100000, NODE, \
       "For testing: speeds up retention, load and usage history, and scaling cooldowns by this " \
       "factor. Rate limits are not affected. Must be the same on all nodes.") \
     X(TEXT, scaling_border, "scaling-border", "load", 0, 0, NODE, \
-      "For testing: where to split a shard of an on-demand stream. load divides its load " \
-      "evenly; middle uses the midpoint of its hash key range. Must be the same on all nodes.") \
+      "For testing: where to split a shard of an on-demand stream. The value load divides the " \
+      "shard's load evenly, and middle uses the midpoint of its hash key range. Must be the " \
+      "same on all nodes.") \
     X(NUMBER, replicas, "replicas", 3, 1, 7, STREAMS, \
       "Number of replicas per shard (the replication factor). A cluster with fewer nodes keeps " \
       "one replica on each node.") \
@@ -131,10 +133,11 @@
       "Minimum free disk space. Below it, the node rejects new records but still serves reads.") \
     X(SIZE, direct_bytes, "direct-bytes", 4294967296, 1048576, 1099511627776, NODE, \
       "Maximum backlog per shard of records put directly to a delivery, or of rows waiting to " \
-      "be processed by a query. Further writes are rejected.") \
+      "be processed by a query. At the limit, further writes are rejected.") \
     X(SIZE, seed_rate, "seed-rate", 268435456, 0, 1099511627776, NODE, \
-      "Maximum bytes per second that a lane sends to replicas that are catching up while it " \
-      "also accepts new records. The minimum is 1 MiB; 0 means unlimited.") \
+      "Maximum bytes per second that a lane sends to replicas that are catching up. The limit " \
+      "applies only while the lane is also accepting new records. The minimum is 1 MiB; 0 means " \
+      "unlimited.") \
     X(SIZE, replica_lag, "replica-lag", 67108864, 0, 1099511627776, NODE, \
       "Maximum lag of a live replica, in bytes, before puts to its shard wait for it " \
       "(backpressure). With 0, puts never wait.") \
@@ -206,8 +209,9 @@
     X(TEXT, log_format, "log-format", "text", 0, 0, NODE, \
       "Log format: text or json.") \
     X(TEXT, crash_at, "crash-at", "", 0, 0, NODE, \
-      "For testing: kill the node when it reaches the crash point NAME, or with NAME:N when it " \
-      "reaches it for the Nth time. `sluiced --list-crash-points` lists the names.")
+      "For testing: kill the node when it reaches the crash point NAME. With NAME:N, the node is " \
+      "killed the Nth time that it reaches that point. `sluiced --list-crash-points` lists the " \
+      "names.")
 /* clang-format on */
 
 #endif

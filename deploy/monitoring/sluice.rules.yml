@@ -79,7 +79,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A single partition key accounts for most of a shard's load, so splitting the shard would not help."
-          description: "Spread its records over several keys. Run 'sluice stream explain' to identify the key."
+          description: "Spread that key's records over several keys. Run 'sluice stream explain' to identify the key."
       - alert: SluiceApplicationWithoutWorker
         expr: sluice_application_leases_free > 0
         for: 10m
@@ -106,7 +106,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The node cannot open the cluster's keys, so it can neither encrypt nor decrypt."
+          summary: "The node cannot open the cluster's keys, so it cannot encrypt or decrypt records."
           description: "Check that the PKCS#11 token or external KMS is available."
       - alert: SluiceAuditLogFailed
         expr: sluice_audit_usable == 0
@@ -134,7 +134,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "A job cannot deliver its records. They remain in the source stream."
+          summary: "A job cannot make progress. Unprocessed records remain in the source stream."
           description: "Run 'sluice delivery describe' or 'sluice query describe' to see the reason."
       - alert: SluiceJobMissedRecords
         expr: sum by (job, kind, name) (increase(sluice_job_records_expired_total[10m])) > 0

@@ -26,9 +26,9 @@ const struct job_option connection_options[] = {
      .type = &job_type_external},
     {"no-verify", NULL, "accept any TLS certificate; an impostor could receive the secret", "tls",
      .type = &job_type_external},
-    {"default", NULL, "make this the default connection for jobs that need this kind", "by_default",
+    {"default", NULL, "make this the default connection of its kind", "by_default",
      .type = &job_type_flag},
-    {"no-default", NULL, "stop using it as the default", "by_default",
+    {"no-default", NULL, "stop using this connection as the default", "by_default",
      .type = &job_type_negated_flag, .flags = JOB_OPTION_UPDATE_ONLY},
     {0},
 };

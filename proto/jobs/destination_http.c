@@ -33,8 +33,8 @@ const struct job_destination destination_http = {
     .kind = SLUICE__CONNECTION__KIND__HTTP,
     .noun = "http",
     .title = "HTTP endpoints",
-    .target = {"to", "http", "the URL is the connection's address", "delivery.http", "",
-               .type = &destination_type_plain},
+    .target = {"to", "http", "send requests to the URL in the connection's address",
+               "delivery.http", "", .type = &destination_type_plain},
     .options = options,
     .ignored_options = "rotate id copy-options staging staging-connection compression format "
                        "partition error-prefix",

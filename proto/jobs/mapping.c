@@ -131,7 +131,7 @@ static const struct job_option options[] = {
     {"window", "DURATION", "how long to wait for a batch to fill", "mapping.window_ms",
      .type = &job_type_duration, .max = 300000, .title = "the batching window", .unit = "ms",
      .default_text = "no waiting", .json_key = "window_ms"},
-    {"parallel", "N", "concurrent batches per shard; per-key order is preserved",
+    {"parallel", "N", "concurrent batches per shard (per-key order is preserved)",
      "mapping.parallel", .type = &job_type_number, .min = 1, .max = 10,
      .title = "the number of concurrent batches", .default_number = 1, .json_key = "parallel"},
     {"bisect", NULL, "split a failed batch in half and retry each half", "mapping.bisect",

@@ -27,7 +27,8 @@ bool objects_check_directories(const char *what, const char *path, char err[ERR_
     {prefix "compression", "KIND", "compression of the objects", path ".compression", \
      .type = &job_type_choice, .flags = (option_flags), .title = prefix "compression", \
      .words = objects_compressions}, \
-    {prefix "format", "FORMAT", "format of the objects; lines adds a line feed to each record", \
+    {prefix "format", "FORMAT", \
+     "format of the objects ('lines' appends a newline to each record)", \
      path ".format", .type = &job_type_choice, .flags = (option_flags), \
      .title = prefix "format", .words = objects_formats}, \
     {prefix "partition", "NAME=QUERY,...", \

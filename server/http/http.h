@@ -115,7 +115,7 @@ void http_server_close(struct http_server *s, uint64_t grace_ms, void (*done)(vo
     X(connections_total, "counter", "Connections accepted.") \
     X(connections_refused_total, "counter", \
       "Connections closed immediately because the connection limit was reached.") \
-    X(tls_failures_total, "counter", "Failed TLS handshakes and records.") \
+    X(tls_failures_total, "counter", "TLS errors, during or after the handshake.") \
     X(requests, "gauge", "Requests in flight.") \
     X(requests_total, "counter", "Requests received.") \
     X(requests_h2_total, "counter", "Requests received over HTTP/2.") \

@@ -117,9 +117,11 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
       "Shards in the cluster, including closed shards that still hold records.") \
     X(reshards, "reshards", "gauge", "Splits and merges in progress.") \
     X(chronicle_bytes, "chronicle_bytes", "gauge", \
-      "Size of the CloudWatch metric history. Above 16 MiB, fewer minutes are retained.") \
+      "Size of the CloudWatch metric history. Above 16 MiB, older data points are discarded " \
+      "early.") \
     X(usage_bytes, "usage_ledger_bytes", "gauge", \
-      "Size of the usage ledger. Above 32 MiB, fewer hours are retained.") \
+      "Size of the usage ledger. Above 32 MiB, hourly totals are rolled up into daily totals " \
+      "early.") \
     X(nodes, "nodes", "gauge", "Nodes in the cluster.") \
     X(nodes_alive, "nodes_alive", "gauge", \
       "Nodes that are up. Accurate only on the controller's leader.")
@@ -354,8 +356,8 @@ static void say_applications(struct strbuf *t, const struct node_metrics *m)
 static void print_jobs(struct strbuf *t, const struct node_metrics *m)
 {
     say_head(t, "job_stuck", "gauge",
-             "Shards that a stuck job cannot process, at least 1; 0 if the job is not stuck. "
-             "Reported by the node that leads the job's application.");
+             "Number of shards that a stuck job cannot process (at least 1), or 0 if the job is "
+             "not stuck. Reported by the node that manages the job's leases.");
     for (size_t i = 0; i < m->n_applications; i++) {
         const struct application_stats *a = &m->applications[i];
         const char *noun = job_noun(a->job_kind);
@@ -400,8 +402,8 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
     say_one(&t, "controller_leader", "gauge",
             "1 if this node is the controller's leader, otherwise 0.", m->controller_leader);
     say_one(&t, "lanes", "gauge",
-            "Event loops that accept connections. Excludes journals left over from a higher lanes "
-            "setting.",
+            "Event loops that accept connections. Excludes lanes that remain only because the "
+            "lanes setting used to be higher.",
             m->n_lanes);
 #define X(field, name, type, help) say_one(&t, name, type, help, m->field);
     NODE_METRICS(X)
@@ -472,7 +474,7 @@ char *metrics_text(const struct node_metrics *m, size_t *len)
     print_jobs(&t, m);
     if (m->controller_leader) {
         say_one(&t, "streams_without_metrics", "gauge",
-                "Streams without per-stream metrics because of the stream-metrics limit.",
+                "Streams that have no per-stream metrics because of the stream-metrics limit.",
                 m->streams - min_u64(m->streams, m->n_by_stream));
         say_streams(&t, m->by_stream, m->n_by_stream);
     }

@@ -59,7 +59,8 @@ static const struct metric_advice {
     {"stream_hot_keys", "above 0 for 30 minutes",
      "A single partition key accounts for most of a shard's load, so splitting the shard would not "
      "help.",
-     "Spread its records over several keys. Run 'sluice stream explain' to identify the key.",
+     "Spread that key's records over several keys. Run 'sluice stream explain' to identify the "
+     "key.",
      "SluiceHotKey", "sluice_stream_hot_keys > 0", "30m", "warning"},
     {"application_leases_free", "above 0 for 10 minutes",
      "An application has no running consumer instance.", "Start one, or delete the application.",
@@ -74,7 +75,7 @@ static const struct metric_advice {
      "Check time synchronization on all nodes.", "SluiceClockWrong", "sluice_shards_time_ahead > 0",
      "10m", "warning"},
     {"vault_open", "0 for 5 minutes",
-     "The node cannot open the cluster's keys, so it can neither encrypt nor decrypt.",
+     "The node cannot open the cluster's keys, so it cannot encrypt or decrypt records.",
      "Check that the PKCS#11 token or external KMS is available.", "SluiceVaultClosed",
      "sluice_vault_open == 0", "5m", "critical"},
     {"vault_failures_total", "increasing",
@@ -99,7 +100,7 @@ static const struct metric_advice worker_advice[] = {
     {NULL, NULL, "A worker cannot reach the cluster, so it is not running any jobs.",
      "Check the worker's log for the reason.", "SluiceWorkerCutOff", "sluice_worker_connected == 0",
      "5m", "warning"},
-    {NULL, NULL, "A job cannot deliver its records. They remain in the source stream.",
+    {NULL, NULL, "A job cannot make progress. Unprocessed records remain in the source stream.",
      "Run 'sluice delivery describe' or 'sluice query describe' to see the reason.",
      "SluiceJobStuck", "sum by (job, kind, name) (sluice_job_stuck) > 0", "15m", "warning"},
     {NULL, NULL, "Records expired before a job had read them.",

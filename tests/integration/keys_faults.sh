@@ -81,7 +81,7 @@ check "  every record" same_lines <(seq 100) "$work/out"
 
 # ---- a destroyed one ----
 must "the material of a key is dropped, and nobody else has it" exits 0 "$sluice" key drop-material alias/gone
-check "soon its stream cannot be read or written" until_ok 1 quietly refused gone 'has no material yet'
+check "soon its stream cannot be read or written" until_ok 1 quietly refused gone 'has no key material'
 renewed() { # each vault has changed, and holds one pair again
     for n in 1 2 3; do
         ! cmp -s "$work/vault-$n" "$dir/node-$n/vault" && [ "$(stat -c %s "$dir/node-$n/vault")" -eq "$(stat -c %s "$work/vault-$n")" ] || return 1
@@ -99,7 +99,7 @@ check "  and says why" grep -q 'older' "$dir/node-3/log"
 rm -rf "$dir/node-3/data"
 must "with an empty one it joins anew" "$cluster" start 3 --dir "$dir"
 check "all nodes are well again" until_ok 20 quietly "$cluster" status --dir "$dir"
-check "the stream stays closed on each" until_ok 5 quietly refused gone 'has no material yet'
+check "the stream stays closed on each" until_ok 5 quietly refused gone 'has no key material'
 
 # ---- all disks are old: a backup of the whole cluster. Its data folders agree with each other, but nothing is left that opens them ----
 must "all three are taken down" "$cluster" down --dir "$dir"
@@ -122,6 +122,6 @@ for n in 1 2 3; do
     mv "$dir/node-$n/now" "$dir/node-$n/data"
 done
 must "with their own disks they start" cluster_up "$dir"
-check "the stream of the destroyed key stays closed" until_ok 5 quietly refused gone 'has no material yet'
+check "the stream of the destroyed key stays closed" until_ok 5 quietly refused gone 'has no key material'
 check "everything else is there" exits 0 "$sluice" get load
 check "  all of it" [ "$(wc -l <"$work/out")" -eq $((lines + 1)) ]

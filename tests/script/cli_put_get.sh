@@ -9,7 +9,7 @@ node_start --limits off
 
 status "a stream is created" 0 "$sluice" stream create s --shards 4
 status "it exists already" 1 "$sluice" stream create s
-told "which" "exists already (s)"
+told "which" "already exists (s)"
 status "an unknown stream is told" 1 "$sluice" put nosuch <<<x
 same "nothing was put" "sluice: line 1 is the first unacknowledged line: stream 'nosuch' does not exist; see 'sluice stream list'" "$(tail -n 1 "$work/err")"
 

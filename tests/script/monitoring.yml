@@ -45,5 +45,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: a, kind: delivery, name: archive}
             exp_annotations:
-              summary: "A job cannot deliver its records. They remain in the source stream."
+              summary: "A job cannot make progress. Unprocessed records remain in the source stream."
               description: "Run 'sluice delivery describe' or 'sluice query describe' to see the reason."

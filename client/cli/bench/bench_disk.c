@@ -363,9 +363,10 @@ const struct cli_command cli_bench_disk = {
     "",
     0,
     0,
-    "Measure this machine's majority-commit performance. No node is required. The command prints "
-    "one JSON line each for 1 x 4 KiB, 8 x 64 KiB and 4 x 1 MiB in flight. With --rate, it "
-    "measures 4 KiB commits at that rate, with latency measured from each commit's scheduled time.",
+    "Measure how fast this machine's disk can commit replicated writes. No node is required. The "
+    "command prints one JSON line each for 1 x 4 KiB, 8 x 64 KiB and 4 x 1 MiB in flight. With "
+    "--rate, it measures 4 KiB commits at that rate, with latency measured from each commit's "
+    "scheduled time.",
     {{"nodes", "N", "number of replicas (default 3)"},
      {"dir", "DIR", "directory for the files (default: the current directory)"},
      {"duration", "DURATION", "length of each measurement (default 3s)"},

@@ -143,10 +143,10 @@ const struct cli_command cli_bench_publish = {
     "",
     0,
     0,
-    "Compare the thread-safe publisher with puts on an event loop. The two take turns writing the "
-    "same records. publish_to_put is the ratio of their throughputs, and accepted_records_per_s is "
-    "the rate at which the publisher accepted records; both are medians over the rounds. The last "
-    "line of output is JSON.",
+    "Compare the thread-safe publisher with puts on an event loop. The two methods take turns "
+    "writing the same records. publish_to_put is the ratio of their throughputs, and "
+    "accepted_records_per_s is the rate at which the publisher accepted records; both are medians "
+    "over the rounds. The last line of output is JSON.",
     {BENCH_OPTIONS_COMMON("1000000", "100000"),
      {"rounds", "N", "number of rounds (default 5)"},
      {"aggregate", "SIZE", "aggregate records up to this size (default 0: no aggregation)"},

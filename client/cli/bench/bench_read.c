@@ -112,11 +112,11 @@ const struct cli_command cli_bench_read = {
     0,
     0,
     "Measure read throughput. The command first writes any missing records, and then reads from "
-    "the oldest record. The percentiles describe the time between two batches from a shard. The "
-    "last line of output is JSON.",
+    "the oldest record. The percentiles describe the time between consecutive batches from a "
+    "shard. The last line of output is JSON.",
     {BENCH_OPTIONS_COMMON("200000", "4096"),
      BENCH_OPTIONS_CONSUMERS,
      {"rate", "N",
       "records per second to write during the read (default 0: none). ack_p50_ms and ack_p99_ms "
-      "are their acknowledgement latencies"}},
+      "are the acknowledgement latencies of these writes"}},
     read_bench};

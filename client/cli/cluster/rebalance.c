@@ -144,8 +144,8 @@ const struct cli_command cli_cluster_rebalance = {
     "",
     0,
     0,
-    "Move replicas and leaders to less loaded nodes. The cluster rebalances automatically; this "
-    "command starts immediately, even if the rebalance setting is false. At most two replicas move "
-    "at a time, and none move while a node is draining or down.",
+    "Move replicas and leaders to less loaded nodes. The cluster normally rebalances "
+    "automatically. This command starts rebalancing immediately, even if the rebalance setting is "
+    "false. At most two replicas move at a time, and none move while a node is draining or down.",
     {{"dry-run", NULL, "show the planned moves and their reasons without making them"}},
     run_rebalance};

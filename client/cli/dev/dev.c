@@ -243,7 +243,7 @@ const struct cli_command cli_dev_command = {
     0,
     "Run a local cluster for development. The command starts one node, its web console and a "
     "worker on 127.0.0.1, without TLS or authentication, and stops them when you press Ctrl-C. "
-    "Data is kept between runs. It ignores --endpoint and all SLUICE_ variables except "
+    "Data is kept between runs. The command ignores --endpoint and all SLUICE_ variables except "
     "SLUICE_DUCKDB.",
     {{"demo", NULL, "add an hour of sample traffic, a query, a delivery and an application"},
      {"dir", "DIR", "directory for data, logs and delivered files (default: ./sluice-dev)"},

@@ -230,7 +230,7 @@ const struct cli_command cli_dead_letter_list = {
     "STREAM",
     1,
     1,
-    "List the failed records in a dead-letter stream. Each is shown with its error.",
+    "List the failed records in a dead-letter stream. Each record is shown with its error.",
     {JOB_OPTION, SINCE_OPTION, {"limit", "N", "stop after N records (default 1000)"}},
     run_list};
 const struct cli_command cli_dead_letter_show = {
@@ -248,7 +248,7 @@ const struct cli_command cli_dead_letter_replay = {
     "STREAM [RECORD]",
     1,
     2,
-    "Replay failed records into a stream. They keep their original keys and bytes. The dead "
+    "Replay failed records into a stream. The records keep their original keys and data. The dead "
     "letters are not removed, so a second replay writes them again.",
     {{"to", "DEST",
       "destination stream, or delivery:NAME for a delivery that accepts direct puts (required)"},

@@ -203,7 +203,7 @@ const struct cli_command cli_delivery_skip = {
     "NAME [RECORD]",
     1,
     2,
-    "Skip one record without writing it. The default is the rejected record on which the delivery "
-    "is stuck. The record is counted and logged, and remains in the stream.",
+    "Skip one record without writing it. By default, the command skips the rejected record that "
+    "is blocking the delivery. The record is counted and logged, and remains in the stream.",
     {{"force", NULL, "allow skipping a direct put, which discards it permanently"}},
     run_skip};

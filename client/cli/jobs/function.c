@@ -301,7 +301,7 @@ const struct cli_command cli_function_pause = {
     "NAME",
     1,
     1,
-    "Pause a function. It accepts no invocations, and its mappings wait.",
+    "Pause a function. While paused, the function accepts no invocations, and its mappings wait.",
     {{.name = NULL}},
     run_pause};
 const struct cli_command cli_function_resume = {

@@ -179,7 +179,7 @@ const struct cli_command cli_mapping_skip = {
     "NAME [RECORD]",
     1,
     2,
-    "Skip one record without invoking the function. The default is the record on which the "
-    "function fails. The record is counted and logged, and remains in the stream.",
+    "Skip one record without invoking the function. By default, the command skips the record that "
+    "causes the function to fail. The record is counted and logged, and remains in the stream.",
     {{.name = NULL}},
     run_skip};

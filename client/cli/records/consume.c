@@ -170,7 +170,8 @@ const struct cli_command cli_consume_command = {
      {"parallel", "N", "run COMMAND for up to N shards at a time (default 16)"},
      {"batch", "N", "maximum records per batch (default: up to 10000, fewer if COMMAND is slow)"},
      {"gather", "DURATION",
-      "time to wait between two batches from a shard (default 1s with COMMAND, otherwise 0)"},
+      "time to wait between consecutive batches from a shard (default 1s with COMMAND, otherwise "
+      "0)"},
      {"shards", "N", "lease at most N shards (default 1000)"},
      {"push", NULL,
       "receive records by push, through a registered consumer that is created if necessary"},

@@ -561,7 +561,8 @@ const struct cli_command cli_put_command = {
       "treat each line as a partition key, and write a delete record (empty data) for it"},
      {"timeout", "DURATION", "stop retrying a line after this time (default 2m; 0: never)"},
      {"rest", "FILE",
-      "save the unacknowledged lines and the unread input to this file. To resume, put that file"},
+      "save the unacknowledged lines and the unread input to this file. To resume, use that file "
+      "as the input"},
      {"crlf", NULL, "lines end with CR LF; remove both characters"},
-     {"raw", NULL, "do not convert the input: keep a byte order mark and UTF-16 unchanged"}},
+     {"raw", NULL, "do not convert the input from UTF-16 or remove its byte order mark"}},
     put};

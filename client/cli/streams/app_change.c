@@ -118,8 +118,8 @@ const struct cli_command cli_app_streams = {
     2,
     2,
     "Change the streams that an application reads. Its consumer instances can keep running. "
-    "Remaining streams keep their checkpoints, and new streams start at the application's original "
-    "start position.",
+    "Streams that stay in the list keep their checkpoints, and new streams start at the "
+    "application's original start position.",
     {{.name = NULL}},
     run_streams};
 

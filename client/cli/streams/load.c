@@ -328,7 +328,7 @@ const struct cli_command cli_stream_explain = {
     "NAME",
     1,
     1,
-    "Explain a stream's capacity and scaling decisions. The output shows the capacity and its "
-    "basis, recent splits and merges, and what the cluster plans to do next.",
+    "Explain a stream's capacity and scaling decisions. The output shows the capacity and how it "
+    "was calculated, recent splits and merges, and what the cluster plans to do next.",
     {{.name = NULL}},
     run_explain};

@@ -209,8 +209,8 @@ const struct cli_command cli_stream_policy = {
     "NAME",
     1,
     1,
-    "Print, set or delete a stream's resource policy. It allows or denies access in addition to "
-    "user policies.",
+    "Print, set or delete a stream's resource policy. This policy allows or denies access in "
+    "addition to user policies.",
     {{"set", "FILE", "set the policy from this JSON file; use - for standard input"},
      {"delete", NULL, "delete the policy"},
      {"consumer", "NAME", "apply to this registered consumer instead of the stream"}},

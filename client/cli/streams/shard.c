@@ -170,8 +170,9 @@ const struct cli_command cli_shard_merge = {
     "STREAM A B",
     3,
     3,
-    "Merge two adjacent shards. The key range of B must begin where that of A ends. Producers and "
-    "consumers keep running. The command waits until the new shard accepts records.",
+    "Merge two adjacent shards. The key range of shard B must begin where the range of shard A "
+    "ends. Producers and consumers keep running. The command waits until the new shard accepts "
+    "records.",
     {{"no-wait", NULL, "do not wait for the operation to finish"}},
     merge};
 

@@ -100,7 +100,7 @@ const struct cli_command cli_stream_columns = {
     1,
     2,
     "Show or declare a stream's SQL columns. COLUMNS is a list such as 'id BIGINT, price DOUBLE'. "
-    "If none are declared, SQL infers them from the newest records.",
+    "If no columns are declared, they are inferred from the newest records.",
     {{"infer", NULL, "declare the columns inferred from the newest records"},
      {"clear", NULL, "remove the declaration"}},
     run_columns};

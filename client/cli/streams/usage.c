@@ -333,8 +333,8 @@ const struct cli_command cli_usage_command = {
     "[STREAM]",
     0,
     1,
-    "Show the usage of streams and registered consumers. Usage is reported in the units that AWS "
-    "bills. The last minute may not be available yet. Use -o csv or -o json to get all values.",
+    "Show the usage of streams and registered consumers. Usage is reported in AWS billing units. "
+    "The last minute may not be available yet. Use -o csv or -o json to get all values.",
     {{"since", "TIME",
       "first hour to include (default: the start of the month, UTC): " MOMENT_FORMS},
      {"until", "TIME", "end of the period (default: now)"},
