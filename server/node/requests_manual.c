@@ -63,7 +63,7 @@ static const struct {
     {FRAME_BACKUP, "Back up the controller's state"},
     {FRAME_RESTORE, "Restore keys, users, connections and jobs from a backup"},
     {FRAME_INVOKE, "Invoke a function"},
-    {FRAME_STATEMENT, "Run an SQL statement"},
+    {FRAME_STATEMENT, "Run a SQL statement"},
 };
 
 static const char *purpose_of(uint8_t kind)
