@@ -166,7 +166,7 @@ void job_visit_options(const Sluice__JobInfo *job, job_option_visitor *visit, vo
 #define JOB_OPTION_DEAD_LETTER(noun) \
     { \
         "dead-letter", "STREAM", \
-            "dead-letter stream that receives complete failed records, or none", \
+            "stream that receives a full copy of each failed record, or none", \
             noun ".dead_letter", .type = &job_type_string_or_none, .refers_to = "stream", \
                                  .json_key = "dead_letter" \
     }

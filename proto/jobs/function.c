@@ -51,7 +51,7 @@ static const struct job_option options[] = {
      "function.code", .type = &job_type_external, .refers_to = "file"},
     {"folder", "DIR", "directory with the code", "function.code", .type = &job_type_external,
      .refers_to = "directory"},
-    {"http", "CONNECTION", "call this connection of kind http instead of running code",
+    {"http", "CONNECTION", "call the endpoint of this http connection instead of running code",
      "function.connection", .type = &job_type_string, .refers_to = "connection",
      .json_key = "http"},
     {"runtime", "NAME", "runtime of the code, for example", "function.runtime",

@@ -60,7 +60,7 @@ static const struct job_option options[] = {
     {"engine", "N", "version of the SQL engine (moving a query to engine 2 discards its state)",
      "query.engine", .type = &query_type_engine, .min = 1, .max = QUERY_ENGINE_2,
      .title = "the engine", .default_number = 1,
-     .default_text = "2 for new statements, once all nodes support it", .json_key = "engine"},
+     .default_text = "2 for new or changed SQL, once all nodes support it", .json_key = "engine"},
     {"table", "NAME=SOURCE",
      "a table to join: a file, NAME(COLUMNS)=s3://BUCKET/KEY or "
      "NAME(COLUMNS)=postgres:SELECT...; may be repeated",
