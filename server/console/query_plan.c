@@ -1,5 +1,8 @@
 /* The call `query_plan`: {"query": Query}. A worker validates a continuous query whose inputs have
- * their columns. The response is the output of `sluice-query plan`. Nothing is stored. */
+ * their columns. The response is the output of `sluice-query plan`. Nothing is stored.
+ *
+ * The worker needs no identity for this: the planner gets only the request, and has no access to
+ * streams, connections or files (tests/stores/plan_files.sh). */
 #include <stdlib.h>
 
 #include "proto/base.h"

@@ -99,8 +99,10 @@ int command_plan(bool locked)
         return 2;
     }
     struct duckdb *d = duckdb_start(MEMORY, 1, err);
-    if (d != NULL && locked &&
-        (!lockdown_enter(err) || !duckdb_run(d, "SET temp_directory = ''", err) ||
+    /* Planning evaluates constant expressions, which could read files even without a table
+     * function. Like statements, it therefore has no access to them outside the sandbox either. */
+    if (d != NULL &&
+        ((locked && !lockdown_enter(err)) || !duckdb_run(d, "SET temp_directory = ''", err) ||
          !duckdb_run(d, "SET enable_external_access = false", err))) {
         fprintf(stderr, "%s\n", err);
         return 2;
