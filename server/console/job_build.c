@@ -8,6 +8,8 @@
  *   "options"   {"every": ["90s"], ...}. A flag has the value "", an option that names a file has
  *               the file's contents, and a time is in milliseconds since 1970. An empty list
  *               restores the option's default */
+#include "server/console/job_build.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,7 +33,7 @@ struct job_build {
     json_t *options;
     uint64_t now_ms;
     bool creating;
-    char err[ERR_MAX];
+    char *err; /* ERR_MAX bytes */
 };
 
 /* ---- the source of option values ---- */
@@ -259,37 +261,47 @@ static const struct job_descriptor *find_descriptor(const char *noun)
     return NULL;
 }
 
-void job_build_request(struct console_call *k)
+json_t *job_build_settings(json_t *request, uint64_t now_ms, char err[ERR_MAX])
 {
     static const struct console_member members[] = {{"kind", CONSOLE_TEXT, 0, 0},
                                                     {"update", CONSOLE_BOOL, 0, 0},
                                                     {"base", CONSOLE_ANY, 0, 0},
                                                     {"options", CONSOLE_ANY, 0, 0}};
-    if (!console_check_input(k, members, ARRAY_LEN(members))) {
-        return;
+    if (!console_check_object(request, members, ARRAY_LEN(members), err)) {
+        return NULL;
     }
-    struct job_build b = {.options = json_object_get(k->input, "options"),
-                          .now_ms = env_wall_ms(k->console->lane->env),
-                          .creating = !json_is_true(json_object_get(k->input, "update"))};
-    json_t *base = json_object_get(k->input, "base");
-    const struct job_descriptor *d = find_descriptor(console_text(k, "kind"));
+    struct job_build b = {.options = json_object_get(request, "options"),
+                          .now_ms = now_ms,
+                          .creating = !json_is_true(json_object_get(request, "update")),
+                          .err = err};
+    json_t *base = json_object_get(request, "base");
+    const char *kind = json_string_value(json_object_get(request, "kind"));
+    const struct job_descriptor *d = kind != NULL ? find_descriptor(kind) : NULL;
     void *settings = NULL;
     bool ok = check_option_values(&b);
     if (ok && d != NULL) {
         /* job_list adds the name, the account and the state to what is stored */
         settings = read_base(&b, base, &sluice__job_info__descriptor, 2 * d->size_max);
         ok = settings != NULL && build_job(&b, d, settings);
-    } else if (ok && strcmp(console_text(k, "kind"), "connection") == 0) {
+    } else if (ok && kind != NULL && strcmp(kind, "connection") == 0) {
         settings = read_base(&b, base, &sluice__connection__descriptor, CONNECTION_BYTES);
         ok = settings != NULL && build_connection(&b, settings);
     } else if (ok) {
-        ok = err_fail(b.err, "'kind' must be delivery, function, mapping, query or connection");
+        ok = err_fail(err, "'kind' must be delivery, function, mapping, query or connection");
     }
-    if (ok) {
-        console_reply(
-            k, json_pack("{s:o}", d != NULL ? "job" : "connection", message_to_json(settings)));
-    } else {
-        console_fail(k, SLUICE_E_INVALID, b.err, NULL);
-    }
+    json_t *response =
+        ok ? json_pack("{s:o}", d != NULL ? "job" : "connection", message_to_json(settings)) : NULL;
     protobuf_c_message_free_unpacked(settings, NULL);
+    return response;
+}
+
+void job_build_request(struct console_call *k)
+{
+    char err[ERR_MAX];
+    json_t *response = job_build_settings(k->input, env_wall_ms(k->console->lane->env), err);
+    if (response != NULL) {
+        console_reply(k, response);
+    } else {
+        console_fail(k, SLUICE_E_INVALID, err, NULL);
+    }
 }
