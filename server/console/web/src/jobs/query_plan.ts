@@ -35,7 +35,7 @@ const textError = (message: string): FieldError => new FieldError("statements", 
 
 const noColumns = (stream: string): string =>
   `Stream ${stream} has no records from which to infer its columns. Put a record into it, or ` +
-  `declare the columns with: sluice stream columns ${stream} 'id BIGINT, ...'`;
+  "declare the columns on the stream's Settings tab.";
 
 function isRead(plan: Plan, input: number): boolean {
   return plan.statements

@@ -1,32 +1,12 @@
 // Edits the reference tables that a continuous query joins.
 import { h } from "../dom";
 import { toHex } from "./checksum";
+import { formatColumn, parseColumns } from "./column_text";
 import { fieldGrid } from "./editor";
 import { labeled, textInput } from "./fields";
-import type { Column, QueryTable } from "./model";
-import { quoteName } from "./query_sources";
+import type { QueryTable } from "./model";
 
 const FILE_BYTES_MAX = 64 << 10;
-
-const formatColumn = (c: Column): string =>
-  `${/^\w+$/.test(c.name) ? c.name : quoteName(c.name)} ${c.type}` +
-  (c.path ? ` '${c.path.replaceAll("'", "''")}'` : "");
-
-/** Parses a list such as: id BIGINT, "unit price" DECIMAL(18,2), city VARCHAR '$.address.city' */
-function parseColumns(table: string, text: string): Column[] {
-  const namePart = /\s*(?:"((?:[^"]|"")+)"|([^\s,'"]+))\s+/;
-  const typeAndPath = /((?:[^,'()]|\([^()]*\))+)(?:'((?:[^']|'')*)'\s*)?(,|$)/;
-  const pattern = new RegExp(namePart.source + typeAndPath.source, "y");
-  const columns: Column[] = [];
-  for (;;) {
-    const [, quoted, plain, type, path = "", comma] = pattern.exec(text) ?? [];
-    if (type === undefined)
-      throw new Error(`Table ${table}: enter its columns in the form id BIGINT, name VARCHAR.`);
-    const name = plain ?? quoted!.replaceAll('""', '"');
-    columns.push({ name, type: type.trim(), path: path.replaceAll("''", "'") });
-    if (comma === "") return columns;
-  }
-}
 
 const formatOf = (fileName: string, startsWithBrace = false): string =>
   startsWithBrace || /\.(ndjson|jsonl?(\.gz)?)$/i.test(fileName) ? "QUERY_JSON" : "QUERY_CSV";
@@ -98,7 +78,7 @@ function tableRow(stored: QueryTable | undefined, onRemove: () => void) {
       return {
         ...source,
         name: name.value,
-        columns: parseColumns(name.value, columns.value),
+        columns: parseColumns(`Table ${name.value}`, columns.value),
         connection: connection.value,
       };
     },

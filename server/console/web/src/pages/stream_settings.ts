@@ -1,4 +1,4 @@
-// A stream's Settings tab: its configuration, tags and registered consumers.
+// A stream's Settings tab: its configuration, SQL columns, tags and registered consumers.
 import { type ApiError, call } from "../api";
 import { fill, h, update } from "../dom";
 import { bytes, plural, time } from "../format";
@@ -7,6 +7,7 @@ import { may } from "../may";
 import type { Where } from "../pages";
 import { card, form, table } from "../parts";
 import type { StreamInfo } from "../types";
+import { columnsCard } from "./stream_columns";
 
 interface Consumer {
   name: string;
@@ -20,6 +21,7 @@ export function settings(
   onError: (e: ApiError | null) => void,
 ): Page {
   const facts = h("div.cards");
+  const columns = h("div.cards");
   const forms = h("div.cards");
   const change = (request: string, message: object): Promise<boolean> =>
     call(request, message).then(
@@ -101,6 +103,7 @@ export function settings(
     );
   };
   draw().catch(onError);
+  columnsCard(where.session, name).then((element) => fill(columns, element), onError);
 
   const close = poll(
     4000,
@@ -171,5 +174,5 @@ export function settings(
     },
     onError,
   );
-  return { element: h("div", {}, facts, forms), close };
+  return { element: h("div", {}, facts, columns, forms), close };
 }

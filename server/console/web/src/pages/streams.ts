@@ -81,7 +81,7 @@ function createForm(): HTMLElement {
     type: "number",
     min: 1,
     max: 10000,
-    value: 4,
+    value: 1,
     required: true,
   });
   const errorView = h("p.trouble", { role: "alert" });
