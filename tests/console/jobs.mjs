@@ -1,49 +1,16 @@
 // Drives the console's forms against the cluster and the PostgreSQL server of jobs.sh. The checks
 // build on each other.
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { isDeepStrictEqual } from "node:util";
-import {
-  accessible,
-  check,
-  clean,
-  env,
-  finish,
-  go,
-  must,
-  nodes,
-  open,
-  see,
-  signIn,
-} from "./browser.mjs";
+import { accessible, clean, env, finish, go, must, nodes, open, see, signIn } from "./browser.mjs";
+import { eventually, formControls, run, same, sluice } from "./forms.mjs";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
-const WAIT_MS = 60000;
 const work = env.CONSOLE_WORK;
 
-const same = (actual, expected) =>
-  must(
-    isDeepStrictEqual(actual, expected),
-    `got ${JSON.stringify(actual)}, expected ${JSON.stringify(expected)}`,
-  );
-const run = (program, args, input) =>
-  execFileSync(program, args, { input, encoding: "utf8", stdio: "pipe", maxBuffer: 1 << 26 });
-/** Runs the command line. `words` are separated by spaces, and `more` are passed as they are. */
-const sluice = (words, ...more) => run(env.CONSOLE_SLUICE, [...words.split(" "), ...more]);
 const psql = (sql) => run("psql", ["-Atqc", sql, `postgres://postgres@${env.STORE_POSTGRES}`]);
 const rows = () => psql("SELECT status, path FROM errors ORDER BY 1, 2").split("\n").slice(0, -1);
-
-/** Repeats an assertion until it holds. */
-async function eventually(assertion) {
-  for (const until = Date.now() + WAIT_MS; ; await new Promise((r) => setTimeout(r, 300))) {
-    try {
-      return await assertion();
-    } catch (e) {
-      if (Date.now() > until) throw e;
-    }
-  }
-}
 
 async function signedIn(node, key, secret) {
   const p = await open(nodes[node], { reducedMotion: "reduce" });
@@ -52,6 +19,8 @@ async function signedIn(node, key, secret) {
   return p;
 }
 const page = await signedIn(0, env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY);
+const { control, click, confirm, field, heading, expand, problem, enter, usable, step } =
+  formControls(page);
 
 const api = (name, message) =>
   page.evaluate(
@@ -70,41 +39,6 @@ async function sameAsTwin(noun, name) {
   const settings = ({ stream, tags, [noun]: own }) => ({ stream, tags, ...own, code: undefined });
   same(settings(await job(noun, name)), settings(await job(noun, `${name}-cli`)));
 }
-
-const control = (name, p = page) =>
-  p.getByRole("button", { name, exact: true }).or(p.getByRole("link", { name, exact: true }));
-const click = (name) => control(name, page.locator("main")).click();
-const confirm = (name) => control(name, page.getByRole("dialog")).click();
-const field = (name) => page.locator(`[name="${name}"]`);
-const heading = (name) => page.getByRole("heading", { name, exact: true }).waitFor();
-const expand = (text) => page.locator("summary", { hasText: text }).click();
-const problem = (text) => page.locator(".problem", { hasText: text }).waitFor();
-async function enter(values) {
-  for (const [name, value] of Object.entries(values)) {
-    if (typeof value === "boolean") await field(name).setChecked(value);
-    else if (await field(name).evaluate((e) => e.tagName === "SELECT"))
-      await field(name).selectOption(value);
-    else await field(name).fill(value);
-  }
-}
-/** Checks the page in light and dark mode, and at the width of a phone. */
-async function usable() {
-  await accessible(page);
-  await page.emulateMedia({ colorScheme: "dark" });
-  await accessible(page, true);
-  await page.emulateMedia({ colorScheme: "light" });
-  await page.setViewportSize({ width: 360, height: 740 });
-  const excess = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
-  await page.setViewportSize({ width: 1280, height: 860 });
-  must(excess <= 0, `the page is ${excess} pixels wider than a phone`);
-}
-/** A check that also fails if the page has thrown an error or has rendered a user's markup. */
-const step = (what, f) =>
-  check(what, async () => {
-    await f();
-    same(await page.locator("main img").count(), 0);
-    clean(page);
-  });
 
 async function createStream(name) {
   await go(page, "#/streams");
