@@ -25,7 +25,8 @@ install(TARGETS sluice-worker RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPON
 # The launcher of functions and SQL. It is kept small because it runs as root.
 #   libseccomp  restricts the system calls of a function
 file(GLOB LAUNCHER_SOURCES CONFIGURE_DEPENDS functions/launcher/*.c)
-add_executable(sluice-function ${LAUNCHER_SOURCES} launch_request.c settings.c sql_program.c)
+add_executable(sluice-function ${LAUNCHER_SOURCES} launch_request.c settings.c sql_program.c
+    ../common/program_path.c)
 target_link_libraries(sluice-function PRIVATE sluice_proto PkgConfig::SECCOMP)
 add_dependencies(sluice-worker sluice-function)
 install(TARGETS sluice-function RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT sluice-worker)

@@ -186,22 +186,3 @@ int process_end(struct process *p, int signal, unsigned ms)
     p->pid = 0;
     return status;
 }
-
-bool process_find(const char *name, char path[PROCESS_PATH_MAX])
-{
-    ssize_t n = readlink("/proc/self/exe", path, PROCESS_PATH_MAX - 1);
-    path[n > 0 ? n : 0] = '\0';
-    char *slash = strrchr(path, '/');
-    size_t at = slash != NULL ? (size_t)(slash + 1 - path) : 0;
-    snprintf(path + at, PROCESS_PATH_MAX - at, "%s", name);
-    const char *directories = getenv("PATH");
-    while (access(path, X_OK) != 0) {
-        if (directories == NULL || *directories == '\0') {
-            return false;
-        }
-        size_t len = strcspn(directories, ":");
-        snprintf(path, PROCESS_PATH_MAX, "%.*s/%s", (int)len, directories, name);
-        directories += len + (directories[len] == ':');
-    }
-    return true;
-}

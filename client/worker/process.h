@@ -19,7 +19,7 @@ enum process_stream {
 };
 
 struct process_options {
-    const char *program;   /* path of the executable; see process_find() */
+    const char *program;   /* path of the executable; see program_path_find() */
     char *const *argv;     /* program name and arguments, terminated by NULL */
     char *const *env;      /* environment as "NAME=value" strings, terminated by NULL */
     const char *directory; /* working directory; NULL: the parent's */
@@ -45,10 +45,5 @@ int process_start(struct process *p, const struct process_options *o);
 /* Closes the pipes, sends `signal` (0: none) and waits up to `ms` for the child to exit. Then kills
  * its whole process group. Returns the status from waitpid(). Call it once, from any thread. */
 int process_end(struct process *p, int signal, unsigned ms);
-
-/* process_find() searches for a program in this executable's directory and then in PATH. It returns
- * false if there is none. */
-enum { PROCESS_PATH_MAX = 4096 };
-bool process_find(const char *name, char path[PROCESS_PATH_MAX]);
 
 #endif

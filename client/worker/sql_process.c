@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/common/program_path.h"
 #include "client/worker/launcher.h"
 #include "client/worker/process.h"
 #include "proto/base.h"
@@ -61,8 +62,8 @@ static int child_prepare(void *user)
 static bool child_spawn(struct sql_process *p, const struct sql_process_options *o,
                         char err[LAUNCH_ERR_MAX])
 {
-    char found[PROCESS_PATH_MAX], duckdb[PATH_MAX + 16], ca[PATH_MAX + 16];
-    if (o->program == NULL && !process_find("sluice-query", found)) {
+    char found[PATH_MAX], duckdb[PATH_MAX + 16], ca[PATH_MAX + 16];
+    if (o->program == NULL && !program_path_find("sluice-query", found)) {
         snprintf(err, LAUNCH_ERR_MAX, "install the package of that name");
         return false;
     }

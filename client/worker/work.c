@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/program_path.h"
 #include "client/worker/process.h"
 #include "client/worker/work_impl.h"
 #include "proto/base.h"
@@ -376,8 +377,9 @@ static void request_node_list(struct worker_work *w)
     m.no_calls = true; /* this request only fetches the list of nodes */
     w->discovered_ms = worker_now_ms();
     /* checked each time, since the package may be installed or removed */
-    char program[PROCESS_PATH_MAX];
-    w->queries = w->worker->settings->statements_max > 0 && process_find("sluice-query", program);
+    char program[PATH_MAX];
+    w->queries =
+        w->worker->settings->statements_max > 0 && program_path_find("sluice-query", program);
     sluice_call(w->seed, FRAME_WORK_TAKE, &m.base,
                 &(struct sluice_call_options){.timeout_ms = DISCOVERY_MS - RETRY_MS}, on_node_list,
                 w);

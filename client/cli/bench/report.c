@@ -13,6 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/common/program_path.h"
+
 enum { ARGS_MAX = 40, LINE_MAX_BYTES = 1 << 20, STREAM_WAIT_MS = 60000, NAME_MAX_LEN = 64 };
 
 extern char **environ;
@@ -61,7 +63,7 @@ static FILE *start(char *const *argv, pid_t *pid)
     posix_spawn_file_actions_t actions;
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-    int code = posix_spawn(pid, "/proc/self/exe", &actions, NULL, argv, environ);
+    int code = posix_spawn(pid, PROGRAM_SELF, &actions, NULL, argv, environ);
     posix_spawn_file_actions_destroy(&actions);
     close(ends[1]);
     FILE *f = code == 0 ? fdopen(ends[0], "r") : NULL;

@@ -1,10 +1,12 @@
 /* dev.c: `sluice dev` runs a node and a worker for development until it is interrupted. */
+#include <errno.h>
 #include <unistd.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/dev/children.h"
 #include "client/cli/dev/demo.h"
 #include "client/cli/dev/host.h"
+#include "client/common/program_path.h"
 
 enum { READY_POLL_MS = 25, READY_NOTICE_MS = 10000, IDLE_MS = 60000 };
 enum dev_port { PORT_NATIVE, PORT_KINESIS, PORT_CONSOLE, PORTS };
@@ -57,10 +59,10 @@ static bool check_ports(const struct dev_cluster *d)
     return true;
 }
 
-static bool find_program(const struct dev_cluster *d, const char *name, const char *package,
-                         char path[PATH_MAX], char err[ERR_MAX])
+static bool find_program(const char *name, const char *package, char path[PATH_MAX],
+                         char err[ERR_MAX])
 {
-    return dev_program_find(d->self, name, path) ||
+    return program_path_find(name, path) ||
            err_fail(err,
                     "%s is not in PATH or next to this program. Install the package %s, or run "
                     "deploy/build in the source tree",
@@ -72,7 +74,7 @@ static bool find_program(const struct dev_cluster *d, const char *name, const ch
 static bool check_sql(struct dev_cluster *d, char err[ERR_MAX])
 {
     char program[PATH_MAX];
-    if (!find_program(d, "sluice-query", "sluice-query", program, err)) {
+    if (!find_program("sluice-query", "sluice-query", program, err)) {
         return false;
     }
     const char *locked[] = {program, "plan", "locked", NULL}, *open[] = {program, "plan", NULL};
@@ -88,7 +90,7 @@ static bool check_sql(struct dev_cluster *d, char err[ERR_MAX])
 static bool check_jobs(struct dev_cluster *d)
 {
     char err[ERR_MAX];
-    d->has_worker = find_program(d, "sluice-worker", "sluice-worker", d->worker, err);
+    d->has_worker = find_program("sluice-worker", "sluice-worker", d->worker, err);
     if (d->has_worker && check_sql(d, err)) {
         return true;
     }
@@ -106,10 +108,11 @@ static bool check_jobs(struct dev_cluster *d)
 static bool check_host(struct dev_cluster *d, const char *directory)
 {
     char err[ERR_MAX];
-    if (!dev_program_self(d->self)) {
+    if (!program_path_self(d->self)) {
+        cli_error("cannot resolve " PROGRAM_SELF ": %s. Is /proc mounted?", strerror(errno));
         return false;
     }
-    if (!find_program(d, "sluiced", "sluice", d->node, err)) {
+    if (!find_program("sluiced", "sluice", d->node, err)) {
         cli_error("cannot start the node: %s", err);
         return false;
     }

@@ -87,40 +87,6 @@ bool dev_directory_open(struct dev_directory *d, const char *path)
            subdirectory_create(d->runtimes, root, "runtimes");
 }
 
-/* ---- programs ---- */
-
-bool dev_program_self(char path[PATH_MAX])
-{
-    if (realpath("/proc/self/exe", path) == NULL) {
-        cli_error("cannot resolve /proc/self/exe: %s. Is /proc mounted?", strerror(errno));
-        return false;
-    }
-    return true;
-}
-
-static bool program_is_in(const char *directory, size_t len, const char *name, char path[PATH_MAX])
-{
-    struct stat status;
-    return len > 0 && snprintf(path, PATH_MAX, "%.*s/%s", (int)len, directory, name) < PATH_MAX &&
-           stat(path, &status) == 0 && S_ISREG(status.st_mode) && access(path, X_OK) == 0;
-}
-
-bool dev_program_find(const char *self, const char *name, char path[PATH_MAX])
-{
-    const char *slash = strrchr(self, '/');
-    if (slash != NULL && program_is_in(self, (size_t)(slash - self), name, path)) {
-        return true;
-    }
-    for (const char *list = getenv("PATH"); list != NULL && *list != '\0';) {
-        size_t len = strcspn(list, ":");
-        if (program_is_in(list, len, name, path)) {
-            return true;
-        }
-        list += len + (list[len] == ':');
-    }
-    return false;
-}
-
 /* ---- ports ---- */
 
 static struct sockaddr_in loopback_address(uint16_t port)

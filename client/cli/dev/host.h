@@ -1,4 +1,4 @@
-/* host.h: what `sluice dev` needs from the machine: programs, a directory, ports and a clean
+/* host.h: what `sluice dev` needs from the machine: a directory, ports and a clean
  * environment. A function that returns false has printed an error, unless stated otherwise. */
 #ifndef SLUICE_CLI_DEV_HOST_H
 #define SLUICE_CLI_DEV_HOST_H
@@ -23,11 +23,6 @@ struct dev_directory {
 bool dev_directory_open(struct dev_directory *d, const char *path);
 /* Checks, without creating anything, that no other `sluice dev` has locked the directory. */
 bool dev_directory_check_unused(const char *path);
-
-/* Gets the path of the running program. */
-bool dev_program_self(char path[PATH_MAX]);
-/* Searches the directory of `self`, and then PATH. Returns false silently if it is not found. */
-bool dev_program_find(const char *self, const char *name, char path[PATH_MAX]);
 
 /* Checks that a loopback port can be used. `option` is the option that selects another port. */
 bool dev_port_check(uint16_t port, const char *option);

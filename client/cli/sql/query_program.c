@@ -8,22 +8,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/common/program_path.h"
+
 extern char **environ;
 
 enum { REPLY_MAX = 16 << 20 };
-
-/* Looks for sluice-query in this program's directory, which takes precedence over PATH. Returns
- * false if it is not there. */
-static bool find_sibling_program(char path[4096 + 16])
-{
-    ssize_t n = readlink("/proc/self/exe", path, 4096);
-    path[n > 0 ? n : 0] = '\0';
-    char *slash = strrchr(path, '/');
-    if (slash != NULL) {
-        snprintf(slash + 1, 16, "sluice-query");
-    }
-    return slash != NULL && access(path, X_OK) == 0;
-}
 
 static int report_exec_error(int code)
 {
@@ -33,11 +22,10 @@ static int report_exec_error(int code)
 
 int query_program_exec(const char *const *arguments)
 {
-    char path[4096 + 16];
-    if (find_sibling_program(path)) {
+    char path[PATH_MAX];
+    if (program_path_find("sluice-query", path)) {
         execv(path, (char *const *)(uintptr_t)arguments);
     }
-    execvp("sluice-query", (char *const *)(uintptr_t)arguments);
     return report_exec_error(errno);
 }
 
@@ -60,16 +48,16 @@ static bool write_all(int fd, const uint8_t *data, size_t n)
  * files, so neither side blocks. Returns 0 or an errno value. */
 static int spawn_and_wait(const char *const *arguments, int in, int out, int *status)
 {
-    char path[4096 + 16];
+    char path[PATH_MAX];
     char *const *words = (char *const *)(uintptr_t)arguments;
     posix_spawn_file_actions_t files;
     pid_t pid;
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, in, STDIN_FILENO);
     posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
-    int code = find_sibling_program(path)
+    int code = program_path_find("sluice-query", path)
                    ? posix_spawn(&pid, path, &files, NULL, words, environ)
-                   : posix_spawnp(&pid, "sluice-query", &files, NULL, words, environ);
+                   : ENOENT;
     posix_spawn_file_actions_destroy(&files);
     while (code == 0 && waitpid(pid, status, 0) < 0) {
         code = errno == EINTR ? 0 : errno;

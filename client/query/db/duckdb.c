@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/common/program_path.h"
 #include "client/query/db/duckdb_api.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
@@ -18,15 +19,8 @@
 /* Loads the library from a path relative to this program's directory. Returns NULL on failure. */
 static void *open_relative_library(const char *relative)
 {
-    char program[4096], path[4200];
-    ssize_t n = readlink("/proc/self/exe", program, sizeof program - 1);
-    program[n > 0 ? n : 0] = '\0';
-    char *slash = strrchr(program, '/');
-    if (slash == NULL) {
-        return NULL;
-    }
-    snprintf(path, sizeof path, "%.*s/%s", (int)(slash - program), program, relative);
-    return dlopen(path, RTLD_NOW | RTLD_LOCAL);
+    char path[PATH_MAX];
+    return program_path_relative(relative, path) ? dlopen(path, RTLD_NOW | RTLD_LOCAL) : NULL;
 }
 
 /* Loads libduckdb.so once. Tries $SLUICE_DUCKDB, the program's own installation or build directory,

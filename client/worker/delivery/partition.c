@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "client/common/program_path.h"
 #include "client/worker/process.h"
 #include "proto/base.h"
 #include "proto/util/err.h"
@@ -33,7 +34,7 @@ struct partition_evaluator *partition_open(const char *const *queries, size_t n,
                                            const char *program)
 {
     struct partition_evaluator *p = xcalloc(1, sizeof *p);
-    p->program = xstrdup(program != NULL ? program : "/proc/self/exe");
+    p->program = xstrdup(program != NULL ? program : PROGRAM_SELF);
     p->queries = xcalloc(n, sizeof *p->queries);
     for (p->n = 0; p->n < n; p->n++) {
         p->queries[p->n] = xstrdup(queries[p->n]);

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "client/common/program_path.h"
 #include "client/worker/functions/launcher/launcher_impl.h"
 #include "client/worker/launcher.h"
 #include "proto/base.h"
@@ -42,7 +43,7 @@ static bool add_number(struct strbuf *t, const char *name, uint64_t value)
 
 static bool write_request(struct strbuf *t, const struct sandbox_options *o)
 {
-    char program[PROCESS_PATH_MAX];
+    char program[PATH_MAX];
     snprintf(program, sizeof program, "%s/bootstrap",
              o->own ? sandbox_code(o) : sandbox_runtime(o));
     bool fits = add_number(t, "open", o->open) && add_field(t, "code", o->code) &&
@@ -59,8 +60,8 @@ static bool write_request(struct strbuf *t, const struct sandbox_options *o)
 
 static int start_child(struct sandbox *s, char err[ERR_MAX])
 {
-    char path[PROCESS_PATH_MAX];
-    if (!process_find("sluice-function", path)) {
+    char path[PATH_MAX];
+    if (!program_path_find("sluice-function", path)) {
         return err_code(-1, err, "cannot find the program sluice-function");
     }
     char *const argv[] = {(char *)"sluice-function", (char *)"--child", NULL};

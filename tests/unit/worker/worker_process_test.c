@@ -16,6 +16,7 @@
 
 #include <cmocka.h>
 
+#include "client/common/program_path.h"
 #include "client/worker/process.h"
 #include "proto/base.h"
 
@@ -91,10 +92,10 @@ static void test_start_errors_are_reported(void **state)
     assert_int_equal(process_start(&p, &o), -ENOENT);
     assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); /* no child process remains */
     assert_int_equal(errno, ECHILD);
-    char path[PROCESS_PATH_MAX];
-    assert_true(process_find("sh", path));
+    char path[PATH_MAX];
+    assert_true(program_path_find("sh", path));
     assert_int_equal(access(path, X_OK), 0);
-    assert_false(process_find("there-is-none", path));
+    assert_false(program_path_find("there-is-none", path));
 }
 
 static int limit_files(void *user)

@@ -12,6 +12,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "client/common/program_path.h"
 #include "client/worker/functions/launcher/launcher_impl.h"
 #include "proto/base.h"
 
@@ -21,16 +22,6 @@ static int sql_fail(const char *what, int code)
 {
     dprintf(CHILD_FD_ERROR, "the launcher cannot %s: %s", what, strerror(code));
     return 1;
-}
-
-/* Finds sluice-query in the launcher's own directory. PATH is not searched. */
-static void sql_locate(char path[PATH_MAX])
-{
-    static const char name[] = "/sluice-query";
-    ssize_t n = readlink("/proc/self/exe", path, PATH_MAX - sizeof name);
-    path[n > 0 ? n : 0] = '\0';
-    char *slash = strrchr(path, '/');
-    memcpy(slash != NULL ? slash : path, name, sizeof name);
 }
 
 int sql_exec(const struct launch_request *r, uid_t user, bool with_ca)
@@ -50,7 +41,9 @@ int sql_exec(const struct launch_request *r, uid_t user, bool with_ca)
     } else {
         close(CHILD_FD_CA);
     }
-    sql_locate(path);
+    if (!program_path_relative("sluice-query", path)) { /* PATH is not trusted */
+        return sql_fail("locate sluice-query", errno);
+    }
     fcntl(CHILD_FD_ERROR, F_SETFD, FD_CLOEXEC);
     signal(SIGPIPE, SIG_DFL);
     const pid_t launcher = getppid();

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/common/program_path.h"
 #include "client/worker/functions/launcher/launcher_impl.h"
 #include "proto/base.h"
 
@@ -63,8 +64,7 @@ char **view_bwrap_argv(const struct sandbox_mounts *m, uid_t uid)
 {
     struct bwrap_args *w = xcalloc(1, sizeof *w);
     char self[PATH_MAX], passwd[16], user[16];
-    ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
-    self[n > 0 ? n : 0] = '\0';
+    program_path_self(self); /* on failure, bwrap rejects the empty path */
     snprintf(passwd, sizeof passwd, "%d", CHILD_FD_PASSWD);
     snprintf(user, sizeof user, "%u", uid);
     add_args(w, "/usr/bin/bwrap", "--die-with-parent", "--new-session");
