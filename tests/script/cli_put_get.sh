@@ -63,7 +63,7 @@ same "have keys and no data" '["a",""] ["[\"b\",\"1\"]",""]' \
 status "distribution auto is for streams on demand" 2 "$sluice" stream create even --distribution auto
 status "there it is" 0 "$sluice" stream create even --on-demand --distribution auto
 "$sluice" stream describe even >"$work/out"
-told "it is shown" "on demand, distribution auto"
+told "it is shown" "on-demand, distribution auto"
 seq 1 100000 >"$work/many"
 status "one key" 0 "$sluice" put even --key k "$work/many"
 same "all lines are there once" "$(sort "$work/many" | md5sum)" "$("$sluice" get even | sort | md5sum)"

@@ -14,9 +14,9 @@ stream_settings() { echo "$(field stream "$1" mode), $(field stream "$1" retenti
 
 # ---- streams ----
 quiet stream create new --mode on-demand --retention 2d --record-max 2MiB
-same "current spellings" "on demand, 48 h, 2048 KiB" "$(stream_settings new)"
+same "current spellings" "on-demand, 48 h, 2048 KiB" "$(stream_settings new)"
 quiet stream create old --on-demand --retention-hours=48 --record-max 2m
-same "former spellings" "on demand, 48 h, 2048 KiB" "$(stream_settings old)"
+same "former spellings" "on-demand, 48 h, 2048 KiB" "$(stream_settings old)"
 quiet stream update old --retention-hours 72
 quiet stream update new --retention 72h
 same "both updates" "72 h 72 h" "$(field stream old retention) $(field stream new retention)"

@@ -88,7 +88,7 @@ static void tell_limits(struct putting *p, uint64_t now)
         const char *name = p->cli->words[0];
         p->told_limits = true;
         note(p,
-             "stream '%s' is throttling writes at 1 MB/s or 1,000 records/s per shard. To check "
+             "stream '%s' is throttling writes at 1 MiB/s or 1,000 records/s per shard. To check "
              "for a hot key, run 'sluice shard heat %s'. To remove the limits, run 'sluice stream "
              "update %s --limits off'",
              name, name, name);

@@ -62,7 +62,7 @@ static int print_stream(struct cli *c, const Sluice__StreamInfo *s)
            "%s%s\nshards      %zu (%u open%s)\nreplicas    %u\nretention   %u h\nlimits      %s\n"
            "records     %s%llu%s\nrecord max  %u KiB\nconsumers   %u\n",
            s->name, status_text((int)s->status), id, created,
-           s->on_demand ? "on demand" : "provisioned", s->spread ? ", distribution auto" : "",
+           s->on_demand ? "on-demand" : "provisioned", s->spread ? ", distribution auto" : "",
            s->n_shards > 0 ? s->n_shards : s->shard_count, open,
            leaderless > 0 ? ", some without a leader" : "", s->replicas, s->retention_hours,
            s->limits_off ? "off" : "kinesis", known ? "" : "at least ", (unsigned long long)records,
