@@ -117,7 +117,7 @@
       "same on all nodes.") \
     X(NUMBER, replicas, "replicas", 3, 1, 7, STREAMS, \
       "Number of replicas per shard (the replication factor). A cluster with fewer nodes keeps " \
-      "one replica on each node.") \
+      "one replica on each node. A stream has at most 5 replicas, so 6 and 7 are treated as 5.") \
     X(NUMBER, controller_nodes, "controller-nodes", 3, 1, 5, NODE, \
       "Number of voting members in the controller group: 1, 3 or 5.") \
     X(SIZE, segment_first, "segment-first", 4194304, 65536, 1073741824, NODE, \
