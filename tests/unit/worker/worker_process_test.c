@@ -96,6 +96,7 @@ static void test_start_errors_are_reported(void **state)
     assert_true(program_path_find("sh", path));
     assert_int_equal(access(path, X_OK), 0);
     assert_false(program_path_find("there-is-none", path));
+    assert_false(program_path_find(".", path)); /* a directory is not a program */
 }
 
 static int limit_files(void *user)
