@@ -1,5 +1,5 @@
-/* Handles standard input and output that another program left non-blocking. O_NONBLOCK is shared
- * with that program, so it is left set and poll() is used to wait. */
+/* Handles standard input and output that another program left closed or non-blocking. O_NONBLOCK is
+ * shared with that program, so it is left set and poll() is used to wait. */
 #include "client/cli/cli.h"
 
 #include <errno.h>
@@ -60,6 +60,11 @@ void cli_standard_streams(void)
         {&stdin, STDIN_FILENO, "r"}, {&stdout, STDOUT_FILENO, "w"}, {&stderr, STDERR_FILENO, "w"}};
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
         int flags = fcntl(all[i].fd, F_GETFL);
+        if (flags < 0) {
+            /* Otherwise the next file that is opened would become this stream. The access mode is
+             * the opposite one, so that using the stream still fails. */
+            open("/dev/null", all[i].fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+        }
         if (flags < 0 || (flags & O_NONBLOCK) == 0) {
             continue;
         }

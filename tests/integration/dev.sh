@@ -47,6 +47,11 @@ check "two equal ports" exits 2 "${command[@]}" --port 4571
 check "an empty directory name" exits 2 "$sluice" dev --dir ''
 check "a file as the directory" \
     fails_with 'Not a directory' "$sluice" dev --dir "$sluice" "${ports[@]}"
+if [ "$(id -u)" -eq 0 ]; then
+    install -d -m 755 "$shared/sudo" "$shared/sudo/node-data"
+    check "a directory left by another user" fails_with 'node-data: it belongs to another user' \
+        "${command[@]}" --dir "$shared/sudo" "${ports[@]}"
+fi
 
 # ---- jobs ----
 
@@ -112,6 +117,14 @@ for child in sluiced:node sluice-worker:worker; do
         "sluice: the ${child#*:} was killed by signal 9 (Killed); see $dir/logs/${child#*:}.log" ]
     check "and stops the other child" children_have_exited
 done
+
+rm "$dir/logs/node.log"
+"${command[@]}" "${ports[@]}" >&- 2>&- &
+dev=$!
+started_pids+=("$dev")
+check "the node logs although the output is closed" \
+    until_ok 5 grep -qs 'is ready' "$dir/logs/node.log"
+check "and it stops normally" dev_stop TERM
 
 echo damaged >"$dir/node-data/identity"
 check "a node that cannot start" exits 1 "${command[@]}" "${ports[@]}"

@@ -29,13 +29,19 @@ static bool directory_create(const char *path)
 
 static bool report_directory_error(const char *path)
 {
-    if (errno == EWOULDBLOCK) {
+    const int code = errno;
+    struct stat status;
+    if (code == EWOULDBLOCK) {
         cli_error("another 'sluice dev' is using %s: stop it, or choose another directory with "
                   "--dir",
                   path);
+    } else if (code == EACCES && stat(path, &status) == 0 && status.st_uid != geteuid()) {
+        cli_error("cannot use the directory %s: it belongs to another user (ID %u). Change its "
+                  "owner, or choose another directory with --dir",
+                  path, status.st_uid);
     } else {
         cli_error("cannot use the directory %s: %s. Choose another one with --dir", path,
-                  strerror(errno));
+                  strerror(code));
     }
     return false;
 }
@@ -65,7 +71,8 @@ bool dev_directory_check_unused(const char *path)
 static bool subdirectory_create(char path[DEV_PATH_MAX], const char *root, const char *name)
 {
     snprintf(path, DEV_PATH_MAX, "%.*s/%.12s", DEV_ROOT_MAX, root, name);
-    return directory_create(path) || report_directory_error(path);
+    return (directory_create(path) && access(path, W_OK | X_OK) == 0) ||
+           report_directory_error(path);
 }
 
 bool dev_directory_open(struct dev_directory *d, const char *path)
