@@ -62,6 +62,11 @@ static void trouble(void *user, const char *address, const char *why)
     }
     if (stats.connects == stats.connections_lost) {
         fprintf(stderr, "sluice: %s: %s; retrying\n", address, why);
+        if ((c->endpoints == NULL || c->endpoints[0] == '\0') && strstr(why, "refused") != NULL) {
+            fputs("  Start a local cluster with 'sluice dev', or select a cluster with --endpoint "
+                  "or SLUICE_ENDPOINTS.\n",
+                  stderr);
+        }
     }
 }
 
@@ -74,6 +79,23 @@ static void print_rewind(void *user, const char *message)
 bool cli_open_loop(struct cli *c)
 {
     return c->env != NULL || env_uv_open(&c->env) == 0 || (cli_error("cannot open an event loop"), false);
+}
+
+/* Returns the end of the error message for an invalid endpoint list, which may be empty. */
+static const char *endpoint_list_advice(const char *list)
+{
+    if (list == NULL) {
+        return "";
+    }
+    if (strstr(list, "://") != NULL) {
+        return "\n  Use the address of the native API, such as 127.0.0.1:4570, not a URL.";
+    }
+    if (strpbrk(list, " \t\r\n") != NULL) {
+        return "\n  Remove the whitespace.";
+    }
+    return strstr(list, "::") != NULL && strchr(list, '[') == NULL
+               ? "\n  Put an IPv6 address in brackets, as in [::1]:4570."
+               : "";
 }
 
 bool cli_open(struct cli *c)
@@ -89,7 +111,8 @@ bool cli_open(struct cli *c)
     sluice_client_environment(&o);
     int code = sluice_client_open(c->env, &o, &c->client);
     if (code == SLUICE_E_INVALID) {
-        cli_error("invalid endpoint list '%s': expected HOST:PORT,...", c->endpoints);
+        cli_error("invalid endpoint list '%s': expected HOST:PORT,...%s", c->endpoints,
+                  endpoint_list_advice(c->endpoints));
     }
     return code == 0;
 }

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "client/cli/jobs/job_options.h"
 
@@ -233,6 +234,15 @@ static int no_command(const struct cli *c, char **words, int n)
     return cli_usage(c, "unknown command '%s'%s", wanted, perhaps(&near, text));
 }
 
+/* The shell does not expand the tilde in --dir=~/data, which would create a directory named "~". */
+static bool is_unexpanded_home(const struct cli_option *o, const char *value)
+{
+    bool is_path = o->arg != NULL && (strcmp(o->arg, "FILE") == 0 || strcmp(o->arg, "DIR") == 0 ||
+                                      strcmp(o->arg, "PATH") == 0);
+    return is_path && value[0] == '~' && (value[1] == '/' || value[1] == '\0') &&
+           access("~", F_OK) != 0;
+}
+
 static int take_option(struct cli *c, char **argv, int argc, int *i)
 {
     const char *name = argv[*i] + 2;
@@ -253,6 +263,10 @@ static int take_option(struct cli *c, char **argv, int argc, int *i)
     }
     const char *flag_value = implied != NULL ? implied : "";
     c->values[at] = flag ? flag_value : name[len] == '=' ? name + len + 1 : argv[++*i];
+    if (is_unexpanded_home(&c->command->options[at], c->values[at])) {
+        return cli_usage(c, "--%.*s: the shell did not expand '~' in '%s'; write $HOME instead",
+                         (int)len, name, c->values[at]);
+    }
     if (c->n_given == CLI_GIVEN_MAX) {
         return cli_usage(c, "too many options (the limit is %d)", CLI_GIVEN_MAX);
     }
@@ -290,6 +304,25 @@ static const char *variable(const char *name, const char *or_name)
     return text != NULL && text[0] != '\0' ? text : or_name != NULL ? variable(or_name, NULL) : NULL;
 }
 
+/* A closed pipe is not reported: it is normal with a reader such as `head`. */
+static int report_output_error(void)
+{
+    return errno == EPIPE ? CLI_FAILED : cli_error("cannot write the output: %s", strerror(errno));
+}
+
+/* Flushes help or version text. Returns the exit status; a reader may stop early. */
+static int finish_help(int status)
+{
+    bool written = (fflush(stdout) == 0 && !ferror(stdout)) || errno == EPIPE;
+    return written || status != CLI_DONE ? status : report_output_error();
+}
+
+static int print_version(void)
+{
+    puts("sluice " SLUICE_VERSION);
+    return finish_help(CLI_DONE);
+}
+
 int main(int argc, char **argv)
 {
     struct cli c = {.endpoints = getenv("SLUICE_ENDPOINTS"), .access_key = variable("AWS_ACCESS_KEY_ID", NULL), .secret_key = variable("AWS_SECRET_ACCESS_KEY", NULL), .connection_secret = variable(CLI_SECRET_VARIABLE, NULL),
@@ -322,10 +355,9 @@ int main(int argc, char **argv)
         } else if (!only_words && strcmp(argv[i], "--all") == 0 &&
                    (n_words == 0 ? wants_help : n_words == 1 && strcmp(words[0], "help") == 0)) {
             cli_help_all(stdout);
-            return CLI_DONE;
+            return finish_help(CLI_DONE);
         } else if (!only_words && strcmp(argv[i], "--version") == 0) {
-            puts("sluice " SLUICE_VERSION);
-            return CLI_DONE;
+            return print_version();
         } else if (!only_words && argv[i][0] == '-' && argv[i][1] != '\0') {
             if (c.command == NULL) {
                 return cli_usage(&c, "unknown option '%s'", argv[i]);
@@ -348,14 +380,17 @@ int main(int argc, char **argv)
         }
     }
     if (n_words > 0 && strcmp(words[0], "help") == 0) {
-        return help(words + 1, n_words - 1);
+        return finish_help(help(words + 1, n_words - 1));
+    }
+    if (n_words == 1 && strcmp(words[0], "version") == 0) {
+        return print_version();
     }
     if (wants_help || n_words == 0) {
         if (!wants_help) {
             cli_help_overview(stderr);
             return CLI_USAGE;
         }
-        return help(words, n_words);
+        return finish_help(help(words, n_words));
     }
     if (c.command == NULL) {
         bool group = n_words == 1 && cli_help_group(words[0], stderr);
@@ -377,7 +412,7 @@ int main(int argc, char **argv)
     int status = c.command->run(&c);
     cli_close(&c);
     if (fflush(stdout) != 0 && status == CLI_DONE) {
-        return cli_error("cannot write the output: %s", strerror(errno));
+        return report_output_error();
     }
     return status;
 }

@@ -5,7 +5,7 @@
 #include "proto/jobs/option.h"
 
 struct quantity_kind {
-    const char *noun;
+    const char *noun, *units;
     bool (*parse)(const char *text, uint64_t bare_factor, uint64_t *out);
     const char *(*format)(uint64_t n, char text[UNITS_TEXT_MAX]);
 };
@@ -19,9 +19,11 @@ static bool read_quantity(const struct cli *c, const char *name, const struct qu
     if (text == NULL) {
         return true;
     }
-    if (!kind->parse(text, unit, &n) || n < min * unit || n > max * unit) {
-        cli_usage(c, "--%s: expected %s from %s to %s, not '%s'", name, kind->noun,
-                  kind->format(min * unit, low), kind->format(max * unit, high), text);
+    bool parsed = kind->parse(text, unit, &n);
+    if (!parsed || n < min * unit || n > max * unit) {
+        cli_usage(c, "--%s: expected %s from %s to %s, not '%s'%s%s", name, kind->noun,
+                  kind->format(min * unit, low), kind->format(max * unit, high), text,
+                  parsed ? "" : ". Write a whole number followed by ", parsed ? "" : kind->units);
         return false;
     }
     if (n % unit != 0) {
@@ -33,9 +35,10 @@ static bool read_quantity(const struct cli *c, const char *name, const struct qu
     return true;
 }
 
-static const struct quantity_kind size_kind = {"a size", units_parse_size, units_format_size};
-static const struct quantity_kind duration_kind = {"a duration", units_parse_duration,
-                                                   units_format_duration};
+static const struct quantity_kind size_kind = {"a size", "B, KiB, MiB or GiB", units_parse_size,
+                                               units_format_size};
+static const struct quantity_kind duration_kind = {"a duration", "ms, s, m, h, d or w",
+                                                   units_parse_duration, units_format_duration};
 
 bool cli_size(const struct cli *c, const char *name, uint64_t otherwise, uint64_t min, uint64_t max,
               uint64_t *out)

@@ -1,10 +1,12 @@
 /* job_state.c: displays the status of jobs, and their logs. */
 #include "client/cli/jobs/job.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/records/records.h"
 #include "proto/job.h"
 #include "proto/job_items.h"
 #include "proto/utf8.h"
@@ -241,8 +243,10 @@ int cli_job_logs(struct cli *c, Sluice__JobKind kind)
     all.skip = total > wanted ? total - wanted : 0;
     while (status == CLI_DONE) {
         status = each_item(c, kind, c->words[0], JOB_LINE_PREFIX, &after, print_line, &all);
-        fflush(stdout);
-        if (!cli_flag(c, "follow")) {
+        if (fflush(stdout) != 0 && errno != EPIPE && status == CLI_DONE) {
+            status = cli_error("cannot write the output: %s", strerror(errno));
+        }
+        if (!cli_flag(c, "follow") || ferror(stdout) || records_out_gone()) {
             break;
         }
         cli_sleep(c, POLL_MS);

@@ -1,0 +1,69 @@
+#!/bin/bash
+# Tests the command's response to common mistakes, and to output that is closed or full.
+# Usage: cli_mistakes.sh [BUILD_DIRECTORY]
+root=$(cd "$(dirname "$0")/../.." && pwd)
+[ $# = 0 ] || export SLUICE_BUILD=$1
+. "$root/tests/script/node.bash"
+sluice=$(realpath "$sluice")
+node_start
+cd "$work" || exit 1
+
+rejected() { # STATUS MESSAGE ARGUMENT...
+    status "sluice ${*:3}" "$1" "$sluice" "${@:3}"
+    told "sluice ${*:3}" "$2"
+}
+
+# ---- arguments ----
+same "version as a command" "$("$sluice" --version)" "$("$sluice" version)"
+rejected 2 "not '2MB'. Write a whole number followed by B, KiB" stream create s --record-max 2MB
+rejected 2 "not '1.5d'. Write a whole number followed by ms, s" stream create s --retention 1.5d
+rejected 2 "not '5m'$" stream create s --retention 5m
+rejected 1 "not a URL" --endpoint "http://$SLUICE_ENDPOINTS" stream list
+rejected 1 "Remove the whitespace" --endpoint "$SLUICE_ENDPOINTS, $SLUICE_ENDPOINTS" stream list
+rejected 1 "in brackets" --endpoint ::1 stream list
+
+# The invalid port ensures that no cluster starts.
+rejected 2 "did not expand '~' in '~/data'" dev --dir=~/data --port 0
+rejected 2 "did not expand '~'" stream policy s --set=~/policy.json
+mkdir ./~ # an existing directory of that name is accepted
+rejected 2 "--port: expected a number" dev --dir=~/data --port 0
+
+# The default port is certain to be unused only in a new network namespace.
+if unshare --net true 2>/dev/null; then
+    unshare --net bash -c 'ip link set lo up && exec "$@"' - \
+        env -u SLUICE_ENDPOINTS "$sluice" stream list 2>advice &
+    for _ in $(seq 100); do
+        grep -qs "sluice dev" advice && break
+        sleep 0.1
+    done
+    kill $! 2>/dev/null
+    wait $!
+    same "no cluster is running" 1 "$(grep -c "Start a local cluster with 'sluice dev'" advice)"
+fi
+
+# ---- output ----
+to_full_disk() { "$sluice" "$@" >/dev/full; }
+to_closed_pipe() {
+    python3 -c 'import os, sys
+reader, writer = os.pipe()
+os.close(reader)
+os.dup2(writer, 1)
+os.execvp("timeout", ["timeout", "20", *sys.argv[1:]])' "$sluice" "$@"
+}
+for arguments in --version --help 'help --all' 'help manual' 'put --help'; do
+    read -ra words <<<"$arguments"
+    to_full_disk "${words[@]}" 2>message
+    same "$arguments on a full disk" \
+        "1 sluice: cannot write the output: No space left on device" "$? $(cat message)"
+    to_closed_pipe "${words[@]}" 2>message
+    same "$arguments on a closed pipe" "0 " "$? $(cat message)"
+done
+to_closed_pipe stream list 2>message
+same "a command on a closed pipe fails silently" "1 " "$? $(cat message)"
+
+status "a stream" 0 "$sluice" stream create s
+status "a connection" 0 "$sluice" connection create disk --kind files --address out
+status "a delivery" 0 "$sluice" delivery create d --from s --to files:s/ --connection disk
+to_closed_pipe delivery logs d --follow 2>message
+same "following a log ends with its reader" "0 " "$? $(cat message)"
+checked cli_mistakes
