@@ -558,7 +558,8 @@ const struct cli_command cli_cert_revoke = {
     "DIR FILE",
     2,
     2,
-    "Revoke a certificate and any that it replaced. The command updates the revocation list in "
+    "Revoke a certificate and any certificates it replaced. "
+    "The command updates the revocation list in "
     "DIR/ca.pem or DIR/clients-ca.pem. Copy that file to every node.",
     {{.name = NULL}},
     revoke};

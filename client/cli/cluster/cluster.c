@@ -222,7 +222,7 @@ static int node_remove(struct cli *c)
 }
 
 const struct cli_command cli_node_add = {
-    "node", "add", "NODE HOST:PORT", 2, 2, "Add a node to the cluster. The new node can then join.", {{"zone", "NAME", "failure zone of the node"}}, node_add};
+    "node", "add", "NODE HOST:PORT", 2, 2, "Add a node to the cluster. This allows the new node to join.", {{"zone", "NAME", "failure zone of the node"}}, node_add};
 const struct cli_command cli_node_drain = {
     "node", "drain", "NODE", 1, 1, "Move all replicas off a node.", {{.name = NULL}}, node_drain};
 const struct cli_command cli_node_undrain = {

@@ -491,5 +491,5 @@ const struct cli_command cli_stream_encrypt = {
     2,
     "Encrypt a stream's new records with a KMS key. KEY is a key ID, ARN or alias. Existing "
     "records are not re-encrypted.",
-    {{"stop", NULL, "return to the cluster's default key"}},
+    {{"stop", NULL, "use the cluster's default key again"}},
     encrypt};
