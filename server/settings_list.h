@@ -34,8 +34,8 @@
     X(BOOL, join, "join", 0, 0, 1, FIRST, \
       "Join the running cluster listed in the cluster setting instead of forming a new one.") \
     X(NUMBER, lanes, "lanes", 0, 0, 64, NODE, \
-      "Number of event-loop threads. With 0, the node starts one per available CPU, but an " \
-      "existing data directory does not gain any lanes.") \
+      "Number of event-loop threads. With 0, the node starts one per available CPU, but no more " \
+      "than an existing data directory already has.") \
     X(TEXT, accept_loss, "accept-loss", "", 0, 0, NODE, \
       "Start the node even though acknowledged records are missing, and accept their loss. The " \
       "log shows the value to use: \"LANE:POSITION\". Separate multiple values with commas.") \
@@ -106,11 +106,12 @@
     X(BOOL, core_dumps, "core-dumps", 0, 0, 1, NODE, \
       "Allow a core dump when the process crashes. Core files contain records and keys.") \
     X(TEXT, limits, "limits", "kinesis", 0, 0, BOTH, \
-      "Whether to enforce the per-shard throughput limits (kinesis) or not (off). The shard-... " \
-      "settings and push-bytes-per-s define the limits.") \
+      "Whether to enforce the per-shard throughput limits (kinesis) or not (off). The limits " \
+      "are defined by push-bytes-per-s and the settings whose names start with \"shard-\".") \
     X(NUMBER, time_scale, "time-scale", 1, 1, 100000, NODE, \
-      "For testing: speeds up retention, load and usage history, and scaling cooldowns by this " \
-      "factor. Rate limits are not affected. Must be the same on all nodes.") \
+      "For testing: makes time pass faster by this factor for retention, load and usage " \
+      "history, and scaling cooldowns. Rate limits are not affected. Must be the same on all " \
+      "nodes.") \
     X(TEXT, scaling_border, "scaling-border", "load", 0, 0, NODE, \
       "For testing: where to split a shard of an on-demand stream. The value load divides the " \
       "shard's load evenly, and middle uses the midpoint of its hash key range. Must be the " \

@@ -53,7 +53,8 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
     X(scrub_damaged, "scrub_damaged_total", "counter", "Damaged entries found by the scrubber.")
 #define GROUPS_METRICS(X) \
     X(groups, "replicas", "gauge", "Replicas on this node.") \
-    X(leaders, "shards_led", "gauge", "Shards that this node leads. The controller counts as one.") \
+    X(leaders, "shards_led", "gauge", \
+      "Shards that this node leads. The controller counts as one shard.") \
     X(elections, "elections_total", "counter", "Elections in which this node was a candidate.") \
     X(term_changes, "term_changes_total", "counter", "Term changes in the node's Raft groups.") \
     X(snapshots, "snapshots_total", "counter", "Raft snapshots taken.") \

@@ -41,7 +41,7 @@ static const struct metric_advice {
      "Data is damaged, and no live node has an intact copy.", "Start the nodes that are down.",
      "SluiceDamageUnrepaired", "sluice_damage_unrepaired > 0", "30m", "critical"},
     {"replicas_closed_by_damage", "above 0",
-     "Every live copy of a shard is damaged, so the shard is closed.",
+     "Every live copy of a shard is damaged, so the shard is unavailable.",
      "Start a node that has an intact copy.", NULL, NULL, NULL, NULL},
     {"damage_repaired_total", "increasing repeatedly", "The node's disk is failing.",
      "Replace the disk.", NULL, NULL, NULL, NULL},
