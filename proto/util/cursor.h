@@ -82,7 +82,12 @@ static inline void out_u8(struct out_buffer *o, uint8_t v) { *(uint8_t *)out_roo
 static inline void out_u16(struct out_buffer *o, uint16_t v) { put_u16(out_room(o, 2), v); }
 static inline void out_u32(struct out_buffer *o, uint32_t v) { put_u32(out_room(o, 4), v); }
 static inline void out_u64(struct out_buffer *o, uint64_t v) { put_u64(out_room(o, 8), v); }
-static inline void out_bytes(struct out_buffer *o, const void *p, size_t n) { memcpy(out_room(o, n), p, n); }
+static inline void out_bytes(struct out_buffer *o, const void *p, size_t n)
+{
+    if (n > 0) {
+        memcpy(out_room(o, n), p, n);
+    }
+}
 static inline void out_text(struct out_buffer *o, const char *s)
 {
     size_t n = strlen(s);
