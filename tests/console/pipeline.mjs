@@ -206,7 +206,8 @@ await check("a cycle is drawn, and only real targets of a query count", async ()
 await check("the views fit a phone", async () => {
   await page.setViewportSize({ width: 375, height: 700 });
   for (const [route, text] of [
-    ["#/pipeline", "records flowing"],
+    ["#/pipeline?view=graph", "records flowing"],
+    ["#/pipeline", "Throughput"], // a phone gets the table
     ["#/pipeline?view=table", MARKUP],
     ["#/streams", "status-per-5s"],
     ["#/streams/web-logs", "alerting"],

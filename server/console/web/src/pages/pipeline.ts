@@ -100,11 +100,13 @@ export function pipeline(where: Where): Page {
     checked: where.query.has("problems"),
     onchange: onControl,
   });
+  const isPhone = matchMedia("(max-width: 760px)").matches; // as in style.css
+  const initialView = where.query.get("view") ?? (isPhone ? "table" : "graph");
   const view = h(
     "select",
     { name: "view", onchange: onControl },
     h("option", { value: "graph" }, "Graph"),
-    h("option", { value: "table", selected: where.query.get("view") === "table" }, "Table"),
+    h("option", { value: "table", selected: initialView === "table" }, "Table"),
   );
 
   const select = (graph: Graph): { shown: Set<Vertex>; matching: number } => {
