@@ -165,11 +165,6 @@ await step("every destination has a form with its options", async () => {
   await enter({ connection: "warehouse", every: "10s", "dead-letter": "failed" });
   await expand("Settings for PostgreSQL");
   await enter({ upsert: "path" });
-  if (env.CONSOLE_SCREENSHOT) {
-    await field("upsert").blur();
-    await page.setViewportSize({ width: 1280, height: 1020 });
-    await page.screenshot({ path: env.CONSOLE_SCREENSHOT });
-  }
   await expand("Advanced settings");
   await usable();
 });

@@ -1,7 +1,6 @@
 #!/bin/bash
 # Builds and operates a pipeline through the console alone, in a browser, on three nodes. The
 # command line serves only to compare the results, and to act as another user or a consumer.
-#   tests/console/jobs.sh --screenshot   also updates deploy/manual/console-jobs.png
 network=own
 . "$(dirname "${BASH_SOURCE[0]}")/../stores/stores.bash"
 
@@ -11,8 +10,6 @@ node=$(echo "$modules"/node_modules/node-linux-*/bin/node)
 [ -x "$node" ] || node=node
 SLUICE_DUCKDB=$("$repo/client/query/library" "$repo/build-duckdb")
 export SLUICE_DUCKDB
-screenshot=
-[ "${1:-}" != --screenshot ] || screenshot=$repo/deploy/manual/console-jobs.png
 
 must "three nodes and a worker start" cluster_up "$work/cluster" --nodes 3 --workers 1
 must "PostgreSQL starts" postgres_start
@@ -34,5 +31,4 @@ must "a user who may also manage some deliveries" add_user operator "$reads" \
     '{"Action": "firehose:*", "Resource": "arn:aws:firehose:*:*:deliverystream/to-*"}'
 
 check "the forms in a browser" env CONSOLE_MODULES="$modules" CONSOLE_CHROMIUM="$chromium" \
-    CONSOLE_SLUICE="$sluice" CONSOLE_WORK="$work" CONSOLE_SCREENSHOT="$screenshot" \
-    "$node" "$repo/tests/console/jobs.mjs"
+    CONSOLE_SLUICE="$sluice" CONSOLE_WORK="$work" "$node" "$repo/tests/console/jobs.mjs"

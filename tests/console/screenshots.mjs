@@ -1,6 +1,7 @@
 // Takes the manual's screenshots, and stores them in the directory that the argument names.
 import { execFileSync } from "node:child_process";
 import { env, finish, go, nodes, open, see, signIn } from "./browser.mjs";
+import { formControls } from "./forms.mjs";
 
 const page = await open(nodes[0], { deviceScaleFactor: 1.5, reducedMotion: "reduce" });
 await signIn(page, env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY);
@@ -30,7 +31,7 @@ for (const [verb, ...shards] of [
 sluice(["put", "web-logs"], '{"ts": "2020-01-01T00:00:00Z", "status": 200}\n'.repeat(3));
 await page.waitForTimeout(95000);
 
-await capture("pipeline", "#/pipeline", "records flowing", 560);
+await capture("pipeline", "#/pipeline", "records flowing", 640);
 await capture("charts", "#/deliveries/archive", "Lag in time", 700);
 await capture("stream", "#/streams/web-logs", "alerting", 960);
 await capture("records", "#/streams/web-logs?tab=records", "newest first", 700, () =>
@@ -39,4 +40,12 @@ await capture("records", "#/streams/web-logs?tab=records", "newest first", 700, 
 await capture("cluster", "#/", "Record errors", 1100, () =>
   page.selectOption("[name=span]", "0.25"),
 );
+await capture("jobs", "#/deliveries?create", "Source stream", 1020, async () => {
+  const { enter, expand, field } = formControls(page);
+  await enter({ name: "to-warehouse", from: "errors", destination: "postgres", to: "errors" });
+  await enter({ connection: "warehouse", every: "10s", "dead-letter": "failed" });
+  await expand("Settings for PostgreSQL");
+  await enter({ upsert: "path" });
+  await field("upsert").blur();
+});
 await finish();
