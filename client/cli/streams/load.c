@@ -232,7 +232,7 @@ static void print_capacity(const Sluice__StreamLoadReply *r)
     }
     uint64_t bytes = r->wanted_shards * r->shard_bytes_per_s;
     printf("Its capacity is %.4g MiB/s or %llu records/s: ", (double)bytes / 1048576,
-           (unsigned long long)(r->wanted_shards * r->shard_records_per_s));
+           (unsigned long long)r->wanted_shards * r->shard_records_per_s);
     if (bytes - min_u64(bytes, r->shard_bytes_per_s) < (uint64_t)r->warm_mibps << 20) {
         printf("the configured warm throughput.\n");
     } else if (r->wanted_shards > ON_DEMAND_SHARDS_MIN) {
