@@ -65,7 +65,7 @@ static const struct {
     {FRAME_STORE_CHANGE, "Set, pause, resume or take over the object store, or exclude a stream"},
     {FRAME_STORE_DESCRIBE, "Get the object store's configuration, state and bytes per stream"},
     {FRAME_INVOKE, "Invoke a function"},
-    {FRAME_STATEMENT, "Run an SQL statement"},
+    {FRAME_STATEMENT, "Run a SQL statement"},
 };
 
 static const char *purpose_of(uint8_t kind)

@@ -45,7 +45,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: a, kind: delivery, name: archive}
             exp_annotations:
-              summary: "A job cannot deliver its records. They remain in the source stream."
+              summary: "A job cannot make progress. Unprocessed records remain in the source stream."
               description: "Run 'sluice delivery describe' or 'sluice query describe' to see the reason."
 
   # Node 1's uploads keep failing, and its shards fall behind. Node 2 has a single failure.

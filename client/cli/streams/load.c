@@ -232,7 +232,7 @@ static void print_capacity(const Sluice__StreamLoadReply *r)
     }
     uint64_t bytes = r->wanted_shards * r->shard_bytes_per_s;
     printf("Its capacity is %.4g MiB/s or %llu records/s: ", (double)bytes / 1048576,
-           (unsigned long long)(r->wanted_shards * r->shard_records_per_s));
+           (unsigned long long)r->wanted_shards * r->shard_records_per_s);
     if (bytes - min_u64(bytes, r->shard_bytes_per_s) < (uint64_t)r->warm_mibps << 20) {
         printf("the configured warm throughput.\n");
     } else if (r->wanted_shards > ON_DEMAND_SHARDS_MIN) {
@@ -328,7 +328,7 @@ const struct cli_command cli_stream_explain = {
     "NAME",
     1,
     1,
-    "Explain a stream's capacity and scaling decisions. The output shows the capacity and its "
-    "basis, recent splits and merges, and what the cluster plans to do next.",
+    "Explain a stream's capacity and scaling decisions. The output shows the capacity and how it "
+    "was calculated, recent splits and merges, and what the cluster plans to do next.",
     {{.name = NULL}},
     run_explain};
