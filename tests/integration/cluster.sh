@@ -15,7 +15,7 @@ for n in 1 2 3; do
 done
 check "status is 0 when all are ready" exits 0 "$cluster" status --dir "$dir"
 check "up on a running folder is refused" exits 1 "$cluster" up --dir "$dir"
-check "and says what prints the variables" says "'env' prints its variables"
+check "and says what prints the variables" says "use 'env' to print the variables"
 check "env prints what up printed" diff "$dir.endpoints" <("$cluster" env --dir "$dir")
 check "an unknown setting is refused" exits 1 "$cluster" up --dir "$work/bad" --set no-such-setting=1
 check "with the reason" says 'no-such-setting'
