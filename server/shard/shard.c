@@ -413,6 +413,9 @@ uint64_t shard_first_readable(const struct shard *s)
         return s->state.first;
     }
     uint64_t older = batch_log_older_than(s->batches, horizon_ms);
+    if (tier_follower_lacks_previous(s, older)) {
+        return s->state.first;
+    }
     return min_u64(max_u64(s->state.first, older), s->state.next);
 }
 

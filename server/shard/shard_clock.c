@@ -51,8 +51,12 @@ uint64_t shard_expiry_time(struct shard *s)
 static bool log_was_ahead(struct shard *s, uint64_t now_ms)
 {
     struct batch_query query = {.offset = UINT64_MAX, .time_ms = {now_ms}};
-    if (!batch_log_ready(s->batches, &query)) {
+    uint64_t released_wrong; /* the first released record after today's time, or UINT64_MAX */
+    bool loaded = batch_log_ready(s->batches, &query);
+    if (!loaded) {
         batch_log_load(s->batches, &query, NULL, NULL);
+    }
+    if (!loaded || tier_find_time(s, now_ms, NULL, &released_wrong) != TIER_READY) {
         s->control_due = true; /* the next tick checks again */
         shard_stir(s);
         return false;
@@ -61,7 +65,13 @@ static bool log_was_ahead(struct shard *s, uint64_t now_ms)
     uint64_t last = s->time_in_flight;
     struct locator wrong = { .time_ms = last };
     batch_log_find_time(s->batches, now_ms, &wrong); /* the first record after today's time */
-    if (batch_log_older_than(s->batches, now_ms) > batch_log_first(s->batches)) {
+    bool has_older = s->state.first < s->state.manifest.released ||
+                     batch_log_older_than(s->batches, now_ms) > batch_log_first(s->batches);
+    if (released_wrong != UINT64_MAX) {
+        wrong.time_ms = max_u64(tier_estimate_time(s, released_wrong), now_ms);
+        has_older = released_wrong > s->state.first;
+    }
+    if (has_older) {
         return wrong.time_ms - now_ms >= last - wrong.time_ms;
     }
     /* No record is older. The shard may have been made by the wrong clock: a moment before this node saw it step back. */

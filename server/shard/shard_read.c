@@ -223,7 +223,11 @@ static void answer_place(struct shard *s, struct request *r)
     }
     r->u.position.store = (struct tier_waiter){.wake = store_has_answered};
     enum tier_status status = shard_place(s, kind, &offset, time_ms, &r->u.position.store);
-    if (status == TIER_READY) {
+    if (status == TIER_READY && kind == SLUICE__POSITION__KIND__AT_TIME &&
+        tier_follower_lacks_previous(s, offset)) {
+        request_error(r, SLUICE_E_STALE, "this replica lacks the records before that time",
+                      raft_id_node(group_leader(s->group)), 0);
+    } else if (status == TIER_READY) {
         answer_position(s, r, offset);
     } else if (status == TIER_FAILED) {
         const char *why;

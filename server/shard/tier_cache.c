@@ -11,7 +11,11 @@
 
 enum {
     META_SHARE = 8,
+    /* A lookup starts again at the root after each load, so it ends only if the cache can hold all
+     * pages above an extent, and its index. */
+    META_MIN = 64 << 10,
     UNREAD_SHARE = 2,
+    UNREAD_MS = 10000, /* data that was read ahead so long ago gives way to new reads ahead */
     FAILURE_MS = 1000,
     WAIT_TIMEOUT_MS = 10000, /* readers then get an error, while the load goes on for their retry */
     LOADS_MAX = 256
@@ -95,7 +99,7 @@ void tier_cache_deinit(struct lane_tier *t)
 static bool make_room(struct tier_cache *c, bool is_data, uint64_t bytes)
 {
     const uint64_t *used = is_data ? &c->data_bytes : &c->meta_bytes;
-    uint64_t max = is_data ? c->max - c->max / META_SHARE : c->max / META_SHARE;
+    uint64_t max = is_data ? c->max - c->max / META_SHARE : max_u64(c->max / META_SHARE, META_MIN);
     struct tier_object *o, *next;
     TAILQ_FOREACH_SAFE(o, is_data ? &c->data : &c->meta, queue, next)
     {
@@ -383,6 +387,24 @@ enum tier_status tier_cache_data(struct shard *s, const struct tier_object *inde
     return use(s, o, w);
 }
 
+/* Returns true if `bytes` more can be read ahead. Sequential readers evict their own data first, so
+ * what was read ahead for a reader that has left would otherwise stay indefinitely. */
+static bool make_unread_room(struct lane_tier *t, uint64_t bytes)
+{
+    struct tier_cache *c = &t->cache;
+    struct tier_object *o, *next;
+    TAILQ_FOREACH_SAFE(o, &c->data, queue, next)
+    {
+        if (c->unread_bytes + bytes <= c->max / UNREAD_SHARE) {
+            break;
+        }
+        if (o->unread && o->pins == 0 && now_ms(t) - o->ended_ms > UNREAD_MS) {
+            remove_object(o);
+        }
+    }
+    return c->unread_bytes + bytes <= c->max / UNREAD_SHARE;
+}
+
 uint64_t tier_cache_read_ahead(struct shard *s, const struct tier_object *index, uint32_t block,
                                uint32_t window)
 {
@@ -395,7 +417,7 @@ uint64_t tier_cache_read_ahead(struct shard *s, const struct tier_object *index,
                tier_cache_peek(t, &index->ref, &blocks[n]) == NULL) {
             n++;
         }
-        if (t->cache.unread_bytes + blocks_len(blocks, n) > t->cache.max / UNREAD_SHARE ||
+        if (!make_unread_room(t, blocks_len(blocks, n)) ||
             (o = load(s, &index->ref, blocks, n)) == NULL) {
             return 0;
         }

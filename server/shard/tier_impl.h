@@ -83,6 +83,7 @@ struct shard_tier {
     /* Deletion: the shard's first offset was `marked` at marked_ms. Objects below `sweep_to` are to
      * be deleted, and those below `swept` are. */
     uint64_t marked, marked_ms, sweep_to, swept;
+    uint64_t sweep_began_ms; /* of the last attempt */
 };
 
 /* ---- tier.c ---- */
@@ -158,7 +159,8 @@ void tier_release_stop(struct shard *s);
 
 /* Notes how far the shard is trimmed. Call it on every replica. */
 void tier_sweep_review(struct shard *s);
-/* Starts on the next shard with objects to delete, unless one is in progress. */
+/* Starts on a shard with objects to delete, unless one is in progress. Shards take turns, so one
+ * whose deletions fail does not block the others. */
 void tier_sweep_next(struct lane_tier *t);
 void tier_sweep_stop(struct shard *s);
 

@@ -200,11 +200,14 @@ static enum tier_status locate_time(struct shard *s, uint64_t start, uint64_t ti
     return TIER_READY;
 }
 
-/* Returns true if a released record can have this time or a later one. */
+/* Returns true if a released record can have this time or a later one. Only an earlier local batch
+ * rules that out, and a replica that is repairing a hole may lack the first ones. */
 static bool may_be_released(const struct shard *s, uint64_t time_ms)
 {
-    uint64_t released = s->state.manifest.released;
-    return s->state.first < released && batch_log_older_than(s->batches, time_ms) <= released;
+    uint64_t released = s->state.manifest.released, earliest_ms, latest_ms;
+    return s->state.first < released &&
+           (!batch_log_time(s->batches, released, &earliest_ms, &latest_ms) ||
+            batch_log_older_than(s->batches, time_ms) <= released);
 }
 
 /* Finds the offset within an extent whose last record is late enough, and whose first is not. */
@@ -270,6 +273,13 @@ uint64_t tier_older_than(struct shard *s, uint64_t time_ms)
     struct tier_path path;
     locate_time(s, s->state.first, time_ms, NULL, &path);
     return max_u64(path.ref.from, s->state.first);
+}
+
+bool tier_follower_lacks_previous(const struct shard *s, uint64_t offset)
+{
+    uint64_t earliest_ms, latest_ms;
+    return !s->ready && offset > s->state.manifest.released &&
+           !batch_log_time(s->batches, offset - 1, &earliest_ms, &latest_ms);
 }
 
 static const struct tier_object *peek_ready(const struct shard *s, const struct object_ref *ref,

@@ -153,17 +153,21 @@ static void list_objects(struct lane_tier *t)
 
 void tier_sweep_next(struct lane_tier *t)
 {
-    struct shard *s;
+    struct shard *s, *next = NULL;
     if (t->sweeping != NULL) {
         return;
     }
     LIST_FOREACH(s, &t->lane->shards, others)
     {
-        if (s->tier != NULL && s->tier->sweep_to > s->tier->swept && tier_may_write(s)) {
-            t->sweeping = s;
-            t->sweep_after[0] = '\0';
-            list_objects(t);
-            return;
+        if (s->tier != NULL && s->tier->sweep_to > s->tier->swept && tier_may_write(s) &&
+            (next == NULL || s->tier->sweep_began_ms < next->tier->sweep_began_ms)) {
+            next = s;
         }
+    }
+    if (next != NULL) {
+        next->tier->sweep_began_ms = env_now_ms(t->lane->env);
+        t->sweeping = next;
+        t->sweep_after[0] = '\0';
+        list_objects(t);
     }
 }

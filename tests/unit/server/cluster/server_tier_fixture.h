@@ -169,6 +169,15 @@ static inline void check_all_readable(struct world *w, unsigned node, uint64_t f
     CHECK(read_from(w, node, from, &code) == end_offset());
 }
 
+static inline struct answer position_at(struct world *w, unsigned node, uint64_t time_ms)
+{
+    Sluice__Position m = SLUICE__POSITION__INIT;
+    m.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
+    m.kind = SLUICE__POSITION__KIND__AT_TIME;
+    m.time_ms = time_ms;
+    return decode(ask(w, node, FRAME_POSITION, &m));
+}
+
 static inline size_t list_extents(void)
 {
     size_t n = object_sim_list(tier.store, STORE_EXTENTS, tier.objects, OBJECTS_MAX);

@@ -8,15 +8,6 @@ static struct lane_metrics *metrics_of(struct world *w, unsigned node)
     return &w->nodes[node].node->shared.lanes[0]->metrics;
 }
 
-static struct answer position_at(struct world *w, unsigned node, uint64_t time_ms)
-{
-    Sluice__Position m = SLUICE__POSITION__INIT;
-    m.stream_id = (ProtobufCBinaryData){.len = 16, .data = w->stream_id};
-    m.kind = SLUICE__POSITION__KIND__AT_TIME;
-    m.time_ms = time_ms;
-    return decode(ask(w, node, FRAME_POSITION, &m));
-}
-
 static void check_every_replica(struct world *w)
 {
     for (unsigned node = 0; node < 3; node++) {
