@@ -6,6 +6,7 @@
 #include "proto/base.h"
 #include "server/node/node_impl.h"
 #include "server/shard/shard.h"
+#include "tests/sim/tiering.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -100,7 +101,11 @@ static void begin_final(void *arg)
     struct final_read *f = arg;
     if (f->node->node != NULL && f->node->node->phase == NODE_PHASE_RUNNING) { /* else it is still joining, or stopping */
         f->asked = true;
-        node_debug_read(f->node->node, f->group, on_final_batch, f);
+        if (f->world->tiering != NULL) {
+            tiering_read_replica(f->node->node, f->group, on_final_batch, f);
+        } else {
+            node_debug_read(f->node->node, f->group, on_final_batch, f);
+        }
     }
 }
 

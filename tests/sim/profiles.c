@@ -83,6 +83,13 @@ static const struct world_profile profiles[] = {
     {.name = "recycle", .share = 20, .text = "replicas move, so segments become free; power cuts",
      .faults = FAULT_DRAIN | FAULT_POWER | FAULT_POWER_ALL, .fixed = true, .nodes = 5, .shards = 6, .seconds = 40, .operations = 250,
      .sync_ns = {5 * MS, 60 * MS}},
+    {.name = "tiering", .share = 40,
+     .text = "records move to an object store that is slow, hangs, fails and loses data",
+     .faults = DEATHS | FAULT_POWER_ALL | APART | FAULT_STOP | FAULT_PAUSE | FAULT_CLOCK |
+               FAULT_NET | FAULT_SLOW_DISK | FAULT_NOSPACE | FAULT_FLIP | FAULT_WIPE | FAULT_DRAIN,
+     .nodes = 4, .shards = 2, .seconds = 45, .tick_ms = 400, .tick_spread_ms = 2000,
+     .restart_ms = 1500, .snapshot_bytes = 4 << 10, .trailing_bytes = 1 << 10, .reshard_ms = 12000,
+     .retention_hours = 8760, .subscribers = true, .consumers = true, .tiering = true},
 };
 
 const struct world_profile *profile_find(const char *name)

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 enum { DEATHS_WANTED = 3, ROUNDS_MAX = 12 }; /* per cell of points.h */
+enum { TIERING_SEEDS_MIN = 4 }; /* fewer seeds may release nothing by chance */
 enum { PROFILES_MAX = 32, BATCH_MAX = 32, JOBS_MAX = 64, RUNNING_MAX = JOBS_MAX * (BATCH_MAX + 1), SEED_SECONDS_MAX = 240, HARM_SECONDS_MAX = 8, TOLD_MAX = 8 };
 
 struct job {
@@ -48,7 +49,8 @@ struct campaign {
 };
 
 /* told: of the first that failed, again at the end, where nobody overlooks it: their events are long. */
-struct totals { char told[TOLD_MAX][512]; uint64_t allocations; uint32_t deaths[POINTS_CELLS]; uint64_t seeds, failed, simulated_ns, events, acked, unknown, faults, crashes, reshards, pushed; };
+struct totals { char told[TOLD_MAX][512]; uint64_t allocations; uint32_t deaths[POINTS_CELLS]; uint64_t seeds, failed, simulated_ns, events, acked, unknown, faults, crashes, reshards, pushed;
+                uint64_t released, released_read; };
 
 static double seconds_now(void)
 {
@@ -119,6 +121,8 @@ static void count(struct totals *t, const struct world_result *r)
     t->crashes += r->crashes;
     t->reshards += r->reshards;
     t->pushed += r->pushed;
+    t->released += r->released;
+    t->released_read += r->released_read;
     t->allocations = max_u64(t->allocations, r->allocations);
     t->deaths[(r->seed + POINTS_CELLS - 1) % POINTS_CELLS] += (uint32_t)r->deaths;
 }
@@ -425,6 +429,14 @@ int main(int argc, char **argv)
            (unsigned long long)t.reshards, (unsigned long long)t.pushed);
     for (uint64_t i = 0; i < min_u64(t.failed, TOLD_MAX) && !expect_harm; i++) {
         printf("%s\n", t.told[i]);
+    }
+    if (o.profile->tiering) {
+        printf("%llu records released, %llu released records read\n",
+               (unsigned long long)t.released, (unsigned long long)t.released_read);
+        if (t.seeds >= TIERING_SEEDS_MIN && t.released_read == 0 && !expect_harm) {
+            printf("FAIL: these seeds did not test the object store\n");
+            t.failed++;
+        }
     }
     if (t.allocations > 0 && t.failed == 0) {
         printf("a node made up to %llu allocations: seeds up to %llu let each of them fail on each node\n", (unsigned long long)t.allocations, (unsigned long long)t.allocations * 3);

@@ -10,6 +10,7 @@
 #include "tests/sim/nonces.h"
 #include "tests/sim/points.h"
 #include "tests/sim/starve.h"
+#include "tests/sim/tiering.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -176,6 +177,9 @@ static void make_settings(struct world *w, struct world_node *n)
     if (p->points) {
         points_settings(w, s);
     }
+    if (p->tiering) {
+        tiering_settings(n);
+    }
     s->test_disable_raft = w->options.disable_raft;
     s->test_disable_journal = w->options.disable_journal;
     s->test_disable_server = w->options.disable_server;
@@ -310,6 +314,9 @@ void run_seed(const struct world_options *o, struct world_result *r)
     if (o->profile->points) {
         points_begin(w);
     }
+    if (o->profile->tiering) {
+        tiering_open(w);
+    }
     for (unsigned i = 0; i < w->n_nodes; i++) {
         make_settings(w, &w->nodes[i]);
         world_start_node(w, &w->nodes[i]);
@@ -327,6 +334,9 @@ void run_seed(const struct world_options *o, struct world_result *r)
     if (o->profile->kms) {
         keys_begin(w);
     }
+    if (o->profile->tiering) {
+        tiering_begin(w);
+    }
     uint64_t end = sim_now_ns(w->sim) + seconds * SECOND;
     if (o->faults != 0) {
         faults_begin(w, end);
@@ -337,6 +347,9 @@ void run_seed(const struct world_options *o, struct world_result *r)
         check_queues(w);
     }
     faults_heal(w);
+    if (o->profile->tiering) {
+        tiering_heal(w);
+    }
     if (o->profile->disk_bytes != 0) {
         workload_pause_puts(w->workload, true);
         sim_run_until(w->sim, sim_now_ns(w->sim) + 20 * SECOND); /* full or not, all of it is read before it expires */
@@ -376,6 +389,9 @@ void run_seed(const struct world_options *o, struct world_result *r)
         starve_end(w); /* what is read at the end is the judge's, though in a node's turn */
     }
     world_judge(w);
+    if (o->profile->tiering) {
+        tiering_check(w);
+    }
     if (r->anomalies > 0 && o->verbose) {
         print_groups(w);
     }
@@ -388,6 +404,7 @@ out:
     }
     history_deinit(&w->history);
     sim_close(w->sim);
+    tiering_close(w);
     nonces_end(w->nonces);
     free(w);
 }

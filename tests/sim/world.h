@@ -67,6 +67,7 @@ struct world_profile {
     bool subscribers;                     /* registered consumers in every seed, not only in every fourth */
     bool consumers;                       /* workers of an application share the shards */
     bool copies;                          /* workers write what they make of the stream into another one (copies.c) */
+    bool tiering;                         /* the cluster has an object store (tiering.h) */
 };
 const struct world_profile *profile_find(const char *name); /* NULL: unknown */
 const struct world_profile *profile_at(size_t i);       /* NULL: there are no more */
@@ -89,6 +90,7 @@ struct world_result {
     uint64_t seed, trace_hash, events, simulated_ns;
     uint64_t acked, unknown, failed, read, faults, leader_changes, crashes;
     uint64_t anomalies, reshards, pushed;
+    uint64_t released, released_read; /* records left to the object store, and read after that */
     uint64_t allocations;      /* of the node of which one failed, in its turns (starve.c) */
     uint64_t passages, deaths; /* of the world's place, and there (points.c) */
     unsigned by_kind[32];
@@ -130,6 +132,7 @@ struct world {
     uint64_t quiet_until;      /* ns; nothing strikes before */
     struct sim_disk_copy *old_disk; /* of the node that is damaged; NULL: none was taken */
     struct points *points;     /* NULL: nobody dies at a named place */
+    struct tiering *tiering;   /* NULL: there is no object store */
     struct world_node *starved; /* whose allocation fails; NULL: nobody's */
     uint64_t orders_at;        /* ns; nodes that still drain after healing are put back to use then */
     unsigned drained;          /* number of the node that is drained, 0: none */
