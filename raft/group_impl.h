@@ -11,6 +11,7 @@
 #include "proto/base.h"
 #include "proto/error.h"
 #include "raft/group.h"
+#include "storage/journal_index.h"
 
 /* The shim reads and writes fields of libraft 0.15.0's structs. */
 _Static_assert(sizeof(struct raft) == 656, "not the struct raft of libraft 0.15.0 on x86-64");
@@ -366,6 +367,9 @@ void group_maybe_closed(struct group *g);
 
 /* group_open.c */
 int group_start(struct group *g);
+/* Lists the entries below the snapshot one by one where the snapshot does not prove them committed,
+ * or may be replaced. Blocks, and must precede the first journal_collect(). */
+void group_list_needed_runs(struct journal *j, struct recovered_group *rec);
 void group_mended(struct group *g, const struct recovered_group *rec); /* everything of it can be read now */
 int io_load(struct raft_io *io, raft_term *term, raft_id *vote, struct raft_snapshot **snapshot, raft_index *start, struct raft_entry *entries[], size_t *n);
 

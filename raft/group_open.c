@@ -115,6 +115,24 @@ static bool install_was_torn(const struct recovered_group *rec, const struct sna
     return false;
 }
 
+void group_list_needed_runs(struct journal *j, struct recovered_group *rec)
+{
+    enum { REPAIR_ENTRIES_MAX = 1 << 22 }; /* to join an older snapshot, or to do without one */
+    if (!rec->has_snapshot || recovered_runs_last_index(rec) == 0) {
+        return;
+    }
+    uint64_t committed = rec->snapshot_index;
+    void *bytes = NULL;
+    struct snapshot_meta m;
+    if (journal_read_blocking(j, &rec->snapshot, &bytes) != 0) {
+        committed -= min_u64(committed, REPAIR_ENTRIES_MAX);
+    } else if (group_snapshot_decode(bytes, rec->snapshot.len, &m) == 0) {
+        committed = m.raft_id != rec->raft_id ? 0 : m.kept != 0 ? m.kept - 1 : committed;
+    }
+    free(bytes);
+    journal_list_runs(j, rec, committed); /* after a failure, the load rejects the runs */
+}
+
 static int load_snapshot(struct group *g, struct recovered_group *rec)
 {
     void *bytes;
@@ -135,6 +153,10 @@ static int load_snapshot(struct group *g, struct recovered_group *rec)
         rec->has_snapshot = false;
         rec->snapshot_index = 0;
         return 0;
+    }
+    if (recovered_runs_last_index(rec) > (m.kept != 0 ? m.kept - 1 : m.index)) {
+        free(bytes);
+        return ENV_EXIT_DAMAGE; /* entries that may be void could not be listed */
     }
     uint64_t kept;
     if (install_was_torn(rec, &m, &kept)) {
@@ -204,6 +226,9 @@ static int load_recovered(struct group *g, const struct recovered_group *found)
         return rv;
     }
     uint64_t base = g->snap_durable;
+    if (recovered_runs_last_index(rec) > base) {
+        return ENV_EXIT_DAMAGE; /* entries of the log could not be listed */
+    }
     size_t from = 0;
     while (from < rec->n_entries && rec->entries[from].index <= base) {
         from++;
@@ -365,6 +390,7 @@ void group_mended(struct group *g, const struct recovered_group *rec)
         load_again(g);
         return; /* more is damaged than a moment ago: the next tick looks for it */
     }
+    recovered_runs_release(rec);
     free(g->mend);
     g->mend = NULL;
     groups_log(g, "repair complete: the replica is running");
@@ -408,6 +434,9 @@ int group_open(struct groups *gs, const struct group_options *o, struct group **
     if (damaged) {
         load_again(g);
         rv = terms_fit(o->recovered) ? 0 : ENV_EXIT_DAMAGE;
+    }
+    if (o->recovered != NULL && (!damaged || rv != 0)) {
+        recovered_runs_release(o->recovered);
     }
     char address[24];
     snprintf(address, sizeof address, "%llu", (unsigned long long)g->raft_id);

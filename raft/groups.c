@@ -393,8 +393,11 @@ static bool same_place(const struct place *a, const struct place *b) { return a-
 void groups_moved(void *arg, const struct journal_record *r, const struct place *from, const struct place *to)
 {
     struct group *g = groups_find(arg, r->group);
-    struct recovered_group *rec = r->kind == JOURNAL_ENTRY ? groups_recovered(arg, r->group) : NULL;
-    struct recovered_entry *e = rec != NULL ? (struct recovered_entry *)(uintptr_t)recovered_entry_find(rec, r->index) : NULL;
+    struct recovered_group *rec = groups_recovered(arg, r->group);
+    if (rec != NULL) {
+        recovered_runs_note_move(rec, r, from, to);
+    }
+    struct recovered_entry *e = rec != NULL && r->kind == JOURNAL_ENTRY ? (struct recovered_entry *)(uintptr_t)recovered_entry_find(rec, r->index) : NULL;
     if (e != NULL && same_place(&e->place, from)) {
         e->place = *to;
     }
@@ -408,7 +411,15 @@ void groups_moved(void *arg, const struct journal_record *r, const struct place 
         }
     }
     if (r->b > 0 && g->batches != NULL) {
-        batch_log_moved(g->batches, r->a, from, to);
+        batch_log_moved(g->batches, r, from, to);
+    }
+}
+
+static void on_indexed(void *arg, struct index_offer *offer)
+{
+    struct group *g = groups_find(arg, offer->run.group);
+    if (g != NULL && g->batches != NULL) {
+        batch_log_fold(g->batches, offer);
     }
 }
 
@@ -451,6 +462,10 @@ int groups_open(struct groups **out, const struct groups_options *o)
     }
     journal_set_owner(o->journal, gs, on_needs, groups_moved, groups_ride);
     journal_set_damaged(o->journal, groups_damaged);
+    journal_set_indexed(o->journal, on_indexed);
+    for (size_t i = 0; o->recovered != NULL && i < o->recovered->n_groups; i++) {
+        group_list_needed_runs(o->journal, &o->recovered->groups[i]);
+    }
     env_timer_start_ms(&gs->timer, gs->tick_ms);
     *out = gs;
     return 0;
@@ -468,6 +483,7 @@ static void maybe_over(struct groups *gs)
     links_close(gs->links);
     journal_set_owner(gs->o.journal, NULL, NULL, NULL, NULL);
     journal_set_damaged(gs->o.journal, NULL);
+    journal_set_indexed(gs->o.journal, NULL);
     free(gs->slots);
     groups_beat_free(gs);
     free(gs->removed);
@@ -511,10 +527,12 @@ void groups_stats(const struct groups *gs, struct groups_stats *out)
     out->groups = gs->n_groups;
     out->leaders = 0;
     out->log_bytes = gs->log_bytes;
+    out->index_bytes = journal_index_memory(gs->o.journal);
     for (unsigned i = 0; i < gs->n_groups; i++) {
         const struct group *g = gs->slots[i].g;
         uint64_t index;
         enum group_damage damage = group_damage(g, &index);
+        out->index_bytes += g->batches != NULL ? batch_log_memory(g->batches) : 0;
         out->leaders += group_role(g) == GROUP_LEADER;
         out->damaged += (g->batches != NULL ? batch_log_damaged(g->batches) : 0) + (damage != GROUP_SOUND);
         out->closed_by_damage += damage == GROUP_ALL_COPIES_DAMAGED;

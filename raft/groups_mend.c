@@ -282,15 +282,18 @@ bool groups_damaged(void *arg, uint64_t id, enum journal_kind kind, const struct
     }
     const struct slot *slot = kind == JOURNAL_ENTRY ? group_log_at(&g->log, e->index) : NULL;
     const struct raft_entry *held = slot != NULL && slot->place.segment == e->place.segment && slot->place.pos == e->place.pos ? in_memory(g, e->index) : NULL;
+    struct journal_record record = {.kind = kind, .type = e->type, .group = id, .index = e->index,
+                                    .term = e->term, .a = e->a, .b = e->b, .c = e->c,
+                                    .jseq = e->jseq, .len = e->place.len};
     if (held == NULL || held->buf.len != e->place.len || crc32c(0, held->buf.base, held->buf.len) != e->crc) {
-        return (e->b > 0 && g->batches != NULL && batch_log_spoil(g->batches, e->a, &e->place)) || (kind == JOURNAL_ENTRY && e->index > g->snap_durable);
+        return (e->b > 0 && g->batches != NULL && batch_log_spoil_record(g->batches, &record, &e->place)) || (kind == JOURNAL_ENTRY && e->index > g->snap_durable);
     }
     /* libraft still has the bytes: they are written again, as another copy of the same record. */
     struct rewrite *w = xcalloc(1, sizeof *w + e->place.len);
     w->g = g;
     w->from = e->place;
     memcpy(w->bytes, held->buf.base, e->place.len);
-    w->record = (struct journal_record){.kind = JOURNAL_ENTRY, .type = e->type, .group = id, .index = e->index, .term = e->term, .a = e->a, .b = e->b, .c = e->c, .len = e->place.len};
+    w->record = record;
     w->append.record = (struct journal_record){.data = w->bytes, .len = e->place.len};
     w->append.done = rewritten;
     g->busy++;

@@ -1,22 +1,8 @@
-/* The index of a shard's batches: an array in the order of offsets, searched by halves; reads of consecutive batches. */
-#include "storage/batch_log.h"
-
+/* batch_log.c: adds, finds and removes a shard's batches. Nothing here waits for the disk. */
 #include <errno.h>
 #include <stdlib.h>
 
-#include "proto/base.h"
-
-/* Locators by offset in one array; those before `head` are forgotten. Batches never overlap; between two of them there may be a hole. */
-struct batch_log {
-    struct journal *journal;
-    uint64_t group;
-    uint64_t first, next;
-    struct locator *items;
-    size_t head, end, cap;
-    uint64_t bytes, damaged;
-    void (*on_damage)(void *arg);
-    void *on_damage_arg;
-};
+#include "storage/batch_log_impl.h"
 
 struct batch_log *batch_log_open(struct journal *j, uint64_t group)
 {
@@ -29,90 +15,86 @@ struct batch_log *batch_log_open(struct journal *j, uint64_t group)
 void batch_log_close(struct batch_log *b)
 {
     if (b != NULL) {
-        free(b->items);
+        batch_log_cancel_prefetch(b);
+        chunks_remove(b, 0, UINT64_MAX, NULL);
+        free(b->chunks);
         free(b);
     }
 }
 
-/* The first batch that ends after `offset`. */
-static size_t position_of(const struct batch_log *b, uint64_t offset)
+/* These two round an offset to a batch boundary, if the batch's locator is in memory. */
+static uint64_t batch_start(const struct batch_log *b, uint64_t offset)
 {
-    size_t lo = b->head, hi = b->end;
-    if (lo < hi && b->items[hi - 1].offset <= offset) {
-        lo = hi - 1; /* most readers are at the end */
-    }
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-        if (b->items[mid].offset + b->items[mid].count <= offset) {
-            lo = mid + 1;
-        } else {
-            hi = mid;
-        }
-    }
-    return lo;
+    struct locator l;
+    return batch_log_find(b, offset, &l) ? l.offset : offset;
 }
 
-static void reserve(struct batch_log *b)
+static uint64_t batch_end(const struct batch_log *b, uint64_t end)
 {
-    if (b->end < b->cap) {
-        return;
-    }
-    if (b->head > b->cap / 2) {
-        memmove(b->items, b->items + b->head, (b->end - b->head) * sizeof *b->items);
-        b->end -= b->head;
-        b->head = 0;
-        return;
-    }
-    b->cap = b->cap > 0 ? b->cap + b->cap / 2 : 16;
-    b->items = xrealloc(b->items, b->cap * sizeof *b->items);
+    struct locator l;
+    return end > 0 && batch_log_find(b, end - 1, &l) ? l.offset + l.count : end;
 }
 
-/* A log's time can be set back, when it was ahead of the clocks by mistake. What lies before such a place then counts as no later than what follows, so that the index
- * can be searched by time. `i` is new. */
-static void keep_times_in_order(struct batch_log *b, size_t i)
-{
-    uint64_t latest = b->items[i].time_ms;
-    if (i + 1 < b->end && b->items[i + 1].time_ms < latest) {
-        latest = b->items[i + 1].time_ms;
-        i++;
-    }
-    while (i > b->head && b->items[i - 1].time_ms > latest) {
-        b->items[--i].time_ms = latest;
-    }
-}
+/* ---- adding ---- */
 
 void batch_log_append(struct batch_log *b, const struct locator *l)
 {
     sluice_assert(l->offset == b->next);
     sluice_assert(l->count > 0);
-    reserve(b);
-    b->items[b->end++] = *l;
-    keep_times_in_order(b, b->end - 1);
+    if (b->n > 0 && b->chunks[b->n - 1].end > l->offset) {
+        /* An install that did not complete has seeded batches beyond the end. */
+        chunks_remove(b, batch_start(b, b->next), UINT64_MAX, NULL);
+    }
+    chunk_insert_locator(b, b->n, l);
     b->next += l->count;
-    b->bytes += l->place.len;
 }
 
 int batch_log_insert(struct batch_log *b, const struct locator *l)
 {
     sluice_assert(l->count > 0);
-    reserve(b);
-    size_t i = position_of(b, l->offset);
-    while (i < b->end && b->items[i].damaged && b->items[i].offset < l->offset + l->count) {
-        b->bytes -= b->items[i].place.len;
-        b->damaged--;
-        memmove(b->items + i, b->items + i + 1, (--b->end - i) * sizeof *b->items);
+    uint64_t from = l->offset, to = l->offset + l->count;
+    for (size_t i = chunk_position(b, from); i < b->n && b->chunks[i].offset < to; i++) {
+        const struct batch_chunk *c = &b->chunks[i];
+        if (!c->damaged) {
+            return -EEXIST;
+        }
+        from = c->is_run ? from : min_u64(from, c->offset);
+        to = c->is_run ? to : max_u64(to, c->end);
     }
-    if (i < b->end && b->items[i].offset < l->offset + l->count) {
-        return -EEXIST;
-    }
-    memmove(b->items + i + 1, b->items + i, (b->end - i) * sizeof *b->items);
-    b->items[i] = *l;
-    b->end++;
-    keep_times_in_order(b, i);
-    b->bytes += l->place.len;
-    b->damaged += l->damaged;
+    chunk_insert_locator(b, chunks_remove(b, from, to, l), l);
     return 0;
 }
+
+/* ---- removing ---- */
+
+static void remove_before(struct batch_log *b, uint64_t first)
+{
+    chunks_remove(b, 0, batch_start(b, first), NULL);
+    if (b->n > 0 && !b->chunks[0].first_exact && !chunk_refresh(b, 0)) {
+        batch_log_prefetch(b, &(struct batch_query){.offset = b->chunks[0].offset});
+    }
+}
+
+void batch_log_trim(struct batch_log *b, uint64_t first)
+{
+    if (first <= b->first) {
+        return;
+    }
+    b->first = first;
+    b->next = max_u64(b->next, first);
+    remove_before(b, first);
+}
+
+void batch_log_reset(struct batch_log *b, uint64_t first, uint64_t next)
+{
+    sluice_assert(first <= next);
+    b->first = first;
+    b->next = next;
+    chunks_remove(b, batch_end(b, next), UINT64_MAX, NULL);
+    remove_before(b, first);
+}
+
+/* ---- carried and damaged batches ---- */
 
 void batch_log_watch(struct batch_log *b, void (*damaged)(void *arg), void *arg)
 {
@@ -125,48 +107,104 @@ uint64_t batch_log_damaged(const struct batch_log *b)
     return b->damaged;
 }
 
-static void take(struct batch_log *b, const struct recovered_entry *e)
+static bool same_place(const struct place *a, const struct place *b)
 {
-    if (e->b == 0 || e->a + e->b <= b->first || e->a >= b->next) {
-        return;
+    return a->segment == b->segment && a->pos == b->pos;
+}
+
+/* Returns true if the run has this copy of the record, and sets *l to its locator. */
+static bool run_has_record(const struct batch_chunk *c, const struct journal_record *r,
+                           const struct place *at, struct locator *l)
+{
+    *l = (struct locator){.offset = r->a,
+                          .time_ms = min_u64(r->c, c->last_ms),
+                          .place = *at,
+                          .count = (uint32_t)r->b};
+    return at->segment == c->ref.segment && index_ref_covers(&c->ref, r->kind, r->jseq, at->pos);
+}
+
+/* Returns the chunk with the record's last offset, because a trim may have cut off its first. */
+static struct batch_chunk *chunk_of_record(const struct batch_log *b,
+                                           const struct journal_record *r)
+{
+    return r->b > 0 ? chunk_find(b, r->a + r->b - 1) : NULL;
+}
+
+/* Replaces the batch with the same offsets in chunk c. Returns the position of the new chunk. */
+static size_t replace_batch(struct batch_log *b, const struct batch_chunk *c, struct locator l)
+{
+    if (c > b->chunks && c[-1].end > l.offset) {
+        /* Stale batches overlap this one. It must keep its range, so they become a hole. */
+        chunks_remove(b, batch_start(b, l.offset), c->offset, NULL);
     }
-    struct locator l = {.offset = e->a, .time_ms = e->c, .place = e->place, .count = (uint32_t)e->b, .damaged = e->damaged};
-    if (b->end > b->head && b->items[b->end - 1].offset + b->items[b->end - 1].count <= l.offset) {
-        reserve(b);
-        b->items[b->end++] = l;
-        keep_times_in_order(b, b->end - 1);
-        b->bytes += l.place.len;
-        b->damaged += l.damaged;
-    } else {
-        batch_log_insert(b, &l); /* -EEXIST: a second copy of offsets that are there */
+    size_t i = chunks_remove(b, l.offset, l.offset + l.count, &l);
+    chunk_insert_locator(b, i, &l);
+    return chunk_position(b, l.offset);
+}
+
+void batch_log_moved(struct batch_log *b, const struct journal_record *r, const struct place *from,
+                     const struct place *to)
+{
+    struct batch_chunk *c = chunk_of_record(b, r);
+    struct locator l;
+    if (c != NULL && !c->is_run) {
+        size_t k = chunk_view_position(&(struct chunk_view){.v = c->items, .n = c->n}, r->a);
+        if (c->items[k].offset == r->a && same_place(&c->items[k].place, from)) {
+            c->items[k].place = *to;
+            journal_index_note_locator(b->journal, to->segment);
+        }
+    } else if (c != NULL && run_has_record(c, r, from, &l)) {
+        l.place = *to;
+        replace_batch(b, c, l);
     }
 }
 
-int batch_log_recover(struct batch_log *b, const struct recovered_group *g, uint64_t first, uint64_t next, uint64_t *hole_from, uint64_t *hole_to)
+static void spoil_batch(struct batch_log *b, const struct batch_chunk *c, struct locator l)
 {
-    b->head = b->end = 0;
-    b->bytes = b->damaged = 0;
-    b->first = first;
-    b->next = next;
-    for (size_t i = 0; i < g->n_entries && g->entries[i].index <= g->snapshot_index; i++) {
-        take(b, &g->entries[i]);
+    if (!c->damaged) {
+        l.damaged = true;
+        chunk_mark_damaged(b, replace_batch(b, c, l));
     }
-    for (size_t i = 0; i < g->n_batches; i++) {
-        take(b, &g->batches[i]);
-    }
-    return batch_log_hole(b, first, next, hole_from, hole_to) ? -EIO : 0;
 }
 
-bool batch_log_hole(const struct batch_log *b, uint64_t from, uint64_t to, uint64_t *hole_from, uint64_t *hole_to)
+bool batch_log_spoil(struct batch_log *b, uint64_t offset, const struct place *at)
+{
+    struct locator l;
+    if (!batch_log_find(b, max_u64(offset, b->first), &l) || !same_place(&l.place, at)) {
+        return false;
+    }
+    spoil_batch(b, chunk_find(b, max_u64(offset, b->first)), l);
+    return true;
+}
+
+bool batch_log_spoil_record(struct batch_log *b, const struct journal_record *r,
+                            const struct place *at)
+{
+    const struct batch_chunk *c = chunk_of_record(b, r);
+    struct locator l;
+    if (c == NULL) {
+        return false;
+    }
+    bool found = batch_log_find(b, r->a + r->b - 1, &l) ? same_place(&l.place, at)
+                                                        : run_has_record(c, r, at, &l);
+    if (found) {
+        spoil_batch(b, c, l);
+    }
+    return found;
+}
+
+bool batch_log_hole(const struct batch_log *b, uint64_t from, uint64_t to, uint64_t *hole_from,
+                    uint64_t *hole_to)
 {
     uint64_t at = from;
-    for (size_t i = position_of(b, from); i < b->end && at < to; i++) {
-        if (b->items[i].offset > at || b->items[i].damaged) {
+    for (size_t i = chunk_position(b, from); i < b->n && at < to; i++) {
+        const struct batch_chunk *c = &b->chunks[i];
+        if (c->offset > at || c->damaged) {
             *hole_from = at;
-            *hole_to = min_u64(b->items[i].offset > at ? b->items[i].offset : b->items[i].offset + b->items[i].count, to);
+            *hole_to = min_u64(c->offset > at ? c->offset : c->end, to);
             return true;
         }
-        at = b->items[i].offset + b->items[i].count;
+        at = c->end;
     }
     if (at < to) {
         *hole_from = at;
@@ -176,35 +214,7 @@ bool batch_log_hole(const struct batch_log *b, uint64_t from, uint64_t to, uint6
     return false;
 }
 
-void batch_log_trim(struct batch_log *b, uint64_t first)
-{
-    if (first <= b->first) {
-        return;
-    }
-    b->first = first;
-    b->next = max_u64(b->next, first);
-    while (b->head < b->end && b->items[b->head].offset + b->items[b->head].count <= first) {
-        b->bytes -= b->items[b->head].place.len;
-        b->damaged -= b->items[b->head].damaged;
-        b->head++;
-    }
-}
-
-void batch_log_reset(struct batch_log *b, uint64_t first, uint64_t next)
-{
-    sluice_assert(first <= next);
-    size_t from = position_of(b, first), kept = 0;
-    b->bytes = b->damaged = 0;
-    for (size_t i = from; i < b->end && b->items[i].offset < next; i++) {
-        b->bytes += b->items[i].place.len;
-        b->damaged += b->items[i].damaged;
-        b->items[kept++] = b->items[i];
-    }
-    b->head = 0;
-    b->end = kept;
-    b->first = first;
-    b->next = next;
-}
+/* ---- finding ---- */
 
 uint64_t batch_log_first(const struct batch_log *b)
 {
@@ -216,214 +226,114 @@ uint64_t batch_log_next(const struct batch_log *b)
     return b->next;
 }
 
-bool batch_log_find(const struct batch_log *b, uint64_t offset, struct locator *out)
-{
-    size_t i = position_of(b, offset);
-    if (i == b->end || b->items[i].offset > offset) {
-        return false;
-    }
-    *out = b->items[i];
-    return true;
-}
-
-static size_t time_position(const struct batch_log *b, uint64_t time_ms)
-{
-    size_t lo = b->head, hi = b->end;
-    if (lo < hi && b->items[lo].time_ms >= time_ms) {
-        return lo; /* every fetch asks for expired batches, and usually there are none */
-    }
-    while (lo < hi) {
-        size_t mid = lo + (hi - lo) / 2;
-        if (b->items[mid].time_ms < time_ms) {
-            lo = mid + 1;
-        } else {
-            hi = mid;
-        }
-    }
-    return lo;
-}
-
-bool batch_log_find_time(const struct batch_log *b, uint64_t time_ms, struct locator *out)
-{
-    size_t i = time_position(b, time_ms);
-    if (i == b->end) {
-        return false;
-    }
-    *out = b->items[i];
-    return true;
-}
-
-uint64_t batch_log_older_than(const struct batch_log *b, uint64_t time_ms)
-{
-    size_t i = time_position(b, time_ms);
-    return i < b->end ? max_u64(b->items[i].offset, b->first) : b->next;
-}
-
-void batch_log_moved(struct batch_log *b, uint64_t offset, const struct place *from, const struct place *to)
-{
-    size_t i = position_of(b, offset);
-    if (i < b->end && b->items[i].offset == offset && b->items[i].place.segment == from->segment && b->items[i].place.pos == from->pos) {
-        b->items[i].place = *to;
-    }
-}
-
-bool batch_log_spoil(struct batch_log *b, uint64_t offset, const struct place *at)
-{
-    size_t i = position_of(b, offset);
-    if (i == b->end || b->items[i].place.segment != at->segment || b->items[i].place.pos != at->pos) {
-        return false;
-    }
-    if (!b->items[i].damaged) {
-        b->items[i].damaged = true;
-        b->damaged++;
-        if (b->on_damage != NULL) {
-            b->on_damage(b->on_damage_arg);
-        }
-    }
-    return true;
-}
-
 uint64_t batch_log_bytes(const struct batch_log *b)
 {
     return b->bytes;
+}
+
+uint64_t batch_log_memory(const struct batch_log *b)
+{
+    return sizeof *b + b->cap * sizeof *b->chunks + b->locators_cap * sizeof(struct locator);
+}
+
+bool batch_log_find(const struct batch_log *b, uint64_t offset, struct locator *out)
+{
+    const struct batch_chunk *c = chunk_find(b, offset);
+    struct chunk_view view;
+    if (c == NULL || !chunk_view_open(b, c, &view)) {
+        return false;
+    }
+    *out = chunk_view_locator(&view, chunk_view_position(&view, offset));
+    chunk_view_close(&view);
+    return true;
 }
 
 bool batch_log_time(const struct batch_log *b, uint64_t offset, uint64_t *earliest_ms,
                     uint64_t *latest_ms)
 {
     struct locator l;
-    if (!batch_log_find(b, offset, &l)) {
+    if (batch_log_find(b, offset, &l)) {
+        *earliest_ms = *latest_ms = l.time_ms;
+        return true;
+    }
+    const struct batch_chunk *c = chunk_find(b, offset);
+    if (c == NULL) {
         return false;
     }
-    *earliest_ms = *latest_ms = l.time_ms;
+    *earliest_ms = offset == c->end - 1 && c->last_exact ? c->last_ms : c->first_ms;
+    *latest_ms = offset == c->offset && c->first_exact ? c->first_ms : c->last_ms;
     return true;
 }
 
-bool batch_log_ready(const struct batch_log *b, const struct batch_query *q)
+/* Returns the position of the first chunk that may have a batch at or after the time. */
+static size_t chunk_time_position(const struct batch_log *b, uint64_t time_ms)
 {
-    (void)b;
-    (void)q;
-    return true; /* all locators are in memory */
-}
-
-void batch_log_load(struct batch_log *b, const struct batch_query *q, void (*done)(void *arg),
-                    void *arg)
-{
-    (void)done;
-    (void)arg;
-    sluice_assert(!batch_log_ready(b, q));
-}
-
-/* ---- reading ---- */
-
-static uint64_t sum_counts(const struct batch_read *r, unsigned from)
-{
-    uint64_t sum = 0;
-    for (unsigned i = from; i < r->n; i++) {
-        sum += r->counts[i];
+    size_t low = 0, high = b->n;
+    if (high > 0 && b->chunks[0].last_ms >= time_ms) {
+        return 0; /* every fetch checks for expired batches, and usually there are none */
     }
-    return sum;
-}
-
-/* Only the batches before the first bad one count. */
-static void read_finish(struct batch_read *r)
-{
-    unsigned good = 0;
-    while (good < r->n && r->reads[good].status == 0) {
-        good++;
-    }
-    if (good == 0) {
-        r->status = r->reads[0].status;
-    }
-    if (good < r->n && r->reads[good].status == -EIO) {
-        batch_log_spoil(r->log, r->next_offset - sum_counts(r, good), &r->reads[good].place);
-    }
-    for (unsigned i = good; i < r->n; i++) {
-        journal_unpin(&r->reads[i]);
-        r->next_offset -= r->counts[i];
-    }
-    r->n = good;
-}
-
-static void one_read(struct journal_read *jr)
-{
-    struct batch_read *r = jr->user;
-    sluice_assert(r->pending > 0);
-    r->pending--;
-    if (r->pending == 0) {
-        read_finish(r);
-        r->done(r);
-    }
-}
-
-/* The offset after what one read takes from item i on. */
-static uint64_t reach(const struct batch_log *b, size_t i, uint64_t max_bytes, uint64_t limit)
-{
-    uint64_t bytes = 0, next = b->items[i].offset;
-    for (unsigned n = 0; i < b->end && n < BATCH_READ_MAX; n++, i++) {
-        const struct locator *l = &b->items[i];
-        if (l->offset != next || l->offset >= limit || l->damaged || (n > 0 && bytes + l->place.len > max_bytes)) {
-            break;
-        }
-        bytes += l->place.len;
-        next += l->count;
-    }
-    return next;
-}
-
-uint64_t batch_log_reach(const struct batch_log *b, uint64_t offset, uint64_t max_bytes, uint64_t limit)
-{
-    size_t i = position_of(b, offset);
-    bool there = offset >= b->first && i < b->end && b->items[i].offset <= offset;
-    return there ? max_u64(reach(b, i, max_bytes, min_u64(b->next, limit)), offset) : offset;
-}
-
-int batch_read_begin(struct batch_log *b, struct batch_read *r)
-{
-    r->log = b;
-    r->n = 0;
-    r->pending = 0;
-    r->loaded_index = false;
-    r->status = 0;
-    r->next_offset = r->offset;
-    uint64_t end = min_u64(b->next, r->limit);
-    size_t i = position_of(b, r->offset);
-    if (r->offset < b->first) {
-        r->status = -ENOENT;
-    } else if (r->offset >= end) {
-        r->status = -ENODATA;
-    } else if (i == b->end || b->items[i].offset > r->offset) {
-        r->status = -EAGAIN;
-    } else if (b->items[i].damaged) {
-        r->status = -EIO;
-    }
-    if (r->status != 0) {
-        return 1;
-    }
-    r->next_offset = b->items[i].offset;
-    for (const uint64_t to = reach(b, i, r->max_bytes, end); r->next_offset < to; i++) {
-        const struct locator *l = &b->items[i];
-        r->next_offset += l->count;
-        r->counts[r->n] = l->count;
-        r->reads[r->n++] = (struct journal_read){.place = l->place, .user = r, .done = one_read};
-    }
-    for (unsigned k = 0; k < r->n; k++) {
-        if (journal_read(b->journal, &r->reads[k]) == 0) {
-            r->pending++; /* done comes later than this call, so the count cannot reach 0 meanwhile */
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+        if (b->chunks[mid].last_ms < time_ms) {
+            low = mid + 1;
+        } else {
+            high = mid;
         }
     }
-    if (r->pending > 0) {
-        return 0;
-    }
-    read_finish(r);
-    return 1;
+    return low;
 }
 
-void batch_read_end(struct batch_read *r)
+static size_t view_time_position(const struct chunk_view *view, uint64_t time_ms)
 {
-    sluice_assert(r->pending == 0);
-    for (unsigned i = 0; i < r->n; i++) {
-        journal_unpin(&r->reads[i]);
+    size_t low = 0, high = view->v[0].time_ms >= time_ms ? 0 : view->n;
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+        if (view->v[mid].time_ms < time_ms) {
+            low = mid + 1;
+        } else {
+            high = mid;
+        }
     }
-    r->n = 0;
+    return low;
+}
+
+bool batch_log_search(const struct batch_log *b, uint64_t time_ms, struct locator *out,
+                      const struct batch_chunk **missing)
+{
+    *missing = NULL;
+    for (size_t i = chunk_time_position(b, time_ms); i < b->n; i++) {
+        const struct batch_chunk *c = &b->chunks[i];
+        struct chunk_view view;
+        bool at_start = c->is_run && c->first_exact && c->first_ms >= time_ms;
+        if (at_start || !chunk_view_open(b, c, &view)) {
+            *out = (struct locator){.offset = c->offset, .time_ms = c->first_ms};
+            *missing = at_start || c->damaged ? NULL : c;
+            return true;
+        }
+        size_t k = view_time_position(&view, time_ms);
+        if (k < view.n) {
+            *out = chunk_view_locator(&view, k);
+        }
+        chunk_view_close(&view);
+        if (k < view.n) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool batch_log_find_time(struct batch_log *b, uint64_t time_ms, struct locator *out)
+{
+    const struct batch_chunk *missing;
+    bool found = batch_log_search(b, time_ms, out, &missing);
+    if (missing != NULL) {
+        batch_log_prefetch(b, &(struct batch_query){.offset = missing->offset});
+    }
+    return found;
+}
+
+uint64_t batch_log_older_than(struct batch_log *b, uint64_t time_ms)
+{
+    struct locator l;
+    return batch_log_find_time(b, time_ms, &l) ? max_u64(l.offset, b->first) : b->next;
 }

@@ -45,6 +45,11 @@ extern "C" {
       "the list of a segment's dead ranges is durable; their space is not released") \
     X(HOLES_PUNCHED, "journal.holes.punched", \
       "a segment's dead ranges are released to the file system, but not synced") \
+    X(INDEX_CREATED, "journal.index.created", "a segment's index file exists, but is not written") \
+    X(INDEX_WRITTEN, "journal.index.written", \
+      "a segment's index file is written, but not synced or used") \
+    X(INDEX_DELETED, "journal.index.deleted", \
+      "a freed segment's index file is deleted; the segment's file is unchanged") \
     X(POOL_WRITTEN, "journal.pool.written", "part of a spare file is prewritten, but not synced") \
     X(POOL_SYNCED, "journal.pool.synced", "part of a spare file is prewritten and synced") \
     X(RECOVER_READ, "journal.recover.read", "recovery has read the journal; it has not synced what it found") \

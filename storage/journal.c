@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/crc32c.h"
-#include "storage/journal_impl.h"
+#include "storage/journal_index_impl.h"
 
 /* ---- open, close ---- */
 
@@ -54,7 +54,8 @@ int journal_open(struct journal **out, const struct journal_options *o, struct r
     j->cache = cache_open(j->o.cache_bytes - passing);
     j->passing = cache_open(passing);
     j->blocking = true;
-    int e = pool_open(j);
+    int e = index_open(j);
+    e = e == 0 ? pool_open(j) : e;
     e = e == 0 ? space_open(j) : e;
     e = e == 0 ? env_timer_init(j->env, &j->spare_timer, spare_again) : e;
     e = e == 0 ? witness_init(j) : e;
@@ -90,6 +91,7 @@ static void journal_free(struct journal *j)
         free(s->dir);
         free(s->groups);
         free(s->holes);
+        free(s->index.holes);
         free(s);
     }
     if (j->spare_state == SPARE_READY) {
@@ -99,6 +101,7 @@ static void journal_free(struct journal *j)
     state_free_all(j);
     cache_close(j->cache);
     cache_close(j->passing);
+    index_free(j);
     free(j->segments);
     free(j->pool);
     free(j);
@@ -116,6 +119,7 @@ void journal_unref(struct journal *j)
 void journal_close(struct journal *j)
 {
     j->closed = true;
+    index_close(j);
     pool_close(j);
     space_close(j);
     env_timer_close(&j->spare_timer);

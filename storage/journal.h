@@ -51,6 +51,7 @@ struct journal_record {
     uint8_t type;             /* caller's: the Raft entry type */
     uint64_t group, index, term, a, b, c;
     uint64_t number;          /* state records: rising per (group, kind[, note]); set by the journal on append */
+    uint64_t jseq;            /* set only for the `moved` callback */
     const void *data;         /* bytes; may be NULL when len is 0 */
     uint32_t len;
 };
@@ -86,6 +87,7 @@ struct journal_options {
     uint64_t reserve;             /* bytes of disk kept for state records and for entries that free room: `journal_space` is false below it */
     bool reserve_at_open;         /* begin the reserve file at once, not with the first tick */
     uint64_t cache_bytes;         /* read cache (storage/cache.h): bound in bytes */
+    bool index;                   /* keep index files; recovery then returns runs (journal_index.h) */
     uint64_t scrub_rate;          /* bytes per second at most that are read again from sealed segments, to find damage; 0: none */
     uint64_t scrub_rest_ms;       /* between two rounds over all of them; default a day */
     bool after_io_error;          /* the identity file says the last life ended by an I/O error: the unsealed tail (always read with O_DIRECT) is rewritten
@@ -117,6 +119,7 @@ struct recovered_entry {
     uint8_t type;
     bool damaged;             /* known from its header, but the bytes are bad */
 };
+struct recovered_runs;
 struct recovered_group {
     uint64_t group, raft_id;
     bool removed;
@@ -132,6 +135,8 @@ struct recovered_group {
     size_t n_entries;
     struct recovered_entry *batches;   /* JOURNAL_BATCH records, by first offset; duplicates of an entry's offsets removed */
     size_t n_batches;
+    struct recovered_runs *runs;       /* the entries and batches that are not listed above */
+    uint64_t runs_end;                 /* offset after the last batch in them */
 };
 struct recovered_note {
     uint64_t note, index, term, b;     /* JOURNAL_NOTE's `a`, and the rest of it */
@@ -255,6 +260,9 @@ struct journal_stats {
     uint64_t segments, pool_segments, carried_bytes, freed_segments, cache_bytes, cache_hits, cache_misses, disk_reads, backlog;
     uint64_t pool_bytes, pool_want; /* in the pool; how much should be ready */
     uint64_t pool_written;    /* bytes pre-written to warm the pool */
+    uint64_t index_written_bytes;
+    uint64_t index_loads;     /* runs read into the run cache */
+    uint64_t index_damaged;   /* index files that failed a read after they had been accepted */
     uint64_t punched_bytes;   /* given back by holes in segments */
     uint64_t scrubbed_bytes, scrub_rounds, scrub_damaged; /* read again; times that was all of it; records found damaged by it */
 };

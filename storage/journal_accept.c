@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "proto/crc32c.h"
+#include "storage/journal_index_impl.h"
 #include "storage/journal_recover.h"
 
 void recovery_complain(struct recovery *r, const char *format, ...)
@@ -28,7 +29,8 @@ int journal_pread(struct journal *j, struct segment *s, void *buf, size_t n, uin
 }
 
 /* What the journal itself wrote among a segment's records. */
-static int own_records(struct journal *j, struct recovery *r, struct segment *s, const struct jf_dirent *dir, const bool *bad, size_t n)
+int recover_own_records(struct journal *j, struct recovery *r, struct segment *s,
+                        const struct jf_dirent *dir, const bool *bad, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         const struct jf_dirent *d = &dir[i];
@@ -136,14 +138,36 @@ static int accept_blocks(struct journal *j, struct recovery *r, struct segment *
             r->replay.lost_below = max_u64(r->replay.lost_below, next == UINT64_MAX ? j->next_jseq : next);
         }
     }
-    int e = own_records(j, r, s, sc->dir, sc->bad, n);
+    int e = recover_own_records(j, r, s, sc->dir, sc->bad, n);
     for (size_t i = 0; i < n && e == 0; i++) {
         segment_dir_add(s, &sc->dir[i]);
         r->damaged_records += sc->bad[i];
         s->damaged = s->damaged || sc->bad[i];
-        replay_add(&r->replay, &sc->dir[i], s, sc->bad[i]);
     }
     return e;
+}
+
+/* Adds the accepted records of a scanned segment to the replay: as runs, if all its blocks are
+ * intact and it will not be rewritten. */
+static void replay_scanned(struct journal *j, struct recovery *r, struct segment *s,
+                           const struct scan *sc, size_t n_blocks, bool is_tail)
+{
+    struct segment_index *index = &s->index;
+    for (size_t i = 0; i < n_blocks; i++) {
+        const struct scanned_block *b = &sc->blocks[i];
+        index->intact = index->intact && b->complete;
+        index->next_seq = max_u64(index->next_seq, b->seq + 1);
+        index->next_jseq = max_u64(index->next_jseq, b->first_jseq);
+        index->incarnation = max_u64(index->incarnation, b->incarnation);
+    }
+    bool may_be_rewritten = is_tail && (j->o.after_io_error || s->rewrites != 0);
+    if (j->o.index && index->intact && s->n_dir > 0 && !may_be_rewritten) {
+        index_recover_directory(r, s, NULL);
+        return;
+    }
+    for (size_t i = 0; i < s->n_dir; i++) {
+        replay_add(&r->replay, &sc->dir[i], s, sc->bad[i]);
+    }
 }
 
 /* A footer has no records of its own, so a segment that lacks nothing else has lost none. next_seq: of the first block that is missing. If one life began both this segment and the
@@ -208,6 +232,10 @@ int recover_scanned(struct journal *j, struct recovery *r, struct segment *s, ui
     }
     e = accept_blocks(j, r, s, &sc, n);
     s->gaps = r->lost_blocks > lost_before;
+    s->index.intact = !s->gaps && end == s->tail;
+    if (e == 0) {
+        replay_scanned(j, r, s, &sc, n, is_tail);
+    }
     scan_free(&sc);
     return e;
 }
@@ -218,6 +246,10 @@ int recover_sealed(struct journal *j, struct recovery *r, struct segment *s, uin
     struct jf_dirent *dir = NULL;
     size_t n = 0;
     struct jf_block_header h;
+    int error;
+    if (j->o.index && end <= s->size && index_recover_file(j, r, s, end, &error)) {
+        return error;
+    }
     if (end <= s->size && scan_footer(j, s, end, &dir, &n, &s->footer_pos, &h)) {
         s->tail = (uint32_t)end;
         s->n_dir = n;
@@ -225,7 +257,11 @@ int recover_sealed(struct journal *j, struct recovery *r, struct segment *s, uin
         j->next_seq = max_u64(j->next_seq, h.seq + 1);
         j->next_jseq = max_u64(j->next_jseq, h.first_jseq);
         r->rec->prior_incarnation = max_u64(r->rec->prior_incarnation, h.incarnation);
-        int e = own_records(j, r, s, dir, NULL, n);
+        int e = recover_own_records(j, r, s, dir, NULL, n);
+        if (e == 0 && j->o.index) {
+            index_recover_directory(r, s, dir);
+            return 0;
+        }
         for (size_t i = 0; i < n && e == 0; i++) {
             if (!record_is_punched(s, dir[i].pos, dir[i].len)) {
                 replay_add(&r->replay, &dir[i], s, false);

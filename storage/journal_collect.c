@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "proto/crc32c.h"
-#include "storage/journal_impl.h"
+#include "storage/journal_index_impl.h"
 
 /* Freeing and carrying forward.
  *
@@ -164,7 +164,7 @@ static void carried_done(struct journal_append *a)
     env_point(j->env, POINT_CARRY_COPIED);
     if (c->d.len > 0 && j->moved != NULL) {
         struct journal_record r = {.kind = (enum journal_kind)c->d.kind, .type = c->d.type, .group = c->d.group, .index = c->d.index, .term = c->d.term,
-                                   .a = c->d.a, .b = c->d.b, .c = c->d.c, .len = c->d.len};
+                                   .a = c->d.a, .b = c->d.b, .c = c->d.c, .jseq = c->d.jseq, .len = c->d.len};
         j->moved(j->owner, &r, &c->from, &a->place);
     }
     carried_free(c);
@@ -390,6 +390,9 @@ static void carry_dir_read(struct env_io *io)
         if (!ok) {
             s->damaged = true;
             carry_abort(j);
+            if (s->index.built) {
+                index_restore_directory(j, s); /* recovery no longer reads this footer */
+            }
         } else {
             c->n_dir = h.n_records;
             c->dir = xmalloc((c->n_dir > 0 ? c->n_dir : 1) * sizeof *c->dir);
@@ -464,7 +467,9 @@ static void carry_smallest(struct journal *j)
             best = s;
         }
     }
-    if (best != NULL) {
+    if (best != NULL && !segment_has_directory(best)) {
+        index_restore_directory(j, best);
+    } else if (best != NULL) {
         carry_begin(j, best);
     }
 }
@@ -512,6 +517,7 @@ void journal_collect(struct journal *j)
     if (j->needs == NULL) {
         return;
     }
+    index_tick(j);
     if (j->carry != NULL && j->carry->state == CARRY_PARKED) {
         j->carry->budget = JOURNAL_CARRY_PER_CALL;
         carry_step(j->carry);

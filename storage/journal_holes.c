@@ -14,7 +14,7 @@
  * punched file is eventually deleted, never reused. */
 #include <stdlib.h>
 
-#include "storage/journal_impl.h"
+#include "storage/journal_index_impl.h"
 
 enum { MIN_GAIN_DIVISOR = 16, RESERVE_MARGIN_BYTES = 16 << 10 };
 
@@ -407,6 +407,10 @@ void holes_make(struct journal *j)
     }
     if (!j->served) {
         begin_manifest(j);
+        return;
+    }
+    if (!segment_has_directory(best)) {
+        index_restore_directory(j, best);
         return;
     }
     struct punch *p = j->punch = xcalloc(1, sizeof *p);

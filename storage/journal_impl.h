@@ -16,7 +16,8 @@
  * journal_collect.c  frees and carries forward
  * journal_holes.c    gives the dead parts of segments back to the file system
  * journal_scrub.c    looks for damage in what nobody reads
- * journal_read.c     reads through the cache */
+ * journal_read.c     reads through the cache
+ * journal_index*.c   index files (journal_index_impl.h) */
 #ifndef SLUICE_JOURNAL_IMPL_H
 #define SLUICE_JOURNAL_IMPL_H
 
@@ -26,6 +27,7 @@
 #include "storage/env.h"
 #include "storage/journal.h"
 #include "storage/journal_format.h"
+#include "storage/journal_index.h"
 #include "storage/reserve_file.h"
 
 enum {
@@ -60,6 +62,19 @@ struct hole_map {
     uint8_t bits[];
 };
 
+/* The state of a segment's index. */
+struct segment_index {
+    uint64_t next_seq, next_jseq, incarnation; /* from its blocks, for the index file's header */
+    struct hole_map *holes; /* its holes when it was built; a rebuild must give the same bytes */
+    uint64_t retry_ms;      /* earliest time of the next build */
+    bool intact;            /* the segment may be indexed without a footer: a scan found no damage */
+    bool built;             /* batch logs may refer to its runs */
+    bool on_disk;           /* the file is believed to be intact */
+    bool offer;             /* batch logs have locators that its runs could replace */
+    bool restoring;         /* a job reads the directory back into memory */
+    bool keep_directory;    /* that has happened, so it is not dropped again */
+};
+
 enum segment_state { SEGMENT_ACTIVE, SEGMENT_SEALED, SEGMENT_FREEING, SEGMENT_FREE };
 
 struct segment {
@@ -69,7 +84,7 @@ struct segment {
     struct env_file *file;        /* NULL until the spare is taken over */
     uint32_t tail;                /* next block goes here; sealed: end of what is valid */
     uint32_t prev_crc;
-    uint32_t footer_pos;          /* 0: no footer, then dir stays in memory */
+    uint32_t footer_pos;          /* 0: no footer, then dir stays in memory until it is indexed */
     struct jf_dirent *dir;
     size_t n_dir, cap_dir;
     struct segment_group *groups; /* by group */
@@ -89,6 +104,7 @@ struct segment {
     unsigned stable;
     size_t copied;                /* so many of its directory entries were copied before room ran out; a later carry goes on there */
     uint64_t copied_bytes;        /* of live_seen */
+    struct segment_index index;
     struct journal_append free_append;
     struct journal *journal;
 };
@@ -179,6 +195,7 @@ struct segment_job {
     char from[JOURNAL_PATH_MAX], to[JOURNAL_PATH_MAX]; /* from may be empty */
     struct env_file *file;
     uint64_t size, number, written, step;
+    uint64_t indexed;             /* segment whose index file is deleted with it; 0: none */
     uint64_t free_bytes;
     uint64_t kept;                /* bytes that the kept file has then */
     int status;
@@ -205,6 +222,8 @@ struct carry;
 struct carried;
 struct punch;
 struct disk_read;
+struct index_job;
+struct run_read;
 
 struct journal {
     struct journal_options o;
@@ -309,6 +328,14 @@ struct journal {
     struct { uint64_t segment; uint32_t end; } streams[JOURNAL_READ_STREAMS];
     unsigned next_stream;
 
+    journal_indexed_fn indexed;
+    struct cache *run_cache;         /* locators of loaded runs */
+    LIST_HEAD(, run_read) run_reads; /* in flight, the newest first */
+    struct index_job *index_job;
+    struct env_timer index_timer;    /* the job's next step on the loop */
+    size_t index_cursor;             /* where the search for the next job begins */
+    uint64_t index_warned_ms;
+
     struct journal_stats stats;
 };
 
@@ -356,6 +383,8 @@ bool space_for_copies(const struct journal *j, uint64_t bytes);
 bool space_needs_copies(const struct journal *j, uint64_t bytes);
 /* There is, or would be without so many bytes, so little room that holes are worth making. */
 bool space_needs_holes(const struct journal *j, uint64_t bytes);
+/* Returns the bytes that index files may take without bringing the disk near its reserve. */
+uint64_t space_for_index(const struct journal *j);
 /* Bytes that the next segment should have. */
 uint64_t space_segment_size(const struct journal *j);
 /* The disk itself has less than it should: what is freed goes to it. */
@@ -367,6 +396,7 @@ struct segment *segment_find(const struct journal *j, uint64_t number);
 struct segment *segment_add(struct journal *j, uint64_t number);
 void segment_remove(struct journal *j, struct segment *s);
 void segment_note(struct segment *s, const struct jf_dirent *d);       /* adds to the summary */
+void segment_note_run(struct segment *s, const struct index_run *run);
 void segment_dir_add(struct segment *s, const struct jf_dirent *d);
 /* Begins the next segment: its header waits in the queue of units. need: bytes that the first block and the footer take at least. */
 void segment_begin(struct journal *j, uint64_t need);
@@ -433,14 +463,20 @@ struct replay_entry {
     struct jf_dirent d;
     struct segment *segment;
     bool damaged;
+    bool implied;                 /* no record: a truncate that stands for a run's first entry */
 };
+struct replay_run;
 struct replay {
     struct replay_entry *entries;
     size_t n, cap;
+    struct replay_run *runs;      /* of indexed segments (journal_index_recover.c) */
+    size_t n_runs, cap_runs;
     uint64_t lost_below;          /* records with a lower jseq may be lost without a trace; 0: none */
     uint64_t given_up;            /* as in struct witness */
 };
 void replay_add(struct replay *r, const struct jf_dirent *d, struct segment *s, bool damaged);
+struct recovered_entry recovered_entry_of(const struct jf_dirent *d, uint64_t segment,
+                                          bool damaged);
 /* Fills rec and the journal's own state. 0 or -errno. */
 int replay_run(struct journal *j, struct replay *r, struct recovered *rec);
 void replay_free(struct replay *r);

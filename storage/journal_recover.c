@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "storage/journal_index_impl.h"
 #include "storage/journal_recover.h"
 
 /* Recovery, from the newest segment to the oldest:
@@ -50,6 +51,12 @@ static void name_found(void *arg, const char *name)
     uint64_t number;
     if (name_number(name, "pool-", &number)) {
         pool_found(l->j, number);
+    } else if (name_number(name, "index-", &number)) {
+        if (l->n_indexes == l->cap_indexes) {
+            l->cap_indexes = l->cap_indexes > 0 ? 2 * l->cap_indexes : 16;
+            l->indexes = xrealloc(l->indexes, l->cap_indexes * sizeof *l->indexes);
+        }
+        l->indexes[l->n_indexes++] = number;
     } else if (name_number(name, "seg-", &number) && number > 0) {
         if (l->n == l->cap) {
             l->cap = l->cap > 0 ? 2 * l->cap : 16;
@@ -449,7 +456,15 @@ static int recover(struct journal *j, struct recovery *r)
         return e;
     }
     env_point(j->env, POINT_RECOVER_BEGUN);
-    return replay_run(j, &r->replay, r->rec);
+    for (size_t i = 0; i < r->names.n_indexes && j->o.index; i++) {
+        index_delete_orphan(j, r->names.indexes[i]);
+    }
+    e = replay_run(j, &r->replay, r->rec);
+    if (e != 0) {
+        recovery_complain(r, "a segment in %s and its index file are both unreadable; the index "
+                             "file was deleted, so start again", j->dir);
+    }
+    return e;
 }
 
 int journal_recover(struct journal *j, struct recovered *rec, char err[256])
@@ -477,6 +492,7 @@ int journal_recover(struct journal *j, struct recovered *rec, char err[256])
         }
     }
     free(r.names.files);
+    free(r.names.indexes);
     free(r.manifest.bytes);
     free(r.frees);
     replay_free(&r.replay);

@@ -15,6 +15,8 @@ struct names {
     struct journal *j;
     struct found *files;
     size_t n, cap;
+    uint64_t *indexes; /* numbers of the index files */
+    size_t n_indexes, cap_indexes;
 };
 struct manifest {
     uint64_t segment, jseq;
@@ -36,6 +38,10 @@ struct recovery {
 };
 
 void __attribute__((format(printf, 2, 3))) recovery_complain(struct recovery *r, const char *format, ...);
+/* Notes the manifest and the free records among a segment's records. `bad` may be NULL. Returns 0,
+ * or ENV_EXIT_FORMAT for a record of an unknown kind. */
+int recover_own_records(struct journal *j, struct recovery *r, struct segment *s,
+                        const struct jf_dirent *dir, const bool *bad, size_t n);
 /* Takes what is good of a segment that has no footer. known_end: file position where its blocks end, so that missing ones are missed; 0: not known.
  * is_tail: the newest segment, which may be torn. 0, -errno or a positive enum env_exit. */
 int recover_scanned(struct journal *j, struct recovery *r, struct segment *s, uint64_t known_end, bool is_tail);

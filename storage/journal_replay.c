@@ -1,7 +1,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "storage/journal_impl.h"
+#include "storage/journal_index_impl.h"
 
 /* The records of all segments, ordered by jseq, make every group's state again. Copies of a record have the same jseq: the best one counts, at the
  * record's own time, wherever it lies (F1). */
@@ -40,6 +40,9 @@ void replay_free(struct replay *r)
     free(r->entries);
     r->entries = NULL;
     r->n = r->cap = 0;
+    free(r->runs);
+    r->runs = NULL;
+    r->n_runs = r->cap_runs = 0;
 }
 
 /* Of equal jseq the best copy comes last: undamaged, in the newest segment. */
@@ -82,6 +85,14 @@ static struct replay_group *replay_group_get(struct replay_groups *gs, uint64_t 
     return &gs->items[lo];
 }
 
+struct recovered_entry recovered_entry_of(const struct jf_dirent *d, uint64_t segment, bool damaged)
+{
+    return (struct recovered_entry){
+        .index = d->index, .term = d->term, .a = d->a, .b = d->b, .c = d->c, .jseq = d->jseq,
+        .crc = d->crc, .type = d->type, .damaged = damaged,
+        .place = {.segment = segment, .pos = d->pos, .len = d->len, .crc = d->crc}};
+}
+
 static void push(struct stored_list *l, const struct replay_entry *p)
 {
     if (l->n == l->cap) {
@@ -90,8 +101,7 @@ static void push(struct stored_list *l, const struct replay_entry *p)
     }
     const struct jf_dirent *d = &p->d;
     l->items[l->n++] = (struct stored){
-        .e = {.index = d->index, .term = d->term, .a = d->a, .b = d->b, .c = d->c, .jseq = d->jseq, .crc = d->crc, .type = d->type, .damaged = p->damaged,
-              .place = {.segment = p->segment->number, .pos = d->pos, .len = d->len, .crc = d->crc}},
+        .e = recovered_entry_of(d, p->segment->number, p->damaged),
         .jseq = d->jseq,
     };
 }
@@ -283,6 +293,13 @@ static int compare_notes(const void *a, const void *b)
 int replay_run(struct journal *j, struct replay *r, struct recovered *rec)
 {
     struct replay_groups gs = {0};
+    int e = index_prepare_replay(j, r);
+    if (e != 0) {
+        return e;
+    }
+    for (size_t i = 0; i < r->n_runs; i++) {
+        replay_group_get(&gs, replay_run_group(r, i));
+    }
     if (r->n > 0) {
         qsort(r->entries, r->n, sizeof *r->entries, compare_replay);
     }
@@ -291,7 +308,7 @@ int replay_run(struct journal *j, struct replay *r, struct recovered *rec)
         if (p->segment->state != SEGMENT_ACTIVE) {
             segment_note(p->segment, &p->d); /* what is in the active one was noted when it was put there */
         }
-        if (p->d.kind == JOURNAL_TRUNCATE) {
+        if (p->d.kind == JOURNAL_TRUNCATE && !p->implied) {
             truncate_note(j, p->segment, &p->d);
         }
         if (i + 1 == r->n || r->entries[i + 1].d.jseq != p->d.jseq) {
@@ -314,6 +331,7 @@ int replay_run(struct journal *j, struct replay *r, struct recovered *rec)
         free(gs.items[i].batches.items);
     }
     free(gs.items);
+    index_finish_replay(j, r, rec);
     rec->notes = xcalloc(j->n_notes, sizeof *rec->notes);
     for (size_t i = 0; i < j->n_notes; i++) {
         struct state_record *s = &j->notes[i].state;
@@ -336,6 +354,8 @@ void journal_recovered_free(struct recovered *rec)
     for (size_t i = 0; i < rec->n_groups; i++) {
         free(rec->groups[i].entries);
         free(rec->groups[i].batches);
+        recovered_runs_release(&rec->groups[i]);
+        free(rec->groups[i].runs);
     }
     free(rec->groups);
     free(rec->notes);

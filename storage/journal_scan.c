@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/crc32c.h"
-#include "storage/journal_impl.h"
+#include "storage/journal_index_impl.h"
 
 enum { WINDOW_BYTES = 1 << 20 };
 
@@ -308,13 +308,16 @@ bool journal_find(struct journal *j, uint64_t group, uint64_t index, uint64_t te
     bool found = false;
     for (size_t i = j->n_segments; i-- > 0 && !found;) {
         struct segment *s = j->segments[i];
-        struct jf_dirent *dir = s->dir;
-        size_t n = s->n_dir;
-        struct jf_block_header h;
-        uint32_t footer_pos;
-        if (s->state == SEGMENT_FREE || s->file == NULL || !may_hold(s, group, index) || (s->dir == NULL && !scan_footer(j, s, s->tail, &dir, &n, &footer_pos, &h))) {
+        if (s->state == SEGMENT_FREE || s->file == NULL || !may_hold(s, group, index)) {
             continue;
         }
+        struct index_source source = {0};
+        if (s->dir == NULL) {
+            index_source_init(&source, s, false);
+            index_read_directory(&source);
+        }
+        const struct jf_dirent *dir = s->dir != NULL ? s->dir : source.dir;
+        size_t n = s->dir != NULL ? s->n_dir : source.n_dir;
         for (size_t k = n; k-- > 0 && !found;) {
             const struct jf_dirent *d = &dir[k];
             if (d->kind == JOURNAL_ENTRY && d->group == group && d->index == index && d->term == term && !entry_is_truncated(j, d) && !record_is_punched(s, d->pos, d->len) &&
@@ -323,9 +326,7 @@ bool journal_find(struct journal *j, uint64_t group, uint64_t index, uint64_t te
                 found = true;
             }
         }
-        if (dir != s->dir) {
-            free(dir);
-        }
+        index_source_free(&source);
     }
     return found;
 }

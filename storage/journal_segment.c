@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storage/journal_impl.h"
+#include "storage/journal_index_impl.h"
 
 enum { SPARE_AGAIN_MS = 100 };
 
@@ -62,6 +62,7 @@ void segment_remove(struct journal *j, struct segment *s)
     free(s->dir);
     free(s->groups);
     free(s->holes);
+    free(s->index.holes);
     free(s);
 }
 
@@ -74,30 +75,46 @@ void segment_dir_add(struct segment *s, const struct jf_dirent *d)
     s->dir[s->n_dir++] = *d;
 }
 
-void segment_note(struct segment *s, const struct jf_dirent *d)
+static struct segment_group *segment_group_get(struct segment *s, uint64_t group)
 {
-    if (!kind_is_stored(d->kind)) {
-        return;
-    }
     size_t lo = 0, hi = s->n_groups;
     while (lo < hi) {
         size_t mid = (lo + hi) / 2;
-        if (s->groups[mid].group < d->group) {
+        if (s->groups[mid].group < group) {
             lo = mid + 1;
         } else {
             hi = mid;
         }
     }
-    if (lo == s->n_groups || s->groups[lo].group != d->group) {
+    if (lo == s->n_groups || s->groups[lo].group != group) {
         if (s->n_groups == s->cap_groups) {
             s->cap_groups = s->cap_groups > 0 ? 2 * s->cap_groups : 8;
             s->groups = xrealloc(s->groups, s->cap_groups * sizeof *s->groups);
         }
         memmove(s->groups + lo + 1, s->groups + lo, (s->n_groups - lo) * sizeof *s->groups);
         s->n_groups++;
-        s->groups[lo] = (struct segment_group){.group = d->group, .jseq_min = UINT64_MAX};
+        s->groups[lo] = (struct segment_group){.group = group, .jseq_min = UINT64_MAX};
     }
-    struct segment_group *g = &s->groups[lo];
+    return &s->groups[lo];
+}
+
+void segment_note_run(struct segment *s, const struct index_run *run)
+{
+    struct segment_group *g = segment_group_get(s, run->group);
+    if (run->ref.kind == JOURNAL_ENTRY) {
+        g->index_max = max_u64(g->index_max, index_run_last(run));
+        g->jseq_min = min_u64(g->jseq_min, run->ref.jseq);
+    }
+    g->end_max = max_u64(g->end_max, run->offset + run->count);
+    g->bytes += run->stored_bytes;
+}
+
+void segment_note(struct segment *s, const struct jf_dirent *d)
+{
+    if (!kind_is_stored(d->kind)) {
+        return;
+    }
+    struct segment_group *g = segment_group_get(s, d->group);
     if (d->kind == JOURNAL_ENTRY) {
         g->index_max = max_u64(g->index_max, d->index);
         g->jseq_min = min_u64(g->jseq_min, d->jseq);
@@ -318,6 +335,10 @@ static void recycle_work(struct env_job *job)
     struct segment_job *s = container_of(job, struct segment_job, job);
     struct env *env = s->journal->env;
     env_file_close(env, s->file);
+    if (s->indexed != 0) {
+        index_delete_file(s->journal, s->indexed);
+        env_point(env, POINT_INDEX_DELETED);
+    }
     s->status = s->to[0] != '\0' ? env_rename(env, s->from, s->to) : env_unlink(env, s->from);
     env_point(env, POINT_RECYCLE_DONE);
 }
@@ -339,6 +360,7 @@ void segment_recycle(struct journal *j, struct segment *s)
     struct segment_job *job = xcalloc(1, sizeof *job);
     job->journal = j;
     job->file = s->file;
+    job->indexed = j->o.index ? s->number : 0;
     job->size = max_u64(s->allocated, s->tail);
     s->file = NULL;
     segment_path(j, job->from, "seg", s->number);

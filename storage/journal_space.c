@@ -116,6 +116,12 @@ bool space_needs_copies(const struct journal *j, uint64_t bytes)
                                  available_bytes(j) > j->o.reserve + RECORD_OVERHEAD_MAX + bytes);
 }
 
+uint64_t space_for_index(const struct journal *j)
+{
+    uint64_t above_reserve = saturating_sub(available_bytes(j), j->o.reserve + RECORD_OVERHEAD_MAX);
+    return journal_space(j) ? min_u64(above_reserve, free_now(j)) / 2 : 0;
+}
+
 bool space_needs_holes(const struct journal *j, uint64_t bytes)
 {
     return !journal_space(j) ||

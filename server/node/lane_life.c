@@ -175,7 +175,7 @@ static void open_storage(struct lane *l)
         .flush_max = (uint32_t)s->flush_max, .reserve = s->disk_reserve, .cache_bytes = lane_part(l, s->cache), .scrub_rate = s->scrub_rate, .scrub_rest_ms = s->test_scrub_rest_ms,
         .after_io_error = n->shared.identity.last_end == IDENTITY_IO_ERROR, .io_error = note_io_error, .io_error_arg = l,
         .accept_loss = settings_accept_loss(s, l->number), .test_disable = s->test_disable_journal,
-        .reserve_at_open = true
+        .reserve_at_open = true, .index = true
     };
     memcpy(jo.cluster_id, n->shared.identity.cluster_id, 16);
     char err[256] = "";

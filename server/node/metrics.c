@@ -46,6 +46,11 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
     X(backlog, "journal_backlog_bytes", "gauge", "Bytes waiting to be flushed to disk.") \
     X(pool_written, "journal_pool_written_bytes_total", "counter", \
       "Bytes written to prepare spare segment files.") \
+    X(index_written_bytes, "index_written_bytes_total", "counter", \
+      "Bytes written to the index files of journal segments.") \
+    X(index_loads, "index_loads_total", "counter", "Parts of the batch index read from disk.") \
+    X(index_damaged, "index_damaged_total", "counter", \
+      "Index files found missing or damaged while in use. They are rebuilt automatically.") \
     X(scrubbed_bytes, "scrubbed_bytes_total", "counter", \
       "Bytes reread by the scrubber to detect damage.") \
     X(scrub_rounds, "scrub_rounds_total", "counter", \
@@ -61,6 +66,8 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
     X(installs, "snapshot_installs_total", "counter", "Raft snapshots installed from a leader.") \
     X(seeded_bytes, "seeded_bytes_total", "counter", "Bytes of batches that replicas copied from other nodes.") \
     X(log_bytes, "raft_log_bytes", "gauge", "Memory used by Raft logs.") \
+    X(index_bytes, "index_memory_bytes", "gauge", \
+      "Memory used by the batch index, including its cache and the unsealed segments.") \
     X(proposals, "proposals_total", "counter", "Writes proposed to Raft.") \
     X(transfers, "leader_transfers_total", "counter", \
       "Leadership transfers from this node to others.") \

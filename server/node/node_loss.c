@@ -13,7 +13,7 @@
 /* Returns the offset from which records of the shard may be missing. */
 static uint64_t known_end(const struct recovered_group *g)
 {
-    uint64_t end = g->trim;
+    uint64_t end = max_u64(g->trim, g->runs_end);
     for (size_t i = g->n_entries; i > 0; i--) {
         if (g->entries[i - 1].b > 0) {
             end = max_u64(end, g->entries[i - 1].a + g->entries[i - 1].b);

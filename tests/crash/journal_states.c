@@ -16,7 +16,7 @@
 
 #include "proto/base.h"
 #include "storage/env_sim.h"
-#include "storage/journal.h"
+#include "storage/journal_index.h"
 
 enum { GROUPS = 5, ENTRIES_MAX = 2048, SUBSETS = 8, WAYS = SUBSETS + 2, CHILD_SECONDS_MAX = 20, FAILURES_MAX = 5 };
 #define NEARLY_ALL (600ull << 30) /* of the simulated disk's TiB */
@@ -277,6 +277,9 @@ static void life(struct env *env, void *arg)
         trace(env);
     }
     run->open_error = journal_open(&run->journal, &run->o, &run->found, run->err);
+    for (size_t i = 0; run->open_error == 0 && i < run->found->n_groups; i++) {
+        run->open_error = journal_list_runs(run->journal, &run->found->groups[i], 0);
+    }
     if (run->open_error == 0) {
         journal_set_owner(run->journal, run, needs, NULL, NULL);
     }
@@ -477,6 +480,7 @@ static void play(struct run *run, uint64_t turns)
     run->o.segment_first = run->o.segment_max = 64 << 10;
     run->o.flush_max = 32 << 10;
     run->o.cache_bytes = 64 << 10;
+    run->o.index = true;
     run->now = xcalloc(1, sizeof *run->now);
     run->base = xcalloc(1, sizeof *run->base);
     for (uint64_t i = 1; i <= GROUPS; i++) {

@@ -198,9 +198,10 @@ static void story_batch_log(uint64_t seed)
     l = (struct locator){.offset = 50, .count = 20, .place = w->g[1].e[2].place};
     CHECK(batch_log_insert(b, &l) == 0 && !batch_log_hole(b, 20, 100, &from, &to));
     struct place moved_to = {.segment = 9, .pos = 9000, .len = 100};
-    batch_log_moved(b, 50, &w->g[1].e[1].place, &moved_to); /* not where it is now: nothing happens */
+    struct journal_record carried = {.kind = JOURNAL_BATCH, .a = 50, .b = 20};
+    batch_log_moved(b, &carried, &w->g[1].e[1].place, &moved_to); /* not where it is now: nothing happens */
     CHECK(batch_log_find(b, 55, &l) && l.place.segment != 9);
-    batch_log_moved(b, 50, &w->g[1].e[2].place, &moved_to);
+    batch_log_moved(b, &carried, &w->g[1].e[2].place, &moved_to);
     CHECK(batch_log_find(b, 55, &l) && l.place.segment == 9);
     /* A place whose segment is gone. */
     r = (struct batch_read){.offset = 50, .limit = 100, .max_bytes = 100};
