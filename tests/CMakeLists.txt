@@ -40,6 +40,11 @@ add_executable(bench-functions EXCLUDE_FROM_ALL bench/functions.c)
 set_target_properties(bench-functions PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 target_link_libraries(bench-functions PRIVATE sluice_worker)
 
+# The program of tests/bench/index.
+add_executable(bench-index EXCLUDE_FROM_ALL bench/index.c)
+set_target_properties(bench-index PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+target_link_libraries(bench-index PRIVATE sluice_storage sluice_env_uv)
+
 # The large cluster of tests/bench/large.
 add_executable(sluice-large EXCLUDE_FROM_ALL bench/large.c)
 set_target_properties(sluice-large PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

@@ -55,6 +55,7 @@ static void node_main(struct env *env, void *arg)
     struct world_node *n = arg;
     char err[256] = "";
     n->env = env;
+    index_files_damage(n, env);
     if (n->world->points != NULL) {
         points_watch(n, env);
     }

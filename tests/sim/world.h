@@ -169,6 +169,8 @@ void usage_check(struct world *w);
 
 /* rot.c: damages the disk of a node that is down. */
 void rot_disk(struct world *w, struct world_node *n);
+/* index_files.c: in odd seeds, deletes or damages some index files of a node that is starting. */
+void index_files_damage(struct world_node *n, struct env *env);
 
 /* tail.c: takes the newest part of the journals of a node that is down. */
 void tail_lost(struct world *w, struct world_node *n);
