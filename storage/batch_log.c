@@ -77,7 +77,8 @@ static void remove_before(struct batch_log *b, uint64_t first)
 
 void batch_log_trim(struct batch_log *b, uint64_t first)
 {
-    if (first <= b->first) {
+    /* An equal offset is trimmed again: a replay after a restart appends batches below it. */
+    if (first < b->first) {
         return;
     }
     b->first = first;

@@ -201,6 +201,18 @@ STORY(t3_readers_miss_nothing_through_crashes_and_new_replicas)
     check_every_replica(w);
 }
 
+STORY(a_restarted_replica_does_not_count_released_records_as_local)
+{
+    tier_open(w);
+    for (unsigned round = 0; round < 3; round++) {
+        put_batches(w, 7, 0);
+        await_released(w, end_offset());
+        run_ms(w, 1000);
+        restart(w, round, SIM_CRASH_KILL);
+        CHECK(await_agreement(w, 5000) && shard_local_bytes(shard_on(w, round)) == 0);
+    }
+}
+
 STORY(a_new_replica_copies_the_local_records_and_no_others)
 {
     tier_open(w);
@@ -377,6 +389,7 @@ int main(void)
         cmocka_unit_test(so_are_the_records_of_a_lost_page),
         cmocka_unit_test(t2_late_uploads_of_deposed_leaders_change_nothing),
         cmocka_unit_test(t3_readers_miss_nothing_through_crashes_and_new_replicas),
+        cmocka_unit_test(a_restarted_replica_does_not_count_released_records_as_local),
         cmocka_unit_test(a_new_replica_copies_the_local_records_and_no_others),
         cmocka_unit_test(t4_a_damaged_object_is_an_error_that_names_it),
         cmocka_unit_test(t5_t6_objects_are_deleted_when_their_records_expire_and_not_before),
