@@ -265,10 +265,19 @@ enum tier_status tier_find_time(struct shard *s, uint64_t time_ms, struct tier_w
     return TIER_READY;
 }
 
+static bool lacks_previous(const struct shard *s, uint64_t offset)
+{
+    uint64_t earliest_ms, latest_ms;
+    return offset > s->state.manifest.released &&
+           !batch_log_time(s->batches, offset - 1, &earliest_ms, &latest_ms);
+}
+
 uint64_t tier_older_than(struct shard *s, uint64_t time_ms)
 {
     if (!may_be_released(s, time_ms)) {
-        return batch_log_older_than(s->batches, time_ms);
+        /* The age of the records in a hole is unknown until a later batch is old enough. */
+        uint64_t older = batch_log_older_than(s->batches, time_ms);
+        return lacks_previous(s, older) ? s->state.first : older;
     }
     struct tier_path path;
     locate_time(s, s->state.first, time_ms, NULL, &path);
@@ -277,9 +286,7 @@ uint64_t tier_older_than(struct shard *s, uint64_t time_ms)
 
 bool tier_follower_lacks_previous(const struct shard *s, uint64_t offset)
 {
-    uint64_t earliest_ms, latest_ms;
-    return !s->ready && offset > s->state.manifest.released &&
-           !batch_log_time(s->batches, offset - 1, &earliest_ms, &latest_ms);
+    return !s->ready && lacks_previous(s, offset);
 }
 
 static const struct tier_object *peek_ready(const struct shard *s, const struct object_ref *ref,

@@ -26,6 +26,20 @@ STORY(a_leader_that_lacks_its_first_local_batch_keeps_released_records)
     CHECK(position_at(w, leader(w), tier.times_ms[7]).offset == 7 * RECORDS);
 }
 
+STORY(a_leader_does_not_trim_a_hole_whose_age_is_unknown)
+{
+    tier_open(w);
+    change_store(w, SLUICE__STORE_CHANGE__CHANGE__PAUSE);
+    put_batches(w, 5, 0);
+    struct shard *s = leading_shard(w);
+    batch_log_reset(s->batches, RECORDS, end_offset());
+    batch_log_reset(s->batches, 0, end_offset());
+    run_ms(w, 2 * LANE_RETENTION_MS);
+    CHECK(s->state.first == 0);
+    run_ms(w, RETENTION_HOURS * HOUR_MS);
+    CHECK(s->state.first == end_offset());
+}
+
 STORY(a_follower_that_has_not_applied_a_release_reports_nothing_as_expired)
 {
     tier_open(w);
@@ -178,6 +192,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leader_that_lacks_its_first_local_batch_keeps_released_records),
+        cmocka_unit_test(a_leader_does_not_trim_a_hole_whose_age_is_unknown),
         cmocka_unit_test(a_follower_that_has_not_applied_a_release_reports_nothing_as_expired),
         cmocka_unit_test(the_time_goes_back_although_all_earlier_records_are_released),
         cmocka_unit_test(the_time_goes_back_although_all_records_are_released),
