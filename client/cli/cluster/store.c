@@ -237,13 +237,13 @@ const struct cli_command cli_store_set = {
     1,
     "Set the object store that holds older records. URL is s3://BUCKET[/PREFIX], or file:///PATH "
     "under the nodes' store-directory setting. Every live node tests the store first, and the "
-    "prefix must be unused. Run the command again to change credentials or times; omitted options "
-    "keep their values. To move the store, pause it, copy all its objects, set the new URL and "
-    "resume. A store cannot be removed.",
+    "prefix must be unused. Run the command again to change the credentials or other options; "
+    "omitted options keep their values. To move the store, pause it, copy all its objects, set the "
+    "new URL and resume. A store cannot be removed.",
     {{"connection", "NAME",
       "S3 connection whose address and credentials are copied; later changes to it have no effect"},
      {"no-connection", NULL,
-      "use Amazon S3 with each node's AWS credential chain (the default at first)"},
+      "use Amazon S3 with each node's AWS credential chain (the default for a new store)"},
      {"local-hours", "N", "hours for which records also stay on the nodes' disks (default 24)"},
      {"keep-deleted", "DURATION",
       "how long a deleted stream's objects are kept, in whole hours (default 72h)"},
@@ -255,8 +255,8 @@ const struct cli_command cli_store_describe = {
     "",
     0,
     0,
-    "Show the object store's configuration and state. Each stream is listed with the bytes of one "
-    "local replica and the bytes in the store.",
+    "Show the object store's configuration and state. The output lists each stream's size on one "
+    "replica's disk and in the store.",
     {{.name = NULL}},
     run_describe};
 const struct cli_command cli_store_pause = {
@@ -265,12 +265,12 @@ const struct cli_command cli_store_pause = {
     "",
     0,
     0,
-    "Pause uploads, releases of local records, and deletions in the store. Reads continue. "
+    "Pause uploads and deletions. Records then stay on the nodes' disks, and reads continue. "
     "Requests in flight may still complete, and the nodes' disks fill until you resume.",
     {{.name = NULL}},
     run_pause};
 const struct cli_command cli_store_resume = {
-    "store",          "resume",  "", 0, 0, "Resume uploads, releases and deletions.",
+    "store",          "resume",  "", 0, 0, "Resume the work that 'sluice store pause' stopped.",
     {{.name = NULL}}, run_resume};
 const struct cli_command cli_store_exclude = {
     "store",
@@ -278,8 +278,8 @@ const struct cli_command cli_store_exclude = {
     "STREAM",
     1,
     1,
-    "Stop uploading a stream's records. Those that are already stored remain readable until they "
-    "expire.",
+    "Stop uploading a stream's records. Records that are already in the object store remain "
+    "readable until they expire.",
     {{.name = NULL}},
     run_exclude};
 const struct cli_command cli_store_include = {
@@ -288,7 +288,7 @@ const struct cli_command cli_store_include = {
     "STREAM",
     1,
     1,
-    "Upload an excluded stream's records again. New streams are included by default.",
+    "Resume uploading the records of an excluded stream. New streams are included by default.",
     {{.name = NULL}},
     run_include};
 const struct cli_command cli_store_take_over = {
@@ -298,6 +298,7 @@ const struct cli_command cli_store_take_over = {
     0,
     0,
     "Make this cluster the store's owner, and fence any other cluster that uses it. This cluster "
-    "then deletes objects that it has no use for, including those that only the other one needs.",
+    "then permanently deletes the objects that it does not need, even if the other cluster needs "
+    "them.",
     {{.name = NULL}},
     run_take_over};
