@@ -61,7 +61,7 @@ struct object_request {
     char name[OBJECT_NAME_MAX], after[OBJECT_NAME_MAX];
     uint64_t offset;
     size_t len;
-    uint8_t *data; /* freed with the request; set it to NULL to take it over */
+    uint8_t *data;                /* freed with the request; set it to NULL to take it over */
     struct object_entry *entries; /* the same */
     size_t n_entries;
     /* 0, -EEXIST or -ENOENT as above, -EACCES if the store refuses the credentials, or -EIO. After

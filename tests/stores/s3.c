@@ -66,7 +66,7 @@ static void test_names_of_all_kinds(void **state)
     make_bucket("names");
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         const struct s3_object o = {"names",      names[i],   names[i], strlen(names[i]),
-                                    "text/plain", "identity", NULL, false};
+                                    "text/plain", "identity", NULL,     false};
         uint8_t *data;
         size_t n;
         must(s3_put(s, &o, &err), &err);
