@@ -163,16 +163,15 @@ static bool has_locators(const struct batch_log *b, uint64_t from, uint64_t to)
     return false;
 }
 
-/* Returns true if the log has an undamaged locator for this batch of the segment. The index lists
- * only the last copy of a record that was carried to the same segment twice, so the position may
- * differ. */
+/* Returns true if the log has an undamaged locator for exactly this record. Equal bytes are not
+ * enough: the segment can also hold the batch as a truncated entry, which is never carried. */
 static bool find_locator(const struct batch_log *b, uint64_t segment, const struct jf_dirent *d,
                          struct locator *l)
 {
     const struct batch_chunk *c = chunk_find(b, d->a);
     return c != NULL && !c->is_run && !c->damaged && batch_log_find(b, d->a, l) &&
            l->offset == d->a && l->count == d->b && l->place.segment == segment &&
-           l->place.len == d->len && l->place.crc == d->crc;
+           l->place.pos == d->pos;
 }
 
 static void replace_with_run(struct batch_log *b, struct batch_chunk *c)
