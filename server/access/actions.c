@@ -449,7 +449,7 @@ static void restore(struct actions *a)
     need(a, &makes_policies);
 }
 
-/* The controller's leader authorizes the use of a connection (controller_store_set.c). */
+/* The controller's leader authorizes the use of a connection (controller_store_change.c). */
 static void store_change(struct actions *a)
 {
     static const struct action_choice change = {{CLUSTER("sluice:Backup")}};
