@@ -9,6 +9,7 @@
  * that have lost their inode. Any file that remains is new and is read from its start. */
 #include "client/agent/rotation_scan.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -41,7 +42,7 @@ static bool is_same_file(const struct logfile *c, const struct file_entry *s)
         return false;
     }
     /* the position in a file that is temporarily unreadable is kept */
-    return access(s->path, R_OK) != 0 ||
+    return (access(s->path, R_OK) != 0 && errno != ENOENT && errno != ENOTDIR) ||
            logfile_match_path(c, s->path) >=
                (c->finished ? LOGFILE_MATCH_PREFIX : LOGFILE_MATCH_ALL);
 }
@@ -52,7 +53,9 @@ struct logfile *logfile_for_entry(struct flow *f, const struct file_entry *s)
     if (c == NULL || c->fd >= 0 || is_same_file(c, s)) {
         return c;
     }
-    flow_detach(f, c);
+    if (logfile_is_at(c, s->path)) { /* otherwise s is out of date and proves nothing */
+        flow_detach(f, c);
+    }
     return NULL;
 }
 

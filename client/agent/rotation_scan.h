@@ -7,7 +7,8 @@
 #include "client/agent/flow.h"
 
 /* Returns the log file last seen in the inode of s, or NULL if there is none. If the inode has been
- * reused for other data, detaches the log file from it and returns NULL. */
+ * reused for other data, detaches the log file from it and returns NULL. Also returns NULL if
+ * s vanished before it could be compared. */
 struct logfile *logfile_for_entry(struct flow *f, const struct file_entry *s);
 /* Scans the file at path `log` and its rotations. Locates the log files that have moved, and starts
  * to follow the files not seen before. */

@@ -4,6 +4,7 @@
 
 #include "tests/unit/agent/agent_flow_fixture.h"
 #include "client/agent/path_pattern.h"
+#include "client/agent/rotation_scan.h"
 
 /* a shell function that prints the lines FROM to TO - 1 */
 #define LINES \
@@ -248,6 +249,24 @@ static void test_files_that_vanish_while_stopped_are_reported(void **state)
     assert_int_equal(flow.counts.lost_files, 2);
 }
 
+/* Another program's short-lived file reused the inode, and vanished just after it was listed. */
+static void test_a_vanished_file_with_the_same_inode_is_not_the_log(void **state)
+{
+    (void)state;
+    struct file_entry listed = {.path = (char *)"/nonexistent/other.tmp"};
+    start_flow("*.log", true);
+    run_shell("echo one >a.log");
+    settle();
+    restart_around("true");
+    assert_int_equal(stat(path("a.log"), &listed.st), 0);
+    listed.st.st_size = 16;
+    assert_null(logfile_for_entry(&flow, &listed));
+    run_shell("echo two >>a.log");
+    settle();
+    assert_published_text("one\ntwo\n");
+    assert_int_equal(flow.counts.rotations, 0);
+}
+
 static void test_truncation_during_backpressure_is_reported(void **state)
 {
     (void)state;
@@ -318,6 +337,7 @@ int main(void)
         CASE(test_the_device_number_changed),
         CASE(test_a_link_in_a_released_checkpoint),
         CASE(test_files_that_vanish_while_stopped_are_reported),
+        CASE(test_a_vanished_file_with_the_same_inode_is_not_the_log),
         CASE(test_truncation_during_backpressure_is_reported),
         CASE(test_more_files_than_descriptors),
         CASE(test_rotated_files_are_closed_but_watched),
