@@ -10,6 +10,9 @@
 #include "sluice.pb-c.h"
 
 enum { JOB_NAME_MAX = 64, JOB_FULL_NAME_MAX = 80 };
+/* The position of a query's output is (offset of its input + 1) << these bits | its number. One
+ * record may close a large window. Positions are stored, so this must never change. */
+enum { JOB_QUERY_OUTPUT_BITS = 22 };
 
 /* Returns the name of a kind of job: "delivery", "mapping", "query" or "function"; "" for others. A
  * job's application is named after its kind and its name, as in "delivery:logs". */

@@ -80,6 +80,10 @@
     X(STORE_PROBE, 122, store_probe, store_probe, store_probe_reply, NODES, control, NONE, READS) \
     X(STORE_CHANGE, 124, store_change, store_change, store_reply, CALL, control, MESSAGE, CHANGES) \
     X(STORE_DESCRIBE, 126, store_describe, store_describe, store_reply, CALL, control, MESSAGE, \
+      READS) \
+    X(STORE_RESTORE, 128, store_restore, store_restore, store_restore_reply, CALL, control, \
+      MESSAGE, CHANGES) \
+    X(STORE_CAPTURE, 130, store_capture, store_capture, store_capture_reply, NODES, control, NONE, \
       READS)
 /* clang-format on */
 

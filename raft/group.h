@@ -135,6 +135,16 @@ void group_close(struct group *g, bool remove, void (*done)(void *arg), void *ar
  * batch_log itself. */
 void group_trim(struct group *g, uint64_t first);
 
+struct group_replay_result {
+    uint64_t term, index; /* of the last entry that was read */
+    uint64_t snapshot_index;
+    size_t skipped; /* entries from the first damaged one on */
+};
+/* Passes a stopped replica's snapshot and all its entries, committed or not, to the sink's `restore`
+ * and `apply`. Blocks. Returns 0, or -EIO if the snapshot is damaged. */
+int group_replay(struct journal *j, struct recovered_group *rec, const struct group_sink *sink,
+                 struct group_replay_result *out);
+
 enum group_damage {
     GROUP_SOUND,
     GROUP_MENDING,            /* part of its log is damaged, and peers are asked for it: it does not run yet */

@@ -459,6 +459,8 @@ int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void **result
 uint8_t *group_snapshot_encode(const struct snapshot_meta *m, uint32_t *len); /* malloc'ed; NULL: no memory */
 uint8_t *group_snapshot_now(struct group *g, uint32_t *len);                  /* the same of the moment's state; NULL: there is none */
 int group_snapshot_decode(const void *data, size_t n, struct snapshot_meta *out); /* conf and data point into data */
+bool group_install_was_torn(const struct recovered_group *rec, const struct snapshot_meta *m,
+                            uint64_t *kept);
 /* Records below first are trimmed by a committed entry that is not here yet. On a full disk ours of them go now: there would be no room for what follows them. */
 void group_make_room(struct group *g, uint64_t first);
 /* The leader's disk takes records, and those of a majority. */

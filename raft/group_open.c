@@ -101,7 +101,7 @@ static int load_entry(struct group *g, uint64_t index, uint64_t term, uint8_t ty
 }
 
 /* An install of which only the snapshot record survived: entries that it made void are still there. *kept: the last one that counts. */
-static bool install_was_torn(const struct recovered_group *rec, const struct snapshot_meta *m, uint64_t *kept)
+bool group_install_was_torn(const struct recovered_group *rec, const struct snapshot_meta *m, uint64_t *kept)
 {
     if (m->kept == 0) {
         return false;
@@ -159,7 +159,7 @@ static int load_snapshot(struct group *g, struct recovered_group *rec)
         return ENV_EXIT_DAMAGE; /* entries that may be void could not be listed */
     }
     uint64_t kept;
-    if (install_was_torn(rec, &m, &kept)) {
+    if (group_install_was_torn(rec, &m, &kept)) {
         while (rec->n_entries > 0 && rec->entries[rec->n_entries - 1].index > kept) {
             rec->n_entries--;
         }

@@ -16,6 +16,7 @@
 #include "server/node/manual.h"
 #include "server/node/node.h"
 #include "server/node/sandbox.h"
+#include "server/salvage/salvage.h"
 #include "server/settings.h"
 #include "storage/env_uv.h"
 
@@ -40,7 +41,9 @@ static void print_setting(void *arg, const char *name, const char *type, const c
 
 static void help(void)
 {
-    printf("Usage: sluiced [--config FILE] [--SETTING VALUE ...]\n\n"
+    printf("Usage: sluiced [--config FILE] [--SETTING VALUE ...]\n"
+           "       sluiced --salvage URL --passphrase-file FILE [--address URL] [--SETTING VALUE "
+           "...]\n\n"
            "Runs a node of a Sluice cluster, which stores streams of records. Without arguments, "
            "it runs a\n"
            "single-node cluster that stores its data in ./sluice-data and accepts only local "
@@ -54,7 +57,14 @@ static void help(void)
            "  --list-crash-points      list the values of the crash-at setting\n"
            "  --manual TABLE           print a reference table: settings, metrics, alerts, errors, "
            "exits,\n"
-           "                           requests or jobs\n\n"
+           "                           requests or jobs\n"
+           "  --salvage URL            do not run the node, but write all it holds to an object "
+           "store, for\n"
+           "                           'sluice cluster restore'; the data directory is only read\n"
+           "  --passphrase-file FILE   with --salvage: the backup's passphrase\n"
+           "  --address URL            with --salvage: the S3 endpoint, used with the AWS "
+           "credential chain\n"
+           "                           (default: the cluster's own connection, or Amazon S3)\n\n"
            "Settings:\n");
     settings_each(print_setting, NULL);
     puts("\nExit status:");
@@ -192,6 +202,22 @@ static int start(struct daemon *d, struct settings *settings, const char *warnin
     return 0;
 }
 
+static int run_salvage(const struct salvage_options *o, const struct settings *settings,
+                       const char *usage_error)
+{
+    struct env *env;
+    int rc = usage_error == NULL ? env_uv_open(&env) : 0;
+    if (usage_error != NULL || rc != 0) {
+        fprintf(stderr, "sluiced: %s\n", usage_error != NULL ? usage_error : strerror(-rc));
+        return usage_error != NULL ? 2 : 1;
+    }
+    forbid_core_dumps();
+    raise_files_max();
+    rc = salvage_run(env, settings, o);
+    env_uv_close(env);
+    return rc;
+}
+
 int main(int argc, char **argv)
 {
     struct settings settings;
@@ -208,6 +234,8 @@ int main(int argc, char **argv)
     if (argc == 3 && strcmp(argv[1], "--manual") == 0) {
         return manual_print(argv[2]);
     }
+    struct salvage_options salvage = {.run = env_uv_run};
+    const char *usage = salvage_parse_options(&salvage, &argc, argv);
     int rc = settings_load(&settings, argc, argv, environ, &wants_help, text);
     if (wants_help) {
         for (int i = 1; i < argc; i++) {
@@ -220,6 +248,9 @@ int main(int argc, char **argv)
         return 0;
     }
     signal(SIGPIPE, SIG_IGN);
+    if (salvage.url != NULL || usage != NULL) {
+        return run_salvage(&salvage, &settings, usage != NULL ? usage : rc != 0 ? text : NULL);
+    }
     signal(SIGHUP, SIG_IGN); /* until the node runs: it reads its certificates at the start anyway */
     signal(SIGTTOU, SIG_IGN); /* a job in the background goes on when it writes to a terminal that wants none of that */
     if (rc == 0 && settings.sandbox) {

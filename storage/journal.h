@@ -88,6 +88,7 @@ struct journal_options {
     bool reserve_at_open;         /* begin the reserve file at once, not with the first tick */
     uint64_t cache_bytes;         /* read cache (storage/cache.h): bound in bytes */
     bool index;                   /* keep index files; recovery then returns runs (journal_index.h) */
+    bool read_only;               /* change no file; only recovery and reads are allowed */
     uint64_t scrub_rate;          /* bytes per second at most that are read again from sealed segments, to find damage; 0: none */
     uint64_t scrub_rest_ms;       /* between two rounds over all of them; default a day */
     bool after_io_error;          /* the identity file says the last life ended by an I/O error: the unsealed tail (always read with O_DIRECT) is rewritten

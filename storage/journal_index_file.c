@@ -192,7 +192,8 @@ int index_write_file(const struct index_source *src, const uint8_t *bytes, size_
 {
     struct env *env = src->journal->env;
     struct env_file *file;
-    int e = open_file(src, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file);
+    int e = src->journal->o.read_only ? -EROFS
+                                      : open_file(src, ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file);
     if (e != 0) {
         return e;
     }
@@ -211,5 +212,7 @@ void index_delete_file(struct journal *j, uint64_t segment)
 {
     char path[JOURNAL_PATH_MAX];
     segment_path(j, path, "index", segment);
-    env_unlink(j->env, path);
+    if (!j->o.read_only) {
+        env_unlink(j->env, path);
+    }
 }

@@ -31,7 +31,7 @@ static void pool_found(struct journal *j, uint64_t number)
 {
     char path[JOURNAL_PATH_MAX];
     struct env_file *file;
-    if (number >= POOL_IDS) {
+    if (number >= POOL_IDS || j->o.read_only) {
         return;
     }
     j->next_pool_id = max_u64(j->next_pool_id, number + 1);
@@ -70,7 +70,8 @@ static int read_header(struct journal *j, struct recovery *r, struct found *f)
 {
     char path[JOURNAL_PATH_MAX];
     segment_path(j, path, "seg", f->number);
-    int e = env_file_open(j->env, path, ENV_OPEN_READ | ENV_OPEN_WRITE, &f->file);
+    int e = env_file_open(j->env, path, ENV_OPEN_READ | (j->o.read_only ? 0 : ENV_OPEN_WRITE),
+                          &f->file);
     if (e != 0) {
         recovery_complain(r, "cannot open %s: %s", path, strerror(-e));
         return e;
@@ -141,6 +142,10 @@ static int to_pool(struct journal *j, struct found *f)
     bool newer = f->begun && holes_read(j, &f->h, (uint64_t)f->size, &holes) != 0;
     env_file_close(j->env, f->file);
     f->file = NULL;
+    if (j->o.read_only) {
+        free(holes);
+        return 0;
+    }
     segment_path(j, from, "seg", f->number);
     if (holes != NULL || newer) {
         free(holes);
@@ -288,7 +293,7 @@ static void forget_rewriting(struct recovery *r, const struct segment *s, const 
 /* F7: the newest segment tells which older ones are freed. After a kill that may only be in the page cache, so it is made durable before any of them goes. */
 static int sync_tail(struct journal *j, struct recovery *r, struct segment *s)
 {
-    int e = rule_off(j, JOURNAL_RULE_F3) ? 0 : env_file_sync(j->env, s->file);
+    int e = rule_off(j, JOURNAL_RULE_F3) || j->o.read_only ? 0 : env_file_sync(j->env, s->file);
     if (e != 0) {
         recovery_complain(r, "cannot sync segment %" PRIx64 " of %s: %s", s->number, j->dir, strerror(-e));
     }
@@ -370,7 +375,7 @@ static int compare_found(const void *a, const void *b)
 
 static int recover(struct journal *j, struct recovery *r)
 {
-    int e = env_mkdir(j->env, j->dir);
+    int e = j->o.read_only ? 0 : env_mkdir(j->env, j->dir);
     char parent[JOURNAL_PATH_MAX];
     snprintf(parent, sizeof parent, "%s", j->dir);
     char *slash = strrchr(parent, '/');
@@ -379,7 +384,7 @@ static int recover(struct journal *j, struct recovery *r)
     } else {
         snprintf(parent, sizeof parent, "%s", slash != NULL ? "/" : ".");
     }
-    e = e == 0 ? env_dir_sync(j->env, parent) : e; /* or the folder itself may be gone after a power cut */
+    e = e == 0 && !j->o.read_only ? env_dir_sync(j->env, parent) : e; /* or the folder itself may be gone after a power cut */
     e = e == 0 ? env_dir_list(j->env, j->dir, name_found, &r->names) : e;
     e = e == 0 ? env_disk_free(j->env, j->dir, &j->disk_free) : e;
     if (e != 0) {
@@ -397,7 +402,7 @@ static int recover(struct journal *j, struct recovery *r)
         life = max_u64(life, r->names.files[i].begun ? r->names.files[i].h.incarnation : 0);
     }
     e = e == 0 ? witness_open(j) : e;
-    if (e == 0 && j->witness.held != 0 && j->witness.held != j->o.accept_loss) {
+    if (e == 0 && j->witness.held != 0 && j->witness.held != j->o.accept_loss && !j->o.read_only) {
         recovery_complain(r,
                           "the cluster continued without records that are still in %s. Keep a copy "
                           "of the data directory; to discard them, use --accept-loss %u:%" PRIu64,
@@ -408,7 +413,7 @@ static int recover(struct journal *j, struct recovery *r)
     struct segment *tail = NULL;
     e = e == 0 ? recover_segments(j, r, &tail) : e;
     e = e == 0 ? missing_segments(j, r) : e;
-    e = e == 0 ? repair_headers(j, r) : e;
+    e = e == 0 && !j->o.read_only ? repair_headers(j, r) : e;
     if (e != 0) {
         return e;
     }
@@ -424,6 +429,10 @@ static int recover(struct journal *j, struct recovery *r)
     r->rec->blank = !begun;
     r->rec->prior_end = j->end;
     j->durable = j->acknowledged = j->end;
+    if (j->o.read_only) {
+        j->active = tail;
+        return replay_run(j, &r->replay, r->rec);
+    }
     env_point(j->env, POINT_RECOVER_READ);
     /* F3: what recovery read may still be only in the page cache. Nothing leaves this function before it is on the disk. */
     for (size_t i = 0; i < j->n_segments && e == 0 && !rule_off(j, JOURNAL_RULE_F3); i++) {
@@ -480,8 +489,8 @@ int journal_recover(struct journal *j, struct recovered *rec, char err[256])
         rec->end = j->end;
         j->served = false;
         j->durable = j->end;
-        j->durable_segment = j->active->number;
-        j->durable_pos = j->active->tail;
+        j->durable_segment = j->o.read_only ? UINT64_MAX : j->active->number;
+        j->durable_pos = j->o.read_only ? 0 : j->active->tail;
         if (rec->cut_bytes + r.damaged_records + r.damaged_blocks + r.lost_blocks + r.header_copies > 0) {
             snprintf(rec->message, sizeof rec->message,
                      "torn tail of %" PRIu64 " bytes cut; damage: %" PRIu64 " records, %" PRIu64

@@ -75,10 +75,10 @@ int witness_open(struct journal *j)
 {
     char path[JOURNAL_PATH_MAX];
     snprintf(path, sizeof path, "%s/witness", j->dir);
-    int e = env_file_open(j->env, path, ENV_OPEN_READ | ENV_OPEN_WRITE | ENV_OPEN_CREATE,
-                          &j->witness_file);
+    unsigned flags = ENV_OPEN_READ | (j->o.read_only ? 0 : ENV_OPEN_WRITE | ENV_OPEN_CREATE);
+    int e = env_file_open(j->env, path, flags, &j->witness_file);
     if (e != 0) {
-        return e == -ENOSPC ? 0 : e; /* on a full disk, run without a witness */
+        return e == -ENOSPC || j->o.read_only ? 0 : e; /* on a full disk, run without a witness */
     }
     uint8_t buf[WITNESS_BYTES];
     for (unsigned i = 0; i < 6; i++) {
@@ -174,7 +174,7 @@ int witness_judge(struct journal *j, uint64_t newest_incarnation, struct recover
         rec->missing_from = rec->missing_to = j->witness.held;
         rec->given_up = true;
     }
-    return found ? write_now(j) : 0;
+    return found && !j->o.read_only ? write_now(j) : 0;
 }
 
 static void record_durable_position(struct journal *j)

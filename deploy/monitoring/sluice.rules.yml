@@ -122,6 +122,13 @@ groups:
         annotations:
           summary: "An object is missing or damaged in the object store, so some records cannot be read."
           description: "Restore the object that the node's log names, and check the bucket's lifecycle rules."
+      - alert: SluiceBackupBehind
+        expr: min by (job) (sluice_backup_age_seconds) > 300
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The continuous backup is behind, so a restore would lose more than the last two minutes."
+          description: "Run 'sluice store describe' to see the reason."
       - alert: SluiceStoreFenced
         expr: max by (job) (sluice_store_fenced) > 0
         for: 0m

@@ -464,6 +464,24 @@ static void store_change(struct actions *a)
            (unsigned)m->change < ARRAY_LEN(kinds) ? kinds[m->change] : "change",
            object[0] != '\0' ? " " : "", object);
     need(a, &change);
+    if (m->backup_key.len > 0) { /* the passphrase then decrypts everything, as a backup file's */
+        backup(a);
+    }
+}
+
+static void store_restore(struct actions *a)
+{
+    static const struct action_choice bring = {{CLUSTER("sluice:Restore")}};
+    const Sluice__StoreRestore *m = (const Sluice__StoreRestore *)a->message;
+    bool whole = m->stream[0] == '\0';
+    detail(a, "continuous backup: %s %s%s",
+           m->dry_run || (whole && m->root.len == 0) ? "inspect" : "restore",
+           whole ? "the cluster" : "stream ", m->stream);
+    need(a, &bring);
+    if (whole) {
+        need(a, &copies_users);
+        need(a, &makes_policies);
+    }
 }
 
 static void store_describe(struct actions *a)

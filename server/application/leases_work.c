@@ -324,6 +324,13 @@ void leases_plan(struct leases *t, uint64_t now_ms)
     free(workers);
 }
 
+/* After a restore, fences and workers may know counters that the restored leases lack. */
+static uint64_t first_counter(const struct cluster_map *map)
+{
+    enum { JUMP_BITS = 20, JUMPS_MAX = 4000 }; /* a fence's epoch has 32 bits */
+    return min_u64(map->restored_owner, JUMPS_MAX) << JUMP_BITS;
+}
+
 static void grant_lease(struct leases *t, struct application_lease *l, struct lease_worker *w,
                         uint64_t now_ms)
 {
@@ -335,7 +342,7 @@ static void grant_lease(struct leases *t, struct application_lease *l, struct le
         lease_set_note(t, l, NULL, 0);
     }
     l->listed_in_sync = 0;
-    l->counter++;
+    l->counter = max_u64(l->counter, first_counter(t->map)) + 1;
     l->holder_counts = (struct lease_counts){0};
     l->worker = w;
     l->to = NULL;

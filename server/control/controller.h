@@ -20,6 +20,7 @@
 #include "server/state/cluster_map.h"
 #include "server/state/map_scaling.h"
 #include "server/state/usage_report.h"
+#include "server/store/backup_capture.h"
 #include "sluice.pb-c.h"
 
 struct audit;
@@ -70,6 +71,8 @@ struct controller_options {
     void (*chronicle)(void *arg, chronicle_measured done, void *done_arg); /* the same; the lanes forget what they give */
     /* Queries the lanes, and calls `done` later, exactly once. */
     void (*store_usage)(void *arg, store_usage_cb done, void *done_arg);
+    /* Has the lanes write tails, and calls `done` later, exactly once. */
+    void (*capture)(void *arg, const struct capture_request *r, capture_done done, void *done_arg);
 };
 enum { REPLICA_HOT_KEYS = 4 };
 /* What is written to a shard (server/shard/heat.h), as its leader tells it. */
@@ -147,9 +150,10 @@ void controller_peer_lost(struct controller *c, uint32_t node);
 /* Counts for metrics: shards whose leader is unknown / with fewer live replicas than wanted. Exact on the controller's leader (is_leader true), else 0. */
 struct controller_stats { uint64_t streams, shards, usage_bytes, chronicle_bytes, reshards, leaderless, under_replicated, nodes, nodes_alive; bool is_leader; };
 void controller_stats(const struct controller *c, struct controller_stats *out);
-/* The state of the object store, each 0 or 1. Only the controller's leader sets `failing`. */
+/* The state of the object store. Only the controller's leader sets `failing`. */
 struct store_stats {
-    uint64_t configured, paused, fenced, failing;
+    uint64_t configured, paused, fenced, failing, backup_configured;
+    uint64_t backup_age_s; /* of the recovery point */
 };
 void controller_store_stats(struct controller *c, struct store_stats *out);
 /* A stream's load, and what the cluster made of it. Of splits and merges those since this node leads the controller, by enum scaling_reason. */

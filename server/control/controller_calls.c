@@ -521,6 +521,9 @@ void controller_request(struct controller *c, uint8_t kind, uint64_t correlation
     case FRAME_STORE_PROBE:
         controller_store_handle_probe(c, correlation, message, len, reply, arg);
         break;
+    case FRAME_STORE_CAPTURE:
+        controller_store_handle_capture(c, correlation, message, len, reply, arg);
+        break;
     case FRAME_FORM:
         take_form(c, correlation, message, len, as, reply, arg);
         break;

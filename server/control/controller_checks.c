@@ -369,6 +369,7 @@ static int check(struct call *call, void *message, const char **why)
     case FRAME_JOB_CHANGE: return check_job(call, message, why);
     case FRAME_CONNECTION_CHANGE: return check_connection(call, message, why);
     case FRAME_STORE_CHANGE: return check_store_change(call, message, why);
+    case FRAME_STORE_RESTORE: return check_store_restore(call, message, why);
     default: return SLUICE_E_OK;
     }
 }

@@ -221,8 +221,8 @@ static uint32_t count_source_shards(const struct cluster_map *map, const struct 
     return n;
 }
 
-/* Level 11 adds nothing to jobs. */
-_Static_assert(JOB_WORKER_LEVEL == 10 && FEATURE_LEVEL == 11,
+/* Levels 11 and 12 add nothing to jobs. */
+_Static_assert(JOB_WORKER_LEVEL == 10 && FEATURE_LEVEL == 12,
                "workers of this version run all jobs");
 
 /* Replies with one page of jobs, ordered by account, kind and name. The pagination cursor is

@@ -15,7 +15,7 @@ struct lead { struct call *call; void (*applied)(struct call *call, const struct
 
 /* A stream's placement, the root that a key's material was sealed by, or a user may have changed meanwhile. */
 bool call_conflicts(const struct call *call) { return call->kind == FRAME_STREAM_CREATE || call->kind == FRAME_KEY_CHANGE || call->kind == FRAME_ACCESS_CHANGE || call->kind == FRAME_JOB_CHANGE || call->kind == FRAME_CONNECTION_CHANGE || call->kind == FRAME_RESTORE
-    || call->kind == FRAME_STORE_CHANGE; }
+    || call->kind == FRAME_STORE_CHANGE || call->kind == FRAME_STORE_RESTORE; }
 
 static void lead_done(void *arg, int code, const struct controller_result *r)
 {
@@ -577,6 +577,9 @@ void call_lead(struct call *call)
         break;
     case FRAME_STORE_CHANGE:
         lead_store_change(call);
+        break;
+    case FRAME_STORE_RESTORE:
+        lead_store_restore(call);
         break;
     case FRAME_RESTORE:
         lead_restore(call);

@@ -25,6 +25,7 @@ static void close_objects(struct controller *c)
 {
     store_claim_cancel(c);
     store_sweep_cancel(c);
+    store_rounds_cancel(c);
     object_store_close(c->store->objects);
     c->store->objects = NULL;
 }
@@ -42,6 +43,9 @@ const Sluice__StoreConfig *store_control_config(struct controller *c)
          * and the clone is the one that gets fenced. */
         uint64_t interval = store_control_interval_ms(c);
         store_claim_cancel(c);
+        if (s->config.m->owner != owner) {
+            store_rounds_cancel(c);
+        }
         s->claim.renew_ms = max_u64(controller_now(c), s->started_ms + interval) + interval;
     }
     return s->config.m;
@@ -121,6 +125,7 @@ static void mark_short_nodes(struct controller *c, const Sluice__StoreConfig *m)
 static void stop_leading(struct controller *c)
 {
     store_setup_cancel(c);
+    store_restore_cancel(c);
     store_change_reply_waiting(c, true);
     close_objects(c);
     c->store->claim.error[0] = c->store->sweep_error[0] = '\0';
@@ -154,7 +159,9 @@ void controller_store_tick(struct controller *c)
     if (s->objects != NULL) {
         store_claim_tick(c);
         store_sweep_tick(c);
+        store_rounds_tick(c);
     }
+    store_restore_tick(c);
     store_setup_tick(c);
     store_change_reply_waiting(c, false);
 }
@@ -167,11 +174,18 @@ void controller_store_stats(struct controller *c, struct store_stats *out)
                                 .fenced = m != NULL && m->fenced[0] != '\0',
                                 .failing = c->store->claim.error[0] != '\0' ||
                                            c->store->sweep_error[0] != '\0'};
+    if (m != NULL && store_config_backs_up(m)) {
+        uint64_t point_ms = store_backup_status(c)->recovery_ms, now = env_wall_ms(c->o.env);
+        out->backup_configured = 1;
+        out->backup_age_s =
+            (now - min_u64(now, point_ms != 0 ? point_ms : m->backup_since_ms)) / 1000;
+    }
 }
 
 void controller_store_open(struct controller *c)
 {
     c->store = xcalloc(1, sizeof *c->store);
+    c->store->rounds.c = c;
     c->store->started_ms = controller_now(c);
 }
 
@@ -184,5 +198,6 @@ void controller_store_close(struct controller *c)
 void controller_store_free(struct controller *c)
 {
     store_config_deinit(&c->store->config);
+    sluice__store_backup__free_unpacked(c->store->rounds.status, NULL);
     free(c->store);
 }

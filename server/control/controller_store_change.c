@@ -18,26 +18,52 @@ static bool names_stream(const Sluice__StoreChange *m)
     return m->change == CHANGE(EXCLUDE) || m->change == CHANGE(INCLUDE);
 }
 
-static const char *check_set(const Sluice__StoreChange *m)
+const char *store_check_location(const char *url, const char *connection)
 {
-    if (strlen(m->url) > STORE_URL_MAX ||
-        (strncmp(m->url, "s3://", 5) != 0 && strncmp(m->url, "file:///", 8) != 0)) {
+    if (strlen(url) > STORE_URL_MAX ||
+        (strncmp(url, "s3://", 5) != 0 && strncmp(url, "file:///", 8) != 0)) {
         return "the store's URL must be s3://BUCKET[/PREFIX] or file:///PATH, of at most 1024 "
                "bytes";
     }
+    if (connection[0] != '\0' && url[0] == 'f') {
+        return "a directory needs no connection";
+    }
+    return strlen(connection) > JOB_NAME_MAX ? "the connection's name is too long" : NULL;
+}
+
+void store_trim_url(char *url)
+{
+    for (size_t n = strlen(url); n > strlen("file:///") && url[n - 1] == '/'; n--) {
+        url[n - 1] = '\0';
+    }
+}
+
+static bool has_valid_backup_key(const Sluice__StoreChange *m)
+{
+    const uint8_t once[CRYPT_KEY] = {1};
+    uint8_t box[KEY_SHARE];
+    return m->backup_key.len == CRYPT_PUBLIC && m->backup_parameters.len == BACKUP_KEY_PARAMETERS &&
+           crypt_box_close(once, m->backup_key.data, BACKUP_BOX_STORED,
+                           (struct crypt_bytes){once, sizeof once}, box);
+}
+
+static const char *check_set(const Sluice__StoreChange *m)
+{
     if (m->local_hours > STORE_HOURS_MAX || m->keep_deleted_hours > STORE_HOURS_MAX) {
         return "the times for local and deleted records are limited to 8760 hours";
     }
-    if (m->connection[0] != '\0' && (m->no_connection || m->url[0] == 'f')) {
-        return m->no_connection ? "specify either a connection or no connection"
-                                : "a directory needs no connection";
+    if (m->connection[0] != '\0' && m->no_connection) {
+        return "specify either a connection or no connection";
     }
-    return strlen(m->connection) > JOB_NAME_MAX ? "the connection's name is too long" : NULL;
+    if (m->backup_key.len > 0 && !has_valid_backup_key(m)) {
+        return "the backup's key is invalid";
+    }
+    return store_check_location(m->url, m->connection);
 }
 
 int check_store_change(struct call *call, const Sluice__StoreChange *m, const char **err)
 {
-    call->level = FEATURE_LEVEL_STORE;
+    call->level = m->backup_key.len > 0 ? FEATURE_LEVEL_BACKUP : FEATURE_LEVEL_STORE;
     *err = NULL;
     if ((unsigned)m->change > CHANGE(TAKE_OVER)) {
         *err = "unknown change of the object store";
@@ -83,6 +109,7 @@ static void on_applied(struct call *call, const struct controller_result *r)
     bool claims = m->change == CHANGE(SET) || m->change == CHANGE(TAKE_OVER);
     sluice__store_change__free_unpacked(m, NULL);
     store_control_config(c);
+    c->store->rounds.next_ms = 0; /* for a new passphrase */
     if (claims && c->store->waiting == NULL && !c->closing) {
         /* Other clusters are refused only once the claim is in the store. */
         call->pending++;
@@ -112,44 +139,47 @@ void store_change_commit(struct call *call, const Sluice__StoreConfig *next)
 
 /* ---- SET ---- */
 
-/* Returns the S3 connection with its secret, if the caller may use it. Otherwise returns NULL,
- * with the error in `*code` and `err`. */
-static Sluice__Connection *open_connection(const struct call *call, const Sluice__StoreChange *m,
-                                           int *code, char err[ERR_MAX])
+void store_connection_free(Sluice__Connection *x)
+{
+    if (x != NULL) {
+        explicit_bzero(x->secret, strlen(x->secret));
+        sluice__connection__free_unpacked(x, NULL);
+    }
+}
+
+Sluice__Connection *store_connection_open(const struct call *call, const char *account,
+                                          const char *name, int *code, char err[ERR_MAX])
 {
     const struct rights r = call_rights(call);
-    *code = rights_on_connection(&r, &call->caller, "sluice:UseConnection", m->account,
-                                 m->connection, err);
+    *code = rights_on_connection(&r, &call->caller, "sluice:UseConnection", account, name, err);
     if (*code != SLUICE_E_OK) {
         return NULL;
     }
     const struct access_object *o =
-        connection_find(call->c->map, m->account, m->connection, SLUICE__CONNECTION__KIND__S3);
+        connection_find(call->c->map, account, name, SLUICE__CONNECTION__KIND__S3);
     struct keyring *ring = keys_keyring(call->c->o.keys);
     if (o == NULL) {
-        *code = err_code(SLUICE_E_NOT_FOUND, err, "there is no connection %s of kind s3",
-                         m->connection);
+        *code = err_code(SLUICE_E_NOT_FOUND, err, "there is no connection %s of kind s3", name);
         return NULL;
     }
     *code = SLUICE_E_KEY_UNAVAILABLE;
     Sluice__Connection *x = ring != NULL ? connection_shown(o, ring, code) : NULL;
     if (x == NULL) {
-        err_set(err, "cannot decrypt the secret of connection %s: %s", m->connection,
+        err_set(err, "cannot decrypt the secret of connection %s: %s", name,
                 sluice_error_text(*code));
     } else if (s3_auth_get(x) == S3_AUTH_SESSION) {
         *code = err_code(SLUICE_E_INVALID, err,
                          "connection %s has a temporary key, which would expire: use a long-term "
                          "key or the nodes' own credentials",
-                         m->connection);
-        explicit_bzero(x->secret, strlen(x->secret));
-        sluice__connection__free_unpacked(x, NULL);
+                         name);
+        store_connection_free(x);
         return NULL;
     }
     return x;
 }
 
-/* Replaces the address and credentials. The strings stay those of `x`, and `sealed` is emptied. */
-static void copy_connection(Sluice__StoreConfig *next, const Sluice__Connection *x)
+int store_connection_copy(struct controller *c, Sluice__StoreConfig *next,
+                          const Sluice__Connection *x)
 {
     next->connection = x->name;
     next->address = x->address;
@@ -158,31 +188,29 @@ static void copy_connection(Sluice__StoreConfig *next, const Sluice__Connection 
     next->ca = x->ca;
     next->no_verify = x->tls == SLUICE__CONNECTION__TLS__NO_VERIFY;
     next->sealed = (ProtobufCBinaryData){0};
+    return x->secret[0] != '\0'
+               ? store_config_seal(keys_keyring(c->o.keys), c->o.env, x->secret, &next->sealed)
+               : SLUICE_E_OK;
 }
 
 static void set_with_connection(struct call *call, const Sluice__StoreChange *m,
                                 Sluice__StoreConfig *next)
 {
-    struct controller *c = call->c;
     char err[ERR_MAX] = "";
     int code;
-    Sluice__Connection *x = open_connection(call, m, &code, err);
+    Sluice__Connection *x = store_connection_open(call, m->account, m->connection, &code, err);
     if (x == NULL) {
         call_error(call, code, err[0] != '\0' ? err : NULL);
         return;
     }
-    copy_connection(next, x);
-    if (x->secret[0] != '\0') {
-        code = store_config_seal(keys_keyring(c->o.keys), c->o.env, x->secret, &next->sealed);
-        explicit_bzero(x->secret, strlen(x->secret));
-    }
+    code = store_connection_copy(call->c, next, x);
     if (code != SLUICE_E_OK) {
         call_error(call, code, NULL);
     } else {
         store_setup_start(call, next, false);
     }
     free(next->sealed.data);
-    sluice__connection__free_unpacked(x, NULL);
+    store_connection_free(x);
 }
 
 static void lead_set(struct call *call, Sluice__StoreChange *m, const Sluice__StoreConfig *old)
@@ -200,9 +228,12 @@ static void lead_set(struct call *call, Sluice__StoreChange *m, const Sluice__St
         next.n_tokens = 1;
         next.claimed_ms = controller_time(call->c);
     }
-    for (size_t n = strlen(m->url); n > strlen("file:///") && m->url[n - 1] == '/'; n--) {
-        m->url[n - 1] = '\0';
+    if (m->backup_key.len > 0) {
+        next.backup_key = m->backup_key;
+        next.backup_parameters = m->backup_parameters;
+        next.backup_since_ms = controller_time(call->c);
     }
+    store_trim_url(m->url);
     next.url = m->url;
     next.plain |= m->plain;
     next.local_hours = m->set_local_hours ? m->local_hours : next.local_hours;
@@ -212,7 +243,7 @@ static void lead_set(struct call *call, Sluice__StoreChange *m, const Sluice__St
         return;
     }
     if (m->no_connection || m->url[0] == 'f') {
-        copy_connection(&next, &(Sluice__Connection)SLUICE__CONNECTION__INIT);
+        store_connection_copy(call->c, &next, &(Sluice__Connection)SLUICE__CONNECTION__INIT);
     }
     store_setup_start(call, &next, false);
 }
@@ -253,7 +284,7 @@ static void lead_exclusion(struct call *call, const Sluice__StoreChange *m,
 void lead_store_change(struct call *call)
 {
     struct controller *c = call->c;
-    if (c->store->setup != NULL || c->store->waiting != NULL ||
+    if (c->store->setup != NULL || c->store->restore != NULL || c->store->waiting != NULL ||
         controller_proposing(c, CONTROLLER_JOB) || call_has_earlier(call)) {
         call_wait(call);
         return;

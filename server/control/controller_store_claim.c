@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "server/store/lane_store.h"
 #include "server/store/store_claim.h"
@@ -54,6 +53,13 @@ static void on_fenced(void *arg, int code, const struct controller_result *r)
 }
 
 /* The commit proves that the configuration was current, so a deposed leader fences nothing. */
+void store_claim_fence(struct controller *c, const char *reason)
+{
+    Sluice__StoreConfig next = *c->store->config.m;
+    next.fenced = (char *)(uintptr_t)reason;
+    store_control_propose(c, STORE_CONFIG_NAME, &next, on_fenced);
+}
+
 static void propose_fence(struct controller *c, const Sluice__StoreConfig *m,
                           const struct store_claim *rival)
 {
@@ -66,9 +72,7 @@ static void propose_fence(struct controller *c, const Sluice__StoreConfig *m,
                 "write: a copy of this cluster uses it, or this cluster runs from older disks",
                 rival->serial, rival->owner);
     }
-    Sluice__StoreConfig next = *m;
-    next.fenced = reason;
-    store_control_propose(c, STORE_CONFIG_NAME, &next, on_fenced);
+    store_claim_fence(c, reason);
     c->store->claim.error[0] = '\0';
     c->store->claim.next_ms = controller_now(c) + BUSY_RETRY_MS;
 }
@@ -102,12 +106,9 @@ static void on_claim_written(struct object_request *r)
 
 static void write_claim(struct controller *c, const Sluice__StoreConfig *m)
 {
-    char cluster[33];
-    *hex_write(cluster, c->map->cluster_id, 16) = '\0';
     struct object_request *r = object_request_new(OBJECT_PUT, "");
     store_claim_name(m, r->name);
-    r->data = xmalloc(64);
-    r->len = (size_t)snprintf((char *)r->data, 64, "cluster %s\n", cluster);
+    r->data = store_claim_text(c->map->cluster_id, &r->len);
     submit_request(c, r, on_claim_written);
 }
 

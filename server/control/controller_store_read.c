@@ -33,8 +33,32 @@ static uint32_t count_tombstones(const struct cluster_map *map)
     return n;
 }
 
+static uint32_t count_restoring(const struct controller *c)
+{
+    uint32_t n = 0;
+    for (unsigned i = 0; i < c->map->n_streams; i++) {
+        const struct map_stream *s = &c->map->streams[i];
+        for (unsigned k = 0; k < s->n_shards; k++) {
+            const struct actual_group *a = actual_group(c, s->shards[k].group);
+            n += s->shards[k].origin.restored && (a == NULL || !a->opened);
+        }
+    }
+    return n;
+}
+
+static void fill_backup(struct controller *c, Sluice__StoreBackupInfo *info)
+{
+    const Sluice__StoreBackup *status = store_backup_status(c);
+    sluice__store_backup_info__init(info);
+    info->recovery_ms = status->recovery_ms;
+    info->error = c->store->rounds.error;
+    info->keys_pending = status->round > 0 && c->map->keys->version > status->keys_version;
+    info->restoring_shards = count_restoring(c);
+}
+
 /* The reply's strings point into the configuration. */
-static void fill_state(struct controller *c, Sluice__StoreReply *reply)
+static void fill_state(struct controller *c, Sluice__StoreReply *reply,
+                       Sluice__StoreBackupInfo *backup)
 {
     const Sluice__StoreConfig *m = store_control_config(c);
     struct store_control *s = c->store;
@@ -58,12 +82,17 @@ static void fill_state(struct controller *c, Sluice__StoreReply *reply)
     reply->error = s->claim.error[0] != '\0' ? s->claim.error : s->sweep_error;
     reply->claimed_ms = m->claimed_ms;
     reply->tombstones = count_tombstones(c->map);
+    if (store_config_backs_up(m)) {
+        fill_backup(c, backup);
+        reply->backup = backup;
+    }
 }
 
 void store_reply_changed(struct call *call)
 {
     Sluice__StoreReply reply;
-    fill_state(call->c, &reply);
+    Sluice__StoreBackupInfo backup;
+    fill_state(call->c, &reply, &backup);
     call_answer(call, FRAME_STORE_CHANGE_REPLY, &reply);
 }
 
@@ -77,6 +106,42 @@ static bool is_listed(const struct call *call, const Sluice__StoreDescribe *m,
             rights_on_stream(&r, &call->caller, "kinesis:DescribeStream", s, NULL));
 }
 
+struct deleted_row {
+    Sluice__DeletedStream m;
+    char id[33];
+};
+
+static Sluice__DeletedStream *describe_deleted(const struct controller *c,
+                                               const struct deleted_stream *d)
+{
+    const struct map_stream *s = d->stream;
+    struct deleted_row *row = xcalloc(1, sizeof *row);
+    sluice__deleted_stream__init(&row->m);
+    hex_write(row->id, s->id, sizeof s->id);
+    row->m.id = row->id;
+    row->m.name = (char *)(uintptr_t)s->name;
+    row->m.deleted_ms = d->deleted_ms;
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        const struct backup_entry *e =
+            backup_table_find(&c->store->rounds.catalog.table, s->id, s->shards[i].shard);
+        row->m.records += e != NULL ? e->end : 0;
+    }
+    return &row->m;
+}
+
+static void list_deleted(const struct call *call, const Sluice__StoreDescribe *m,
+                         Sluice__StoreBackupInfo *info)
+{
+    info->deleted_streams = xcalloc(BACKUP_DELETED_MAX, sizeof *info->deleted_streams);
+    size_t position = 0;
+    const struct deleted_stream *d;
+    while ((d = store_catalog_next_deleted(call->c, m->account, &position)) != NULL) {
+        if (is_listed(call, m, d->stream)) {
+            info->deleted_streams[info->n_deleted_streams++] = describe_deleted(call->c, d);
+        }
+    }
+}
+
 static void send_description(struct store_description *d)
 {
     struct call *call = d->call;
@@ -84,7 +149,11 @@ static void send_description(struct store_description *d)
         sluice__store_describe__unpack(unpack_memory(), call->len, call->message);
     Sluice__StoreReply reply;
     Sluice__StoreNode *nodes[NODES_MAX];
-    fill_state(call->c, &reply);
+    Sluice__StoreBackupInfo backup = SLUICE__STORE_BACKUP_INFO__INIT;
+    fill_state(call->c, &reply, &backup);
+    if (reply.backup != NULL && controller_ready(call->c)) {
+        list_deleted(call, m, &backup);
+    }
     const Sluice__StoreConfig *config = call->c->store->config.m;
     reply.nodes = nodes;
     for (; reply.n_nodes < d->n_nodes; reply.n_nodes++) {
@@ -107,6 +176,10 @@ static void send_description(struct store_description *d)
     }
     call_answer(call, FRAME_STORE_DESCRIBE_REPLY, &reply);
     free(reply.streams);
+    for (size_t i = 0; i < backup.n_deleted_streams; i++) {
+        free(backup.deleted_streams[i]);
+    }
+    free(backup.deleted_streams);
     sluice__store_describe__free_unpacked(m, NULL);
 }
 
@@ -174,7 +247,8 @@ void read_store(struct call *call)
     struct controller *c = call->c;
     if (store_control_config(c) == NULL) {
         Sluice__StoreReply reply;
-        fill_state(c, &reply);
+        Sluice__StoreBackupInfo backup;
+        fill_state(c, &reply, &backup);
         call_answer(call, FRAME_STORE_DESCRIBE_REPLY, &reply);
         return;
     }

@@ -17,8 +17,6 @@
 /* Together with the wait for the claim, these stay below CALL_TIMEOUT_MS. */
 enum { TEST_TIMEOUT_MS = 7000, CLEANUP_TIMEOUT_MS = 1000 };
 
-#define MARKER_TEXT "Sluice object store, version 1\n"
-
 enum setup_phase { SETUP_TESTING, SETUP_CLEANING, SETUP_FINISHED };
 
 struct store_setup {
@@ -290,7 +288,8 @@ static void check_owners(struct store_setup *x, const struct store_owners *found
     } else if ((x->first || (x->moves && !found->has_own)) && found->claims > 0) {
         x->created_marker = false; /* the other cluster may rely on it */
         refuse(x, SLUICE_E_IN_USE, 0,
-               x->first ? "another cluster owns this prefix: choose an unused one"
+               x->first ? "another cluster owns this prefix: choose an unused one, or use 'sluice "
+                          "cluster restore' to restore that cluster"
                         : "this location has no recent claim of this cluster: it belongs to "
                           "another cluster, or is an outdated copy");
     } else if (x->moves && !found->has_own) {
@@ -363,8 +362,8 @@ void store_setup_start(struct call *call, const Sluice__StoreConfig *next, bool 
     } else if (x->first) {
         /* Later setups never write the marker: its absence may mean that a mount is missing. */
         struct object_request *r = object_request_new(OBJECT_PUT, OBJECT_STORE_MARKER);
-        r->data = (uint8_t *)xstrdup(MARKER_TEXT);
-        r->len = strlen(MARKER_TEXT);
+        r->data = (uint8_t *)xstrdup(STORE_MARKER_TEXT);
+        r->len = strlen(STORE_MARKER_TEXT);
         submit_request(x, r, on_marker_written);
     } else {
         submit_request(x, store_owners_request(), on_owners_listed);

@@ -49,6 +49,8 @@ void keys_stats(const struct keys *k, struct keys_stats *out);
 /* ---- for the controller's leader: entries of the log, by the state that keys_state() told last. 0, or KEY_UNAVAILABLE with the reason: this node's vault is not open, or has no share. */
 
 int keys_root_open(const struct keys *k, const char **why); /* can this node make any of them? */
+/* Returns the root key with this number, valid in this turn, or NULL if it is not open here. */
+const uint8_t *keys_root(const struct keys *k, uint32_t number);
 struct keys_vaults { uint32_t node; uint8_t vault[CRYPT_PUBLIC]; };
 /* The first root, or the next one for these vaults (by node, one for each): fills e (KEY_ENTRY_ROOT; arrays are malloc'ed, key_entry_deinit()). */
 int keys_new_root(struct keys *k, const struct keys_vaults *vaults, unsigned n, struct key_entry *e, const char **why);

@@ -26,6 +26,11 @@ int keys_root_open(const struct keys *k, const char **why)
                : closed("the controller's leader has no share of the cluster's root key", why);
 }
 
+const uint8_t *keys_root(const struct keys *k, uint32_t number)
+{
+    return keys_root_open(k, NULL) == 0 && k->root->number == number ? k->root->key : NULL;
+}
+
 static bool make_share(struct keys *k, const uint8_t root[CRYPT_KEY], const struct keys_vaults *v, struct key_share *out)
 {
     uint8_t once[CRYPT_KEY];

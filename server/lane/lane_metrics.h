@@ -89,6 +89,10 @@
       "Number of times that a shard uploaded records again because the store had lost them.") \
     X(store_deleted_total, "store_deleted_total", "counter", \
       "Objects deleted from the object store because their records expired or were deleted.") \
+    X(backup_tail_bytes_total, "backup_tail_bytes_total", "counter", \
+      "Bytes of recent records and shard states written for the continuous backup.") \
+    X(restore_failures_total, "restore_failures_total", "counter", \
+      "Failed attempts to read a shard's backup during a restore.") \
     X(store_cache_bytes, "store_cache_bytes", "gauge", \
       "Memory used by data read from the object store.") \
     X(memory_bytes, "memory_bytes", "gauge", "Memory in use that counts toward the memory setting.")

@@ -19,6 +19,7 @@ static void stop_here(struct lane *l, void *arg)
 {
     (void)arg;
     l->stopping = true;
+    tail_capture_abort(l);
     lane_kinesis_close(l);
     lane_transfer_step(l);
 }

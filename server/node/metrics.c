@@ -121,6 +121,10 @@ static void add_histogram(struct metrics_histogram *sum, const struct metrics_hi
     X(audit_bytes, "audit_bytes", "gauge", "Size of the audit log.") \
     X(store.configured, "store_configured", "gauge", \
       "1 if the cluster has an object store, otherwise 0.") \
+    X(store.backup_configured, "backup_configured", "gauge", \
+      "1 if the object store holds a continuous backup, otherwise 0.") \
+    X(store.backup_age_s, "backup_age_seconds", "gauge", \
+      "Age of the backup's recovery point. A restore can lose what is more recent.") \
     X(store.paused, "store_paused", "gauge", "1 if the object store is paused, otherwise 0.") \
     X(store.fenced, "store_fenced", "gauge", \
       "1 if another cluster has claimed the object store, otherwise 0.") \

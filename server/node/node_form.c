@@ -173,7 +173,7 @@ static void open_controller(struct node *n)
         .node = &n->shared, .env = n->shared.env, .log = &n->shared.log, .groups = n->shared.lanes[0]->groups, .keys = n->keys, .audit = n->shared.audit, .administrator = n->administrator, .recovered = g, .join_incarnation = n->formed.join_incarnation,
         .controller_generation = n->formed.controller_generation, .arg = n, .map_changed = map_changed, .replicas = replicas, .order = order, .secure = node_tls_connect,
         .where = where, .access = newest_access, .disk_full = disk_full, .flush_ms = flush_ms, .usage = usage, .chronicle = chronicle,
-        .store_usage = node_store_gather
+        .store_usage = node_store_gather, .capture = node_capture
     };
     n->phase = NODE_PHASE_RUNNING;
     int rc = controller_open(&n->controller, &o, n->formed.n_first > 0 ? n->formed.first_nodes : NULL, n->formed.n_first);

@@ -118,6 +118,8 @@ void node_metrics_gather(struct node *n, void (*done)(void *arg, const struct no
 void node_usage_gather(struct node *n, usage_counted done, void *arg);
 /* node_store.c: collects the bytes of the shards that the node leads; `done` runs on lane 0. */
 void node_store_gather(void *node, store_usage_cb done, void *arg);
+/* node_capture.c: has every lane write its tails; `done` runs on lane 0. */
+void node_capture(void *node, const struct capture_request *r, capture_done done, void *arg);
 /* node_history.c */
 void node_history_gather(struct node *n, chronicle_measured done, void *arg);
 

@@ -64,6 +64,7 @@ static const struct {
     {FRAME_RESTORE, "Restore keys, users, connections and jobs from a backup"},
     {FRAME_STORE_CHANGE, "Set, pause, resume or take over the object store, or exclude a stream"},
     {FRAME_STORE_DESCRIBE, "Get the object store's configuration, state and bytes per stream"},
+    {FRAME_STORE_RESTORE, "Restore a cluster or a stream from the continuous backup"},
     {FRAME_INVOKE, "Invoke a function"},
     {FRAME_STATEMENT, "Run a SQL statement"},
 };

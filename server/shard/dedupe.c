@@ -256,6 +256,11 @@ uint64_t dedupe_forgotten(const struct dedupe *d)
     return d->forgotten;
 }
 
+void dedupe_mark_forgotten(struct dedupe *d)
+{
+    d->forgotten++;
+}
+
 int dedupe_find(const struct dedupe *d, const uint8_t id[DEDUPE_ID], uint32_t *epoch, uint64_t *last)
 {
     const struct fence *fence = fences_find(&d->fences, id);

@@ -48,6 +48,8 @@ uint32_t dedupe_count(const struct dedupe *d);
 struct fences *dedupe_fences(struct dedupe *d);
 /* How many producers were ever forgotten: while it is 0, "not remembered" means "never was". */
 uint64_t dedupe_forgotten(const struct dedupe *d);
+/* Counts one more producer as forgotten. */
+void dedupe_mark_forgotten(struct dedupe *d);
 /* 1: remembered (its epoch and last sequence are set); 0: not. */
 int dedupe_find(const struct dedupe *d, const uint8_t id[DEDUPE_ID], uint32_t *epoch, uint64_t *last);
 

@@ -28,6 +28,11 @@ struct items *items_new(void)
     return xcalloc(1, sizeof(struct items));
 }
 
+void items_skip_versions(struct items *it, uint64_t n)
+{
+    it->version += n;
+}
+
 void items_free(struct items *it)
 {
     for (size_t i = 0; it != NULL && i < it->n; i++) {

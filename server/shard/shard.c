@@ -100,6 +100,13 @@ static void sink_apply(void *arg, uint64_t index, uint64_t term, const void *dat
         s->lane->metrics.trims_total += (effects & SHARD_EFFECT_TRIM) != 0;
         s->lane->metrics.store_releases_total += (effects & SHARD_EFFECT_RELEASE) != 0;
     }
+    if (effects & SHARD_EFFECT_RESTORED) {
+        shard_restore_stop(s);
+        s->next_in_flight = s->state.next;
+        s->time_in_flight = s->state.time_ms;
+        s->close_in_flight = s->state.closed;
+        count_fences(s, dedupe_fences(s->state.dedupe)->n);
+    }
     if (effects & SHARD_EFFECT_OPEN) {
         s->opened_ms = env_now_ms(s->lane->env);
         lane_announce(s->lane, s->group_id, true, s->state.identity.stream_id, s->state.identity.shard);
@@ -424,6 +431,10 @@ bool shard_request_ok(struct shard *s, struct request *r)
     shard_is_direct(s); /* looks it up, for shard_first_readable() */
     if (s->state.opened && (memcmp(s->state.identity.stream_id, r->stream_id, 16) != 0 || s->state.identity.shard != r->shard)) {
         request_error(r, SLUICE_E_NOT_FOUND, "the stream was deleted or recreated", 0, 0);
+        return false;
+    }
+    if (!s->state.opened && shard_is_restoring(s)) {
+        request_error(r, SLUICE_E_NOT_READY, "the shard is being restored", 0, 200);
         return false;
     }
     return true;

@@ -235,8 +235,25 @@ void shard_retention_step(struct shard *s);           /* proposes a TRIM if some
 uint64_t shard_expired_to(struct shard *s, uint64_t now_ms);
 void shard_nudge(struct shard *s);                    /* proposes an entry for its own sake: a TICK */
 
+/* Fills in what OPEN would have for the map's shard. */
+void shard_describe(const struct shard *s, const struct map_shard *m,
+                    struct shard_identity *identity, struct shard_settings *settings);
+
+/* ---- shard_restore.c ---- */
+
+/* Returns true if the shard comes from a backup, and does not have all of it yet. */
+bool shard_is_restoring(const struct shard *s);
+/* Continues the restore on a ready leader. Call it on every tick until the shard has opened. */
+void shard_restore_step(struct shard *s, const struct map_shard *m);
+void shard_restore_stop(struct shard *s);
+
 /* ---- shard_rewind.c ---- */
 
+/* Returns true if a restore has closed the shard. A position beyond its end then means the end. */
+static inline bool shard_was_cut(const struct shard *s)
+{
+    return s->state.restored && s->state.closed;
+}
 /* Returns Fetch.previous_ms for a reader that continues at `offset`. */
 uint64_t shard_previous_ms(const struct shard *s, uint64_t offset);
 /* Returns true if this replica lacks the record before the position, or has another one there.

@@ -90,6 +90,15 @@ static void fill_settings(const struct shard *s, const struct map_stream *stream
     memcpy(out->key, stream->key, sizeof out->key);
 }
 
+void shard_describe(const struct shard *s, const struct map_shard *m,
+                    struct shard_identity *identity, struct shard_settings *settings)
+{
+    *identity = (struct shard_identity){ .group = m->group, .created_s = m->created_s, .shard = m->shard, .n_parents = (uint32_t)min_u64(m->n_parents, SHARD_PARENTS_MAX),
+                                          .parents = { m->parents[0], m->parents[1] }, .first = m->first, .last = m->last };
+    memcpy(identity->stream_id, m->stream->id, 16);
+    fill_settings(s, m->stream, settings);
+}
+
 uint64_t shard_expired_to(struct shard *s, uint64_t now_ms)
 {
     uint64_t retention_ms = settings_retention_ms(&s->lane->node->settings, s->state.settings.retention_hours);
@@ -178,15 +187,17 @@ void shard_control_step(struct shard *s)
         propose(s, &e);
         return;
     }
+    if (m != NULL && m->origin.restored) {
+        stay_due(s);
+        shard_restore_step(s, m);
+        return;
+    }
     uint64_t from_ms;
     if (m == NULL || !may_open(s, m, &from_ms)) {
         return;
     }
     struct shard_entry e = { .kind = SHARD_ENTRY_OPEN, .time_ms = max_u64(shard_time(s), from_ms) };
-    e.identity = (struct shard_identity){ .group = m->group, .created_s = m->created_s, .shard = m->shard, .n_parents = (uint32_t)min_u64(m->n_parents, SHARD_PARENTS_MAX),
-                                          .parents = { m->parents[0], m->parents[1] }, .first = m->first, .last = m->last };
-    memcpy(e.identity.stream_id, m->stream->id, 16);
-    fill_settings(s, m->stream, &e.settings);
+    shard_describe(s, m, &e.identity, &e.settings);
     propose(s, &e);
 }
 
@@ -218,7 +229,7 @@ static void trim_expired(struct shard *s)
     } else if (!direct) {
         return;
     }
-    uint64_t to = min_u64(direct ? s->direct_done : shard_expired_to(s, now_ms), s->state.next);
+    uint64_t to = min_u64(direct ? tier_limit_trim(s, s->direct_done) : shard_expired_to(s, now_ms), s->state.next);
     if (to <= s->state.first) {
         return;
     }

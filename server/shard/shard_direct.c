@@ -92,7 +92,7 @@ bool shard_direct_full(struct shard *s, const struct put *put, char err[200])
     bool code = s->direct == DIRECT_CODE;
     uint64_t limit = code ? CODE_BYTES_MAX : s->lane->node->settings.direct_bytes;
     uint64_t allowance = STATE_ALLOWANCE * s->direct_state_bytes;
-    if (batch_log_bytes(s->batches) < limit + allowance || !is_subject_to_limit(s, put)) {
+    if (tier_needed_bytes(s) < limit + allowance || !is_subject_to_limit(s, put)) {
         return false;
     }
     if (code) {

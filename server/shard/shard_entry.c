@@ -115,8 +115,10 @@ size_t shard_entry_encode(const struct shard_entry *e, uint8_t out[SHARD_ENTRY_M
         put_u64(body + 8, e->offset);
         return SHARD_ENTRY_HEADER + 16;
     case SHARD_ENTRY_RETRACT:
+    case SHARD_ENTRY_RESTORING:
         put_u64(body, e->offset);
         return SHARD_ENTRY_HEADER + 8;
+    case SHARD_ENTRY_RESTORED:
     case SHARD_ENTRY_ITEMS: break;
     }
     sluice_assert(!"entry kind");
@@ -130,6 +132,13 @@ void shard_entry_items(uint64_t time_ms, uint64_t bytes_max, uint8_t out[SHARD_E
     out[1] = SHARD_ENTRY_ITEMS;
     put_u64(out + 8, time_ms);
     put_u64(out + SHARD_ENTRY_HEADER, bytes_max);
+}
+
+void shard_entry_restored(uint8_t out[SHARD_ENTRY_HEADER])
+{
+    memset(out, 0, SHARD_ENTRY_HEADER);
+    out[0] = ENTRY_VERSION;
+    out[1] = SHARD_ENTRY_RESTORED;
 }
 
 bool shard_entry_decode(struct shard_entry *e, const uint8_t *data, size_t n)
@@ -186,7 +195,12 @@ bool shard_entry_decode(struct shard_entry *e, const uint8_t *data, size_t n)
         e->trim = len == 16 ? get_u64(body) : 0;
         e->offset = len == 16 ? get_u64(body + 8) : 0;
         return len == 16;
+    case SHARD_ENTRY_RESTORED:
+        e->snapshot = body;
+        e->snapshot_len = len;
+        return len > 0;
     case SHARD_ENTRY_RETRACT:
+    case SHARD_ENTRY_RESTORING:
         e->offset = len == 8 ? get_u64(body) : 0;
         return len == 8;
     case SHARD_ENTRY_OPEN:

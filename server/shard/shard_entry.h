@@ -13,6 +13,8 @@
  *   PAGED    body = reference | u64 salt            replaces references by the page that has them
  *   RELEASE  body = u64 trim_to | u64 released      replicas delete the records below `released`
  *   RETRACT  body = u64 stored                      the store has lost records from there on
+ *   RESTORING body = u64 offset                     an empty shard takes a backup's batches from there
+ *   RESTORED body = snapshot (shard_state.h)        replaces OPEN in a restored shard
  *   OPEN     body = identity | settings             the first entry of every shard: who it is; before it no batch is taken
  *   identity = u64 group | 16 stream id | u32 shard | u32 n_parents | u32 parents[2] | u64 created_s | 16 first hash key | 16 last hash key
  *   settings = u64 version | u32 retention_hours | u32 flags (1: limits off, 2: sealed by a KMS key, 4: items) | u32 record_max | u32 producers_max | u64 producer_expiry_ms
@@ -20,7 +22,8 @@
  *              flag 4: the group of an application: it has items, and takes no records
  *
  * Feature level 1 has exactly these, but for flag 2, which the controller does not give out below level 3, CLOCK, which needs level 5, and flag 4 and ITEMS, which only applications have (level 7), and FENCE and FORGET (level 8); a kind or version that is not known stops the replica (ENV_EXIT_FORMAT), because skipping it would make
- * replicas differ. STORED, PAGED, RELEASE and RETRACT need a store, and thus level 11. */
+ * replicas differ. STORED, PAGED, RELEASE and RETRACT need a store, and thus level 11.
+ * RESTORING and RESTORED need level 12. */
 #ifndef SLUICE_SHARD_ENTRY_H
 #define SLUICE_SHARD_ENTRY_H
 
@@ -35,7 +38,8 @@
 enum shard_entry_kind { SHARD_ENTRY_SETTINGS = 2, SHARD_ENTRY_TRIM = 3, SHARD_ENTRY_CLOSE = 4, SHARD_ENTRY_TICK = 5, SHARD_ENTRY_OPEN = 6, SHARD_ENTRY_CLOCK = 7,
                         SHARD_ENTRY_ITEMS = 8, SHARD_ENTRY_FENCE = 9, SHARD_ENTRY_FORGET = 10,
                         SHARD_ENTRY_STORED = 11, SHARD_ENTRY_PAGED = 12, SHARD_ENTRY_RELEASE = 13,
-                        SHARD_ENTRY_RETRACT = 14 };
+                        SHARD_ENTRY_RETRACT = 14, SHARD_ENTRY_RESTORING = 15,
+                        SHARD_ENTRY_RESTORED = 16 };
 enum { SHARD_CLOCK_LEVEL = 5, SHARD_FENCE_LEVEL = 8, SHARD_ITEMS_SEALED_LEVEL = 8 }; /* feature levels of the cluster from which on CLOCK, FENCE and FORGET, and ITEMS with sealed values may be proposed */
 enum { SHARD_ENTRY_HEADER = 16, SHARD_IDENTITY_SIZE = 80, SHARD_SETTINGS_SIZE = 32, SHARD_KEY_SIZE = 16,
        SHARD_ENTRY_MAX = SHARD_ENTRY_HEADER + SHARD_IDENTITY_SIZE + SHARD_SETTINGS_SIZE + SHARD_KEY_SIZE,
@@ -68,7 +72,9 @@ struct shard_entry {
     struct fence_source gone;             /* FORGET */
     struct object_ref object;             /* STORED, PAGED */
     uint64_t salt;                        /* PAGED */
-    uint64_t offset;                      /* RELEASE, RETRACT */
+    uint64_t offset;                      /* RELEASE, RETRACT, RESTORING */
+    const uint8_t *snapshot;              /* RESTORED: it lies in the entry's bytes */
+    size_t snapshot_len;
 };
 
 /* Bytes written. ITEMS, which has no largest size, is written by shard_entry_items(). */
@@ -78,6 +84,8 @@ bool shard_entry_decode(struct shard_entry *e, const uint8_t *data, size_t n);
 /* What an ITEMS entry has before its writes (items_writes_encode()). */
 enum { SHARD_ENTRY_ITEMS_HEADER = SHARD_ENTRY_HEADER + 8 };
 void shard_entry_items(uint64_t time_ms, uint64_t bytes_max, uint8_t out[SHARD_ENTRY_ITEMS_HEADER]);
+/* Writes what RESTORED has before its snapshot. */
+void shard_entry_restored(uint8_t out[SHARD_ENTRY_HEADER]);
 
 void shard_identity_encode(const struct shard_identity *i, uint8_t out[SHARD_IDENTITY_SIZE]);
 bool shard_identity_decode(struct shard_identity *i, const uint8_t *data);

@@ -235,6 +235,9 @@ static void step(struct shard *s, struct request *r, bool may_wait)
 {
     struct fetch *f = &r->u.fetch;
     end_timer(r); /* whatever follows, the request may be gone after it */
+    if (shard_was_cut(s)) {
+        f->offset = min_u64(f->offset, s->state.next);
+    }
     if (shard_answer_if_stale(s, r) || !shard_offset_ready(s, f->offset, resume_step, r)) {
         return;
     }

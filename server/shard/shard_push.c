@@ -426,6 +426,9 @@ void shard_subscribe(struct shard *s, struct request *r)
         shard_not_leader(s, r);
         return;
     }
+    if (shard_was_cut(s)) {
+        r->u.subscribe.offset = min_u64(r->u.subscribe.offset, s->state.next);
+    }
     if (!shard_index_ready(s, r->u.subscribe.offset, 0, resume_subscribe, r)) {
         return;
     }

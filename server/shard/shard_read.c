@@ -156,6 +156,10 @@ static void at_sequence(struct shard *s, struct request *r, bool sure)
         return;
     }
     uint64_t needs = seqno_is_place(&q) ? q.offset : q.offset + 1; /* the end of a shard that has it */
+    if (needs > s->state.next && shard_was_cut(s)) {
+        answer_position(s, r, s->state.next);
+        return;
+    }
     if (needs > s->state.next && !sure) {
         /* Only the leader may say that there is no such number (F28). */
         shard_confirm_leader(s, r, sequence_confirmed);

@@ -18,7 +18,7 @@ uint64_t shard_previous_ms(const struct shard *s, uint64_t offset)
 bool shard_position_is_lost(const struct shard *s, uint64_t offset, uint64_t previous_ms)
 {
     uint64_t earliest, latest;
-    if (previous_ms == 0 || offset == 0) {
+    if (previous_ms == 0 || offset == 0 || shard_was_cut(s)) {
         return false;
     }
     return offset > s->state.next ||

@@ -13,6 +13,9 @@ enum {
     FLAG_OPENED = 1,
     FLAG_CLOSED = 2,
     FLAG_MANIFEST = 4,
+    FLAG_RESTORING = 8,
+    FLAG_RESTORED = 16,
+    FLAGS_KNOWN = 31,
     AT_IDENTITY = 8,
     AT_SETTINGS = AT_IDENTITY + SHARD_IDENTITY_SIZE,
     AT_FIRST = AT_SETTINGS + SHARD_SETTINGS_SIZE,
@@ -41,7 +44,8 @@ uint8_t *shard_snapshot_encode(const struct shard_state *s, uint32_t *len)
     }
     put_u16(out, items > 0 ? SNAPSHOT_VERSION_ITEMS : fences > 0 ? SNAPSHOT_VERSION_FENCES : SNAPSHOT_VERSION);
     put_u16(out + 2, (uint16_t)((s->opened ? FLAG_OPENED : 0) | (s->closed ? FLAG_CLOSED : 0) |
-                                (tiered ? FLAG_MANIFEST : 0)));
+                                (tiered ? FLAG_MANIFEST : 0) | (s->restoring ? FLAG_RESTORING : 0) |
+                                (s->restored ? FLAG_RESTORED : 0)));
     put_u32(out + 4, (uint32_t)n);
     shard_identity_encode(&s->identity, out + AT_IDENTITY);
     memcpy(out + AT_SETTINGS, settings, sizeof settings);
@@ -112,11 +116,14 @@ bool shard_snapshot_decode(struct shard_state *s, const uint8_t *data, size_t n)
         return false;
     }
     uint16_t flags = get_u16(data + 2);
-    if ((flags & ~(FLAG_OPENED | FLAG_CLOSED | FLAG_MANIFEST)) != 0) {
+    if ((flags & ~FLAGS_KNOWN) != 0 ||
+        (flags & (FLAG_OPENED | FLAG_RESTORING)) == (FLAG_OPENED | FLAG_RESTORING)) {
         return false;
     }
     s->opened = (flags & FLAG_OPENED) != 0;
     s->closed = (flags & FLAG_CLOSED) != 0;
+    s->restoring = (flags & FLAG_RESTORING) != 0;
+    s->restored = (flags & FLAG_RESTORED) != 0;
     size_t key = shard_settings_key(data + AT_SETTINGS);
     if (n < FIXED_SIZE + key + CRC_SIZE ||
         (s->opened && (!shard_identity_decode(&s->identity, data + AT_IDENTITY) || !shard_settings_decode(&s->settings, data + AT_SETTINGS, data + n - CRC_SIZE - key)))) {

@@ -44,10 +44,14 @@ static void advance_time(struct shard_state *s, uint64_t time_ms)
 
 void shard_state_batch(struct shard_state *s, const struct batch_header *h)
 {
-    sluice_assert(s->opened);
+    sluice_assert(s->opened || s->restoring);
     sluice_assert(!s->closed);
     sluice_assert(h->first_offset == s->next);
     sluice_assert(h->record_count > 0);
+    if (s->restoring) {
+        s->next += h->record_count; /* RESTORED brings the rest of the state */
+        return;
+    }
     sluice_assert(h->time_ms >= s->time_ms);
     s->next += h->record_count;
     advance_time(s, h->time_ms);
@@ -102,6 +106,35 @@ static unsigned write_items(struct shard_state *s, const struct shard_entry *e)
     }
 }
 
+static unsigned begin_restore(struct shard_state *s, uint64_t offset)
+{
+    if (s->opened || s->restoring || s->next != 0) {
+        return 0;
+    }
+    s->restoring = true;
+    s->first = s->next = offset;
+    manifest_trim(&s->manifest, offset);
+    return SHARD_EFFECT_RELEASE;
+}
+
+static unsigned end_restore(struct shard_state *s, const struct shard_entry *e)
+{
+    struct shard_state next;
+    shard_state_init(&next);
+    bool valid = !s->opened && shard_snapshot_decode(&next, e->snapshot, e->snapshot_len) &&
+                 next.opened &&
+                 (s->restoring ? next.next == s->next && next.manifest.released >= s->first
+                               : next.manifest.released == next.next);
+    if (!valid) {
+        shard_state_deinit(&next);
+        return 0;
+    }
+    next.ignore_producers = s->ignore_producers;
+    shard_state_deinit(s);
+    *s = next;
+    return SHARD_EFFECT_RESTORED | SHARD_EFFECT_OPEN | SHARD_EFFECT_SETTINGS | SHARD_EFFECT_RELEASE;
+}
+
 unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
 {
     advance_time(s, e->time_ms);
@@ -110,7 +143,7 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
     }
     switch (e->kind) {
     case SHARD_ENTRY_OPEN:
-        if (s->opened) {
+        if (s->opened || s->restoring) {
             return 0; /* a second leader proposed it again: the first one counts */
         }
         s->opened = true;
@@ -158,6 +191,10 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e)
     case SHARD_ENTRY_RETRACT:
         manifest_retract(&s->manifest, e->offset, s->first);
         return 0;
+    case SHARD_ENTRY_RESTORING:
+        return begin_restore(s, e->offset);
+    case SHARD_ENTRY_RESTORED:
+        return end_restore(s, e);
     case SHARD_ENTRY_ITEMS:
         return write_items(s, e);
     case SHARD_ENTRY_FENCE:

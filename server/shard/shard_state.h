@@ -15,6 +15,8 @@
 
 struct shard_state {
     bool opened, closed;
+    bool restoring;                   /* not opened yet, but it takes the batches of a backup */
+    bool restored;                    /* from a backup, so later records may have been lost */
     struct shard_identity identity;   /* valid once opened */
     struct shard_settings settings;
     uint64_t first, next;             /* offsets kept: [first, next) */
@@ -29,7 +31,7 @@ struct shard_state {
 
 /* What an entry changed, for the replica around the machine. */
 enum shard_effect { SHARD_EFFECT_TRIM = 1, SHARD_EFFECT_OPEN = 2, SHARD_EFFECT_SETTINGS = 4, SHARD_EFFECT_CLOSE = 8,
-                    SHARD_EFFECT_RELEASE = 64,
+                    SHARD_EFFECT_RELEASE = 64, SHARD_EFFECT_RESTORED = 128,
                     SHARD_EFFECT_CONFLICT = 16, SHARD_EFFECT_FULL = 32 }; /* the last two: an ITEMS entry changed nothing, and why */
 
 void shard_state_init(struct shard_state *s);
@@ -43,7 +45,8 @@ unsigned shard_state_entry(struct shard_state *s, const struct shard_entry *e);
 bool shard_batch_key(const struct batch_header *h, struct dedupe_key *k);
 
 /* ---- snapshot (shard_snapshot.c) ----
- * u16 version | u16 flags (1 opened, 2 closed, 4 manifest) | u32 length of all | identity | settings | u64 first | u64 next | u64 time | u64 reshard | u32 n_children | u32 children[2]
+ * u16 version | u16 flags (1 opened, 2 closed, 4 manifest, 8 restoring, 16 restored)
+ * | u32 length of all | identity | settings | u64 first | u64 next | u64 time | u64 reshard | u32 n_children | u32 children[2]
  * | [flag 4: manifest (manifest.h), if it has references]
  * | dedupe (dedupe.h) | [version 2: items (items.h) | u32 their length] | [version 3: fenced producers (fences.h) | u32 their length]
  * | [16 B id of the KMS key: shard_entry.h] | u32 CRC32C of all before

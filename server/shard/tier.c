@@ -2,7 +2,7 @@
 #include "proto/base.h"
 #include "server/shard/tier_impl.h"
 
-enum { BEHIND_HOURS = 2, LOG_LINES = 5, LOG_PERIOD_MS = 60000 };
+enum { BEHIND_HOURS = 2, HOLD_ROUNDS = 10, LOG_LINES = 5, LOG_PERIOD_MS = 60000 };
 
 struct lane_tier *lane_tier(struct lane *l)
 {
@@ -75,6 +75,36 @@ uint64_t shard_stored_bytes(const struct shard *s)
     return manifest_bytes(&s->state.manifest, s->state.first, s->state.manifest.stored);
 }
 
+bool tier_hold_trims(struct shard *s)
+{
+    struct shard_backup *b = &shard_tier(s)->backup;
+    bool held = b->trim_limit_until_ms != 0;
+    b->trim_limit = held ? b->trim_limit : s->direct_done;
+    b->trim_limit_until_ms =
+        env_now_ms(s->lane->env) + HOLD_ROUNDS * backup_round_ms(&s->lane->node->settings);
+    return held;
+}
+
+uint64_t tier_limit_trim(struct shard *s, uint64_t to)
+{
+    struct shard_backup *b = s->tier != NULL ? &s->tier->backup : NULL;
+    if (b == NULL || b->trim_limit_until_ms == 0) {
+        return to;
+    }
+    if (env_now_ms(s->lane->env) < b->trim_limit_until_ms) {
+        return min_u64(to, b->trim_limit);
+    }
+    b->trim_limit_until_ms = 0;
+    return to;
+}
+
+uint64_t tier_needed_bytes(const struct shard *s)
+{
+    bool held = s->tier != NULL && s->tier->backup.trim_limit_until_ms != 0;
+    return held ? tier_bytes_from(s, max_u64(s->direct_done, s->state.manifest.released))
+                : batch_log_bytes(s->batches);
+}
+
 static bool is_short_of_space(const struct shard *s)
 {
     const struct map_shard *m = cluster_map_shard_by_group(s->lane->map, s->group_id);
@@ -91,7 +121,7 @@ static void review_shard(struct shard *s)
     struct lane *l = s->lane;
     const struct shard_manifest *m = &s->state.manifest;
     if (s->phase != SHARD_RUNNING || !s->state.opened || s->state.settings.items ||
-        shard_is_direct(s)) {
+        (shard_is_direct(s) && !l->store->backs_up)) {
         return;
     }
     tier_sweep_review(s);
@@ -105,7 +135,9 @@ static void review_shard(struct shard *s)
             tier_has_older(s, m->stored, BEHIND_HOURS * tier_hour_ms(l));
         shard_tier(s)->short_of_space = is_short_of_space(s);
         tier_upload_review(s);
-        tier_release_review(s);
+        if (!shard_is_direct(s)) { /* jobs must not depend on the store (T7) */
+            tier_release_review(s);
+        }
     }
 }
 
@@ -141,6 +173,8 @@ void tier_stop_leading(struct shard *s)
         tier_upload_stop(s);
         tier_release_stop(s);
         tier_sweep_stop(s);
+        shard_restore_stop(s);
+        s->tier->backup.trim_limit_until_ms = 0;
     }
 }
 
@@ -157,6 +191,9 @@ void tier_stop(struct shard *s)
 void tier_free(struct shard *s)
 {
     sluice_assert(s->tier == NULL || LIST_EMPTY(&s->tier->waiters));
+    if (s->tier != NULL) {
+        tail_chain_deinit(&s->tier->backup.chain);
+    }
     free(s->tier);
     s->tier = NULL;
 }

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "proto/list.h"
+#include "server/store/backup_capture.h"
 
 struct batch_read;
 struct lane;
@@ -33,6 +34,17 @@ bool tier_next_entry(struct shard *s, struct shard_entry *e);
 /* The size of the batches on this replica, and approximately of those in the store. */
 uint64_t shard_local_bytes(const struct shard *s);
 uint64_t shard_stored_bytes(const struct shard *s);
+
+/* ---- the continuous backup ---- */
+
+/* Writes tails for the shards that the lane leads. `done` may run within the call. */
+void tail_capture_start(struct lane *l, const struct capture_request *r, capture_done done,
+                        void *arg);
+void tail_capture_abort(struct lane *l);
+/* Lowers a trim that a job has requested, if the backup's checkpoints may still need the rows. */
+uint64_t tier_limit_trim(struct shard *s, uint64_t to);
+/* Returns the size of the local batches, without those that only tier_limit_trim() keeps. */
+uint64_t tier_needed_bytes(const struct shard *s);
 
 /* ---- reading (tier_read.c) ----
  *

@@ -4,6 +4,7 @@
 
 #include "server/shard/extent.h"
 #include "server/shard/shard.h"
+#include "server/shard/tail.h"
 #include "server/shard/tier.h"
 #include "server/store/lane_store.h"
 
@@ -43,6 +44,8 @@ struct tier_cache {
     uint64_t data_bytes, meta_bytes, unread_bytes, max;
 };
 
+struct shard_restore;
+struct tail_capture;
 struct tier_upload;
 
 struct lane_tier {
@@ -61,6 +64,21 @@ struct lane_tier {
     struct shard *sweeping;
     struct object_request *sweep_request, *sweep_deletion;
     char sweep_after[OBJECT_NAME_MAX]; /* where the listing continues; "": it is complete */
+    struct tail_capture *capture;
+    unsigned restores;
+};
+
+/* What the continuous backup has of a shard, as far as this replica knows. */
+struct shard_backup {
+    /* This replica's last section, and the owner for which it was written. */
+    uint32_t owner;
+    struct backup_entry entry;
+    struct tail_chain chain;
+    /* The backup needs no record below `first`, nor below `noted_first` once a round after
+     * `noted_round` is complete. */
+    uint64_t first, noted_first, noted_round;
+    /* A query's rows are trimmed only up to `trim_limit` until this time; 0: no limit. */
+    uint64_t trim_limit, trim_limit_until_ms;
 };
 
 struct shard_tier {
@@ -84,6 +102,9 @@ struct shard_tier {
      * be deleted, and those below `swept` are. */
     uint64_t marked, marked_ms, sweep_to, swept;
     uint64_t sweep_began_ms; /* of the last attempt */
+    struct shard_backup backup;
+    struct shard_restore *restore;
+    uint64_t restore_retry_ms;
 };
 
 /* ---- tier.c ---- */
@@ -98,6 +119,9 @@ void tier_object_name(const struct extent_shard *shard, const struct object_ref 
 bool tier_may_write(const struct shard *s);
 /* Returns an hour in the scaled time of retention. */
 uint64_t tier_hour_ms(const struct lane *l);
+/* Holds back further trims of a query's rows until the next round. Returns false if they were not
+ * held back since the previous round, so the checkpoints of this round may lack their rows. */
+bool tier_hold_trims(struct shard *s);
 /* Logs a failed request, at a limited rate. */
 void tier_log_failure(struct lane *l, const char *message, const char *name, const char *reason);
 

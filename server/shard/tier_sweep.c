@@ -20,7 +20,7 @@ void tier_sweep_review(struct shard *s)
     uint64_t now = env_now_ms(s->lane->env);
     if (s != s->lane->tier->sweeping &&
         now - t->marked_ms >= max_u64(tier_hour_ms(s->lane), GRACE_MIN_MS)) {
-        t->sweep_to = t->marked;
+        t->sweep_to = s->lane->store->backs_up ? min_u64(t->marked, t->backup.first) : t->marked;
         t->marked = s->state.first;
         t->marked_ms = now;
     }
@@ -60,8 +60,9 @@ static bool succeeded(struct lane_tier *t, const struct object_request *r)
     if (r->status != 0) {
         tier_log_failure(t->lane, "cannot delete expired objects", r->name, r->error);
         end_sweep(t);
+        return false;
     }
-    return r->status == 0;
+    return true;
 }
 
 static void continue_sweep(struct lane_tier *t)

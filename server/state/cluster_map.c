@@ -278,3 +278,14 @@ enum replica_verdict cluster_map_verdict(const struct cluster_map *m, uint64_t g
     }
     return r != NULL && r->generation > generation ? REPLICA_REPLACED : REPLICA_REMOVE;
 }
+
+bool map_stream_has_query_rows(const struct map_stream *s)
+{
+    return strncmp(s->name, ">query:", strlen(">query:")) == 0;
+}
+
+bool map_stream_has_fixed_shards(const struct map_stream *s)
+{
+    return map_stream_has_items(s) || map_stream_has_query_rows(s) ||
+           strncmp(s->name, ">function:", strlen(">function:")) == 0;
+}

@@ -41,6 +41,20 @@ struct map_replica {
     uint32_t replaces_node, replaces_generation; /* 0: none */
 };
 
+/* Bytes within a tail, an object of the continuous backup (server/shard/tail.h). */
+struct tail_place {
+    uint64_t round, nonce; /* they form the tail's name */
+    uint32_t position, len;
+};
+
+/* Where the records of a restored shard come from. */
+struct shard_origin {
+    bool restored;
+    bool with_cluster;         /* all other streams were restored at the same time */
+    struct tail_place section; /* its length is 0 if the backup has nothing of the shard */
+    uint64_t end, captured_ms; /* as in struct backup_entry */
+};
+
 struct map_stream;
 struct map_shard {
     uint64_t group;          /* Raft group id, never reused */
@@ -59,6 +73,7 @@ struct map_shard {
     unsigned n_replicas;
     uint32_t preferred_leader; /* node id */
     uint32_t generation;       /* highest generation ever issued for this group */
+    struct shard_origin origin;
 };
 
 /* A split (one parent, two children) or a merge (two parents, one child) on its way. Before it is decided it can only be undone, after that only go forward (rule F29). */
@@ -151,6 +166,7 @@ struct cluster_map {
     uint64_t version;        /* index of the last applied entry of the controller's log */
     unsigned level;          /* the cluster's feature level: what every node can do */
     uint8_t cluster_id[16];
+    uint32_t restored_owner; /* the store's owner number at the cluster's restore; 0: none */
     struct map_node nodes[NODES_MAX];
     unsigned n_nodes;
     struct map_stream *streams; /* by (account, name) */
@@ -187,6 +203,9 @@ const struct map_stream *cluster_map_stream(const struct cluster_map *m, const c
 static inline bool stream_name_hidden(const char *name) { return name[0] == APPLICATION_MARK || name[0] == DIRECT_MARK; }
 static inline bool map_stream_hidden(const struct map_stream *s) { return stream_name_hidden(s->name); }
 static inline bool map_stream_has_items(const struct map_stream *s) { return s->name[0] == APPLICATION_MARK; }
+/* Returns true for the hidden streams whose users rely on their shards never changing. */
+bool map_stream_has_fixed_shards(const struct map_stream *s);
+bool map_stream_has_query_rows(const struct map_stream *s);
 unsigned cluster_map_streams(const struct cluster_map *m); /* how many are not hidden */
 const struct map_stream *cluster_map_stream_by_id(const struct cluster_map *m, const uint8_t id[16]);
 const struct map_shard *cluster_map_shard_by_group(const struct cluster_map *m, uint64_t group);

@@ -73,6 +73,11 @@
  *
  * Feature level 11: JOB entries of type ACCESS_STORE (server/store/store_config.h).
  *
+ * Feature level 12: continuous backup.
+ *
+ *   ADOPT              u32 owner (0: one stream) | u64 version of the keys | u32 n
+ *                      | n bytes of an image (restore_image.h)
+ *
  * Time and random choices ride in the entry; ids of groups and generations are given at apply from counters. */
 #ifndef SLUICE_CONTROLLER_ENTRY_H
 #define SLUICE_CONTROLLER_ENTRY_H
@@ -91,9 +96,10 @@
 #include "server/state/map_scaling.h"
 #include "server/state/usage_report.h"
 
-enum { CONTROLLER_ENTRY_VERSION = 1, FEATURE_LEVEL_FIRST = 1, FEATURE_LEVEL = 11 }; /* FEATURE_LEVEL: what this program can do */
+enum { CONTROLLER_ENTRY_VERSION = 1, FEATURE_LEVEL_FIRST = 1, FEATURE_LEVEL = 12 }; /* FEATURE_LEVEL: what this program can do */
 enum { FEATURE_LEVEL_SCALING = 6, FEATURE_LEVEL_APPLICATIONS = 7, FEATURE_LEVEL_JOBS = 8, FEATURE_LEVEL_CHRONICLE = 8, FEATURE_LEVEL_QUERIES = 9, FEATURE_LEVEL_MANY_NODES = 9 /* versions before it take 16 members of the controller's group */ };
 enum { FEATURE_LEVEL_DELEGATION = 10, FEATURE_LEVEL_RESTORE = 10, FEATURE_LEVEL_STORE = 11 };
+enum { FEATURE_LEVEL_BACKUP = 12, ADOPT_IMAGE_MAX = 15 << 20 /* a link's record has 16 MiB */ };
 enum { STREAM_SHARDS_MAX = 10000, STREAM_REPLICAS_MAX = 5, CLUSTER_SHARDS_MAX = 60000, CLUSTER_STREAMS_MAX = 10000 };
 
 enum controller_entry_kind {
@@ -105,7 +111,8 @@ enum controller_entry_kind {
     CONTROLLER_KEY_ROOT = 87, CONTROLLER_KEY_SHARE = 88, CONTROLLER_KEY_CREATE = 89, CONTROLLER_KEY_MATERIAL = 90, CONTROLLER_KEY_CHANGE = 91, CONTROLLER_KEY_ALIAS = 92,
     CONTROLLER_STREAM_KEY = 93, CONTROLLER_ACCESS = 94, CONTROLLER_STREAM_LOAD = 95, CONTROLLER_SCALE = 96,
     CONTROLLER_STREAM_CREATE_AUTO = 97, CONTROLLER_STREAM_CHANGE_WITH = 98, CONTROLLER_USAGE = 99, CONTROLLER_JOB = 100, CONTROLLER_CHRONICLE = 101,
-    CONTROLLER_STREAM_COLUMNS = 102, CONTROLLER_ENTRY_LAST = CONTROLLER_STREAM_COLUMNS
+    CONTROLLER_STREAM_COLUMNS = 102, CONTROLLER_ADOPT = 103,
+    CONTROLLER_ENTRY_LAST = CONTROLLER_ADOPT
 };
 enum { RECORD_MAX_LEAST = 1 << 20, RECORD_MAX_MOST = 10 << 20, METRICS_ALL = 0x7f, CONSUMERS_PROVISIONED = 20, CONSUMERS_ON_DEMAND = CONSUMERS_MAX, ON_DEMAND_SHARDS = 4,
        RESOURCES_BYTES_MAX = 64 << 20 }; /* the last: tags and policies of a cluster, in all */
@@ -202,6 +209,9 @@ struct controller_entry {
      * `policy`; a stream has `key`, `key_name` and `metrics_on`, a consumer `time_ms`. */
     bool restored;
     uint8_t origin[16]; /* identifies the stream of the backup; stored as the stream's request_id */
+    /* ADOPT, with `known`. A decoded entry's image lies in the bytes that it was decoded from. */
+    const uint8_t *image;
+    uint32_t image_len, owner;
 };
 
 /* Appends the encoding. */
@@ -213,6 +223,9 @@ void controller_entry_deinit(struct controller_entry *e);
 /* The least feature level of the cluster with which an entry of this kind may be in its log. */
 static inline unsigned controller_entry_level(enum controller_entry_kind kind)
 {
+    if (kind == CONTROLLER_ADOPT) {
+        return FEATURE_LEVEL_BACKUP;
+    }
     return kind >= CONTROLLER_STREAM_COLUMNS ? FEATURE_LEVEL_QUERIES : kind >= CONTROLLER_JOB ? FEATURE_LEVEL_JOBS : kind >= CONTROLLER_STREAM_LOAD ? FEATURE_LEVEL_SCALING : kind >= CONTROLLER_ACCESS ? 4 : kind >= CONTROLLER_KEY_ROOT ? 3 : kind > CONTROLLER_LEVEL ? 2 : FEATURE_LEVEL_FIRST;
 }
 

@@ -114,6 +114,12 @@ void controller_entry_meta_encode(const struct controller_entry *e, struct out_b
             out_bytes(out, e->columns, e->n_columns);
         }
         break;
+    case CONTROLLER_ADOPT:
+        out_u32(out, e->owner);
+        out_u64(out, e->known);
+        out_u32(out, e->image_len);
+        out_append(out, e->image, e->image_len);
+        break;
     default:
         sluice_assert(controller_entry_of_keys(e->kind) && (int)e->kind - (int)CONTROLLER_KEY_ROOT == (int)e->keys.kind);
         key_entry_encode(&e->keys, out);
@@ -286,6 +292,13 @@ void controller_entry_meta_decode(struct controller_entry *e, struct cursor *c)
         e->n_columns = cursor_u32(c);
         c->bad |= e->n_columns > MAP_COLUMNS_BYTES;
         e->columns = cursor_take(c, e->n_columns);
+        break;
+    case CONTROLLER_ADOPT:
+        e->owner = cursor_u32(c);
+        e->known = cursor_u64(c);
+        e->image_len = cursor_u32(c);
+        c->bad |= e->image_len == 0 || e->image_len > ADOPT_IMAGE_MAX;
+        e->image = cursor_take(c, e->image_len);
         break;
     default:
         c->bad |= !controller_entry_of_keys(e->kind) || !key_entry_decode(&e->keys, (enum key_entry_kind)((int)e->kind - (int)CONTROLLER_KEY_ROOT), c);

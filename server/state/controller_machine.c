@@ -354,6 +354,9 @@ static void dispatch(struct controller_machine *m, const struct controller_entry
     case CONTROLLER_STREAM_COLUMNS:
         machine_stream_columns(m, e, r);
         break;
+    case CONTROLLER_ADOPT:
+        machine_adopt(m, e, r);
+        break;
     case CONTROLLER_USAGE:
         machine_usage(m, e, r);
         break;
@@ -377,7 +380,7 @@ int controller_machine_apply(struct controller_machine *m, uint64_t index, const
     if (code != SLUICE_E_OK) {
         return code;
     }
-    m->index = index;
+    m->index = m->index_base + index;
     m->time_ms = max_u64(m->time_ms, e.now_ms);
     machine_usage_time(m);
     if (!m->initialized && e.kind != CONTROLLER_INIT) {
@@ -398,7 +401,13 @@ const struct metric_history *controller_machine_chronicle(const struct controlle
 unsigned controller_machine_level(const struct controller_machine *m) { return m->level; }
 uint64_t controller_machine_shards(const struct controller_machine *m) { return m->n_shards; }
 bool controller_machine_has_token_key(const struct controller_machine *m) { return m->has_token_key; }
-uint64_t controller_machine_rights_version(const struct controller_machine *m) { return max_u64(m->nodes_changed, m->access != NULL ? m->access->version : 0); }
+uint64_t controller_machine_rights_version(const struct controller_machine *m)
+{
+    uint64_t version = max_u64(m->nodes_changed, m->access != NULL ? m->access->version : 0);
+    return version - min_u64(version, m->index_base);
+}
+
+uint64_t controller_machine_index(const struct controller_machine *m) { return m->index; }
 bool controller_machine_initialized(const struct controller_machine *m) { return m->initialized; }
 uint64_t controller_machine_time_ms(const struct controller_machine *m) { return m->time_ms; }
 
@@ -424,6 +433,7 @@ struct cluster_map *controller_machine_map(const struct controller_machine *m)
     struct cluster_map *map = cluster_map_new();
     map->version = m->index;
     map->level = m->level;
+    map->restored_owner = m->restored_owner;
     map->next_group = m->next_group;
     memcpy(map->cluster_id, m->cluster_id, 16);
     memcpy(map->nodes, m->nodes, sizeof map->nodes);

@@ -50,6 +50,16 @@ uint64_t controller_machine_time_ms(const struct controller_machine *m);
 /* A new immutable map (one reference, the caller's), or NULL before INIT. */
 struct cluster_map *controller_machine_map(const struct controller_machine *m);
 void controller_machine_snapshot(const struct controller_machine *m, struct out_buffer *out);
+/* Encodes what a backup has: a snapshot without usage, metric history and remembered requests. */
+void controller_machine_backup(const struct controller_machine *m, struct out_buffer *out);
+/* Returns the version of the machine's map. */
+uint64_t controller_machine_index(const struct controller_machine *m);
+/* Encodes one stream as in a snapshot, after a byte with the format's version. */
+void machine_stream_encode(const struct map_stream *s, struct out_buffer *out);
+/* Returns the stream, or NULL if the data is malformed. */
+struct map_stream *machine_stream_decode(const uint8_t *data, size_t len);
+struct map_stream *machine_stream_copy(const struct map_stream *s);
+void machine_stream_free(struct map_stream *s);
 /* 0 and a new machine; or SLUICE_E_INVALID / _VERSION. */
 int controller_machine_restore(struct controller_machine **out, const void *data, size_t n);
 

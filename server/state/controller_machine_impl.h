@@ -7,6 +7,7 @@
 #include "server/state/usage_ledger.h"
 
 enum { REQUESTS_REMEMBERED = 1024 };
+#define MACHINE_INDEX_MAX (1ull << 62)
 
 struct machine_member { uint32_t node, generation; bool voter, first; };
 struct machine_request { uint8_t request_id[16], stream_id[16]; int32_t code; };
@@ -15,6 +16,8 @@ struct controller_machine {
     bool initialized;
     uint8_t cluster_id[16];
     uint64_t index, time_ms;
+    uint64_t index_base;           /* `index` is this much above the log's; set by a restore */
+    uint32_t restored_owner;       /* cluster_map.restored_owner */
     uint64_t next_group;           /* first is CONTROLLER_GROUP + 1 */
     uint32_t controller_generation; /* highest given for the controller group */
     struct map_node nodes[NODES_MAX]; /* by id; removed ones stay, so that their incarnations are remembered */
@@ -70,7 +73,12 @@ void machine_access(struct controller_machine *m, const struct controller_entry 
 /* controller_machine_keys.c */
 void machine_keys(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
 void machine_stream_key(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
+/* controller_machine_adopt.c */
+void machine_adopt(struct controller_machine *m, const struct controller_entry *e,
+                   struct controller_result *r);
 /* controller_machine_usage.c */
+/* Updates the ledger's view of a stream that has changed. */
+void machine_usage_track(struct controller_machine *m, const uint8_t stream_id[16]);
 void machine_usage(struct controller_machine *m, const struct controller_entry *e, struct controller_result *r);
 void machine_usage_time(struct controller_machine *m); /* before an entry is applied */
 void machine_usage_stream(struct controller_machine *m, const struct controller_entry *e); /* after it */
@@ -85,9 +93,10 @@ bool machine_stream_insert(struct controller_machine *m, struct map_stream *s);
 struct map_stream *machine_stream_by_id(const struct controller_machine *m, const uint8_t id[16]);
 /* The second that the numbers of a new shard begin with (proto/seqno.h). */
 uint64_t machine_numbers_s(const struct controller_machine *m);
+/* The same for a given time, from feature level 5 on. */
+uint64_t machine_first_second(uint64_t time_ms);
 /* e->placement: existing nodes, those of a shard all different. */
 bool machine_placement_ok(const struct controller_machine *m, const struct controller_entry *e);
-void machine_stream_free(struct map_stream *s);
 struct map_node *machine_node(const struct controller_machine *m, uint32_t id);
 
 #endif

@@ -143,9 +143,15 @@ bool machine_placement_ok(const struct controller_machine *m, const struct contr
 /* From level 5 on before the time of any record, even if the clock of the shard's leader is behind: what older versions told as the start of a shard is no record's number then. */
 uint64_t machine_numbers_s(const struct controller_machine *m)
 {
-    enum { LEVEL = 5, BEFORE_S = 10 };
-    uint64_t now_s = m->time_ms / 1000;
-    return m->level >= LEVEL && now_s > BEFORE_S ? now_s - BEFORE_S : now_s;
+    enum { LEVEL = 5 };
+    return m->level >= LEVEL ? machine_first_second(m->time_ms) : m->time_ms / 1000;
+}
+
+uint64_t machine_first_second(uint64_t time_ms)
+{
+    enum { BEFORE_S = 10 };
+    uint64_t now_s = time_ms / 1000;
+    return now_s > BEFORE_S ? now_s - BEFORE_S : now_s;
 }
 
 /* An application has one group of its own, whatever becomes of the streams that it reads. */

@@ -36,11 +36,15 @@ void machine_usage_time(struct controller_machine *m)
     }
 }
 
+void machine_usage_track(struct controller_machine *m, const uint8_t stream_id[16])
+{
+    if (m->usage != NULL) {
+        usage_ledger_stream(m->usage, stream_id, billable_stream(m, stream_id));
+    }
+}
+
 void machine_usage_stream(struct controller_machine *m, const struct controller_entry *e)
 {
-    if (m->usage == NULL) {
-        return;
-    }
     switch (e->kind) {
     case CONTROLLER_STREAM_CREATE:
     case CONTROLLER_STREAM_CREATE_WITH:
@@ -53,7 +57,7 @@ void machine_usage_stream(struct controller_machine *m, const struct controller_
     case CONTROLLER_CONSUMER_REGISTER:
     case CONTROLLER_CONSUMER_REMOVE:
     case CONTROLLER_RESHARD_STEP:
-        usage_ledger_stream(m->usage, e->stream_id, billable_stream(m, e->stream_id));
+        machine_usage_track(m, e->stream_id);
         break;
     default:
         break;

@@ -1,6 +1,7 @@
 /* Snapshot of the controller's machine. Pure; the same state gives the same bytes.
  *
- *   u8 version = 8, 7, 6, 5, 4, 3 or 2 | u8 initialized | u16 0 | 16 B cluster id | u64 index | u64 time_ms | u64 next_group | u32 controller_generation
+ *   u8 version = 9, 8, 7, 6, 5, 4, 3 or 2 | u8 initialized | u16 0 | 16 B cluster id | u64 index | u64 time_ms | u64 next_group | u32 controller_generation
+ *   [9: u64 index base | u32 restored owner]
  *   [3: u32 feature level | u8 there is a token key | 32 B it | u16 accounts | accounts: text account | u8 commitment | u64 since_ms]
  *   [4: u8 there are keys | their state (keys/key_entry.c)]
  *   [5: u8 there are users or policies | their state (access/access_state.c)]
@@ -20,19 +21,24 @@
  *                 u32 number | u64 group | 16 B first | 16 B last | u8 parents, u32 each | u8 children, u32 each | u8 flags (1 coming, 2 opened, 4 closed, 8 ended)
  *                 | u64 ended_offset | u64 ended_ms | u64 reshard | u64 created_s | u32 preferred | u32 generation | u8 replicas:
  *                 u32 node | u32 generation | u8 flags (1 first, 2 joining, 4 leaving) | u32 replaces node | u32 replaces generation
+ *                 | [9: u8 origin (0 none, 1 restored, 2 with the cluster)
+ *                    | unless 0: place (backup_entry.h) | u64 end | u64 captured_ms]
  *   u32 requests | oldest first: 16 B request id | 16 B stream id | u32 code
  *   resource: map_resource.h
  *
  * Versions 2, 3, 4, 5, 6, 7 and 8 are written at feature levels 1, 2, 3, 4 and 5, 6 and 7, 8, and from 9 on of the cluster: a program that does not know the next level may be the one to read it (rule F37), and what the next version
  * has more is empty then.
+ * Version 9 is written from level 12 on.
  * Version 1, which is still read, is from before there were splits and merges: numbers of shards have no gaps, and `u8 closed` (0) stands where the children begin. */
 #include "server/state/controller_machine_impl.h"
 
 #include "proto/base.h"
 #include "proto/error.h"
+#include "server/state/backup_entry.h"
 #include "server/state/map_resource.h"
 
-enum { SNAPSHOT_VERSION = 8, SNAPSHOT_BEFORE_COLUMNS = 7, SNAPSHOT_BEFORE_JOBS = 6, SNAPSHOT_BEFORE_SCALING = 5, SNAPSHOT_BEFORE_ACCESS = 4, SNAPSHOT_BEFORE_KEYS = 3, SNAPSHOT_BEFORE_META = 2, SNAPSHOT_FIRST = 1, SHARD_BYTES_MIN = 8 + 32 + 1 + 1 + 8 + 4 + 4 + 1 };
+enum { SNAPSHOT_VERSION = 9, SNAPSHOT_BEFORE_BACKUP = 8 };
+enum { SNAPSHOT_BEFORE_COLUMNS = 7, SNAPSHOT_BEFORE_JOBS = 6, SNAPSHOT_BEFORE_SCALING = 5, SNAPSHOT_BEFORE_ACCESS = 4, SNAPSHOT_BEFORE_KEYS = 3, SNAPSHOT_BEFORE_META = 2, SNAPSHOT_FIRST = 1, SHARD_BYTES_MIN = 8 + 32 + 1 + 1 + 8 + 4 + 4 + 1 };
 enum { FLAG_COMING = 1, FLAG_OPENED = 2, FLAG_CLOSED = 4, FLAG_ENDED = 8 };
 
 static void encode_numbers(const uint32_t *numbers, unsigned n, struct out_buffer *out)
@@ -66,6 +72,28 @@ static void encode_shard(const struct map_shard *s, struct out_buffer *out)
         out_u8(out, (uint8_t)((r->first ? 1 : 0) | (r->joining ? 2 : 0) | (r->leaving ? 4 : 0)));
         out_u32(out, r->replaces_node);
         out_u32(out, r->replaces_generation);
+    }
+}
+
+static void encode_origin(const struct shard_origin *o, struct out_buffer *out)
+{
+    out_u8(out, (uint8_t)(o->restored + o->with_cluster));
+    if (o->restored) {
+        tail_place_encode(&o->section, out);
+        out_u64(out, o->end);
+        out_u64(out, o->captured_ms);
+    }
+}
+
+static void decode_origin(struct shard_origin *o, struct cursor *c)
+{
+    uint8_t kind = cursor_u8(c);
+    c->bad |= kind > 2;
+    if (kind != 0) {
+        *o = (struct shard_origin){.restored = true, .with_cluster = kind == 2};
+        tail_place_decode(&o->section, c);
+        o->end = cursor_u64(c);
+        o->captured_ms = cursor_u64(c);
     }
 }
 
@@ -142,12 +170,18 @@ static void encode_stream(const struct map_stream *s, uint8_t version, struct ou
     out_u32(out, s->n_shards);
     for (unsigned i = 0; i < s->n_shards; i++) {
         encode_shard(&s->shards[i], out);
+        if (version > SNAPSHOT_BEFORE_BACKUP) {
+            encode_origin(&s->shards[i].origin, out);
+        }
     }
 }
 
 static uint8_t version_at(uint32_t level)
 {
-    return level >= FEATURE_LEVEL_QUERIES ? SNAPSHOT_VERSION : level >= FEATURE_LEVEL_JOBS ? SNAPSHOT_BEFORE_COLUMNS : level >= FEATURE_LEVEL_SCALING ? SNAPSHOT_BEFORE_JOBS : level > 3 ? SNAPSHOT_BEFORE_SCALING : level > 2 ? SNAPSHOT_BEFORE_ACCESS : level > FEATURE_LEVEL_FIRST ? SNAPSHOT_BEFORE_KEYS : SNAPSHOT_BEFORE_META;
+    if (level >= FEATURE_LEVEL_BACKUP) {
+        return SNAPSHOT_VERSION;
+    }
+    return level >= FEATURE_LEVEL_QUERIES ? SNAPSHOT_BEFORE_BACKUP : level >= FEATURE_LEVEL_JOBS ? SNAPSHOT_BEFORE_COLUMNS : level >= FEATURE_LEVEL_SCALING ? SNAPSHOT_BEFORE_JOBS : level > 3 ? SNAPSHOT_BEFORE_SCALING : level > 2 ? SNAPSHOT_BEFORE_ACCESS : level > FEATURE_LEVEL_FIRST ? SNAPSHOT_BEFORE_KEYS : SNAPSHOT_BEFORE_META;
 }
 
 void controller_machine_snapshot(const struct controller_machine *m, struct out_buffer *out)
@@ -161,6 +195,10 @@ void controller_machine_snapshot(const struct controller_machine *m, struct out_
     out_u64(out, m->time_ms);
     out_u64(out, m->next_group);
     out_u32(out, m->controller_generation);
+    if (version > SNAPSHOT_BEFORE_BACKUP) {
+        out_u64(out, m->index_base);
+        out_u32(out, m->restored_owner);
+    }
     if (version > SNAPSHOT_BEFORE_META) {
         out_u32(out, m->level);
         out_u8(out, m->has_token_key);
@@ -223,6 +261,23 @@ void controller_machine_snapshot(const struct controller_machine *m, struct out_
         out_bytes(out, q->stream_id, 16);
         out_u32(out, (uint32_t)q->code);
     }
+}
+
+void controller_machine_backup(const struct controller_machine *m, struct out_buffer *out)
+{
+    struct controller_machine *view = xmalloc(sizeof *view);
+    *view = *m;
+    view->usage = NULL;
+    view->chronicle = (struct metric_history){0};
+    view->n_requests = 0;
+    controller_machine_snapshot(view, out);
+    free(view);
+}
+
+void machine_stream_encode(const struct map_stream *s, struct out_buffer *out)
+{
+    out_u8(out, SNAPSHOT_VERSION);
+    encode_stream(s, SNAPSHOT_VERSION, out);
 }
 
 static void decode_numbers(uint32_t *numbers, unsigned *n, unsigned max, struct cursor *c)
@@ -476,10 +531,38 @@ static struct map_stream *decode_stream(uint64_t index, uint64_t next_group, uin
     s->shards = xcalloc(n, sizeof *s->shards);
     for (uint32_t i = 0; i < n && !c->bad; i++) {
         decode_shard(&s->shards[i], version, i, next_group, c);
+        if (version > SNAPSHOT_BEFORE_BACKUP) {
+            decode_origin(&s->shards[i].origin, c);
+        }
     }
     s->next_shard = version > SNAPSHOT_FIRST ? s->next_shard : n;
     c->bad |= !c->bad && !reshards_fit(s);
     return s;
+}
+
+struct map_stream *machine_stream_decode(const uint8_t *data, size_t len)
+{
+    struct cursor c = {.p = data, .left = len};
+    uint8_t version = cursor_u8(&c);
+    if (version <= SNAPSHOT_BEFORE_BACKUP || version > SNAPSHOT_VERSION) {
+        return NULL;
+    }
+    struct map_stream *s = decode_stream(MACHINE_INDEX_MAX, UINT64_MAX, version, &c);
+    if (c.bad || c.left != 0) {
+        machine_stream_free(s);
+        return NULL;
+    }
+    return s;
+}
+
+struct map_stream *machine_stream_copy(const struct map_stream *s)
+{
+    struct out_buffer out = {0};
+    machine_stream_encode(s, &out);
+    struct map_stream *copy = machine_stream_decode(out.data, out.len);
+    sluice_assert(copy != NULL);
+    out_free(&out);
+    return copy;
 }
 
 static void decode_nodes(struct controller_machine *m, struct cursor *c)
@@ -529,6 +612,11 @@ int controller_machine_restore(struct controller_machine **out, const void *data
     m->next_group = cursor_u64(&c);
     c.bad |= m->next_group <= CONTROLLER_GROUP;
     m->controller_generation = cursor_u32(&c);
+    if (version > SNAPSHOT_BEFORE_BACKUP) {
+        m->index_base = cursor_u64(&c);
+        m->restored_owner = cursor_u32(&c);
+        c.bad |= m->index_base > m->index;
+    }
     int code = version > SNAPSHOT_BEFORE_META ? decode_cluster(m, version, &c) : SLUICE_E_OK;
     if (code != SLUICE_E_OK) {
         controller_machine_free(m);

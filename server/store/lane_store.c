@@ -43,6 +43,7 @@ void lane_store_update(struct lane *l)
     }
     s->owner = s->config->m->owner;
     s->local_hours = s->config->m->local_hours;
+    s->backs_up = store_config_backs_up(s->config->m);
     s->writable = s->objects != NULL && store_config_is_writable(s->config->m);
 }
 
@@ -61,7 +62,7 @@ bool lane_store_includes(const struct lane *l, const uint8_t stream_id[16])
 {
     const struct map_stream *s =
         l->store != NULL ? cluster_map_stream_by_id(l->map, stream_id) : NULL;
-    return s != NULL && !map_stream_hidden(s) &&
+    return s != NULL && !map_stream_has_items(s) && (!map_stream_hidden(s) || l->store->backs_up) &&
            !store_config_excludes(l->store->config->m, stream_id);
 }
 

@@ -24,6 +24,7 @@ struct lane_store {
     /* Uploads, releases and deletions are allowed: `objects` is open, and the store is neither
      * paused nor claimed by another cluster. */
     bool writable;
+    bool backs_up;               /* the store also holds the continuous backup */
     struct store_config *config; /* private */
 };
 
@@ -32,7 +33,7 @@ void lane_store_update(struct lane *l);
 /* Frees `l->store`. All requests must have been cancelled. */
 void lane_store_close(struct lane *l);
 
-/* Returns true if the stream exists, is not hidden, and has not opted out of the store. */
+/* Returns true if the stream's records are uploaded. Those of jobs are only for the backup. */
 bool lane_store_includes(const struct lane *l, const uint8_t stream_id[16]);
 /* Returns true if the controller has found the node's disk to be nearly full. */
 bool lane_store_is_short_of_space(const struct lane *l, uint32_t node);

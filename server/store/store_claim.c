@@ -27,6 +27,15 @@ void store_claim_name(const Sluice__StoreConfig *m, char out[OBJECT_NAME_MAX])
              m->owner, m->serial, m->tokens[m->n_tokens - 1]);
 }
 
+uint8_t *store_claim_text(const uint8_t cluster_id[16], size_t *len)
+{
+    enum { TEXT_MAX = 64 };
+    char cluster[33], *text = xmalloc(TEXT_MAX);
+    *hex_write(cluster, cluster_id, 16) = '\0';
+    *len = (size_t)snprintf(text, TEXT_MAX, "cluster %s\n", cluster);
+    return (uint8_t *)text;
+}
+
 bool store_claim_parse(const char *name, struct store_claim *out)
 {
     if (strncmp(name, STORE_OWNERS, strlen(STORE_OWNERS)) != 0) {

@@ -21,6 +21,8 @@ bool store_parse_hex(const char **p, unsigned digits, uint64_t *out);
 
 /* Writes the name of the configuration's newest claim. */
 void store_claim_name(const Sluice__StoreConfig *m, char out[OBJECT_NAME_MAX]);
+/* Returns the contents of a claim, which the caller frees. */
+uint8_t *store_claim_text(const uint8_t cluster_id[16], size_t *len);
 /* Returns false if the name is not that of a claim. */
 bool store_claim_parse(const char *name, struct store_claim *out);
 

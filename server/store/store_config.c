@@ -80,6 +80,11 @@ bool store_config_is_writable(const Sluice__StoreConfig *m)
     return !m->paused && m->fenced[0] == '\0';
 }
 
+bool store_config_backs_up(const Sluice__StoreConfig *m)
+{
+    return m->backup_key.len > 0;
+}
+
 int store_config_seal(const struct keyring *ring, struct env *env, const char *secret,
                       ProtobufCBinaryData *sealed)
 {

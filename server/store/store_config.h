@@ -1,7 +1,8 @@
 /* store_config.h: the object store's configuration in the cluster map.
  *
  * It is the object STORE_CONFIG_NAME of type ACCESS_STORE in `cluster_map.jobs`, with a StoreConfig
- * (proto/sluice.proto) as its body. The object STORE_TOMBSTONES_NAME has StoreTombstones. */
+ * (proto/sluice.proto) as its body. The object STORE_TOMBSTONES_NAME has StoreTombstones, and
+ * STORE_BACKUP_NAME has a StoreBackup. */
 #ifndef SLUICE_STORE_CONFIG_H
 #define SLUICE_STORE_CONFIG_H
 
@@ -12,11 +13,15 @@
 #include "sluice.pb-c.h"
 #include "storage/object_store.h"
 
+enum { STORE_HOURS_MAX = 8760, STORE_LOCAL_HOURS = 24, STORE_KEEP_DELETED_HOURS = 72 };
+
+#define STORE_MARKER_TEXT "Sluice object store, version 1\n"
 #define STORE_ACCOUNT "000000000000" /* the store belongs to no account, but objects need one */
 #define STORE_CONFIG_NAME "config"
 #define STORE_TOMBSTONES_NAME "tombstones"
+#define STORE_BACKUP_NAME "backup"
 
-/* Returns one of the two objects, or NULL. `map` may be NULL. */
+/* Returns one of these objects, or NULL. `map` may be NULL. */
 const struct access_object *store_find_object(const struct cluster_map *map, const char *name);
 
 /* A decoded configuration that follows a map. It is zeroed at first. */
@@ -35,6 +40,8 @@ bool store_config_excludes(const Sluice__StoreConfig *m, const uint8_t stream_id
 bool store_config_is_short_of_space(const Sluice__StoreConfig *m, uint32_t node);
 /* Returns true if the store is neither paused nor fenced. */
 bool store_config_is_writable(const Sluice__StoreConfig *m);
+/* Returns true if the store has a passphrase, and thus holds the continuous backup. */
+bool store_config_backs_up(const Sluice__StoreConfig *m);
 
 /* Encrypts a secret with the cluster's own key into a new `sealed`. Returns 0 or a key error. */
 int store_config_seal(const struct keyring *ring, struct env *env, const char *secret,

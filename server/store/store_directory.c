@@ -313,7 +313,8 @@ static void execute_request(struct store_backend *b, struct store_call *call,
                 : code == EACCES                                     ? -EACCES
                                                                      : -EIO;
     err_set(r->error, "cannot %s %s/%s: %s%s", verbs[r->op], s->root, r->name,
-            unmarked ? "the directory has no file " OBJECT_STORE_MARKER "; check that it is mounted"
+            unmarked ? "the directory has no file " OBJECT_STORE_MARKER
+                       "; check the URL, and check that it is mounted"
                      : strerrordesc_np(code),
             code == EACCES ? "; check the permissions, and restart the node if its store-directory "
                              "was created or mounted after it started"
@@ -363,8 +364,8 @@ struct store_backend *store_directory_open(const char *location, const char *all
     if (allowed[0] != '/' || strncmp(location, allowed, n) != 0 ||
         (location[n] != '/' && location[n] != '\0')) {
         err_set(err,
-                "%.400s is not under this node's store-directory ('%.400s'): set it to an "
-                "absolute path that contains the store, and restart the node",
+                "%.400s is not under this node's store-directory ('%.400s'): start sluiced with "
+                "store-directory set to an absolute path that contains the store",
                 location, allowed);
         return NULL;
     }

@@ -30,6 +30,13 @@ static void entry(const uint8_t *p, size_t n)
         items(&e);
         return;
     }
+    if (e.kind == SHARD_ENTRY_RESTORED) {
+        struct shard_state s;
+        shard_state_init(&s);
+        sluice_assert((shard_state_entry(&s, &e) != 0) == s.opened);
+        shard_state_deinit(&s);
+        return;
+    }
     uint8_t again[SHARD_ENTRY_MAX];
     size_t len = shard_entry_encode(&e, again);
     struct shard_entry e2;

@@ -96,7 +96,19 @@ tests:
       - {series: 'sluice_store_fenced{job="b",instance="8"}', values: '0x60'}
       - {series: 'sluice_store_failing{job="b",instance="8"}', values: '1x19 0x40'}
       - {series: 'sluice_store_failing{job="b",instance="9"}', values: '0x19 1x40'}
+      # The node with the most recent state decides.
+      - {series: 'sluice_backup_age_seconds{job="a",instance="1"}', values: '0+60x59'}
+      - {series: 'sluice_backup_age_seconds{job="b",instance="8"}', values: '0+60x59'}
+      - {series: 'sluice_backup_age_seconds{job="b",instance="9"}', values: '90x59'}
     alert_rule_test:
+      - {eval_time: 10m, alertname: SluiceBackupBehind}
+      - eval_time: 12m
+        alertname: SluiceBackupBehind
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a}
+            exp_annotations:
+              summary: "The continuous backup is behind, so a restore would lose more than the last two minutes."
+              description: "Run 'sluice store describe' to see the reason."
       - {eval_time: 9m, alertname: SluiceStoreFenced}
       - {eval_time: 25m, alertname: SluiceStoreFailing}
       - eval_time: 12m

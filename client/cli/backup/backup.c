@@ -5,10 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/backup_key.h"
 #include "proto/util/calendar.h"
 #include "proto/util/err.h"
 
-enum { TRIES = 20, PAUSE_MS = 100, PASSPHRASE_MIN = 12 };
+enum { TRIES = 20, PAUSE_MS = 100 };
 
 #define TYPE(name) SLUICE__BACKUP_OBJECT__TYPE__##name
 
@@ -111,17 +112,15 @@ int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupCo
 
 /* ---- the file ---- */
 
-/* Reads the passphrase for a new backup. At a terminal it is entered twice, because a typo would
- * make the file unreadable. Prints an error and returns NULL on failure. */
-static char *new_passphrase(struct cli *c)
+char *backup_new_passphrase(struct cli *c)
 {
     char *once = cli_secret(c, "passphrase-file", "passphrase for the backup (input is hidden)");
     bool typed = cli_value(c, "passphrase-file") == NULL && c->connection_secret == NULL &&
                  isatty(STDIN_FILENO) == 1;
-    if (once != NULL && strlen(once) < PASSPHRASE_MIN) {
+    if (once != NULL && strlen(once) < BACKUP_PASSPHRASE_MIN) {
         cli_error("a passphrase of at least %d characters is required: use --passphrase-file, "
                   "set " CLI_SECRET_VARIABLE ", or enter it at a terminal",
-                  PASSPHRASE_MIN);
+                  BACKUP_PASSPHRASE_MIN);
         cli_forget(once);
         return NULL;
     }
@@ -167,7 +166,7 @@ static int write_backup(struct cli *c, struct backup_header *h, const struct bac
         fprintf(
             stderr,
             "The backup can be decrypted only with the passphrase. It does not contain records.\n"
-            "It restores neither an object store's configuration nor the records in the store.\n");
+            "To back up records too, see --passphrase-file in 'sluice store set --help'.\n");
     }
     free(file);
     free(packed);
@@ -180,7 +179,7 @@ static int run_backup(struct cli *c)
     struct backup_header h = {0};
     struct backup_keys keys;
     uint8_t random[BACKUP_RANDOM];
-    char *passphrase = new_passphrase(c);
+    char *passphrase = backup_new_passphrase(c);
     if (passphrase == NULL || !cli_open(c)) {
         cli_forget(passphrase);
         return CLI_FAILED;

@@ -6,7 +6,7 @@
 #include "client/cli/cli.h"
 #include "proto/util/err.h"
 
-enum { BACKUP_LOCATION_MAX = 1400 };
+enum { BACKUP_LOCATION_MAX = 1400, BACKUP_BOX = CRYPT_KEY + CRYPT_BOX };
 
 /* ---- backup.c ---- */
 
@@ -18,6 +18,17 @@ int backup_fetch(struct cli *c, const uint8_t to[CRYPT_PUBLIC], Sluice__BackupCo
 /* Returns the item's kind, such as "stream" or "user". Sets *name and *account, which point into
  * the item. */
 const char *backup_kind(const Sluice__BackupItem *item, const char **name, const char **account);
+/* Reads the passphrase for a new backup. At a terminal it is entered twice, because a typo would
+ * make the backup unreadable. Prints an error and returns NULL on failure. */
+char *backup_new_passphrase(struct cli *c);
+
+/* ---- restore.c, restore_store.c ---- */
+
+/* Encrypts a backup's root key to the cluster's import key. Returns CLI_DONE or the exit status. */
+int backup_box_root(struct cli *c, const uint8_t root[CRYPT_KEY], uint8_t box[BACKUP_BOX]);
+/* Returns true if the arguments name an object store's continuous backup rather than a file. */
+bool backup_is_continuous(struct cli *c);
+int backup_restore_continuous(struct cli *c);
 
 /* ---- backup_code.c: code of functions ---- */
 

@@ -144,7 +144,9 @@ static bool read_s3(struct cli *c, const char *from, uint8_t **data, size_t *n,
     }
     if (code == 0 && key[0] == '\0') {
         s3_close(s);
-        cli_error("%s: no backup found", from);
+        cli_error("%s: no backup found. For an object store's continuous backup, add --connection "
+                  "or --no-connection",
+                  from);
         return false;
     }
     if (code == 0) {
@@ -216,7 +218,9 @@ static bool find_newest(const char *directory, char where[BACKUP_LOCATION_MAX])
     }
     closedir(d);
     if (newest[0] == '\0') {
-        cli_error("%s: no backup found", directory);
+        cli_error("%s: no backup found. For an object store's continuous backup, use its URL, "
+                  "file:///PATH",
+                  directory);
         return false;
     }
     snprintf(where, BACKUP_LOCATION_MAX, "%.1000s/%s", directory, newest);

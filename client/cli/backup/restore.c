@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/backup_key.h"
 #include "proto/util/err.h"
 
 enum { MARKER_MAX = 40 };
@@ -176,21 +177,19 @@ static int check_empty(struct restore_context *r)
                            first, FIRST_USER);
 }
 
-/* Encrypts the backup's root key to the new cluster's import key. Returns CLI_DONE or the exit
- * status. */
-static int box_root(struct restore_context *r)
+int backup_box_root(struct cli *c, const uint8_t root[CRYPT_KEY], uint8_t box[BACKUP_BOX])
 {
     Sluice__KeyList m = SLUICE__KEY_LIST__INIT;
     Sluice__KeyListReply *keys;
     uint8_t once[CRYPT_KEY];
-    int status = cli_request(r->c, FRAME_KEY_LIST, &m.base, NULL, &keys);
+    int status = cli_request(c, FRAME_KEY_LIST, &m.base, NULL, &keys);
     if (status != CLI_DONE) {
         return status;
     }
-    env_random(r->c->env, once, sizeof once);
+    env_random(c->env, once, sizeof once);
     bool ok = keys->import_key.len == CRYPT_PUBLIC &&
-              crypt_box_close(once, keys->import_key.data, "restore",
-                              (struct crypt_bytes){r->root, sizeof r->root}, r->boxed);
+              crypt_box_close(once, keys->import_key.data, BACKUP_BOX_RESTORED,
+                              (struct crypt_bytes){root, CRYPT_KEY}, box);
     explicit_bzero(once, sizeof once);
     cli_free(keys);
     return ok ? CLI_DONE
@@ -297,7 +296,7 @@ static size_t run_plan(struct restore_context *r, json_t *failures)
 static int restore_into(struct restore_context *r)
 {
     int status = check_empty(r);
-    status = status == CLI_DONE ? box_root(r) : status;
+    status = status == CLI_DONE ? backup_box_root(r->c, r->root, r->boxed) : status;
     status = status == CLI_DONE ? check_version(r) : status;
     status =
         status == CLI_DONE ? change_marker(r, SLUICE__ACCESS_CHANGE__KIND__POLICY_SET) : status;
@@ -326,6 +325,9 @@ static int restore_into(struct restore_context *r)
 
 static int run_restore(struct cli *c)
 {
+    if (backup_is_continuous(c)) {
+        return backup_restore_continuous(c);
+    }
     struct restore_context r = {.c = c};
     int status = CLI_FAILED;
     if (open_backup(&r)) {
@@ -341,9 +343,21 @@ const struct cli_command cli_cluster_restore = {
     "FROM",
     1,
     1,
-    "Restore a backup into an empty cluster. FROM is a file written by 'sluice cluster backup', or "
-    "a directory or s3://BUCKET/PREFIX, in which case the newest backup is used. To resume an "
-    "interrupted restore, run the same command again.",
-    {{"dry-run", NULL, "show the backup's contents and creation time without restoring it"},
+    "Restore a backup into an empty cluster. For the continuous backup, which has the records, "
+    "FROM is the object store's URL: file:///PATH, or s3://BUCKET/PREFIX with --connection or "
+    "--no-connection. That takes the store over from its cluster, unless you give --read-only or "
+    "--dry-run. Otherwise FROM is a file written by 'sluice cluster backup', or a directory or "
+    "s3://BUCKET/PREFIX, in which case the newest file is used. To resume the interrupted restore "
+    "of a file, run the same command again.",
+    {{"dry-run", NULL, "show the backup's contents and time without restoring it"},
+     {"connection", "NAME", "S3 connection by which the nodes reach the object store"},
+     {"no-connection", NULL,
+      "the object store is Amazon S3, with each node's AWS credential chain"},
+     {"read-only", NULL,
+      "for drills: never write to the object store, and leave it to its cluster"},
+     {"resume-jobs", NULL, "do not pause deliveries, mappings and queries"},
+     {"stream", "NAME",
+      "restore only this deleted stream, from the running cluster's own object store"},
+     {"stream-id", "ID", "with --stream: choose among deleted streams that had the same name"},
      BACKUP_STORE_OPTIONS},
     run_restore};

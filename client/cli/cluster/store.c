@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "client/cli/backup/backup.h"
+#include "proto/backup_key.h"
 #include "proto/utf8.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -24,26 +26,44 @@ static const char *sanitize(char *text)
     return text;
 }
 
+static json_t *format_backup_json(Sluice__StoreBackupInfo *b)
+{
+    if (b == NULL) {
+        return json_null();
+    }
+    json_t *deleted = json_array();
+    for (size_t i = 0; i < b->n_deleted_streams; i++) {
+        const Sluice__DeletedStream *d = b->deleted_streams[i];
+        json_array_append_new(deleted, json_pack("{s:s, s:s, s:I, s:I}", "name", d->name, "id",
+                                                 d->id, "deleted_ms", (json_int_t)d->deleted_ms,
+                                                 "records", (json_int_t)d->records));
+    }
+    return json_pack("{s:I, s:s, s:b, s:i, s:o}", "recovery_ms", (json_int_t)b->recovery_ms,
+                     "error", sanitize(b->error), "keys_pending", b->keys_pending,
+                     "restoring_shards", (int)b->restoring_shards, "deleted_streams", deleted);
+}
+
 static json_t *format_state_json(Sluice__StoreReply *r)
 {
     if (r->state == STATE(NONE)) {
         return json_pack("{s:s}", "state", get_state_word(r));
     }
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:b, s:I, s:I, s:s, s:s, s:i}", "state",
-                     get_state_word(r), "url", sanitize(r->url), "connection", r->connection,
-                     "address", sanitize(r->address), "region", sanitize(r->region), "local_hours",
-                     (int)r->local_hours, "keep_deleted_hours", (int)r->keep_deleted_hours, "plain",
-                     r->plain, "owner", (json_int_t)r->owner, "claimed_ms",
-                     (json_int_t)r->claimed_ms, "fenced", sanitize(r->fenced), "error",
-                     sanitize(r->error), "pending_deletions", (int)r->tombstones);
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:b, s:I, s:I, s:s, s:s, s:i, s:o}",
+                     "state", get_state_word(r), "url", sanitize(r->url), "connection",
+                     r->connection, "address", sanitize(r->address), "region", sanitize(r->region),
+                     "local_hours", (int)r->local_hours, "keep_deleted_hours",
+                     (int)r->keep_deleted_hours, "plain", r->plain, "owner", (json_int_t)r->owner,
+                     "claimed_ms", (json_int_t)r->claimed_ms, "fenced", sanitize(r->fenced),
+                     "error", sanitize(r->error), "pending_deletions", (int)r->tombstones, "backup",
+                     format_backup_json(r->backup));
 }
 
 static void print_problems(Sluice__StoreReply *r, FILE *to)
 {
     if (r->state == STATE(FENCED)) {
         fprintf(to,
-                "Fenced: %s.\nNothing is uploaded, released or deleted. Stop the other cluster, "
-                "then run 'sluice store take-over'.\n",
+                "Fenced: %s.\nNothing is uploaded, released or deleted. If this cluster should own "
+                "the store, stop the other one and run 'sluice store take-over'.\n",
                 sanitize(r->fenced));
     }
     if (r->error[0] != '\0') {
@@ -69,9 +89,37 @@ static int send_change(struct cli *c, const Sluice__StoreChange *m)
     } else {
         printf("object store %s is %s\n", sanitize(r->url), get_state_word(r));
         print_problems(r, stderr);
+        if (m->change == CHANGE(SET) && r->backup == NULL) {
+            fputs("The store holds no backup. Add --passphrase-file to start one.\n", stderr);
+        } else if (m->backup_key.len > 0) {
+            fputs("Keep the passphrase outside the cluster: a restore needs it.\n", stderr);
+        }
     }
     cli_free(r);
     return CLI_DONE;
+}
+
+/* Prints an error and returns false on failure. */
+static bool derive_backup_key(struct cli *c, uint8_t parameters[BACKUP_KEY_PARAMETERS],
+                              uint8_t public_key[CRYPT_PUBLIC])
+{
+    char *passphrase = backup_new_passphrase(c);
+    if (passphrase == NULL || !cli_open(c)) {
+        cli_forget(passphrase);
+        return false;
+    }
+    uint8_t salt[BACKUP_KEY_SALT], secret[CRYPT_KEY];
+    env_random(c->env, salt, sizeof salt);
+    backup_key_parameters(salt, parameters);
+    const char *err = backup_key_derive(parameters, passphrase, secret);
+    cli_forget(passphrase);
+    if (err != NULL) {
+        cli_error("%s", err);
+        return false;
+    }
+    crypt_box_public(secret, public_key);
+    explicit_bzero(secret, sizeof secret);
+    return true;
 }
 
 static int run_set(struct cli *c)
@@ -94,6 +142,14 @@ static int run_set(struct cli *c)
     m.set_keep_deleted = cli_value(c, "keep-deleted") != NULL;
     m.keep_deleted_hours = (uint32_t)keep;
     m.plain = cli_flag(c, "plain");
+    uint8_t parameters[BACKUP_KEY_PARAMETERS], public_key[CRYPT_PUBLIC];
+    if (cli_value(c, "passphrase-file") != NULL) {
+        if (!derive_backup_key(c, parameters, public_key)) {
+            return CLI_FAILED;
+        }
+        m.backup_parameters = (ProtobufCBinaryData){sizeof parameters, parameters};
+        m.backup_key = (ProtobufCBinaryData){sizeof public_key, public_key};
+    }
     return send_change(c, &m);
 }
 
@@ -176,6 +232,33 @@ static void print_streams(const Sluice__StoreReply *r)
     cli_table_print(&t, stdout);
 }
 
+static void print_backup(Sluice__StoreBackupInfo *b)
+{
+    char time[32];
+    if (b == NULL) {
+        puts("backup:        off");
+        return;
+    }
+    cli_time_text(b->recovery_ms, time);
+    printf("backup:        recovery point %s\n", b->recovery_ms != 0 ? time : "not reached yet");
+    if (b->error[0] != '\0') {
+        printf("               the last round was incomplete: %s\n", sanitize(b->error));
+    }
+    if (b->keys_pending) {
+        puts("               the next round confirms the latest change of keys");
+    }
+    if (b->restoring_shards > 0) {
+        printf("restoring:     %" PRIu32 " shard%s\n", b->restoring_shards,
+               b->restoring_shards == 1 ? "" : "s");
+    }
+    for (size_t i = 0; i < b->n_deleted_streams; i++) {
+        const Sluice__DeletedStream *d = b->deleted_streams[i];
+        cli_time_text(d->deleted_ms, time);
+        printf("%-15s%s (id %s, deleted %s, records: %" PRIu64 ")\n", i == 0 ? "restorable:" : "",
+               d->name, d->id, time, d->records);
+    }
+}
+
 static void print_description(Sluice__StoreReply *r)
 {
     char local[32], stored[32], claimed[32];
@@ -193,6 +276,7 @@ static void print_description(Sluice__StoreReply *r)
     printf("owner:         %" PRIu32 ", last claimed %s\n", r->owner, claimed);
     printf("records:       %s local (one replica), %s stored\n",
            cli_bytes((double)r->local_bytes, local), cli_bytes((double)r->stored_bytes, stored));
+    print_backup(r->backup);
     print_problems(r, stdout);
     for (size_t i = 0; i < r->n_nodes; i++) {
         Sluice__StoreNode *n = r->nodes[i];
@@ -235,7 +319,8 @@ const struct cli_command cli_store_set = {
     "URL",
     1,
     1,
-    "Set the object store that holds older records. URL is s3://BUCKET[/PREFIX], or file:///PATH "
+    "Set the object store that holds older records and the continuous backup. URL is "
+    "s3://BUCKET[/PREFIX], or file:///PATH "
     "under the nodes' store-directory setting. Every live node tests the store first, and the "
     "prefix must be unused. Run the command again to change the credentials or other options; "
     "omitted options keep their values. To move the store, pause it, copy all its objects, set the "
@@ -244,6 +329,8 @@ const struct cli_command cli_store_set = {
       "S3 connection whose address and credentials are copied; later changes to it have no effect"},
      {"no-connection", NULL,
       "use Amazon S3 with each node's AWS credential chain (the default for a new store)"},
+     {"passphrase-file", "FILE",
+      "start the continuous backup, or change its passphrase (- reads standard input)"},
      {"local-hours", "N", "hours for which records also stay on the nodes' disks (default 24)"},
      {"keep-deleted", "DURATION",
       "how long a deleted stream's objects are kept, in whole hours (default 72h)"},

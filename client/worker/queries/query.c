@@ -23,9 +23,6 @@ enum {
     RECORDS_MAX = 50000,
     PREFETCH_BYTES = 32 << 20,
     BUFFERED_BYTES = 16 << 20,
-    /* bits for numbering the outputs of one record, which may close a large window. Stored with
-     * each output, so it must never change */
-    OUTPUT_BITS_EACH = 22,
     MEMORY_MIB = QUERY_DEFAULT_MEMORY_MIB,
     /* targets of one transformation, two of which are the hidden stream and the error stream */
     TRANSFORM_TARGETS_MAX = 32,
@@ -466,7 +463,7 @@ static int transform_begin(void *arg)
         .buffered_bytes = BUFFERED_BYTES};
     o.consumer.start =
         start_position(q->created_ms, q->changelogs[0] == '\0' ? q->query->start : NULL);
-    const struct transform_more more = {.output_bits = OUTPUT_BITS_EACH};
+    const struct transform_more more = {.output_bits = JOB_QUERY_OUTPUT_BITS};
     const struct job_consumer_options hosted = {.blocking = true,
                                                 .is_idle = query_shard_is_idle,
                                                 .choose_start = choose_start,

@@ -20,6 +20,7 @@ interface StoreReply extends StoredBytes {
   fenced: string;
   error: string;
   tombstones: number;
+  backup?: { recovery_ms: number; error: string; restoring_shards: number } | null;
   nodes: { id: number; short_of_space: boolean; error: string }[];
   streams: (StoredBytes & { name: string; excluded: boolean })[];
 }
@@ -30,11 +31,21 @@ function listProblems(store: StoreReply): string[] {
   return [
     store.fenced && `Nothing is uploaded or deleted, because ${store.fenced}.`,
     store.error && `Error: ${store.error}`,
+    store.backup?.error ? `The last backup was incomplete: ${store.backup.error}` : "",
+    store.backup?.restoring_shards
+      ? `${number(store.backup.restoring_shards)} shards are being restored.`
+      : "",
     ...store.nodes.flatMap((n) => [
       n.short_of_space ? `Node ${n.id} is short of disk space, so records are released early.` : "",
       n.error && `Node ${n.id}: ${n.error}`,
     ]),
   ].filter((text) => text !== "");
+}
+
+function describeBackup(store: StoreReply): string {
+  if (!store.backup) return "no backup";
+  const point = store.backup.recovery_ms;
+  return point ? `${duration(Math.max(Date.now() - point, 0))} ago` : "not reached yet";
 }
 
 function renderStore(store: StoreReply, name: string | undefined): Child {
@@ -60,6 +71,7 @@ function renderStore(store: StoreReply, name: string | undefined): Child {
       figure(bytes(counts.local_bytes), "local, per replica"),
       figure(bytes(counts.stored_bytes), "in the object store"),
       figure(duration(store.local_hours * HOUR_MS), "local retention"),
+      !stream?.excluded && figure(describeBackup(store), "recovery point"),
       name === undefined && figure(number(store.tombstones), "streams and shards to delete"),
     ),
   );

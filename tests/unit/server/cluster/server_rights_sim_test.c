@@ -153,12 +153,15 @@ STORY(whatever_he_sends)
     invoke.function = TEXT("f");
     Sluice__WorkDone done = SLUICE__WORK_DONE__INIT;
     done.id = 1;
+    Sluice__StoreRestore restore = SLUICE__STORE_RESTORE__INIT;
+    restore.url = TEXT("s3://bucket");
     Sluice__StoreChange store = SLUICE__STORE_CHANGE__INIT;
     store.change = SLUICE__STORE_CHANGE__CHANGE__PAUSE;
     const struct { uint8_t kind; const void *message; } requests[] = {
         {FRAME_STATEMENT, &(Sluice__Statement)SLUICE__STATEMENT__INIT}, {FRAME_INVOKE, &invoke}, {FRAME_WORK_TAKE, &(Sluice__WorkTake)SLUICE__WORK_TAKE__INIT}, {FRAME_WORK_DONE, &done},
         {FRAME_CONNECTION_TEST, &(Sluice__ConnectionTest)SLUICE__CONNECTION_TEST__INIT},
         {FRAME_STORE_CHANGE, &store},
+        {FRAME_STORE_RESTORE, &restore},
         {FRAME_STORE_DESCRIBE, &(Sluice__StoreDescribe)SLUICE__STORE_DESCRIBE__INIT},
         {FRAME_JOB_STATUS, &(Sluice__JobStatusQuery)SLUICE__JOB_STATUS_QUERY__INIT},
         {FRAME_FENCE, &fence}, {FRAME_DIRECT_TRIM, &direct}, {FRAME_BACKUP, &(Sluice__Backup)SLUICE__BACKUP__INIT}, {FRAME_RESTORE, &(Sluice__Restore)SLUICE__RESTORE__INIT},

@@ -1,0 +1,213 @@
+/* sluice cluster restore, from the continuous backup in an object store. The nodes read the store;
+ * this command only decrypts the backup's root key with the passphrase. */
+#include "client/cli/backup/backup.h"
+
+#include <inttypes.h>
+
+#include "proto/backup_key.h"
+
+#define TEXT(s) ((char *)(uintptr_t)(s))
+
+enum { TIMEOUT_MS = 30000, POLL_MS = 200, PROGRESS_MS = 10000, STALL_MS = 120000 };
+
+bool backup_is_continuous(struct cli *c)
+{
+    return strncmp(c->words[0], "file://", strlen("file://")) == 0 ||
+           cli_value(c, "connection") != NULL || cli_flag(c, "no-connection") ||
+           cli_value(c, "stream") != NULL || cli_value(c, "stream-id") != NULL ||
+           cli_flag(c, "read-only") || cli_flag(c, "resume-jobs");
+}
+
+static int send_restore(struct cli *c, const Sluice__StoreRestore *m, Sluice__StoreRestoreReply **r)
+{
+    const struct sluice_call_options o = {.timeout_ms = TIMEOUT_MS, .patient = true};
+    return cli_request(c, FRAME_STORE_RESTORE, &m->base, &o, r);
+}
+
+/* Decrypts the backup's root key, and encrypts it for the cluster. */
+static int prepare_root(struct cli *c, const Sluice__StoreRestore *m, uint8_t box[BACKUP_BOX])
+{
+    char *passphrase = cli_secret(c, "passphrase-file", "passphrase for the backup");
+    Sluice__StoreRestoreReply *r = NULL;
+    if (passphrase == NULL) {
+        return CLI_FAILED;
+    }
+    int status = passphrase[0] != '\0'
+                     ? send_restore(c, m, &r)
+                     : cli_error("no passphrase was given: use --passphrase-file, "
+                                 "set " CLI_SECRET_VARIABLE ", or enter it at a terminal");
+    if (r != NULL) {
+        uint8_t root[CRYPT_KEY];
+        const char *err =
+            r->parameters.len == BACKUP_KEY_PARAMETERS && r->box.len == BACKUP_BOX
+                ? backup_key_open_root(r->parameters.data, passphrase, r->box.data, root)
+                : "the node's reply is malformed";
+        status = err == NULL ? backup_box_root(c, root, box) : cli_error("%s: %s", m->url, err);
+        explicit_bzero(root, sizeof root);
+        cli_free(r);
+    }
+    cli_forget(passphrase);
+    return status;
+}
+
+/* ---- output ---- */
+
+static void print_json(const Sluice__StoreRestoreReply *r)
+{
+    json_t *shards = json_array(), *jobs = json_array();
+    for (size_t i = 0; i < r->n_ends; i++) {
+        const Sluice__RestoredShard *s = r->ends[i];
+        json_array_append_new(
+            shards, json_pack("{s:s, s:s, s:I, s:I, s:I, s:o}", "stream", s->stream, "account",
+                              s->account, "shard", (json_int_t)s->shard, "end_offset",
+                              (json_int_t)s->end_offset, "captured_ms", (json_int_t)s->captured_ms,
+                              "children", cli_ids(s->children, s->n_children)));
+    }
+    for (size_t i = 0; i < r->n_paused_jobs; i++) {
+        json_array_append_new(jobs, json_string(r->paused_jobs[i]));
+    }
+    cli_print_json(json_pack("{s:I, s:i, s:i, s:o, s:o}", "recovery_ms", (json_int_t)r->recovery_ms,
+                             "stream_count", (int)r->streams, "shard_count", (int)r->shards,
+                             "shards", shards, "paused_jobs", jobs));
+}
+
+static void print_shards(const Sluice__StoreRestoreReply *r)
+{
+    static const char *const headings[] = {"STREAM", "SHARD", "END OFFSET", "AS OF", "CHILDREN"};
+    struct cli_table t = {.columns = ARRAY_LEN(headings)};
+    for (size_t i = 0; i < ARRAY_LEN(headings); i++) {
+        cli_table_cell(&t, "%s", headings[i]);
+    }
+    for (size_t i = 0; i < r->n_ends; i++) {
+        const Sluice__RestoredShard *s = r->ends[i];
+        char time[32];
+        cli_time_text(s->captured_ms, time);
+        cli_table_cell(&t, "%s", s->stream);
+        cli_table_cell(&t, "%" PRIu32, s->shard);
+        cli_table_cell(&t, "%" PRIu64, s->end_offset);
+        cli_table_cell(&t, "%s",
+                       s->captured_ms == 0  ? "not in the backup"
+                       : s->end_offset == 0 ? "no records"
+                                            : time);
+        if (s->n_children == 2) {
+            cli_table_cell(&t, "%" PRIu32 ", %" PRIu32, s->children[0], s->children[1]);
+        } else {
+            cli_table_cell(&t, "%" PRIu32, s->n_children > 0 ? s->children[0] : 0);
+        }
+    }
+    cli_table_print(&t, stdout);
+    if (r->n_ends < r->shards) {
+        printf("(%zu more shards)\n", r->shards - r->n_ends);
+    }
+}
+
+static void print_plan(const Sluice__StoreRestoreReply *r)
+{
+    char time[32];
+    cli_time_text(r->recovery_ms, time);
+    if (r->recovery_ms != 0) {
+        printf("recovery point: %s\n", time);
+    }
+    if (r->n_ends > 0) {
+        print_shards(r);
+    }
+    for (size_t i = 0; i < r->n_paused_jobs; i++) {
+        const char *job = r->paused_jobs[i];
+        int kind = (int)strcspn(job, ":");
+        printf("paused: %.*s %s\n", kind, job, job + kind + (job[kind] != '\0'));
+    }
+    fflush(stdout);
+}
+
+/* ---- waiting ---- */
+
+/* Returns false if the cluster has not replied. */
+static bool count_restoring(struct cli *c, uint64_t map_version, uint32_t *shards)
+{
+    Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
+    Sluice__StoreReply *r;
+    if (cli_ask(c, FRAME_STORE_DESCRIBE, &m.base, NULL, &r, NULL, 0) != SLUICE_E_OK) {
+        return false;
+    }
+    bool known = r->backup != NULL && r->map_version >= map_version;
+    *shards = known ? r->backup->restoring_shards : *shards;
+    cli_free(r);
+    return known;
+}
+
+static int await_shards(struct cli *c, uint64_t map_version)
+{
+    uint32_t left = UINT32_MAX;
+    for (uint64_t stalled_ms = 0, waited_ms = POLL_MS; stalled_ms < STALL_MS;
+         waited_ms += POLL_MS) {
+        uint32_t before = left;
+        if (count_restoring(c, map_version, &left) && left == 0) {
+            return CLI_DONE;
+        }
+        if (waited_ms % PROGRESS_MS == 0 && left != UINT32_MAX) {
+            fprintf(stderr, "shards still to restore: %" PRIu32 "%s\n", left,
+                    stalled_ms >= PROGRESS_MS / 2 ? " (if this does not fall, search the nodes' "
+                                                    "logs for \"cannot restore a shard\")"
+                                                  : "");
+        }
+        stalled_ms = left < before ? 0 : stalled_ms + POLL_MS;
+        cli_sleep(c, POLL_MS);
+    }
+    return cli_error("the restore has made no progress for two minutes, and the cluster keeps "
+                     "trying. See 'sluice store describe', and \"cannot restore a shard\" in the "
+                     "nodes' logs");
+}
+
+/* ---- the command ---- */
+
+static int check_options(struct cli *c, const Sluice__StoreRestore *m)
+{
+    if (cli_value(c, "address") != NULL || cli_value(c, "user") != NULL ||
+        cli_value(c, "secret-file") != NULL) {
+        return cli_usage(c, "--address, --user and --secret-file are for backup files; the nodes "
+                            "reach an object store with --connection");
+    }
+    if (cli_value(c, "connection") != NULL &&
+        (m->connection[0] == '\0' || cli_flag(c, "no-connection"))) {
+        return cli_usage(c, "specify either --connection with a name, or --no-connection");
+    }
+    if ((cli_value(c, "stream") != NULL || m->stream_id[0] != '\0') && m->stream[0] == '\0') {
+        return cli_usage(c, "specify a stream's name with --stream");
+    }
+    return CLI_DONE;
+}
+
+int backup_restore_continuous(struct cli *c)
+{
+    Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
+    uint8_t box[BACKUP_BOX];
+    m.url = TEXT(c->words[0]);
+    m.connection = cli_value(c, "connection") != NULL ? TEXT(cli_value(c, "connection")) : TEXT("");
+    m.stream = cli_value(c, "stream") != NULL ? TEXT(cli_value(c, "stream")) : TEXT("");
+    m.stream_id = cli_value(c, "stream-id") != NULL ? TEXT(cli_value(c, "stream-id")) : TEXT("");
+    m.dry_run = cli_flag(c, "dry-run");
+    m.read_only = cli_flag(c, "read-only");
+    m.resume_jobs = cli_flag(c, "resume-jobs");
+    int status = check_options(c, &m);
+    if (status == CLI_DONE && m.stream[0] == '\0') {
+        status = prepare_root(c, &m, box);
+        m.root = (ProtobufCBinaryData){sizeof box, box};
+    }
+    Sluice__StoreRestoreReply *r = NULL;
+    status = status == CLI_DONE ? send_restore(c, &m, &r) : status;
+    if (status != CLI_DONE) {
+        return status;
+    }
+    if (c->json) {
+        print_json(r);
+    } else {
+        print_plan(r);
+    }
+    status = m.dry_run ? CLI_DONE : await_shards(c, r->map_version);
+    if (status == CLI_DONE && !c->json) {
+        printf("%s %" PRIu32 " stream%s\n", m.dry_run ? "would restore" : "restored", r->streams,
+               r->streams == 1 ? "" : "s");
+    }
+    cli_free(r);
+    return status;
+}

@@ -1,0 +1,48 @@
+/* tail.h: the contents of a tail, the object in which a lane backs up its shards. No I/O.
+ *
+ * A tail is a sequence of pieces and sections. A piece is an extent (extent.h) with batches that
+ * the manifest does not have yet. A section describes one shard, and is encrypted with the
+ * cluster's own key. Its pieces can lie in earlier tails.
+ *
+ *   section = u16 version = 1 | u16 n | n * (place (backup_entry.h) | reference (manifest.h))
+ *             | snapshot (shard_state.h), without ordinary producers */
+#ifndef SLUICE_TAIL_H
+#define SLUICE_TAIL_H
+
+#include "server/keys/keyring.h"
+#include "server/shard/shard_state.h"
+#include "server/state/backup_entry.h"
+
+enum { TAIL_PIECES_MAX = 1024 };
+
+struct tail_piece {
+    struct tail_place place;
+    struct object_ref ref;
+};
+
+/* Consecutive pieces. A zeroed chain is empty. */
+struct tail_chain {
+    struct tail_piece *pieces;
+    uint32_t n;
+};
+void tail_chain_add(struct tail_chain *c, const struct tail_piece *p);
+void tail_chain_deinit(struct tail_chain *c);
+
+/* Encodes the snapshot for a section. The caller frees it. */
+uint8_t *tail_snapshot_encode(const struct shard_state *s, uint32_t *len);
+
+/* Appends a section to the tail. `e` has the shard and the tail's name, and receives the section's
+ * position and length. Returns 0, or a key error. */
+int tail_section_append(struct out_buffer *tail, struct backup_entry *e,
+                        const struct tail_chain *chain, struct crypt_bytes snapshot,
+                        const struct keyring *ring, struct env *env);
+/* Decrypts the section that `e` locates. `state` is initialized and empty. Returns 0, a key error,
+ * or SLUICE_E_CORRUPT. The caller deinitializes `state` and `chain` in any case. */
+int tail_section_open(struct crypt_bytes data, const struct backup_entry *e,
+                      const struct keyring *ring, struct shard_state *state,
+                      struct tail_chain *chain);
+/* The same for a decrypted section. It checks that the pieces cover what the manifest lacks. */
+bool tail_section_decode(const uint8_t *data, size_t len, struct shard_state *state,
+                         struct tail_chain *chain);
+
+#endif

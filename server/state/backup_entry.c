@@ -1,0 +1,143 @@
+/* backup_entry.c: see backup_entry.h. */
+#include "server/state/backup_entry.h"
+
+#include <stdlib.h>
+
+#include "proto/base.h"
+
+void tail_place_encode(const struct tail_place *p, struct out_buffer *out)
+{
+    out_u64(out, p->round);
+    out_u64(out, p->nonce);
+    out_u32(out, p->position);
+    out_u32(out, p->len);
+}
+
+void tail_place_decode(struct tail_place *p, struct cursor *c)
+{
+    p->round = cursor_u64(c);
+    p->nonce = cursor_u64(c);
+    p->position = cursor_u32(c);
+    p->len = cursor_u32(c);
+}
+
+void backup_table_deinit(struct backup_table *t)
+{
+    free(t->v);
+    *t = (struct backup_table){0};
+}
+
+void backup_table_add(struct backup_table *t, const struct backup_entry *e)
+{
+    if (t->n == t->capacity) {
+        t->capacity = 2 * t->capacity + 16;
+        t->v = xrealloc(t->v, t->capacity * sizeof *t->v);
+    }
+    t->v[t->n++] = *e;
+}
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int compare_shard(const struct backup_entry *e, const uint8_t stream_id[16], uint32_t shard)
+{
+    int order = memcmp(e->stream_id, stream_id, sizeof e->stream_id);
+    return order != 0 ? order : compare_numbers(e->shard, shard);
+}
+
+/* A restored stream has higher groups. Within a group, this is Raft's comparison of logs. */
+static int compare_newest_first(const void *left, const void *right)
+{
+    const struct backup_entry *a = left, *b = right;
+    int order = compare_shard(a, b->stream_id, b->shard);
+    order = order != 0 ? order : compare_numbers(b->group, a->group);
+    order = order != 0 ? order : compare_numbers(b->term, a->term);
+    order = order != 0 ? order : compare_numbers(b->index, a->index);
+    order = order != 0 ? order : compare_numbers(b->section.round, a->section.round);
+    return order != 0 ? order : compare_numbers(b->captured_ms, a->captured_ms);
+}
+
+void backup_table_sort(struct backup_table *t)
+{
+    if (t->n == 0) {
+        return;
+    }
+    qsort(t->v, t->n, sizeof *t->v, compare_newest_first);
+    size_t n = 1;
+    for (size_t i = 1; i < t->n; i++) {
+        if (compare_shard(&t->v[n - 1], t->v[i].stream_id, t->v[i].shard) != 0) {
+            t->v[n++] = t->v[i];
+        }
+    }
+    t->n = n;
+}
+
+static const struct backup_entry *find_from(const struct backup_table *t,
+                                            const uint8_t stream_id[16], uint32_t shard)
+{
+    size_t low = 0, high = t->n;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (compare_shard(&t->v[middle], stream_id, shard) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low < t->n && memcmp(t->v[low].stream_id, stream_id, 16) == 0 ? &t->v[low] : NULL;
+}
+
+const struct backup_entry *backup_table_find(const struct backup_table *t,
+                                             const uint8_t stream_id[16], uint32_t shard)
+{
+    const struct backup_entry *e = find_from(t, stream_id, shard);
+    return e != NULL && e->shard == shard ? e : NULL;
+}
+
+const struct backup_entry *backup_table_find_stream(const struct backup_table *t,
+                                                    const uint8_t stream_id[16])
+{
+    return find_from(t, stream_id, 0);
+}
+
+void backup_table_encode(const struct backup_table *t, struct out_buffer *out)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        const struct backup_entry *e = &t->v[i];
+        out_bytes(out, e->stream_id, sizeof e->stream_id);
+        out_u32(out, e->shard);
+        out_u8(out, e->closed);
+        tail_place_encode(&e->section, out);
+        out_u64(out, e->oldest_round);
+        out_u64(out, e->end);
+        out_u64(out, e->captured_ms);
+        out_u64(out, e->group);
+        out_u64(out, e->term);
+        out_u64(out, e->index);
+    }
+}
+
+bool backup_table_decode(struct backup_table *t, const uint8_t *data, size_t len)
+{
+    struct cursor c = {.p = data, .left = len};
+    while (c.left > 0 && !c.bad) {
+        struct backup_entry e = {0};
+        cursor_bytes(&c, e.stream_id, sizeof e.stream_id);
+        e.shard = cursor_u32(&c);
+        e.closed = cursor_bool(&c);
+        tail_place_decode(&e.section, &c);
+        e.oldest_round = cursor_u64(&c);
+        e.end = cursor_u64(&c);
+        e.captured_ms = cursor_u64(&c);
+        e.group = cursor_u64(&c);
+        e.term = cursor_u64(&c);
+        e.index = cursor_u64(&c);
+        c.bad |= e.oldest_round > e.section.round || (e.section.len == 0 && e.end != 0);
+        if (!c.bad) {
+            backup_table_add(t, &e);
+        }
+    }
+    return !c.bad;
+}

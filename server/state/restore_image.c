@@ -1,0 +1,203 @@
+/* restore_image.c: see restore_image.h. */
+#include "server/state/restore_image.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proto/base.h"
+#include "proto/error.h"
+#include "server/state/controller_machine_impl.h"
+#include "server/state/key_draft.h"
+
+struct controller_machine *restore_image_of_stream(struct map_stream *s)
+{
+    struct controller_machine *m = controller_machine_new();
+    m->initialized = true;
+    m->index = MACHINE_INDEX_MAX; /* above the ids of the stream's consumers */
+    m->streams = xmalloc(sizeof *m->streams);
+    m->streams[0] = s;
+    m->n_streams = m->cap_streams = 1;
+    return m;
+}
+
+void restore_image_raise_level(struct controller_machine *image)
+{
+    image->level = (uint32_t)max_u64(image->level, FEATURE_LEVEL_BACKUP);
+}
+
+/* ---- shards ---- */
+
+/* Drops the children of undecided splits and merges, and treats the others as finished. */
+static void end_reshards(struct map_stream *s)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        if (!s->shards[i].coming) {
+            s->shards[n] = s->shards[i];
+            s->shards[n].reshard = 0;
+            s->shards[n++].opened = true;
+        }
+    }
+    s->n_shards = n;
+    s->n_reshards = 0;
+    s->target = 0;
+    s->keying = 0;
+    s->status = STREAM_CREATING;
+}
+
+/* Sets the shard's origin. Returns true if the backup has its last record. */
+static bool set_origin(struct map_shard *shard, const struct map_stream *s,
+                       const struct restore_options *plan)
+{
+    const struct backup_entry *e = backup_table_find(plan->table, s->id, shard->shard);
+    bool complete = false;
+    if (e != NULL && e->group == shard->group) {
+        shard->origin = (struct shard_origin){
+            .section = e->section, .end = e->end, .captured_ms = e->captured_ms};
+        complete = e->closed;
+    } else if (e != NULL && shard->origin.restored) {
+        complete = true; /* an earlier restore has ended it, and it has not been captured since */
+    } else {
+        shard->origin = (struct shard_origin){0};
+    }
+    shard->origin.restored = true;
+    shard->origin.with_cluster = plan->whole;
+    return complete;
+}
+
+/* A child's records would leave a gap in their keys' order if a parent's end is missing (T8). */
+static void set_origins(struct map_stream *s, const struct restore_options *plan)
+{
+    bool *complete = xcalloc(s->n_shards + 1, sizeof *complete);
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        struct map_shard *shard = &s->shards[i];
+        complete[i] = set_origin(shard, s, plan);
+        for (unsigned k = 0; k < shard->n_parents && !plan->allow_gaps; k++) {
+            const struct map_shard *parent = cluster_map_shard(s, shard->parents[k]);
+            if (parent != NULL && !complete[parent - s->shards]) {
+                shard->origin =
+                    (struct shard_origin){.restored = true, .with_cluster = plan->whole};
+                complete[i] = false;
+            }
+        }
+    }
+    free(complete);
+}
+
+/* Closes every shard, so that no lost record's sequence number is used again. */
+static void replace_open_shards(struct map_stream *s, const struct restore_options *plan)
+{
+    unsigned n = s->n_shards;
+    s->shards = xrealloc(s->shards, (2 * (size_t)n + 1) * sizeof *s->shards);
+    s->next_shard += RESTORE_SHARD_JUMP * plan->attempts;
+    for (unsigned i = 0; i < n; i++) {
+        struct map_shard *parent = &s->shards[i];
+        if (!parent->ended) {
+            parent->ended_ms = max_u64(plan->now_ms, parent->origin.captured_ms);
+        }
+        parent->ended = true;
+        parent->ended_offset = parent->origin.end;
+        if (!parent->closed) {
+            parent->closed = true;
+            parent->children[0] = s->next_shard++;
+            parent->n_children = 1;
+            s->shards[s->n_shards++] = (struct map_shard){
+                .shard = parent->children[0],
+                .first = parent->first,
+                .last = parent->last,
+                .parents = {parent->shard},
+                .n_parents = 1,
+                .opened = true,
+                .created_s = max_u64(machine_first_second(plan->now_ms), parent->created_s + 1)};
+        }
+    }
+}
+
+static void place_shards(struct controller_machine *m, struct map_stream *s,
+                         const struct restore_options *plan)
+{
+    s->replicas = (uint32_t)min_u64(min_u64(s->replicas, STREAM_REPLICAS_MAX), plan->n_usable);
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        struct map_shard *shard = &s->shards[i];
+        uint32_t nodes[STREAM_REPLICAS_MAX] = {0};
+        shard->group = m->next_group++;
+        placement_choose(plan->nodes, plan->n_nodes, s->replicas, (uint32_t)shard->group, nodes);
+        memset(shard->replicas, 0, sizeof shard->replicas);
+        for (unsigned k = 0; k < s->replicas; k++) {
+            shard->replicas[k] =
+                (struct map_replica){.node = nodes[k], .generation = 1, .first = true};
+        }
+        shard->n_replicas = s->replicas;
+        shard->generation = 1;
+        shard->preferred_leader = nodes[0];
+    }
+}
+
+bool restore_image_prepare(struct controller_machine *image, const struct restore_options *plan)
+{
+    unsigned n = 0;
+    bool fits = true;
+    restore_image_raise_level(image);
+    image->n_nodes = image->n_members = 0;
+    image->n_shards = 0;
+    for (unsigned i = 0; i < image->n_streams; i++) {
+        struct map_stream *s = image->streams[i];
+        if (s->status == STREAM_DELETING) {
+            machine_stream_free(s);
+            continue;
+        }
+        image->streams[n++] = s;
+        fits = fits && s->next_shard + (uint64_t)RESTORE_SHARD_JUMP * plan->attempts < INT32_MAX;
+        end_reshards(s);
+        set_origins(s, plan);
+        if (!map_stream_has_fixed_shards(s)) {
+            replace_open_shards(s, plan);
+        }
+        place_shards(image, s, plan);
+        image->n_shards += s->n_shards;
+    }
+    image->n_streams = n;
+    return fits && image->n_shards <= CLUSTER_SHARDS_MAX;
+}
+
+/* ---- keys, users and jobs ---- */
+
+void restore_image_set_root(struct controller_machine *image, const struct cluster_keys *current,
+                            const struct key_material *materials)
+{
+    struct key_draft d;
+    key_draft_begin(&d, image->keys);
+    d.root = current->root;
+    d.renew = current->renew;
+    d.n_shares = current->n_shares;
+    d.shares = xrealloc(d.shares, (d.n_shares + 1) * sizeof *d.shares);
+    memcpy(d.shares, current->shares, d.n_shares * sizeof *d.shares);
+    for (unsigned i = 0; i < d.n_keys; i++) {
+        d.keys[i].materials = materials;
+        materials += d.keys[i].n_materials;
+    }
+    struct cluster_keys *keys = key_draft_end(&d);
+    cluster_keys_unref(image->keys);
+    image->keys = keys;
+}
+
+int restore_image_put(struct controller_machine *image, enum access_type type, const char *account,
+                      const char *name, const void *body, size_t n)
+{
+    struct access_state **state = access_type_of_jobs(type) ? &image->jobs : &image->access;
+    const struct access_object *old = access_state_find(*state, type, account, name);
+    if (old == NULL && n == 0) {
+        return SLUICE_E_OK;
+    }
+    struct access_entry e = {
+        .type = type, .known = old != NULL ? old->index : 0, .body = body, .n = (uint32_t)n};
+    snprintf(e.account, sizeof e.account, "%s", account);
+    snprintf(e.name, sizeof e.name, "%s", name);
+    int code = SLUICE_E_OK;
+    struct access_state *next = access_state_apply(*state, &e, ++image->index, &code);
+    if (next != NULL) {
+        access_state_unref(*state);
+        *state = next;
+    }
+    return code;
+}

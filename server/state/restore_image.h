@@ -1,0 +1,42 @@
+/* restore_image.h: builds the body of an ADOPT entry from a backup. Pure.
+ *
+ * An image is a controller's state without nodes. Its shards are already closed, have their
+ * children, and are placed on the new cluster's nodes. */
+#ifndef SLUICE_RESTORE_IMAGE_H
+#define SLUICE_RESTORE_IMAGE_H
+
+#include "server/state/backup_entry.h"
+#include "server/state/controller_machine.h"
+#include "server/state/placement.h"
+
+/* Shard numbers jump by this for each restore, past any that the lost cluster can have used. */
+enum { RESTORE_SHARD_JUMP = 10000 };
+
+struct restore_options {
+    const struct backup_table *table;
+    /* Restore a child's records even if the end of its parent is missing. */
+    bool allow_gaps;
+    uint32_t attempts; /* restores that may have started from this backup, including this one */
+    bool whole;        /* of the whole cluster */
+    uint64_t now_ms;
+    struct placement_node *nodes; /* at least one is usable */
+    unsigned n_nodes, n_usable;
+};
+
+/* Returns an image with only this stream, which it takes over. */
+struct controller_machine *restore_image_of_stream(struct map_stream *s);
+/* Turns a backup's machine into an image. Afterwards it can only be changed by the functions below,
+ * encoded, turned into a map, or freed. Returns false if it exceeds the cluster's limits. */
+bool restore_image_prepare(struct controller_machine *image, const struct restore_options *plan);
+
+/* Lets an older cluster's machine hold an object store and a backup. */
+void restore_image_raise_level(struct controller_machine *image);
+/* Gives the image's keys the root and shares of `current`. `materials` has all of the image's
+ * materials, in order, encrypted with that root. */
+void restore_image_set_root(struct controller_machine *image, const struct cluster_keys *current,
+                            const struct key_material *materials);
+/* Creates or replaces an object, or removes it if `n` is 0. Returns 0 or an error code. */
+int restore_image_put(struct controller_machine *image, enum access_type type, const char *account,
+                      const char *name, const void *body, size_t n);
+
+#endif

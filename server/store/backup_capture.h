@@ -1,0 +1,26 @@
+/* backup_capture.h: the request by which the controller's leader has a node's lanes write tails. */
+#ifndef SLUICE_BACKUP_CAPTURE_H
+#define SLUICE_BACKUP_CAPTURE_H
+
+#include "proto/base.h"
+#include "server/settings.h"
+#include "server/state/backup_entry.h"
+
+struct capture_request {
+    uint32_t owner;
+    uint64_t round;
+    uint64_t complete_round; /* the last one that captured every shard */
+    uint64_t began_ms;
+    bool items; /* capture applications; otherwise streams */
+};
+
+/* The callee takes over the table's contents. `error` says why a shard is missing, or is "". */
+typedef void (*capture_done)(void *arg, struct backup_table *captured, const char *error);
+
+/* Returns the interval of the rounds: a scaled minute, but at least a second. */
+static inline uint64_t backup_round_ms(const struct settings *s)
+{
+    return max_u64(settings_retention_ms(s, 1) / 60, 1000);
+}
+
+#endif

@@ -1,0 +1,71 @@
+/* What a restore reads. The first byte selects a state's content, a section, a header or a name.
+ * The first two are given decrypted, so that authentication does not end every run. */
+#include "fuzz.h"
+
+#include "server/shard/tail.h"
+#include "server/state/restore_image.h"
+#include "server/store/backup_state.h"
+
+static void read_content(const uint8_t *p, size_t n)
+{
+    struct controller_machine *machine;
+    struct backup_catalog catalog;
+    if (backup_content_decode(p, n, &machine, &catalog) != NULL) {
+        return;
+    }
+    struct placement_node node = {.id = 1, .zone = "", .usable = true};
+    const struct restore_options plan = {
+        .table = &catalog.table, .attempts = 1, .nodes = &node, .n_nodes = 1, .n_usable = 1};
+    if (restore_image_prepare(machine, &plan)) {
+        cluster_map_unref(controller_machine_map(machine));
+    }
+    controller_machine_free(machine);
+    backup_catalog_deinit(&catalog);
+}
+
+static void read_section(const uint8_t *p, size_t n)
+{
+    struct shard_state state;
+    struct tail_chain chain = {0};
+    shard_state_init(&state);
+    if (tail_section_decode(p, n, &state, &chain)) {
+        uint64_t end = chain.n > 0 ? chain.pieces[chain.n - 1].ref.to : state.manifest.stored;
+        sluice_assert(end == state.next);
+    }
+    tail_chain_deinit(&chain);
+    shard_state_deinit(&state);
+}
+
+static void read_header(const uint8_t *p, size_t n)
+{
+    struct backup_state_header header;
+    if (backup_state_read_header(p, n, &header) == NULL) {
+        sluice_assert(header.box + KEY_SHARE <= p + n);
+    }
+}
+
+static void read_name(const uint8_t *p, size_t n)
+{
+    char *text = fuzz_text(p, n), again[OBJECT_NAME_MAX];
+    struct backup_state_name name;
+    uint64_t round;
+    if (backup_state_name_parse(text, &name)) {
+        backup_state_name_format(&name, again);
+        sluice_assert(strcmp(text, again) == 0 && !tail_name_parse(text, &round));
+    } else if (tail_name_parse(text, &round)) {
+        sluice_assert(strncmp(text, STORE_TAILS, strlen(STORE_TAILS)) == 0);
+    }
+    free(text);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static void (*const readers[])(const uint8_t *, size_t) = {read_content, read_section,
+                                                               read_header, read_name};
+    if (size > 0) {
+        uint8_t *p = fuzz_copy(data + 1, size - 1);
+        readers[data[0] % ARRAY_LEN(readers)](p, size - 1);
+        free(p);
+    }
+    return 0;
+}

@@ -1,0 +1,417 @@
+/* The continuous backup and its restore, in a simulated cluster. SEEDS=n runs more seeds. */
+#include "server_backup_fixture.h"
+
+#define KEY_CHANGE(name) SLUICE__KEY_CHANGE__KIND__##name
+
+static uint64_t count_batches_before(uint64_t time_ms)
+{
+    uint64_t n = 0;
+    while (n < tier.batches && tier.times_ms[n] + 50 < time_ms) { /* acknowledged by then */
+        n++;
+    }
+    return n;
+}
+
+static void check_closed_for_good(struct world *w, uint32_t child_above)
+{
+    const struct map_stream *s = current_stream(w);
+    const struct map_shard *last = &s->shards[s->n_shards - 1];
+    CHECK(s->n_open == 1 && s->open[0] == last && last->shard > child_above);
+    CHECK(last->created_s > s->shards[0].created_s && s->status == STREAM_ACTIVE);
+    struct client *c = dial(w, await_leader(w, NO_NODE));
+    CHECK(put(c, NULL, 0, 1).code == SLUICE_E_CLOSED);
+    struct answer beyond = fetch(c, end_offset() + 30, 0);
+    CHECK(beyond.code == 0 && beyond.closed && beyond.next == end_offset());
+    /* Its producers are not in the backup, so it must not deny a batch. */
+    CHECK(resolve(c, &(struct producer){.id = {1}}, 0).outcome ==
+          SLUICE__RESOLVE_REPLY__OUTCOME__UNKNOWN);
+}
+
+STORY(a_lost_cluster_is_restored_twice)
+{
+    backup_open(w);
+    put_batches(w, 150, 100);
+    await_released(w, 100);
+    put_batches(w, 4, 700); /* pieces in several tails */
+    await_recovery_point(w);
+    uint64_t saved = tier.batches, version = w->nodes[0].node->map->version;
+    set_faults(&(struct object_sim_faults){.deny = true});
+    put_batches(w, 3, 10);
+    lose_cluster(w);
+    set_faults(NULL);
+    restore_cluster(w);
+    CHECK(tier.batches == saved && w->nodes[0].node->map->version > version);
+    run_ms(w, 1000);
+    check_closed_for_good(w, 10000);
+    for (unsigned node = 0; node < 3; node++) {
+        restart(w, node, SIM_CRASH_POWER);
+        check_all_readable(w, node, 0);
+    }
+    await_recovery_point(w);
+    lose_cluster(w);
+    restore_cluster(w);
+    run_ms(w, 1000);
+    CHECK(tier.batches == saved && describe_store(w)->owner == 3);
+    check_closed_for_good(w, 20000);
+    check_all_readable(w, 0, 0);
+}
+
+static void change_key(struct world *w, Sluice__KeyChange *m, Sluice__KeyChange__Kind kind)
+{
+    m->kind = kind;
+    CHECK(decode(ask(w, any_node(w), FRAME_KEY_CHANGE, m)).code == 0);
+}
+
+/* T8, T9: the cluster is lost at any moment, after crashes, new keys and a store that fails and
+ * lies. The restore has the same trouble. */
+static void lost_at_any_moment(struct world *w)
+{
+    const struct object_sim_faults faults = {.fail_before_ppm = 20000,
+                                             .fail_after_ppm = 20000,
+                                             .late_ppm = 10000,
+                                             .late_ns = {MS, 5000 * MS},
+                                             .drop_ppm = 20000,
+                                             .ops = 1u << OBJECT_PUT | 1u << OBJECT_DELETE};
+    Sluice__KeyChange renew = SLUICE__KEY_CHANGE__INIT;
+    renew.key = (char *)KEY_OWN_ALIAS;
+    backup_open(w);
+    await_recovery_point(w);
+    set_faults(&faults);
+    for (uint64_t steps = 2 + env_random_below(w->env, 5); steps > 0; steps--) {
+        uint64_t action = env_random_below(w->env, 3);
+        if (action == 0) {
+            restart(w, (unsigned)env_random_below(w->env, 3), SIM_CRASH_POWER);
+        } else if (action == 1) {
+            renew.kind = KEY_CHANGE(RENEW);
+            ask(w, 0, FRAME_KEY_CHANGE, &renew);
+        }
+        put_batches(w, 1 + (unsigned)env_random_below(w->env, 30), env_random_below(w->env, 200));
+    }
+    uint64_t reported_ms = describe_store(w)->backup->recovery_ms;
+    uint64_t promised = count_batches_before(reported_ms);
+    lose_cluster(w);
+    set_faults(NULL);
+    CHECK(accept_restore(w, request_restore(w, false))->recovery_ms >= reported_ms);
+    CHECK(tier.batches >= promised);
+    set_faults(&(struct object_sim_faults){
+        .delay_ns = {50 * MS, 400 * MS}, .fail_before_ppm = 200000, .change_ppm = 200000});
+    run_ms(w, env_random_below(w->env, 2000));
+    restart(w, (unsigned)env_random_below(w->env, 3), SIM_CRASH_POWER);
+    await_restored(w);
+    set_faults(NULL);
+    run_ms(w, 3000);
+    check_all_readable(w, (unsigned)env_random_below(w->env, 3), 0);
+}
+
+static void the_recovery_point_holds_at_any_moment(void **state)
+{
+    (void)state;
+    const char *text = getenv("SEEDS");
+    for (uint64_t seed = 1; seed <= (text != NULL ? strtoull(text, NULL, 10) : 6); seed++) {
+        if (!story_holds(lost_at_any_moment, seed)) {
+            fail_msg("seed %llu", (unsigned long long)seed);
+        }
+    }
+}
+
+/* T4: nothing is skipped, and a new leader continues where the log ends. */
+STORY(a_damaged_tail_stops_the_restore_until_it_is_repaired)
+{
+    backup_open(w);
+    put_batches(w, 3, 1200);
+    await_recovery_point(w);
+    lose_cluster(w);
+    size_t len = 0;
+    uint8_t *last_piece = NULL;
+    for (size_t i = 0, n = list_objects(STORE_TAILS); i < n; i++) {
+        if (tier.objects[i].bytes > (uint64_t)RECORDS * RECORD_BYTES) {
+            last_piece = object_sim_read(tier.store, tier.objects[i].name, &len);
+        }
+    }
+    CHECK(last_piece != NULL);
+    last_piece[RECORD_BYTES] ^= 1;
+    accept_restore(w, request_restore(w, false));
+    run_ms(w, 5000);
+    unsigned first = NO_NODE;
+    for (unsigned node = 0; node < 3; node++) {
+        first = shard_on(w, node)->leading ? node : first;
+        CHECK(shard_on(w, node)->state.next == end_offset() - RECORDS);
+        CHECK(fetch(dial(w, node), 0, 0).code == SLUICE_E_NOT_READY);
+    }
+    CHECK(describe_store(w)->backup->restoring_shards == 1);
+    restart(w, first, SIM_CRASH_POWER);
+    last_piece[RECORD_BYTES] ^= 1;
+    await_restored(w);
+    CHECK(tier.batches == 3);
+    check_all_readable(w, first, 0);
+}
+
+static Sluice__ItemsReply *access_item(struct world *w, const char *value)
+{
+    const struct map_stream *app =
+        cluster_map_stream(w->nodes[any_node(w)].node->map, "000000000000", "@app");
+    uint8_t id[16];
+    memcpy(id, app->id, sizeof id);
+    Sluice__Items m = SLUICE__ITEMS__INIT;
+    Sluice__Items__Write write = SLUICE__ITEMS__WRITE__INIT, *writes[] = {&write};
+    m.stream_id = (ProtobufCBinaryData){sizeof id, id};
+    write.key = (ProtobufCBinaryData){1, (uint8_t *)"k"};
+    write.value = (ProtobufCBinaryData){value != NULL ? strlen(value) : 0, (uint8_t *)value};
+    write.any = true;
+    m.writes = writes;
+    m.n_writes = value != NULL;
+    m.get = &write.key;
+    m.n_get = 1;
+    m.fresh = true;
+    for (unsigned i = 0; i < 60; i++, run_ms(w, 200)) {
+        const struct got *g = w->nodes[i % 3].node != NULL ? ask(w, i % 3, FRAME_ITEMS, &m) : NULL;
+        if (decode(g).code == 0) {
+            return sluice__items_reply__unpack(NULL, g->len, g->message);
+        }
+    }
+    CHECK(!"the application replies");
+    return NULL;
+}
+
+/* T9: a checkpoint must not pass the outputs in a stream whose backup is stuck. */
+STORY(checkpoints_advance_only_in_complete_rounds)
+{
+    backup_open(w);
+    uint8_t id[16];
+    uint64_t group = w->group;
+    memcpy(id, w->stream_id, sizeof id);
+    create_stream(w, 0, "@app", 3);
+    create_stream(w, 0, "target", 1);
+    unsigned holder = leader(w);
+    w->group = group;
+    memcpy(w->stream_id, id, sizeof id);
+    access_item(w, "old");
+    await_recovery_point(w);
+    node_down(w, holder, SIM_CRASH_KILL);
+    run_ms(w, 5000);
+    uint64_t stuck_ms = describe_store(w)->backup->recovery_ms;
+    uint64_t lost_version = access_item(w, "new")->items[0]->version;
+    put_batches(w, 5, 10);
+    run_ms(w, 5000);
+    const Sluice__StoreBackupInfo *info = describe_store(w)->backup;
+    CHECK(info->recovery_ms == stuck_ms && strstr(info->error, "target") != NULL);
+    lose_cluster(w);
+    CHECK(restore_cluster(w)->recovery_ms == stuck_ms && tier.batches == 5);
+    const Sluice__Item *item = access_item(w, NULL)->items[0];
+    CHECK(item->value.len == 3 && memcmp(item->value.data, "old", 3) == 0);
+    CHECK(access_item(w, "next")->items[0]->version > lost_version);
+}
+
+/* Returns the number of key materials in all states that the passphrase decrypts. */
+static unsigned count_materials(const uint8_t *secret)
+{
+    unsigned materials = 0;
+    for (size_t i = 0, n = list_objects(STORE_STATES); i < n; i++) {
+        struct object_request r = {0};
+        struct backup_state_header header;
+        struct backup_catalog catalog;
+        struct controller_machine *machine;
+        uint8_t root[CRYPT_KEY];
+        memcpy(r.name, tier.objects[i].name, sizeof r.name);
+        r.data = object_sim_read(tier.store, r.name, &r.len);
+        CHECK(backup_state_read_header(r.data, r.len, &header) == NULL);
+        if (open_root(secret, header.box, root)) {
+            CHECK(backup_state_decode(&r, root, NULL, &machine, &catalog) == NULL);
+            const struct cluster_keys *keys = controller_machine_map(machine)->keys;
+            materials += keys->n_materials - keys->own->n_materials + (secret != passphrase_key);
+        }
+    }
+    return materials;
+}
+
+/* T10 */
+STORY(dropped_material_and_an_old_passphrase_leave_the_store)
+{
+    static const uint8_t other_passphrase[CRYPT_KEY] = {8, 8};
+    uint8_t box[KEY_SHARE];
+    backup_open(w);
+    Sluice__KeyChange m = SLUICE__KEY_CHANGE__INIT;
+    m.external = true;
+    change_key(w, &m, KEY_CHANGE(CREATE));
+    run_ms(w, 500);
+    const struct cluster_keys *keys = w->nodes[0].node->map->keys;
+    char id[37];
+    key_id_text(keys->keys[keys->keys[0].own].id, id);
+    box_for_cluster(w, "import", (const uint8_t[CRYPT_KEY]){3}, box);
+    m.key = id;
+    m.material = (ProtobufCBinaryData){sizeof box, box};
+    change_key(w, &m, KEY_CHANGE(IMPORT));
+    await_recovery_point(w);
+    lose_cluster(w);
+    const struct object_sim_faults no_deletion = {.ops = 1u << OBJECT_DELETE, .deny = true};
+    set_faults(&no_deletion);
+    restore_cluster(w);
+    m.material.len = 0;
+    change_key(w, &m, KEY_CHANGE(DROP_MATERIAL));
+    run_ms(w, 5000);
+    CHECK(count_materials(passphrase_key) > 0 && describe_store(w)->backup->keys_pending);
+    set_faults(NULL);
+    run_ms(w, 5000);
+    CHECK(count_materials(passphrase_key) == 0 && !describe_store(w)->backup->keys_pending);
+
+    set_passphrase(w, other_passphrase);
+    run_ms(w, 3000);
+    uint8_t copy[CRYPT_KEY];
+    memcpy(copy, passphrase_key, sizeof copy);
+    CHECK(count_materials(other_passphrase) > 0 && count_materials(copy) == 0);
+}
+
+/* T5, T6 */
+STORY(objects_are_deleted_only_after_the_backup_has_passed_them)
+{
+    backup_open(w);
+    set_retention(w, 24);
+    put_batches(w, 40, 100);
+    await_released(w, end_offset());
+    await_recovery_point(w);
+    size_t extents = list_extents();
+    set_faults(
+        &(struct object_sim_faults){.ops = 1u << OBJECT_PUT, .prefix = STORE_STATES, .deny = true});
+    run_ms(w, 30 * (uint64_t)HOUR_MS);
+    CHECK(leading_shard(w)->state.first == end_offset() && list_extents() == extents);
+    set_faults(NULL);
+    run_ms(w, 20 * (uint64_t)HOUR_MS);
+    CHECK(list_extents() == 0 && list_objects(STORE_STATES) <= 2);
+    CHECK(list_objects(STORE_TAILS) <= 4); /* an idle shard is written every 60 rounds */
+    lose_cluster(w);
+    restore_cluster(w);
+    CHECK(tier.batches == 40 && leading_shard(w)->state.first == end_offset());
+}
+
+static int delete_stream(struct world *w)
+{
+    Sluice__StreamDelete m = SLUICE__STREAM_DELETE__INIT;
+    m.name = (char *)"s";
+    return decode(ask(w, 0, FRAME_STREAM_DELETE, &m)).code;
+}
+
+static const struct got *request_stream(struct world *w, char *id)
+{
+    Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
+    m.url = (char *)STORE_URL "/";
+    m.stream = (char *)"s";
+    m.stream_id = id != NULL ? id : m.stream_id;
+    return ask(w, 0, FRAME_STORE_RESTORE, &m);
+}
+
+STORY(a_deleted_stream_is_restored_until_its_time_is_over)
+{
+    backup_open(w);
+    put_batches(w, 60, 200);
+    await_recovery_point(w);
+    CHECK(decode(request_stream(w, NULL)).code == SLUICE_E_EXISTS);
+    CHECK(delete_stream(w) == 0);
+    run_ms(w, 20 * (uint64_t)HOUR_MS); /* its tails are now older than any other */
+    restart(w, controller_leader(w), SIM_CRASH_POWER);
+    run_ms(w, 3000);
+    CHECK(describe_store(w)->backup->n_deleted_streams == 1);
+    accept_restore(w, request_stream(w, NULL));
+    await_restored(w);
+    CHECK(tier.batches == 60 && describe_store(w)->backup->n_deleted_streams == 0);
+    run_ms(w, 60 * (uint64_t)HOUR_MS); /* its tombstone would be due */
+    check_closed_for_good(w, 10000);
+    check_all_readable(w, 1, 0);
+    CHECK(delete_stream(w) == 0);
+    run_ms(w, 80 * (uint64_t)HOUR_MS);
+    CHECK(decode(request_stream(w, NULL)).code == SLUICE_E_NOT_FOUND && list_extents() == 0);
+}
+
+STORY(a_reused_name_does_not_hide_a_deleted_stream)
+{
+    backup_open(w);
+    put_batches(w, 3, 200);
+    await_recovery_point(w);
+    uint8_t id[16];
+    memcpy(id, w->stream_id, sizeof id);
+    CHECK(delete_stream(w) == 0);
+    run_ms(w, 3000);
+    create_stream(w, 0, "s", 3);
+    await_recovery_point(w);
+    CHECK(delete_stream(w) == 0);
+    run_ms(w, 3000);
+    CHECK(decode(request_stream(w, NULL)).code == SLUICE_E_INVALID);
+    const Sluice__StoreBackupInfo *info = describe_store(w)->backup;
+    CHECK(info->n_deleted_streams == 2 && info->deleted_streams[0]->records == 0);
+    CHECK(info->deleted_streams[1]->records == end_offset());
+    memcpy(w->stream_id, id, sizeof id);
+    accept_restore(w, request_stream(w, info->deleted_streams[1]->id));
+    await_restored(w);
+    CHECK(tier.batches == 3);
+    check_all_readable(w, 1, 0);
+}
+
+/* T11 */
+STORY(a_drill_writes_nothing_and_a_newer_state_fences)
+{
+    backup_open(w);
+    put_batches(w, 30, 200);
+    await_recovery_point(w);
+    CHECK(decode(request_restore(w, false)).code == SLUICE_E_IN_USE);
+    lose_cluster(w);
+    struct object_sim_stats before = *object_sim_stats(tier.store);
+    accept_restore(w, request_restore(w, true));
+    await_restored(w);
+    run_ms(w, 5 * (uint64_t)HOUR_MS);
+    check_all_readable(w, 2, 0);
+    const struct object_sim_stats *after = object_sim_stats(tier.store);
+    CHECK(tier.batches == 30 && after->requests[OBJECT_PUT] == before.requests[OBJECT_PUT] &&
+          after->requests[OBJECT_DELETE] == before.requests[OBJECT_DELETE]);
+
+    lose_cluster(w);
+    restore_cluster(w);
+    await_recovery_point(w);
+    struct backup_state_name name;
+    char text[OBJECT_NAME_MAX];
+    CHECK(list_objects(STORE_STATES) > 0 && backup_state_name_parse(tier.objects[0].name, &name));
+    name = (struct backup_state_name){.owner = 2, .round = name.round + 10};
+    backup_state_name_format(&name, text);
+    object_sim_write(tier.store, text, "x", 1);
+    run_ms(w, 2500);
+    size_t len;
+    CHECK(describe_store(w)->state == SLUICE__STORE_REPLY__STATE__FENCED);
+    CHECK(object_sim_read(tier.store, text, &len) != NULL);
+}
+
+static void on_stopped(void *env)
+{
+    env_stop(env);
+}
+
+/* T7 */
+STORY(a_hanging_store_delays_no_put_and_no_shutdown)
+{
+    backup_open(w);
+    uint64_t usual_ms = put_batches(w, 10, 100);
+    set_faults(&(struct object_sim_faults){.hang_ppm = OBJECT_SIM_ALWAYS});
+    CHECK(put_batches(w, 30, 100) <= usual_ms + 10);
+    for (unsigned i = 0; i < 3; i++) {
+        node_stop(w->nodes[i].node, on_stopped, node_env(w->nodes[i].node));
+        run_ms(w, 10000);
+        CHECK(!sim_process_up(w->nodes[i].host) && w->nodes[i].exit_code == 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lost_cluster_is_restored_twice),
+        cmocka_unit_test(the_recovery_point_holds_at_any_moment),
+        cmocka_unit_test(a_damaged_tail_stops_the_restore_until_it_is_repaired),
+        cmocka_unit_test(checkpoints_advance_only_in_complete_rounds),
+        cmocka_unit_test(dropped_material_and_an_old_passphrase_leave_the_store),
+        cmocka_unit_test(objects_are_deleted_only_after_the_backup_has_passed_them),
+        cmocka_unit_test(a_deleted_stream_is_restored_until_its_time_is_over),
+        cmocka_unit_test(a_reused_name_does_not_hide_a_deleted_stream),
+        cmocka_unit_test(a_drill_writes_nothing_and_a_newer_state_fences),
+        cmocka_unit_test(a_hanging_store_delays_no_put_and_no_shutdown),
+    };
+    if (getenv("TEST") != NULL) {
+        cmocka_set_test_filter(getenv("TEST"));
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
