@@ -160,7 +160,21 @@ static bool read_known(const struct call *call)
 
 /* Who changes a job reads it first, and is refused with a version that is over. So only a leader that a quorum has just confirmed tells a job that is asked for by its name. What this node has heard
  * is told when nobody has led for a while. */
-static bool wants_last_change(const struct call *call) { return call->kind == FRAME_JOB_LIST && controller_now(call->c) - call->began_ms < CALL_LEADERLESS_MS && jobs_one(call); }
+static bool wants_last_change(const struct call *call)
+{
+    if (controller_now(call->c) - call->began_ms >= CALL_LEADERLESS_MS) {
+        return false;
+    }
+    if (call->kind != FRAME_STREAM_DESCRIBE) {
+        return call->kind == FRAME_JOB_LIST && jobs_one(call);
+    }
+    /* The same applies to columns, which a statement can use right after their declaration. */
+    Sluice__StreamDescribe *m =
+        sluice__stream_describe__unpack(unpack_memory(), call->len, call->message);
+    bool columns = m->columns;
+    sluice__stream_describe__free_unpacked(m, NULL);
+    return columns;
+}
 
 /* This node can answer, but may lack what is wanted: who leads a shard of which it has no replica, or the columns that were declared a moment ago elsewhere. */
 static bool leader_knows_better(const struct call *call)

@@ -5,6 +5,17 @@
 
 static bool goes_elsewhere(int code) { return code > 0 && sluice_error_retry(code) == SLUICE_RETRY_ELSEWHERE; }
 
+/* Ends a partition promptly. Otherwise the simulator may leave a connection half-open for 5 s. */
+static void reconnect(struct world *w, unsigned node)
+{
+    cut_off(w, node, false);
+    for (unsigned other = 0; other < 3; other++) {
+        if (other != node) {
+            sim_reset_connections(w->sim, w->nodes[node].host, w->nodes[other].host);
+        }
+    }
+}
+
 /* F28: a reader moves from the leader to a replica that lags behind its position: it waits, then is sent to the leader. That is never an error about the position and
  * never a reset; only the leader says "no such number", and only after asking a quorum. */
 static void reader_moves(struct world *w)
@@ -44,7 +55,7 @@ static void reader_moves(struct world *w)
     waiting = fetch_send(at_lag, 20, 4000);
     run_ms(w, 500);
     CHECK(client_got(at_lag, waiting) == NULL);
-    cut_off(w, lag, false);
+    reconnect(w, lag);
     CHECK(decode(client_await(at_lag, waiting, 4000)).payload > 0);
     /* The leader's word is the last one; one that was replaced cannot give it. */
     CHECK(fetch(c, 1000, 0).code == SLUICE_E_AHEAD);
@@ -90,9 +101,11 @@ static void reader_moves_without_fresh(struct world *w)
 static void reader_moves_to_a_lagging_replica(void **state)
 {
     (void)state;
-    assert_true(story_holds(reader_moves, 3));
-    assert_false(story_holds(reader_moves_without_f28, 3));
-    assert_false(story_holds(reader_moves_without_fresh, 3));
+    for (uint64_t seed = 1; seed <= 16; seed++) {
+        assert_true(story_holds(reader_moves, seed));
+    }
+    assert_false(story_holds(reader_moves_without_f28, 1));
+    assert_false(story_holds(reader_moves_without_fresh, 1));
 }
 
 /* F28: readers of a replica that is taken away are sent elsewhere, those that wait and those that come later. */
@@ -143,7 +156,7 @@ static void columns_just_declared(struct world *w)
         column.name = (char *)(round == 0 ? "n" : "m");
         cut_off(w, 2, true); /* it lags */
         const struct got *g = client_await(all[0], client_send(all[0], FRAME_STREAM_UPDATE, &update, NULL, 0), 5000);
-        cut_off(w, 2, false);
+        reconnect(w, 2);
         CHECK(g != NULL && g->kind == FRAME_STREAM_UPDATE_REPLY);
         for (unsigned i = 0; i < 3; i++) {
             Sluice__StreamDescribe m = SLUICE__STREAM_DESCRIBE__INIT;
@@ -159,11 +172,12 @@ static void columns_just_declared(struct world *w)
     }
 }
 
-/* With this seed the partition breaks no connection; a node without a leader uses its own map. */
 static void every_node_tells_columns_just_declared(void **state)
 {
     (void)state;
-    assert_true(story_holds(columns_just_declared, 3));
+    for (uint64_t seed = 1; seed <= 16; seed++) {
+        assert_true(story_holds(columns_just_declared, seed));
+    }
 }
 
 STORY(readers_of_a_removed_replica_are_sent_away)
