@@ -12,6 +12,7 @@ from .cluster import DISK_MIB, Cluster, HarnessError
 from .consumers import Consumers
 from .jobs import Deliveries
 from .queries import Queries
+from .tiering import Tiering
 
 VALID, ANOMALIES, USAGE, UNKNOWN, SKIPPED = 0, 1, 2, 3, 77
 RETENTION_NS = 24 * 3600 * 10**9  # of a stream that nobody asked anything else of
@@ -30,8 +31,10 @@ WORKLOADS = {
     'W6': 'as W1 on a stream on demand, which the cluster splits and merges by itself',
     'W7': 'as W2, while two sluice-workers deliver the stream to S3 and to an HTTP endpoint, and are killed, suspended, added and removed; the store fails at times, too',
     'W8': 'as W1, while two sluice-workers run continuous queries of another stream, which is split and merged, and are killed, suspended, added and removed',
+    'W9': 'as W2, with reads from the trim horizon, while the records are tiered and backed up to an object store that hangs, fails and lies',
 }
-WORKERS = {'W3': Consumers, 'W7': Deliveries, 'W8': Queries}
+WORKERS = {'W3': Consumers, 'W7': Deliveries, 'W8': Queries, 'W9': Tiering}
+SETTINGS = {'W6': {'time-scale': TIME_SCALE}, 'W9': {'time-scale': TIME_SCALE, 'store-extent': '1MiB'}}
 
 
 class Workload:
@@ -82,7 +85,7 @@ def run(options, say):
     rng = random.Random(options.seed)
     history = os.path.join(options.dir, 'clients.jsonl')
     needs = {need for item in options.items for need in item.fault.needs}
-    settings = {**({'time-scale': TIME_SCALE} if options.workload == 'W6' else {}), **options.set}
+    settings = {**SETTINGS.get(options.workload, {}), **options.set}
     cluster = Cluster(options.dir, options.build, options.nodes, options.fs.split(','), settings, needs, options.seed, options.name, disk_mib=8192 if options.power_cuts else DISK_MIB)
     workers = None
     try:
@@ -128,7 +131,7 @@ def judge(options, stream, clients, drained, words):
     history = os.path.join(options.dir, 'history.jsonl')
     with open(history, 'wb') as to:
         conf = {'op': 'conf', 'seed': options.seed, 'commit': options.commit, 'workload': options.workload, 'faults': options.text, 'stream': stream,
-                'retain': RETENTION_W6_NS if options.workload == 'W6' else RETENTION_NS, 'skew': SKEW_NS}
+                'retain': RETENTION_W6_NS if options.workload in ('W6', 'W9') else RETENTION_NS, 'skew': SKEW_NS}
         to.write(json.dumps(conf).encode() + b'\n')
         for part in (clients, os.path.join(options.dir, 'events.jsonl')):
             with open(part, 'rb') as f:

@@ -1,9 +1,10 @@
 """An S3 store in memory that verifies signatures, and can hang, fail and lie.
 
-Usage: mock_s3.py PORT LOG. Every bucket except "missing" exists. The name of a bucket selects a
-fault; see Store.inject_fault() and the uses of self.bucket. The secret of an access key ID is
-"secret-ID". An ID that begins with ASIA needs the session token "token-ID". LOG gets one line for
-each authenticated request: method, host, path and access key ID.
+Usage: mock_s3.py PORT LOG [ADDRESS]. Every bucket except "missing" exists. The name of a bucket
+selects a fault; see Store.inject_fault() and the uses of self.fault. The bucket "unreliable" has
+the fault that the file LOG.fault names. The secret of an access key ID is "secret-ID". An ID that
+begins with ASIA needs the session token "token-ID". LOG gets one line for each authenticated
+request: method, host, path and access key ID.
 """
 
 import base64
@@ -13,6 +14,8 @@ import http.server
 import re
 import sys
 import threading
+import time
+from pathlib import Path
 from urllib.parse import parse_qsl, quote, unquote
 from xml.etree import ElementTree
 
@@ -58,79 +61,82 @@ class Store(http.server.BaseHTTPRequestHandler):
 
     def inject_fault(self, key_id: str) -> bool:
         """Returns True if the bucket's fault takes the place of the response."""
-        if self.bucket == "hangs":
+        if self.fault == "hangs":
             self.rfile.read(1)  # until the client disconnects
-        elif self.bucket == "disconnects":
+        elif self.fault == "disconnects":
             pass
-        elif self.bucket == "fails":
+        elif self.fault == "fails":
             self.fail(503, "SlowDown")
-        elif self.bucket == "denies":
+        elif self.fault == "denies":
             self.fail(403, "AccessDenied")
-        elif self.bucket == "missing":
+        elif self.fault == "missing":
             self.fail(404, "NoSuchBucket")
-        elif self.bucket == "no-store":
+        elif self.fault == "no-store":
             self.respond(b"<html>Not found</html>", 404)
-        elif self.bucket == "portal":
+        elif self.fault == "portal":
             self.respond(b"<html>Please log in</html>")
-        elif self.bucket == "conflicts":
+        elif self.fault == "conflicts":
             self.fail(409, "ConditionalRequestConflict")
-        elif self.bucket == "revokes" and key_id.endswith("-1"):
+        elif self.fault == "revokes" and key_id.endswith("-1"):
             self.fail(400, "ExpiredToken")
         else:
             return False
-        self.close_connection = self.bucket in ("hangs", "disconnects")
+        self.close_connection = self.fault in ("hangs", "disconnects")
         return True
 
     def put_object(self, key: str) -> None:
         if self.headers["If-None-Match"] == "*" and (self.bucket, key) in objects:
             return self.fail(412, "PreconditionFailed")
-        objects[self.bucket, key] = self.body
+        if self.fault != "forgets":
+            objects[self.bucket, key] = self.body
         self.respond()
 
     def get_object(self, key: str) -> None:
         data = objects.get((self.bucket, key))
-        if data is None:
+        if data is None or self.fault == "hides":
             return self.fail(404, "NoSuchKey")
+        if self.fault == "garbles":
+            data = data.replace(b"\x01", b"\x02")
         match = re.fullmatch(r"bytes=(\d+)-(\d+)", self.headers.get("Range", ""))
-        if match is None or self.bucket == "ignores-range":
+        if match is None or self.fault == "ignores-range":
             return self.respond(data)
         first, end = int(match[1]), min(int(match[2]) + 1, len(data))
         if first >= len(data):
             return self.fail(416, "InvalidRange")
-        if self.bucket == "shifts":
+        if self.fault == "shifts":
             first, end = first - 1, end - 1
-        end -= self.bucket == "shortens"
+        end -= self.fault == "shortens"
         headers = {"Content-Range": f"bytes {first}-{end - 1}/{len(data)}"}
-        if self.bucket == "cuts":
+        if self.fault == "cuts":
             headers["Content-Length"] = str(end - first)
             self.close_connection, end = True, end - 1
         self.respond(data[first:end], 206, headers)
 
     def list_objects(self, query: dict[str, str]) -> None:
-        start = "" if self.bucket == "ignores-start" else query.get("start-after", "")
+        start = "" if self.fault == "ignores-start" else query.get("start-after", "")
         after = unquote(query.get("continuation-token", "")) or start
         prefix = query.get("prefix", "")
         keys = sorted(k for b, k in objects if b == self.bucket and k.startswith(prefix))
         keys = [k for k in keys if k > after]
-        page = keys[: 1 if self.bucket == "repeats" else min(int(query.get("max-keys", 1000)), 400)]
+        page = keys[: 1 if self.fault == "repeats" else min(int(query.get("max-keys", 1000)), 400)]
         xml = "<ListBucketResult><EncodingType>url</EncodingType>"
-        for key in page[::-1] if self.bucket == "reverses" else page:
+        for key in page[::-1] if self.fault == "reverses" else page:
             size = len(objects[self.bucket, key])
             xml += f"<Contents><Key>{quote(key)}</Key><Size>{size}</Size></Contents>"
-        if len(page) < len(keys) or self.bucket == "endless":
-            token = "!" if self.bucket in ("repeats", "endless") else quote(page[-1])
+        if len(page) < len(keys) or self.fault == "endless":
+            token = "!" if self.fault in ("repeats", "endless") else quote(page[-1])
             xml += "<IsTruncated>true</IsTruncated>"
             xml += f"<NextContinuationToken>{token}</NextContinuationToken>"
         self.respond(f"{xml}</ListBucketResult>".encode())
 
     def delete_objects(self) -> None:
-        if self.bucket == "no-bulk":
+        if self.fault == "no-bulk":
             return self.fail(501, "NotImplemented")
         keys = [e.text or "" for e in ElementTree.fromstring(self.body).findall(".//{*}Key")]
         if len(keys) > 1000:
             return self.fail(400, "MalformedXML")
         error = ""
-        if self.bucket == "keeps":
+        if self.fault == "keeps":
             error = f"<Error><Key>{keys.pop()}</Key><Code>AccessDenied</Code></Error>"
         for key in keys:
             objects.pop((self.bucket, key), None)
@@ -144,6 +150,9 @@ class Store(http.server.BaseHTTPRequestHandler):
             self.bucket, key = host.removesuffix(".localhost"), unquote(path[1:])
         else:
             self.bucket, _, key = unquote(path[1:]).partition("/")
+        self.fault = read_fault() if self.bucket == "unreliable" else self.bucket
+        while self.fault == "stalls" and read_fault() == "stalls":
+            time.sleep(0.1)  # then the request takes effect, even if its client has given up
         key_id = self.authenticate(path, query)
         if key_id is None:
             return self.fail(403, "SignatureDoesNotMatch")
@@ -175,6 +184,10 @@ class Store(http.server.BaseHTTPRequestHandler):
         pass
 
 
+def read_fault() -> str:
+    return Path(f"{sys.argv[2]}.fault").read_text()
+
+
 def sort_query(query: str) -> str:
     pairs = sorted(parse_qsl(query, keep_blank_values=True))
     return "&".join(f"{quote(name, safe='')}={quote(value, safe='')}" for name, value in pairs)
@@ -184,4 +197,5 @@ class Server(http.server.ThreadingHTTPServer):
     request_queue_size = 128
 
 
-Server(("127.0.0.1", int(sys.argv[1])), Store).serve_forever()
+address = sys.argv[3] if len(sys.argv) > 3 else "127.0.0.1"
+Server((address, int(sys.argv[1])), Store).serve_forever()
