@@ -1,10 +1,11 @@
 #!/bin/bash
 # Runs a rolling upgrade under load, following the manual.
 #
-# Usage: [DOWN=SECONDS] [RATE=PUTS] released_load.sh [COMMIT]
+# Usage: [DOWN=SECONDS] [RATE=PUTS] [STORE=yes] released_load.sh [COMMIT]
 #   COMMIT  full hash of the previous version (default: the released one)
 #   DOWN    how long each node stays down (default 0: it restarts immediately)
 #   RATE    records per second (default 1200)
+#   STORE   after the upgrade, move the records to an object store, from which they are then checked
 #
 # Three nodes are stopped with SIGTERM and restarted with the current version, one at a time, while
 # producers and readers use the native and Kinesis APIs. No retryable call may fail, and no record
@@ -20,6 +21,7 @@ python3 "$report" probe "$work/probed" >"$work/stalls" &
 started_pids+=($!)
 disown # suppresses the shell's message when the process is killed
 start() { cluster=$past/deploy/cluster cluster_up "$dir" --nodes 3 --set limits=off; }
+mkdir "$work/store"
 must "three nodes of the version before start" start
 "$build/sluice-workload" run --workload W1 --endpoints "$SLUICE_ENDPOINTS" --kinesis "$KINESIS_ENDPOINTS" --stream $stream --shards 6 --rate "${RATE:-1200}" --history "$history" \
     >"$work/workload.out" 2>"$work/workload.err" &
@@ -45,10 +47,18 @@ for node in 1 2 3; do # each node follows as soon as the previous one is ready
     moment "node-$node"
     must "node $node ends" "$past/deploy/cluster" stop $node --dir "$dir"
     sleep "${DOWN:-0}"
+    [ -z "${STORE:-}" ] ||
+        printf 'store-directory = %s\nstore-extent = 1MiB\n' "$work/store" >>"$dir/node-$node/config"
     must "and is ready with today's program" exits 0 "$cluster" start $node --dir "$dir"
 done
 moment after
 check "every node leads shards again" until_ok 60 evenly
+set_store() { "$sluice" store set "file://$work/store/upgraded" --local-hours 0; }
+is_released() { "$sluice" -o json store describe | jq -e '.stored_bytes > .local_bytes' >/dev/null; }
+if [ -n "${STORE:-}" ]; then
+    must "an object store is set" until_ok 6 set_store
+    must "the oldest records leave the disks" until_ok 30 is_released
+fi
 must "the clients go on" go_on
 moment end
 kill -TERM "$workload"
