@@ -154,8 +154,8 @@ void job_visit_options(const Sluice__JobInfo *job, job_option_visitor *visit, vo
 /* Options that several kinds have. */
 #define JOB_OPTION_TAGS \
     { \
-        "tags", "KEY=VALUE,...", "tags of the job", "tags", .type = &job_type_pairs, \
-                                                            .flags = JOB_OPTION_CREATE_ONLY \
+        "tags", "KEY=VALUE,...", "tags for the job", "tags", .type = &job_type_pairs, \
+                                                             .flags = JOB_OPTION_CREATE_ONLY \
     }
 #define JOB_OPTION_START(noun) \
     { \
@@ -166,7 +166,7 @@ void job_visit_options(const Sluice__JobInfo *job, job_option_visitor *visit, vo
 #define JOB_OPTION_DEAD_LETTER(noun) \
     { \
         "dead-letter", "STREAM", \
-            "stream that receives a full copy of each failed record, or none", \
+            "stream that receives a full copy of each failed record; none disables it", \
             noun ".dead_letter", .type = &job_type_string_or_none, .refers_to = "stream", \
                                  .json_key = "dead_letter" \
     }

@@ -11,7 +11,7 @@ static const struct job_option options[] = {
     {"id", "FIELD", "record field to use as the document ID", "delivery.index.id_path",
      .type = &job_type_string, .max = 512, .title = "the ID field"},
     {"key-as-id", NULL,
-     "use the partition key as the document ID; records replace or delete documents",
+     "use the partition key as the document ID; each record replaces or deletes that document",
      "delivery.index.key_as_id", .type = &job_type_flag, .feature_level = 10},
     {0},
 };

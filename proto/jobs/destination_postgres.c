@@ -9,18 +9,18 @@ static const char *const inexact_actions[] = {"refuse", "round", NULL};
 static const char *const extra_field_actions[] = {"ignore", "refuse", NULL};
 
 static const struct job_option options[] = {
-    {"columns", "COLUMN=FIELD,...", "table columns, and the record fields that they are read from",
+    {"columns", "COLUMN=FIELD,...", "table columns and the record fields that populate them",
      "delivery.table.columns", .type = &columns_type_table},
     {"upsert", "COLUMN,...",
      "columns of a unique key; a record updates the row that has the same key",
      "delivery.table.upsert_key", .type = &job_type_string, .max = 2048, .title = "the upsert key",
      .feature_level = 10},
     {"key-column", "COLUMN",
-     "column that receives the partition key; records upsert or delete rows",
+     "column that receives the partition key; each record upserts or deletes its row",
      "delivery.table.key_column", .type = &job_type_string, .max = 256, .title = "the key column",
      .feature_level = 10},
     {"natural-key", "COLUMN,...",
-     "columns encoded in the partition key; records upsert or delete rows",
+     "columns encoded in the partition key; each record upserts or deletes its row",
      "delivery.table.natural_key", .type = &job_type_string, .max = 2048,
      .title = "the natural key", .feature_level = 10},
     {"epoch", "UNIT", "unit of numeric values for timestamp columns", "delivery.table.epoch",

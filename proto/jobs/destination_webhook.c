@@ -13,7 +13,7 @@ enum { HEADER_NAME_MAX = 64, HEADER_VALUE_MAX = 1024 };
 static const char *const bodies[] = {"record", "json-array", "ndjson", NULL};
 
 static const struct job_option options[] = {
-    {"body", "FORMAT", "format of the request body, which holds one record or several JSON objects",
+    {"body", "FORMAT", "request body format (one record, or several JSON objects)",
      "delivery.webhook.body", .type = &job_type_choice, .title = "the body", .words = bodies},
     {"request-records", "N", "maximum number of records per request",
      "delivery.webhook.request_records", .type = &job_type_number, .min = 1, .max = 100000,

@@ -47,14 +47,14 @@ static const char *const runtimes[] = {"python3.12", "nodejs20.x", "provided.al2
 
 /* The ranges are those of AWS Lambda. */
 static const struct job_option options[] = {
-    {"zip", "FILE", "zip archive with the code, in AWS Lambda format and up to 50 MiB",
+    {"zip", "FILE", "zip archive containing the code, in AWS Lambda format (up to 50 MiB)",
      "function.code", .type = &job_type_external, .refers_to = "file"},
-    {"folder", "DIR", "directory with the code", "function.code", .type = &job_type_external,
+    {"folder", "DIR", "directory containing the code", "function.code", .type = &job_type_external,
      .refers_to = "directory"},
     {"http", "CONNECTION", "call the endpoint of this http connection instead of running code",
      "function.connection", .type = &job_type_string, .refers_to = "connection",
      .json_key = "http"},
-    {"runtime", "NAME", "runtime of the code, for example", "function.runtime",
+    {"runtime", "NAME", "function runtime, for example", "function.runtime",
      .type = &job_type_string, .words = runtimes, .json_key = "runtime"},
     {"handler", "NAME", "entry point; for example, app.handler means handler() in app.py",
      "function.handler", .type = &job_type_string, .max = 128, .title = "the handler",

@@ -24,7 +24,7 @@ bool objects_check_directories(const char *what, const char *path, char err[ERR_
  * start with `prefix`. */
 /* clang-format off */
 #define OBJECTS_OPTIONS(path, prefix, option_flags) \
-    {prefix "compression", "KIND", "compression of the objects", path ".compression", \
+    {prefix "compression", "KIND", "compression format for objects", path ".compression", \
      .type = &job_type_choice, .flags = (option_flags), .title = prefix "compression", \
      .words = objects_compressions}, \
     {prefix "format", "FORMAT", \

@@ -46,13 +46,13 @@ static const struct job_option options[] = {
      .type = &job_type_mebibytes, .min = 64, .max = 16384, .title = "the memory limit",
      .unit = "MiB", .default_number = QUERY_DEFAULT_MEMORY_MIB, .json_key = "memory_mib"},
     {"state-lifetime", "DURATION",
-     "how long aggregations, joins and rankings without a window keep their state (none means "
+     "how long non-windowed aggregations, joins and rankings keep their state (none means "
      "indefinitely; switching to or from none discards the state)",
      "query.state_lifetime_ms", .type = &query_type_lifetime, .min = 1000, .max = LIFETIME_MAX_MS,
      .title = "the state lifetime", .unit = "ms", .default_text = "none",
      .json_key = "state_lifetime_ms"},
     {"close-when-idle", NULL,
-     "advance event time with the clock while all inputs are idle; rows that arrive after a pause "
+     "advance event time with the clock while all inputs are idle; rows that arrive afterward "
      "may be late",
      "query.close_when_idle", .type = &job_type_flag, .json_key = "close_when_idle"},
     {"no-close-when-idle", NULL, "keep windows open until newer rows arrive",
