@@ -435,12 +435,36 @@ CLUSTER = [
         "sluice:UseConnection connection",
         control=NOT_FOUND,  # the tenant's connection is not of kind S3
     ),
+    store_change(
+        "SET passphrase",
+        lambda t: {
+            "url": "s3://bucket",
+            "connection": t.connection,
+            "backup_key": "09" * 32,
+            "backup_parameters": "00" * 19,
+        },
+        f"sluice:UseConnection connection;{ADMINISTRATOR}",
+        control=NOT_FOUND,
+    ),
     store_change("PAUSE", undo="RESUME"),
     store_change("RESUME"),
     store_change("EXCLUDE", lambda t: {"stream": t.stream}, undo="INCLUDE"),
     store_change("INCLUDE", lambda t: {"stream": t.stream}),
     store_change("TAKE_OVER"),
+    native(
+        "store_restore",
+        f"sluice:Restore *;{ADMINISTRATOR}",
+        lambda t: {"account": t.account, "url": t.world.store_url},
+        control="IN_USE",  # the cluster is not new
+    ),
+    native(
+        "store_restore stream",
+        "sluice:Restore *",
+        lambda t: {"account": t.account, "url": t.world.store_url, "stream": t.new},
+        control=NOT_FOUND,  # the store has no backup
+    ),
     for_nodes("store_probe"),
+    for_nodes("store_capture"),
     for_nodes("forward", forward),
     for_nodes("report", lambda t: {"node": 1, "stopping": True}),
     for_nodes("form", lambda t: {"node": 4, "blank": True}),
