@@ -12,12 +12,18 @@ seaweedfs_start() {
         >"$work/weed/s3.json"
     (
         cd "$work/weed" || exit
+        # Its parts talk through sockets in /tmp that are named after the gRPC ports. Network
+        # namespaces do not separate those, so each running server locks its own four ports.
+        for ((grpc = 29400; grpc < 29500; grpc += 4)); do
+            exec 8>>"/tmp/sluice-seaweedfs.$grpc.lock"
+            ! flock --nonblock 8 || break
+        done
         exec "$1/tools/bin/weed" server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 \
-            -master.port=29333 -master.port.grpc=29334 -master.volumeSizeLimitMB=256 \
-            -volume.port=29380 -volume.port.grpc=29381 -volume.max=40 \
-            -filer.port=29388 -filer.port.grpc=29389 -filer.localSocket=filer.sock \
-            -s3 -s3.port=29300 -s3.port.grpc=29301 -s3.port.iceberg=29302 -s3.localSocket=s3.sock \
-            -s3.config=s3.json >"$work/weed.log" 2>&1
+            -master.port=29333 -master.port.grpc=$grpc -master.volumeSizeLimitMB=256 \
+            -volume.port=29380 -volume.port.grpc=$((grpc + 1)) -volume.max=40 \
+            -filer.port=29388 -filer.port.grpc=$((grpc + 2)) -filer.localSocket=filer.sock \
+            -s3 -s3.port=29300 -s3.port.grpc=$((grpc + 3)) -s3.port.iceberg=29302 \
+            -s3.localSocket=s3.sock -s3.config=s3.json >"$work/weed.log" 2>&1
     ) &
     started_pids+=($!)
     # Once a new server has set up its locks, it stalls conditional puts for about 15 s.
