@@ -32,8 +32,10 @@ must "the nodes restart, so that each has every record" cluster_up "$dir"
 must "and serve them" read_stream orders
 "$cluster" down --dir "$dir" >/dev/null
 
-segment=$(find "$lost/node-3/data" -name 'seg-*' -size +3M)
-printf 'damage' | dd of="$segment" bs=1 seek=2000000 conv=notrunc status=none
+while read -r segment; do # other large segments are only preallocated
+    cmp -s -n 8192 -i 2000000:0 "$segment" /dev/zero ||
+        dd if=input of="$segment" bs=1000 seek=2000 count=8 conv=notrunc status=none
+done < <(find "$lost/node-3/data" -name 'seg-*' -size +3M)
 check "a salvage reports the damage" exits 12 salvage 3
 check "and names the shard" says 'shard 0 of orders'
 fingerprint "$work/store" >before
