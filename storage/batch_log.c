@@ -312,11 +312,12 @@ bool batch_log_search(const struct batch_log *b, uint64_t time_ms, struct locato
             return true;
         }
         size_t k = view_time_position(&view, time_ms);
-        if (k < view.n) {
+        bool found = k < view.n;
+        if (found) {
             *out = chunk_view_locator(&view, k);
         }
         chunk_view_close(&view);
-        if (k < view.n) {
+        if (found) {
             return true;
         }
     }
