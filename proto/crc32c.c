@@ -87,10 +87,21 @@ __attribute__((target("sse4.2,pclmul"))) static uint32_t crc_by_instruction(uint
         crc = crc_three(crc, p, SHORT_BLOCK, SHORT_OVER_1, SHORT_OVER_2);
     }
     uint64_t wide = crc;
+    for (; n >= 32; p += 32, n -= 32) {
+        wide = _mm_crc32_u64(wide, get_u64(p));
+        wide = _mm_crc32_u64(wide, get_u64(p + 8));
+        wide = _mm_crc32_u64(wide, get_u64(p + 16));
+        wide = _mm_crc32_u64(wide, get_u64(p + 24));
+    }
     for (; n >= 8; p += 8, n -= 8) {
         wide = _mm_crc32_u64(wide, get_u64(p));
     }
     crc = (uint32_t)wide;
+    if (n >= 4) {
+        crc = _mm_crc32_u32(crc, get_u32(p));
+        p += 4;
+        n -= 4;
+    }
     while (n-- > 0) {
         crc = _mm_crc32_u8(crc, *p++);
     }

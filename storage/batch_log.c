@@ -45,8 +45,8 @@ void batch_log_append(struct batch_log *b, const struct locator *l)
         /* An install that did not complete has seeded batches beyond the end. */
         chunks_remove(b, batch_start(b, b->next), UINT64_MAX, NULL);
     }
-    chunk_insert_locator(b, b->n, l);
     b->next += l->count;
+    chunk_append_locator(b, l);
 }
 
 int batch_log_insert(struct batch_log *b, const struct locator *l)
@@ -270,9 +270,6 @@ bool batch_log_time(const struct batch_log *b, uint64_t offset, uint64_t *earlie
 static size_t chunk_time_position(const struct batch_log *b, uint64_t time_ms)
 {
     size_t low = 0, high = b->n;
-    if (high > 0 && b->chunks[0].last_ms >= time_ms) {
-        return 0; /* every fetch checks for expired batches, and usually there are none */
-    }
     while (low < high) {
         size_t mid = low + (high - low) / 2;
         if (b->chunks[mid].last_ms < time_ms) {
@@ -336,6 +333,10 @@ bool batch_log_find_time(struct batch_log *b, uint64_t time_ms, struct locator *
 
 uint64_t batch_log_older_than(struct batch_log *b, uint64_t time_ms)
 {
+    /* Every fetch checks for expired batches, and usually there are none. */
+    if (b->n > 0 && b->chunks[0].first_exact && b->chunks[0].first_ms >= time_ms) {
+        return max_u64(b->chunks[0].offset, b->first);
+    }
     struct locator l;
     return batch_log_find_time(b, time_ms, &l) ? max_u64(l.offset, b->first) : b->next;
 }

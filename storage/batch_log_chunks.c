@@ -176,6 +176,19 @@ static bool can_extend(const struct batch_chunk *c, const struct locator *l)
            (uint64_t)c->bytes + l->place.len <= UINT32_MAX;
 }
 
+/* The chunk must have room for one more locator. */
+static inline void extend_chunk(struct batch_log *b, struct batch_chunk *c, const struct locator *l,
+                                uint64_t time_ms)
+{
+    struct locator *added = &c->items[c->n++];
+    *added = *l;
+    added->time_ms = c->last_ms = time_ms;
+    c->end = l->offset + l->count;
+    c->bytes += l->place.len;
+    b->bytes += l->place.len;
+    journal_index_note_locator(b->journal, l->place.segment);
+}
+
 void chunk_insert_locator(struct batch_log *b, size_t i, const struct locator *l)
 {
     uint64_t time_ms = min_u64(l->time_ms, latest_start(b, i));
@@ -193,13 +206,17 @@ void chunk_insert_locator(struct batch_log *b, size_t i, const struct locator *l
     if (c->n == c->cap) {
         resize_locators(b, c, (uint32_t)min_u64(max_u64(2 * c->cap, LOCATORS_MIN), LOCATORS_MAX));
     }
-    c->items[c->n] = *l;
-    c->items[c->n++].time_ms = time_ms;
-    c->end = l->offset + l->count;
-    c->last_ms = time_ms;
-    c->bytes += l->place.len;
-    b->bytes += l->place.len;
-    journal_index_note_locator(b->journal, l->place.segment);
+    extend_chunk(b, c, l, time_ms);
+}
+
+void chunk_append_locator(struct batch_log *b, const struct locator *l)
+{
+    struct batch_chunk *c = b->n > 0 ? &b->chunks[b->n - 1] : NULL;
+    if (c != NULL && can_extend(c, l) && c->n < c->cap && c->last_ms <= l->time_ms) {
+        extend_chunk(b, c, l, l->time_ms);
+    } else {
+        chunk_insert_locator(b, b->n, l);
+    }
 }
 
 /* ---- removing ---- */

@@ -72,6 +72,8 @@ bool chunk_refresh(struct batch_log *b, size_t i);
 void chunk_insert(struct batch_log *b, size_t i, const struct batch_chunk *c);
 /* Like chunk_insert(), for one batch. */
 void chunk_insert_locator(struct batch_log *b, size_t i, const struct locator *l);
+/* Like chunk_insert_locator(), after the last chunk. */
+void chunk_append_locator(struct batch_log *b, const struct locator *l);
 /* Removes the offsets [from, to), which must not divide a batch that is in memory. If the range is
  * one batch, `known` describes it. Returns the position for a chunk that replaces the range. */
 size_t chunks_remove(struct batch_log *b, uint64_t from, uint64_t to, const struct locator *known);

@@ -109,8 +109,19 @@ static void plan_query(const struct batch_log *b, const struct batch_query *q,
     }
 }
 
+/* Most readers are at the end of the log, whose locators are in memory. */
+static bool is_in_tail(const struct batch_log *b, const struct batch_query *q)
+{
+    const struct batch_chunk *last = b->n > 0 ? &b->chunks[b->n - 1] : NULL;
+    return last != NULL && !last->is_run && q->offset > last->offset && q->time_ms[0] == 0 &&
+           q->time_ms[1] == 0;
+}
+
 bool batch_log_ready(const struct batch_log *b, const struct batch_query *q)
 {
+    if (is_in_tail(b, q)) {
+        return true;
+    }
     struct missing_runs missing;
     plan_query(b, q, &missing);
     return missing.n == 0;
