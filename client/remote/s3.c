@@ -9,6 +9,7 @@
 #include "client/remote/s3_impl.h"
 #include "proto/base.h"
 #include "proto/base64.h"
+#include "proto/crc32c.h"
 #include "proto/error.h"
 #include "proto/md5.h"
 #include "proto/sigv4.h"
@@ -27,6 +28,7 @@ struct s3 {
     struct remote *remote;
     struct aws_credentials *credentials; /* NULL if the remote has its own key */
     bool virtual_hosted;
+    atomic_bool needs_md5; /* the store has refused an upload with another checksum */
 };
 
 int s3_open(const struct remote_options *o, struct s3 **out, const char **err)
@@ -355,6 +357,56 @@ static int confirm_object(struct s3 *s, const struct s3_object *o, struct s3_err
     return stored ? 0 : s3_fail_unconfirmed(err, "has no ETag, and the object cannot be found");
 }
 
+static struct remote_header make_crc_header(const struct s3_object *o, char text[S3_CHECKSUM_SIZE])
+{
+    uint32_t crc = crc32c(0, o->data, o->len);
+    const uint8_t big_endian[] = {crc >> 24, (uint8_t)(crc >> 16), (uint8_t)(crc >> 8),
+                                  (uint8_t)crc};
+    memset(text, 0, S3_CHECKSUM_SIZE);
+    base64_encode(text, big_endian, sizeof big_endian);
+    return (struct remote_header){"X-Amz-Checksum-Crc32c", text};
+}
+
+static int send_object(struct s3 *s, const struct s3_object *o, bool with_crc,
+                       struct remote_response *a, struct s3_error *err)
+{
+    struct remote_header headers[4];
+    char checksum[S3_CHECKSUM_SIZE];
+    size_t n_headers = content_headers(o, headers);
+    headers[n_headers++] =
+        with_crc ? make_crc_header(o, checksum) : s3_make_checksum(o->data, o->len, checksum);
+    if (o->if_absent) {
+        headers[n_headers++] = (struct remote_header){"If-None-Match", "*"};
+    }
+    struct s3_response xml;
+    struct remote_request q = {.method = "PUT",
+                               .headers = headers,
+                               .n_headers = n_headers,
+                               .body = o->data,
+                               .body_len = o->len,
+                               .cancel = o->cancel};
+    return s3_call(s, o->bucket, o->key, &q, a, &xml, err);
+}
+
+/* A store that does not know the CRC may also close the connection before it has the whole body. */
+static int send_with_checksum(struct s3 *s, const struct s3_object *o, struct remote_response *a,
+                              struct s3_error *err)
+{
+    if (o->prefer_crc && !atomic_load(&s->needs_md5)) {
+        int e = send_object(s, o, true, a, err);
+        bool refused = a->status == 400 || a->status == 501;
+        if (!refused && !(e == SLUICE_E_NO_CONNECTION && a->received)) {
+            return e;
+        }
+        e = send_object(s, o, false, a, err);
+        if (e == 0 && refused) {
+            atomic_store(&s->needs_md5, true);
+        }
+        return e;
+    }
+    return send_object(s, o, false, a, err);
+}
+
 int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err)
 {
     if (o->len > (size_t)PART_BYTES * PARTS_MAX) {
@@ -365,22 +417,8 @@ int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err)
     if (o->len > PART_BYTES && !o->if_absent) {
         return put_parts(s, o, err);
     }
-    struct remote_header headers[4];
-    char checksum[S3_CHECKSUM_SIZE];
-    size_t n_headers = content_headers(o, headers);
-    headers[n_headers++] = s3_make_checksum(o->data, o->len, checksum);
-    if (o->if_absent) {
-        headers[n_headers++] = (struct remote_header){"If-None-Match", "*"};
-    }
     struct remote_response a;
-    struct s3_response xml;
-    struct remote_request q = {.method = "PUT",
-                               .headers = headers,
-                               .n_headers = n_headers,
-                               .body = o->data,
-                               .body_len = o->len,
-                               .cancel = o->cancel};
-    int e = s3_call(s, o->bucket, o->key, &q, &a, &xml, err);
+    int e = send_with_checksum(s, o, &a, err);
     if (e != 0 && o->if_absent && a.status == 412) {
         return SLUICE_E_EXISTS;
     }

@@ -39,6 +39,9 @@ struct s3_object {
      * object may be this very one, if a broken connection made libcurl repeat the request. Some
      * stores ignore the condition. */
     bool if_absent;
+    /* Sends a CRC-32C instead of an MD5, which costs as much as the rest of an upload. Some stores
+     * ignore it, so the caller must verify the object. One that refuses it gets the MD5. */
+    bool prefer_crc;
 };
 int s3_put(struct s3 *s, const struct s3_object *o, struct s3_error *err);
 /* Downloads an object of at most max bytes. The caller frees *data. Returns 0 or a SLUICE_E_

@@ -14,6 +14,7 @@ enum {
     BUCKET_MAX = 63,
     REGION_MAX = 64,
     PREFIX_MAX = 512,
+    CRC_BYTES_MIN = 1 << 20, /* objects of this size are read back and compared (T1) */
     KEY_SIZE = PREFIX_MAX + OBJECT_NAME_MAX + 1
 };
 
@@ -44,7 +45,8 @@ static int put_object(struct s3_store *s, struct object_request *r, struct s3_er
                                 .data = r->data,
                                 .len = r->len,
                                 .cancel = &r->cancelled,
-                                .if_absent = true};
+                                .if_absent = true,
+                                .prefer_crc = r->len >= CRC_BYTES_MIN};
     return s3_put(s->s3, &o, err);
 }
 

@@ -40,6 +40,18 @@ static void test_put(void **state)
     assert_put(*state, "anything", 10, "InvalidResponse");
 }
 
+static void test_crc_falls_back_to_md5(void **state)
+{
+    struct s3_error err;
+    struct s3_object o = {
+        .bucket = "crc", .key = "k", .data = "123456789", .len = 9, .prefer_crc = true};
+    assert_int_equal(s3_put(*state, &o, &err), 0);
+    o.bucket = "good";
+    assert_int_equal(s3_put(*state, &o, &err), 0);
+    o.bucket = "crc"; /* the client now sends an MD5 at once */
+    assert_int_equal(s3_put(*state, &o, &err), SLUICE_E_DENIED);
+}
+
 static void test_multipart_upload(void **state)
 {
     assert_put(*state, "good", TWO_PARTS, "");
@@ -69,8 +81,8 @@ static void test_other_requests(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_put),
-                                       cmocka_unit_test(test_multipart_upload),
-                                       cmocka_unit_test(test_other_requests)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_put), cmocka_unit_test(test_crc_falls_back_to_md5),
+        cmocka_unit_test(test_multipart_upload), cmocka_unit_test(test_other_requests)};
     return cmocka_run_group_tests(tests, open_store, close_store);
 }

@@ -1,7 +1,7 @@
 """A server that responds to S3 requests with 200, but mostly not as S3 does.
 
 Usage: s3_responses.py PORT. The bucket's name selects the behavior. Every upload must have the
-right Content-MD5, as in a bucket with Object Lock.
+right Content-MD5, as in an older store with Object Lock. The bucket "crc" requires a CRC-32C.
 """
 
 import base64
@@ -47,6 +47,10 @@ class Store(http.server.BaseHTTPRequestHandler):
             self.respond(PAGE, etag=self.command != "GET")
         elif bucket == "anything":
             self.respond(etag=False)
+        elif bucket == "crc":
+            # The check value of CRC-32C, which the test's body "123456789" has.
+            expected = base64.b64encode(bytes.fromhex("e3069283")).decode()
+            self.respond(status=200 if self.headers["X-Amz-Checksum-Crc32c"] == expected else 403)
         elif self.command == "PUT" and self.headers["Content-MD5"] != checksum:
             self.respond("<Error><Code>InvalidRequest</Code></Error>", 400)
         elif self.command == "PUT":
