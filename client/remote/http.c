@@ -24,6 +24,7 @@ enum {
     RESPONSE_MAX = 1 << 20,
     RETRY_AFTER_MAX_S = 3600,
     SUBDOMAIN_MAX = 63,
+    BULK_BUFFER = 256 << 10, /* bytes per system call for large responses */
     /* interval between checks for cancellation while all connections are in use */
     CANCEL_POLL_MS = 100
 };
@@ -409,6 +410,9 @@ static void configure_handle(struct remote *r, CURL *c, struct remote_transfer *
     curl_easy_setopt(c, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, r->o.no_verify ? 0L : 1L);
     curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, r->o.no_verify ? 0L : 2L);
+    if (q->response_max >= RESPONSE_MAX) {
+        curl_easy_setopt(c, CURLOPT_BUFFERSIZE, (long)BULK_BUFFER);
+    }
     if (r->o.no_proxy) {
         curl_easy_setopt(c, CURLOPT_PROXY, "");
     }

@@ -6,7 +6,16 @@
 
 #include "proto/base.h"
 
-enum { HEADERS_MAX = 64 * 1024 };
+enum { HEADERS_MAX = 64 * 1024, RESERVE_MAX = 128 << 20 };
+
+/* Returns the body's length according to the headers, or 0 if it is unknown or above the limit. */
+static size_t announced_length(const struct response_builder *g)
+{
+    size_t n;
+    const char *header = remote_response_header(g->a, "content-length", &n);
+    unsigned long long length = header != NULL ? strtoull(header, NULL, 10) : 0;
+    return length <= min_u64(g->max, RESERVE_MAX) ? (size_t)length : 0;
+}
 
 bool response_add_body(struct response_builder *g, const void *data, size_t n)
 {
@@ -16,7 +25,8 @@ bool response_add_body(struct response_builder *g, const void *data, size_t n)
         return false;
     }
     if (a->body_len + n + 1 > g->body_capacity) {
-        g->body_capacity = max_u64(2 * g->body_capacity, a->body_len + n + 1);
+        size_t guess = a->body_len == 0 && n > 0 ? announced_length(g) + 1 : 2 * g->body_capacity;
+        g->body_capacity = max_u64(guess, a->body_len + n + 1);
         a->body = xrealloc(a->body, g->body_capacity);
     }
     memcpy(a->body + a->body_len, data, n);
