@@ -199,5 +199,6 @@ void controller_store_free(struct controller *c)
 {
     store_config_deinit(&c->store->config);
     sluice__store_backup__free_unpacked(c->store->rounds.status, NULL);
+    backup_table_deinit(&c->store->omitted);
     free(c->store);
 }

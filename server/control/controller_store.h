@@ -75,6 +75,9 @@ struct store_control {
     struct store_rounds rounds;
     struct store_restore *restore;        /* the restore that is reading a backup, or NULL */
     LIST_HEAD(, store_peer_probe) probes; /* that this node runs for the leader */
+    /* The shards whose records were omitted by the last restore that this node proposed. */
+    struct backup_table omitted;
+    uint8_t omitted_request_id[16];
 };
 
 /* ---- controller_store.c ---- */

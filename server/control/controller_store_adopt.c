@@ -2,12 +2,14 @@
  * describes the result. */
 #include "server/control/controller_store.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "proto/unpack.h"
 #include "server/access/access.h"
 #include "server/keys/keys.h"
 #include "server/keys/secret.h"
+#include "server/lane/lane.h"
 #include "server/state/restore_image.h"
 
 enum { REPLY_ROWS_MAX = 10000 };
@@ -178,7 +180,7 @@ static int replace_store(struct controller *c, const struct adoption *a,
 /* ---- the reply ---- */
 
 static void add_shards(Sluice__StoreRestoreReply *reply, Sluice__RestoredShard *rows,
-                       struct map_stream *s)
+                       struct map_stream *s, const struct backup_table *omitted)
 {
     reply->streams++;
     for (unsigned i = 0; i < s->n_shards; i++) {
@@ -192,6 +194,9 @@ static void add_shards(Sluice__StoreRestoreReply *reply, Sluice__RestoredShard *
             row->shard = shard->shard;
             row->end_offset = shard->origin.end;
             row->captured_ms = shard->origin.captured_ms;
+            const struct backup_entry *e =
+                omitted != NULL ? backup_table_find(omitted, s->id, shard->shard) : NULL;
+            row->omitted_records = e != NULL ? e->end : 0;
             row->children = shard->children;
             row->n_children = shard->n_children;
             reply->ends[reply->n_ends++] = row;
@@ -212,7 +217,9 @@ static void add_paused_jobs(Sluice__StoreRestoreReply *reply, const struct acces
     }
 }
 
-static void send_description(struct call *call, const struct cluster_map *map, uint64_t recovery_ms)
+/* `omitted` is NULL if it is unknown. */
+static void send_description(struct call *call, const struct cluster_map *map, uint64_t recovery_ms,
+                             const struct backup_table *omitted)
 {
     Sluice__StoreRestore *m =
         sluice__store_restore__unpack(unpack_memory(), call->len, call->message);
@@ -221,12 +228,16 @@ static void send_description(struct call *call, const struct cluster_map *map, u
     reply.ends = xcalloc(REPLY_ROWS_MAX, sizeof *reply.ends);
     reply.paused_jobs = xcalloc(REPLY_ROWS_MAX, sizeof *reply.paused_jobs);
     reply.map_version = call->c->map->version;
+    reply.omitted_unknown = omitted == NULL;
+    for (size_t i = 0; omitted != NULL && i < omitted->n; i++) {
+        reply.omitted_records += omitted->v[i].end;
+    }
     bool whole = m->stream[0] == '\0';
     for (unsigned i = 0; i < map->n_streams; i++) {
         struct map_stream *s = &map->streams[i];
         if (whole ? !map_stream_hidden(s)
                   : strcmp(s->name, m->stream) == 0 && strcmp(s->account, m->account) == 0) {
-            add_shards(&reply, rows, s);
+            add_shards(&reply, rows, s, omitted);
         }
     }
     if (whole) {
@@ -242,11 +253,17 @@ static void send_description(struct call *call, const struct cluster_map *map, u
 
 void store_adopt_reply(struct call *call, const struct controller_result *r)
 {
-    if (r->code == SLUICE_E_OK) {
-        send_description(call, call->c->map, store_backup_status(call->c)->recovery_ms);
-    } else {
+    struct controller *c = call->c;
+    if (r->code != SLUICE_E_OK) {
         call_error(call, r->code, NULL);
+        return;
     }
+    Sluice__StoreRestore *m =
+        sluice__store_restore__unpack(unpack_memory(), call->len, call->message);
+    bool counted = memcmp(m->request_id.data, c->store->omitted_request_id, 16) == 0;
+    sluice__store_restore__free_unpacked(m, NULL);
+    send_description(call, c->map, store_backup_status(c)->recovery_ms,
+                     counted ? &c->store->omitted : NULL);
 }
 
 /* ---- proposing ---- */
@@ -265,8 +282,27 @@ static int prepare_shards(struct controller *c, struct controller_machine *image
     return restore_image_prepare(image, &plan) ? SLUICE_E_OK : SLUICE_E_TOO_LARGE;
 }
 
+/* Runs before the proposal, because the next leader cannot find these numbers in the log. */
+static void report_omitted(struct controller *c, const struct controller_machine *image,
+                           const struct backup_table *omitted, const uint8_t request_id[16])
+{
+    struct cluster_map *map = omitted->n > 0 ? controller_machine_map(image) : NULL;
+    backup_table_deinit(&c->store->omitted);
+    memcpy(c->store->omitted_request_id, request_id, 16);
+    for (size_t i = 0; i < omitted->n; i++) {
+        const struct backup_entry *e = &omitted->v[i];
+        const struct map_stream *s = cluster_map_stream_by_id(map, e->stream_id);
+        log_error(c->o.log, "the restore omits records: the backup lacks the end of a parent shard",
+                  "stream=%s account=%s shard=%" PRIu32 " records=%" PRIu64, s->name, s->account,
+                  e->shard, e->end);
+        c->o.node->lanes[0]->metrics.restore_omitted_records_total += e->end;
+        backup_table_add(&c->store->omitted, e);
+    }
+    cluster_map_unref(map);
+}
+
 static void propose_image(struct call *call, const struct controller_machine *image, uint32_t owner,
-                          uint64_t recovery_ms)
+                          uint64_t recovery_ms, const struct backup_table *omitted)
 {
     Sluice__StoreRestore *m =
         sluice__store_restore__unpack(unpack_memory(), call->len, call->message);
@@ -282,9 +318,10 @@ static void propose_image(struct call *call, const struct controller_machine *im
         call_error(call, SLUICE_E_TOO_LARGE, "the backup's metadata exceeds 15 MiB");
     } else if (m->dry_run) {
         struct cluster_map *map = controller_machine_map(image);
-        send_description(call, map, recovery_ms);
+        send_description(call, map, recovery_ms, omitted);
         cluster_map_unref(map);
     } else {
+        report_omitted(call->c, image, omitted, e.request_id);
         call_propose(call, &e, store_adopt_reply);
     }
     out_free(&bytes);
@@ -311,7 +348,9 @@ static int adapt_cluster(const struct call *call, const struct adoption *a)
 
 void store_adopt_cluster(struct call *call, const struct adoption *a)
 {
+    struct backup_table omitted = {0};
     const struct restore_options plan = {.table = &a->catalog.table,
+                                         .omitted = &omitted,
                                          .allow_gaps = a->catalog.salvaged,
                                          .attempts = a->config->owner - a->name.owner,
                                          .whole = true};
@@ -323,14 +362,16 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
         err_set(err, "cannot restore the backup into this cluster: %s", sluice_error_text(code));
         call_error(call, code, err);
     } else {
-        propose_image(call, a->machine, a->config->owner, a->catalog.recovery_ms);
+        propose_image(call, a->machine, a->config->owner, a->catalog.recovery_ms, &omitted);
     }
+    backup_table_deinit(&omitted);
 }
 
 void store_adopt_stream(struct call *call, const struct map_stream *deleted)
 {
-    const struct restore_options plan = {.table = &call->c->store->rounds.catalog.table,
-                                         .attempts = 1};
+    struct backup_table omitted = {0};
+    const struct restore_options plan = {
+        .table = &call->c->store->rounds.catalog.table, .omitted = &omitted, .attempts = 1};
     struct map_stream *s = machine_stream_copy(deleted);
     s->status = STREAM_CREATING; /* the copy may be from the moment of its deletion */
     struct controller_machine *image = restore_image_of_stream(s);
@@ -338,7 +379,8 @@ void store_adopt_stream(struct call *call, const struct map_stream *deleted)
     if (code != SLUICE_E_OK) {
         call_error(call, code, NULL);
     } else {
-        propose_image(call, image, 0, 0);
+        propose_image(call, image, 0, 0, &omitted);
     }
+    backup_table_deinit(&omitted);
     controller_machine_free(image);
 }

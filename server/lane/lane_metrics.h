@@ -93,6 +93,8 @@
       "Bytes of recent records and shard states written for the continuous backup.") \
     X(restore_failures_total, "restore_failures_total", "counter", \
       "Failed attempts to read a shard's backup during a restore.") \
+    X(restore_omitted_records_total, "restore_omitted_records_total", "counter", \
+      "Records that a restore omitted because the backup lacks the end of their shard's parent.") \
     X(store_cache_bytes, "store_cache_bytes", "gauge", \
       "Memory used by data read from the object store.") \
     X(memory_bytes, "memory_bytes", "gauge", "Memory in use that counts toward the memory setting.")

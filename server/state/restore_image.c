@@ -65,6 +65,16 @@ static bool set_origin(struct map_shard *shard, const struct map_stream *s,
     return complete;
 }
 
+static void note_omitted(const struct map_shard *shard, const struct map_stream *s,
+                         const struct restore_options *plan)
+{
+    struct backup_entry e = {.shard = shard->shard, .end = shard->origin.end};
+    memcpy(e.stream_id, s->id, sizeof e.stream_id);
+    if (e.end > 0) {
+        backup_table_add(plan->omitted, &e);
+    }
+}
+
 /* A child's records would leave a gap in their keys' order if a parent's end is missing (T8). */
 static void set_origins(struct map_stream *s, const struct restore_options *plan)
 {
@@ -75,6 +85,7 @@ static void set_origins(struct map_stream *s, const struct restore_options *plan
         for (unsigned k = 0; k < shard->n_parents && !plan->allow_gaps; k++) {
             const struct map_shard *parent = cluster_map_shard(s, shard->parents[k]);
             if (parent != NULL && !complete[parent - s->shards]) {
+                note_omitted(shard, s, plan);
                 shard->origin =
                     (struct shard_origin){.restored = true, .with_cluster = plan->whole};
                 complete[i] = false;
@@ -157,6 +168,7 @@ bool restore_image_prepare(struct controller_machine *image, const struct restor
         image->n_shards += s->n_shards;
     }
     image->n_streams = n;
+    backup_table_sort(plan->omitted);
     return fits && image->n_shards <= CLUSTER_SHARDS_MAX;
 }
 

@@ -16,6 +16,8 @@ struct restore_options {
     const struct backup_table *table;
     /* Restore a child's records even if the end of its parent is missing. */
     bool allow_gaps;
+    /* Otherwise this receives the entries of the children whose records are omitted, sorted. */
+    struct backup_table *omitted;
     uint32_t attempts; /* restores that may have started from this backup, including this one */
     bool whole;        /* of the whole cluster */
     uint64_t now_ms;

@@ -14,13 +14,19 @@ static void read_content(const uint8_t *p, size_t n)
         return;
     }
     struct placement_node node = {.id = 1, .zone = "", .usable = true};
-    const struct restore_options plan = {
-        .table = &catalog.table, .attempts = 1, .nodes = &node, .n_nodes = 1, .n_usable = 1};
+    struct backup_table omitted = {0};
+    const struct restore_options plan = {.table = &catalog.table,
+                                         .omitted = &omitted,
+                                         .attempts = 1,
+                                         .nodes = &node,
+                                         .n_nodes = 1,
+                                         .n_usable = 1};
     if (restore_image_prepare(machine, &plan)) {
         cluster_map_unref(controller_machine_map(machine));
     }
     controller_machine_free(machine);
     backup_catalog_deinit(&catalog);
+    backup_table_deinit(&omitted);
 }
 
 static void read_section(const uint8_t *p, size_t n)

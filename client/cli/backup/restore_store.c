@@ -52,23 +52,30 @@ static int prepare_root(struct cli *c, const Sluice__StoreRestore *m, uint8_t bo
 
 /* ---- output ---- */
 
+static json_t *format_omitted(const Sluice__StoreRestoreReply *r, uint64_t records)
+{
+    return r->omitted_unknown ? json_null() : json_integer((json_int_t)records);
+}
+
 static void print_json(const Sluice__StoreRestoreReply *r)
 {
     json_t *shards = json_array(), *jobs = json_array();
     for (size_t i = 0; i < r->n_ends; i++) {
         const Sluice__RestoredShard *s = r->ends[i];
         json_array_append_new(
-            shards, json_pack("{s:s, s:s, s:I, s:I, s:I, s:o}", "stream", s->stream, "account",
+            shards, json_pack("{s:s, s:s, s:I, s:I, s:I, s:o, s:o}", "stream", s->stream, "account",
                               s->account, "shard", (json_int_t)s->shard, "end_offset",
                               (json_int_t)s->end_offset, "captured_ms", (json_int_t)s->captured_ms,
-                              "children", cli_ids(s->children, s->n_children)));
+                              "children", cli_ids(s->children, s->n_children), "omitted_records",
+                              format_omitted(r, s->omitted_records)));
     }
     for (size_t i = 0; i < r->n_paused_jobs; i++) {
         json_array_append_new(jobs, json_string(r->paused_jobs[i]));
     }
-    cli_print_json(json_pack("{s:I, s:i, s:i, s:o, s:o}", "recovery_ms", (json_int_t)r->recovery_ms,
-                             "stream_count", (int)r->streams, "shard_count", (int)r->shards,
-                             "shards", shards, "paused_jobs", jobs));
+    cli_print_json(json_pack("{s:I, s:i, s:i, s:o, s:o, s:o}", "recovery_ms",
+                             (json_int_t)r->recovery_ms, "stream_count", (int)r->streams,
+                             "shard_count", (int)r->shards, "shards", shards, "paused_jobs", jobs,
+                             "omitted_records", format_omitted(r, r->omitted_records)));
 }
 
 static void print_shards(const Sluice__StoreRestoreReply *r)
@@ -85,10 +92,14 @@ static void print_shards(const Sluice__StoreRestoreReply *r)
         cli_table_cell(&t, "%s", s->stream);
         cli_table_cell(&t, "%" PRIu32, s->shard);
         cli_table_cell(&t, "%" PRIu64, s->end_offset);
-        cli_table_cell(&t, "%s",
-                       s->captured_ms == 0  ? "not in the backup"
-                       : s->end_offset == 0 ? "no records"
-                                            : time);
+        if (s->omitted_records > 0) {
+            cli_table_cell(&t, "%" PRIu64 " records omitted", s->omitted_records);
+        } else {
+            cli_table_cell(&t, "%s",
+                           s->captured_ms == 0  ? "not in the backup"
+                           : s->end_offset == 0 ? "no records"
+                                                : time);
+        }
         if (s->n_children == 2) {
             cli_table_cell(&t, "%" PRIu32 ", %" PRIu32, s->children[0], s->children[1]);
         } else {
@@ -110,6 +121,14 @@ static void print_plan(const Sluice__StoreRestoreReply *r)
     }
     if (r->n_ends > 0) {
         print_shards(r);
+    }
+    if (r->omitted_unknown) {
+        puts("omitted: unknown, because the controller's leader changed. Search the nodes' logs "
+             "for \"the restore omits records\"");
+    } else if (r->omitted_records > 0) {
+        printf("omitted: %" PRIu64 " records of shards whose parent's last records are not in the "
+               "backup\n",
+               r->omitted_records);
     }
     for (size_t i = 0; i < r->n_paused_jobs; i++) {
         const char *job = r->paused_jobs[i];

@@ -19,6 +19,7 @@ struct backup {
     struct controller_machine *machine;
     struct backup_catalog catalog;
     struct cluster_map *map;
+    struct backup_table omitted;
 };
 
 static int open_backup(void **state)
@@ -37,6 +38,7 @@ static int close_backup(void **state)
     cluster_map_unref(b->map);
     controller_machine_free(b->machine);
     backup_catalog_deinit(&b->catalog);
+    backup_table_deinit(&b->omitted);
     return 0;
 }
 
@@ -46,6 +48,7 @@ static const struct map_stream *restore(struct backup *b, struct restore_options
     struct placement_node nodes[] = {{.id = 8, .zone = "", .usable = true},
                                      {.id = 9, .zone = "", .usable = true}};
     plan.table = &b->catalog.table;
+    plan.omitted = &b->omitted;
     plan.now_ms = 5000; /* this clock is behind the lost cluster's */
     plan.nodes = nodes;
     plan.n_nodes = plan.n_usable = 2;
@@ -82,7 +85,9 @@ static void children_are_empty_without_the_end_of_their_parent(void **state)
     assert_int_equal(s->shards[0].origin.end, 10);
     for (unsigned i = 1; i < 3; i++) {
         assert_true(s->shards[i].origin.end == 0 && s->shards[i].origin.section.len == 0);
+        assert_int_equal(backup_table_find(&b->omitted, STREAM_ID, i)->end, 10 * (i + 1));
     }
+    assert_int_equal(b->omitted.n, 2);
 }
 
 static void a_salvage_keeps_those_children(void **state)
@@ -92,6 +97,7 @@ static void a_salvage_keeps_those_children(void **state)
     const struct map_stream *s =
         restore(b, (struct restore_options){.attempts = 1, .allow_gaps = true});
     assert_true(s->shards[1].origin.end == 20 && s->shards[2].origin.end == 30);
+    assert_int_equal(b->omitted.n, 0);
 }
 
 static void the_content_has_its_fields_and_no_prefix_decodes(void **state)

@@ -146,6 +146,56 @@ STORY(a_damaged_tail_stops_the_restore_until_it_is_repaired)
     check_all_readable(w, first, 0);
 }
 
+/* Rewrites the state as if shard 0 had last been captured before it closed, and shard 2 after it
+ * had received seven records. */
+static void remove_parent_end(struct world *w)
+{
+    struct object_request r = {0};
+    struct backup_state_header header;
+    struct backup_catalog catalog;
+    struct controller_machine *machine;
+    uint8_t root[CRYPT_KEY], public_key[CRYPT_PUBLIC];
+    memcpy(r.name, tier.objects[list_objects(STORE_STATES) - 1].name, sizeof r.name);
+    r.data = object_sim_read(tier.store, r.name, &r.len);
+    CHECK(backup_state_read_header(r.data, r.len, &header) == NULL);
+    CHECK(open_root(passphrase_key, header.box, root));
+    CHECK(backup_state_decode(&r, root, NULL, &machine, &catalog) == NULL && catalog.table.n == 3);
+    catalog.table.v[0].closed = false;
+    catalog.table.v[2].end = 7;
+    crypt_box_public(passphrase_key, public_key);
+    const struct backup_state_keys keys = {
+        .parameters = header.parameters,
+        .public_key = public_key,
+        .root = root,
+        .ring = keyring_make(controller_machine_map(machine)->keys, root),
+        .env = w->env};
+    struct out_buffer out;
+    CHECK(backup_state_encode(r.name, machine, &catalog, &keys, &out) == 0);
+    object_sim_write(tier.store, r.name, out.data, out.len);
+}
+
+/* T8 */
+STORY(omitted_records_are_counted)
+{
+    backup_open(w);
+    put_batches(w, 3, 10);
+    Sluice__StreamReshard split = SLUICE__STREAM_RESHARD__INIT;
+    split.name = (char *)"s";
+    CHECK(decode(ask(w, 0, FRAME_STREAM_RESHARD, &split)).code == 0);
+    run_ms(w, 3000);
+    await_recovery_point(w);
+    lose_cluster(w);
+    remove_parent_end(w);
+    const Sluice__StoreRestoreReply *r = restore_cluster(w);
+    CHECK(r->omitted_records == 7 && !r->omitted_unknown && r->n_ends == 3);
+    CHECK(r->ends[1]->omitted_records == 0 && r->ends[2]->omitted_records == 7);
+    uint64_t counted = 0;
+    for (unsigned node = 0; node < 3; node++) {
+        counted += metrics_of(w, node)->restore_omitted_records_total;
+    }
+    CHECK(counted == 7);
+}
+
 static Sluice__ItemsReply *access_item(struct world *w, const char *value)
 {
     const struct map_stream *app =
@@ -402,6 +452,7 @@ int main(void)
         cmocka_unit_test(a_lost_cluster_is_restored_twice),
         cmocka_unit_test(the_recovery_point_holds_at_any_moment),
         cmocka_unit_test(a_damaged_tail_stops_the_restore_until_it_is_repaired),
+        cmocka_unit_test(omitted_records_are_counted),
         cmocka_unit_test(checkpoints_advance_only_in_complete_rounds),
         cmocka_unit_test(dropped_material_and_an_old_passphrase_leave_the_store),
         cmocka_unit_test(objects_are_deleted_only_after_the_backup_has_passed_them),

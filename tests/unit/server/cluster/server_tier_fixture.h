@@ -85,6 +85,11 @@ static inline struct shard *leading_shard(struct world *w)
     return shard_on(w, await_leader(w, NO_NODE));
 }
 
+static inline struct lane_metrics *metrics_of(struct world *w, unsigned node)
+{
+    return &w->nodes[node].node->shared.lanes[0]->metrics;
+}
+
 static inline uint64_t end_offset(void)
 {
     return tier.batches * RECORDS;

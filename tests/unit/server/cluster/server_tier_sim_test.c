@@ -3,11 +3,6 @@
 
 #include "server/shard/tier_impl.h"
 
-static struct lane_metrics *metrics_of(struct world *w, unsigned node)
-{
-    return &w->nodes[node].node->shared.lanes[0]->metrics;
-}
-
 static void check_every_replica(struct world *w)
 {
     for (unsigned node = 0; node < 3; node++) {
