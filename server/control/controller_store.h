@@ -107,8 +107,6 @@ int check_store_change(struct call *call, const Sluice__StoreChange *m, const ch
 void lead_store_change(struct call *call);
 /* Returns why a URL and a connection's name are invalid, or NULL. */
 const char *store_check_location(const char *url, const char *connection);
-/* Removes trailing slashes. */
-void store_trim_url(char *url);
 /* Returns the S3 connection with its secret, if the caller may use it. Otherwise returns NULL,
  * with the error in `*code` and `err`. */
 Sluice__Connection *store_connection_open(const struct call *call, const char *account,

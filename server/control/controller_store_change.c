@@ -31,13 +31,6 @@ const char *store_check_location(const char *url, const char *connection)
     return strlen(connection) > JOB_NAME_MAX ? "the connection's name is too long" : NULL;
 }
 
-void store_trim_url(char *url)
-{
-    for (size_t n = strlen(url); n > strlen("file:///") && url[n - 1] == '/'; n--) {
-        url[n - 1] = '\0';
-    }
-}
-
 static bool has_valid_backup_key(const Sluice__StoreChange *m)
 {
     const uint8_t once[CRYPT_KEY] = {1};

@@ -351,11 +351,10 @@ static void restore_cluster(struct call *call, Sluice__StoreRestore *m)
 static int check_own_store(struct controller *c, Sluice__StoreRestore *m, char err[ERR_MAX])
 {
     const Sluice__StoreConfig *config = store_control_config(c);
-    store_trim_url(m->url);
     if (config == NULL || !store_config_backs_up(config)) {
         return err_code(SLUICE_E_NOT_FOUND, err, "this cluster has no continuous backup");
     }
-    if (strcmp(m->url, config->url) != 0) {
+    if (!store_urls_equal(m->url, config->url)) {
         return err_code(SLUICE_E_INVALID, err,
                         "a single stream can only be restored from this cluster's store, %s",
                         config->url);

@@ -1,16 +1,12 @@
 /* salvage.c: see salvage.h. */
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/encoding.h"
+#include "client/common/text_file.h"
 #include "proto/error.h"
-#include "server/keys/secret.h"
 #include "server/salvage/salvage_impl.h"
 #include "server/state/restore_image.h"
-
-enum { PASSPHRASE_MAX = 4096 };
 
 /* ---- options ---- */
 
@@ -58,28 +54,11 @@ const char *salvage_parse_options(struct salvage_options *o, int *argc, char **a
 static bool read_passphrase(struct salvage *x)
 {
     const char *path = x->options->passphrase_file;
-    bool piped = strcmp(path, "-") == 0;
-    FILE *file = piped ? stdin : fopen(path, "re");
-    if (file == NULL) {
-        return err_fail(x->error, "cannot read %s: %s", path, strerror(errno));
+    x->passphrase = text_file_read(path, BACKUP_PASSPHRASE_KIB, x->error);
+    if (x->passphrase == NULL) {
+        return false;
     }
-    char *raw = secret_alloc(PASSPHRASE_MAX + 1);
-    size_t raw_len = fread(raw, 1, PASSPHRASE_MAX + 1, file), n = 0;
-    if (!piped) {
-        fclose(file);
-    }
-    char *text = x->passphrase = encoding_to_utf8(raw, raw_len, &n);
-    secret_free(raw);
-    const char *err = NULL;
-    if (text == NULL || raw_len > PASSPHRASE_MAX || memchr(text, '\0', n) != NULL) {
-        err = "expected at most 4 KiB of text";
-    } else {
-        while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r')) {
-            n--;
-        }
-        text[n] = '\0';
-        err = n < BACKUP_PASSPHRASE_MIN ? "it must have at least 12 characters" : NULL;
-    }
+    const char *err = backup_key_check_passphrase(x->passphrase);
     return err == NULL || err_fail(x->error, "cannot use the passphrase in %s: %s", path, err);
 }
 

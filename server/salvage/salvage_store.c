@@ -92,12 +92,6 @@ static bool open_objects(struct salvage *x, const Sluice__StoreConfig *own)
     return x->objects != NULL;
 }
 
-static bool is_same_url(const char *configured, const char *url)
-{
-    size_t n = strlen(configured);
-    return strncmp(configured, url, n) == 0 && url[n + strspn(url + n, "/")] == '\0';
-}
-
 /* The marker makes a directory a store. The cluster's own lacks it only if it is not mounted. */
 static bool write_marker(struct salvage *x)
 {
@@ -196,7 +190,7 @@ bool salvage_open_store(struct salvage *x)
     store_config_update(&own, x->map);
     x->round = 1;
     x->tail_nonce = env_random_u64(x->env);
-    x->elsewhere = own.m == NULL || !is_same_url(own.m->url, x->options->url);
+    x->elsewhere = own.m == NULL || !store_urls_equal(own.m->url, x->options->url);
     /* The first reading tests the passphrase, and the second follows the claim (T11). */
     bool ok = open_objects(x, own.m) && (!x->elsewhere || write_marker(x)) && check_owners(x) &&
               load_newest_state(x) && claim_store(x) && load_newest_state(x);

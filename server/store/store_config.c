@@ -16,6 +16,29 @@ const struct access_object *store_find_object(const struct cluster_map *map, con
     return map != NULL ? access_state_find(map->jobs, ACCESS_STORE, STORE_ACCOUNT, name) : NULL;
 }
 
+static size_t trimmed_length(const char *url)
+{
+    size_t n = strlen(url);
+    while (n > strlen("file:///") && url[n - 1] == '/') {
+        n--;
+    }
+    return n;
+}
+
+void store_trim_url(char *url)
+{
+    size_t n = trimmed_length(url);
+    if (url[n] != '\0') { /* an empty string of a message is read-only */
+        url[n] = '\0';
+    }
+}
+
+bool store_urls_equal(const char *a, const char *b)
+{
+    size_t n = trimmed_length(a);
+    return n == trimmed_length(b) && memcmp(a, b, n) == 0;
+}
+
 static bool has_same_access(const Sluice__StoreConfig *a, const Sluice__StoreConfig *b)
 {
     return a != NULL && b != NULL && strcmp(a->url, b->url) == 0 &&

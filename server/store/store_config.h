@@ -34,6 +34,11 @@ struct store_config {
 bool store_config_update(struct store_config *config, const struct cluster_map *map);
 void store_config_deinit(struct store_config *config);
 
+/* Removes the trailing slashes of a store's URL. */
+void store_trim_url(char *url);
+/* Returns true if two URLs or addresses differ at most in their trailing slashes. */
+bool store_urls_equal(const char *a, const char *b);
+
 /* Returns the byte position in `m->excluded` at which the stream's id is or would be. */
 size_t store_config_excluded_position(const Sluice__StoreConfig *m, const uint8_t stream_id[16]);
 bool store_config_excludes(const Sluice__StoreConfig *m, const uint8_t stream_id[16]);

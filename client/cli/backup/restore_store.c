@@ -42,7 +42,10 @@ static int prepare_root(struct cli *c, const Sluice__StoreRestore *m, uint8_t bo
             r->parameters.len == BACKUP_KEY_PARAMETERS && r->box.len == BACKUP_BOX
                 ? backup_key_open_root(r->parameters.data, passphrase, r->box.data, root)
                 : "the node's reply is malformed";
-        status = err == NULL ? backup_box_root(c, root, box) : cli_error("%s: %s", m->url, err);
+        const char *cause = backup_key_check_passphrase(passphrase);
+        status = err == NULL     ? backup_box_root(c, root, box)
+                 : cause != NULL ? cli_error("%s: %s (%s)", m->url, err, cause)
+                                 : cli_error("%s: %s", m->url, err);
         explicit_bzero(root, sizeof root);
         cli_free(r);
     }

@@ -104,14 +104,18 @@ static bool derive_backup_key(struct cli *c, uint8_t parameters[BACKUP_KEY_PARAM
                               uint8_t public_key[CRYPT_PUBLIC])
 {
     char *passphrase = backup_new_passphrase(c);
-    if (passphrase == NULL || !cli_open(c)) {
+    const char *err = passphrase != NULL ? backup_key_check_passphrase(passphrase) : NULL;
+    if (err != NULL) {
+        cli_error("cannot use the passphrase: %s", err);
+    }
+    if (passphrase == NULL || err != NULL || !cli_open(c)) {
         cli_forget(passphrase);
         return false;
     }
     uint8_t salt[BACKUP_KEY_SALT], secret[CRYPT_KEY];
     env_random(c->env, salt, sizeof salt);
     backup_key_parameters(salt, parameters);
-    const char *err = backup_key_derive(parameters, passphrase, secret);
+    err = backup_key_derive(parameters, passphrase, secret);
     cli_forget(passphrase);
     if (err != NULL) {
         cli_error("%s", err);

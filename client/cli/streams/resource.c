@@ -1,10 +1,9 @@
 /* sluice stream tag|policy: what a stream, or one of its consumers, carries beside. */
 #include "client/cli/cli.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
-#include "client/common/encoding.h"
+#include "client/common/text_file.h"
 
 /* ---- lists of tags as arguments ---- */
 
@@ -128,39 +127,11 @@ const struct cli_command cli_stream_tag = {
 
 char *cli_read_text(const char *file, unsigned kib)
 {
-    FILE *f = strcmp(file, "-") == 0 ? stdin : fopen(file, "re");
-    if (f == NULL) {
-        cli_error("cannot open %s: %s", file, strerror(errno));
-        return NULL;
+    char err[ERR_MAX];
+    char *text = text_file_read(file, kib, err);
+    if (text == NULL) {
+        cli_error("%s", err);
     }
-    size_t most = (size_t)kib << 10, room = 4 * most + 8, n; /* what UTF-32 needs */
-    char *raw = xmalloc(room);
-    size_t raw_n = fread(raw, 1, room, f);
-    const char *wrong = ferror(f) ? strerror(errno) : NULL;
-    if (f != stdin) {
-        fclose(f);
-    }
-    char *text = wrong == NULL ? encoding_to_utf8(raw, raw_n, &n) : NULL;
-    free(raw);
-    if (wrong == NULL && text == NULL) {
-        wrong = "it has a UTF-16 or UTF-32 byte order mark, but is not valid in that encoding; "
-                "save it as UTF-8";
-    } else if (text != NULL && memchr(text, 0, n) != NULL) {
-        wrong = "it contains NUL bytes, so it is binary or UTF-16 without a byte order mark; save "
-                "it as UTF-8";
-    }
-    while (wrong == NULL && n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r')) {
-        n--;
-    }
-    if (wrong == NULL && n > most) {
-        wrong = "it is too long";
-    }
-    if (wrong != NULL) {
-        cli_error("cannot use %s: %s (expected at most %u KiB of text)", file, wrong, kib);
-        free(text);
-        return NULL;
-    }
-    text[n] = '\0';
     return text;
 }
 
