@@ -474,13 +474,13 @@ static void store_restore(struct actions *a)
     static const struct action_choice bring = {{CLUSTER("sluice:Restore")}};
     const Sluice__StoreRestore *m = (const Sluice__StoreRestore *)a->message;
     bool whole = m->stream[0] == '\0';
-    detail(a, "continuous backup: %s %s%s",
+    const char *url = strchr(m->url, '@') == NULL ? m->url : ""; /* it may contain a password */
+    detail(a, "continuous backup: %s %s%s from %s",
            m->dry_run || (whole && m->root.len == 0) ? "inspect" : "restore",
-           whole ? "the cluster" : "stream ", m->stream);
+           whole ? "the cluster" : "stream ", m->stream, url);
     need(a, &bring);
-    if (whole) {
-        need(a, &copies_users);
-        need(a, &makes_policies);
+    if (whole) { /* it also sets the cluster's store, with a passphrase */
+        backup(a);
     }
 }
 

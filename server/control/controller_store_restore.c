@@ -130,11 +130,24 @@ static const char *find_own_data(const struct cluster_map *map)
     return map->keys->n_keys > 1 ? "keys" : NULL;
 }
 
+/* Once a cluster is in use, STORE_CHANGE reads no foreign object with the nodes' own access. A dry
+ * run must not either, so it needs the cluster's own store or the key of a connection. */
+static bool may_inspect(struct store_restore *x)
+{
+    const Sluice__StoreConfig *own = store_control_config(x->c);
+    return x->config.user[0] != '\0' || (own != NULL && store_urls_equal(own->url, x->config.url) &&
+                                         store_urls_equal(own->address, x->config.address));
+}
+
 static bool refuse_unless_empty(struct store_restore *x)
 {
-    const char *data = x->m->dry_run ? NULL : find_own_data(controller_fresh_map(x->c));
+    const char *data =
+        x->m->dry_run && may_inspect(x) ? NULL : find_own_data(controller_fresh_map(x->c));
     if (data != NULL) {
-        refuse(x, SLUICE_E_IN_USE, "a backup can only be restored into a new cluster; this one has",
+        refuse(x, SLUICE_E_IN_USE,
+               x->m->dry_run ? "a dry run of another cluster's backup needs a connection with an "
+                               "access key, or a new cluster; this one has"
+                             : "a backup can only be restored into a new cluster; this one has",
                data);
     }
     return data != NULL;
@@ -334,14 +347,11 @@ static void restore_cluster(struct call *call, Sluice__StoreRestore *m)
     call->pending++;
     call->state = CALL_CONFIRMING; /* nothing has been proposed yet */
     call->c->store->restore = x;
-    if (refuse_unless_empty(x)) {
-        return;
-    }
     char err[ERR_MAX] = "";
     int code = open_store(x, err);
     if (code != SLUICE_E_OK) {
         refuse(x, code, err[0] != '\0' ? err : sluice_error_text(code), "");
-    } else {
+    } else if (!refuse_unless_empty(x)) {
         list_states(x);
     }
 }

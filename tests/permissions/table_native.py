@@ -453,7 +453,7 @@ CLUSTER = [
     store_change("TAKE_OVER"),
     native(
         "store_restore",
-        f"sluice:Restore *;{ADMINISTRATOR}",
+        f"sluice:Restore *;sluice:Backup *;{ADMINISTRATOR}",
         lambda t: {"account": t.account, "url": t.world.store_url},
         control="IN_USE",  # the cluster is not new
     ),

@@ -427,6 +427,29 @@ STORY(a_drill_writes_nothing_and_a_newer_state_fences)
     CHECK(object_sim_read(tier.store, text, &len) != NULL);
 }
 
+STORY(a_cluster_in_use_inspects_no_foreign_store_with_its_own_access)
+{
+    backup_open(w);
+    await_recovery_point(w);
+    Sluice__StoreRestore m = SLUICE__STORE_RESTORE__INIT;
+    m.dry_run = true;
+    m.url = (char *)STORE_URL "/";
+    CHECK(decode(ask(w, 0, FRAME_STORE_RESTORE, &m)).code == 0);
+    m.url = (char *)"s3://bucket/foreign";
+    CHECK(decode(ask(w, 0, FRAME_STORE_RESTORE, &m)).code == SLUICE_E_IN_USE);
+
+    Sluice__Connection x = SLUICE__CONNECTION__INIT;
+    x.name = m.connection = (char *)"bucket";
+    x.kind = SLUICE__CONNECTION__KIND__S3;
+    x.address = (char *)"https://s3.example";
+    x.user = (char *)"key";
+    x.secret = (char *)"secret";
+    Sluice__ConnectionChange connect = SLUICE__CONNECTION_CHANGE__INIT;
+    connect.connection = &x;
+    CHECK(decode(ask(w, 0, FRAME_CONNECTION_CHANGE, &connect)).code == 0);
+    CHECK(decode(ask(w, 0, FRAME_STORE_RESTORE, &m)).code == 0);
+}
+
 static void on_stopped(void *env)
 {
     env_stop(env);
@@ -459,6 +482,7 @@ int main(void)
         cmocka_unit_test(a_deleted_stream_is_restored_until_its_time_is_over),
         cmocka_unit_test(a_reused_name_does_not_hide_a_deleted_stream),
         cmocka_unit_test(a_drill_writes_nothing_and_a_newer_state_fences),
+        cmocka_unit_test(a_cluster_in_use_inspects_no_foreign_store_with_its_own_access),
         cmocka_unit_test(a_hanging_store_delays_no_put_and_no_shutdown),
     };
     if (getenv("TEST") != NULL) {
