@@ -84,7 +84,11 @@
     X(store_read_failures_total, "store_read_failures_total", "counter", \
       "Reads that failed because the object store was unavailable.") \
     X(store_damaged_total, "store_damaged_total", "counter", \
-      "Reads that found an object missing or damaged in the object store.") \
+      "Reads and checks that found an object missing or damaged in the object store.") \
+    X(store_scrubbed_total, "store_scrubbed_total", "counter", \
+      "Background checks that the object store still has an object with released records.") \
+    X(store_shards_scrubbing, "store_shards_scrubbing", "gauge", \
+      "Shards led by this node whose background check of stored objects is in progress.") \
     X(store_repairs_total, "store_repairs_total", "counter", \
       "Number of times that a shard uploaded records again because the store had lost them.") \
     X(store_deleted_total, "store_deleted_total", "counter", \

@@ -12,6 +12,7 @@ struct lane_tier *lane_tier(struct lane *l)
         t->lane = l;
         tier_cache_init(&t->cache, lane_part(l, settings->store_cache));
         TAILQ_INIT(&t->due);
+        TAILQ_INIT(&t->scrubs);
         uint64_t rate = settings->store_rate;
         quota_init(&t->rate, rate > 0 ? max_u64(lane_part(l, rate), 1) : 0, 0, env_now_ms(l->env));
     }
@@ -129,6 +130,7 @@ static void review_shard(struct shard *s)
         return;
     }
     l->metrics.store_released_bytes += manifest_bytes(m, s->state.first, m->released);
+    tier_scrub_review(s);
     if (lane_store_includes(l, s->state.identity.stream_id)) {
         l->metrics.store_backlog_bytes += tier_bytes_from(s, m->stored);
         l->metrics.store_shards_behind +=
@@ -150,6 +152,7 @@ void tier_tick(struct lane *l, bool review)
     if (review) {
         struct lane_metrics *m = &l->metrics;
         m->store_released_bytes = m->store_backlog_bytes = m->store_shards_behind = 0;
+        m->store_shards_scrubbing = 0;
         struct shard *s;
         LIST_FOREACH(s, &l->shards, others)
         {
@@ -158,6 +161,7 @@ void tier_tick(struct lane *l, bool review)
         tier_sweep_next(t);
     }
     tier_upload_pump(t);
+    tier_scrub_step(t);
     tier_cache_tick(t);
 }
 
@@ -172,6 +176,7 @@ void tier_stop_leading(struct shard *s)
     if (s->tier != NULL) {
         tier_upload_stop(s);
         tier_release_stop(s);
+        tier_scrub_stop(s);
         tier_sweep_stop(s);
         shard_restore_stop(s);
         s->tier->backup.trim_limit_until_ms = 0;

@@ -64,6 +64,9 @@ struct lane_tier {
     struct shard *sweeping;
     struct object_request *sweep_request, *sweep_deletion;
     char sweep_after[OBJECT_NAME_MAX]; /* where the listing continues; "": it is complete */
+    /* Shards in a pass of the scrub. Only the first may be waiting for the store. */
+    TAILQ_HEAD(, shard_tier) scrubs;
+    uint64_t scrub_at_ms; /* no check begins before this time */
     struct tail_capture *capture;
     unsigned restores;
 };
@@ -79,6 +82,15 @@ struct shard_backup {
     uint64_t first, noted_first, noted_round;
     /* A query's rows are trimmed only up to `trim_limit` until this time; 0: no limit. */
     uint64_t trim_limit, trim_limit_until_ms;
+};
+
+/* A pass checks [next, end), and then the offsets below `wrapped_end`. */
+struct shard_scrub {
+    TAILQ_ENTRY(shard_tier) queue;
+    bool queued;
+    struct tier_waiter waiter;
+    uint64_t next, end, wrapped_end; /* `end` is 0 between passes */
+    uint64_t began_ms, due_ms;       /* of this pass, and of the next */
 };
 
 struct shard_tier {
@@ -102,6 +114,7 @@ struct shard_tier {
      * be deleted, and those below `swept` are. */
     uint64_t marked, marked_ms, sweep_to, swept;
     uint64_t sweep_began_ms; /* of the last attempt */
+    struct shard_scrub scrub;
     struct shard_backup backup;
     struct shard_restore *restore;
     uint64_t restore_retry_ms;
@@ -178,6 +191,14 @@ bool tier_has_older(struct shard *s, uint64_t offset, uint64_t age_ms);
 void tier_release_review(struct shard *s);
 bool tier_release_entry(struct shard *s, struct shard_entry *e);
 void tier_release_stop(struct shard *s);
+
+/* ---- tier_scrub.c ---- */
+
+/* Queues a leader's shard if its pass is due or unfinished. */
+void tier_scrub_review(struct shard *s);
+/* Checks one extent, unless that would exceed the lane's rate. */
+void tier_scrub_step(struct lane_tier *t);
+void tier_scrub_stop(struct shard *s);
 
 /* ---- tier_sweep.c ---- */
 

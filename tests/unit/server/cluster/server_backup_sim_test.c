@@ -146,6 +146,20 @@ STORY(a_damaged_tail_stops_the_restore_until_it_is_repaired)
     check_all_readable(w, first, 0);
 }
 
+STORY(a_drill_finds_a_missing_extent_without_a_reader)
+{
+    backup_open(w);
+    put_batches(w, 40, 0);
+    await_released(w, end_offset());
+    await_recovery_point(w);
+    lose_cluster(w);
+    CHECK(object_sim_delete(tier.store, object_with(50, false)));
+    accept_restore(w, request_restore(w, true));
+    await_restored(w);
+    run_ms(w, 12000);
+    CHECK(metrics_of(w, leader(w))->store_damaged_total > 0);
+}
+
 /* Rewrites the state as if shard 0 had last been captured before it closed, and shard 2 after it
  * had received seven records. */
 static void remove_parent_end(struct world *w)
@@ -475,6 +489,7 @@ int main(void)
         cmocka_unit_test(a_lost_cluster_is_restored_twice),
         cmocka_unit_test(the_recovery_point_holds_at_any_moment),
         cmocka_unit_test(a_damaged_tail_stops_the_restore_until_it_is_repaired),
+        cmocka_unit_test(a_drill_finds_a_missing_extent_without_a_reader),
         cmocka_unit_test(omitted_records_are_counted),
         cmocka_unit_test(checkpoints_advance_only_in_complete_rounds),
         cmocka_unit_test(dropped_material_and_an_old_passphrase_leave_the_store),

@@ -276,6 +276,48 @@ STORY(t4_a_damaged_object_is_an_error_that_names_it)
     }
 }
 
+static void await_scrub(struct world *w, const struct lane_metrics *m)
+{
+    for (unsigned i = 0; m->store_shards_scrubbing == 0; i++) {
+        CHECK(i < 25 * HOUR_MS / 1000);
+        run_ms(w, 1000);
+    }
+    for (unsigned i = 0; m->store_shards_scrubbing > 0; i++) {
+        uint64_t reads = m->store_reads_total;
+        run_ms(w, 3000);
+        CHECK(i < 30 && m->store_reads_total - reads <= 2 * 3 + 3); /* and one path of pages */
+    }
+}
+
+STORY(the_scrub_finds_lost_objects_without_a_reader)
+{
+    tier_open(w);
+    put_batches(w, 100, 0);
+    await_released(w, end_offset());
+    const struct lane_metrics *m = metrics_of(w, leader(w));
+    run_ms(w, 2 * (uint64_t)HOUR_MS);
+    uint64_t checks = m->store_scrubbed_total, reads = m->store_reads_total;
+    run_ms(w, 10 * (uint64_t)HOUR_MS);
+    CHECK(m->store_reads_total == reads); /* it rests between passes */
+    await_scrub(w, m);
+    CHECK(m->store_damaged_total == 0 && m->store_scrubbed_total > checks);
+    CHECK(m->store_reads_total - reads == list_extents());
+
+    CHECK(object_sim_delete(tier.store, object_with(0, false)));
+    CHECK(object_sim_delete(tier.store, object_with(110, true)));
+    CHECK(object_sim_shorten(tier.store, object_with(end_offset() - 1, false), 100));
+    set_faults(&(struct object_sim_faults){.ops = 1u << OBJECT_GET, .deny = true});
+    run_ms(w, 26 * (uint64_t)HOUR_MS);
+    CHECK(m->store_damaged_total == 0 && m->store_shards_scrubbing == 1);
+    set_faults(NULL);
+    for (unsigned i = 0; m->store_damaged_total < 3; i++) {
+        CHECK(i < 45);
+        run_ms(w, 1000);
+    }
+    run_ms(w, 3 * (uint64_t)HOUR_MS);
+    CHECK(m->store_damaged_total >= 6); /* the alert goes on */
+}
+
 STORY(t5_t6_objects_are_deleted_when_their_records_expire_and_not_before)
 {
     tier_open(w);
@@ -387,6 +429,7 @@ int main(void)
         cmocka_unit_test(a_restarted_replica_does_not_count_released_records_as_local),
         cmocka_unit_test(a_new_replica_copies_the_local_records_and_no_others),
         cmocka_unit_test(t4_a_damaged_object_is_an_error_that_names_it),
+        cmocka_unit_test(the_scrub_finds_lost_objects_without_a_reader),
         cmocka_unit_test(t5_t6_objects_are_deleted_when_their_records_expire_and_not_before),
         cmocka_unit_test(t7_an_outage_affects_only_reads_of_released_records),
         cmocka_unit_test(t11_a_shard_deletes_nothing_from_a_store_that_has_a_newer_owner),
