@@ -40,8 +40,8 @@ struct store_usage {
     uint8_t stream_id[16];
     uint64_t local_bytes, stored_bytes;
 };
-/* The callee frees `all`. */
-typedef void (*store_usage_cb)(void *arg, struct store_usage *all, size_t n);
+/* The callee frees `all`. `error` names a shard that cannot be restored, or is "". */
+typedef void (*store_usage_cb)(void *arg, struct store_usage *all, size_t n, const char *error);
 
 struct controller_options {
     struct node_shared *node;

@@ -6,6 +6,7 @@
 
 #include "raft/links.h"
 #include "server/control/controller_impl.h"
+#include "server/control/controller_store.h"
 #include "server/state/usage_ledger.h"
 
 enum { FIRST_REPORT_MS = 2000 };
@@ -156,6 +157,10 @@ void call_status(struct call *call)
             (char *)(reply.controller_leader == 0
                          ? "the controller has no leader: showing this node's local view"
                          : "the controller's leader did not reply: showing this node's local view");
+    }
+    char store_note[ERR_MAX];
+    if (store_status_note(c, store_note)) {
+        notes[reply.n_notes++] = store_note;
     }
     reply.notes = notes;
     call_answer(call, FRAME_CLUSTER_STATUS_REPLY, &reply);

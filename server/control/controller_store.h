@@ -141,6 +141,8 @@ void store_collect_status(struct controller *c,
 
 /* ---- controller_store_read.c: STORE_DESCRIBE ---- */
 void read_store(struct call *call);
+/* Returns true if the store needs an operator, and writes a line for the cluster's status. */
+bool store_status_note(struct controller *c, char note[ERR_MAX]);
 /* Replies with the configuration and state alone. */
 void store_reply_changed(struct call *call);
 

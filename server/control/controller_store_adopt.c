@@ -360,7 +360,7 @@ void store_adopt_cluster(struct call *call, const struct adoption *a)
     if (code != SLUICE_E_OK) {
         char err[ERR_MAX];
         err_set(err, "cannot restore the backup into this cluster: %s", sluice_error_text(code));
-        call_error(call, code, err);
+        call_error(call, code == SLUICE_E_CORRUPT ? SLUICE_E_REFUSED : code, err); /* no retry */
     } else {
         propose_image(call, a->machine, a->config->owner, a->catalog.recovery_ms, &omitted);
     }

@@ -35,14 +35,15 @@ static int compare_usage(const void *a, const void *b)
                   ((const struct store_usage *)b)->stream_id, 16);
 }
 
-static void on_usage(void *arg, struct store_usage *all, size_t n)
+static void on_usage(void *arg, struct store_usage *all, size_t n, const char *error)
 {
     struct store_status_query *q = arg;
     struct lane_store *store = q->c->o.node->lanes[0]->store;
     Sluice__StoreProbeReply status = SLUICE__STORE_PROBE_REPLY__INIT;
     Sluice__StoreStream *streams = xcalloc(n + 1, sizeof *streams);
     status.streams = xcalloc(n + 1, sizeof *status.streams);
-    status.error = store != NULL ? store->error : status.error;
+    status.error =
+        store != NULL && store->error[0] != '\0' ? store->error : (char *)(uintptr_t)error;
     qsort(all, n, sizeof *all, compare_usage);
     for (size_t i = 0; i < n; i++) {
         if (i == 0 || compare_usage(&all[i - 1], &all[i]) != 0) {

@@ -46,6 +46,28 @@ static uint32_t count_restoring(const struct controller *c)
     return n;
 }
 
+bool store_status_note(struct controller *c, char note[ERR_MAX])
+{
+    const Sluice__StoreConfig *m = store_control_config(c);
+    if (m != NULL && m->fenced[0] != '\0') {
+        err_set(note,
+                "this cluster is fenced from its object store, so it uploads and backs up "
+                "nothing: %s",
+                m->fenced);
+        return true;
+    }
+    bool first_round =
+        m != NULL && controller_ready(c) && store_backup_status(c)->owner != m->owner;
+    uint32_t restoring = first_round ? count_restoring(c) : 0;
+    if (restoring > 0) {
+        err_set(note,
+                "the backup starts when all shards are restored (%u left): see 'sluice store "
+                "describe'",
+                restoring);
+    }
+    return restoring > 0;
+}
+
 static void fill_backup(struct controller *c, Sluice__StoreBackupInfo *info)
 {
     const Sluice__StoreBackup *status = store_backup_status(c);

@@ -84,6 +84,14 @@ static void refuse(struct store_restore *x, int code, const char *problem, const
     free_restore(x);
 }
 
+/* The code is not CORRUPT, because clients would retry that on the other nodes. */
+static void refuse_state(struct store_restore *x, const char *name, const char *reason)
+{
+    char problem[ERR_MAX];
+    err_set(problem, "cannot use the backup's state, %s", name);
+    refuse(x, SLUICE_E_REFUSED, problem, reason);
+}
+
 void store_restore_cancel(struct controller *c)
 {
     struct store_restore *x = c->store->restore;
@@ -190,7 +198,7 @@ static void send_header(struct store_restore *x, const struct object_request *r)
     struct backup_state_header header;
     const char *err = backup_state_read_header(r->data, r->len, &header);
     if (err != NULL) {
-        refuse(x, SLUICE_E_CORRUPT, r->name, err);
+        refuse_state(x, r->name, err);
         return;
     }
     Sluice__StoreRestoreReply reply = SLUICE__STORE_RESTORE_REPLY__INIT;
@@ -254,7 +262,7 @@ static void use_state(struct store_restore *x, const struct object_request *r)
                          .resume_jobs = x->m->resume_jobs};
     const char *err = backup_state_decode(r, x->root, NULL, &a.machine, &a.catalog);
     if (err != NULL) {
-        refuse(x, SLUICE_E_CORRUPT, r->name, err);
+        refuse_state(x, r->name, err);
         return;
     }
     backup_state_name_parse(r->name, &a.name);

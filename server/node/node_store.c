@@ -10,6 +10,7 @@ struct store_gather {
     unsigned lanes_left;
     struct store_usage *all;
     size_t n;
+    char error[ERR_MAX];
     store_usage_cb done;
     void *arg;
 };
@@ -18,6 +19,7 @@ struct store_gather_part {
     struct store_gather *gather;
     struct store_usage *shards;
     size_t n;
+    char error[ERR_MAX];
 };
 
 static void merge_on_lane_zero(struct lane *zero, void *arg)
@@ -28,10 +30,13 @@ static void merge_on_lane_zero(struct lane *zero, void *arg)
     g->all = xrealloc(g->all, (g->n + p->n + 1) * sizeof *g->all);
     memcpy(g->all + g->n, p->shards, p->n * sizeof *g->all);
     g->n += p->n;
+    if (strcmp(p->error, g->error) > 0) { /* the same one, whichever lane finishes first */
+        err_set(g->error, "%s", p->error);
+    }
     free(p->shards);
     free(p);
     if (--g->lanes_left == 0) {
-        g->done(g->arg, g->all, g->n);
+        g->done(g->arg, g->all, g->n, g->error);
         free(g);
     }
 }
@@ -48,6 +53,11 @@ static void collect_on_lane(struct lane *l, void *arg)
             memcpy(u->stream_id, known->stream->id, 16);
             u->local_bytes = shard_local_bytes(s);
             u->stored_bytes = shard_stored_bytes(s);
+            const char *error = shard_restore_error(s);
+            if (error != NULL) {
+                err_set(p->error, "cannot restore shard %u of %s: %s", known->shard,
+                        known->stream->name, error);
+            }
         }
     }
     lane_run(l->node->lanes[0], merge_on_lane_zero, p);

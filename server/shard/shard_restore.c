@@ -58,9 +58,23 @@ void shard_restore_stop(struct shard *s)
 
 /* ---- reading ---- */
 
+const char *shard_restore_error(const struct shard *s)
+{
+    return s->tier != NULL && shard_is_restoring(s) ? s->tier->restore_error : NULL;
+}
+
+static void set_error(struct shard *s, const char *error)
+{
+    free(s->tier->restore_error);
+    s->tier->restore_error = error != NULL ? xstrdup(error) : NULL;
+}
+
 /* Frees its place for other shards until the next attempt. */
 static void fail(struct shard *s, const char *name, const char *reason)
 {
+    char err[ERR_MAX];
+    err_set(err, "%s: %s", name, reason);
+    set_error(s, err);
     tier_log_failure(s->lane, "cannot restore a shard", name, reason);
     s->lane->metrics.restore_failures_total++;
     s->tier->restore_retry_ms = env_now_ms(s->lane->env) + RETRY_MS;
@@ -180,6 +194,7 @@ static bool propose(struct shard *s, const void *entry, size_t len,
         return false;
     }
     memcpy(data, entry, len);
+    set_error(s, NULL);
     struct restore_proposal *p = xcalloc(1, sizeof *p);
     p->shard = s;
     const struct batch_header *h = batch != NULL ? batch : &(struct batch_header){0};

@@ -198,6 +198,7 @@ void tier_free(struct shard *s)
     sluice_assert(s->tier == NULL || LIST_EMPTY(&s->tier->waiters));
     if (s->tier != NULL) {
         tail_chain_deinit(&s->tier->backup.chain);
+        free(s->tier->restore_error);
     }
     free(s->tier);
     s->tier = NULL;

@@ -41,6 +41,8 @@ uint64_t shard_stored_bytes(const struct shard *s);
 void tail_capture_start(struct lane *l, const struct capture_request *r, capture_done done,
                         void *arg);
 void tail_capture_abort(struct lane *l);
+/* Returns why the shard's restore is stuck, or NULL. It is valid in this turn. */
+const char *shard_restore_error(const struct shard *s);
 /* Lowers a trim that a job has requested, if the backup's checkpoints may still need the rows. */
 uint64_t tier_limit_trim(struct shard *s, uint64_t to);
 /* Returns the size of the local batches, without those that only tier_limit_trim() keeps. */

@@ -118,6 +118,7 @@ struct shard_tier {
     struct shard_backup backup;
     struct shard_restore *restore;
     uint64_t restore_retry_ms;
+    char *restore_error; /* the last failure since it made progress, or NULL */
 };
 
 /* ---- tier.c ---- */

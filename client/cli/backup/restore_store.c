@@ -5,10 +5,17 @@
 #include <inttypes.h>
 
 #include "proto/backup_key.h"
+#include "proto/utf8.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
-enum { TIMEOUT_MS = 30000, POLL_MS = 200, PROGRESS_MS = 10000, STALL_MS = 120000 };
+enum {
+    TIMEOUT_MS = 30000,
+    POLL_MS = 200,
+    REPORT_MS = 2000,
+    PROGRESS_MS = 10000,
+    STALL_MS = 120000
+};
 
 bool backup_is_continuous(struct cli *c)
 {
@@ -143,8 +150,25 @@ static void print_plan(const Sluice__StoreRestoreReply *r)
 
 /* ---- waiting ---- */
 
-/* Returns false if the cluster has not replied. */
-static bool count_restoring(struct cli *c, uint64_t map_version, uint32_t *shards)
+/* Replaces `error` by that of the first node that has one, and prints it if it is new. */
+static void report_node_error(const Sluice__StoreReply *r, char error[ERR_MAX])
+{
+    for (size_t i = 0; i < r->n_nodes; i++) {
+        char text[ERR_MAX];
+        err_set(text, "node %" PRIu32 ": %s", r->nodes[i]->id, r->nodes[i]->error);
+        utf8_tame(text, strlen(text), "");
+        if (r->nodes[i]->error[0] != '\0') {
+            if (strcmp(text, error) != 0) {
+                fprintf(stderr, "%s\n", text);
+            }
+            err_set(error, "%s", text);
+            return;
+        }
+    }
+}
+
+/* Returns false if the cluster has not replied. `error` is NULL if errors are not to be printed. */
+static bool count_restoring(struct cli *c, uint64_t map_version, uint32_t *shards, char *error)
 {
     Sluice__StoreDescribe m = SLUICE__STORE_DESCRIBE__INIT;
     Sluice__StoreReply *r;
@@ -153,6 +177,9 @@ static bool count_restoring(struct cli *c, uint64_t map_version, uint32_t *shard
     }
     bool known = r->backup != NULL && r->map_version >= map_version;
     *shards = known ? r->backup->restoring_shards : *shards;
+    if (known && *shards > 0 && error != NULL) {
+        report_node_error(r, error);
+    }
     cli_free(r);
     return known;
 }
@@ -160,24 +187,23 @@ static bool count_restoring(struct cli *c, uint64_t map_version, uint32_t *shard
 static int await_shards(struct cli *c, uint64_t map_version)
 {
     uint32_t left = UINT32_MAX;
+    char error[ERR_MAX] = "";
     for (uint64_t stalled_ms = 0, waited_ms = POLL_MS; stalled_ms < STALL_MS;
          waited_ms += POLL_MS) {
         uint32_t before = left;
-        if (count_restoring(c, map_version, &left) && left == 0) {
+        if (count_restoring(c, map_version, &left, waited_ms % REPORT_MS == 0 ? error : NULL) &&
+            left == 0) {
             return CLI_DONE;
         }
         if (waited_ms % PROGRESS_MS == 0 && left != UINT32_MAX) {
-            fprintf(stderr, "shards still to restore: %" PRIu32 "%s\n", left,
-                    stalled_ms >= PROGRESS_MS / 2 ? " (if this does not fall, search the nodes' "
-                                                    "logs for \"cannot restore a shard\")"
-                                                  : "");
+            fprintf(stderr, "shards still to restore: %" PRIu32 "\n", left);
         }
         stalled_ms = left < before ? 0 : stalled_ms + POLL_MS;
         cli_sleep(c, POLL_MS);
     }
-    return cli_error("the restore has made no progress for two minutes, and the cluster keeps "
-                     "trying. See 'sluice store describe', and \"cannot restore a shard\" in the "
-                     "nodes' logs");
+    return cli_error("the restore has made no progress for two minutes. The cluster keeps trying, "
+                     "and its backup is incomplete until it succeeds. See 'sluice store "
+                     "describe'");
 }
 
 /* ---- the command ---- */

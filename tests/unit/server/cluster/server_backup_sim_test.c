@@ -114,6 +114,30 @@ static void the_recovery_point_holds_at_any_moment(void **state)
     }
 }
 
+static bool reply_contains(const struct got *g, const char *text)
+{
+    return g != NULL && memmem(g->message, g->len, text, strlen(text)) != NULL;
+}
+
+static bool status_contains(struct world *w, const char *text)
+{
+    const Sluice__Empty m = SLUICE__EMPTY__INIT;
+    return reply_contains(ask(w, any_node(w), FRAME_CLUSTER_STATUS, &m), text);
+}
+
+STORY(a_truncated_state_is_refused_for_good)
+{
+    backup_open(w);
+    await_recovery_point(w);
+    lose_cluster(w);
+    const struct object_entry state = tier.objects[list_objects(STORE_STATES) - 1];
+    for (size_t len = state.bytes - 1; len > 0; len /= 20) {
+        CHECK(object_sim_shorten(tier.store, state.name, len));
+        const struct got *g = request_restore(w, false);
+        CHECK(decode(g).code == SLUICE_E_REFUSED && reply_contains(g, state.name));
+    }
+}
+
 /* T4: nothing is skipped, and a new leader continues where the log ends. */
 STORY(a_damaged_tail_stops_the_restore_until_it_is_repaired)
 {
@@ -139,9 +163,14 @@ STORY(a_damaged_tail_stops_the_restore_until_it_is_repaired)
         CHECK(fetch(dial(w, node), 0, 0).code == SLUICE_E_NOT_READY);
     }
     CHECK(describe_store(w)->backup->restoring_shards == 1);
+    const Sluice__StoreDescribe describe = SLUICE__STORE_DESCRIBE__INIT;
+    CHECK(reply_contains(ask(w, 0, FRAME_STORE_DESCRIBE, &describe), "shard 0 of s: tails/"));
+    CHECK(status_contains(w, "the backup starts when all shards are restored"));
     restart(w, first, SIM_CRASH_POWER);
     last_piece[RECORD_BYTES] ^= 1;
     await_restored(w);
+    CHECK(!reply_contains(ask(w, 0, FRAME_STORE_DESCRIBE, &describe), "tails/"));
+    CHECK(!status_contains(w, "backup"));
     CHECK(tier.batches == 3);
     check_all_readable(w, first, 0);
 }
@@ -438,6 +467,7 @@ STORY(a_drill_writes_nothing_and_a_newer_state_fences)
     run_ms(w, 2500);
     size_t len;
     CHECK(describe_store(w)->state == SLUICE__STORE_REPLY__STATE__FENCED);
+    CHECK(status_contains(w, "fenced from its object store"));
     CHECK(object_sim_read(tier.store, text, &len) != NULL);
 }
 
@@ -488,6 +518,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_cluster_is_restored_twice),
         cmocka_unit_test(the_recovery_point_holds_at_any_moment),
+        cmocka_unit_test(a_truncated_state_is_refused_for_good),
         cmocka_unit_test(a_damaged_tail_stops_the_restore_until_it_is_repaired),
         cmocka_unit_test(a_drill_finds_a_missing_extent_without_a_reader),
         cmocka_unit_test(omitted_records_are_counted),
