@@ -153,6 +153,9 @@
     X(TEXT, store_directory, "store-directory", "", 0, 0, NODE, \
       "Directory under which the cluster's object store may lie if its URL starts with " \
       "file://. All nodes must see the same files there.") \
+    X(TEXT, store_role_address, "store-role-address", "", 0, 0, NODE, \
+      "Address of an object store, other than Amazon S3, to which this node may send its own " \
+      "AWS credentials.") \
     X(SIZE, store_rate, "store-rate", 268435456, 0, 1099511627776, NODE, \
       "Maximum bytes per second that the node uploads to the object store. 0 means unlimited.") \
     X(SIZE, store_cache, "store-cache", 268435456, 1048576, 1099511627776, NODE, \

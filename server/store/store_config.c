@@ -135,10 +135,54 @@ static int decrypt_secret(const Sluice__StoreConfig *m, const struct keyring *ri
                         : SLUICE_E_KEY_UNAVAILABLE;
 }
 
+static bool skip_prefix(const char **text, const char *prefix)
+{
+    bool found = strncmp(*text, prefix, strlen(prefix)) == 0;
+    *text += found ? strlen(prefix) : 0;
+    return found;
+}
+
+/* Matches https://[{bucket}.]s3.REGION.amazonaws.com[.cn]. Other names under that domain can belong
+ * to Amazon's customers. */
+static bool is_amazon_s3(const char *address)
+{
+    if (!skip_prefix(&address, "https://s3.") && !skip_prefix(&address, "https://{bucket}.s3.")) {
+        return false;
+    }
+    address += strspn(address, "abcdefghijklmnopqrstuvwxyz0123456789-");
+    return store_urls_equal(address, ".amazonaws.com") ||
+           store_urls_equal(address, ".amazonaws.com.cn");
+}
+
+/* Without a user, requests carry the node's own session token. Anyone who may create a connection
+ * chooses its address, so only the node's operator can approve another recipient. */
+static bool check_recipient(const Sluice__StoreConfig *m, const struct settings *settings,
+                            char err[ERR_MAX])
+{
+    if (m->user[0] != '\0' || m->address[0] == '\0') {
+        return true;
+    }
+    if (m->ca[0] != '\0' || m->no_verify) {
+        return err_fail(err,
+                        "connection %s has no access key, so it cannot have --ca or "
+                        "--no-verify: another server could obtain the node's AWS credentials",
+                        m->connection);
+    }
+    return is_amazon_s3(m->address) || store_urls_equal(m->address, settings->store_role_address) ||
+           err_fail(err,
+                    "connection %s has no access key, and the node sends its own AWS "
+                    "credentials only to https://s3.REGION.amazonaws.com, or to the address "
+                    "in its setting store-role-address",
+                    m->connection);
+}
+
 struct object_store *store_config_open(const Sluice__StoreConfig *m, const struct keyring *ring,
                                        struct env *env, const struct settings *settings,
                                        char err[ERR_MAX])
 {
+    if (!check_recipient(m, settings, err)) {
+        return NULL;
+    }
     char secret[KEYRING_PLAIN_MAX + 1] = "";
     const struct store_options options = {.url = m->url,
                                           .address = m->address,

@@ -52,7 +52,7 @@ bool store_config_backs_up(const Sluice__StoreConfig *m);
 int store_config_seal(const struct keyring *ring, struct env *env, const char *secret,
                       ProtobufCBinaryData *sealed);
 /* Opens the configured store, without any I/O. `ring` may be NULL. Returns NULL with the reason in
- * `err` if the secret cannot be decrypted or this node cannot use the URL. */
+ * `err` if the secret cannot be decrypted or this node may not use the URL or address. */
 struct object_store *store_config_open(const Sluice__StoreConfig *m, const struct keyring *ring,
                                        struct env *env, const struct settings *settings,
                                        char err[ERR_MAX]);

@@ -158,12 +158,59 @@ static void test_each_claim_is_own_rival_or_ignored(void **state)
     object_request_free(r);
 }
 
+static struct object_store *count_open(struct env *env, void *opened)
+{
+    (void)env;
+    ++*(unsigned *)opened;
+    return NULL;
+}
+
+static bool sends_own_credentials(Sluice__StoreConfig m, const char *address)
+{
+    char err[ERR_MAX];
+    unsigned opened = 0;
+    const struct settings settings = {.store_role_address = "https://minio.example",
+                                      .test_store_open = count_open,
+                                      .test_store_arg = &opened};
+    m.address = (char *)(uintptr_t)address;
+    store_config_open(&m, NULL, NULL, &settings, err);
+    return opened == 1;
+}
+
+static void test_own_credentials_go_only_to_approved_addresses(void **state)
+{
+    (void)state;
+    static const char *const approved[] = {"", "https://s3.eu-west-1.amazonaws.com",
+                                           "https://{bucket}.s3.cn-north-1.amazonaws.com.cn/",
+                                           "https://minio.example/"};
+    static const char *const others[] = {"http://s3.eu-west-1.amazonaws.com",
+                                         "https://s3.eu-west-1.amazonaws.com.example",
+                                         "https://s3.eu-west-1.amazonaws.com@host.example",
+                                         "https://s3.host.example/.amazonaws.com",
+                                         "https://s3.execute-api.eu-west-1.amazonaws.com",
+                                         "https://minio.example.example",
+                                         "http://minio.example"};
+    Sluice__StoreConfig m = SLUICE__STORE_CONFIG__INIT;
+    for (size_t i = 0; i < ARRAY_LEN(approved); i++) {
+        assert_true(sends_own_credentials(m, approved[i]));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+        assert_false(sends_own_credentials(m, others[i]));
+    }
+    m.no_verify = true;
+    assert_false(sends_own_credentials(m, approved[1]));
+    m.no_verify = false;
+    m.ca = (char *)"a certificate";
+    assert_false(sends_own_credentials(m, approved[3]));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_configuration_needs_level_11),
         cmocka_unit_test(test_the_golden_configuration_survives_a_snapshot),
         cmocka_unit_test(test_the_golden_tombstones),
+        cmocka_unit_test(test_own_credentials_go_only_to_approved_addresses),
         cmocka_unit_test(test_each_claim_is_own_rival_or_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
