@@ -13,6 +13,7 @@
 #include "server/shard/heat.h"
 #include "server/shard/shard.h"
 #include "sluice.pb-c.h"
+#include "server/store/lane_store.h"
 
 static void answer_numbers(struct shard *s, struct request *r, const struct dedupe_numbers *n, bool duplicate)
 {
@@ -161,7 +162,10 @@ static bool keys_are_coming(const struct lane *l)
 int shard_must_seal(struct shard *s, const char **why)
 {
     static const uint8_t none[16];
-    if (!s->lane->node->settings.encryption && memcmp(s->state.settings.key, none, sizeof none) == 0) {
+    /* A node can join, or change its setting, after `sluice store set` has checked it. */
+    const struct lane_store *store = s->lane->store;
+    bool plain = !s->lane->node->settings.encryption && (store == NULL || store->plain);
+    if (plain && memcmp(s->state.settings.key, none, sizeof none) == 0) {
         return 0;
     }
     int seal = sealer_may_seal(s->lane->sealer, s->state.settings.key, why);

@@ -33,6 +33,7 @@ void lane_store_update(struct lane *l)
     if (l->closing || store_find_object(l->map, STORE_CONFIG_NAME) == NULL) {
         return;
     }
+    bool was_plain = l->store == NULL || l->store->plain;
     if (l->store == NULL) {
         l->store = xcalloc(1, sizeof *l->store);
         l->store->config = xcalloc(1, sizeof *l->store->config);
@@ -44,6 +45,13 @@ void lane_store_update(struct lane *l)
     s->owner = s->config->m->owner;
     s->local_hours = s->config->m->local_hours;
     s->backs_up = store_config_backs_up(s->config->m);
+    s->plain = s->config->m->plain;
+    if (was_plain && !s->plain && !l->node->settings.encryption && l->number == 0) {
+        log_warn(&l->log,
+                 "ignoring encryption = false, because the object store was set without "
+                 "--plain",
+                 NULL);
+    }
     s->writable = s->objects != NULL && store_config_is_writable(s->config->m);
 }
 

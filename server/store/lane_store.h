@@ -25,6 +25,7 @@ struct lane_store {
      * paused nor claimed by another cluster. */
     bool writable;
     bool backs_up;               /* the store also holds the continuous backup */
+    bool plain;                  /* it was set with --plain */
     struct store_config *config; /* private */
 };
 

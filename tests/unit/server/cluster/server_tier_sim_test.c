@@ -48,6 +48,19 @@ STORY(so_are_unencrypted_records)
     CHECK(store_has_plain_records());
 }
 
+STORY(without_plain_a_later_setting_does_not_turn_encryption_off)
+{
+    tier_open(w);
+    tier.plain = true;
+    for (unsigned node = 0; node < 3; node++) {
+        restart(w, node, SIM_CRASH_KILL);
+    }
+    put_batches(w, 20, 0);
+    await_released(w, end_offset());
+    CHECK(!store_has_plain_records());
+    check_all_readable(w, 0, 0);
+}
+
 STORY(time_searches_and_lag_cover_released_records)
 {
     tier_open(w);
@@ -419,6 +432,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(released_records_are_read_from_every_replica),
         cmocka_unit_test(so_are_unencrypted_records),
+        cmocka_unit_test(without_plain_a_later_setting_does_not_turn_encryption_off),
         cmocka_unit_test(time_searches_and_lag_cover_released_records),
         cmocka_unit_test(a_subscriber_gets_released_records),
         cmocka_unit_test(t1_only_what_was_read_back_counts_as_stored),
