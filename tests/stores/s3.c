@@ -65,8 +65,12 @@ static void test_names_of_all_kinds(void **state)
     struct s3_error err;
     make_bucket("names");
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        const struct s3_object o = {"names",      names[i],   names[i], strlen(names[i]),
-                                    "text/plain", "identity", NULL,     false};
+        const struct s3_object o = {.bucket = "names",
+                                    .key = names[i],
+                                    .data = names[i],
+                                    .len = strlen(names[i]),
+                                    .type = "text/plain",
+                                    .encoding = "identity"};
         uint8_t *data;
         size_t n;
         must(s3_put(s, &o, &err), &err);
