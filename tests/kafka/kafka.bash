@@ -1,0 +1,85 @@
+# kafka.bash: starts the server for a test of Kafka clients. Source it; do not run it.
+#
+# The server is a Sluice cluster. With KAFKA_SERVER=apache it is one Apache Kafka broker instead,
+# which shows that the test expects what Kafka does.
+. "$(dirname "${BASH_SOURCE[0]}")/../compat/compat.bash"
+
+kafka_tests=$repo/tests/kafka
+dir=$work/cluster
+export KAFKA_SERVER=${KAFKA_SERVER:-sluice} PYTHONPATH=$compat:$kafka_tests
+export COMPAT_SLUICE=$sluice COMPAT_CLUSTER=$cluster COMPAT_DIR=$dir COMPAT_WORK=$work
+
+on_sluice() { [ "$KAFKA_SERVER" = sluice ]; }
+
+# Makes $python an interpreter with confluent-kafka, kafka-python, aiokafka and boto3.
+kafka_python_ready() { python=$("$kafka_tests/install" python)/bin/python; }
+
+# Sets the array $java to the command that runs a class of Kafka, Debezium or tests/kafka/java.
+kafka_java_ready() {
+    local installed
+    installed=$("$kafka_tests/install" java) || return 1
+    java=(java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC "-Djava.io.tmpdir=$work"
+        -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$installed/lib/*:$installed/classes")
+}
+
+# in_background LOG COMMAND...: runs until the test ends. Sets $background_pid.
+in_background() {
+    "${@:2}" >>"$1" 2>&1 </dev/null &
+    background_pid=$!
+    started_pids+=("$background_pid")
+}
+
+apache_kafka_up() {
+    kafka_java_ready && free_ports || return 1
+    local controller=127.0.0.1:$((ports_base + 1))
+    export KAFKA_BOOTSTRAP_SERVERS=127.0.0.1:$ports_base
+    cat >"$work/apache.properties" <<END
+process.roles=broker,controller
+node.id=1
+controller.quorum.voters=1@$controller
+controller.listener.names=CONTROLLER
+listeners=PLAINTEXT://$KAFKA_BOOTSTRAP_SERVERS,CONTROLLER://$controller
+log.dirs=$work/apache
+offsets.topic.num.partitions=1
+offsets.topic.replication.factor=1
+group.initial.rebalance.delay.ms=0
+END
+    exits 0 "${java[@]}" kafka.tools.StorageTool format -t AAAAAAAAAAAAAAAAAAAAAQ \
+        -c "$work/apache.properties" || return 1
+    in_background "$work/apache.log" "${java[@]}" kafka.Kafka "$work/apache.properties"
+    until_ok 60 lists_brokers 1
+}
+
+# lists_brokers COUNT [KCAT OPTION...]: every broker serves clients and lists COUNT brokers.
+lists_brokers() {
+    local broker
+    for broker in ${KAFKA_BOOTSTRAP_SERVERS//,/ }; do
+        [ "$(kcat -b "$broker" "${@:2}" -L -J -m 2 2>/dev/null | jq '.brokers | length')" = "$1" ] ||
+            return 1
+    done
+}
+
+node_count() { wc -w <<<"${KAFKA_BOOTSTRAP_SERVERS//,/ }"; }
+
+# kafka_up [OPTION OF deploy/cluster...]: starts three nodes in $dir, without TLS, authentication or
+# workers. Exports KAFKA_BOOTSTRAP_SERVERS and the variables of all other clients.
+kafka_up() {
+    if on_sluice; then
+        cluster_up "$dir" --workers 0 --set kafka=on --set tls=off "$@" &&
+            until_ok 10 lists_brokers "$(node_count)"
+    else
+        apache_kafka_up
+    fi
+}
+
+# Like kafka_up, with TLS and authentication, and always with Sluice. The array $kcat_admin has the
+# options with which kcat presents the administrator's certificate.
+kafka_up_secure() {
+    cluster_up "$dir" --workers 0 --set kafka=on "$@" || return 1
+    kcat_admin=(-X security.protocol=ssl -X "ssl.ca.location=$SLUICE_CA"
+        -X "ssl.certificate.location=$SLUICE_CERT" -X "ssl.key.location=$SLUICE_KEY")
+    until_ok 10 lists_brokers "$(node_count)" "${kcat_admin[@]}"
+}
+
+# Checks, at the end of a test, that no node has crashed.
+kafka_check_nodes() { ! on_sluice || nodes_well "$dir"; }
