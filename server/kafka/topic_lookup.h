@@ -1,0 +1,56 @@
+/* Resolves the topics of a request to streams, with the caller's permissions (K6, K12).
+ *
+ * Authorization comes first, so a refusal does not reveal whether a topic exists. Hidden streams
+ * are never topics. A topic is reported as unknown only after the controller's leader has
+ * confirmed that, because this node's map may be outdated. */
+#ifndef SLUICE_KAFKA_TOPIC_LOOKUP_H
+#define SLUICE_KAFKA_TOPIC_LOOKUP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct kafka_call;
+struct map_stream;
+
+enum kafka_topic_access {
+    KAFKA_TOPIC_DESCRIBE, /* like StreamDescribe: any permission to describe, read or write */
+    KAFKA_TOPIC_OFFSETS,  /* like Position */
+    KAFKA_TOPIC_READ,     /* like Fetch, including the stream's key */
+    KAFKA_TOPIC_WRITE     /* like Put, including the stream's key */
+};
+
+struct kafka_topic {
+    const char *name; /* input; NULL selects the topic by `id` */
+    uint8_t id[16];   /* the stream's incarnation; an output if `name` is set */
+    /* Optional input: the highest partition that the request names. If this node's map lacks that
+     * partition, the map is confirmed, so the handler may report the partition as unknown. */
+    int32_t last_partition;
+    bool fresh; /* optional input: confirm the map even if it has the topic */
+    /* Output: 0, TOPIC_AUTHORIZATION_FAILED, INVALID_TOPIC_EXCEPTION (no stream can have the name),
+     * UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID, or LEADER_NOT_AVAILABLE (no confirmation). */
+    int16_t error;
+    /* Output, NULL on error. It points into the lane's map and is valid only in this turn, so use
+     * `id` later. A stream that is being created is found; one that is being deleted is not. */
+    const struct map_stream *stream;
+};
+
+typedef void (*kafka_topics_cb)(struct kafka_call *call, void *user);
+
+/* Resolves `n` topics, audits denials, and calls `done`: inside this function unless a topic needs
+ * confirmation, and otherwise within a few seconds. `topics` must stay valid until then. If the
+ * call is cancelled first, `done` does not run. */
+void kafka_topics_lookup(struct kafka_call *call, struct kafka_topic *topics, size_t n,
+                         enum kafka_topic_access access, kafka_topics_cb done, void *user);
+
+/* Resolves one topic from this node's map alone. Returns false, with the error
+ * LEADER_NOT_AVAILABLE, if the result needs confirmation by kafka_topics_lookup(). */
+bool kafka_topic_find(struct kafka_call *call, struct kafka_topic *topic,
+                      enum kafka_topic_access access);
+
+/* Returns true if the stream is a topic of the caller's account to which the caller has this
+ * access. Denials are not audited, so this suits lists of all topics. */
+bool kafka_topic_is_visible(const struct kafka_call *call, const struct map_stream *stream,
+                            enum kafka_topic_access access);
+
+#endif
