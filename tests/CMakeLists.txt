@@ -14,7 +14,7 @@ foreach(library server agent worker filter query block common client remote aws 
 endforeach()
 target_include_directories(sluice_tested PUBLIC $<TARGET_PROPERTY:sluice_proto,INTERFACE_INCLUDE_DIRECTORIES>)
 target_link_libraries(sluice_tested PUBLIC PkgConfig::PROTOBUFC PkgConfig::CRYPTO PkgConfig::SSL PkgConfig::RAFT PkgConfig::NGHTTP2 PkgConfig::JANSSON PkgConfig::SNAPPY PkgConfig::ARCHIVE
-    Threads::Threads) # what tests call themselves
+    PkgConfig::LZ4 PkgConfig::ZLIB PkgConfig::ZSTD Threads::Threads) # what tests call themselves
 
 # One executable per file of tests/unit.
 file(GLOB_RECURSE UNIT_TESTS CONFIGURE_DEPENDS unit/*_test.c)

@@ -7,7 +7,6 @@ file(GLOB AGENT_SOURCES CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM AGENT_SOURCES ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
-pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 add_library(sluice_agent STATIC ${AGENT_SOURCES})
 target_link_libraries(sluice_agent PUBLIC sluice_common PkgConfig::JANSSON PkgConfig::PCRE2
     PkgConfig::SQLITE PkgConfig::ZLIB)

@@ -8,7 +8,6 @@
 #   libpq          the official client for PostgreSQL, also used for Redshift
 pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(PQ REQUIRED IMPORTED_TARGET GLOBAL libpq)
-pkg_check_modules(SNAPPY REQUIRED IMPORTED_TARGET GLOBAL snappy)
 pkg_check_modules(ICU REQUIRED IMPORTED_TARGET icu-i18n icu-uc)
 find_library(JQ_LIBRARY jq REQUIRED)
 file(GLOB WORKER_SOURCES CONFIGURE_DEPENDS *.c delivery/*.c functions/*.c queries/*.c)

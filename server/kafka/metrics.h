@@ -1,0 +1,34 @@
+/* The counters of one lane's Kafka front. Each is exported as sluice_kafka_NAME. */
+#ifndef SLUICE_KAFKA_METRICS_H
+#define SLUICE_KAFKA_METRICS_H
+
+#include "server/kafka/protocol/codec.h"
+
+/* clang-format off */
+#define KAFKA_METRICS(X) \
+    /* connections */ \
+    X(connections, "gauge", "Open Kafka connections.") \
+    X(connections_refused_total, "counter", "Kafka connections closed at once: at connections-max, or before the node or the feature level was ready.") \
+    X(connections_timed_out_total, "counter", "Kafka connections closed because the client was idle or too slow.") \
+    X(protocol_errors_total, "counter", "Kafka connections closed because of a malformed, oversized or unsupported request.") \
+    X(authentication_failures_total, "counter", "Kafka connections closed because of missing, wrong or revoked credentials.") \
+    X(received_bytes_total, "counter", "Bytes received from Kafka clients.") \
+    X(sent_bytes_total, "counter", "Bytes sent to Kafka clients.") \
+    X(memory_bytes, "gauge", "Memory held by Kafka requests and responses, without fetched records.") \
+    /* produce/ */ \
+    \
+    /* fetch/ */ \
+    \
+    /* groups/ */ \
+    \
+    /* admin/ */
+/* clang-format on */
+
+struct kafka_metrics {
+#define X(name, type, help) uint64_t name;
+    KAFKA_METRICS(X)
+#undef X
+    uint64_t requests_total[KAFKA_API_COUNT];
+};
+
+#endif
