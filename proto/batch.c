@@ -12,14 +12,6 @@
 /* The largest claims that a header may make fit the bounds of everything that carries batches. */
 _Static_assert(BATCH_RECORD_BYTES_MAX + BATCH_RECORD_HEADER + 16 <= BATCH_RAW_MAX, "the largest record fits a batch");
 
-static int refuse(const char **why, const char *text, int code)
-{
-    if (why != NULL) {
-        *why = text;
-    }
-    return code;
-}
-
 uint32_t batch_header_crc(const uint8_t *p)
 {
     uint32_t crc = crc32c(0, p + POS_BODY_CRC, BATCH_HEADER_SIZE - POS_BODY_CRC);
@@ -33,6 +25,25 @@ static bool all_zero(const uint8_t *p, size_t n)
         any |= p[i];
     }
     return any == 0;
+}
+
+/* Checks the fields of feature level 13. */
+static int check_extended(const struct batch_header *h, bool fresh, const char **why)
+{
+    if ((h->flags & ~(uint32_t)BATCH_KAFKA_SEQUENCE) != 0) {
+        return refuse(why, "the batch has an unknown flag", SLUICE_E_NOT_SUPPORTED);
+    }
+    if (h->raw_len + h->extras_len > BATCH_RAW_MAX) {
+        return refuse(why, "the batch exceeds the size limit", SLUICE_E_TOO_LARGE);
+    }
+    if (h->flags != 0 && (h->producer_sequence > BATCH_KAFKA_SEQUENCE_MAX ||
+                          all_zero(h->producer_id, sizeof(h->producer_id)))) {
+        return refuse(why, "the Kafka producer id or sequence is invalid", SLUICE_E_INVALID);
+    }
+    if (fresh && h->highest_ms != 0) {
+        return refuse(why, "a field reserved for the leader is set", SLUICE_E_INVALID);
+    }
+    return SLUICE_E_OK;
 }
 
 static int check_header(const struct batch_header *h, const uint8_t *p, size_t n, bool fresh, const char **why)
@@ -55,8 +66,12 @@ static int check_header(const struct batch_header *h, const uint8_t *p, size_t n
     if (!sealed && (h->cipher != BATCH_CLEAR || !all_zero(h->nonce, sizeof(h->nonce)))) {
         return refuse(why, "unknown cipher", SLUICE_E_NOT_SUPPORTED);
     }
-    if (get_u32(p + POS_SPARE) != 0 || get_u64(p + POS_RESERVED) != 0) {
-        return refuse(why, "a reserved field is not zero", SLUICE_E_NOT_SUPPORTED);
+    if (get_u32(p + POS_EXTRAS) != 0 || h->highest_ms != 0) {
+        int code = check_extended(h, fresh, why);
+        if (code != SLUICE_E_OK) {
+            return code;
+        }
+        longer += h->extras_len;
     }
     if (h->total_len > n || h->total_len <= BATCH_HEADER_SIZE + longer) {
         return refuse(why, "the batch's length field does not match its size", SLUICE_E_INVALID);
@@ -108,6 +123,9 @@ int batch_header_decode(struct batch_header *h, const void *data, size_t n, bool
         .producer_sequence = get_u64(p + POS_PRODUCER_SEQUENCE),
         .raft_index = get_u64(p + POS_RAFT_INDEX),
         .settings_version = get_u64(p + POS_SETTINGS_VERSION),
+        .extras_len = batch_extras_len(p),
+        .flags = p[POS_FLAGS],
+        .highest_ms = get_u64(p + POS_HIGHEST_MS),
     };
     memcpy(h->producer_id, p + POS_PRODUCER_ID, sizeof(h->producer_id));
     memcpy(h->stream_id, p + POS_STREAM_ID, sizeof(h->stream_id));
@@ -138,10 +156,11 @@ void batch_header_encode(const struct batch_header *h, void *out)
     memcpy(p + POS_STREAM_ID, h->stream_id, sizeof(h->stream_id));
     memcpy(p + POS_HASH_MIN, h->hash_min.b, sizeof(h->hash_min.b));
     memcpy(p + POS_HASH_MAX, h->hash_max.b, sizeof(h->hash_max.b));
-    put_u32(p + POS_SPARE, 0);
+    put_u32(p + POS_EXTRAS, h->extras_len);
+    p[POS_FLAGS] = (uint8_t)h->flags;
     memcpy(p + POS_NONCE, h->nonce, sizeof(h->nonce));
     put_u64(p + POS_SETTINGS_VERSION, h->settings_version);
-    put_u64(p + POS_RESERVED, 0);
+    put_u64(p + POS_HIGHEST_MS, h->highest_ms);
     put_u32(p + POS_HEADER_CRC, batch_header_crc(p));
 }
 
@@ -202,7 +221,8 @@ static int reader_open(struct batch_reader *r, const void *batch, size_t n, bool
     }
     const uint8_t *body = (const uint8_t *)batch + BATCH_HEADER_SIZE;
     if (r->header.codec == BATCH_LZ4) {
-        code = decompress(&r->header, body, n - BATCH_HEADER_SIZE, scratch, scratch_size, why);
+        size_t body_len = n - BATCH_HEADER_SIZE - r->header.extras_len;
+        code = decompress(&r->header, body, body_len, scratch, scratch_size, why);
         if (code != SLUICE_E_OK) {
             return code;
         }
@@ -349,8 +369,8 @@ int batch_check_and_draw(const void *batch, size_t n, uint32_t record_max, void 
             if (size > record_max) {
                 return refuse(why, "a record is larger than the limit", SLUICE_E_TOO_LARGE);
             }
-            kib += (uint32_t)(size + 1023) >> 10;
-            put_units += size <= BATCH_PUT_UNIT ? 1 : (uint32_t)(size + BATCH_PUT_UNIT - 1) / BATCH_PUT_UNIT;
+            kib += batch_record_kib(size);
+            put_units += batch_record_units(size);
             waiting++;
         }
         if (waiting == HASH_KEYS_MAX || more <= 0) {
@@ -377,5 +397,8 @@ int batch_check_and_draw(const void *batch, size_t n, uint32_t record_max, void 
     *out = r.header;
     out->kib = kib;
     out->put_units = put_units;
+    if (out->extras_len > 0) {
+        return batch_check_extras(batch, r.end - out->raw_len, record_max, out, why);
+    }
     return SLUICE_E_OK;
 }

@@ -1,6 +1,6 @@
 /* batch.h: records committed together; one encoding on the wire, in Raft entries and in the journal.
  *
- *   batch = header (BATCH_HEADER_SIZE bytes) | body
+ *   batch = header (BATCH_HEADER_SIZE bytes) | body | [extras section: batch_extras.h]
  *   body  = LZ4 block (codec 1) or plain (codec 0) of the records, one after another:
  *   record = u32 data_len | u16 key_len | u16 flags | [16 bytes explicit hash key, big-endian, if flags & 1] | key | data
  *
@@ -12,7 +12,9 @@
  *    40 16B producer id (all zero: not idempotent)                56 u32 producer_epoch  60 u32 shard number
  *    64 u64 producer_sequence                                     72 u64 raft_index of the first proposal (for checking only)
  *    80 16B stream incarnation                                    96 16B lowest hash key 112 16B highest hash key
- *   128 u32 reserved = 0                                         132 12B nonce          144 u64 settings_version  152 u64 reserved = 0
+ *   128 u24 extras_len         131 u8  flags                     132 12B nonce
+ *   144 u64 settings_version   152 u64 highest_ms (given by the leader)
+ * extras_len, flags and highest_ms are zero below feature level 13.
  *
  * The producer leaves first_offset, time_ms, raft_index, settings_version, cipher and nonce zero and fills the rest;
  * the leader fills those (batch_stamp, which renews header_crc) after batch_check() and never touches the body, so body_crc, made
@@ -21,7 +23,7 @@
  * (4.7 GB/s): that saves 16 bytes per record. An explicit hash key stays with its record.
  *
  * A leader of a cluster that has keys seals the batch before it becomes a Raft entry, and whoever gives it to a reader opens it again: clients see plain ones alone.
- *   sealed batch = header | AES-256-GCM of (body | u32 body_crc | 16B hash_min | 16B hash_max) | 16B tag | data key, wrapped (server/keys/seal.h)
+ *   sealed batch = header | AES-256-GCM of (body | extras | u32 body_crc | 16B hash_min | 16B hash_max) | 16B tag | data key, wrapped (server/keys/seal.h)
  * Its header has cipher 1, the nonce, its own total_len, and a body_crc over what follows it; the hash keys are zero there, since short keys could be guessed from
  * them. Authenticated with the ciphertext: this header with both checksums as zeros, so stream, shard, offset and time.
  *
@@ -43,6 +45,10 @@ extern "C" {
 enum { BATCH_HEADER_SIZE = 160, BATCH_RECORD_HEADER = 8, BATCH_VERSION = 1 };
 enum batch_cipher { BATCH_CLEAR = 0, BATCH_SEALED = 1 };
 enum batch_codec { BATCH_PLAIN = 0, BATCH_LZ4 = 1 };
+/* BATCH_KAFKA_SEQUENCE: producer_sequence numbers the batch's first record instead of the batch,
+ * and wraps after BATCH_KAFKA_SEQUENCE_MAX. The batch must have a producer id. */
+enum batch_flag { BATCH_KAFKA_SEQUENCE = 1 };
+enum { BATCH_KAFKA_SEQUENCE_MAX = INT32_MAX };
 
 /* First two bytes of every Raft command: version, kind. Kind 1 is a batch; the others are listed in server/shard/shard_entry.h and
  * server/state/controller_entry.h. */
@@ -66,6 +72,13 @@ struct batch_header {
     uint64_t settings_version;
     /* Not in the bytes: batch_check() adds them up, others leave 0. Keys and data of each record, rounded up to KiB; and to BATCH_PUT_UNIT bytes. */
     uint32_t kib, put_units;
+    uint32_t extras_len, flags;
+    /* No record of the shard up to this batch has a later timestamp. 0 stands for time_ms. */
+    uint64_t highest_ms;
+    /* Set only by batch_check(): the highest positive producer timestamp, and how many records
+     * have a timestamp. */
+    uint64_t max_timestamp_ms;
+    uint32_t n_timestamps;
 };
 enum { BATCH_PUT_UNIT = 25 << 10 };
 
@@ -74,7 +87,7 @@ enum {
     BATCH_RECORDS_MAX = 65536,
     BATCH_RECORD_BYTES_MAX = 10 << 20,                                 /* key + data of one record: the largest setting */
     BATCH_BYTES_MAX = (10 << 20) + (64 << 10),                         /* total_len */
-    BATCH_RAW_MAX = (10 << 20) + (64 << 10),                           /* raw_len */
+    BATCH_RAW_MAX = (10 << 20) + (64 << 10),                           /* raw_len + extras_len */
     BATCH_KEY_MAX = 1024,                                              /* bytes of a key: 256 characters of UTF-8 */
     BATCH_DATA_KEY = 85,                                               /* a data key as it rides in a sealed batch */
     BATCH_SEAL_BYTES = 4 + 16 + 16 + 16 + BATCH_DATA_KEY               /* that a sealed batch is longer, beyond BATCH_BYTES_MAX if need be */
@@ -98,6 +111,12 @@ static inline bool batch_is_sealed(const void *batch) { return ((const uint8_t *
 static inline uint32_t batch_weight(uint32_t raw_len, uint32_t records)
 {
     return raw_len > records * BATCH_RECORD_HEADER ? raw_len - records * BATCH_RECORD_HEADER : 0;
+}
+
+/* Returns batch_weight() plus the size of the extras section. */
+static inline uint32_t batch_header_weight(const struct batch_header *h)
+{
+    return batch_weight(h->raw_len, h->record_count) + h->extras_len;
 }
 
 struct batch_record {
@@ -156,6 +175,10 @@ struct batch_builder {
     size_t hint;       /* size of the last batch: the next one starts with so much room */
     uint32_t count;
     struct hash128 min, max;
+    uint8_t *extras;   /* the extras section, which covers the first extras_count records */
+    size_t extras_len, extras_cap;
+    uint32_t extras_count;
+    int64_t timestamp_ms; /* the last one in that section */
 };
 void batch_builder_init(struct batch_builder *b);
 void batch_builder_deinit(struct batch_builder *b);
@@ -172,6 +195,7 @@ struct batch_identity {
     const uint8_t *producer_id; /* 16 bytes or NULL */
     uint32_t producer_epoch;
     uint64_t producer_sequence;
+    uint32_t flags;             /* enum batch_flag */
 };
 /* Finishes: compresses if that saves at least 1/8 and lz4 is wished, fills the producer's header fields. *out is malloc'ed, the caller's; the
  * builder is reset. At least one record must have been added. 0 or SLUICE_E_MEMORY (nothing changed). */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base.h"
-#include "proto/batch.h"
+#include "proto/batch_extras.h"
 #include "proto/batch_layout.h"
 #include "proto/crc32c.h"
 #include "proto/error.h"
@@ -21,6 +21,7 @@ void batch_builder_init(struct batch_builder *b)
 void batch_builder_deinit(struct batch_builder *b)
 {
     free(b->buf);
+    free(b->extras);
     *b = (struct batch_builder){.len = BATCH_HEADER_SIZE};
 }
 
@@ -28,13 +29,20 @@ void batch_builder_reset(struct batch_builder *b)
 {
     b->len = BATCH_HEADER_SIZE;
     b->count = 0;
+    if (b->extras != NULL) {
+        free(b->extras);
+        b->extras = NULL;
+        b->extras_len = b->extras_cap = 0;
+        b->extras_count = 0;
+        b->timestamp_ms = 0;
+    }
     memset(b->min.b, 0xff, sizeof(b->min.b));
     memset(b->max.b, 0, sizeof(b->max.b));
 }
 
 size_t batch_builder_size_with(const struct batch_builder *b, size_t key_len, size_t data_len, bool has_hash)
 {
-    return b->len + batch_record_size(key_len, data_len, has_hash);
+    return b->len + b->extras_len + batch_record_size(key_len, data_len, has_hash);
 }
 
 static bool builder_reserve(struct batch_builder *b, size_t len)
@@ -53,6 +61,11 @@ static bool builder_reserve(struct batch_builder *b, size_t len)
     return true;
 }
 
+bool batch_builder_reserve(struct batch_builder *b, size_t n)
+{
+    return builder_reserve(b, b->len + min_u64(n, BUILD_LEN_MAX - b->len));
+}
+
 int batch_builder_add(struct batch_builder *b, const void *key, size_t key_len, const void *data, size_t data_len,
                       const struct hash128 *hash, bool explicit_hash)
 {
@@ -62,8 +75,8 @@ int batch_builder_add(struct batch_builder *b, const void *key, size_t key_len, 
     if (key_len > BATCH_KEY_MAX || data_len > BATCH_RECORD_BYTES_MAX || key_len + data_len > BATCH_RECORD_BYTES_MAX) {
         return SLUICE_E_TOO_LARGE;
     }
-    size_t len = batch_builder_size_with(b, key_len, data_len, explicit_hash);
-    if (b->count == BATCH_RECORDS_MAX || len > BUILD_LEN_MAX) {
+    size_t len = b->len + batch_record_size(key_len, data_len, explicit_hash);
+    if (b->count == BATCH_RECORDS_MAX || len + b->extras_len > BUILD_LEN_MAX) {
         return SLUICE_E_TOO_LARGE;
     }
     if (!builder_reserve(b, len)) {
@@ -90,13 +103,13 @@ int batch_builder_add(struct batch_builder *b, const void *key, size_t key_len, 
 
 /* A buffer of header room and compressed body if that saves an eighth; NULL otherwise, also when memory is short: the
  * plain form needs none. */
-static uint8_t *compress(const uint8_t *raw, size_t raw_len, size_t *len)
+static uint8_t *compress(const uint8_t *raw, size_t raw_len, size_t extras_len, size_t *len)
 {
     size_t limit = raw_len - raw_len / 8;
     if (limit == raw_len) {
         return NULL;
     }
-    uint8_t *out = malloc(BATCH_HEADER_SIZE + limit);
+    uint8_t *out = malloc(BATCH_HEADER_SIZE + limit + extras_len);
     if (out == NULL) {
         return NULL;
     }
@@ -127,13 +140,20 @@ int batch_builder_finish(struct batch_builder *b, const struct batch_identity *i
     sluice_assert(b->count > 0);
     size_t raw_len = b->len - BATCH_HEADER_SIZE;
     size_t len = 0;
-    size_t cap = BATCH_HEADER_SIZE + raw_len;
-    uint8_t *batch = lz4 ? compress(b->buf + BATCH_HEADER_SIZE, raw_len, &len) : NULL;
+    size_t cap = BATCH_HEADER_SIZE + raw_len + b->extras_len;
+    uint8_t *batch = lz4 ? compress(b->buf + BATCH_HEADER_SIZE, raw_len, b->extras_len, &len) : NULL;
     bool compressed = batch != NULL;
     if (!compressed) {
+        if (!builder_reserve(b, cap)) {
+            return SLUICE_E_MEMORY;
+        }
         batch = b->buf;
         len = b->len;
         cap = b->cap;
+    }
+    if (b->extras_len > 0) {
+        memcpy(batch + len, b->extras, b->extras_len);
+        len += b->extras_len;
     }
     struct batch_header h = {
         .version = BATCH_VERSION,
@@ -148,6 +168,8 @@ int batch_builder_finish(struct batch_builder *b, const struct batch_identity *i
         .producer_sequence = id->producer_sequence,
         .hash_min = b->min,
         .hash_max = b->max,
+        .extras_len = (uint32_t)b->extras_len,
+        .flags = id->flags,
     };
     memcpy(h.stream_id, id->stream_id, sizeof(h.stream_id));
     if (id->producer_id != NULL) {
@@ -155,7 +177,7 @@ int batch_builder_finish(struct batch_builder *b, const struct batch_identity *i
     }
     batch_header_encode(&h, batch);
     if (!compressed) {
-        b->hint = b->len;
+        b->hint = len;
         b->buf = NULL;
         b->cap = 0;
     }

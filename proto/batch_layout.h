@@ -2,6 +2,7 @@
 #ifndef SLUICE_BATCH_LAYOUT_H
 #define SLUICE_BATCH_LAYOUT_H
 
+#include "proto/base.h"
 #include "proto/batch.h"
 
 enum {
@@ -24,16 +25,41 @@ enum {
     POS_STREAM_ID = 80,
     POS_HASH_MIN = 96,
     POS_HASH_MAX = 112,
-    POS_SPARE = 128,
+    POS_EXTRAS = 128,
+    POS_FLAGS = 131,
     POS_NONCE = 132,
     POS_SETTINGS_VERSION = 144,
-    POS_RESERVED = 152
+    POS_HIGHEST_MS = 152
 };
-_Static_assert(POS_RESERVED + 8 == BATCH_HEADER_SIZE, "the last field ends the header");
+_Static_assert(POS_HIGHEST_MS + 8 == BATCH_HEADER_SIZE, "the last field ends the header");
 
 enum { RECORD_HAS_HASH = 1 };
 
 uint32_t batch_header_crc(const uint8_t *header);
+/* Checks the extras of a batch whose uncompressed `body` is valid, and completes the sums in *h. */
+int batch_check_extras(const void *batch, const uint8_t *body, uint32_t record_max,
+                       struct batch_header *h, const char **err);
+
+static inline int refuse(const char **why, const char *text, int code)
+{
+    if (why != NULL) {
+        *why = text;
+    }
+    return code;
+}
+
+enum { EXTRAS_LEN_MASK = 0xffffff };
+_Static_assert((int)BATCH_RAW_MAX <= (int)EXTRAS_LEN_MASK, "extras_len fits its field");
+static inline uint32_t batch_extras_len(const uint8_t *header)
+{
+    return get_u32(header + POS_EXTRAS) & EXTRAS_LEN_MASK;
+}
+
+static inline uint32_t batch_record_kib(uint64_t size) { return (uint32_t)(size + 1023) >> 10; }
+static inline uint32_t batch_record_units(uint64_t size)
+{
+    return size <= BATCH_PUT_UNIT ? 1 : (uint32_t)(size + BATCH_PUT_UNIT - 1) / BATCH_PUT_UNIT;
+}
 
 static inline uint64_t batch_record_size(uint64_t key_len, uint64_t data_len, bool has_hash)
 {

@@ -91,7 +91,9 @@ extern "C" {
     X(DENIED, 43, REJECTED, NEVER, "not allowed", \
       "grant the permission with 'sluice policy attach'") \
     X(REWOUND, 44, REJECTED, NEVER, "the cluster was restored to an earlier state", \
-      "resume from the first record that arrived after the last one you read")
+      "resume from the first record that arrived after the last one you read") \
+    X(TIMESTAMP, 45, REJECTED, NEVER, "a record's timestamp is more than an hour in the future", \
+      "check the producer's clock, and that its timestamps are in milliseconds")
 
 enum sluice_error {
 #define X(name, value, outcome, retry, text, advice) SLUICE_E_##name = value,

@@ -106,6 +106,7 @@ static void answer_position(struct shard *s, struct request *r, uint64_t offset)
     reply.previous_ms = shard_previous_ms(s, offset);
     reply.first_offset = shard_first_readable(s);
     reply.end_offset = s->state.next;
+    reply.closed = s->state.closed;
     reply.written_bytes = s->written_bytes;
     reply.read_records = s->read_records;
     reply.read_bytes = s->read_bytes;

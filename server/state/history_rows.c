@@ -5,7 +5,7 @@
 #include <math.h>
 
 #include "proto/base.h"
-#include "server/varint.h"
+#include "proto/util/varint.h"
 
 enum { ROW_BYTES_MIN = 2 };
 

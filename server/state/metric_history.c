@@ -2,7 +2,7 @@
 #include "server/state/metric_history.h"
 
 #include "proto/base.h"
-#include "server/varint.h"
+#include "proto/util/varint.h"
 
 enum {
     SERIES_BYTES = 160,

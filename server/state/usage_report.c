@@ -5,7 +5,7 @@
 #include "server/state/usage_report.h"
 
 #include "server/state/usage_ledger.h"
-#include "server/varint.h"
+#include "proto/util/varint.h"
 
 void usage_report_encode(const struct usage_report *r, struct out_buffer *out)
 {

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "server/varint.h"
+#include "proto/util/varint.h"
 
 void usage_series_deinit(struct usage_series *s)
 {

@@ -10,7 +10,7 @@
 #include "server/limits.h"
 #include "server/state/controller_machine.h"
 #include "server/state/usage_ledger.h"
-#include "server/varint.h"
+#include "proto/util/varint.h"
 
 static void encode_subject(const struct usage_subject *s, struct out_buffer *out)
 {

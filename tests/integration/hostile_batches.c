@@ -105,10 +105,10 @@ static void header_fields(struct hostile *h)
         {"a lowest hash key that is not the records'", POS_HASH_MIN + 15, 1, 1, SLUICE_E_INVALID},
         {"a highest hash key that is not the records'", POS_HASH_MAX, 1, h->shards[0].last.b[0] ^ 1, SLUICE_E_INVALID},
         {"hash keys in the wrong order", POS_HASH_MIN, 8, UINT64_MAX, SLUICE_E_INVALID},
-        {"a reserved field", POS_SPARE, 4, 1, SLUICE_E_NOT_SUPPORTED},
+        {"an unknown flag", POS_FLAGS, 1, 2, SLUICE_E_NOT_SUPPORTED},
         {"a nonce", POS_NONCE + 4, 8, 1, SLUICE_E_NOT_SUPPORTED},
         {"a settings version", POS_SETTINGS_VERSION, 8, 1, SLUICE_E_INVALID},
-        {"something in the reserved field", POS_RESERVED, 8, 1, SLUICE_E_NOT_SUPPORTED},
+        {"a highest timestamp", POS_HIGHEST_MS, 8, 1, SLUICE_E_INVALID},
     };
     for (size_t i = 0; i < ARRAY_LEN(list); i++) {
         const struct spoil *s = &list[i];

@@ -227,9 +227,10 @@ static void test_bad_header_fields(void **state)
         {POS_TIME_MS, 8, 1, SLUICE_E_INVALID},
         {POS_RAFT_INDEX, 8, 1, SLUICE_E_INVALID},
         {POS_SETTINGS_VERSION, 8, 1, SLUICE_E_INVALID},
-        {POS_SPARE, 4, 1, SLUICE_E_NOT_SUPPORTED},
+        {POS_FLAGS, 1, 2, SLUICE_E_NOT_SUPPORTED},
+        {POS_EXTRAS, 4, 1, SLUICE_E_INVALID},
         {POS_NONCE + 11, 1, 1, SLUICE_E_NOT_SUPPORTED},
-        {POS_RESERVED, 8, 1ULL << 63, SLUICE_E_NOT_SUPPORTED},
+        {POS_HIGHEST_MS, 8, 1ULL << 63, SLUICE_E_INVALID},
         {POS_HASH_MIN, 1, 0xff, SLUICE_E_INVALID}, /* above the highest */
         {POS_HASH_MIN, 1, 0, SLUICE_E_INVALID},    /* lower than any record's */
         {POS_HASH_MAX, 1, 0xff, SLUICE_E_INVALID}, /* higher than any record's */
