@@ -2,7 +2,7 @@
 #include "proto/error.h"
 #include "proto/utf8.h"
 #include "server/kafka/protocol/fields.h"
-#include "server/varint.h"
+#include "proto/util/varint.h"
 
 enum { EMBEDDED_VERSION_MAX = 3 };
 

@@ -2,7 +2,7 @@
 #include <endian.h>
 
 #include "server/kafka/protocol/fields.h"
-#include "server/varint.h"
+#include "proto/util/varint.h"
 
 struct kafka_encoder {
     struct out_buffer *out, *splices;
